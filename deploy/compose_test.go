@@ -44,6 +44,7 @@ func TestCompose(t *testing.T) {
 	founded := strings.Fields(compose.Services["founding"].Command.(string))
 	folder := founded[1]
 	founded = founded[2:slices.IndexFunc(founded, func(s string) bool { return strings.HasPrefix(s, "--") })]
+
 	var members, targets []string
 	for name, s := range compose.Services {
 		for _, v := range s.Volumes {
@@ -53,15 +54,18 @@ func TestCompose(t *testing.T) {
 				}
 			}
 		}
+
 		if s.Image != "frostfed" || name == "founding" {
 			continue
 		}
-		members, targets = append(members, name), append(targets, name+":9471")
+		members = append(members, name)
+		targets = append(targets, name+":9471")
 		dir := s.Environment["FROSTFED_DIR"]
 		if dir != folder+"/"+name || s.Environment["FROSTFED_PASSPHRASE_FILE"] != dir+"/passphrase" {
 			t.Errorf("%s: has the folder of another member: %v", name, s.Environment)
 		}
 	}
+
 	slices.Sort(members)
 	slices.Sort(targets)
 	if !slices.Equal(members, founded) {
@@ -99,6 +103,7 @@ func TestComposeRuns(t *testing.T) {
 	compose := []string{"docker", "compose", "-p", "frostfed-test"}
 	t.Cleanup(func() { run("", append(compose, "down", "-v")...) })
 	run("", append(compose, "up", "-d", "miner", "alice", "bob", "carol", "dave", "erin")...)
+
 	in := func(service, input string, args ...string) string {
 		t.Helper()
 		return run(input, slices.Concat(compose, []string{"exec", "-T", service}, args)...)
@@ -106,16 +111,21 @@ func TestComposeRuns(t *testing.T) {
 	awaitHealth := func() {
 		t.Helper()
 		status := slices.Concat(compose, []string{"exec", "-T", "alice", "frostfed", "status"})
-		for deadline, retry := time.Now().Add(2*time.Minute), time.Tick(time.Second); ; <-retry {
+		deadline := time.Now().Add(2 * time.Minute)
+		retry := time.Tick(time.Second)
+		for {
 			out, err := exec.Command(status[0], status[1:]...).CombinedOutput()
 			if err == nil {
 				return
-			} else if time.Now().After(deadline) {
+			}
+			if time.Now().After(deadline) {
 				t.Fatalf("alice is not healthy: %v\n%s", err, out)
 			}
+			<-retry
 		}
 	}
 	awaitHealth()
+
 	in("miner", "", "bitcoin-cli", "-chain=regtest", "-rpcconnect=bitcoin", "-datadir=/bitcoin",
 		"generatetoaddress", "101", in("alice", "", "frostfed", "wallet", "address"))
 	const list = "id,first\naddress,sats\nbcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080,250000\n"
@@ -123,6 +133,7 @@ func TestComposeRuns(t *testing.T) {
 		in(member, list, "frostfed", "payout", "add", "-")
 	}
 	in("alice", list, "frostfed", "payout", "add", "-", "--wait=confirmed")
+
 	run("", append(compose, "restart", "alice")...)
 	awaitHealth()
 	if got := in("alice", "", "frostfed", "payout", "show", "first"); !strings.Contains(got, "confirmed") {

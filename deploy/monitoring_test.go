@@ -36,6 +36,7 @@ func TestAlertsAndDashboardUseRealMetricsAndAlertsHaveRunbooks(t *testing.T) {
 	if len(known) < 30 {
 		t.Fatalf("docs/run/reference.md lists only the metrics %v, want at least 30", known)
 	}
+
 	check := func(where, query string) {
 		t.Helper()
 		query = strings.NewReplacer("$__rate_interval", "5m", "$instance", "a").Replace(query)
@@ -44,6 +45,7 @@ func TestAlertsAndDashboardUseRealMetricsAndAlertsHaveRunbooks(t *testing.T) {
 			t.Errorf("%s: parsing the query: %v", where, err)
 			return
 		}
+
 		parser.Inspect(expr, func(n parser.Node, _ []parser.Node) error {
 			s, ok := n.(*parser.VectorSelector)
 			if !ok {
@@ -82,6 +84,7 @@ func TestAlertsAndDashboardUseRealMetricsAndAlertsHaveRunbooks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	if len(rules.Groups) != 1 || len(rules.Groups[0].Rules) != bytes.Count(runbooks, []byte("\n### ")) {
 		t.Errorf("the alerts are %v, want one group with an alert for each runbook", rules)
 	}

@@ -96,7 +96,9 @@ func TestFloor(t *testing.T) {
 
 func TestCost(t *testing.T) {
 	var each Costs
-	each[BaseMul], each[Encode], each[HashBlock] = 10, 2, 0.5
+	each[BaseMul] = 10
+	each[Encode] = 2
+	each[HashBlock] = 0.5
 	counts, _ := Floor(OpNonce, Size{3, 5})
 	if got := counts.Cost(each); got != 24.5 {
 		t.Errorf("cost %v, want 2·10 + 2 + 5·0.5", got)

@@ -35,7 +35,8 @@ import (
 // open, and make a new payout.
 func TestDataFoldersOfEveryReleaseKeepSigningAndPaying(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixture string, want facts) {
-		ctx, dir := withTimeout(t), unpack(t, filepath.Join(fixture, "federation.zip"))
+		ctx := withTimeout(t)
+		dir := unpack(t, filepath.Join(fixture, "federation.zip"))
 		node, err := regtest.Open(filepath.Join(dir, "chain"))
 		must.Succeed(t, "open the chain", err)
 		t.Cleanup(func() { must.Succeed(t, "close the chain", node.Close()) })
@@ -96,15 +97,16 @@ func TestBackupsAndRecoveryFilesOfEveryReleaseOpenTheShares(t *testing.T) {
 		if len(keys) != len(file.Keys) {
 			t.Errorf("the backup opens shares of %d keys, want all %d", len(keys), len(file.Keys))
 		}
-		must.Succeed(t, "restore", b.Restore(filepath.Join(t.TempDir(), "member"), []byte(passphrase), keystore.WorkFast))
+		target := filepath.Join(t.TempDir(), "member")
+		must.Succeed(t, "restore", b.Restore(target, []byte(passphrase), keystore.WorkFast))
 	})
 }
 
-// The codecs are private, so each package compares its own codec with a file of wire forms (see package wireform).
+// The codecs are private, so each package compares its own codec with a file of encodings (see package wireform).
 // This test requires that the files of every release are still among those files. A release that changes a message
-// must therefore keep the old form beside the new form.
+// must therefore keep the old encoding beside the new one.
 func TestWireMessagesOfEveryReleaseAreStillSupported(t *testing.T) {
-	current := slices.Collect(maps.Values(wireForms(t)))
+	current := slices.Collect(maps.Values(wireEncodings(t)))
 	eachRelease(t, func(t *testing.T, fixture string, _ facts) {
 		paths, err := filepath.Glob(filepath.Join(fixture, "wire", "*.txt"))
 		if err != nil || len(paths) == 0 {

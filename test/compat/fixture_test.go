@@ -66,26 +66,26 @@ func ledger(ctx context.Context, t *testing.T, m *frostfed.Member) (rows []row) 
 	entries, err := funds.WalletOf(m).History(ctx, 0)
 	must.Succeed(t, "read the ledger", err)
 	for _, e := range entries {
-		rows = append(rows, row{e.TxID.String(), int64(e.In), int64(e.Out), int64(e.Fee)})
+		rows = append(rows, row{TxID: e.TxID.String(), In: int64(e.In), Out: int64(e.Out), Fee: int64(e.Fee)})
 	}
 	return rows
 }
 
-// wireForms returns the wire forms of this tree (see package wireform), by their package and file name. It leaves out
-// the founders' messages, because founders may be required to run the same release.
-func wireForms(t *testing.T) map[string]string {
-	forms := make(map[string]string)
+// wireEncodings returns the encoded messages of this tree (see package wireform), by their package and file name. It
+// leaves out the founders' messages, because founders may be required to run the same release.
+func wireEncodings(t *testing.T) map[string]string {
+	encodings := make(map[string]string)
 	for _, top := range []string{"internal/modules", "p2p", "protocols"} {
 		err := fs.WalkDir(os.DirFS("../.."), top, func(path string, _ fs.DirEntry, err error) error {
 			if strings.Contains(path, "/testdata/wire") && !strings.Contains(path, "/founding/") {
 				name := strings.NewReplacer("internal/", "", "/testdata/wire", "", "/", "-").Replace(path)
-				forms[name] = string(read(t, filepath.Join("../..", path)))
+				encodings[name] = string(read(t, filepath.Join("../..", path)))
 			}
 			return err
 		})
-		must.Succeed(t, "read the wire forms", err)
+		must.Succeed(t, "read the encodings", err)
 	}
-	return forms
+	return encodings
 }
 
 func order(payoutID, payee string) funds.Order {

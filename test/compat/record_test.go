@@ -45,7 +45,8 @@ func TestRecordThisRelease(t *testing.T) {
 	must.Succeed(t, "create the release's folder", os.Mkdir(out, 0o755))
 	write := func(name string, data []byte) {
 		path := filepath.Join(out, name)
-		must.Succeed(t, "write "+name, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, data, 0o644)))
+		must.Succeed(t, "make the folder of "+name, os.MkdirAll(filepath.Dir(path), 0o755))
+		must.Succeed(t, "write "+name, os.WriteFile(path, data, 0o644))
 	}
 
 	dir := t.TempDir()
@@ -63,8 +64,8 @@ func TestRecordThisRelease(t *testing.T) {
 	must.Succeed(t, "create the backup", err)
 	write("recovery.json", read(t, filepath.Join(member, recoveryfile.Name)))
 	write("config.toml", defaultSettings(t))
-	for name, forms := range wireForms(t) {
-		write(filepath.Join("wire", name), []byte(forms))
+	for name, encodings := range wireEncodings(t) {
+		write(filepath.Join("wire", name), []byte(encodings))
 	}
 }
 
@@ -91,7 +92,12 @@ func runFederation(t *testing.T, dir string) facts {
 
 	status, err := c.Member("member2").Status(ctx)
 	must.Succeed(t, "read the status", err)
-	recorded := facts{status.Federation.String(), c.Names(), signerKey, ledger(ctx, t, c.Member("member2"))}
+	recorded := facts{
+		Federation: status.Federation.String(),
+		Members:    c.Names(),
+		SignerKey:  signerKey,
+		Ledger:     ledger(ctx, t, c.Member("member2")),
+	}
 	for _, name := range c.Names() {
 		c.Stop(name)
 	}

@@ -147,7 +147,8 @@ func (w *world) audit(accounts map[funds.Account][]wire.OutPoint) {
 	for _, m := range w.Members() {
 		status, err := m.Status(w.t.Context())
 		w.check("read the status", err)
-		got, fees := make(map[funds.Account]bitcoin.Sat), bitcoin.Sat(0)
+		got := make(map[funds.Account]bitcoin.Sat)
+		fees := bitcoin.Sat(0)
 		rows := w.History(m)
 		if !reflect.DeepEqual(rows, w.History(w.Members()[0])) {
 			w.t.Errorf("%s's ledger differs from that of the oldest member", status.Name)

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const clientsPage = "../../docs/run/integrating.md"
@@ -51,11 +52,11 @@ func TestClientsWorkAsWritten(t *testing.T) {
 		r.wantPaid(t, "week 48", r.run(t, "python3 pay.py")) // it pays nothing more
 
 		program, err := os.ReadFile(filepath.Join(r.folder, "pay.py"))
-		noError(t, err)
+		must.Do(t, err)
 		line := []byte(r.names.Replace(socketLine.FindStringSubmatch(text)[1]))
 		program = regexp.MustCompile(`(?m)^channel = .*$`).ReplaceAllLiteral(program, line)
 		program = bytes.ReplaceAll(program, []byte("week 48"), []byte("by socket"))
-		noError(t, os.WriteFile(filepath.Join(r.folder, "pay.py"), program, 0o600))
+		must.Do(t, os.WriteFile(filepath.Join(r.folder, "pay.py"), program, 0o600))
 		r.wantPaid(t, "by socket", r.run(t, "python3 pay.py"))
 	})
 	t.Run("TypeScript", func(t *testing.T) { r.wantPaid(t, "week 49", r.follow(t, section(t, "In TypeScript"))) })
@@ -80,10 +81,10 @@ func refuseToSign(context.Context, frostfed.Request) error {
 
 func newReader(t *testing.T) *reader {
 	root, err := os.MkdirTemp("", "clients") // the path of a socket has at most 103 bytes
-	noError(t, err)
-	t.Cleanup(func() { noError(t, os.RemoveAll(root)) })
+	must.Do(t, err)
+	t.Cleanup(func() { must.Do(t, os.RemoveAll(root)) })
 	binary, err := program()
-	noError(t, err)
+	must.Do(t, err)
 
 	_, port, _ := strings.Cut(kit.FreeAddress(t), ":")
 	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithBitcoin(), frostfedtest.WithDir(root),
@@ -116,7 +117,7 @@ func newReader(t *testing.T) *reader {
 	}
 	path := strings.Join([]string{filepath.Join(r.folder, "venv", "bin"), filepath.Dir(binary), os.Getenv("PATH")}, ":")
 	r.env = append(os.Environ(), "PATH="+path, "FROSTFED_DIR="+c.Config("alice").Dir)
-	noError(t, os.CopyFS(filepath.Join(r.folder, "proto"), os.DirFS("../../api/proto")))
+	must.Do(t, os.CopyFS(filepath.Join(r.folder, "proto"), os.DirFS("../../api/proto")))
 	r.run(t, `cp "$FROSTFED_DIR/api.crt" .`)
 	return r
 }
@@ -125,7 +126,7 @@ func newReader(t *testing.T) *reader {
 func section(t *testing.T, heading string) string {
 	t.Helper()
 	text, err := os.ReadFile(clientsPage)
-	noError(t, err)
+	must.Do(t, err)
 	_, rest, found := strings.Cut(string(text), "\n## "+heading+"\n")
 	if !found {
 		t.Fatalf("%s has no section %q", clientsPage, heading)
@@ -141,7 +142,7 @@ func (r *reader) follow(t *testing.T, text string) (output string) {
 	for _, block := range fence.FindAllStringSubmatch(text, -1) {
 		if language := block[1]; language != "console" {
 			file := filepath.Join(r.folder, programName.FindStringSubmatch(text)[1])
-			noError(t, os.WriteFile(file, []byte(block[2]), 0o600))
+			must.Do(t, os.WriteFile(file, []byte(block[2]), 0o600))
 			continue
 		}
 		var script []string
@@ -171,7 +172,7 @@ func (r *reader) run(t *testing.T, script string) string {
 		select {
 		case <-blocks:
 			_, err := r.cluster.Regtest().Mine(1, []byte{0x51})
-			noError(t, err)
+			must.Do(t, err)
 		case err := <-ended:
 			if err != nil {
 				t.Fatalf("running the script\n%s\nfailed: %v\n%s", script, err, &output)
@@ -194,12 +195,5 @@ func (r *reader) wantPaid(t *testing.T, payoutID, output string) {
 	if err != nil || len(payout.TxIDs) != 1 || !strings.Contains(output, payout.TxIDs[0].String()) {
 		t.Fatalf("payout %q = %+v (error %v), want one transaction that the client names:\n%s",
 			payoutID, payout, err, output)
-	}
-}
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

@@ -42,7 +42,8 @@ func TestPayoutIsPaidOnceWheneverAMemberIsKilled(t *testing.T) {
 
 	var payoutIDs []string
 	for i := range payouts {
-		payoutID, victim := fmt.Sprint("week-", i), f.Members[i%3]
+		payoutID := fmt.Sprint("week-", i)
+		victim := f.Members[i%3]
 		payoutIDs = append(payoutIDs, payoutID)
 		ctx, cancel := context.WithCancel(t.Context())
 		var callers sync.WaitGroup

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // inNamespaces runs the calling test again as the first process of new mount and PID namespaces, and calls body there.
@@ -27,7 +28,7 @@ func inNamespaces(t *testing.T, body func(*testing.T)) {
 	}
 	t.Parallel()
 	path, err := program()
-	noError(t, err)
+	must.Do(t, err)
 	cmd := exec.Command("/proc/self/exe", "-test.v", "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), variable+"="+path)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
@@ -63,11 +64,11 @@ func newDisk(t *testing.T, dir string) disk {
 		t.Skipf("needs e2fsprogs and loop devices: %v", err)
 	}
 	d := disk{t, dir}
-	noError(t, os.Mkdir(dir, 0o700))
+	must.Do(t, os.Mkdir(dir, 0o700))
 	d.run("mkfs.ext4", "-q", "-E", "lazy_journal_init", dir+".img", "4G")
 	d.mount()
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) }) // so that TestMain can delete the folder
-	noError(t, errors.Join(os.Remove(filepath.Join(dir, "lost+found")), os.Chmod(dir, 0o700)))
+	must.Do(t, errors.Join(os.Remove(filepath.Join(dir, "lost+found")), os.Chmod(dir, 0o700)))
 	return d
 }
 
@@ -89,15 +90,15 @@ func (d disk) cut() {
 	d.t.Helper()
 	const shutdown, noLogFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
 	file, err := os.Create(filepath.Join(d.dir, "unsynced"))
-	noError(d.t, err)
+	must.Do(d.t, err)
 	defer file.Close()
 	var inside, outside unix.Stat_t
 	_, err = file.WriteString("unsynced")
-	noError(d.t, errors.Join(err, unix.Fstat(int(file.Fd()), &inside), unix.Stat(filepath.Dir(d.dir), &outside)))
+	must.Do(d.t, errors.Join(err, unix.Fstat(int(file.Fd()), &inside), unix.Stat(filepath.Dir(d.dir), &outside)))
 	if inside.Dev == outside.Dev {
 		d.t.Fatalf("%s is not mounted, so a cut would stop the machine's own file system", d.dir)
 	}
-	noError(d.t, unix.IoctlSetPointerInt(int(file.Fd()), shutdown, noLogFlush))
+	must.Do(d.t, unix.IoctlSetPointerInt(int(file.Fd()), shutdown, noLogFlush))
 }
 
 // restore mounts the disk again after a cut, and reports whether the cut has lost its unsynced write.

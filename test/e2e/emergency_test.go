@@ -71,7 +71,7 @@ func TestGuidesEmergency(t *testing.T) {
 	r.execute(page, steps[1])
 	r.node.Mine(t, 299)
 	r.execute(page, steps[2])
-	for _, what := range []string{"the right fan-out", "its page"} {
+	for _, what := range []string{"the right fan-out", "its batch"} {
 		r.awaitMempool(what, 1, nil)
 		r.node.Mine(t, 1)
 	}

@@ -34,11 +34,14 @@ func BenchmarkPayoutUnderFlood(b *testing.B) {
 	}
 	f := &federation{&daemons.Federation{T: b, Node: kit.NewBitcoin(b, filepath.Join(dir, "bitcoin"))}, dir}
 	f.StartNode()
+
 	addrs := make(map[peer.ID][]string)
 	for _, name := range []string{"alice", "bob", "carol", "dave"} {
-		m, addr := f.process(name), freeMultiaddr(b)
+		m := f.process(name)
+		addr := freeMultiaddr(b)
 		m.Init(f.Node, f.Node.Addr, "--listen", addr)
-		f.Members, addrs[m.PeerID()] = append(f.Members, m), []string{addr}
+		f.Members = append(f.Members, m)
+		addrs[m.PeerID()] = []string{addr}
 	}
 	f.launch(20)
 	victim, flooder := f.Members[0], f.Members[3]
@@ -54,10 +57,11 @@ func BenchmarkPayoutUnderFlood(b *testing.B) {
 	for range 5 {
 		pay()
 	}
-	calm, memory := time.Since(start)/5, victim.Memory("VmHWM")
+	calm := time.Since(start) / 5
+	memory := victim.Memory("VmHWM")
 
 	wrongSignature := ed25519.Sign(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), nil)
-	for _, c := range []struct {
+	cases := []struct {
 		name     string
 		message  []byte
 		isCostly bool // whether it certainly uses up the flooder's share
@@ -66,7 +70,9 @@ func BenchmarkPayoutUnderFlood(b *testing.B) {
 		{"valid", []byte{5, 0, 0, 0}, false}, // the extent of an empty history
 		{"malformed", []byte{0}, false},
 		{"forged", slices.Concat([]byte{2, 1}, make([]byte, 22), wrongSignature), true}, // a command in committee 1
-	} {
+	}
+	for _, c := range cases {
+
 		b.Run(c.name, func(b *testing.B) {
 			f.T = b
 			flood(b, flooder, addrs, c.message)
@@ -77,6 +83,7 @@ func BenchmarkPayoutUnderFlood(b *testing.B) {
 			b.ReportMetric(float64(b.Elapsed())/float64(b.N)/float64(calm), "times-slower")
 			b.ReportMetric(float64(victim.Memory("VmHWM")-memory)/1e6, "MB-more")
 			b.ReportMetric(float64(victim.ProcessorTime()-used)/float64(b.Elapsed()), "cores")
+
 			status, err := victim.API.GetStatus(b.Context(), new(pb.GetStatusRequest))
 			isOverShare := func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_OVER_SHARE }
 			if c.isCostly && !slices.ContainsFunc(status.GetWaits(), isOverShare) {
@@ -95,15 +102,18 @@ func flood(b *testing.B, m *daemons.Member, addrs map[peer.ID][]string, message 
 	cfg.Listen = addrs[m.PeerID()]
 	cfg.Identity, err = crypto.UnmarshalEd25519PrivateKey(keys.Identity)
 	must.Do(b, err)
+
 	a := &attacker{message: message, victims: make(map[protocols.NodeID]bool), isHeard: make(chan struct{}, 1)}
 	a.acked, err = acked.New(acked.Config{Self: m.Card().NodeID()})
 	must.Do(b, err)
 	for id := range addrs {
 		if id != m.PeerID() {
-			cfg.Members, a.victims[protocols.NodeID(id)] = append(cfg.Members, id), false
+			cfg.Members = append(cfg.Members, id)
+			a.victims[protocols.NodeID(id)] = false
 			must.Do(b, a.acked.Add(protocols.NodeID(id), uint64(time.Now().UnixNano())))
 		}
 	}
+
 	a.host, err = p2p.New(b.Context(), cfg)
 	must.Do(b, err)
 	var running sync.WaitGroup
@@ -112,6 +122,7 @@ func flood(b *testing.B, m *daemons.Member, addrs map[peer.ID][]string, message 
 		running.Wait()
 		must.Do(b, a.host.Close())
 	})
+
 	select {
 	case <-a.isHeard:
 	case <-time.After(kit.Patience):
@@ -129,17 +140,20 @@ type attacker struct {
 }
 
 func (a *attacker) run(ctx context.Context) {
-	start, tick, junk := time.Now(), time.Tick(10*time.Millisecond), make([]byte, 60_000)
+	start := time.Now()
+	tick := time.Tick(10 * time.Millisecond)
+	junk := make([]byte, 60_000)
 	now := func() protocols.Time { return protocols.Time(time.Since(start).Milliseconds()) + 1 }
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case event := <-a.host.Events():
-			if frame, ok := event.(p2p.Frame); ok {
-				a.acked.Step(now(), frame.From, frame.Protocol, frame.Body)
-			} else if up, ok := event.(p2p.PeerUp); ok {
-				a.acked.PeerUp(now(), up.ID)
+			switch event := event.(type) {
+			case p2p.Frame:
+				a.acked.Step(now(), event.From, event.Protocol, event.Body)
+			case p2p.PeerUp:
+				a.acked.PeerUp(now(), event.ID)
 			}
 		case <-tick:
 			a.refill(now(), junk)
@@ -156,16 +170,20 @@ func (a *attacker) refill(now protocols.Time, junk []byte) {
 		stats, _ := a.acked.Stats(id)
 		a.victims[id] = a.victims[id] || stats.Measured
 		isHeard = isHeard && a.victims[id]
+
 		if !a.victims[id] && !stats.Owes && a.message == nil {
 			a.acked.Send(now, id, protocols.Log, []byte{0})
 		}
-		for i := 0; a.message != nil && !stats.Owes && i < 2000; i++ {
-			a.acked.Send(now, id, protocols.Log, a.message)
+		if a.message != nil && !stats.Owes {
+			for range 2000 {
+				a.acked.Send(now, id, protocols.Log, a.message)
+			}
 		}
 		if len(a.message) == 1 {
 			a.host.Send(id, protocols.Module, junk)
 		}
 	}
+
 	if isHeard && len(a.isHeard) == 0 {
 		a.isHeard <- struct{}{}
 	}

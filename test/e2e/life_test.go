@@ -52,7 +52,7 @@ func TestFederationWithBondsAndPoolAccountsForEverySatoshi(t *testing.T) {
 	weights := map[string]uint64{w.outsider("alice"): 600, w.outsider("bob"): 398, w.outsider("carol"): 1, unpayable: 1}
 	l := &life{miners: newMiners(w, weights), terms: terms, everybody: w.Names()}
 
-	for _, step := range []struct {
+	steps := []struct {
 		name string
 		run  func()
 	}{
@@ -63,7 +63,8 @@ func TestFederationWithBondsAndPoolAccountsForEverySatoshi(t *testing.T) {
 		{"the first address is paid", l.payFirstAddress},
 		{"fees spike", l.spike},
 		{"the pool keeps mining", l.keepMining},
-	} {
+	}
+	for _, step := range steps {
 		step.run()
 		l.auditAll()
 		if t.Failed() {
@@ -90,10 +91,12 @@ func (l *life) join() {
 	if len(joining.Joined) != 1 || joining.Joined[0].Name != newcomer {
 		l.t.Fatalf("the transition after the admission bonds %+v, want only %s", joining.Joined, newcomer)
 	}
-	deposit, tx := joining.Joined[0].Deposit.OutPoint, l.mined(joining.TxID)
+	deposit := joining.Joined[0].Deposit.OutPoint
+	tx := l.mined(joining.TxID)
 	if !slices.ContainsFunc(tx.TxIn, func(in *wire.TxIn) bool { return in.PreviousOutPoint == deposit }) {
 		l.t.Errorf("transition %v does not spend the newcomer's deposit %v", joining.TxID, deposit)
 	}
+
 	i := slices.IndexFunc(joining.Descriptor.Bonds, func(b bond.Bond) bool { return b.Name == newcomer })
 	if got := bitcoin.Sat(l.output(joining.BondOutPoint(i)).Value); got != l.terms.Amount {
 		l.t.Errorf("the newcomer's output has %d sat, want %d", got, l.terms.Amount)
@@ -171,11 +174,13 @@ func (l *life) federation() *bond.Federation {
 // history returns the transitions as an outsider verifies them, from a member's proofs and the node's headers.
 func (l *life) history() []bond.Verified {
 	l.t.Helper()
-	ctx, members := l.t.Context(), l.Members()
+	ctx := l.t.Context()
+	members := l.Members()
 	newest := must.Get(members[len(members)-1].Status(ctx))
 	client := l.Server(newest.Name).Client()
 	status, err := client.GetBondStatus(ctx, &v2.GetBondStatusRequest{})
 	l.check("count the transitions", err)
+
 	var proofs []*bond.Proof
 	for i := range status.GetTransitionCount() {
 		transition, err := client.GetTransition(ctx, &v2.GetTransitionRequest{Name: fmt.Sprint("transitions/", i)})
@@ -184,6 +189,7 @@ func (l *life) history() []bond.Verified {
 		l.check("decode a proof", err)
 		proofs = append(proofs, proof)
 	}
+
 	history, err := l.federation().Verify(proofs, func(height bitcoin.Height) (wire.BlockHeader, bool) {
 		hash, err := l.client.BlockHashAt(ctx, int32(height))
 		if err != nil {
@@ -204,22 +210,30 @@ func (l *life) auditBonds() []wire.OutPoint {
 		l.Mine(bond.Confirmations - depth)
 	}
 	for _, name := range l.everybody {
-		l.outside[string(must.Get(bitcoin.ParseAddress(bitcoin.Regtest, l.FundsConfig(name).RefundAddress)))] = true
+		refundScript := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, l.FundsConfig(name).RefundAddress))
+		l.outside[string(refundScript)] = true
 	}
+
 	history := l.history()
 	last := history[len(history)-1]
 	outputs := []wire.OutPoint{last.OutPoint()}
 	var bonded, members []string
 	for i, b := range last.Descriptor.Bonds {
-		bonded, outputs = append(bonded, b.Name), append(outputs, last.BondOutPoint(i))
+		bonded = append(bonded, b.Name)
+		outputs = append(outputs, last.BondOutPoint(i))
 	}
 	for _, holder := range last.Descriptor.Members {
 		members = append(members, holder.Name)
 	}
 	slices.Sort(bonded)
 	slices.Sort(members)
-	if want := l.Names(); !slices.Equal(bonded, want) || !slices.Equal(members, want) {
-		l.t.Errorf("an outsider sees the members %v and the bonds of %v, want %v", members, bonded, want)
+
+	want := l.Names()
+	if !slices.Equal(members, want) {
+		l.t.Errorf("an outsider sees the members %v, want %v", members, want)
+	}
+	if !slices.Equal(bonded, want) {
+		l.t.Errorf("an outsider sees the bonds of %v, want %v", bonded, want)
 	}
 	return outputs
 }
@@ -235,24 +249,32 @@ func (l *life) auditAll() {
 func (l *life) end() {
 	ctx := l.t.Context()
 	l.awaitPayments(0)
-	reports, id, folder := l.reports(), l.federationID(), l.publicFolder()
+	reports := l.reports()
+	id := l.federationID()
+	folder := l.publicFolder()
 	paidBefore := make(map[string]bitcoin.Sat)
 	for miner := range reports {
 		paidBefore[miner] = l.paid(miner)
 	}
 	balance, err := l.wallet().Balance(ctx)
 	l.check("read the balance", err)
-	history, remaining := l.history(), l.Names()
+
+	history := l.history()
+	remaining := l.Names()
 	for _, name := range remaining {
 		l.Stop(name)
 	}
 
 	mirror := httptest.NewServer(folder)
 	wt := must.Get(watchtower.New(watchtower.Config{
-		Federation: id, Mirrors: []string{mirror.URL}, Folder: watchtower.Folder(l.t.TempDir()), Backend: l.client,
-		Timeout: patience,
+		Federation: id,
+		Mirrors:    []string{mirror.URL},
+		Folder:     watchtower.Folder(l.t.TempDir()),
+		Backend:    l.client,
+		Timeout:    patience,
 	}))
-	// A statement may list a transaction that the members have not come to sign. Only its will can be missing.
+	// Sync may fail, because a statement may list a transaction that the members stopped before signing. Only that
+	// transaction's will can be missing, so the error is shown only if a miner is not paid.
 	syncErr := wt.Sync(ctx)
 	mirror.Close()
 
@@ -260,12 +282,13 @@ func (l *life) end() {
 		l.t.Errorf("an exit before the delay returns %v, want ErrTooEarly", exits[0].Err)
 	}
 	l.Mine(1 + int(max(poolTerms.WillDelay, l.terms.Delay)))
-	for range 2 { // the trunks, and then their pages
+	for range 2 { // the trunks, and then their batches
 		l.check("send the wills", wt.Send(ctx))
 		l.Mine(1)
 	}
 	for miner, report := range reports {
-		got, credit := l.paid(miner)-paidBefore[miner], balanceOf(report)
+		got := l.paid(miner) - paidBefore[miner]
+		credit := balanceOf(report)
 		if miner != unpayable && (credit == 0 || got > credit || got < credit*99/100) {
 			l.t.Errorf("the wills have paid %d sat of %s's %d (the watchtower's sync: %v)", got, miner, credit, syncErr)
 		}

@@ -119,8 +119,11 @@ func startMarket(t *testing.T, node *kit.Bitcoin) *market {
 
 func (m *market) connect() *rpc.Client {
 	return must.Get(rpc.New(rpc.Config{
-		URL: "http://" + m.node.Addr, Params: bitcoin.Regtest.Params(), Timeout: kit.Patience,
-		User: kit.RPCUser, PasswordFile: m.node.PasswordFile(),
+		URL:          "http://" + m.node.Addr,
+		Params:       bitcoin.Regtest.Params(),
+		Timeout:      kit.Patience,
+		User:         kit.RPCUser,
+		PasswordFile: m.node.PasswordFile(),
 	}))
 }
 

@@ -50,7 +50,9 @@ func (p *miners) findBlock() bitcoin.Height {
 	p.t.Helper()
 	block, err := p.client.Block(p.t.Context(), p.MineReward(p.weights))
 	p.check("read the pool's block", err)
-	reward, total := bitcoin.Sat(block.Transactions[0].TxOut[0].Value), uint64(0)
+
+	reward := bitcoin.Sat(block.Transactions[0].TxOut[0].Value)
+	total := uint64(0)
 	for _, weight := range p.weights {
 		total += weight
 	}
@@ -58,6 +60,7 @@ func (p *miners) findBlock() bitcoin.Height {
 		p.earned[miner] += bitcoin.Sat(uint64(reward) * weight / (total - p.weights[unpayable]))
 	}
 	delete(p.earned, unpayable)
+
 	p.rewards = append(p.rewards, reward)
 	p.reports()
 	return p.height()
@@ -85,11 +88,15 @@ func (p *miners) reports() map[string]*pool.Report {
 			held += row.In - row.Out - row.Fee
 		}
 	}
+
 	query := pool.Query{Federation: p.federationID(), Node: watchtower.Node(p.t.Context(), p.client)}
-	folder, reports := p.publicFolder(), make(map[string]*pool.Report)
+	folder := p.publicFolder()
+	reports := make(map[string]*pool.Report)
+
 	p.await("the public files account for the pool's money", func() error {
 		var owned bitcoin.Sat
-		for _, query.Miner = range slices.Sorted(maps.Keys(p.weights)) {
+		for _, miner := range slices.Sorted(maps.Keys(p.weights)) {
+			query.Miner = miner
 			report, err := pool.Check(folder, query)
 			if err == nil {
 				err = report.Err()
@@ -127,9 +134,11 @@ func (p *miners) auditAccounts() (outputs []wire.OutPoint) {
 	seen := make(map[chainhash.Hash]bool)
 	for _, row := range p.History(p.Members()[0]) {
 		if row.Account == funds.AccountPool && row.Fee > 0 && !seen[row.TxID] {
-			fees, seen[row.TxID] = fees+bitcoin.Sat(p.fee(p.mined(row.TxID))), true
+			fees += bitcoin.Sat(p.fee(p.mined(row.TxID)))
+			seen[row.TxID] = true
 		}
 	}
+
 	missing := -fees
 	for _, reward := range p.rewards {
 		missing += reward
@@ -137,16 +146,19 @@ func (p *miners) auditAccounts() (outputs []wire.OutPoint) {
 	rounding := bitcoin.Sat(len(p.rewards))
 	var statement *pool.Statement
 	for miner, report := range p.reports() {
-		has, earned := p.paid(miner)+balanceOf(report), p.earned[miner]
+		has := p.paid(miner) + balanceOf(report)
+		earned := p.earned[miner]
 		if has > earned+rounding || has < earned-min(fees, earned/10) {
 			p.t.Errorf("%s has %d sat in payments and credit; it has earned %d, and all fees are %d",
 				miner, has, earned, fees)
 		}
-		missing, statement = missing-has, report.Statement
+		missing -= has
+		statement = report.Statement
 	}
 	if missing != 0 {
 		p.t.Errorf("%d sat of the rewards are neither paid, nor credited, nor fees", missing)
 	}
+
 	for _, entry := range statement.Entries {
 		if entry.Height > 0 {
 			outputs = append(outputs, entry.OutPoint)
@@ -156,7 +168,8 @@ func (p *miners) auditAccounts() (outputs []wire.OutPoint) {
 }
 
 // TestFeeSpikesDuringPaydayDropNoMiner checks rule W13 for a pool on a real node. A miner's balance is just worth
-// paying at 1 sat/vB. One spike evicts the payday's fan-out and a larger spike its page, and everybody is paid.
+// paying at 1 sat/vB. One spike evicts the payday's fan-out, and a larger spike evicts the transaction that spends its
+// batch output. Everybody is paid nevertheless.
 func TestFeeSpikesDuringPaydayDropNoMiner(t *testing.T) {
 	w := newWorld(newMarket(t), 4, frostfedtest.WithPool(poolTerms))
 	small := w.outsider("small miner")
@@ -172,10 +185,11 @@ func TestFeeSpikesDuringPaydayDropNoMiner(t *testing.T) {
 	floor := w.evict(20, w.awaitPayments(1)...)
 	w.outlast()
 	w.wantRate("the fan-out", w.confirmNext(funds.EntryPaydayFanOut, wallet.BumpAge+1), floor, floor+1)
-	most := 8 * floor // The page bids five times this rate while it waits, and its last bump adds half.
+
+	most := 8 * floor // The batch bids five times this rate while it waits, and its last bump adds half.
 	floor = w.evict(150, w.awaitPayments(1)...)
 	w.outlast()
-	w.wantRate("the page", w.confirmNext(funds.EntryPayday, wallet.BumpAge+1), floor, most)
+	w.wantRate("the batch", w.confirmNext(funds.EntryPayday, wallet.BumpAge+1), floor, most)
 
 	for miner, earned := range p.earned {
 		if paid := p.paid(miner); paid < earned*98/100 {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // testPowerCut checks that the guide's validators end when their connection dies silently, so that a service manager
@@ -28,13 +29,13 @@ func (r *reader) testPowerCut(t *testing.T) {
 		link := newCable(t, member)
 		path := filepath.Join(r.folder, file)
 		program := bytes.ReplaceAll(readFile(t, path), []byte(member), []byte(link.address))
-		noError(t, os.WriteFile(path, program, 0o600))
+		must.Do(t, os.WriteFile(path, program, 0o600))
 
 		validator := exec.CommandContext(ctx, "bash", "-c", "exec "+interpreter+" "+file)
 		validator.Dir = r.folder
 		validator.Env = r.env
 		validator.Stderr = t.Output()
-		noError(t, validator.Start())
+		must.Do(t, validator.Start())
 		validators = append(validators, validator)
 
 		// The signature needs this validator's approval, and so shows that its stream is open.
@@ -57,8 +58,8 @@ type cable struct {
 
 func newCable(t *testing.T, target string) *cable {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	noError(t, err)
-	t.Cleanup(func() { noError(t, listener.Close()) })
+	must.Do(t, err)
+	t.Cleanup(func() { must.Do(t, listener.Close()) })
 
 	c := &cable{address: listener.Addr().String()}
 	go func() {

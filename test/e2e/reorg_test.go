@@ -21,10 +21,12 @@ import (
 )
 
 // History returns a member's ledger without the rows that reorganisations have reversed exactly.
-func (w *world) History(m *frostfed.Member) (rows []funds.LedgerEntry) {
+func (w *world) History(m *frostfed.Member) []funds.LedgerEntry {
+	var rows []funds.LedgerEntry
 	for _, row := range w.Cluster.History(m) {
 		isReversed := func(r funds.LedgerEntry) bool {
-			return row.Reversal && r.TxID == row.TxID && r.In == -row.In && r.Out == -row.Out && r.Fee == -row.Fee
+			isOpposite := r.In == -row.In && r.Out == -row.Out && r.Fee == -row.Fee
+			return row.Reversal && r.TxID == row.TxID && isOpposite
 		}
 		if i := slices.IndexFunc(rows, isReversed); i >= 0 {
 			rows = slices.Delete(rows, i, i+1)
@@ -57,14 +59,15 @@ func (w *world) reorganise(depth int, txs ...*wire.MsgTx) {
 	w.mineExactly(txs...)
 	w.wakeups.Wake()
 	w.Sync()
+
 	w.scanned = 0
 	clear(w.txs)
 	clear(w.firstSeen)
 }
 
 // TestReorganisationsPayEverybodyOnce checks rules W2, W18 and P17 on a real node. A renewal of the bonds, a payday and
-// a payout are bumped and confirm. A reorganisation then confirms their first attempts instead, and removes a page, a
-// reward and a payout that has spent change. A second reorganisation is 99 blocks deep.
+// a payout are bumped and confirm. A reorganisation then confirms their first attempts instead, and removes the payment
+// of a batch, a reward and a payout that has spent change. A second reorganisation is 99 blocks deep.
 func TestReorganisationsPayEverybodyOnce(t *testing.T) {
 	terms := funds.DefaultBondTerms(1_000_000)
 	terms.Renewal = 110
@@ -73,16 +76,20 @@ func TestReorganisationsPayEverybodyOnce(t *testing.T) {
 	w := newWorld(newMarket(t), 4, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolTerms))
 	weights := map[string]uint64{w.outsider("alice"): 600, w.outsider("bob"): 399, unpayable: 1}
 	l := &life{miners: newMiners(w, weights), terms: terms}
+
 	w.Fund(10_000_000)
 	l.findBlock()
 	w.Mine(coinbaseMaturity - 1)
 	w.order(orderFor("first", w.outsider("first"), 1_000_000))
 	originals := w.awaitPayments(3)
+
+	// Two blocks leave the originals out, so the members bump them.
 	w.price = 1000
 	w.Mine(2)
 	w.awaitPayments(3)
 	w.price = 0
 	w.Mine(1)
+
 	w.order(orderFor("second", w.outsider("second"), 2_000_000))
 	w.awaitPayments(2)
 	w.MineReward(weights)
@@ -106,7 +113,8 @@ func TestReorganisationsPayEverybodyOnce(t *testing.T) {
 // fine, although a reorganisation removes the transition once.
 func TestCheatingMemberIsFined(t *testing.T) {
 	const name = "member5"
-	terms, mallory := funds.DefaultBondTerms(1_000_000), new(cheat.Member)
+	terms := funds.DefaultBondTerms(1_000_000)
+	mallory := new(cheat.Member)
 	var tapped host.Host
 	attach := frostfedtest.WithConfig(func(member string, cfg *frostfed.Config) {
 		if member != name {
@@ -118,13 +126,17 @@ func TestCheatingMemberIsFined(t *testing.T) {
 			tapped = cheat.Tapped(plain, mallory.Tap)
 		}
 		if tapped != nil {
-			cfg.Host, cfg.Listen = tapped, nil
+			cfg.Host = tapped
+			cfg.Listen = nil
 		}
 	})
+
 	w := newWorld(newMarket(t), 5, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolTerms), attach)
 	l := &life{miners: newMiners(w, map[string]uint64{unpayable: 1}), terms: terms, everybody: w.Names()}
-	key, cfg := w.EnsureKey("notary", frostfed.WithSuite(frostfed.Ed25519)), w.Config(name)
+	key := w.EnsureKey("notary", frostfed.WithSuite(frostfed.Ed25519))
+	cfg := w.Config(name)
 	mallory.SignBadly(must.Get(datadir.Dir(cfg.Dir).Keys(cfg.Passphrase)))
+
 	for i := range 200 {
 		if status := must.Get(w.Members()[0].Status(t.Context())); status.Changing || len(status.Members) == 4 {
 			break
@@ -132,6 +144,7 @@ func TestCheatingMemberIsFined(t *testing.T) {
 		_, err := key.Sign(t.Context(), fmt.Append(nil, i))
 		w.check("sign", err)
 	}
+
 	w.AwaitDeparture(name)
 	w.reorganise(7) // the transition and its return
 	w.AwaitBroadcast()
@@ -139,6 +152,7 @@ func TestCheatingMemberIsFined(t *testing.T) {
 	w.awaitPayments(0)
 	w.Mine(1)
 	l.auditAll()
+
 	refunds := w.rows(funds.EntryBondRefund)
 	fee := bitcoin.Sat(w.fee(w.mined(refunds[len(refunds)-1].TxID)))
 	w.wantReceived(w.FundsConfig(name).RefundAddress, 800_000-fee)

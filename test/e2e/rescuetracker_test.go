@@ -21,7 +21,7 @@ type tracker struct {
 }
 
 func newTracker(t *testing.T, node *kit.Bitcoin) *tracker {
-	b := &tracker{t, node, make(map[wire.OutPoint]bitcoin.Sat)}
+	b := &tracker{t: t, node: node, paid: make(map[wire.OutPoint]bitcoin.Sat)}
 	var address string
 	b.call(new(any), "createwallet", "payer")
 	b.call(&address, "getnewaddress")
@@ -37,7 +37,8 @@ func (b *tracker) call(result any, method string, params ...any) {
 	}
 }
 
-func (b *tracker) height() (height int) {
+func (b *tracker) height() int {
+	var height int
 	b.call(&height, "getblockcount")
 	return height
 }
@@ -83,27 +84,32 @@ func (b *tracker) follow() balance {
 			isOurs := false
 			for _, in := range tx.TxIn {
 				if spent, ok := result.unspent[in.PreviousOutPoint]; ok {
-					result.fees, isOurs = result.fees+bitcoin.Sat(spent.Value), true
+					result.fees += bitcoin.Sat(spent.Value)
+					isOurs = true
 					delete(result.unspent, in.PreviousOutPoint)
 				}
 			}
+
 			for i, out := range tx.TxOut {
 				at := wire.OutPoint{Hash: tx.TxHash(), Index: uint32(i)}
 				if isOurs {
-					result.fees, result.unspent[at] = result.fees-bitcoin.Sat(out.Value), out
+					result.fees -= bitcoin.Sat(out.Value)
+					result.unspent[at] = out
 				} else if _, ok := b.paid[at]; ok {
 					result.unspent[at] = out
 				}
 			}
 		}
 	}
+
 	for _, amount := range b.paid {
 		result.total += amount
 	}
 	return result
 }
 
-func (b balance) sum() (sum bitcoin.Sat) {
+func (b balance) sum() bitcoin.Sat {
+	var sum bitcoin.Sat
 	for _, out := range b.unspent {
 		sum += bitcoin.Sat(out.Value)
 	}

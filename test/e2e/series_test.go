@@ -16,7 +16,8 @@ import (
 // must be signed.
 func (f *federation) raceThroughKillsAndASuccessor(key string) {
 	const perRound = 4
-	members, successor := f.Running(), key+"/2"
+	members := f.Running()
+	successor := key + "/2"
 	var signed []int // the number of signatures, by reference
 
 	// round has each member ask for all old references and some new ones, and kills the victims meanwhile.
@@ -28,17 +29,21 @@ func (f *federation) raceThroughKillsAndASuccessor(key string) {
 				names = append(names, f.askForRival(m, keys[(reference+i)%len(keys)], reference))
 			}
 		}
+
 		for _, m := range victims {
 			m.Kill()
 		}
 		for _, m := range victims {
 			m.Start()
 		}
+
 		for i, name := range names {
-			switch r := f.awaitOutcome(members[i%len(members)], name); {
-			case r.State == pb.SigningRequest_STATE_SIGNED:
+			r := f.awaitOutcome(members[i%len(members)], name)
+			if r.State == pb.SigningRequest_STATE_SIGNED {
 				signed[i/len(members)]++
-			case r.Winner == nil || (r.Winner.Payload != nil) != (r.Winner.Key == r.Key):
+				continue
+			}
+			if r.Winner == nil || (r.Winner.Payload != nil) != (r.Winner.Key == r.Key) {
 				f.T.Errorf("want a winner, with a payload only if it is for the same key: %v", r)
 			}
 		}
@@ -48,6 +53,7 @@ func (f *federation) raceThroughKillsAndASuccessor(key string) {
 			}
 		}
 	}
+
 	decide := func(args ...string) {
 		for _, m := range members[1:] {
 			m.Run(args...)
@@ -59,11 +65,14 @@ func (f *federation) raceThroughKillsAndASuccessor(key string) {
 
 	decide("key", "new", key, "--once")
 	round(members[:1], key)
+
 	if _, err := members[0].Try("key", "new", successor); err == nil || !strings.Contains(err.Error(), "one series") {
 		f.T.Errorf("making an ordinary key within the series: %v, want a refusal", err)
 	}
+
 	decide("key", "new", successor, "--once")
 	round(members, key, successor)
+
 	decide("key", "retire", key, "--yes")
 	round(members[2:], successor)
 }
@@ -73,8 +82,9 @@ func (f *federation) askForRival(m *daemons.Member, key string, reference int) s
 	f.T.Helper()
 	r, err := m.API.CreateSigningRequest(f.T.Context(), &pb.CreateSigningRequestRequest{
 		SigningRequest: &pb.SigningRequest{
-			Key: "keys/" + key, Reference: fmt.Sprint(reference),
-			Payload: &pb.SigningRequest_Bip322_{Bip322: &pb.SigningRequest_Bip322{Message: []byte(rand.Text())}},
+			Key:       "keys/" + key,
+			Reference: fmt.Sprint(reference),
+			Payload:   &pb.SigningRequest_Bip322_{Bip322: &pb.SigningRequest_Bip322{Message: []byte(rand.Text())}},
 		},
 	})
 	if err != nil {

@@ -43,6 +43,7 @@ func TestFederationPaysOnAPrivateSignet(t *testing.T) {
 		node.add(block)
 	}
 	node.mine(time.Now())
+
 	f := &federation{&daemons.Federation{T: t, Node: node.Bitcoin}, must.Get(os.MkdirTemp(scratch, ""))}
 	for _, name := range []string{"alice", "bob", "carol", "dave"} {
 		m := f.process(name)
@@ -91,13 +92,18 @@ func TestFederationPaysOnAPrivateSignet(t *testing.T) {
 		_, err := m.API.Approve(ctx, approval)
 		return err
 	})
-	payment, script := node.awaitTransaction(), must.Get(bitcoin.ParseAddress(bitcoin.Signet, payee))
-	if !slices.ContainsFunc(payment.TxOut, func(out *wire.TxOut) bool {
+
+	payment := node.awaitTransaction()
+	script := must.Get(bitcoin.ParseAddress(bitcoin.Signet, payee))
+	paysPayee := func(out *wire.TxOut) bool {
 		return out.Value == daemons.PayeeAmount && bytes.Equal(out.PkScript, script)
-	}) {
+	}
+	if !slices.ContainsFunc(payment.TxOut, paysPayee) {
 		t.Errorf("transaction %v does not pay %v", payment.TxHash(), order)
 	}
-	other.submit("submitblock", node.mine(time.Now(), payment).Serialize)
+
+	confirming := node.mine(time.Now(), payment)
+	other.submit("submitblock", confirming.Serialize)
 	f.Await("the payout is confirmed", func(ctx context.Context, m *daemons.Member) error {
 		payout, err := m.API.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/first"})
 		if err == nil && payout.State != pb.Payout_STATE_CONFIRMED {
@@ -136,7 +142,7 @@ func newSignet(t *testing.T) *signet {
 	node := kit.NewBitcoind(t, "-regtest=0", "-signet", "-signetchallenge=51", "-connect=0", "-dnsseed=0",
 		"-maxtipage=86400") // bitcoind's default
 	node.Start(t, "")
-	return &signet{node, t, []*wire.MsgBlock{chaincfg.SigNetParams.GenesisBlock}}
+	return &signet{Bitcoin: node, t: t, blocks: []*wire.MsgBlock{chaincfg.SigNetParams.GenesisBlock}}
 }
 
 func (s *signet) height() int { return len(s.blocks) - 1 }
@@ -149,11 +155,15 @@ func (s *signet) next(timestamp time.Time, txs ...*wire.MsgTx) *wire.MsgBlock {
 	coinbase := wire.NewMsgTx(2)
 	coinbase.AddTxIn(wire.NewTxIn(&wire.OutPoint{Index: wire.MaxPrevOutIndex}, height, nil))
 	coinbase.AddTxOut(wire.NewTxOut(signetReward, []byte{txscript.OP_TRUE}))
+
 	block := &wire.MsgBlock{Transactions: append([]*wire.MsgTx{coinbase}, txs...)}
 	all := btcutil.NewBlock(block).Transactions()
 	mining.AddWitnessCommitment(all[0], all)
 	block.Header = wire.BlockHeader{
-		Version: 4, PrevBlock: s.tip().BlockHash(), Timestamp: timestamp, Bits: s.tip().Bits,
+		Version:    4,
+		PrevBlock:  s.tip().BlockHash(),
+		Timestamp:  timestamp,
+		Bits:       s.tip().Bits,
 		MerkleRoot: blockchain.CalcMerkleRoot(btcutil.NewBlock(block).Transactions(), false),
 	}
 	return block
@@ -165,13 +175,17 @@ func (s *signet) mine(timestamp time.Time, txs ...*wire.MsgTx) *wire.MsgBlock {
 	const target = 0x377 // the highest 32 bits of signet's easiest target
 	block := s.next(timestamp, txs...)
 	var header bytes.Buffer
-	noError(s.t, block.Header.Serialize(&header))
+	must.Do(s.t, block.Header.Serialize(&header))
+
+	// The nonce comes after the first 64 bytes of the header, so these are hashed only once.
 	h := sha256.New()
 	h.Write(header.Next(sha256.BlockSize))
-	midstate, rest := must.Get(h.(encoding.BinaryMarshaler).MarshalBinary()), header.Bytes()
+	midstate := must.Get(h.(encoding.BinaryMarshaler).MarshalBinary())
+	rest := header.Bytes()
+
 	for inner := make([]byte, 0, sha256.Size); ; block.Header.Nonce++ {
 		binary.LittleEndian.PutUint32(rest[12:], block.Header.Nonce)
-		_ = h.(encoding.BinaryUnmarshaler).UnmarshalBinary(midstate) // it is h's own
+		_ = h.(encoding.BinaryUnmarshaler).UnmarshalBinary(midstate) // cannot fail, since h has produced this state
 		h.Write(rest)
 		if hash := sha256.Sum256(h.Sum(inner)); binary.LittleEndian.Uint32(hash[28:]) < target {
 			s.add(block)
@@ -190,8 +204,8 @@ func (s *signet) submit(method string, serialize func(io.Writer) error) {
 	s.t.Helper()
 	var text strings.Builder
 	var answer string
-	noError(s.t, serialize(hex.NewEncoder(&text)))
-	noError(s.t, s.Call(s.t.Context(), &answer, method, text.String()))
+	must.Do(s.t, serialize(hex.NewEncoder(&text)))
+	must.Do(s.t, s.Call(s.t.Context(), &answer, method, text.String()))
 	if answer != "" && answer != "inconclusive" { // a block that is not on the best chain yet
 		s.t.Fatalf("%s: the node answers %q", method, answer)
 	}
@@ -209,7 +223,7 @@ func (s *signet) awaitTransaction() *wire.MsgTx {
 		return s.Call(ctx, &text, "getrawtransaction", txids[0])
 	})
 	tx := new(wire.MsgTx)
-	noError(s.t, tx.Deserialize(hex.NewDecoder(strings.NewReader(text))))
+	must.Do(s.t, tx.Deserialize(hex.NewDecoder(strings.NewReader(text))))
 	return tx
 }
 

@@ -49,6 +49,7 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	f.FoundByFiles()
 	f.Start()
 	f.AwaitHealth()
+
 	oldAddress, err := f.Members[alice].API.CreateReceivingAddress(t.Context(),
 		&pb.CreateReceivingAddressRequest{ReceivingAddress: new(pb.ReceivingAddress)})
 	if err != nil {
@@ -67,7 +68,7 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	f.awaitUpgradeWaitsFor("dave")
 	f.Members[dave].Await(`an upgrade waits for dave:`, "status")
 
-	// Three members run the newer binary, but the rules and the stored form are still those of version 1.
+	// Three members run the newer binary, but the rules and the stored layout are still those of version 1.
 	if err := f.order("small-before", belowMinimum); err != nil {
 		t.Fatalf("a small payout under version 1: %v, want it accepted", err)
 	}
@@ -174,6 +175,7 @@ func overlayV2(t *testing.T) string {
 		}
 		return path
 	}
+
 	source := read(wiring + "wiring.go")
 	for _, patch := range []struct{ from, to string }{
 		{"Module: b.Treasury,", "Module: &treasuryV2{Module: b.Treasury},"},
@@ -184,6 +186,7 @@ func overlayV2(t *testing.T) string {
 		}
 		source = strings.Replace(source, patch.from, patch.to, 1)
 	}
+
 	files := map[string]string{
 		wiring + "wiring.go":     write("wiring.go", source),
 		wiring + "treasuryv2.go": write("treasuryv2.go", read("testdata/treasuryv2.go")),
@@ -308,6 +311,7 @@ func (f *upgradingFederation) audit(oldAddress string) {
 		txid  string
 		index uint32
 	}
+
 	var height int
 	call(&height, "getblockcount")
 	scriptOf := func(address string) string {
@@ -321,7 +325,9 @@ func (f *upgradingFederation) audit(oldAddress string) {
 	for _, order := range f.orders {
 		received[scriptOf(daemons.Payee(order.payoutID))] = nil
 	}
-	owned, oldScript := make(map[output]int64), scriptOf(oldAddress)
+
+	owned := make(map[output]int64)
+	oldScript := scriptOf(oldAddress)
 	for h := range height {
 		var hash string
 		call(&hash, "getblockhash", h+1)
@@ -340,11 +346,13 @@ func (f *upgradingFederation) audit(oldAddress string) {
 			}
 		}
 	}
+
 	for _, order := range f.orders {
 		if got := received[scriptOf(daemons.Payee(order.payoutID))]; !slices.Equal(got, []int64{order.amount}) {
 			t.Errorf("the chain pays %v sat for %s, want %d once", got, order.payoutID, order.amount)
 		}
 	}
+
 	var onChain int64
 	for _, value := range owned {
 		onChain += value
@@ -352,6 +360,7 @@ func (f *upgradingFederation) audit(oldAddress string) {
 	if onChain > daemons.PayeeAmount {
 		t.Errorf("the federation still holds %d sat, want at most %d", onChain, daemons.PayeeAmount)
 	}
+
 	f.Await("the ledger equals the chain", func(ctx context.Context, m *daemons.Member) error {
 		ledger, err := m.API.ListLedgerEntries(ctx, &pb.ListLedgerEntriesRequest{PageSize: 500})
 		var sum int64

@@ -42,15 +42,20 @@ func TestOnlyTheTrueAndCompleteHistoryVerifies(t *testing.T) {
 	ctx := t.Context()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
 	name := c.Replace("member1")
-	member, client := c.Member(name), c.Server(name).Client()
-	written := &verify.Files{Charter: must.Get(membership.ParseInvitation(string(must.Get(member.Invite(ctx))))).Charter}
+
+	member := c.Member(name)
+	client := c.Server(name).Client()
+	invitation := must.Get(membership.ParseInvitation(string(must.Get(member.Invite(ctx)))))
+	written := &verify.Files{Charter: invitation.Charter}
 	for _, listed := range must.Get(client.ListTransitions(ctx, &pb.ListTransitionsRequest{})).Transitions {
 		transition := must.Get(client.GetTransition(ctx, &pb.GetTransitionRequest{Name: listed.Name}))
 		written.Proofs = append(written.Proofs, must.Get(bond.DecodeProof(transition.Proof)))
 	}
-	dir, id := t.TempDir(), written.Charter.ID()
+	dir := t.TempDir()
+	id := written.Charter.ID()
 	wantError(t, "Write", written.Write(dir), nil)
 	wantError(t, "a second Write", written.Write(dir), nil)
+
 	check := func(id [32]byte, backend chain.Backend, change func(*verify.Files)) error {
 		files := must.Get(verify.ReadFiles(dir))
 		change(files)

@@ -42,7 +42,7 @@ var watchtowerSeed = flag.Uint64("seed", 0, "the seed of the moment at which the
 const (
 	willDelay, rungDelay = 120, 10
 
-	largeMiners, largeShare = 210, 23_800_000 // two pages
+	largeMiners, largeShare = 210, 23_800_000 // two batch outputs
 	smallMiners, smallShare = 100, 4000
 	dustShare               = 100
 	restShare               = 50*100_000_000 - largeMiners*largeShare - smallMiners*smallShare - dustShare
@@ -83,7 +83,8 @@ func TestOneWatchtowerPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *
 	for i, m := range d.members.Members {
 		d.awaitBalance(m, d.mirrors[i])
 	}
-	firstURL, secondURL := "http://"+kit.FreeAddress(t), "http://"+kit.FreeAddress(t)
+	firstURL := "http://" + kit.FreeAddress(t)
+	secondURL := "http://" + kit.FreeAddress(t)
 	first := d.startWatchtower("first", firstURL, d.node.Addr, 200*time.Millisecond, append(d.mirrors, secondURL))
 	d.awaitHealth(firstURL, `"problems":[]`)
 
@@ -95,7 +96,7 @@ func TestOneWatchtowerPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *
 	second := d.startWatchtower("second", secondURL, "127.0.0.1:1", time.Second, append(d.mirrors, firstURL))
 	shown := d.awaitBalance(second, secondURL)
 
-	// All pages exist soon after the last will has opened. Then each of their rungs gets its turn.
+	// All batch outputs exist soon after the last will has opened. Then each of their rungs becomes valid in turn.
 	const blocksAtOnce = rungDelay / 2
 	for d.height() < risenAt+willDelay+6*rungDelay {
 		d.mine(blocksAtOnce, freeScript)
@@ -119,22 +120,26 @@ func TestOneWatchtowerPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *
 	}
 }
 
-// newWatchtowerDrill founds a pool of four daemons, and waits for its address.
+// newWatchtowerDrill creates a pool of four daemons, and waits for its address.
 func newWatchtowerDrill(t *testing.T) *watchtowerDrill {
 	d := &watchtowerDrill{market: newMarket(t, "-prune=550", "-disablewallet"), shares: make(map[string]bitcoin.Sat)}
 	d.members = &daemons.Federation{T: t, Node: d.node}
 	d.mine(1, freeScript)
 
 	weights := map[string]bitcoin.Sat{
-		addressOf(witnessScript([]byte("rest"))): restShare, addressOf(witnessScript([]byte("dust"))): dustShare,
+		addressOf(witnessScript([]byte("rest"))): restShare,
+		addressOf(witnessScript([]byte("dust"))): dustShare,
 	}
 	for i := range largeMiners + smallMiners {
-		script, share := minerScript(i), bitcoin.Sat(largeShare)
+		script := minerScript(i)
+		share := bitcoin.Sat(largeShare)
 		if i >= largeMiners {
 			share = smallShare
 		}
-		d.shares[string(script)], weights[addressOf(script)] = share, share
+		d.shares[string(script)] = share
+		weights[addressOf(script)] = share
 	}
+
 	answer := must.Get(json.Marshal(map[string]any{"version": 1, "weights": weights}))
 	poolNode := filepath.Join(t.TempDir(), "pool-node")
 	if err := os.WriteFile(poolNode, fmt.Appendf(nil, "#!/bin/sh\necho '%s'\n", answer), 0o700); err != nil {
@@ -142,14 +147,17 @@ func newWatchtowerDrill(t *testing.T) *watchtowerDrill {
 	}
 
 	for _, name := range []string{"alice", "bob", "carol", "dave"} {
-		m, public := e2e.NewProcess(t, name), kit.FreeAddress(t)
+		m := e2e.NewProcess(t, name)
+		public := kit.FreeAddress(t)
 		m.Init(d.node, d.node.Addr, "--listen", e2e.FreeMultiaddr(t))
 		m.Configure("pool.source", `"command"`)
 		m.Configure("pool.command", strconv.Quote(poolNode))
 		m.Configure("pool.public", strconv.Quote(public))
-		d.members.Members, d.mirrors = append(d.members.Members, m), append(d.mirrors, "http://"+public)
+		d.members.Members = append(d.members.Members, m)
+		d.mirrors = append(d.mirrors, "http://"+public)
 	}
 	d.mirrors = slices.Clip(d.mirrors)
+
 	d.members.FoundByFiles("--pool", "--will-delay", fmt.Sprint(willDelay), "--pool-renewal", fmt.Sprint(willDelay-1),
 		"--rung-delay", fmt.Sprint(rungDelay))
 	d.members.Start()
@@ -160,6 +168,7 @@ func newWatchtowerDrill(t *testing.T) *watchtowerDrill {
 		}
 		return err
 	})
+
 	status, err := d.members.Members[0].API.GetStatus(t.Context(), new(pb.GetStatusRequest))
 	if err != nil {
 		t.Fatal(err)
@@ -220,27 +229,54 @@ func (d *watchtowerDrill) awaitMempool(count int) {
 // killAtMoment takes a second reward and the first payday through their steps, and kills all members within the step
 // that the seed chooses. It returns the time of their death.
 func (d *watchtowerDrill) killAtMoment(seed uint64) time.Time {
-	isPage := func(e pool.Entry) bool { return e.State == pool.Batch }
+	isBatch := func(e pool.Entry) bool { return e.State == pool.Batch }
 	mineOne := func() { d.mine(1, freeScript) }
 	steps := []struct {
 		name       string
 		span       time.Duration // somewhat more than the step takes on an idle machine
 		begin, end func()
 	}{
-		{"a second reward is credited", 2 * time.Second,
-			func() { d.mine(9, freeScript); d.findBlock() }, func() { d.awaitWills(2) }},
-		{"the first reward matures, and a payday is decided", 3 * time.Second,
-			func() { d.mine(coinbaseMaturity-10, freeScript) }, func() { d.awaitEntries("pages", 2, isPage) }},
-		{"the fan-out waits for watchtowers, and is signed", publishDelay + 2*time.Second,
-			func() {}, func() { d.awaitMempool(1) }},
-		{"the fan-out confirms, and the pages are signed", 2 * time.Second, mineOne, func() { d.awaitMempool(2) }},
-		{"the pages confirm", 2 * time.Second, mineOne, nil},
+		{
+			name: "a second reward is credited",
+			span: 2 * time.Second,
+			begin: func() {
+				d.mine(9, freeScript)
+				d.findBlock()
+			},
+			end: func() { d.awaitWills(2) },
+		},
+		{
+			name:  "the first reward matures, and a payday is decided",
+			span:  3 * time.Second,
+			begin: func() { d.mine(coinbaseMaturity-10, freeScript) },
+			end:   func() { d.awaitEntries("batch outputs", 2, isBatch) },
+		},
+		{
+			name:  "the fan-out waits for watchtowers, and is signed",
+			span:  publishDelay + 2*time.Second,
+			begin: func() {},
+			end:   func() { d.awaitMempool(1) },
+		},
+		{
+			name:  "the fan-out confirms, and the batches are signed",
+			span:  2 * time.Second,
+			begin: mineOne,
+			end:   func() { d.awaitMempool(2) },
+		},
+		{
+			name:  "the batches confirm",
+			span:  2 * time.Second,
+			begin: mineOne,
+		},
 	}
-	last, random := int(seed%uint64(len(steps))), rand.New(rand.NewPCG(seed, 0))
+
+	last := int(seed % uint64(len(steps)))
+	random := rand.New(rand.NewPCG(seed, 0))
 	for _, step := range steps[:last] {
 		step.begin()
 		step.end()
 	}
+
 	delay := time.Duration(random.Int64N(int64(steps[last].span)))
 	d.t.Logf("the members die %v into the step in which %s", delay.Round(time.Millisecond), steps[last].name)
 	steps[last].begin()
@@ -249,6 +285,7 @@ func (d *watchtowerDrill) killAtMoment(seed uint64) time.Time {
 	for _, m := range d.members.Members {
 		m.Kill()
 	}
+
 	if random.IntN(2) == 0 {
 		d.t.Log("one more block takes what they have sent")
 		mineOne()
@@ -265,14 +302,18 @@ func (d *watchtowerDrill) raiseFees() {
 	coinbase := d.node.Block(d.t, hash).Transactions[0]
 	source := freeUTXO{wire.OutPoint{Hash: coinbase.TxHash()}, bitcoin.Sat(coinbase.TxOut[0].Value)}
 	split := source.spend(2, tenfold, repeatOutput(count, value, freeScript)...)
+
 	d.price = tenfold
 	d.mine(max(0, 1+coinbaseMaturity-int(d.height())), freeScript)
 	d.submit("the third parties' UTXOs", split)
 	d.mine(1, freeScript)
-	for i, txid := uint32(0), split.TxHash(); i < count; i++ {
+	txid := split.TxHash()
+	for i := range uint32(count) {
 		d.spare = append(d.spare, freeUTXO{wire.OutPoint{Hash: txid, Index: i}, value})
 	}
-	d.t.Logf("the mempool now requires %d sat/vB", d.spikeFees(tenfold))
+
+	floor := d.spikeFees(tenfold)
+	d.t.Logf("the mempool now requires %d sat/vB", floor)
 }
 
 func (d *watchtowerDrill) startWatchtower(
@@ -330,6 +371,7 @@ func (d *watchtowerDrill) awaitBalance(wt *daemons.Member, url string) (covered 
 		if covered == 0 {
 			return errors.Join(errors.New("no will covers it"), report.Err())
 		}
+
 		output, err := wt.Try("verify", "balance", miner, "--mirror", url, "--federation", d.id.String())
 		if !strings.Contains(output, "passed") || (err != nil && report.Err() == nil) {
 			return errors.Join(fmt.Errorf("verify balance prints:\n%s", output), err)
@@ -353,6 +395,7 @@ func (d *watchtowerDrill) wantPaidOnce(least int) {
 			}
 		}
 	}
+
 	paid := len(payments[string(minerScript(0))])
 	if paid < least || paid > d.rewards {
 		d.t.Fatalf("the first miner was paid for %d of %d rewards, want at least %d", paid, d.rewards, least)
@@ -363,6 +406,7 @@ func (d *watchtowerDrill) wantPaidOnce(least int) {
 			d.t.Fatalf("%s got %v, want %d payments of nearly %d sat", addressOf([]byte(script)), got, paid, share)
 		}
 	}
+
 	d.t.Logf("%d miners were paid once for %d of %d rewards; a large miner got %v, and a small miner %v",
 		len(d.shares), paid, d.rewards, payments[string(minerScript(0))], payments[string(minerScript(largeMiners))])
 }

@@ -12,16 +12,19 @@ import (
 func TestWaysAreOrdered(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	for range 60 {
-		n, b := 5+rng.IntN(8), rng.IntN(4)
+		n := 5 + rng.IntN(8)
+		b := rng.IntN(4)
 		g := randomGraph(n, 2+rng.Float64()*4, rng)
 		faulty := make([]bool, n)
 		for _, v := range rng.Perm(n)[:b] {
 			faulty[v] = true
 		}
+
 		var by [ways][][]bool
 		for way := range ways {
 			by[way] = reaches(g, faulty, b, way)
 		}
+
 		kappa := g.connectivity()
 		for p := range n {
 			for q := range n {
@@ -73,7 +76,8 @@ func TestFalseLinks(t *testing.T) {
 	if level.AtLeast(level.Long) {
 		o = GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4, 6, 8}, Faulty: []int{1, 2, 3}, Runs: 10}
 	}
-	wide, cut, weaker := 0, 0, 0
+
+	var wide, cut, weaker int
 	for _, row := range FalseLinks(o, nil).Rows {
 		if row.Flood != row.Connected {
 			t.Errorf("%+v: the flood reaches %v of pairs, honest members connect %v", row, row.Flood, row.Connected)
@@ -84,6 +88,7 @@ func TestFalseLinks(t *testing.T) {
 		if row.Path > row.Paths || row.Paths > row.Flood {
 			t.Errorf("%+v: a later attempt reaches fewer pairs", row)
 		}
+
 		wide += row.Wide
 		if row.Connected < 1 {
 			cut++
@@ -92,6 +97,7 @@ func TestFalseLinks(t *testing.T) {
 			weaker++
 		}
 	}
+
 	if wide == 0 || cut == 0 || weaker == 0 {
 		t.Errorf("%d pairs with b+1 routes, %d rows with a cut, %d where one-sided links harm; want some of each",
 			wide, cut, weaker)
@@ -107,17 +113,22 @@ func TestCost(t *testing.T) {
 			t.Errorf("the same seed gives %+v and %+v", row, all[i])
 		}
 	}
+
 	by := map[string]CostRow{}
 	for _, row := range all {
 		if row.Members == 7 {
 			by[row.Topology] = row
 		}
 	}
+
 	// SEND, ECHO and READY each cross one link of 20 ms.
 	if by["direct"].Latency != 60 {
 		t.Errorf("latency over direct links = %d ms, want 60", by["direct"].Latency)
 	}
-	if !(by["direct"].Bytes < by["mesh"].Bytes && by["mesh"].Latency < by["line"].Latency) {
-		t.Errorf("costs = %+v, want fewer bytes direct than in a mesh, and a mesh faster than a line", by)
+	if direct, mesh := by["direct"].Bytes, by["mesh"].Bytes; direct >= mesh {
+		t.Errorf("direct links take %v bytes, want fewer than the %v of a mesh", direct, mesh)
+	}
+	if mesh, line := by["mesh"].Latency, by["line"].Latency; mesh >= line {
+		t.Errorf("a mesh takes %v ms, want less than the %v of a line", mesh, line)
 	}
 }

@@ -53,9 +53,12 @@ var layers = map[string]layer{
 		"internal/member/datadir/keystore"},
 
 	// The basic protocols do not import each other. A protocol that composes other protocols lists them.
-	"protocols":            {pure: true, imports: machine},
-	"protocols/channels":   {pure: true, imports: machine + "protocols/acked protocols/overlay protocols/sealed"},
-	"protocols/evidence":   {pure: true, imports: application + "protocols/consensus protocols/echo protocols/frost/..."},
+	"protocols":          {pure: true, imports: machine},
+	"protocols/channels": {pure: true, imports: machine + "protocols/acked protocols/overlay protocols/sealed"},
+	"protocols/evidence": {
+		pure:    true,
+		imports: application + "protocols/consensus protocols/echo protocols/frost/...",
+	},
 	"protocols/replica":    {pure: true, imports: application + "protocols/consensus"},
 	"protocols/membership": {pure: true, imports: application + "protocols/evidence protocols/membership"},
 
@@ -64,8 +67,11 @@ var layers = map[string]layer{
 	"internal/modules/keys": {pure: true, imports: application +
 		"bitcoin protocols/echo protocols/evidence protocols/frost/... protocols/membership"},
 	"internal/modules/chainstate": {pure: true, imports: application + modules("blobmap keys") + "bitcoin"},
-	"internal/modules/wallet":     {pure: true, imports: application + modules("blobmap chainstate keys pause") + "bitcoin"},
-	"internal/modules/policy":     {pure: true, imports: application + "bitcoin"},
+	"internal/modules/wallet": {
+		pure:    true,
+		imports: application + modules("blobmap chainstate keys pause") + "bitcoin",
+	},
+	"internal/modules/policy": {pure: true, imports: application + "bitcoin"},
 	"internal/modules/treasury": {pure: true, imports: application + modules("blobmap chainstate policy wallet") +
 		"bitcoin"},
 	"internal/modules/bonds": {pure: true, imports: application + modules("blobmap chainstate keys wallet") +

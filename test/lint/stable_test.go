@@ -84,7 +84,8 @@ func loadPublic(t *testing.T) map[string]*types.Package {
 		}
 	})
 	list := exec.Command("go", "list", "-export", "-f", "{{.ImportPath}} {{.Export}}")
-	list.Dir, list.Stderr = root, t.Output()
+	list.Dir = root
+	list.Stderr = t.Output()
 	for dir := range packages {
 		list.Args = append(list.Args, "./"+dir)
 	}

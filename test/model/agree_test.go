@@ -12,7 +12,7 @@ import (
 )
 
 // The bounds within which agree.pml is searched. One search with all of them would be too large, so rounds and
-// committees are searched separately. STALE_UNLOCK needs three rounds, and the rules of the switch need two slots.
+// committees are searched separately. STALE_UNLOCK needs three rounds, and the rules of the handover need two slots.
 const (
 	threeRounds  = "-DSLOTS=1 -DROUNDS=3"
 	twoRounds    = "-DSLOTS=1 -DROUNDS=2"

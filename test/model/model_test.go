@@ -43,16 +43,24 @@ var rows = []row{
 	{what: "the same without reductions of the model", flags: "-DDIRECT -DDEALER=0 -DNOREDUCE", states: 2304370},
 	{what: "overlay, two routes, Byzantine dealer", flags: "", states: 8948086},
 	{what: "overlay, two routes, honest dealer", flags: "-DDEALER=0", states: 1829128},
-	{what: "overlay, two routes, two relay steps, honest dealer", flags: "-DDEALER=0 -DHOPS=2",
-		cc: "-DHC4", heavy: true, states: 101178330},
+	{
+		what:   "overlay, two routes, two relay steps, honest dealer",
+		flags:  "-DDEALER=0 -DHOPS=2",
+		cc:     "-DHC4",
+		heavy:  true,
+		states: 101178330,
+	},
 	{what: "overlay, one route, through the Byzantine forwarder: safety", flags: "-DKAPPA=1 -DNOTOT", states: 645728},
 	{what: "the same, honest dealer: safety", flags: "-DKAPPA=1 -DDEALER=0 -DNOTOT", states: 75718},
 	{what: "overlay, one route: totality", flags: "-DKAPPA=1", broken: "totality"},
 	{what: "no end-to-end authentication, two routes: safety", flags: "-DAUTH=0 -DNOTOT", broken: "agreement"},
 	{what: "the same, honest dealer: safety", flags: "-DAUTH=0 -DDEALER=0 -DNOTOT", broken: "agreement"},
 	{what: "frames of an earlier broadcast count: safety", flags: "-DSTALE -DDEALER=0 -DNOTOT", broken: "agreement"},
-	{what: "no replay window, messages counted, not senders: safety", flags: "-DCOUNTDUP -DNOTOT -DKAPPA=1 -DNOVOTES",
-		broken: "agreement"},
+	{
+		what:   "no replay window, messages counted, not senders: safety",
+		flags:  "-DCOUNTDUP -DNOTOT -DKAPPA=1 -DNOVOTES",
+		broken: "agreement",
+	},
 	{what: "n = 3, f = 1", flags: "-DH=2", broken: "totality", quick: true},
 	{what: "n = 3, f = 1: safety", flags: "-DH=2 -DNOTOT", states: 4022},
 	{what: "ECHO quorum one too small", flags: "-DECHOQ=2", broken: "totality"},
@@ -82,6 +90,7 @@ func TestModel(t *testing.T) {
 				if !r.heavy {
 					t.Parallel()
 				}
+
 				res := search(t, t.TempDir(), r.flags, r.cc, false)
 				t.Logf("%d states, %q", res.states, res.broken)
 				if res.broken != r.broken {
@@ -110,11 +119,13 @@ func TestProjection(t *testing.T) {
 				search(t, dir, d.flags+flags+" -DPROJ", "", true)
 				return projection(t, dir)
 			}
+
 			direct, directEnds := project("-DDIRECT")
 			one, oneEnds := project("-DKAPPA=1")
 			if len(direct) < 50 || len(directEnds) == 0 {
 				t.Errorf("%d reachable, %d ends: the projection is broken", len(direct), len(directEnds))
 			}
+
 			two, twoEnds := project("-DKAPPA=2")
 			if !slices.Equal(direct, two) || !slices.Equal(directEnds, twoEnds) {
 				t.Errorf("two routes: %d reachable, %d ends; point to point: %d, %d",
@@ -131,12 +142,19 @@ func TestProjection(t *testing.T) {
 	}
 }
 
-// TestQuorums: the model's quorums are those of the code.
+// TestQuorums checks that the model's quorums are those of the code.
 func TestQuorums(t *testing.T) {
-	e, a, d := protocols.EchoQuorum(4), protocols.ReadyAmplification(4), protocols.DeliveryQuorum(4)
-	if e != (4+1)/2+1 || a != 1+1 || d != 2*1+1 {
-		t.Errorf("the code's quorums for n = 4 are %d, %d, %d", e, a, d)
+	const n, f = 4, 1
+	if got, want := protocols.EchoQuorum(n), (n+f)/2+1; got != want {
+		t.Errorf("EchoQuorum(%d) = %d, want %d", n, got, want)
 	}
+	if got, want := protocols.ReadyAmplification(n), f+1; got != want {
+		t.Errorf("ReadyAmplification(%d) = %d, want %d", n, got, want)
+	}
+	if got, want := protocols.DeliveryQuorum(n), 2*f+1; got != want {
+		t.Errorf("DeliveryQuorum(%d) = %d, want %d", n, got, want)
+	}
+
 	source, err := os.ReadFile("bracha.pml")
 	if err != nil {
 		t.Fatal(err)
@@ -170,6 +188,7 @@ var (
 func search(t *testing.T, dir, flags, cc string, all bool) result {
 	t.Helper()
 	spin(t, dir, flags+" -a")
+
 	// Below level long the searches are short, so an optimising compiler would cost more than it saves.
 	optimisation := level.Pick("-O0", "-O0", "-O2")
 	args := append([]string{optimisation, "-w", "-DSAFETY", "-DVECTORSZ=2048", "-DMEMLIM=8000", "-o", "pan", "pan.c"},
@@ -178,6 +197,7 @@ func search(t *testing.T, dir, flags, cc string, all bool) result {
 		args = append(args, "-DCOLLAPSE")
 	}
 	command(t, dir, "cc", args...)
+
 	pan := []string{"-m200000", "-w22"}
 	if all {
 		pan = append(pan, "-c0")
@@ -186,6 +206,7 @@ func search(t *testing.T, dir, flags, cc string, all bool) result {
 	if what := incomplete.FindString(out); what != "" {
 		t.Fatalf("the search is not complete: %s", what)
 	}
+
 	var res result
 	m := statesLine.FindStringSubmatch(out)
 	if m == nil {
@@ -196,6 +217,7 @@ func search(t *testing.T, dir, flags, cc string, all bool) result {
 		t.Fatal(err)
 	}
 	res.states = int(states)
+
 	if m := assertionLine.FindStringSubmatch(out); m != nil {
 		for _, v := range verdicts {
 			if strings.Contains(m[1], v.text) {

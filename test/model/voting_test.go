@@ -51,7 +51,9 @@ func wantMapped(t *testing.T, model, text, folder string) {
 	tableRow := regexp.MustCompile("(?m)^\\| (.+) \\| [AR]\\d+ \\| .+ \\| `(\\S+\\.go)`, `(\\w+)` \\| `(.+)` \\|$")
 	mapped := make(map[string]bool)
 	for _, cells := range tableRow.FindAllStringSubmatch(text, -1) {
-		file, function, quote := cells[2], cells[3], strings.ReplaceAll(cells[4], `\|`, "|")
+		file := cells[2]
+		function := cells[3]
+		quote := strings.ReplaceAll(cells[4], `\|`, "|")
 		declaration := regexp.MustCompile(`(?ms)^func (\([^)]*\) )?` + function + `\(.*?^}`)
 		if !strings.Contains(declaration.FindString(readFile(t, folder+file)), quote) {
 			t.Errorf("%s in %s does not contain %q: compare it with %s, and update %s",

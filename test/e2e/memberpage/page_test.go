@@ -43,13 +43,14 @@ func newPageOf(t *testing.T, names []string, options ...frostfedtest.Option) pag
 	level.Need(t, level.CI)
 	address := kit.FreeAddress(t)
 	serve := frostfedtest.WithServer(func(name string, cfg *server.Config) {
-		cfg.Socket, cfg.PageFiles = true, web.Member()
+		cfg.Socket = true
+		cfg.PageFiles = web.Member()
 		if name == "alice" {
 			cfg.Page = address
 		}
 	})
 	cluster := frostfedtest.NewCluster(t, len(names), append(options, serve, frostfedtest.WithNames(names...))...)
-	return page{browser.New(t), t, cluster}
+	return page{Browser: browser.New(t), t: t, cluster: cluster}
 }
 
 // newLink starts a session at a member, and returns its link.

@@ -34,7 +34,8 @@ func TestOperatorAnswersRequestsToSign(t *testing.T) {
 	}
 	bob := p.cluster.Server("bob").Client()
 	open := func(r *pb.SigningRequest) string {
-		r.Key, r.Context = "keys/bridge", []byte("<b>order 12</b>\u202e")
+		r.Key = "keys/bridge"
+		r.Context = []byte("<b>order 12</b>\u202e")
 		created, err := bob.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{SigningRequest: r})
 		p.check("open a request", err)
 		return created.Name

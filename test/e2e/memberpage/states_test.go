@@ -34,6 +34,7 @@ func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 	p.AwaitText("Healthy.", "4 of 4 online", "orders", "Recovery file", "regtest")
 	p.WantNoText("Balance", "Ledger", "Payouts", "treasury/") // this federation holds no bitcoin
 	p.CheckLayout("without-bitcoin")
+
 	api := p.cluster.Server("alice").Client()
 	payload := &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: make([]byte, 32)}}
 	r := &pb.SigningRequest{Key: "keys/orders", Payload: payload}
@@ -41,6 +42,7 @@ func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 	p.check("request a signature", err)
 	r, err = api.WaitSigningRequest(t.Context(), &pb.WaitSigningRequestRequest{Name: r.Name})
 	p.check("sign", err)
+
 	p.Click("orders")
 	p.AwaitText("Public key", "tr(", "Signed", hex.EncodeToString(r.Result))
 	p.CheckLayout("key")
@@ -69,14 +71,20 @@ func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 		return &pb.Member{Name: name, DisplayName: name, Role: pb.Role_ROLE_MEMBER, Reachability: r}
 	}
 	nodes := []*pb.Member{
-		node("alice", pb.Member_REACHABILITY_SELF), node("bob", pb.Member_REACHABILITY_DIRECT),
-		node("carol", pb.Member_REACHABILITY_FORWARDED), node("dave", pb.Member_REACHABILITY_DIRECT),
+		node("alice", pb.Member_REACHABILITY_SELF),
+		node("bob", pb.Member_REACHABILITY_DIRECT),
+		node("carol", pb.Member_REACHABILITY_FORWARDED),
+		node("dave", pb.Member_REACHABILITY_DIRECT),
 	}
-	nodes[2].Forwarders, nodes[3].Connection = ref("bob"), &pb.Connection{Path: pb.Connection_PATH_RELAYED}
+	nodes[2].Forwarders = ref("bob")
+	nodes[3].Connection = &pb.Connection{Path: pb.Connection_PATH_RELAYED}
 	p.overlay("ListMembers", &pb.ListMembersResponse{Members: nodes})
 	p.overlay("GetStatus", &pb.Status{Self: ref("alice")[0], Diagnoses: []*pb.Diagnosis{{
-		Level: pb.Diagnosis_LEVEL_PROBLEM, Kind: "stalled", Members: ref("bob"),
-		Cause: "the log stands still", Action: "the operator of bob must run 'frostfed status'",
+		Level:   pb.Diagnosis_LEVEL_PROBLEM,
+		Kind:    "stalled",
+		Members: ref("bob"),
+		Cause:   "the log stands still",
+		Action:  "the operator of bob must run 'frostfed status'",
 	}}})
 	p.AwaitText("online, not voting", "2 of 4 voting", "through bob", "by a relay")
 	p.await(`['direct', 'relayed', 'forwarded', 'idle'].every(c => document.querySelector('.routes > svg .' + c))`)
@@ -169,7 +177,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	rest.GetCreatePayout().Order.RestAddress = address(t, 9)
 	rest.GetCreatePayout().Order.Context = []byte(markup)
 	all := []*pb.Proposal{rest}
-	for _, text := range []string{
+	changes := []string{
 		`admitMember: {card: "frostcard1:xyz", replaces: "members/x"}`,
 		`closePool: {}`,
 		`closeFederation: {reserveAddress: "bcrt1qxyz"}`,
@@ -186,22 +194,29 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		`raiseAddressQuota: {gapLimit: 5000, unpaid: 2000}`,
 		`sweep: {outpoints: ["` + txid + `:0"], feeSat: 400}`,
 		`payday: {height: 100, payeeCount: 907, amountSat: 312500000}`,
-	} {
+	}
+	for _, text := range changes {
 		all = append(all, parseProposal(t, text))
 	}
 	missing := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields().Len() - len(all)
 	if missing != 0 {
 		t.Errorf("the test lacks %d kinds of proposals", missing)
 	}
+
 	for i, proposal := range all {
-		proposal.Name, proposal.AwaitsOperator = "proposals/"+strconv.Itoa(i+1), true
+		proposal.Name = "proposals/" + strconv.Itoa(i+1)
+		proposal.AwaitsOperator = true
 		proposal.Author = &pb.MemberRef{Name: "members/y", DisplayName: "bob"}
 	}
-	rest.Author, rest.YesVoters = hostile, []*pb.MemberRef{hostile}
+	rest.Author = hostile
+	rest.YesVoters = []*pb.MemberRef{hostile}
 	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all})
 	p.overlay("ListMembers", &pb.ListMembersResponse{Members: []*pb.Member{{
-		Name: hostile.Name, DisplayName: hostile.DisplayName, Role: pb.Role_ROLE_LEAVING,
-		Causes: []pb.Member_Cause{pb.Member_CAUSE_CHEATED}, Reachability: pb.Member_REACHABILITY_SILENT,
+		Name:         hostile.Name,
+		DisplayName:  hostile.DisplayName,
+		Role:         pb.Role_ROLE_LEAVING,
+		Causes:       []pb.Member_Cause{pb.Member_CAUSE_CHEATED},
+		Reachability: pb.Member_REACHABILITY_SILENT,
 	}}})
 	p.AwaitText("17 proposals wait for you.", "Pay “"+markup+"”", "all the rest of the treasury", "lacks this version",
 		"Not verified")
@@ -237,7 +252,8 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 // parseProposal reads the fields of a proposal in JSON whose keys have no quotes.
 func parseProposal(t *testing.T, fields string) *pb.Proposal {
 	t.Helper()
-	proposal, quoted := new(pb.Proposal), regexp.MustCompile(`(\w+): `).ReplaceAllString(fields, `"$1": `)
+	proposal := new(pb.Proposal)
+	quoted := regexp.MustCompile(`(\w+): `).ReplaceAllString(fields, `"$1": `)
 	if err := protojson.Unmarshal([]byte("{"+quoted+"}"), proposal); err != nil {
 		t.Fatalf("parse %s: %v", fields, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/flood"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // One of seven members sends as many valid frames as forwarders grant it. The others have uplinks of 1 Mbit/s. Bob and
@@ -19,8 +20,8 @@ import (
 func TestFloodingMemberDoesLittleHarm(t *testing.T) {
 	level.Need(t, level.Long)
 	f := newFederation(t, "faulty", false, onServers("alice", "bob", "carol", "dave", "erin", "frank", "mallory"))
-	f.must(f.lab.Cut("bob", "carol"))
-	f.must(f.lab.Cut("carol", "bob"))
+	must.Do(f.T, f.lab.Cut("bob", "carol"))
+	must.Do(f.T, f.lab.Cut("carol", "bob"))
 	f.initSigners()
 	for _, m := range f.Members {
 		m.Configure("no_relay", "true")
@@ -70,7 +71,8 @@ func (f *federation) meanRate(window time.Duration) int64 {
 		}
 		return bytes
 	}
-	before, since := sent(), time.Now()
+	before := sent()
+	since := time.Now()
 	repeat.Pause(f.T.Context(), window)
 	return (sent() - before) / int64(len(f.Members)) / time.Since(since).Milliseconds()
 }
@@ -116,7 +118,7 @@ func (f *federation) wantOnlyMalloryBlamed() {
 	isHonest := func(m *pb.MemberRef) bool { return m.DisplayName != "mallory" }
 	for _, m := range f.Members {
 		status, err := m.API.GetStatus(f.T.Context(), new(pb.GetStatusRequest))
-		f.must(err)
+		must.Do(f.T, err)
 		for _, d := range status.Diagnoses {
 			if d.Level != pb.Diagnosis_LEVEL_OK && slices.ContainsFunc(d.Members, isHonest) {
 				f.T.Errorf("%s blames an honest member: %s: %s", m.Name, d.Kind, d.Cause)

@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (
@@ -64,7 +65,7 @@ func newFederationAt(t *testing.T, name string, v6 bool, sites []Site, servers .
 
 	f := &federation{Federation: &daemons.Federation{T: t}, lab: newLab(t, name, oneWay, sites...), v6: v6}
 	scratch, err := os.MkdirTemp(os.Getenv(scratchEnv), name) // it is kept after a failure
-	f.must(err)
+	must.Do(f.T, err)
 	f.scratch = scratch
 	backbone := f.lab.Backbone
 	f.Node = &kit.Bitcoin{
@@ -85,13 +86,6 @@ func newFederationAt(t *testing.T, name string, v6 bool, sites []Site, servers .
 		}
 	}
 	return f
-}
-
-func (f *federation) must(err error) {
-	f.T.Helper()
-	if err != nil {
-		f.T.Fatal(err)
-	}
 }
 
 func (f *federation) member(name string) *daemons.Member {
@@ -179,7 +173,12 @@ func (f *federation) await(what string, wanted func(link) bool) {
 	f.Await(what, func(ctx context.Context, m *daemons.Member) error {
 		list, err := m.API.ListMembers(ctx, new(pb.ListMembersRequest))
 		for _, other := range list.GetMembers() {
-			l := link{m.Name, other.DisplayName, other.Connection, other.Reachability == pb.Member_REACHABILITY_DIRECT}
+			l := link{
+				from:       m.Name,
+				to:         other.DisplayName,
+				Connection: other.Connection,
+				answers:    other.Reachability == pb.Member_REACHABILITY_DIRECT,
+			}
 			// After a relay has stalled, the members bypass even a new circuit for ten minutes.
 			l.answers = l.answers || (l.isRelayed() && other.Reachability == pb.Member_REACHABILITY_FORWARDED)
 			if l.from != l.to && !wanted(l) {

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/flood"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // flooderEnv names a member's data folder. It makes the test program run a flooder in place of the tests.
@@ -29,11 +30,11 @@ func (f *federation) startFlooder(m *daemons.Member) (order func(flood.Kind)) {
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Env = []string{flooderEnv + "=" + m.Dir}
 	orders, err := cmd.StdinPipe()
-	f.must(err)
+	must.Do(f.T, err)
 	m.Launch(cmd)
 	return func(kind flood.Kind) {
 		_, err := fmt.Fprintln(orders, kind)
-		f.must(err)
+		must.Do(f.T, err)
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
@@ -110,11 +111,12 @@ func TestDaemonPaysUnderFloodsOfStrangers(t *testing.T) {
 	alice.Run("open", "--json")
 	f.member("dave").Kill()
 	f.Pay("before")
-	memory, before := peakMB(alice), cpu(alice)
+	memory := peakMB(alice)
+	before := cpu(alice)
 
 	at, _ := f.addresses("alice")
 	victim, err := peer.AddrInfoFromString(at + "/p2p/" + alice.PeerID().String())
-	f.must(err)
+	must.Do(f.T, err)
 	s := &strangers{ctx: t.Context(), victim: *victim}
 	t.Cleanup(s.running.Wait)
 	hugeRequest := append(binary.AppendUvarint(nil, 4<<20-1), make([]byte, 100<<10)...)
@@ -142,7 +144,7 @@ func TestDaemonPaysUnderFloodsOfStrangers(t *testing.T) {
 	page := "https://" + strings.Split(at, "/")[2] + ":9473"
 	for _, url := range []string{"http://" + ports["metrics"] + "/readyz", page} {
 		answer, err := (&http.Client{Transport: transport, Timeout: kit.Patience}).Get(url)
-		f.must(err)
+		must.Do(f.T, err)
 		answer.Body.Close()
 		if answer.StatusCode != http.StatusOK {
 			t.Errorf("%s answers %s, want OK", url, answer.Status)

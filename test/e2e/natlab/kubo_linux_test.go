@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // circuitLifetime is the time after which a stock relay ends a circuit. It also ends a circuit after 128 KiB.
@@ -43,15 +44,16 @@ func needKubo(t *testing.T) {
 // startKubo starts a node with a key of the type rsa or ed25519. The node enters the DHT at the bootstrap nodes.
 func (f *federation) startKubo(site, keyType string, bootstrap ...*kubo) *kubo {
 	f.T.Helper()
-	dir, host := filepath.Join(f.scratch, site), f.lab.Host(site)
+	dir := filepath.Join(f.scratch, site)
+	host := f.lab.Host(site)
 	command := func(args ...string) *exec.Cmd {
 		cmd := exec.Command("ipfs", args...)
 		cmd.Env = []string{"IPFS_PATH=" + dir, "IPFS_TELEMETRY=off"}
 		return cmd
 	}
-	f.must(host.run(command("init", "--empty-repo", "--algorithm", keyType)))
+	must.Do(f.T, host.run(command("init", "--empty-repo", "--algorithm", keyType)))
 	id, err := configureKubo(filepath.Join(dir, "config"), bootstrap)
-	f.must(err)
+	must.Do(f.T, err)
 	k := &kubo{
 		id:      id,
 		tcp:     fmt.Sprintf("/ip4/%s/tcp/4001/p2p/%s", host.V4, id),
@@ -139,7 +141,7 @@ func (f *federation) payMany(payoutID string) {
 		approvals.Go(func() { _, errs[i] = m.API.Approve(ctx, request) })
 	}
 	approvals.Wait()
-	f.must(errors.Join(errs...))
+	must.Do(f.T, errors.Join(errs...))
 	f.Confirm(payoutID)
 }
 
@@ -151,7 +153,7 @@ func TestFiveMembersAtHomeNeedOnlyStockKubo(t *testing.T) {
 	f := newFederation(t, "home", false, map[string]Access{
 		"alice": Preserving, "bob": Remapping, "carol": Symmetric, "dave": Symmetric, "erin": Preserving,
 	}, "kubo1", "kubo2", "kubo3", "kubo4")
-	f.must(f.lab.AllowOnly("erin", 443, rpcPort))
+	must.Do(f.T, f.lab.AllowOnly("erin", 443, rpcPort))
 	first := f.startKubo("kubo1", "rsa")
 	kubos := []*kubo{first}
 	for _, site := range []string{"kubo2", "kubo3", "kubo4"} {
@@ -190,7 +192,7 @@ func TestFiveMembersAtHomeNeedOnlyStockKubo(t *testing.T) {
 	for _, m := range f.Members {
 		m.Kill()
 	}
-	f.must(f.lab.Renumber("alice"))
+	must.Do(f.T, f.lab.Renumber("alice"))
 	f.Start()
 	f.await("all are connected after all have restarted", link.isUp)
 	f.step("they pay again", func() { f.Pay("second") })
@@ -233,7 +235,7 @@ func TestMembersStayConnectedBeyondTheLifetimeOfAStockCircuit(t *testing.T) {
 	f.Pay("after-two-minutes")
 	for _, m := range f.Members {
 		log, err := os.ReadFile(m.Process.Log)
-		f.must(err)
+		must.Do(f.T, err)
 		if bytes.Contains(log, []byte("member down")) || bytes.Contains(log, []byte("relay failed")) {
 			t.Errorf("%s has lost the other member or blamed the relay, want a renewed circuit:\n%s", m.Name, log)
 		}

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // claim is the expected behaviour of a kind of access.
@@ -16,13 +18,16 @@ type claim struct {
 }
 
 var claims = []claim{
-	{Public, Behaviour{EndpointIndependent, EndpointIndependent, true}},
-	{Firewall, Behaviour{EndpointIndependent, AddressAndPortDependent, true}},
-	{Preserving, Behaviour{EndpointIndependent, AddressAndPortDependent, true}},
-	{Remapping, Behaviour{EndpointIndependent, AddressAndPortDependent, false}},
-	{FullCone, Behaviour{EndpointIndependent, EndpointIndependent, false}},
-	{Symmetric, Behaviour{AddressAndPortDependent, AddressAndPortDependent, false}},
+	{Public, Behaviour{Mapping: EndpointIndependent, Filtering: EndpointIndependent, KeepsPort: true}},
+	{Firewall, Behaviour{Mapping: EndpointIndependent, Filtering: AddressAndPortDependent, KeepsPort: true}},
+	{Preserving, Behaviour{Mapping: EndpointIndependent, Filtering: AddressAndPortDependent, KeepsPort: true}},
+	{Remapping, Behaviour{Mapping: EndpointIndependent, Filtering: AddressAndPortDependent}},
+	{FullCone, Behaviour{Mapping: EndpointIndependent, Filtering: EndpointIndependent}},
+	{Symmetric, Behaviour{Mapping: AddressAndPortDependent, Filtering: AddressAndPortDependent}},
 }
+
+// dualStack returns a site that has the same access over IPv4 and IPv6.
+func dualStack(name string, access Access) Site { return Site{Name: name, V4: access, V6: access} }
 
 var families = []struct {
 	name string
@@ -32,18 +37,23 @@ var families = []struct {
 // TestAccess checks that each kind of access behaves as expected.
 func TestAccess(t *testing.T) {
 	t.Parallel()
-	sites := []Site{{"one", Public, Public}, {"two", Public, Public}}
+	sites := []Site{dualStack("one", Public), dualStack("two", Public)}
 	for _, c := range claims {
-		sites = append(sites, Site{"at-" + string(c.access), c.access, c.access})
+		sites = append(sites, dualStack("at-"+string(c.access), c.access))
 	}
 	l := newLab(t, "access", time.Millisecond, sites...)
+	probes := []struct {
+		name string
+		run  func(site, first, second string, v6 bool) (Behaviour, error)
+	}{
+		{"UDP", l.ProbeUDP},
+		{"TCP", l.ProbeTCP},
+	}
+
 	var all sync.WaitGroup
 	for _, c := range claims {
 		for _, family := range families {
-			for _, probe := range []struct {
-				name string
-				run  func(site, first, second string, v6 bool) (Behaviour, error)
-			}{{"UDP", l.ProbeUDP}, {"TCP", l.ProbeTCP}} {
+			for _, probe := range probes {
 				all.Go(func() {
 					got, err := probe.run("at-"+string(c.access), "one", "two", family.v6)
 					if err != nil {
@@ -56,6 +66,7 @@ func TestAccess(t *testing.T) {
 		}
 	}
 	all.Wait()
+
 	for _, c := range claims {
 		t.Logf("%-10s  mapping %-26s  filtering %-26s  keeps port %v",
 			c.access, c.is.Mapping, c.is.Filtering, c.is.KeepsPort)
@@ -74,13 +85,14 @@ func punchable(a, b Behaviour) bool {
 // TestPunch checks with plain sockets which pairs can connect over TCP. That is the best that libp2p can achieve.
 func TestPunch(t *testing.T) {
 	t.Parallel()
-	sites := []Site{{"witness", Public, Public}}
+	sites := []Site{dualStack("witness", Public)}
 	for _, c := range claims {
 		for _, side := range []string{"a-", "b-"} {
-			sites = append(sites, Site{side + string(c.access), c.access, c.access})
+			sites = append(sites, dualStack(side+string(c.access), c.access))
 		}
 	}
 	l := newLab(t, "punch", 5*time.Millisecond, sites...)
+
 	for _, family := range families {
 		// All pairs share one listener on each host. A pair that closed its own would reset the others' connections.
 		for _, site := range sites[1:] {
@@ -90,6 +102,7 @@ func TestPunch(t *testing.T) {
 			}
 			defer listener.Close()
 		}
+
 		met := make([][]bool, len(claims)) // below the diagonal
 		var all sync.WaitGroup
 		for i, a := range claims {
@@ -106,40 +119,54 @@ func TestPunch(t *testing.T) {
 			}
 		}
 		all.Wait()
+
 		t.Log(family.name)
-		var row strings.Builder
-		for i, a := range claims {
-			row.Reset()
-			for _, m := range met[i] {
-				fmt.Fprintf(&row, "%-12s", map[bool]string{true: "meet", false: "-"}[m])
-			}
-			t.Logf("%-12s%s", a.access, row.String())
-		}
-		row.Reset()
-		for _, b := range claims {
-			fmt.Fprintf(&row, "%-12s", b.access)
-		}
-		t.Logf("%-12s%s", "", row.String())
+		logPunches(t, met)
 	}
+}
+
+// logPunches prints which pairs of claims have connected, as a triangular table.
+func logPunches(t *testing.T, met [][]bool) {
+	t.Helper()
+	var row strings.Builder
+	for i, a := range claims {
+		row.Reset()
+		for _, hasMet := range met[i] {
+			cell := "-"
+			if hasMet {
+				cell = "meet"
+			}
+			fmt.Fprintf(&row, "%-12s", cell)
+		}
+		t.Logf("%-12s%s", a.access, row.String())
+	}
+
+	row.Reset()
+	for _, b := range claims {
+		fmt.Fprintf(&row, "%-12s", b.access)
+	}
+	t.Logf("%-12s%s", "", row.String())
 }
 
 // TestDelay checks that the backbone delays packets in both directions.
 func TestDelay(t *testing.T) {
 	t.Parallel()
 	const oneWay = 20 * time.Millisecond
-	l := newLab(t, "delay", oneWay, Site{"a", Symmetric, Symmetric}, Site{"b", Public, Public})
+	l := newLab(t, "delay", oneWay, dualStack("a", Symmetric), dualStack("b", Public))
 	for _, family := range families {
 		listener, err := l.Host("b").listen(family.v6, 1001)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer listener.Close()
+
 		begin := time.Now()
 		c, err := l.Host("a").dial(family.v6, Port, listener.Addr().String(), probeTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}
 		c.Close()
+
 		took := time.Since(begin)
 		if took < 2*oneWay {
 			t.Errorf("a connection over %s took %v, less than %v there and back", family.name, took, oneWay)
@@ -152,7 +179,7 @@ func TestDelay(t *testing.T) {
 func TestCuts(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, "cuts", time.Millisecond,
-		Site{"a", Public, Public}, Site{"b", Preserving, Preserving}, Site{"c", Public, Public})
+		dualStack("a", Public), dualStack("b", Preserving), dualStack("c", Public))
 	reach := func(from, to string) bool {
 		t.Helper()
 		for _, family := range families {
@@ -169,27 +196,29 @@ func TestCuts(t *testing.T) {
 		}
 		return true
 	}
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+
 	expect := func(when string, ba, bc, ac bool) {
 		t.Helper()
-		if got, want := [3]bool{reach("b", "a"), reach("b", "c"), reach("a", "c")}, [3]bool{ba, bc, ac}; got != want {
+		got := [3]bool{reach("b", "a"), reach("b", "c"), reach("a", "c")}
+		want := [3]bool{ba, bc, ac}
+		if got != want {
 			t.Errorf("%s: b reaches a, b reaches c, a reaches c: %v, want %v", when, got, want)
 		}
 	}
+
 	expect("at first", true, true, true)
-	must(l.Cut("a", "b"))
+
+	must.Do(t, l.Cut("a", "b"))
 	expect("what a sends to b is lost", false, true, true)
-	must(l.Isolate("c"))
+
+	must.Do(t, l.Isolate("c"))
 	expect("c is isolated", false, false, false)
-	must(l.Heal())
+
+	must.Do(t, l.Heal())
 	expect("healed", true, true, true)
+
 	was := l.Outside("b", false)
-	must(l.Renumber("b"))
+	must.Do(t, l.Renumber("b"))
 	expect("b has another address", true, true, true)
 	if l.Outside("b", false) == was {
 		t.Error("b has the same address")
@@ -198,7 +227,7 @@ func TestCuts(t *testing.T) {
 
 // TestSandbox checks that the sandbox has no network apart from the laboratory's.
 func TestSandbox(t *testing.T) {
-	l := newLab(t, "sandbox", time.Millisecond, Site{"a", Public, Public})
+	l := newLab(t, "sandbox", time.Millisecond, dualStack("a", Public))
 	names, err := os.ReadDir("/run/netns")
 	if err != nil {
 		t.Fatal(err)

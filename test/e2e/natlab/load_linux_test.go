@@ -13,6 +13,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // This file puts a federation under load, and measures what that costs.
@@ -74,7 +75,7 @@ func (f *federation) tryPay(payoutID string, payees int, limit time.Duration) (t
 func (f *federation) logged(text string) (count int) {
 	for _, m := range f.Running() {
 		log, err := os.ReadFile(m.Process.Log)
-		f.must(err)
+		must.Do(f.T, err)
 		count += strings.Count(string(log), text)
 	}
 	return count

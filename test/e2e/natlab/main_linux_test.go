@@ -32,6 +32,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+
 	if Inside() {
 		if err := Prepare(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -39,6 +40,7 @@ func TestMain(m *testing.M) {
 		}
 		os.Exit(m.Run())
 	}
+
 	if !level.AtLeast(level.CI) {
 		os.Exit(m.Run()) // each test skips itself
 	}
@@ -46,7 +48,7 @@ func TestMain(m *testing.M) {
 	code, err := outside()
 	if errors.Is(err, ErrUnsupported) {
 		missing = err
-		code, err = m.Run(), nil // each test says why it is skipped
+		os.Exit(m.Run()) // each test says why it is skipped
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -60,6 +62,7 @@ func outside() (code int, err error) {
 	if err := Supported(); err != nil {
 		return 0, err
 	}
+
 	scratch, err := os.MkdirTemp("", "natlab-")
 	if err != nil {
 		return 0, err
@@ -71,6 +74,7 @@ func outside() (code int, err error) {
 			fmt.Fprintln(os.Stderr, "data folders and logs are kept in", scratch)
 		}
 	}()
+
 	_, sources, err := kit.Build(scratch)
 	if err != nil {
 		return 1, err
@@ -78,6 +82,7 @@ func outside() (code int, err error) {
 	if err := os.WriteFile(filepath.Join(scratch, "sources"), []byte(strings.Join(sources, "\n")), 0o600); err != nil {
 		return 1, err
 	}
+
 	bitcoin, err := kit.FindBitcoind()
 	if err != nil {
 		bitcoin, err = kit.FindBtcd()
@@ -88,7 +93,7 @@ func outside() (code int, err error) {
 	return Sandbox(scratchEnv+"="+scratch, bitcoinEnv+"="+bitcoin)
 }
 
-// frostfed is the program.
+// frostfed returns the path of the program that was built outside the sandbox.
 func frostfed(t *testing.T) string {
 	t.Helper()
 	dir := os.Getenv(scratchEnv)

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (
@@ -81,7 +82,7 @@ func (f *federation) initSigners(flags ...string) {
 
 func (f *federation) setValidator(m *daemons.Member, allows bool) {
 	echo, err := exec.LookPath("echo")
-	f.must(err)
+	must.Do(f.T, err)
 	m.Configure("policy.external", fmt.Sprintf(`['%s', '{"allow":%t}']`, echo, allows))
 }
 
@@ -117,7 +118,7 @@ func (f *federation) shape(site, rate string) {
 	if rate == "" {
 		args = "qdisc del dev wan0 root"
 	}
-	f.must(f.lab.site(site).router.run(exec.Command("tc", strings.Fields(args)...)))
+	must.Do(f.T, f.lab.site(site).router.run(exec.Command("tc", strings.Fields(args)...)))
 }
 
 func (f *federation) throttleRelay() {
@@ -130,7 +131,7 @@ func (f *federation) throttleRelay() {
 
 // starveProcessors lets only one member run at a time.
 func (f *federation) starveProcessors() {
-	signal := func(m *daemons.Member, s syscall.Signal) { f.must(m.Process.Cmd.Process.Signal(s)) }
+	signal := func(m *daemons.Member, s syscall.Signal) { must.Do(f.T, m.Process.Cmd.Process.Signal(s)) }
 	for _, m := range f.Members {
 		f.mustRequest(m, 0)
 		signal(m, syscall.SIGSTOP)
@@ -166,7 +167,7 @@ func request(ctx context.Context, m *daemons.Member, size int) (*pb.SigningReque
 
 func (f *federation) mustRequest(m *daemons.Member, size int) {
 	_, err := request(f.T.Context(), m, size)
-	f.must(err)
+	must.Do(f.T, err)
 }
 
 func (f *federation) awaitSignature() {
@@ -195,10 +196,12 @@ func (f *federation) awaitNormalTraffic(after string) {
 		if quiet == 0 && time.Since(begin) > settleLimit {
 			f.T.Fatalf("after %s the relay sends %v kB/s, want less than %d", after, rates, normalRate)
 		}
-		sent, since := f.lab.Sent(relaySite), time.Now()
+		sent := f.lab.Sent(relaySite)
+		since := time.Now()
 		repeat.Pause(f.T.Context(), rateWindow)
 		rate := (f.lab.Sent(relaySite) - sent) / time.Since(since).Milliseconds()
-		rates, quiet = append(rates, rate), quiet+1
+		rates = append(rates, rate)
+		quiet++
 		if rate >= normalRate {
 			quiet = 0
 		}

@@ -24,6 +24,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/socks"
 )
 
@@ -43,14 +44,15 @@ func TestMembersBehindAProxyLeakNoPacketAndNoAddress(t *testing.T) {
 		"alice": Preserving, "bob": Firewall, "carol": Preserving, "dave": Public, relaySite: Public,
 	}, "socks")
 	hidden, others := f.Members[:2], f.Members[2:]
-	relayIP, proxy := f.lab.Host(relaySite).V4, f.startSOCKS("socks")
+	relayIP := f.lab.Host(relaySite).V4
+	proxy := f.startSOCKS("socks")
 	wss := fmt.Sprintf("/ip4/%s/tcp/443/tls/ws", relayIP)
 	address := f.startRelay("--listen", "/ip4/127.0.0.1/tcp/9480/ws", "--announce", wss)
 	id := address[strings.Index(address, "/p2p/"):]
 	authority := f.startNginx(relaySite)
-	f.must(f.lab.AllowOnly("carol", 443, rpcPort))
+	must.Do(f.T, f.lab.AllowOnly("carol", 443, rpcPort))
 	password := filepath.Join(f.scratch, "proxy-password")
-	f.must(os.WriteFile(password, []byte(proxyPassword+"\n"), 0o600))
+	must.Do(f.T, os.WriteFile(password, []byte(proxyPassword+"\n"), 0o600))
 
 	seeds := map[string]string{
 		"alice": fmt.Sprintf("/dns4/%s/tcp/%d", relayName, Port),
@@ -65,7 +67,7 @@ func TestMembersBehindAProxyLeakNoPacketAndNoAddress(t *testing.T) {
 		}
 	}
 	for _, m := range hidden {
-		f.must(f.lab.Host(m.Name).Watch(proxy, netip.MustParseAddrPort(f.rpc)))
+		must.Do(f.T, f.lab.Host(m.Name).Watch(proxy, netip.MustParseAddrPort(f.rpc)))
 		f.initInside(m, "--seed", seeds[m.Name]+id, "--proxy", proxy.String())
 		m.Configure("proxy.user", "'member'")
 		m.Configure("proxy.password_file", "'"+password+"'")
@@ -96,14 +98,14 @@ func TestMembersBehindAProxyLeakNoPacketAndNoAddress(t *testing.T) {
 			f.wantNowhere("the binary address of "+m.Name, ma.StringCast("/ip4/"+ip.String()).Bytes())
 		}
 	}
-	f.must(os.Remove(password))
+	must.Do(f.T, os.Remove(password))
 	f.wantNowhere("the proxy's password", []byte(proxyPassword))
 }
 
 // wantNowhere checks that the secret appears in no data folder and in no log.
 func (f *federation) wantNowhere(what string, secret []byte) {
 	f.T.Helper()
-	f.must(filepath.WalkDir(f.scratch, func(path string, entry fs.DirEntry, err error) error {
+	must.Do(f.T, filepath.WalkDir(f.scratch, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
 			return nil // the daemons still run, so a temporary file may be gone
 		}
@@ -120,7 +122,7 @@ func (f *federation) startSOCKS(site string) netip.AddrPort {
 	host := f.lab.Host(site)
 	address := netip.AddrPortFrom(host.V4, 9050)
 	var listener net.Listener
-	f.must(host.Do(func() (err error) {
+	must.Do(f.T, host.Do(func() (err error) {
 		listener, err = net.Listen("tcp", address.String())
 		return err
 	}))
@@ -148,26 +150,27 @@ http {
 // startNginx runs a reverse proxy on port 443 of a site, and returns the file of its self-signed certificate.
 func (f *federation) startNginx(site string) (certificate string) {
 	f.T.Helper()
-	host, dir := f.lab.Host(site), filepath.Join(f.scratch, "nginx")
+	host := f.lab.Host(site)
+	dir := filepath.Join(f.scratch, "nginx")
 	guide, err := os.ReadFile("../../../docs/run/network.md")
-	f.must(err)
+	must.Do(f.T, err)
 	_, location, _ := strings.Cut(string(guide), "```nginx")
 	location, _, _ = strings.Cut(location, "```")
 
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	f.must(err)
+	must.Do(f.T, err)
 	template := &x509.Certificate{
 		NotAfter: time.Now().Add(time.Hour), DNSNames: []string{relayName}, IPAddresses: []net.IP{host.V4.AsSlice()},
 	}
 	cert, certErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	secret, keyErr := x509.MarshalPKCS8PrivateKey(key)
-	f.must(errors.Join(certErr, keyErr, os.Mkdir(dir, 0o700)))
+	must.Do(f.T, errors.Join(certErr, keyErr, os.Mkdir(dir, 0o700)))
 	for name, content := range map[string][]byte{
 		"cert.pem":   pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}),
 		"key.pem":    pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}),
 		"nginx.conf": fmt.Appendf(nil, nginxConfig, location),
 	} {
-		f.must(os.WriteFile(filepath.Join(dir, name), content, 0o600))
+		must.Do(f.T, os.WriteFile(filepath.Join(dir, name), content, 0o600))
 	}
 	kit.Start(f.T, dir+".log", exec.Command("nginx", "-e", "stderr", "-p", dir, "-c", "nginx.conf"), host.Start)
 	return filepath.Join(dir, "cert.pem")

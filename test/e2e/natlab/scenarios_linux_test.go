@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // Four of five members are behind NATs of four kinds. The fifth is public, but relays for nobody.
@@ -27,24 +29,25 @@ func TestFederationBehindNATsSurvivesCutsAndTheLossOfItsRelay(t *testing.T) {
 	f.Fund(5)
 	f.Pay("first")
 
-	f.must(f.lab.Cut("erin", "carol"))
+	must.Do(f.T, f.lab.Cut("erin", "carol"))
 	f.await("erin's packets to carol are lost, and they meet through a relay", func(l link) bool {
 		return l.isUp() && (l.isRelayed() || !l.has("erin") || !l.has("carol"))
 	})
 	f.Pay("during-a-cut")
-	f.must(f.lab.Heal())
+	must.Do(f.T, f.lab.Heal())
 
-	f.must(f.lab.Isolate("dave"))
+	must.Do(f.T, f.lab.Isolate("dave"))
 	dave.Kill()
-	f.must(f.lab.Heal())
+	must.Do(f.T, f.lab.Heal())
 	restarted := time.Now()
 	dave.Start()
 	f.await("dave is back after a power failure that nobody has noticed", func(l link) bool {
 		return l.isUp() && (l.seenAfter(restarted) || !l.has("dave"))
 	})
 
-	f.must(f.lab.Renumber("bob"))
-	renumbered, address := time.Now(), "/"+f.lab.Outside("bob", f.v6).String()+"/"
+	must.Do(f.T, f.lab.Renumber("bob"))
+	renumbered := time.Now()
+	address := "/" + f.lab.Outside("bob", f.v6).String() + "/"
 	f.await("bob is back at the new address of his NAT", func(l link) bool {
 		isNew := l.to != "bob" || l.isRelayed() || strings.Contains(l.GetAddress(), address)
 		return l.isUp() && (!l.has("bob") || (l.seenAfter(renumbered.Add(oneWay)) && isNew))
@@ -77,8 +80,8 @@ func TestFederationOverIPv6AndQUICSurvivesBadLinks(t *testing.T) {
 		m.Configure("listen", fmt.Sprintf("['%s', '%s']", tcp, quic))
 	}
 	f.FoundByFiles()
-	f.must(f.lab.BlockUDP("carol"))
-	f.must(f.lab.CutTCP("alice", "bob"))
+	must.Do(f.T, f.lab.BlockUDP("carol"))
+	must.Do(f.T, f.lab.CutTCP("alice", "bob"))
 	f.Start()
 	f.await("each pair is direct that can be, by the transport that works", func(l link) bool {
 		needsQUIC := l.has("alice") && l.has("bob")
@@ -87,9 +90,9 @@ func TestFederationOverIPv6AndQUICSurvivesBadLinks(t *testing.T) {
 	f.AwaitHealth()
 	f.Fund(4)
 
-	f.must(f.lab.Narrow("carol"))
+	must.Do(f.T, f.lab.Narrow("carol"))
 	f.Pay("large-packets-of-carol-vanish")
-	f.must(f.lab.Lossy("erin", 5))
+	must.Do(f.T, f.lab.Lossy("erin", 5))
 	f.Pay("every-fifth-packet-of-erin-is-lost")
 	if n, err := f.lab.Lost(); err != nil || n == 0 {
 		t.Errorf("lost packets = %d, %v; want some", n, err)
@@ -97,11 +100,11 @@ func TestFederationOverIPv6AndQUICSurvivesBadLinks(t *testing.T) {
 
 	bob := f.member("bob")
 	suspended := bob.Process
-	f.must(suspended.Cmd.Process.Signal(syscall.SIGSTOP))
+	must.Do(f.T, suspended.Cmd.Process.Signal(syscall.SIGSTOP))
 	bob.Process = nil
 	f.await("the members notice that bob's laptop is closed", func(l link) bool { return !l.isUp() || l.to != "bob" })
 	f.Pay("four-of-five")
-	f.must(suspended.Cmd.Process.Signal(syscall.SIGCONT))
+	must.Do(f.T, suspended.Cmd.Process.Signal(syscall.SIGCONT))
 	bob.Process = suspended
 	resumed := time.Now()
 	f.await("bob is back", func(l link) bool { return l.isUp() && (l.to != "bob" || l.seenAfter(resumed)) })

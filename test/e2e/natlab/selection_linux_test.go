@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // No card has an address that answers, so the newcomer depends on its seed node, the DHT and a relay.
@@ -43,7 +44,8 @@ func TestSelectedNewcomerBehindANATFindsMembersBehindNATs(t *testing.T) {
 
 // selectLast founds the federation without the last member, which then joins by selection.
 func (f *federation) selectLast() {
-	all, newcomer := f.Members, f.Members[len(f.Members)-1]
+	all := f.Members
+	newcomer := f.Members[len(f.Members)-1]
 	path := filepath.Join(f.scratch, "next.json")
 	var cards []string
 	for _, m := range all {
@@ -51,13 +53,13 @@ func (f *federation) selectLast() {
 		cards = append(cards, m.Card().String())
 	}
 	list, err := json.Marshal(map[string]any{"after": 1, "cards": cards})
-	f.must(err)
-	f.must(os.WriteFile(path, list, 0o600))
+	must.Do(f.T, err)
+	must.Do(f.T, os.WriteFile(path, list, 0o600))
 	f.Members = all[:len(all)-1]
 	f.FoundByFiles()
 	f.Start()
 	charter, err := datadir.Dir(all[0].Dir).Charter()
-	f.must(err)
+	must.Do(f.T, err)
 
 	f.step("the newcomer gets an invitation", func() {
 		newcomer.Launch(newcomer.Command("join", "--federation", charter.ID().String()))

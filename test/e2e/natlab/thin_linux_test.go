@@ -7,6 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // sentUntilQuiet waits until the members send little, and returns the bytes that they have sent since their start.
@@ -39,7 +40,8 @@ func TestThinUplinksCarryEachByteOnce(t *testing.T) {
 	f.initDefault()
 	f.run(8)
 	pay := func(links string) int64 {
-		before, downs := f.sentUntilQuiet(), f.logged("member down")
+		before := f.sentUntilQuiet()
+		downs := f.logged("member down")
 		took, ok := f.tryPay(links, 2_000, 90*time.Second)
 		sent := f.sentUntilQuiet() - before
 		t.Logf("%s links: %v, %.2f MB", links, took, float64(sent)/1e6)
@@ -51,7 +53,7 @@ func TestThinUplinksCarryEachByteOnce(t *testing.T) {
 	}
 	fast := pay("fast")
 	for _, m := range f.Members {
-		f.must(f.lab.site(m.Name).router.run(exec.Command("tc", "qdisc", "add", "dev", "wan0", "root",
+		must.Do(f.T, f.lab.site(m.Name).router.run(exec.Command("tc", "qdisc", "add", "dev", "wan0", "root",
 			"tbf", "rate", "1mbit", "burst", "8k", "latency", "300ms")))
 	}
 	if thin := pay("thin"); thin > fast*3/2 {

@@ -111,14 +111,17 @@ func issue(ctx context.Context, t *testing.T, key *frostfed.Key, root *x509.Cert
 	t.Helper()
 	signer, err := key.Signer(ctx)
 	check(t, "make a crypto.Signer", err)
-	now, subject := time.Now().Add(-time.Minute), signer.Public()
+	now := time.Now().Add(-time.Minute)
+	subject := signer.Public()
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: now, NotAfter: now.Add(time.Hour)}
 	if root == nil {
-		template.Subject, template.KeyUsage = pkix.Name{CommonName: "root"}, x509.KeyUsageCertSign
+		template.Subject = pkix.Name{CommonName: "root"}
+		template.KeyUsage = x509.KeyUsageCertSign
 		template.IsCA, template.BasicConstraintsValid = true, true
 		root = template
 	} else {
-		template.SerialNumber, template.DNSNames = big.NewInt(2), []string{"example.org"}
+		template.SerialNumber = big.NewInt(2)
+		template.DNSNames = []string{"example.org"}
 		subject, _, err = ed25519.GenerateKey(nil)
 		check(t, "make the server's key", err)
 	}

@@ -125,7 +125,8 @@ func (s *soak) create() *daemons.Member {
 func (s *soak) setMembers(members []*daemons.Member) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.Members, s.approvers = members, slices.Clone(members)
+	s.Members = members
+	s.approvers = slices.Clone(members)
 }
 
 // repeat calls a function again and again in the background. stop waits for the current call to finish.
@@ -151,7 +152,8 @@ func (s *soak) repeat(interval time.Duration, f func(context.Context) error) (st
 // them learns that t members have approved.
 func (s *soak) pay(ctx context.Context) error {
 	s.mu.Lock()
-	payoutID, approvers := fmt.Sprint("payout-", len(s.payoutIDs)), s.approvers
+	payoutID := fmt.Sprint("payout-", len(s.payoutIDs))
+	approvers := s.approvers
 	s.payoutIDs = append(s.payoutIDs, payoutID)
 	s.mu.Unlock()
 

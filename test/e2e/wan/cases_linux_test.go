@@ -7,6 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // unnoticed is the most payouts that are made before all members have noticed the dead members.
@@ -23,6 +24,7 @@ func (f *federation) measure(whileIdle func()) {
 		f.measureMessages(rowMessage, rowMessageBytes, (messages+3)/4)
 		f.measurePayouts(rowPayout, rowPayoutBytes, (payouts+3)/4)
 	}
+
 	if whileIdle != nil {
 		f.measureIdle(rowIdle, whileIdle)
 	}
@@ -49,6 +51,7 @@ func (f *federation) measureKeys() {
 	if !wanted("key") {
 		return
 	}
+
 	recorded, usable := make(samples, keys), make(samples, keys)
 	for i := range keys {
 		recorded[i], usable[i] = f.newKey()
@@ -68,11 +71,13 @@ func (f *federation) measurePayouts(times, bytes row, count int) {
 
 // repeat reports the times of operations that run one after the other, and the bytes of all members for each.
 func (f *federation) repeat(times, bytes row, count int, operation func(i int) time.Duration) {
-	before, took := f.sent(), make(samples, count)
+	before := f.sent()
+	took := make(samples, count)
 	for i := range took {
 		took[i] = operation(i)
 	}
 	f.rest()
+
 	f.report(times, took.String())
 	if bytes != noRow && count > 0 {
 		f.report(bytes, fmt.Sprintf("%.0f kB", float64(f.sent()-before)/1e3/float64(count)))
@@ -92,12 +97,14 @@ func (f *federation) measureSlow() {
 func (f *federation) measureDead() {
 	ballots := f.openPayouts(min(unnoticed, payouts))
 	for _, m := range f.faulty() {
-		f.must(f.lab.Isolate(m.Name))
+		must.Do(f.T, f.lab.Isolate(m.Name))
 		m.Kill()
 	}
+
 	var signed, paid samples
 	for _, b := range ballots {
-		signed, paid = append(signed, f.sign()), append(paid, f.pay(b))
+		signed = append(signed, f.sign())
+		paid = append(paid, f.pay(b))
 		if f.checkConnections(f.context(), b.last) == nil {
 			break
 		}
@@ -117,15 +124,18 @@ const slice = 15 * time.Second
 // window and of its quietest slice. After a start or a death, retries that back off still dominate a short window.
 func (f *federation) measureIdle(r row, meanwhile func()) {
 	length := min(slice, *idle)
-	done, result := make(chan struct{}), make(chan []int64, 1)
+	done := make(chan struct{})
+	result := make(chan []int64, 1)
 	go func() {
 		var sent []int64 // in each slice
 		<-time.After(settle)
-		tick, last := time.Tick(length), f.sent()
+		tick := time.Tick(length)
+		last := f.sent()
 		for isDone := false; !isDone || time.Duration(len(sent))*length < *idle; {
 			<-tick
 			now := f.sent()
-			sent, last = append(sent, now-last), now
+			sent = append(sent, now-last)
+			last = now
 			select {
 			case <-done:
 				isDone = true
@@ -134,13 +144,18 @@ func (f *federation) measureIdle(r row, meanwhile func()) {
 		}
 		result <- sent
 	}()
+
 	meanwhile()
 	close(done)
-	sent, sum := <-result, int64(0)
+
+	sent := <-result
+	sum := int64(0)
 	for _, bytes := range sent {
 		sum += bytes
 	}
 	toMB := float64(24*time.Hour) / float64(length) / float64(len(f.Running())) / 1e6 // for one member and a day
-	f.report(r, fmt.Sprintf("%.0f MB in the quietest %.0f s; %.0f MB in all %.0f s", float64(slices.Min(sent))*toMB,
-		length.Seconds(), float64(sum)/float64(len(sent))*toMB, length.Seconds()*float64(len(sent))))
+	quietest := float64(slices.Min(sent)) * toMB
+	mean := float64(sum) / float64(len(sent)) * toMB
+	f.report(r, fmt.Sprintf("%.0f MB in the quietest %.0f s; %.0f MB in all %.0f s",
+		quietest, length.Seconds(), mean, length.Seconds()*float64(len(sent))))
 }

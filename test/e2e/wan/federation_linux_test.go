@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/e2e/natlab"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // pollEvery is the resolution of the times that end with a state for which the API has no event.
@@ -41,23 +42,27 @@ type federation struct {
 	serial    int     // makes names and messages unique
 }
 
-// newFederation founds a federation. It returns when all members are connected directly and the log moves.
+// newFederation creates a federation. It returns when all members are connected directly and the log moves.
 func newFederation(t *testing.T, n int, results *table) *federation {
 	f := &federation{Federation: &daemons.Federation{T: t}, results: results}
 	sites := []natlab.Site{{Name: newcomer, V4: natlab.Public}}
 	for i := range n {
 		sites = append(sites, natlab.Site{Name: fmt.Sprint("m", i), V4: natlab.Public})
 	}
+
 	scratch, err := os.MkdirTemp(os.Getenv(scratchEnv), "")
-	f.must(err)
+	must.Do(f.T, err)
 	f.lab, err = natlab.New(filepath.Base(scratch)[:4], rtt/2, sites...)
-	f.must(err)
-	t.Cleanup(func() { f.must(f.lab.Close()) })
-	f.scratch, f.rpc = scratch, f.startNode(filepath.Join(scratch, "bitcoin"))
+	must.Do(f.T, err)
+	t.Cleanup(func() { must.Do(f.T, f.lab.Close()) })
+
+	f.scratch = scratch
+	f.rpc = f.startNode(filepath.Join(scratch, "bitcoin"))
 	for _, site := range sites[1:] {
 		f.Members = append(f.Members, f.enrol(site.Name))
 	}
 	f.FoundByFiles()
+
 	f.started = time.Now()
 	for _, m := range f.Members { // one after the other, as their operators would start them
 		m.Start()
@@ -75,7 +80,7 @@ func newFederation(t *testing.T, n int, results *table) *federation {
 	f.AwaitHealth()
 
 	status, err := f.Members[0].API.GetStatus(t.Context(), new(pb.GetStatusRequest))
-	f.must(err)
+	must.Do(f.T, err)
 	f.threshold = int(status.Committee.Threshold)
 	f.Members = xslices.Map(status.Committee.Members, func(ref *pb.MemberRef) *daemons.Member {
 		return f.Members[slices.IndexFunc(f.Members, func(m *daemons.Member) bool { return m.Name == ref.DisplayName })]
@@ -86,10 +91,12 @@ func newFederation(t *testing.T, n int, results *table) *federation {
 // enrol makes the data folder of the member at a site.
 func (f *federation) enrol(name string) *daemons.Member {
 	echo, err := exec.LookPath("echo") // a validator that costs next to no time
-	f.must(err)
+	must.Do(f.T, err)
 	program := filepath.Join(os.Getenv(scratchEnv), "frostfed")
-	m, host := daemons.NewMember(f.T, program, name, filepath.Join(f.scratch, name)), f.lab.Host(name)
+	m := daemons.NewMember(f.T, program, name, filepath.Join(f.scratch, name))
+	host := f.lab.Host(name)
 	m.StartBy = func(cmd *exec.Cmd) error { return startOrdinary(host, cmd) }
+
 	address := fmt.Sprintf("/ip4/%s/tcp/9470", host.V4)
 	m.Init(f.Node, f.rpc, "--listen", address, "--announce", address) // This runs outside the member's namespace.
 	m.Configure("policy.external", fmt.Sprintf(`['%s', '{"allow":true}']`, echo))
@@ -101,21 +108,18 @@ func (f *federation) enrol(name string) *daemons.Member {
 func (f *federation) startNode(dir string) string {
 	backbone := f.lab.Backbone
 	f.Node = &kit.Bitcoin{
-		Binary: os.Getenv(bitcoinEnv), Dir: dir, Addr: "127.0.0.1:18443",
-		StartBy: backbone.Start, Dial: backbone.DialContext, Conf: []string{"rpcworkqueue=256"},
+		Binary:  os.Getenv(bitcoinEnv),
+		Dir:     dir,
+		Addr:    "127.0.0.1:18443",
+		StartBy: backbone.Start,
+		Dial:    backbone.DialContext,
+		Conf:    []string{"rpcworkqueue=256"},
 	}
 	f.Node.Prepare(f.T)
 	f.StartNode()
 	address := net.JoinHostPort(backbone.V4.String(), "18443")
 	backbone.Forward(f.T, address, backbone, f.Node.Addr)
 	return address
-}
-
-func (f *federation) must(err error) {
-	f.T.Helper()
-	if err != nil {
-		f.T.Fatal(err)
-	}
 }
 
 // patience limits one operation. It grows with the federation, because all daemons share this machine's processors.
@@ -152,7 +156,8 @@ func (f *federation) awaitConnections() {
 }
 
 // sent returns the bytes that the running members have sent so far.
-func (f *federation) sent() (bytes int64) {
+func (f *federation) sent() int64 {
+	var bytes int64
 	for _, m := range f.Running() {
 		bytes += f.lab.Sent(m.Name)
 	}
@@ -162,11 +167,14 @@ func (f *federation) sent() (bytes int64) {
 // poll returns the time at which a condition first holds.
 func (f *federation) poll(what string, holds func(context.Context) (bool, error)) time.Time {
 	f.T.Helper()
-	ctx, tick := f.context(), time.Tick(pollEvery)
+	ctx := f.context()
+	tick := time.Tick(pollEvery)
 	for {
-		if ok, err := holds(ctx); ok {
+		ok, err := holds(ctx)
+		if ok {
 			return time.Now()
-		} else if ctx.Err() != nil {
+		}
+		if ctx.Err() != nil {
 			f.T.Fatalf("timed out after %v waiting until %s: %v", f.patience(), what, err)
 		}
 		<-tick
@@ -182,32 +190,41 @@ type ballot struct {
 // open has the first t members open proposals, and cast all votes but one. They take turns to vote last.
 func (f *federation) open(proposals ...*pb.Proposal) []ballot {
 	f.T.Helper()
-	ctx, t := f.context(), f.threshold
-	ballots, errs := make([]ballot, len(proposals)), make([]error, len(proposals)*t)
+	ctx := f.context()
+	t := f.threshold
+	ballots := make([]ballot, len(proposals))
+	errs := make([]error, len(proposals)*t)
+
 	var wg sync.WaitGroup
 	for i, p := range proposals {
 		voter := func(j int) *daemons.Member { return f.Members[(i+j)%t] }
 		wg.Go(func() {
 			p, err := voter(1).API.Approve(ctx, &pb.ApproveRequest{Proposal: p})
-			ballots[i], errs[i*t] = ballot{p, voter(0)}, err
+			ballots[i] = ballot{p, voter(0)}
+			errs[i*t] = err
 			for j := 2; j < t && err == nil; j++ {
 				wg.Go(func() { errs[i*t+j] = vote(ctx, voter(j), p) })
 			}
 		})
 	}
 	wg.Wait()
-	f.must(errors.Join(errs...))
+
+	must.Do(f.T, errors.Join(errs...))
 	f.rest()
 	return ballots
 }
 
 // vote waits until a member knows a proposal, and returns when the log holds the member's vote for it.
 func vote(ctx context.Context, m *daemons.Member, p *pb.Proposal) error {
-	for tick := time.Tick(rtt); ; <-tick {
-		if _, err := m.API.GetProposal(ctx, &pb.GetProposalRequest{Name: p.Name}); err == nil || ctx.Err() != nil {
+	tick := time.Tick(rtt)
+	for {
+		_, err := m.API.GetProposal(ctx, &pb.GetProposalRequest{Name: p.Name})
+		if err == nil || ctx.Err() != nil {
 			break
 		}
+		<-tick
 	}
+
 	_, err := m.API.Approve(ctx, &pb.ApproveRequest{Name: p.Name})
 	return err
 }
@@ -223,15 +240,21 @@ func (f *federation) newKey() (recorded, usable time.Duration) {
 	id := fmt.Sprint("key", f.serial)
 	create := &pb.Proposal_CreateKey{KeyId: id, Suite: pb.Suite_SUITE_BITCOIN}
 	b := f.open(&pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: create}})[0]
-	f.must(vote(f.context(), b.last, b.proposal))
+
+	must.Do(f.T, vote(f.context(), b.last, b.proposal))
 	begin := time.Now()
+
 	await := func(m *daemons.Member, state pb.Key_State) time.Duration {
-		return f.poll(fmt.Sprint(m.Name, " has the key in ", state), func(ctx context.Context) (_ bool, err error) {
-			f.key, err = m.API.GetKey(ctx, &pb.GetKeyRequest{Name: "keys/" + id})
-			return f.key.GetState() >= state, err
-		}).Sub(begin)
+		end := f.poll(fmt.Sprint(m.Name, " has the key in ", state), func(ctx context.Context) (bool, error) {
+			key, err := m.API.GetKey(ctx, &pb.GetKeyRequest{Name: "keys/" + id})
+			f.key = key
+			return key.GetState() >= state, err
+		})
+		return end.Sub(begin)
 	}
-	recorded, usable = await(b.last, pb.Key_STATE_PROVING), await(b.last, pb.Key_STATE_USABLE)
+	recorded = await(b.last, pb.Key_STATE_PROVING)
+	usable = await(b.last, pb.Key_STATE_USABLE)
+
 	for _, m := range f.Members {
 		await(m, pb.Key_STATE_USABLE)
 	}
@@ -244,8 +267,11 @@ func (f *federation) newKey() (recorded, usable time.Duration) {
 func (f *federation) sign() time.Duration {
 	f.T.Helper()
 	f.serial++
-	ctx, m, message := f.context(), f.Members[f.serial%f.threshold], fmt.Appendf(nil, "message %24d", f.serial)
+	ctx := f.context()
+	m := f.Members[f.serial%f.threshold]
+	message := fmt.Appendf(nil, "message %24d", f.serial)
 	payload := &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: message}}
+
 	begin := time.Now()
 	request, err := m.API.CreateSigningRequest(ctx,
 		&pb.CreateSigningRequestRequest{SigningRequest: &pb.SigningRequest{Key: f.key.Name, Payload: payload}})
@@ -253,6 +279,7 @@ func (f *federation) sign() time.Duration {
 		request, err = m.API.WaitSigningRequest(ctx, &pb.WaitSigningRequestRequest{Name: request.Name})
 	}
 	took := time.Since(begin)
+
 	compressed := append([]byte{2}, f.key.PublicKey...)
 	if err != nil || !memberkey.Verify(compressed, message, request.Result) {
 		f.T.Fatalf("%s asks for a signature and gets %v, %v; want a valid signature", m.Name, request, err)
@@ -278,9 +305,11 @@ func (f *federation) openPayouts(count int) []ballot {
 // transaction.
 func (f *federation) pay(b ballot) time.Duration {
 	f.T.Helper()
-	api, name := b.last.API, "payouts/"+b.proposal.GetCreatePayout().PayoutId
+	api := b.last.API
+	name := "payouts/" + b.proposal.GetCreatePayout().PayoutId
+
 	begin := time.Now()
-	f.must(vote(f.context(), b.last, b.proposal))
+	must.Do(f.T, vote(f.context(), b.last, b.proposal))
 	end := f.poll(name+" is signed", func(ctx context.Context) (bool, error) {
 		payout, err := api.GetPayout(ctx, &pb.GetPayoutRequest{Name: name})
 		if err != nil || len(payout.Parts) == 0 {

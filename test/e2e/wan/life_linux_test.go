@@ -10,13 +10,16 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // measureLife takes a federation that has just been founded through a signature, a payout and a replacement. It prints
 // a row of a table after each step. The costs are means over the members that stay.
 func (f *federation) measureLife() {
 	n := len(f.Members)
-	staying, old := slices.Clone(f.Members[:n-1]), f.Members[n-1]
+	staying := slices.Clone(f.Members[:n-1])
+	old := f.Members[n-1]
+
 	fmt.Printf("\n| %d daemons | time | a member sends | its processor time | its peak memory |\n", n)
 	fmt.Println("|---|--:|--:|--:|--:|")
 	began := f.started
@@ -30,22 +33,31 @@ func (f *federation) measureLife() {
 		}
 		fmt.Printf("| %s | %.1f s | %.0f kB | %.2f s | %.0f MB |\n",
 			step, time.Since(began).Seconds(), (sent-sentBefore)/1e3, used-usedBefore, peak/1e6)
-		began, sentBefore, usedBefore = time.Now(), sent, used
+		began = time.Now()
+		sentBefore = sent
+		usedBefore = used
 	}
+
 	report("start one after the other, connect and found")
+
 	f.newKey()
 	report("vote for a key, and generate it")
+
 	for range 10 {
 		f.sign()
 	}
 	report("make ten signatures, one after the other")
+
 	f.Fund(1)
 	report("follow 101 blocks")
+
 	f.Pay("payout")
 	report("approve, sign and confirm a payout")
+
 	f.replace(old)
 	f.sign()
 	report("replace a member, and sign again")
+
 	began = f.started
 	sentBefore = 0
 	usedBefore = 0
@@ -59,11 +71,13 @@ func (f *federation) replace(old *daemons.Member) {
 	m := f.enrol(newcomer)
 	m.Run("join", strings.TrimSpace(f.Members[0].Run("member", "invite")))
 	admit := &pb.Proposal_AdmitMember{
-		Card: strings.TrimSpace(m.Run("admin", "card")), Replaces: "members/" + old.PeerID().String(), Committee: 1,
+		Card:      strings.TrimSpace(m.Run("admin", "card")),
+		Replaces:  "members/" + old.PeerID().String(),
+		Committee: 1,
 	}
 	b := f.open(&pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})[0]
 	m.Start()
-	f.must(vote(f.context(), b.last, b.proposal))
+	must.Do(f.T, vote(f.context(), b.last, b.proposal))
 
 	f.Members = slices.DeleteFunc(f.Members, func(other *daemons.Member) bool { return other == old })
 	f.Members = slices.Insert(f.Members, (f.serial+1)%f.threshold, m)

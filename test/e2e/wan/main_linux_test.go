@@ -56,7 +56,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func run(m *testing.M) (code int, err error) {
+// run runs the tests, in the sandbox if they need it, and returns the exit code.
+func run(m *testing.M) (int, error) {
 	if natlab.Inside() {
 		if err := natlab.Prepare(); err != nil {
 			return 0, err
@@ -66,28 +67,36 @@ func run(m *testing.M) (code int, err error) {
 		}
 		return m.Run(), nil
 	}
+
 	if !*measure && !level.AtLeast(level.Long) {
 		return m.Run(), nil // the test skips itself
 	}
+
 	skipped = natlab.Supported()
-	if skipped != nil && *measure {
-		return 0, skipped
-	} else if skipped != nil {
+	if skipped != nil {
+		if *measure {
+			return 0, skipped
+		}
 		return m.Run(), nil
 	}
+
 	bitcoin, err := kit.FindBitcoind()
 	if err != nil {
-		if bitcoin, err = kit.FindBtcd(); err != nil {
-			return 0, err
-		}
+		bitcoin, err = kit.FindBtcd()
 	}
+	if err != nil {
+		return 0, err
+	}
+
 	scratch, err := os.MkdirTemp("", "wan-")
 	if err != nil {
 		return 0, err
 	}
-	if _, _, err = kit.Build(scratch); err == nil {
-		code, err = natlab.Sandbox(scratchEnv+"="+scratch, bitcoinEnv+"="+bitcoin)
+	if _, _, err := kit.Build(scratch); err != nil {
+		return 0, errors.Join(err, os.RemoveAll(scratch))
 	}
+
+	code, err := natlab.Sandbox(scratchEnv+"="+scratch, bitcoinEnv+"="+bitcoin)
 	if code != 0 {
 		fmt.Fprintln(os.Stderr, "data folders and logs are kept in", scratch)
 		return code, err
@@ -105,13 +114,20 @@ func TestMeasure(t *testing.T) {
 	}
 	if !*measure { // every case runs once, to show that the measurement works
 		level.Need(t, level.Long)
-		*sizes, messages, payouts, keys, settle, *idle = "4", 2, 1, 1, 0, time.Second
+		*sizes = "4"
+		messages = 2
+		payouts = 1
+		keys = 1
+		settle = 0
+		*idle = time.Second
 	}
+
 	for name := range strings.SplitSeq(*cases, ",") {
 		if !slices.Contains(strings.Split(flag.Lookup("cases").DefValue, ","), name) {
 			t.Fatalf("unknown case %q, want some of %s", name, flag.Lookup("cases").DefValue)
 		}
 	}
+
 	results := &table{began: time.Now()}
 	for text := range strings.SplitSeq(*sizes, ",") {
 		n, err := strconv.Atoi(text)
@@ -121,6 +137,7 @@ func TestMeasure(t *testing.T) {
 		results.sizes = append(results.sizes, n)
 	}
 	slices.Sort(results.sizes)
+
 	if wanted("life") {
 		for _, n := range results.sizes {
 			t.Run(fmt.Sprint("life/", n), func(t *testing.T) { newFederation(t, n, results).measureLife() })

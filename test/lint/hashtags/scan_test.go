@@ -114,10 +114,11 @@ func (s *scanner) declare(dir string, file *ast.File) {
 	ast.Inspect(file, func(node ast.Node) bool {
 		switch node := node.(type) {
 		case *ast.FuncDecl:
-			s.declarations = append(s.declarations, &declaration{dir, node.Name.Name, node, imports})
+			d := &declaration{dir: dir, name: node.Name.Name, node: node, imports: imports}
+			s.declarations = append(s.declarations, d)
 		case *ast.ValueSpec:
 			for i, value := range node.Values {
-				d := &declaration{dir, node.Names[i].Name, value, imports}
+				d := &declaration{dir: dir, name: node.Names[i].Name, node: value, imports: imports}
 				s.declarations = append(s.declarations, d)
 				s.values[[2]string{dir, d.name}] = append(s.values[[2]string{dir, d.name}], d)
 			}
@@ -218,7 +219,8 @@ func (s *scanner) addWrapper(d *declaration, name string) bool {
 		for _, parameter := range field.Names {
 			if parameter.Name == name && kind != nil && kind.Name == "string" {
 				if !slices.Contains(s.arguments[key], position) {
-					s.arguments[key], s.grown = append(slices.Clone(s.arguments[key]), position), true
+					s.arguments[key] = append(slices.Clone(s.arguments[key]), position)
+					s.grown = true
 				}
 				return true
 			}

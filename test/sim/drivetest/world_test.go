@@ -31,7 +31,8 @@ func (g *gossip) Step(now protocols.Time, _ protocols.NodeID, body []byte) (e pr
 	item := string(body)
 	body[0] = 'X' // the receiver owns the body
 	if !slices.Contains(g.items, item) {
-		g.items, g.again = append(g.items, item), now+1000
+		g.items = append(g.items, item)
+		g.again = now + 1000
 		e.Persist = []protocols.Record{{Key: item, Value: []byte{}}}
 		e.Out = []string{item}
 		e.Work = []protocols.Job{{ID: item, Run: func() any { return strings.ToUpper(item) }}}
@@ -61,10 +62,12 @@ func history(t *testing.T, seed uint64, crashes *[3]int) string {
 	w.Restore = func(i int, records []protocols.Record) (*gossip, protocols.Effects[string]) {
 		g := &gossip{self: people[i], again: protocols.Never}
 		for _, r := range records {
-			g.items, g.again = append(g.items, r.Key), w.Now
+			g.items = append(g.items, r.Key)
+			g.again = w.Now
 		}
 		return g, protocols.Effects[string]{}
 	}
+
 	w.Swap = true
 	w.Loss = 0.2
 	w.Repeat = 0.2
@@ -76,6 +79,7 @@ func history(t *testing.T, seed uint64, crashes *[3]int) string {
 		crashes[min(life, 2)]++
 		return life
 	}
+
 	w.Send = func(from, to int, e protocols.Envelope) {
 		if _, durable := w.Nodes[from].Disk[string(e.Body)]; !durable {
 			t.Errorf("%s sends %s before it is on disk", people[from], e.Body)
@@ -83,6 +87,7 @@ func history(t *testing.T, seed uint64, crashes *[3]int) string {
 		w.Carry(from, to, e.Body)
 	}
 	w.Out = func(i int, item string) { fmt.Fprintf(&b, "%d %s: %s\n", w.Now, people[i], item) }
+
 	for i := range people {
 		w.Start(i)
 	}
@@ -117,7 +122,8 @@ func history(t *testing.T, seed uint64, crashes *[3]int) string {
 }
 
 func TestWorld(t *testing.T) {
-	seen, crashes := map[string]bool{}, [3]int{} // before, right after the commit, later
+	seen := map[string]bool{}
+	crashes := [3]int{} // before, right after the commit, later
 	for seed := range uint64(50) {
 		h := history(t, seed, &crashes)
 		if h != history(t, seed, &crashes) {

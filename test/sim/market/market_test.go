@@ -197,7 +197,8 @@ func TestScriptsAreVerifiedOnRequest(t *testing.T) {
 
 func TestNodesLagFailAndFollowForks(t *testing.T) {
 	m, utxo := funded()
-	node, tx := m.NewNode(), payout(m, utxo, 3, 10)
+	node := m.NewNode()
+	tx := payout(m, utxo, 3, 10)
 	node.NoTRUC = true
 	expect(t, "version 3 at a node without TRUC", node.Submit(tx), market.ErrVersion)
 	node.NoTRUC = false
@@ -212,7 +213,8 @@ func TestNodesLagFailAndFollowForks(t *testing.T) {
 	_, err := node.BlockHash(1)
 	expect(t, "a block above a lagging tip", err, market.ErrNoBlock)
 
-	node.Lag, node.Market = 0, m.Fork()
+	node.Lag = 0
+	node.Market = m.Fork()
 	node.Market.Mine(1)
 	m.Mine(1)
 	if status, _ := node.Status(); status.Height != 3 || status.Hash == m.BlockAt(3).BlockHash() {

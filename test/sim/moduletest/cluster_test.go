@@ -149,7 +149,8 @@ func (c *testReactor) Signatures(task module.Hash) [][]byte { return c.signature
 
 // hasSigned reports whether the testReactor has a valid signature of a text under the current key.
 func (c *testReactor) hasSigned(text string) bool {
-	id, output := sha256.Sum256([]byte(text)), c.address().OutputKey
+	id := sha256.Sum256([]byte(text))
+	output := c.address().OutputKey
 	if c.signatures[id] == nil {
 		return false
 	}
@@ -305,7 +306,8 @@ func TestChecksFindFlawedModules(t *testing.T) {
 		"Decide is stricter":         "Check returned <nil>",
 		"silent change":              "no reactor has reported a change",
 	} {
-		r, done := &recorder{TB: t}, make(chan struct{})
+		r := &recorder{TB: t}
+		done := make(chan struct{})
 		go func() {
 			defer close(done)
 			c := newCluster(r, moduletest.Config{}, flaw)

@@ -74,9 +74,11 @@ func TestCostDoesNotGrowWithHistory(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			f := newFederation(t, 4, 1, core.Tuning{KeepEntries: window, KeepTime: second})
 			s.measure(f, 2*window)
-			early, storedEarly := s.measure(f, window), f.stored()
+			early := s.measure(f, window)
+			storedEarly := f.stored()
 			s.measure(f, history)
-			late, storedLate := s.measure(f, window), f.stored()
+			late := s.measure(f, window)
+			storedLate := f.stored()
 
 			wantSame := func(what string, early, late float64) {
 				if late > 1.1*early {
@@ -110,7 +112,8 @@ func BenchmarkRate(b *testing.B) {
 				return false
 			}
 			f.Until(2*minute, refill)
-			before, start := decided(), f.Now
+			before := decided()
+			start := f.Now
 			for b.Loop() {
 				f.Until(minute, refill)
 			}

@@ -32,6 +32,7 @@ func TestFailoverForgetsPastTrouble(t *testing.T) {
 			}
 		}
 	}
+
 	pauses := func(f *federation) {
 		for range len(f.Nodes) {
 			leader := f.nextLeaders()[0]
@@ -41,11 +42,16 @@ func TestFailoverForgetsPastTrouble(t *testing.T) {
 			f.Run(20 * second)
 		}
 	}
+
 	n := level.Pick(7, 7, 16)
-	for name, trouble := range map[string]func(*federation){
-		"none": func(*federation) {}, "pauses": pauses,
-		"200ms": congestion(200), "900ms": congestion(900), "3s": congestion(3 * second),
-	} {
+	histories := map[string]func(*federation){
+		"none":   func(*federation) {},
+		"pauses": pauses,
+		"200ms":  congestion(200),
+		"900ms":  congestion(900),
+		"3s":     congestion(3 * second),
+	}
+	for name, trouble := range histories {
 		t.Run(name, func(t *testing.T) {
 			f := newFederation(t, n, 1, core.Tuning{})
 			trouble(f)

@@ -99,7 +99,8 @@ func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, t
 	for i := range disks {
 		secret := must.Get(memberkey.Derive(bytes.Repeat([]byte{byte(i + 1), 0}, 16), 0))
 		card := must.Get(membership.NewCard(secret, fmt.Sprint("m", i), 0, nil, func() [32]byte { return [32]byte{} }))
-		secrets[card.NodeID()], cards = secret, append(cards, card)
+		secrets[card.NodeID()] = secret
+		cards = append(cards, card)
 	}
 	modules := slices.Concat(core.BuiltinModules(), treasury.modules())
 	modules = append(modules, membership.ModuleSpec{Name: pollName, Version: 1})
@@ -115,9 +116,14 @@ func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, t
 	random := rand.NewChaCha8(module.Sum("speed", fmt.Append(nil, seed, len(disks[0]))))
 	f.Restore = func(i int, records []protocols.Record) (*member, core.Effects) {
 		c, fx, err := core.New(f.Now, core.Config{
-			Charter: charter, Keys: secrets[ids[i]], Modules: []module.Instance{{Module: poll{}, Reactor: poll{}}},
-			HasValidator: true, Rand: random, Date: func() int64 { return int64(f.Now) }, Tuning: tuning,
-			Extension: treasury.config(),
+			Charter:      charter,
+			Keys:         secrets[ids[i]],
+			Modules:      []module.Instance{{Module: poll{}, Reactor: poll{}}},
+			HasValidator: true,
+			Rand:         random,
+			Date:         func() int64 { return int64(f.Now) },
+			Tuning:       tuning,
+			Extension:    treasury.config(),
 		}, records)
 		if err != nil {
 			tb.Fatalf("start member %d: %v", i, err)
@@ -127,10 +133,12 @@ func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, t
 		}
 		return &member{Core: c}, fx
 	}
+
 	f.Delay = f.delay
 	f.Send = f.send
 	f.Alter = f.afterInput
 	f.Out = f.handle
+
 	for i, disk := range disks {
 		maps.Copy(f.Nodes[i].Disk, disk)
 		f.Start(i)

@@ -74,11 +74,15 @@ func TestSlowOrDeadMembersDoNotSetTheTail(t *testing.T) {
 				proposer := func() int {
 					return slices.DeleteFunc(f.shuffled(), func(i int) bool { return slices.Contains(troubled, i) })[0]
 				}
-				signatures, first := []float64{f.sign(proposer())}, f.pay(proposer())
+
+				signatures := []float64{f.sign(proposer())}
+				first := f.pay(proposer())
 				var payouts []float64
 				for range n { // The leader moves on with each entry.
-					signatures, payouts = append(signatures, f.sign(proposer())), append(payouts, f.pay(proposer()))
+					signatures = append(signatures, f.sign(proposer()))
+					payouts = append(payouts, f.pay(proposer()))
 				}
+
 				t.Logf("signatures: %v; first payout: %v; payouts: %v", signatures, first, payouts)
 				wantAtMost(t, "the slowest signature", slices.Max(signatures), signatureLimit)
 				wantAtMost(t, "the first payout", first, firstPayoutLimit)
@@ -133,6 +137,7 @@ func TestKeyGenerationTakesThreeRoundTrips(t *testing.T) {
 		must.Get(f.operator(0).Open(f.Now, keys.Name, second, replica.OpenOptions{}))
 		f.rest()
 		f.vote(f.opened[0], f.living()...)
+
 		var isDealing bool
 		var created int
 		f.onEvent = func(_ int, event module.Event) {
@@ -144,6 +149,7 @@ func TestKeyGenerationTakesThreeRoundTrips(t *testing.T) {
 			}
 		}
 		f.await("the ceremony", func() bool { return isDealing })
+
 		var isCertified bool
 		f.onSend = func(_ int, frame protocols.Envelope) {
 			if frame.Protocol == protocols.Log && len(frame.Body) > 64*n { // only the certificate has n signatures
@@ -152,6 +158,7 @@ func TestKeyGenerationTakesThreeRoundTrips(t *testing.T) {
 		}
 		trips := f.await("the certificate", func() bool { return isCertified })
 		logged := trips + f.await("the key", func() bool { return created == n })
+
 		t.Logf("certificate: %v; in the log: %v", trips, logged)
 		wantAtMost(t, "the certificate", trips, 3)
 		wantAtMost(t, "the key in the log", logged, 5) // the one copy must first reach the leader

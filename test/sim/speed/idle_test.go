@@ -16,26 +16,32 @@ const frameOverhead = 4 + 12 + 18 + 52 + 52 + 293
 // TestIdleCoreIsNearlySilent counts link states, the commands of idle members, and all that is sent to dead members.
 // Package p2p tests the rest of an idle member's traffic.
 func TestIdleCoreIsNearlySilent(t *testing.T) {
-	n, span := 4, 60*minute
+	n := 4
+	span := 60 * minute
 	if level.AtLeast(level.Long) {
-		n, span = 16, 6*60*minute // an idle member sends a command every six hours
+		n = 16
+		span = 6 * 60 * minute // an idle member sends a command every six hours
 	}
+
 	f := newFederation(t, n, 1, core.Tuning{})
 	sent := 0
 	f.Send = func(from, to int, e protocols.Envelope) {
 		sent += len(e.Body) + frameOverhead
 		f.send(from, to, e)
 	}
+
 	check := func(what string) {
 		f.Run(10 * minute)
 		sent = 0
 		f.Run(span)
-		got, most := sent*int(24*60*minute/span)/len(f.living()), bounds.IdleCore*(n-1)/15
+		got := sent * int(24*60*minute/span) / len(f.living())
+		most := bounds.IdleCore * (n - 1) / 15
 		t.Logf("%d members, %s: a member sends %.1f MB a day", n, what, float64(got)/1e6)
 		if got > most {
 			t.Errorf("%d members, %s: a member sends %d bytes a day, want at most %d", n, what, got, most)
 		}
 	}
+
 	check("all up")
 	f.kill(f.living()[:protocols.MaxFaulty(n)])
 	check("f down")

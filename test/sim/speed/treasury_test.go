@@ -74,7 +74,8 @@ func (f *federation) mine(blocks int) {
 func (f *federation) pay(proposer int) float64 {
 	payoutID := fmt.Sprintf("%x", f.unique())
 	payees := []bitcoin.Payee{{Script: market.Script(payoutID), Amount: 100_000}}
-	proposal := must.Get(treasury.PayoutProposal(must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, payoutID, payees)), nil))
+	list := must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, payoutID, payees))
+	proposal := must.Get(treasury.PayoutProposal(list, nil))
 	f.treasury.broadcast = false
 	must.Get(f.operator(proposer).Open(f.Now, treasury.Name, proposal, replica.OpenOptions{}))
 	trips := f.await("a payout", func() bool { return f.treasury.broadcast })
@@ -95,7 +96,8 @@ func (f *federation) approveSpend(i int, ticket policy.Ticket) {
 
 // nextLeaders returns the f members that lead the next slots.
 func (f *federation) nextLeaders() (members []int) {
-	leader, n := f.Index(f.Nodes[0].M.Replica.Status(f.Now).Leader), len(f.Nodes)
+	leader := f.Index(f.Nodes[0].M.Replica.Status(f.Now).Leader)
+	n := len(f.Nodes)
 	for i := range protocols.MaxFaulty(n) {
 		members = append(members, (leader+i)%n)
 	}

@@ -37,8 +37,8 @@ func TestNonceReuseIsDetectedAndRepetitionIsNot(t *testing.T) {
 		from, to protocols.NodeID
 		message  []byte
 	}
-	in := func(m []byte) sent { return sent{coordinator, signer, m} }
-	out := func(m []byte) sent { return sent{signer, coordinator, m} }
+	in := func(m []byte) sent { return sent{from: coordinator, to: signer, message: m} }
+	out := func(m []byte) sent { return sent{from: signer, to: coordinator, message: m} }
 	for name, r := range map[string]struct {
 		sent []sent
 		want string // part of the error; empty: none
