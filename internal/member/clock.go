@@ -85,7 +85,7 @@ func (c *clock) confirm(committee module.Committee) bool {
 	}
 
 	if distance(own, c.confirmed) <= maxDrift {
-		return false // The wall clock has not moved since it was last confirmed.
+		return false // The wall clock has not jumped or drifted since it was last confirmed.
 	}
 	if xslices.Count(committee.Members, agrees) < needed {
 		return false

@@ -103,8 +103,7 @@ func (r *records) add(key string, record provider) {
 		r.drop(key, previous)
 	case r.each[record.info.ID] >= keysPerProvider:
 		return
-	case record.net == membersNet:
-	// The remaining limits do not apply to members.
+	case record.net == membersNet: // the remaining limits do not apply to members
 	case count(set, record.net) >= providersPerNet:
 		r.drop(key, oldest(set, record.net))
 	case len(set)-count(set, membersNet) >= providersPerKey:

@@ -90,8 +90,7 @@ func (m *Manager) tend(ctx context.Context, c network.Conn, usage *meter) {
 
 		member := c.RemotePeer()
 		switch {
-		case !m.cfg.IsMember(member) || m.Direct(member) != nil:
-		// Circuits are kept up only for members that have no direct connection.
+		case !m.cfg.IsMember(member) || m.Direct(member) != nil: // only a relayed member needs its circuit
 		case c.IsClosed(): // a newer circuit has replaced it; see meteredConn.IsClosed
 			if c.LocalPeer() < member {
 				m.closeWhenQuiet(ctx, c, usage)

@@ -64,7 +64,7 @@ func (m *Machine) canonical(roster []Peer) []Peer {
 	secret := m.cfg.OverlaySecret()
 	defer clear(secret[:])
 
-	// This node's own entry comes first, so that the stable sort keeps it in favour of a listed one.
+	// This node's own entry comes first and the sort is stable, so CompactFunc drops a listed entry with the same ID.
 	self := Peer{ID: m.cfg.Self, Overlay: sealed.PublicKey(&secret)}
 	roster = append([]Peer{self}, roster...)
 	slices.SortStableFunc(roster, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })

@@ -110,7 +110,7 @@ func (m *Module) History() []Transition {
 	return history
 }
 
-// Blocks is the part of chain.Node from which proofs are built.
+// Blocks is the part of chainstate.Node from which proofs are built.
 type Blocks interface {
 	BlockHash(height bitcoin.Height) (chainhash.Hash, error)
 	Block(hash chainhash.Hash) (*wire.MsgBlock, error)

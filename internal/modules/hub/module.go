@@ -207,7 +207,7 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 func (m *Module) EndEntry(env module.Env) {
 	m.followKey()
 	if m.draft != 0 && !env.IsOpen(m.draft) {
-		m.changed = true // The draft was closed without being approved.
+		m.changed = true // The draft was refused, or was approved but could not be carried out.
 	}
 	isBlocked := func() bool { return m.wallet.CanBegin(wallet.Terms{Owner: Name}) != nil }
 	hasWork := m.changed || (m.blocked && !isBlocked())

@@ -143,7 +143,7 @@ func (g guard) restrict(ctx context.Context, c caller, request any) error {
 		r.RequestId = c.ownID(r.RequestId)
 	}
 
-	// A caller that only proposes may end only what it has created itself, and what the operator has not approved.
+	// A caller that only proposes may end only what it has created, and only if the operator has not approved it.
 	if c.Right != propose {
 		return nil
 	}

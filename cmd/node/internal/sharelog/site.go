@@ -25,7 +25,7 @@ const maxRows = 50
 const policy = "default-src 'none'; style-src 'self'; font-src 'self'; img-src 'self'; form-action 'self'; " +
 	"base-uri 'none'; frame-ancestors 'none'"
 
-	// Handler serves the members at /weights/BLOCK, and the page for miners at /. It serves no file from the disk.
+// Handler serves the members at /weights/BLOCK, and the page for miners at /. It serves no file from the disk.
 func (c *Counter) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", web.Miner()) // styles and fonts
