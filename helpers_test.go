@@ -24,7 +24,7 @@ import (
 // patience limits the calls that must succeed.
 const patience = 2 * time.Minute
 
-func patient(t *testing.T) context.Context {
+func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
 	return ctx
@@ -109,7 +109,7 @@ func together(n int, f func(i int) error) []error {
 // makeKey has all members approve a key, and returns it as a key of the first member.
 func makeKey(t *testing.T, name string, members ...*frostfed.Member) *frostfed.Key {
 	t.Helper()
-	ctx := patient(t)
+	ctx := testContext(t)
 	keys := make([]*frostfed.Key, len(members))
 	errs := together(len(members), func(i int) error {
 		key, err := members[i].EnsureKey(ctx, name)
@@ -123,7 +123,7 @@ func makeKey(t *testing.T, name string, members ...*frostfed.Member) *frostfed.K
 // keyAt returns an existing key as a key of a member.
 func keyAt(t *testing.T, m *frostfed.Member, name string) *frostfed.Key {
 	t.Helper()
-	key, err := m.Key(patient(t), name)
+	key, err := m.Key(testContext(t), name)
 	must.Succeed(t, "Key", err)
 	return key
 }
@@ -152,7 +152,7 @@ func verify(public, message, signature []byte) error {
 // signAndVerify signs the hash of a text, and checks the signature against a public key.
 func signAndVerify(t *testing.T, key *frostfed.Key, public []byte, text string, opts ...frostfed.SignOption) []byte {
 	t.Helper()
-	signature, err := key.Sign(patient(t), hash(text), opts...)
+	signature, err := key.Sign(testContext(t), hash(text), opts...)
 	must.Succeed(t, "sign "+text, err)
 	must.Succeed(t, "verify "+text, verify(public, hash(text), signature))
 	return signature
@@ -160,7 +160,7 @@ func signAndVerify(t *testing.T, key *frostfed.Key, public []byte, text string, 
 
 func await(t *testing.T, m *frostfed.Member, what string, condition func(frostfed.Status) bool) frostfed.Status {
 	t.Helper()
-	status, err := m.Await(patient(t), condition)
+	status, err := m.Await(testContext(t), condition)
 	if err != nil {
 		t.Fatalf("waiting until %s: %v; status = %+v", what, err, status)
 	}
@@ -191,9 +191,9 @@ func vote(t *testing.T, c *frostfedtest.Cluster, name string, p *pb.Proposal, vo
 	t.Helper()
 	var err error
 	if vote == pb.Vote_VOTE_YES {
-		_, err = c.Server(name).Client().Approve(patient(t), &pb.ApproveRequest{Name: p.Name})
+		_, err = c.Server(name).Client().Approve(testContext(t), &pb.ApproveRequest{Name: p.Name})
 	} else {
-		_, err = c.Server(name).Client().RejectProposal(patient(t), &pb.RejectProposalRequest{Name: p.Name})
+		_, err = c.Server(name).Client().RejectProposal(testContext(t), &pb.RejectProposalRequest{Name: p.Name})
 	}
 	must.Succeed(t, "voting", err)
 }

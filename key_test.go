@@ -63,7 +63,7 @@ func TestKeys(t *testing.T) {
 		return r.(frostfed.Request)
 	}
 
-	ctx := patient(t)
+	ctx := testContext(t)
 	m := c.Member("member1")
 	key := c.EnsureKey("bridge")
 	edKey := c.EnsureKey("ca", frostfed.WithSuite(frostfed.Ed25519))
@@ -272,7 +272,7 @@ func TestValidators(t *testing.T) {
 	})
 
 	t.Run("two refusals end the request with their reasons", func(t *testing.T) {
-		_, err := key.Sign(patient(t), hash("x"), order("member2 refuses, member3 refuses"))
+		_, err := key.Sign(testContext(t), hash("x"), order("member2 refuses, member3 refuses"))
 		wantError(t, "Sign", err, frostfed.ErrRefused)
 		if text := fmt.Sprint(err); !strings.Contains(text, "member3: member3 dislikes it") {
 			t.Errorf("error = %v, want the reason of member3", err)
@@ -287,7 +287,7 @@ func TestValidators(t *testing.T) {
 	})
 
 	t.Run("a panic does not approve", func(t *testing.T) {
-		ctx, cancel := context.WithCancel(patient(t))
+		ctx, cancel := context.WithCancel(testContext(t))
 		go func() {
 			for range 4 { // so at least one validator was asked again
 				<-panicking
@@ -319,7 +319,7 @@ func TestValidators(t *testing.T) {
 
 		result := make(chan error)
 		go func() {
-			_, err := key.Sign(patient(t), hash("x"), order("member1 hangs, member2 hangs"))
+			_, err := key.Sign(testContext(t), hash("x"), order("member1 hangs, member2 hangs"))
 			result <- err
 		}()
 		<-hanging
@@ -371,7 +371,7 @@ func TestRacingOrdersAreEachSignedOnce(t *testing.T) {
 	}))
 	public := c.EnsureKey("orders", frostfed.WithOnce()).PublicKey()
 	names := c.Names()
-	ctx := patient(t)
+	ctx := testContext(t)
 	keys := []*frostfed.Key{keyAt(t, c.Member(names[0]), "orders"), keyAt(t, c.Member(names[1]), "orders")}
 
 	var signed [orders][2][]byte

@@ -20,7 +20,7 @@ import (
 // refuse a configuration with which the member could never run.
 func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 	t.Parallel()
-	ctx := patient(t)
+	ctx := testContext(t)
 
 	// Alice has run, bob has founded but never run, and carol has only a card.
 	configs, cards := initMembers(t, "alice", "bob", "carol")

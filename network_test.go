@@ -31,7 +31,7 @@ import (
 func TestWithoutANetworkAllThatNeedsOneFails(t *testing.T) {
 	t.Parallel()
 	configs, cards := initMembers(t, "alice", "bob")
-	ctx := patient(t)
+	ctx := testContext(t)
 	founding := frostfed.ByCards{Name: "test", Cards: cards}
 	withFunds := configs[0]
 	withFunds.Funds = funds.New(funds.Config{Chain: struct{ chain.Backend }{}})

@@ -18,7 +18,7 @@ import (
 func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2)
-	fresh, err := c.Member("member2").Invite(patient(t))
+	fresh, err := c.Member("member2").Invite(testContext(t))
 	must.Succeed(t, "Invite", err)
 	genuine, err := fresh.Fingerprint()
 	must.Succeed(t, "Fingerprint", err)
@@ -79,7 +79,7 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 		c.Stop(name)
 	}
 
-	invitation, err := c.Start("member1").Invite(patient(t))
+	invitation, err := c.Start("member1").Invite(testContext(t))
 	must.Succeed(t, "Invite", err)
 	c.Stop("member1")
 	for _, name := range c.Names() {
@@ -88,7 +88,7 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 	}
 
 	for _, name := range c.Names()[:3] {
-		must.Succeed(t, "ForceVoting", c.Member(name).ForceVoting(patient(t)))
+		must.Succeed(t, "ForceVoting", c.Member(name).ForceVoting(testContext(t)))
 	}
 	c.Settle()
 
@@ -113,7 +113,7 @@ func TestMemberSignsAgainFromTheLibrarysBackup(t *testing.T) {
 	must.Succeed(t, "open the backup", err)
 	must.Succeed(t, "restore the backup", opened.Restore(cfg.Dir, cfg.Passphrase, cfg.WorkFactor))
 
-	invitation, err := c.Member("member1").Invite(patient(t))
+	invitation, err := c.Member("member1").Invite(testContext(t))
 	must.Succeed(t, "Invite", err)
 	must.Succeed(t, "Rejoin", frostfed.Rejoin(cfg, invitation))
 	c.Start("member4")

@@ -31,7 +31,7 @@ func byCards(cards ...frostfed.Card) frostfed.Founding {
 
 // foundByCode runs a founding in which the first member starts. It returns what each founder saw, and each error.
 func foundByCode(t *testing.T, configs []frostfed.Config, confirms func(i int) bool) ([]frostfed.Summary, []error) {
-	ctx := patient(t)
+	ctx := testContext(t)
 	summaries := make([]frostfed.Summary, len(configs))
 	codes := make(chan string, len(configs))
 
@@ -181,7 +181,7 @@ func TestMemberStopsWhenItsDatabaseDisappears(t *testing.T) {
 	must.Succeed(t, "Err of a running member", m.Err())
 
 	must.Succeed(t, "delete the database", os.Remove(filepath.Join(configs[0].Dir, "state", "state.db")))
-	wantError(t, "Ready", m.Ready(patient(t)), frostfed.ErrDisk)
+	wantError(t, "Ready", m.Ready(testContext(t)), frostfed.ErrDisk)
 	<-m.Done()
 	if err := m.Close(); err == nil {
 		t.Error("Close succeeded, want the error of the database")
@@ -236,7 +236,7 @@ func TestLostDatabaseNeedsARejoinThatOutlastsAFailedOpen(t *testing.T) {
 	cfg := configs[0]
 	must.Succeed(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
 	m := open(t, cfg)
-	invitation, err := m.Invite(patient(t))
+	invitation, err := m.Invite(testContext(t))
 	must.Succeed(t, "Invite", err)
 	wantError(t, "Rejoin of a running member", frostfed.Rejoin(cfg, invitation), frostfed.ErrLocked)
 	must.Succeed(t, "Close", m.Close())

@@ -14,13 +14,13 @@ func TestMemberTimeoutCannotBeSwitchedOff(t *testing.T) {
 	configs, cards := initMembers(t, "alice", "bob")
 	alice, bob := configs[0], configs[1]
 	founding := frostfed.ByCards{Name: "test", Cards: cards}
-	must.Succeed(t, "Found", frostfed.Found(patient(t), alice, founding))
+	must.Succeed(t, "Found", frostfed.Found(testContext(t), alice, founding))
 
 	for _, timeout := range []time.Duration{-1, 3, 31 * 24 * time.Hour} {
 		alice.MemberTimeout = timeout
 		bob.MemberTimeout = timeout
-		_, err := frostfed.Open(patient(t), alice)
-		results := map[string]error{"Open": err, "Found": frostfed.Found(patient(t), bob, founding)}
+		_, err := frostfed.Open(testContext(t), alice)
+		results := map[string]error{"Open": err, "Found": frostfed.Found(testContext(t), bob, founding)}
 		for call, err := range results {
 			if err == nil || !strings.Contains(err.Error(), "MemberTimeout") {
 				t.Errorf("%s with %v = %v, want an error about MemberTimeout", call, timeout, err)

@@ -36,7 +36,7 @@ func mineAlone(t *testing.T, c *frostfedtest.Cluster, blocks int) {
 // wantExit calls Exit, mines a block, and checks that one output has paid an amount less a small fee.
 func wantExit(t *testing.T, c *frostfedtest.Cluster, cfg frostfed.Config, amount bitcoin.Sat) {
 	t.Helper()
-	exits, err := funds.Exit(patient(t), cfg, funds.ExitOrder{To: addressOf("owner")})
+	exits, err := funds.Exit(testContext(t), cfg, funds.ExitOrder{To: addressOf("owner")})
 	if err != nil || len(exits) != 1 || exits[0].Err != nil {
 		t.Fatalf("Exit = %+v, %v; want one transaction that the node has accepted", exits, err)
 	}
@@ -57,7 +57,7 @@ func TestMemberWithdrawsItsBondWhenTheFederationIsGone(t *testing.T) {
 	must.Succeed(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
 
 	order := funds.ExitOrder{To: addressOf("owner")}
-	exits, err := funds.Exit(patient(t), cfg, order)
+	exits, err := funds.Exit(testContext(t), cfg, order)
 	if err != nil || len(exits) != 1 || !errors.Is(exits[0].Err, funds.ErrTooEarly) {
 		t.Fatalf("Exit before the delay = %+v, %v; want one transaction that is too early", exits, err)
 	}
@@ -72,7 +72,7 @@ func TestMemberWithdrawsItsBondWhenTheFederationIsGone(t *testing.T) {
 
 	mineAlone(t, c, 1)
 	wantExit(t, c, cfg, bondAmount)
-	_, err = funds.Exit(patient(t), cfg, order)
+	_, err = funds.Exit(testContext(t), cfg, order)
 	wantError(t, "a second Exit", err, funds.ErrNothingToExit)
 }
 
@@ -97,14 +97,14 @@ func TestBondsReturnAfterAReplacementAndAClosing(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
 
 	newcomer := c.Member(c.Replace("member1"))
-	_, err := funds.BondsOf(newcomer).DepositAddress(patient(t))
+	_, err := funds.BondsOf(newcomer).DepositAddress(testContext(t))
 	wantError(t, "DepositAddress with a bond", err, funds.ErrNoDepositDue)
 	wantReturned(t, c, "member1", c.FundsConfig("member1").RefundAddress, bondAmount)
 
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {
 		return funds.BondsOf(m).CloseFederation(ctx, addressOf("heir"))
 	})
-	_, err = funds.WalletOf(c.Member("member2")).Address(patient(t), "late")
+	_, err = funds.WalletOf(c.Member("member2")).Address(testContext(t), "late")
 	wantError(t, "Address after the closing", err, funds.ErrFederationClosed)
 
 	for range 2 { // the last transition, and the returns
@@ -141,7 +141,7 @@ func TestApplicantWithdrawsADepositThatItHasNeverSeen(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
-	invitation, err := c.Member("member1").Invite(patient(t))
+	invitation, err := c.Member("member1").Invite(testContext(t))
 	must.Succeed(t, "Invite", err)
 	careless, _ := newMember(t, "dave", "")
 	wantError(t, "Join without a refund address", frostfed.Join(careless, invitation), funds.ErrRefundAddress)
@@ -156,12 +156,12 @@ func TestApplicantWithdrawsADepositThatItHasNeverSeen(t *testing.T) {
 	corrected.RefundAddress = addressOf("corrected")
 	erin, err := frostfed.Open(t.Context(), withFunds(cfg, corrected))
 	must.Succeed(t, "Open", err)
-	_, err = funds.BondsOf(erin).DepositAddress(patient(t))
+	_, err = funds.BondsOf(erin).DepositAddress(testContext(t))
 	wantError(t, "DepositAddress with another refund address", err, funds.ErrRefundAddress)
 	must.Succeed(t, "Close", erin.Close())
 
 	erin = c.Start("erin")
-	deposit, err := funds.BondsOf(erin).DepositAddress(patient(t))
+	deposit, err := funds.BondsOf(erin).DepositAddress(testContext(t))
 	must.Succeed(t, "DepositAddress", err)
 
 	c.Stop("erin")

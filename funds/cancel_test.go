@@ -19,13 +19,13 @@ func TestCancelSaysWhetherItWorked(t *testing.T) {
 	var calls sync.WaitGroup
 	for _, m := range c.Members() {
 		calls.Go(func() {
-			if _, err := funds.WalletOf(m).Pay(patient(t), order("mistake", 50_000)); err != nil {
+			if _, err := funds.WalletOf(m).Pay(testContext(t), order("mistake", 50_000)); err != nil {
 				t.Errorf("Pay: %v", err)
 			}
-			if _, err := m.Pause(patient(t), "wrong list"); err != nil {
+			if _, err := m.Pause(testContext(t), "wrong list"); err != nil {
 				t.Errorf("Pause: %v", err)
 			}
-			if got, err := funds.WalletOf(m).CancelPayout(patient(t), "mistake"); got != funds.CancellationPending {
+			if got, err := funds.WalletOf(m).CancelPayout(testContext(t), "mistake"); got != funds.CancellationPending {
 				t.Errorf("CancelPayout = %q, %v, want it pending", got, err)
 			}
 		})
@@ -33,16 +33,16 @@ func TestCancelSaysWhetherItWorked(t *testing.T) {
 	calls.Wait()
 
 	w := funds.WalletOf(c.Member("member1"))
-	_, err := w.CancelPayout(patient(t), "other")
+	_, err := w.CancelPayout(testContext(t), "other")
 	wantError(t, "CancelPayout with another ID", err, funds.ErrUnknownPayout)
-	_, err = w.CancelPayment(patient(t), 1)
+	_, err = w.CancelPayment(testContext(t), 1)
 	wantError(t, "CancelPayment for a payout", err, funds.ErrCannotCancel)
-	_, err = w.CancelPayment(patient(t), 2)
+	_, err = w.CancelPayment(testContext(t), 2)
 	wantError(t, "CancelPayment with another number", err, funds.ErrUnknownPayment)
 
 	c.AwaitBroadcast()
 	c.Mine(1)
-	if got, err := w.CancelPayout(patient(t), "mistake"); got != funds.CancellationSucceeded {
+	if got, err := w.CancelPayout(testContext(t), "mistake"); got != funds.CancellationSucceeded {
 		t.Errorf("after a block, CancelPayout = %q, %v, want success", got, err)
 	}
 }

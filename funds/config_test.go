@@ -89,7 +89,7 @@ func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 
 func TestWrongSettingsAreRefusedBeforeTheCharterIsStored(t *testing.T) {
 	t.Parallel()
-	ctx := patient(t)
+	ctx := testContext(t)
 	node := newChain(t, 0)
 	terms := funds.Terms{Birthday: 1}
 	alice, aliceCard := newMember(t, "alice", "")
@@ -135,7 +135,7 @@ func (panickingChain) Subscribe() (<-chan struct{}, func()) { panic("a bug") }
 
 // foundByCode lets guest take part in a founding by host. It returns the guest's summary and error.
 func foundByCode(t *testing.T, host, guest frostfed.Config) (frostfed.Summary, error) {
-	ctx, cancel := context.WithCancel(patient(t))
+	ctx, cancel := context.WithCancel(testContext(t))
 	defer cancel()
 
 	codes := make(chan string, 1)
@@ -215,7 +215,7 @@ func TestFundsThatDoNotFitTheFederationAreRefusedAndChangeNothing(t *testing.T) 
 		t.Run(advice, func(t *testing.T) {
 			t.Parallel()
 			c := frostfedtest.NewCluster(t, 2, test.options...)
-			invitation, err := c.Member("member1").Invite(patient(t))
+			invitation, err := c.Member("member1").Invite(testContext(t))
 			must.Succeed(t, "Invite", err)
 			c.Stop("member1")
 			old := c.Config("member1")
@@ -255,7 +255,7 @@ func TestEveryCallForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 	for _, part := range []any{funds.WalletOf(m), funds.BondsOf(m), funds.PoolOf(m)} {
 		for method, call := range reflect.ValueOf(part).Methods() {
 			args := xslices.Map(slices.Collect(call.Type().Ins()), reflect.Zero)
-			args[0] = reflect.ValueOf(patient(t))
+			args[0] = reflect.ValueOf(testContext(t))
 			results := call.Call(args)
 			err, _ := results[len(results)-1].Interface().(error)
 			if !errors.Is(err, funds.ErrNoFunds) || !strings.Contains(err.Error(), "this federation only signs") {

@@ -15,7 +15,7 @@ import (
 // patience limits the calls that must succeed.
 const patience = 2 * time.Minute
 
-func patient(t *testing.T) context.Context {
+func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
 	return ctx

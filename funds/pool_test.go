@@ -37,7 +37,7 @@ func TestMinersAreCreditedInPublicAndPaid(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	const reward bitcoin.Sat = 50 * 100_000_000
 	c.MineReward(map[string]uint64{addressOf("ann"): 3, addressOf("ben") + ".rig1": 1})
-	awaitReport(patient(t), t, c, addressOf("ben"), func(r *pool.Report) bool {
+	awaitReport(testContext(t), t, c, addressOf("ben"), func(r *pool.Report) bool {
 		return r.Provisional == reward/4 && r.Uncovered == 0
 	})
 

@@ -22,7 +22,7 @@ func on(tb testing.TB, app host.Host, name string, members []peer.ID, seeds ...s
 }
 
 func TestMemberRunsOnTheApplicationsHostAndLeavesItOpen(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		app := nonMember(t, "bob")
@@ -57,7 +57,7 @@ func TestMemberRunsOnTheApplicationsHostAndLeavesItOpen(t *testing.T) {
 }
 
 func TestRemovedMemberIsDownAlthoughTheApplicationKeepsTheConnection(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		app := nonMember(t, "bob")
@@ -73,7 +73,7 @@ func TestRemovedMemberIsDownAlthoughTheApplicationKeepsTheConnection(t *testing.
 }
 
 func TestUnusableHostIsRefused(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		busy := nonMember(t, "bob")
 		start(t, on(t, busy, "bob", ids))
@@ -95,7 +95,7 @@ func TestUnusableHostIsRefused(t *testing.T) {
 }
 
 func TestAnswerersIncludePeersThatAreNoMembers(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 1)
 		alice := start(t, config(t, "alice", ids))
 		alice.HandleQuestions(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })

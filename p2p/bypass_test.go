@@ -80,7 +80,7 @@ func (n *talker) step(now protocols.Time) {
 // The heartbeats do not end a circuit that passes 1 kB/s, on which the message would take five minutes.
 func TestMemberForwardsPastARelayThatTrickles(t *testing.T) {
 	level.Need(t, level.CI)
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		bad := newHostileRelay(t, 1)
 		const carolAddr = "/ip4/51.15.0.2/tcp/7000"

@@ -64,7 +64,7 @@ func connectTo(id peer.ID) *pbv2.HopMessage {
 // A circuit passes through exactly one relay. An address with two relays fails, and so does a hop request that is sent
 // over a circuit, even for members.
 func TestCircuitsAreNotNested(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 4)
 		relays := func(name string) *node {
 			cfg := config(t, name, nil)
@@ -96,7 +96,7 @@ func TestCircuitsAreNotNested(t *testing.T) {
 
 // The relay limits both the bytes of a non-member's circuit and the number of its open circuits.
 func TestCircuitsOfNonMembersAreCut(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 1)
 		alice := start(t, config(t, "alice", ids))
 		eve, mallory := relayClient(t, "eve"), relayClient(t, "mallory")
@@ -200,7 +200,7 @@ func (s tappedStream) Write(b []byte) (int, error) { return s.Stream.Write(s.rel
 
 // If a relay connects a member to the wrong peer, the handshake fails, because the peer ID does not match.
 func TestSplicedCircuitIsRefused(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		seed, _ := startEvilRelay(t, func(to peer.ID) peer.ID {
 			if to == ids[1] {
@@ -233,7 +233,7 @@ func TestSplicedCircuitIsRefused(t *testing.T) {
 // A circuit is encrypted end to end. The relay sees no plaintext, and modified traffic ends the connection without
 // being delivered.
 func TestCircuitIsEndToEnd(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		seed, evil := startEvilRelay(t, func(to peer.ID) peer.ID { return to })
 		alice := start(t, private(t, "alice", ids, seed.Addrs()[0]))

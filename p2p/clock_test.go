@@ -11,7 +11,7 @@ import (
 )
 
 func TestClockIsReportedOnceAndAfterEachJump(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bob, addrs := puppet(t, "bob", false)
 		skews := make(chan time.Duration)

@@ -44,7 +44,7 @@ func wantPromptClose(t *testing.T, n *node, asked <-chan struct{}) {
 }
 
 func TestCloseDoesNotWaitForAReservation(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		relay := newHostileRelay(t, 1)
 		handler, asked := neverAnswer()
@@ -54,7 +54,7 @@ func TestCloseDoesNotWaitForAReservation(t *testing.T) {
 }
 
 func TestCloseDoesNotWaitForAHole(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		relay := newHostileRelay(t, 1)
 		cfg := private(t, "alice", ids, relay.addr)

@@ -147,7 +147,7 @@ func checkTime(t testing.TB) time.Duration {
 // accounts for their unread bytes, so its limit is added to the measured memory.
 func TestMemoryOfNonMembers(t *testing.T) {
 	level.Need(t, level.CI)
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 5)
 		alice := start(t, config(t, "alice", ids))
 
@@ -182,7 +182,7 @@ func TestMemoryOfNonMembers(t *testing.T) {
 // In TestMemoryOfOneMember, a member answers heartbeats and reads nothing else. The limits of its unread bytes in
 // libp2p, in this package and before the event loop are added to the measured memory.
 func TestMemoryOfOneMember(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bob, addrs := puppet(t, "bob", true)
 		for _, p := range Channels() {

@@ -50,7 +50,7 @@ func askDialBack(t *testing.T, h host.Host, server peer.ID, addrs ...[]byte) nat
 }
 
 func TestFirstDialAfterAnOutageOfIPv6Succeeds(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		alice := startAt(t, "alice", ipv6(1))
 		_, id := key(t, "bob")
 		bob := peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{ma.StringCast(ipv6(2))}}
@@ -69,7 +69,7 @@ func TestFirstDialAfterAnOutageOfIPv6Succeeds(t *testing.T) {
 }
 
 func TestNewNodeDialsBackOverIPv6OnceThatHasWorked(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		tests := []struct {
 			server, client string
 			want           natpb.DialResponse_ResponseStatus
@@ -89,7 +89,7 @@ func TestNewNodeDialsBackOverIPv6OnceThatHasWorked(t *testing.T) {
 }
 
 func TestRelayAnswersPingAndHasMetrics(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		cfg := config(t, "seed", nil)
 		registry := prometheus.NewRegistry()
 		cfg.Registerer = registry

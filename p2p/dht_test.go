@@ -69,7 +69,7 @@ func attacker(t testing.TB, name string, answer func(*kadpb.Message) *kadpb.Mess
 
 // Members find each other if at least one of their seed nodes is honest.
 func TestMaliciousSeedNodes(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		flood := &kadpb.Message{}
 		for i := range 20 {
@@ -103,7 +103,7 @@ func TestMaliciousSeedNodes(t *testing.T) {
 
 // A /dnsaddr name can resolve to different seed nodes over time.
 func TestSeedByName(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		seed := start(t, config(t, "seed", nil))
 		dns := &madns.MockResolver{TXT: map[string][]string{"_dnsaddr.seeds.example": {
@@ -135,7 +135,7 @@ func TestSeedByName(t *testing.T) {
 }
 
 func TestSeedByNameFails(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		resolver := must.Get(madns.NewResolver(madns.WithDefaultResolver(&madns.MockResolver{})))
 		cfg := config(t, "alice", nil, "/dnsaddr/gone.example",
 			"/dnsaddr/two.example/p2p/"+numbered(t, 1).String(), "/dnsaddr/two.example/p2p/"+numbered(t, 2).String())
@@ -156,7 +156,7 @@ func TestSeedByNameFails(t *testing.T) {
 
 // A node that has joined the DHT before needs no seed node, because it remembers the servers that it has used.
 func TestServersAreRemembered(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		seed := start(t, config(t, "seed", nil))
 		other := start(t, config(t, "other", nil, seed.Addrs()[0]))
@@ -178,7 +178,7 @@ func TestServersAreRemembered(t *testing.T) {
 
 // A server that failed at the first attempt is retried soon, and not only after the DHT's own interval of 2 minutes.
 func TestTableFillsAgain(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		var well atomic.Bool
 		server, addr := attacker(t, "server", func(*kadpb.Message) *kadpb.Message {
 			if !well.Load() {
@@ -202,7 +202,7 @@ func TestTableFillsAgain(t *testing.T) {
 // An excessive length prefix ends the stream before the DHT allocates memory for it. Earlier requests on the stream are
 // served.
 func TestHugeRequestToDHT(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
 		mallory := nonMember(t, "mallory")
 		ping := []byte{2, 0x08, 0x05}

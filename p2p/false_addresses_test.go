@@ -93,7 +93,7 @@ func TestProxyGetsNoNameFromANonMember(t *testing.T) {
 }
 
 func TestUnresponsiveFalseAddressesDoNotCrowdOutTheTrueAddress(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		closeRouters(t)
 		bobConfig := atHome(t, 1, 2)
 		bobConfig.Members = nil
@@ -131,7 +131,7 @@ func answerProviders(server *ipfsNode, delay time.Duration, id peer.ID, addr ma.
 }
 
 func TestFastMaliciousServerDoesNotEndAPublicSearch(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		ipfs := ipfsNetwork(t, 2)
 		alice := start(t, atHome(t, 0, 1, ipfs[0].seed))
 		eventually(t, "both servers are known", func() bool { return alice.find.Servers() == 2 })

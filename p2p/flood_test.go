@@ -56,7 +56,7 @@ func addressFlooders(n *node) []peer.ID {
 }
 
 func TestNonMembersAreForgotten(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))

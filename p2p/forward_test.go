@@ -49,7 +49,7 @@ func TestForwardedFramesCrowdNobodyOut(t *testing.T) {
 
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			virtually(t, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
 				internetOf(t).Delay = test.oneWay
 				_, ids := roster(t, 2)
 				cfg := config(t, "alice", ids)
@@ -105,7 +105,7 @@ func TestForwardedFramesCrowdNobodyOut(t *testing.T) {
 // Bob has seen two processes with alice's identity. The many pings that pace a flood must not pass for a long time in
 // which only one process ran, or he would withdraw his warning before a heartbeat has fetched it.
 func TestFloodDoesNotHideASecondProcess(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		cfg := config(t, "alice", ids)
 		cfg.timing = defaultTiming

@@ -71,7 +71,7 @@ func (n *node) recordOf(id peer.ID) (issued uint64, addrs []string) {
 // Gossip works without a DHT. Bob changes his address while Carol is offline. Carol can then reach only Alice, who
 // sends her Bob's new address record.
 func TestMemberIntroducesMembers(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		alice := start(t, gossiping(t, "alice", ids))
 		saved := &memBook{saved: make(map[protocols.NodeID][]string)}
@@ -158,7 +158,7 @@ func TestAddressRecordsReachAllMembers(t *testing.T) {
 					}
 				}
 			}
-			t.Run(fmt.Sprintf("%s, %v apart", topology.name, pause), func(t *testing.T) { virtually(t, run) })
+			t.Run(fmt.Sprintf("%s, %v apart", topology.name, pause), func(t *testing.T) { inVirtualTime(t, run) })
 		}
 	}
 }
@@ -166,7 +166,7 @@ func TestAddressRecordsReachAllMembers(t *testing.T) {
 // A new address record that does not come from its owner is forwarded to all members. A member that keeps signing new
 // address records must not be able to cause unlimited gossip.
 func TestManyAddressRecordsOfOneMember(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 4)
 		alice := start(t, gossiping(t, "alice", ids))
 		bob := start(t, gossiping(t, "bob", ids, alice.Addrs()[0]))
@@ -227,7 +227,7 @@ func TestMemberLeavesWhileItsAddressRecordIsSaved(t *testing.T) {
 
 // After its clock was set back, a member must still be able to issue an address record that peers accept as the newest.
 func TestOwnOlderAddressRecord(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, gossiping(t, "alice", ids))
 
@@ -242,7 +242,7 @@ func TestOwnOlderAddressRecord(t *testing.T) {
 
 // Addresses of private networks go to members, and to nobody else.
 func TestPrivateAddressesAreForMembers(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		lan := ma.StringCast("/ip4/192.168.7.7/tcp/9470")
 		cfg := gossiping(t, "alice", ids)
@@ -291,7 +291,7 @@ func TestPrivateAddressesAreForMembers(t *testing.T) {
 
 // An untrusted peer cannot make this node dial machines in its private network.
 func TestPrivateAddressesAreNotDialed(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		cfg := config(t, "alice", nil)
 		cfg.AllowLoopback = false
 		alice := start(t, cfg)

@@ -15,7 +15,7 @@ import (
 )
 
 func TestFiveMembersFindEachOtherFromOneSeed(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		names, ids := roster(t, 5)
 		nodes := []*node{start(t, config(t, names[0], ids))}
 		for _, name := range names[1:] {
@@ -53,7 +53,7 @@ func TestFiveMembersFindEachOtherFromOneSeed(t *testing.T) {
 }
 
 func TestSeedNeedNotBeMember(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		seed := start(t, config(t, "seed", nil))
 		alice := start(t, config(t, "alice", ids, seed.Addrs()[0]))
@@ -67,7 +67,7 @@ func TestSeedNeedNotBeMember(t *testing.T) {
 }
 
 func TestFramesKeepOrderAndSize(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))
@@ -159,7 +159,7 @@ func (brokenBook) Load() (map[protocols.NodeID][]string, error) { return nil, er
 func (brokenBook) Save(protocols.NodeID, []string) error        { return errBroken }
 
 func TestAnnouncedAddressesAreAdded(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		cfg := config(t, "alice", nil)
 		cfg.Announce = []string{"/dns4/alice.example/tcp/7700"}
 		got := strings.Join(start(t, cfg).Addrs(), " ")
@@ -173,7 +173,7 @@ func TestAnnouncedAddressesAreAdded(t *testing.T) {
 }
 
 func TestUseAfterClose(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))

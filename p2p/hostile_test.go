@@ -72,7 +72,7 @@ func (n *node) frames() int {
 }
 
 func TestNonMemberIsRefusedAndCounted(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		mallory := nonMember(t, "mallory")
@@ -97,7 +97,7 @@ func TestNonMemberIsRefusedAndCounted(t *testing.T) {
 }
 
 func TestNotListedByPeer(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		alice := start(t, config(t, "alice", ids[2:]))               // does not know bob
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))     // thinks alice is a member
@@ -122,7 +122,7 @@ func TestBadFrameSizeIsAFault(t *testing.T) {
 	_, ids := roster(t, 2)
 	for name, header := range map[string]uint32{"zero": 0, "one too many": MaxFrame + 1, "all ones": 1<<32 - 1} {
 		t.Run(name, func(t *testing.T) {
-			virtually(t, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
 				alice := start(t, config(t, "alice", ids))
 				bob := nonMember(t, "bob") // has a member's identity, but violates the protocol
 
@@ -151,7 +151,7 @@ func TestBadFrameSizeIsAFault(t *testing.T) {
 }
 
 func TestTruncatedFrameIsDiscarded(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		bob := nonMember(t, "bob")
@@ -175,7 +175,7 @@ func TestTruncatedFrameIsDiscarded(t *testing.T) {
 // A flood of silent or half-open sockets must not lock members out, because one address can hold only its share of the
 // limits.
 func TestHalfOpenFloodDoesNotBlockMembers(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		alice := start(t, config(t, "alice", ids))
 
@@ -208,7 +208,7 @@ func TestHalfOpenFloodDoesNotBlockMembers(t *testing.T) {
 func TestHalfOpenFloodAndNAT(t *testing.T) {
 	for _, other := range []string{"member", "seed"} {
 		t.Run(other, func(t *testing.T) {
-			virtually(t, func(t *testing.T) { testHalfOpenFloodAndNAT(t, other == "seed") })
+			inVirtualTime(t, func(t *testing.T) { testHalfOpenFloodAndNAT(t, other == "seed") })
 		})
 	}
 }
@@ -257,7 +257,7 @@ func testHalfOpenFloodAndNAT(t *testing.T, seed bool) {
 }
 
 func TestTLSOnlyPeerIsRefused(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		k, _ := key(t, "bob")
@@ -270,7 +270,7 @@ func TestTLSOnlyPeerIsRefused(t *testing.T) {
 }
 
 func TestRSAPeerIsRefused(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
 		k, _, err := crypto.GenerateKeyPair(crypto.RSA, 2048)
 		must.Do(t, err)
@@ -321,7 +321,7 @@ func answerPings(s network.Stream) {
 }
 
 func TestSilentMemberIsDisconnected(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bob, addrs := puppet(t, "bob", false)
 		gone := make(chan struct{}, 16)
@@ -354,7 +354,7 @@ func TestSilentMemberIsDisconnected(t *testing.T) {
 // A heartbeat whose stream is reset, for example because a better connection has replaced its connection, is retried
 // soon. Without the retry, the member would stay down for a whole interval.
 func TestLostHeartbeatIsTriedAgainSoon(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bob, addrs := puppet(t, "bob", false)
 		var lost atomic.Bool
@@ -377,7 +377,7 @@ func TestLostHeartbeatIsTriedAgainSoon(t *testing.T) {
 }
 
 func TestMalformedHeartbeatIsAFault(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bob, addrs := puppet(t, "bob", false)
 		bob.SetStreamHandler(heartbeatID, func(s network.Stream) { s.Write(make([]byte, pongSize)) })
@@ -389,7 +389,7 @@ func TestMalformedHeartbeatIsAFault(t *testing.T) {
 }
 
 func TestFullQueueDrops(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bob, addrs := puppet(t, "bob", true)
 		bob.SetStreamHandler(wireID(protocols.Echo), func(network.Stream) {}) // never reads
@@ -434,7 +434,7 @@ func TestFullQueueDrops(t *testing.T) {
 // If the caller reads no events, backpressure fills the sender's queue, and no buffer in between grows. One member's
 // flood does not block another member.
 func TestFloodHoldsBackOnlyTheFlooder(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		alice, err := New(t.Context(), config(t, "alice", ids)) // unlike with start, nobody reads her events
 		must.Do(t, err)

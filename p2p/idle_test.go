@@ -108,7 +108,7 @@ func (w *wideArea) lookups() int {
 func TestIdleTrafficOfSixteenMembers(t *testing.T) {
 	level.Need(t, level.Long)
 	const span = time.Hour
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		w := newWideArea(t, 16)
 		check := func(what string, most int) {
 			w.idle(10 * time.Minute)
@@ -130,7 +130,7 @@ func TestIdleTrafficOfSixteenMembers(t *testing.T) {
 
 func TestLookupsForAnAbsentMemberBackOffAndAreShared(t *testing.T) {
 	level.Need(t, level.CI)
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		w := newWideArea(t, 6)
 		w.switchOff(0)
 		_, got := w.idle(10 * time.Minute)
@@ -155,7 +155,7 @@ func TestLookupsForAnAbsentMemberBackOffAndAreShared(t *testing.T) {
 
 func TestManyAbsentMembersCauseNoMoreLookupsThanOne(t *testing.T) {
 	level.Need(t, level.CI)
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		const (
 			members = 12
 			running = 6
@@ -223,7 +223,7 @@ func TestLostPathIsNoticedSoonerWithWork(t *testing.T) {
 
 	for _, c := range tests {
 		t.Run(c.name, func(t *testing.T) {
-			virtually(t, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
 				w := newWideArea(t, 2)
 				alice, bob := w.nodes[0], w.nodes[1]
 				w.idle(time.Minute + 2*time.Second) // until just after a heartbeat
@@ -265,7 +265,7 @@ func sendFor(d time.Duration, from, to *node) {
 }
 
 func TestMemberThatAnswersLateKeepsItsConnectionWhileItSends(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		w := newWideArea(t, 2)
 		alice, bob := w.nodes[0], w.nodes[1]
 
@@ -285,7 +285,7 @@ func TestMemberThatAnswersLateKeepsItsConnectionWhileItSends(t *testing.T) {
 // A relay must not be able to keep two members with a trickle of bytes.
 func TestRelayThatCarriesLittleAndNoPongIsLeft(t *testing.T) {
 	level.Need(t, level.CI)
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		relays := []string{newHostileRelay(t, 1).addr, newHostileRelay(t, 2).addr}
 		member := func(name string) *node {

@@ -171,7 +171,7 @@ func TestNonMembersCannotKeepFoundersOut(t *testing.T) {
 
 	for name, attack := range attacks {
 		t.Run(name, func(t *testing.T) {
-			virtually(t, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
 				meeting := hostMeeting(t, founderConfig(t, 0))
 				attack(newCrowd(t), info(t, meeting))
 				time.Sleep(time.Second) // virtual time
@@ -199,7 +199,7 @@ func TestNonMembersCannotKeepFoundersOut(t *testing.T) {
 // Founders behind one IP address hold more places than any network of the attackers, so they are evicted first. The
 // remaining founders are admitted and free their places, and the next attempts succeed.
 func TestFoundersAtOneAddressGetInByTryingAgain(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		meeting := hostMeeting(t, founderConfig(t, 0))
 		c := newCrowd(t)
 		c.add(300, 200, c.halfOpen(info(t, meeting)))
@@ -227,7 +227,7 @@ func TestFoundersAtOneAddressGetInByTryingAgain(t *testing.T) {
 
 // The attackers share the founder's IP address, so that only its admission protects the founder.
 func TestAdmittedFounderIsNotEvicted(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		meeting := hostMeeting(t, founderConfig(t, 0))
 		cfg := founderConfig(t, 1)
 		moveTo(t, &cfg, netip.MustParseAddr("127.9.0.1"))
@@ -251,7 +251,7 @@ func TestAdmittedFounderIsNotEvicted(t *testing.T) {
 }
 
 func TestLobbyClosesAConnectionThatSendsTooMuch(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		meeting := hostMeeting(t, founderConfig(t, 0))
 		dialer := from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))
 		conn, err := rawpeer.Dial(t.Context(), info(t, meeting), rawpeer.Options{Dialer: dialer})
@@ -270,7 +270,7 @@ func TestLobbyClosesAConnectionThatSendsTooMuch(t *testing.T) {
 }
 
 func TestPeerWithAnotherFingerprintIsNotTakenForTheHost(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		impostor := hostMeeting(t, founderConfig(t, 0))
 		founder := start(t, founderConfig(t, 1))
 		_, err := founder.LocateAt(t.Context(), protocols.Fingerprint{1}, where(t, impostor)[0])
@@ -290,7 +290,7 @@ func fingerprintKey(id protocols.NodeID) []byte {
 // records for. They also run most DHT servers, which return unresponsive addresses for the host.
 func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 	level.Need(t, level.CI)
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		internetOf(t).Hole = func(to netip.AddrPort) bool { return to.Addr().As4()[1] == 66 }
 		seedConfig := config(t, "seed", nil)
 		seedConfig.Capacity = protocols.MaxMembers
@@ -349,7 +349,7 @@ func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 
 // Founders that join the DHT through different seed nodes also find the meeting.
 func TestMeetingIsFoundThroughAnotherSeed(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		one := start(t, config(t, "one", nil))
 		meeting := hostMeeting(t, founderConfig(t, 0, one.Addrs()[0]))
 		time.Sleep(3 * time.Second) // virtual time; the second seed comes too late to get the record
@@ -368,7 +368,7 @@ func TestMeetingIsFoundThroughAnotherSeed(t *testing.T) {
 
 // The host of the meeting can be reached only through a relay, and attackers try to occupy all circuits to it.
 func TestNonMembersCannotHoldAllCircuitsToTheMeeting(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		seedConfig := config(t, "seed", nil)
 		seedConfig.Capacity = protocols.MaxMembers
 		seedConfig.timing = defaultTiming

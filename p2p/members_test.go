@@ -46,7 +46,7 @@ func (n *node) downs(of *node) int {
 }
 
 func TestMembersComeAndGo(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, room(t, "alice", ids))
 		bob := start(t, room(t, "bob", ids, alice.Addrs()[0]))
@@ -107,7 +107,7 @@ func TestMembersComeAndGo(t *testing.T) {
 }
 
 func TestSetMembersRefuses(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		alice := start(t, config(t, "alice", ids))
 		var many []Member
@@ -145,7 +145,7 @@ func TestSetMembersRefuses(t *testing.T) {
 // TestMembersChangeUnderLoad changes the members during traffic, also from the goroutine that reads events. It is meant
 // for the race detector.
 func TestMembersChangeUnderLoad(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		alice := start(t, room(t, "alice", ids))
 		bob := start(t, room(t, "bob", ids, alice.Addrs()[0]))

@@ -9,7 +9,7 @@ import (
 
 // With Config.Neighbours, only neighbours connect, whichever side dials. Both ends report why they are not connected.
 func TestNeighbours(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		startWith := func(name string, neighbours []peer.ID, seeds ...string) *node {
 			cfg := config(t, name, ids, seeds...)

@@ -11,7 +11,7 @@ import (
 
 // Text from a peer appears in API responses, which cannot be encoded unless the text is valid UTF-8.
 func TestPeerSuppliedTextIsSanitized(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		cfg := config(t, "bob", ids, alice.Addrs()[0])

@@ -23,7 +23,7 @@ func prober(t *testing.T) *Prober {
 }
 
 func TestProbe(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		p := prober(t)
@@ -48,7 +48,7 @@ func TestProbe(t *testing.T) {
 }
 
 func TestProbeFindsAnotherPeer(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		aliceAddr := strings.Split(alice.Addrs()[0], "/p2p/")[0]
@@ -70,7 +70,7 @@ func TestProbeFindsAnotherPeer(t *testing.T) {
 }
 
 func TestProbeFails(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		// The listener is not a libp2p node, and closes the connection.
 		l, err := internetOf(t).Listen(netip.MustParseAddrPort("127.0.0.1:7000"))
 		must.Do(t, err)

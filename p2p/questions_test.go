@@ -33,7 +33,7 @@ func outsider(t *testing.T, name string, seeds ...string) *node {
 }
 
 func TestNonMembersAsk(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		frank := outsider(t, "frank")
@@ -86,7 +86,7 @@ func TestNonMembersAsk(t *testing.T) {
 
 // TestNonMembersAreLimited floods a member with questions. The rate limit holds, and members are not affected.
 func TestNonMembersAreLimited(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))
@@ -130,7 +130,7 @@ func TestNonMembersAreLimited(t *testing.T) {
 // In TestQuietNonMembers, a dozen peers at one address open all the question streams that they can, and send nothing.
 // Peers at other addresses still get answers.
 func TestQuietNonMembers(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
 		alice.HandleQuestions(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte {
 			return []byte("here")
@@ -171,7 +171,7 @@ func TestQuietNonMembers(t *testing.T) {
 func TestNobodyUsesUpAMembersQuestions(t *testing.T) {
 	attackers := strings.Split("abcdefghijklmnop", "")[:maxQuestions/questionsPerIP]
 	for kind, members := range map[string][]string{"non-members": nil, "members": attackers} {
-		virtually(t, func(t *testing.T) {
+		inVirtualTime(t, func(t *testing.T) {
 			_, honest := roster(t, 2)
 			cfg := config(t, "alice", honest)
 			for _, name := range members {
@@ -214,7 +214,7 @@ func TestNobodyUsesUpAMembersQuestions(t *testing.T) {
 
 // TestNonMembersAnswerBadly checks how Ask handles malformed answers.
 func TestNonMembersAnswerBadly(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		mallory := nonMember(t, "mallory")
 		frank := outsider(t, "frank")
 		mallory.SetStreamHandler(wireID(HistoryProtocol), func(s network.Stream) {
@@ -249,7 +249,7 @@ func TestNonMembersAnswerBadly(t *testing.T) {
 
 // A node that stops does not wait for an answer that never comes.
 func TestAskEndsWithItsContext(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		mallory := nonMember(t, "mallory")
 		frank := outsider(t, "frank")
 		ctx, giveUp := context.WithCancel(t.Context())

@@ -164,7 +164,7 @@ func (endless) Read(b []byte) (int, error) { return len(b), nil }
 
 // A non-member that keeps opening streams loses its connection, but a member does not.
 func TestStreamsWithoutEnd(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 
@@ -204,7 +204,7 @@ func TestStreamsWithoutEnd(t *testing.T) {
 // A restarted member reconnects at once, although attackers open as many streams as they can, negotiate no protocol on
 // them, and start again every two seconds.
 func TestSilentStreamsKeepNobodyOut(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		alice := start(t, config(t, "alice", ids))
 		carol := start(t, config(t, "carol", ids, alice.Addrs()[0]))

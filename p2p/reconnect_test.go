@@ -50,7 +50,7 @@ func (b *memBook) len(id peer.ID) int {
 // A member restarts on another port and without a seed node. It finds the other members by its saved addresses, and
 // they report it as up.
 func TestRestartReconnects(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		alice := start(t, config(t, "alice", ids))
 		carol := start(t, config(t, "carol", ids, alice.Addrs()[0]))
@@ -90,7 +90,7 @@ func TestRestartReconnects(t *testing.T) {
 // A member loses power, so its peer does not learn that their connection is dead. After the restart, frames use the new
 // connection at once, and closing the old connection does not affect the new one.
 func TestPowerFails(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		cfg := config(t, "alice", ids)
 		cfg.timing.heartbeat = 5 * time.Second
@@ -118,7 +118,7 @@ func TestPowerFails(t *testing.T) {
 const deadAddr = "/ip4/127.0.0.1/tcp/9"
 
 func TestDeadSeedIsReportedAndHarmless(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		_, seed := key(t, "seed")
 		alice := start(t, config(t, "alice", ids, deadAddr+"/p2p/"+seed.String()))
@@ -138,7 +138,7 @@ func TestDeadSeedIsReportedAndHarmless(t *testing.T) {
 }
 
 func TestUnreachableMemberIsReported(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		cfg := config(t, "alice", ids)
 		cfg.MemberAddrs = map[peer.ID][]string{ids[1]: {deadAddr}}
@@ -151,7 +151,7 @@ func TestUnreachableMemberIsReported(t *testing.T) {
 }
 
 func TestOwnAddressAsSeed(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		_, self := key(t, "alice")
 		alice := start(t, config(t, "alice", ids, deadAddr+"/p2p/"+self.String()))
@@ -163,7 +163,7 @@ func TestOwnAddressAsSeed(t *testing.T) {
 
 // A node looks up a second node through a third node that both know.
 func TestLookup(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		seed := start(t, config(t, "seed", nil))
 		alice := start(t, config(t, "alice", nil, seed.Addrs()[0]))
@@ -179,7 +179,7 @@ func TestLookup(t *testing.T) {
 }
 
 func TestIdentityInUseTwice(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		one := start(t, config(t, "bob", ids, alice.Addrs()[0]))
@@ -198,7 +198,7 @@ func TestIdentityInUseTwice(t *testing.T) {
 }
 
 func TestMetrics(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		reg := prometheus.NewRegistry()
 		cfg := config(t, "alice", ids)
@@ -253,7 +253,7 @@ func gather(t *testing.T, reg *prometheus.Registry) map[string]float64 {
 
 // A frame that is queued when the host is closed still arrives.
 func TestCloseDrains(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))
@@ -283,7 +283,7 @@ func TestCloseDrains(t *testing.T) {
 
 // A peer that closes each connection at once is redialed no faster than a peer that is offline.
 func TestPeerThatClosesAtOnceIsDialedWithBackOff(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bob, addrs := puppet(t, "bob", true)
 		const times = 20

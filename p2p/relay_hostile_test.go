@@ -181,7 +181,7 @@ func TestBadRelayIsLeft(t *testing.T) {
 
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			virtually(t, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
 				_, ids := roster(t, 2)
 				bad := newHostileRelay(t, 1)
 				seedConfig := config(t, "seed", nil)
@@ -244,7 +244,7 @@ func TestBadRelayIsLeft(t *testing.T) {
 // Two private members have reservations on two relays that become faulty. They move to other relays.
 func TestReservationsOnBadRelaysAreGivenUp(t *testing.T) {
 	level.Need(t, level.CI)
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bad := []*hostileRelay{newHostileRelay(t, 1), newHostileRelay(t, 2)}
 		seedConfig := config(t, "seed", nil)
@@ -277,7 +277,7 @@ func TestReservationsOnBadRelaysAreGivenUp(t *testing.T) {
 
 // A relay that floods a member with circuits is rate-limited, and the member keeps working.
 func TestRelayFloods(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bad := newHostileRelay(t, 1)
 		alice := start(t, private(t, "alice", ids, bad.addr))

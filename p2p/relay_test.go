@@ -53,7 +53,7 @@ func (n *node) awaitPath(id peer.ID, kind Path, by peer.ID) {
 // Two members that cannot be dialed connect through a seed node that is not a member. Noise encrypts their traffic end
 // to end.
 func TestPrivateMembersMeetThroughRelay(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		seedConfig := config(t, "seed", nil)
 		seedConfig.RelayFor = ids
@@ -114,7 +114,7 @@ func TestPrivateMembersMeetThroughRelay(t *testing.T) {
 
 // A member relays for the other members. When it stops, they reconnect through the next relay.
 func TestRelayDies(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 4)
 		alice := start(t, config(t, "alice", ids))
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))
@@ -145,7 +145,7 @@ func TestRelayDies(t *testing.T) {
 
 // Streams move to a direct connection when one appears, and the relayed connection is closed.
 func TestRelayedBecomesDirect(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		seedConfig := config(t, "seed", nil)
 		seedConfig.RelayFor = ids
@@ -175,7 +175,7 @@ func relayClient(t *testing.T, name string) host.Host {
 }
 
 func TestRelayLimits(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		tests := []struct {
@@ -212,7 +212,7 @@ func TestRelayLimits(t *testing.T) {
 }
 
 func TestNoRelay(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		cfg := config(t, "alice", nil)
 		cfg.NoRelay = true
 		alice := start(t, cfg)
@@ -226,7 +226,7 @@ func TestNoRelay(t *testing.T) {
 
 // Garbage in place of a request ends the stream and nothing else.
 func TestGarbageToRelay(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		bob := relayClient(t, "bob")
@@ -247,7 +247,7 @@ func TestGarbageToRelay(t *testing.T) {
 
 // The results of AutoNAT v2 turn the relay and DHT services on and off. Inconclusive results change nothing.
 func TestReachabilityFollowsProof(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		cfg := config(t, "alice", ids)
 		cfg.AllowLoopback = false

@@ -19,7 +19,7 @@ import (
 // If a peer disconnects before its connection is accepted, its resources are released, although libp2p drops such a
 // connection silently.
 func TestClosedConnectionsReleaseTheirResources(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		rm, err := newQuotas(2, nil, false, nobody, nowhere)
 		must.Do(t, err)
 		defer rm.Close()

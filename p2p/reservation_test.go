@@ -13,7 +13,7 @@ import (
 
 // Two members are public, but cannot dial each other, as if one had only IPv4 and the other only IPv6.
 func TestPublicMembersThatCannotDialEachOtherUseTheirSeed(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		names, ids := roster(t, 2)
 		internetOf(t).Hole = func(to netip.AddrPort) bool { return to.Port() != 7000 }
 		t.Cleanup(func() { pass(time.Minute) }) // AutoNAT's dials into the hole outlive their hosts.
@@ -48,7 +48,7 @@ func TestPublicMembersThatCannotDialEachOtherUseTheirSeed(t *testing.T) {
 
 // The only relay that reaches bob fails for a while. Alice also knows a relay on which bob has no reservation.
 func TestFailedRelayIsUsedAgainIfNoOtherReachesTheMember(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		names, ids := roster(t, 2)
 		shared := newHostileRelay(t, 1)
 		var configs []Config
@@ -87,7 +87,7 @@ func TestReservationsOutlastAWrongClockOfTheRelay(t *testing.T) {
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			virtually(t, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
 				relay := newHostileRelay(t, 1)
 				relay.clockError.Store(int64(test.clockError))
 				seed := relay

@@ -248,13 +248,13 @@ func (d *testDHT) search(name string, i int, ids []peer.ID) time.Duration {
 func TestHostileDHT(t *testing.T) {
 	level.Need(t, level.CI)
 	hostile := dhtServers() / 5
-	virtually(t, func(t *testing.T) { testLookup(t, dhtServers()-hostile, hostile, allAttacks) })
+	inVirtualTime(t, func(t *testing.T) { testLookup(t, dhtServers()-hostile, hostile, allAttacks) })
 }
 
 // An attacker that hides the federation controls all the servers closest to the meeting point.
 func TestEclipsedFederation(t *testing.T) {
 	level.Need(t, level.CI)
-	virtually(t, func(t *testing.T) { testLookup(t, 12, 21, []attack{eclipse}) })
+	inVirtualTime(t, func(t *testing.T) { testLookup(t, 12, 21, []attack{eclipse}) })
 }
 
 func testLookup(t *testing.T, honest, hostile int, attacks []attack) {
@@ -287,7 +287,7 @@ func testLookup(t *testing.T, honest, hostile int, attacks []attack) {
 
 // The members connect although every DHT server returns false addresses and the seed node is down. They use saved
 // addresses, the charter's cards, or the address records that one member gossips.
-func TestRosterConnectsDespitePoisonedDHT(t *testing.T) { virtually(t, testPoisoned) }
+func TestRosterConnectsDespitePoisonedDHT(t *testing.T) { inVirtualTime(t, testPoisoned) }
 
 func testPoisoned(t *testing.T) {
 	names, ids := roster(t, 5)

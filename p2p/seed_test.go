@@ -63,7 +63,7 @@ func TestNonMembersCannotKeepFoundersFromTheSeed(t *testing.T) {
 
 	for name, attack := range attacks {
 		t.Run(name, func(t *testing.T) {
-			virtually(t, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
 				seed := start(t, configOfSeed(t))
 				attack(newCrowd(t), info(t, seed))
 				time.Sleep(250 * time.Millisecond) // virtual time
@@ -85,7 +85,7 @@ func TestNonMembersCannotKeepFoundersFromTheSeed(t *testing.T) {
 
 // The streams are counted in the seed node's libp2p host, so that the test does not rely on the lobby's own accounting.
 func TestSeedHoldsNoMoreStreamsThanPlacesAndKeepsItsMembers(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		identity, member := key(t, "member")
 		cfg := configOfSeed(t)
 		cfg.RelayFor = []peer.ID{member}
@@ -122,7 +122,7 @@ func TestSeedHoldsNoMoreStreamsThanPlacesAndKeepsItsMembers(t *testing.T) {
 }
 
 func TestVisitorOfASeedHasBytesOfItsOwn(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		q, err := newQuotas(5, nil, false, nobody, nowhere)
 		must.Do(t, err)
 		must.Do(t, q.openSeedLobby())

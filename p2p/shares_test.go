@@ -35,7 +35,7 @@ func TestCircuitsOfOthersCannotSeparateMembers(t *testing.T) {
 
 	for name, c := range tests {
 		t.Run(name, func(t *testing.T) {
-			virtually(t, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
 				cfg := config(t, "seed", nil)
 				cfg.RelayFor = c.relayFor
 				seed := start(t, cfg)
@@ -73,7 +73,7 @@ func TestCircuitsOfOthersCannotSeparateMembers(t *testing.T) {
 }
 
 func TestNonMembersCannotUseUpDialBacks(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := startAt(t, "alice", ipv6(1), ids...)
 		for i := range nonMembersDialBacks/peerDialBacks + len(ids) {
@@ -92,7 +92,7 @@ func TestNonMembersCannotUseUpDialBacks(t *testing.T) {
 
 // The attacker has the member's address, as it has behind the same relay.
 func TestNonMembersCannotUseUpQuestions(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		alice.HandleQuestions(HistoryProtocol, func(_ context.Context, _ protocols.NodeID, q []byte) []byte {
@@ -118,7 +118,7 @@ func TestNonMembersCannotUseUpQuestions(t *testing.T) {
 
 // The attacker has the member's address.
 func TestNonMembersCannotUseUpDHTRequests(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		const burst = 400
 		internetOf(t).Delay = time.Microsecond // so that the limit hardly refills
 		_, ids := roster(t, 2)

@@ -10,7 +10,7 @@ import (
 // A dial that hangs, at a dead address or in the DHT, is canceled when the member dials this node. A supervisor that
 // waited for the dial would not report the member as up.
 func TestDialEndsWhenDialed(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
 		bob := nonMember(t, "bob")
 		l := newLink(bob.ID(), nil) // the test acts as this link's supervisor

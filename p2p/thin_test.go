@@ -38,13 +38,13 @@ func TestThinLinkLosesNothing(t *testing.T) {
 			if test.relayed || test.bothWays {
 				level.Need(t, level.CI)
 			}
-			virtually(t, func(t *testing.T) { fillThinLink(t, test) })
+			inVirtualTime(t, func(t *testing.T) { fillThinLink(t, test) })
 		})
 	}
 
 	t.Run("relayed, overfull", func(t *testing.T) {
 		level.Need(t, level.CI)
-		virtually(t, overfillThinCircuit)
+		inVirtualTime(t, overfillThinCircuit)
 	})
 }
 
@@ -170,7 +170,7 @@ func overfillThinCircuit(t *testing.T) {
 // A member that sends keep-alives, reads no gossip and never answers holds a round of gossip for maxPongWait, and the
 // connection for maxUnanswered.
 func TestKeepAlivesAloneDoNotKeepAConnection(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		cfg := config(t, "alice", ids)
 		cfg.timing = defaultTiming
@@ -234,7 +234,7 @@ func (s *lateStream) SetWriteDeadline(deadline time.Time) error {
 
 // The deadline that was meant for one write is never set during the next.
 func TestWriteWaitsForItsWatcher(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		s := &lateStream{expiring: make(chan struct{})}
 		out := outbound{h: &Host{timing: defaultTiming}, l: newLink("bob", nil), s: s}
 

@@ -12,9 +12,9 @@ import (
 
 var internets sync.Map // of tests in virtual time: testing.TB to *virtualnet.Internet
 
-// virtually runs a test in virtual time. Hosts that it starts meet in an internet of
+// inVirtualTime runs a test in virtual time. Hosts that it starts meet in an internet of
 // their own, in which a packet takes 10 ms.
-func virtually(t *testing.T, test func(*testing.T)) {
+func inVirtualTime(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		n := virtualnet.New(10 * time.Millisecond)
@@ -36,7 +36,7 @@ func from(tb testing.TB, at netip.Addr) virtualnet.Dialer { return internetOf(tb
 
 // Two hosts connect with Noise in virtual time, and the time that they need matches the network's delay.
 func TestVirtualInternet(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))

@@ -26,7 +26,7 @@ func TestWireForm(t *testing.T) {
 
 // Every protocol that a member supports has a stored example of its wire format.
 func TestWireFormsAreComplete(t *testing.T) {
-	virtually(t, func(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		cfg := config(t, "alice", ids)
 		cfg.AddrRecords = testRecords{ids[0]}

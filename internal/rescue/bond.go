@@ -65,7 +65,7 @@ type Refunds struct {
 
 // Refunds plans to pay each bond and each deposit of a scan to the refund address of its owner, and the state output to
 // order.Address. It levies no fine. The errors are ErrNoBonds and those of [Federation.Sweep].
-func (f *Federation) Refunds(scan *Scan, order Order) (*Refunds, error) {
+func (f *Federation) Refunds(scan *Scan, order SweepOptions) (*Refunds, error) {
 	reserve, err := f.checkOrder(order)
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (f *Federation) Refunds(scan *Scan, order Order) (*Refunds, error) {
 
 // planRefund returns the job for one UTXO, or the reason why there is none. reserve is the scriptPubKey that receives
 // an output without an owner.
-func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve []byte, order Order) (*Job, error) {
+func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve []byte, order SweepOptions) (*Job, error) {
 	if err := scan.checkMature(utxo); err != nil {
 		return nil, err
 	}
@@ -129,7 +129,7 @@ func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve [
 		return nil, ErrRefundFee
 	}
 
-	job, err := f.NewPlan(order.Operators, inputs, outputs)
+	job, err := f.NewJob(order.Operators, inputs, outputs)
 	if err != nil {
 		return nil, err
 	}

@@ -224,8 +224,8 @@ func scanText(utxos ...UTXO) []byte {
 	return must.Get(json.MarshalIndent(result, "", "  "))
 }
 
-func order(operators []string) Order {
-	return Order{Address: destination, FeeRate: bitcoin.PerVByte(10), Operators: operators}
+func order(operators []string) SweepOptions {
+	return SweepOptions{Address: destination, FeeRate: bitcoin.PerVByte(10), Operators: operators}
 }
 
 func sweep(operators []string, utxos ...UTXO) *Sweep {

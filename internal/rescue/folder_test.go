@@ -228,7 +228,7 @@ func TestMixedAndIncompleteFoldersAreRefused(t *testing.T) {
 	if err := folder.Create([]*Job{job}); !errors.Is(err, ErrInUse) {
 		t.Errorf("planning into a used folder: got %v, want %v", err, ErrInUse)
 	}
-	again := must.Get(federation().NewPlan(trio, job.Plan.Inputs, job.Plan.Outputs))
+	again := must.Get(federation().NewJob(trio, job.Plan.Inputs, job.Plan.Outputs))
 	folder.put("plan-2", again.Plan.Bytes())
 	if _, err := folder.Jobs(federation()); !errors.Is(err, ErrInUse) {
 		t.Errorf("two plans for the same inputs: got %v, want %v", err, ErrInUse)

@@ -13,7 +13,7 @@ import (
 // fixedJob returns the same job in every process, so that stored inputs stay valid.
 func fixedJob() *Job {
 	key := federation().Keys[currentKey]
-	plan := *must.Get(federation().NewPlan(trio,
+	plan := *must.Get(federation().NewJob(trio,
 		[]Input{{Amount: 50_000, Key: key.Public, ChainCode: key.ChainCode}},
 		[]Output{{must.Get(bitcoin.ParseAddress(bitcoin.Regtest, destination)), 49_000}})).Plan
 	plan.Run = [32]byte{}

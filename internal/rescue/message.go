@@ -29,7 +29,7 @@ func (f *Federation) KeyNamed(name string) (*Key, error) {
 }
 
 // NewMessagePlan returns a checked plan in which a signer key signs a message as it is. A Bitcoin key signs 32 bytes,
-// without derivation or tweak. The errors are those of [Federation.NewPlan].
+// without derivation or tweak. The errors are those of [Federation.NewJob].
 func (f *Federation) NewMessagePlan(operators []string, key *Key, message []byte) (*Job, error) {
 	if err := f.checkNames(operators); err != nil {
 		return nil, err

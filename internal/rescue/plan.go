@@ -82,9 +82,9 @@ func ParsePlan(file []byte) (*Plan, error) {
 	return &p, nil
 }
 
-// NewPlan returns a checked plan for a transaction. One committee must hold the keys of all inputs. The signers are
+// NewJob returns a checked plan for a transaction. One committee must hold the keys of all inputs. The signers are
 // the first of the named operators that belong to it. The errors are ErrSigners and those of [Federation.Check].
-func (f *Federation) NewPlan(operators []string, inputs []Input, outputs []Output) (*Job, error) {
+func (f *Federation) NewJob(operators []string, inputs []Input, outputs []Output) (*Job, error) {
 	return f.complete(&Plan{Inputs: inputs, Outputs: outputs}, operators)
 }
 

@@ -21,8 +21,8 @@ var (
 	ErrForeign      = errors.New("not at an ordinary address of a key in the recovery file")
 )
 
-// An Order holds the options of a sweep.
-type Order struct {
+// SweepOptions holds the options of a sweep.
+type SweepOptions struct {
 	Address string
 	FeeRate bitcoin.SatPerKWU
 
@@ -58,7 +58,7 @@ type LeftOut struct {
 
 // Sweep plans to send all UTXOs of a scan to one address.
 // The errors are ErrSigners for an unknown name, ErrPlan, and those of [bitcoin.ParseDefinedAddress].
-func (f *Federation) Sweep(scan *Scan, order Order) (*Sweep, error) {
+func (f *Federation) Sweep(scan *Scan, order SweepOptions) (*Sweep, error) {
 	destination, err := f.checkOrder(order)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (f *Federation) Sweep(scan *Scan, order Order) (*Sweep, error) {
 				continue
 			}
 
-			job, err := f.NewPlan(order.Operators, inputs, outputs)
+			job, err := f.NewJob(order.Operators, inputs, outputs)
 			if err != nil {
 				return nil, err
 			}
@@ -103,7 +103,7 @@ func (s *Sweep) leaveOut(batch []candidate, reason error) {
 }
 
 // checkOrder returns the scriptPubKey of the address of a valid order.
-func (f *Federation) checkOrder(order Order) ([]byte, error) {
+func (f *Federation) checkOrder(order SweepOptions) ([]byte, error) {
 	if err := f.checkNames(order.Operators); err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ type candidate struct {
 }
 
 // check returns the reason why a sweep must leave out the candidate, or nil.
-func (c candidate) check(scan *Scan, order Order) error {
+func (c candidate) check(scan *Scan, order SweepOptions) error {
 	if order.LeavePool && c.input.Path.Branch == bitcoin.Pool {
 		return ErrLeftToMiners
 	}
@@ -146,7 +146,7 @@ func (c candidate) check(scan *Scan, order Order) error {
 
 // choose returns the UTXOs that can be spent, grouped by the committee and threshold of their keys. It records the
 // remaining UTXOs as left out.
-func (s *Sweep) choose(f *Federation, scan *Scan, order Order) [][]candidate {
+func (s *Sweep) choose(f *Federation, scan *Scan, order SweepOptions) [][]candidate {
 	var groups [][]candidate
 	for _, utxo := range scan.UTXOs {
 		input, key := f.inputOf(utxo)

@@ -155,13 +155,13 @@ func TestAMistakenOrderIsRefused(t *testing.T) {
 	const onMainnet = "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4"
 	scan := must.Get(ParseScan(scanText(utxoAt(currentKey, bitcoin.Receive, 0, 1e8))))
 	for name, c := range map[string]struct {
-		change func(*Order)
+		change func(*SweepOptions)
 		want   error
 	}{
-		"mainnet address":  {func(o *Order) { o.Address = onMainnet }, bitcoin.ErrNetwork},
-		"mistyped address": {func(o *Order) { o.Address = destination[:43] + "q" }, bitcoin.ErrAddress},
-		"unknown signer":   {func(o *Order) { o.Operators = []string{"alice", "bob", "eric"} }, ErrSigners},
-		"no fee":           {func(o *Order) { o.FeeRate = 0 }, ErrPlan},
+		"mainnet address":  {func(o *SweepOptions) { o.Address = onMainnet }, bitcoin.ErrNetwork},
+		"mistyped address": {func(o *SweepOptions) { o.Address = destination[:43] + "q" }, bitcoin.ErrAddress},
+		"unknown signer":   {func(o *SweepOptions) { o.Operators = []string{"alice", "bob", "eric"} }, ErrSigners},
+		"no fee":           {func(o *SweepOptions) { o.FeeRate = 0 }, ErrPlan},
 	} {
 		o := order(trio)
 		c.change(&o)

@@ -50,10 +50,10 @@ func (b *bank) testBonds(t *testing.T) {
 	admit := &pb.Proposal_AdmitMember{Card: string(card), Committee: 1}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
 
-	invitation, err := b.Member("member1").Invite(patient(t))
+	invitation, err := b.Member("member1").Invite(testContext(t))
 	must.Succeed(t, "Invite", err)
 	must.Succeed(t, "Join", frostfed.Join(cfg, invitation))
-	_, err = funds.BondsOf(b.Start("erin")).DepositAddress(patient(t))
+	_, err = funds.BondsOf(b.Start("erin")).DepositAddress(testContext(t))
 	must.Succeed(t, "DepositAddress", err)
 
 	erin := call(t, b.client("erin").ListBonds, &pb.ListBondsRequest{Filter: "stage = STAGE_MISSING"}).Bonds[0]

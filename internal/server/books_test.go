@@ -82,7 +82,7 @@ func TestBooks(t *testing.T) {
 // wantStreamBalanced reconnects to the stream after the last entry that it has seen, as a client would.
 func (s *shop) wantStreamBalanced(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(patient(t))
+	ctx, cancel := context.WithCancel(testContext(t))
 	defer cancel()
 	entries, err := s.one.StreamLedger(ctx, &pb.StreamLedgerRequest{AfterNumber: s.last})
 	must.Succeed(t, "StreamLedger", err)

@@ -38,7 +38,7 @@ func doubleVotes(federation module.Hash) []byte {
 			proof = slices.Concat(proof, vote, ed25519.Sign(key, slices.Concat(prefix, vote)))
 		}
 	}
-	e, _ := evidence.FromCommittee(committee, protocols.Fault{Kind: consensus.FaultDoubleVotes, Proof: proof})
+	e, _ := evidence.FromCommittee(committee, protocols.Fault{Kind: consensus.FaultRepeatedDoubleVote, Proof: proof})
 	return e.PEM()
 }
 
@@ -66,7 +66,7 @@ func testEvidence(t *testing.T, f federation) {
 	}
 	second := call(t, c.ListEvidence, &pb.ListEvidenceRequest{PageToken: first.NextPageToken})
 	e := second.Evidence
-	if len(e) != 1 || e[0].Offence != consensus.FaultDoubleVotes || e[0].Culprit == nil || e[0].Pem != nil {
+	if len(e) != 1 || e[0].Offence != consensus.FaultRepeatedDoubleVote || e[0].Culprit == nil || e[0].Pem != nil {
 		t.Errorf("second page = {%v}, want double votes without the file", second)
 	}
 	if e := call(t, c.GetEvidence, &pb.GetEvidenceRequest{Name: name(2)}); !bytes.Equal(e.Pem, files[2]) {

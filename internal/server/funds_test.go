@@ -23,7 +23,7 @@ func TestEveryCallForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 	}
 
 	propose := func(name string, p *pb.Proposal) {
-		ctx := patient(t)
+		ctx := testContext(t)
 		_, errs["approve "+name] = c.Approve(ctx, &pb.ApproveRequest{Proposal: p})
 		_, errs["propose "+name] = c.CreateProposal(ctx, &pb.CreateProposalRequest{Proposal: p})
 		_, errs["preview "+name] = c.CreateProposal(ctx, &pb.CreateProposalRequest{Proposal: p, PreviewOnly: true})
@@ -53,7 +53,7 @@ func TestEveryCallForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 // callEmpty calls a method with an empty request, and returns the error of the call or of its stream's first message.
 func callEmpty(t *testing.T, c *client.Client, name string) error {
 	method := reflect.ValueOf(c).MethodByName(name)
-	results := method.Call([]reflect.Value{reflect.ValueOf(patient(t)), reflect.New(method.Type().In(1).Elem())})
+	results := method.Call([]reflect.Value{reflect.ValueOf(testContext(t)), reflect.New(method.Type().In(1).Elem())})
 	err, _ := results[1].Interface().(error)
 	stream, isStream := results[0].Interface().(interface {
 		Receive() bool

@@ -86,8 +86,8 @@ func (f federation) openAndWithdraw(t *testing.T, request *pb.CreateProposalRequ
 	return f.awaitState(t, p, pb.Proposal_STATE_WITHDRAWN)
 }
 
-// patient returns a context that ends only if the test hangs.
-func patient(t *testing.T) context.Context {
+// testContext returns a context that ends only if the test hangs.
+func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	return ctx
@@ -96,7 +96,7 @@ func patient(t *testing.T) context.Context {
 // call makes a call that must succeed.
 func call[Q, R any](t *testing.T, method func(context.Context, Q) (R, error), request Q) R {
 	t.Helper()
-	response, err := method(patient(t), request)
+	response, err := method(testContext(t), request)
 	if err != nil {
 		t.Fatalf("calling with %T{%v}: %v", request, request, err)
 	}
@@ -108,7 +108,7 @@ func refuse[Q, R any](
 	t *testing.T, method func(context.Context, Q) (R, error), request Q, code connect.Code, reason pb.ErrorInfo_Reason,
 ) {
 	t.Helper()
-	_, err := method(patient(t), request)
+	_, err := method(testContext(t), request)
 	info := client.ErrorInfo(err)
 	if connect.CodeOf(err) != code || info.GetReason() != reason || info.GetHint() == "" || client.OutcomeUnknown(err) {
 		t.Errorf("%T{%.200v} = %v with {%v}, want %v with %v and a hint", request, request, err, info, code, reason)
@@ -130,7 +130,7 @@ func (f federation) catchUp(t *testing.T, name string) {
 	t.Helper()
 	// After a start or a switch a member abstains until other members have answered, and is not healthy meanwhile.
 	// Each call waits for an entry of the log, so this loop does not spin.
-	for ctx := patient(t); ; {
+	for ctx := testContext(t); ; {
 		health := call(t, f.client(name).CheckHealth, &pb.CheckHealthRequest{Timeout: durationpb.New(time.Minute)})
 		if health.Healthy {
 			return

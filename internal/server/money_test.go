@@ -112,7 +112,7 @@ func payoutProposal(id string, order *pb.Order) *pb.ApproveRequest {
 // until repeats a call until its response meets a condition.
 func until[Q, R any](t *testing.T, method func(context.Context, Q) (R, error), request Q, isMet func(R) bool) R {
 	t.Helper()
-	for ctx := patient(t); ; {
+	for ctx := testContext(t); ; {
 		response, err := method(t.Context(), request)
 		if err == nil && isMet(response) {
 			return response

@@ -103,7 +103,7 @@ func testRefusedProposals(t *testing.T, f federation) {
 
 func testConcurrentCreation(t *testing.T, f federation) {
 	c := f.client("member1")
-	ctx := patient(t)
+	ctx := testContext(t)
 
 	names := make([]string, 8)
 	var wg sync.WaitGroup

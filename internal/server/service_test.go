@@ -113,7 +113,7 @@ func testSocket(t *testing.T, f federation) {
 	grpc := frostfedv1connect.NewMemberServiceClient(h2, "http://frostfed", connect.WithGRPC())
 	refuseNotFound(t, grpc.GetProposal, &pb.GetProposalRequest{Name: "proposals/9999"})
 
-	reflection := grpcreflect.NewClient(h2, "http://frostfed", connect.WithGRPC()).NewStream(patient(t))
+	reflection := grpcreflect.NewClient(h2, "http://frostfed", connect.WithGRPC()).NewStream(testContext(t))
 	services, err := reflection.ListServices()
 	must.Succeed(t, "list the services", err)
 	files, err := reflection.FileContainingSymbol(frostfedv1connect.MemberServiceName)
@@ -171,7 +171,7 @@ func testOutage(t *testing.T, f federation) {
 	f.Stop("member4")
 	c := f.client("member1")
 	running := []string{"member1", "member2"}
-	_, err := f.Member("member1").Await(patient(t), func(s frostfed.Status) bool {
+	_, err := f.Member("member1").Await(testContext(t), func(s frostfed.Status) bool {
 		isUnexpected := func(p frostfed.Peer) bool { return p.Connected != slices.Contains(running, p.Name) }
 		return !slices.ContainsFunc(s.Members, isUnexpected)
 	})
@@ -265,7 +265,7 @@ func testMembership(t *testing.T, f federation) {
 		t.Errorf("GetMember after the admission = {%v}, want the newcomer as a member", m)
 	}
 
-	must.Succeed(t, "Ready", f.Member("newcomer").Ready(patient(t)))
+	must.Succeed(t, "Ready", f.Member("newcomer").Ready(testContext(t)))
 	refuseInvalid(t, c.Leave, &pb.LeaveRequest{Name: name})
 	call(t, newcomer.Leave, &pb.LeaveRequest{Name: name})
 	next(pb.Event_TYPE_MEMBER_DEPARTED)

@@ -80,7 +80,7 @@ func testKeys(t *testing.T, f federation) {
 		t.Fatalf("signer keys = %v, want btc and ca/ed", got)
 	}
 
-	library, err := f.Member("member1").Key(patient(t), "btc")
+	library, err := f.Member("member1").Key(testContext(t), "btc")
 	must.Succeed(t, "get the key from the library", err)
 	if want, _ := library.Descriptor(); signers[0].OutputDescriptor != want {
 		t.Errorf("descriptor = %q, want %q", signers[0].OutputDescriptor, want)

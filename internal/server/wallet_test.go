@@ -163,7 +163,7 @@ func (b *bank) testPayout(t *testing.T) {
 }
 
 func (b *bank) testLimits(t *testing.T) {
-	setLimits := func(l funds.Limits) error { return funds.WalletOf(b.Member("member2")).SetLimits(patient(t), l) }
+	setLimits := func(l funds.Limits) error { return funds.WalletOf(b.Member("member2")).SetLimits(testContext(t), l) }
 	must.Succeed(t, "SetLimits", setLimits(funds.Limits{Payee: 50_000, Allowed: []string{address("ann")}}))
 	for _, bad := range []funds.Limits{{Daily: -1}, {Allowed: []string{"ann"}}} {
 		if setLimits(bad) == nil {

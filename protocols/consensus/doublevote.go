@@ -22,7 +22,7 @@ func (d *doubleVote) layout(c *codec.Codec) {
 	c.Check(d[0].conflicts(&d[1]))
 }
 
-// doubleVotes is the proof of FaultDoubleVotes. The encoding, with the notation of [message], is:
+// doubleVotes is the proof of FaultRepeatedDoubleVote. The encoding, with the notation of [message], is:
 //
 //	culprit u8+bytes | vote | vote | vote | vote
 type doubleVotes struct {
@@ -48,20 +48,20 @@ func (m *Machine) reportDoubleVote(member int, d doubleVote, out *Effects) {
 		m.saveDoubleVote(member, out)
 	}
 	if p.doubleVote.slot() == d.slot() {
-		out.Blame(id, FaultTwoVotes, fmt.Sprintf("in slot %d", d.slot()))
+		out.Blame(id, FaultDoubleVote, fmt.Sprintf("in slot %d", d.slot()))
 		return
 	}
 
 	proof := doubleVotes{culprit: id, first: *p.doubleVote, second: d}
 	out.Faults = append(out.Faults, protocols.Fault{
 		Culprit: id,
-		Kind:    FaultDoubleVotes,
+		Kind:    FaultRepeatedDoubleVote,
 		Detail:  fmt.Sprintf("in slots %d and %d", proof.first.slot(), proof.second.slot()),
 		Proof:   codec.Write(proof.layout),
 	})
 }
 
-// VerifyDoubleVotes verifies the Proof of a fault of kind [FaultDoubleVotes] in the committee whose ID is log, and
+// VerifyDoubleVotes verifies the Proof of a fault of kind [FaultRepeatedDoubleVote] in the committee whose ID is log, and
 // returns who signed the votes. It does not check that the culprit was a member. The error wraps [ErrNoProof].
 func VerifyDoubleVotes(log [32]byte, proof []byte, verify protocols.Verify) (culprit protocols.NodeID, err error) {
 	var p doubleVotes

@@ -52,14 +52,14 @@ func (Ahead) event()   {}
 func (Older) event()   {}
 func (Forked) event()  {}
 
-// The kinds of fault that a machine reports. Only FaultDoubleVotes has a proof.
+// The kinds of fault that a machine reports. Only FaultRepeatedDoubleVote has a proof.
 const (
-	FaultNotMember      = "not_member"          // a message from a peer outside the committee
-	FaultMalformed      = "malformed_message"   // a message that does not decode, or contradicts itself
-	FaultBadSignature   = "bad_signature"       // a vote that its voter did not sign
-	FaultBadCertificate = "bad_certificate"     // a certificate without the signatures of a quorum
-	FaultNotLeader      = "not_leader"          // a proposal in another member's round
-	FaultInvalidEntry   = "invalid_entry"       // a proposal that Host.Valid refuses
-	FaultTwoVotes       = "two_votes_one_round" // a double vote in one slot, which an operator's mistake can cause
-	FaultDoubleVotes    = "double_votes"        // double votes in two slots; see VerifyDoubleVotes
+	FaultNotMember          = "not_member"          // a message from a peer outside the committee
+	FaultMalformed          = "malformed_message"   // a message that does not decode, or contradicts itself
+	FaultBadSignature       = "bad_signature"       // a vote that its voter did not sign
+	FaultBadCertificate     = "bad_certificate"     // a certificate without the signatures of a quorum
+	FaultNotLeader          = "not_leader"          // a proposal in another member's round
+	FaultInvalidEntry       = "invalid_entry"       // a proposal that Host.Valid refuses
+	FaultDoubleVote         = "two_votes_one_round" // a double vote in one slot, which an operator's mistake can cause
+	FaultRepeatedDoubleVote = "double_votes"        // double votes in two slots; see VerifyDoubleVotes
 )

@@ -156,7 +156,7 @@ func TestRestoredMemberOfThreeOrMoreAbstains(t *testing.T) {
 func TestSecondProcessIsNoticed(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	w.onFault = func(_ *node, f protocols.Fault) {
-		if f.Kind != FaultTwoVotes || f.Culprit != name(1) {
+		if f.Kind != FaultDoubleVote || f.Culprit != name(1) {
 			t.Errorf("fault = %+v, want at most a double vote of member 1 in one slot", f)
 		}
 	}

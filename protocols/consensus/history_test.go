@@ -43,7 +43,7 @@ func newHistory(t *testing.T, seed uint64) *world {
 // wantGuilty fails the test if one honest member blames another.
 func (w *world) wantGuilty(by *node, f protocols.Fault) {
 	culprit := w.nodes[w.Index(f.Culprit)]
-	if culprit.byzantine == nil && by.byzantine == nil && (!culprit.forgetful || f.Kind != FaultTwoVotes) {
+	if culprit.byzantine == nil && by.byzantine == nil && (!culprit.forgetful || f.Kind != FaultDoubleVote) {
 		w.Errorf("%s blames an honest member: %+v", by.ID, f)
 	}
 }

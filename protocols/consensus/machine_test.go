@@ -81,10 +81,10 @@ func TestBadMessagesAreFaults(t *testing.T) {
 		from       int
 		messages   []*message
 	}{
-		{"two votes", FaultTwoVotes, 2, []*message{prevoteA, prevoteB, prevoteB}},
+		{"two votes", FaultDoubleVote, 2, []*message{prevoteA, prevoteB, prevoteB}},
 		{"second vote unsigned", FaultBadSignature, 2, []*message{prevoteA, unsigned, unsigned}},
 		{"first vote unsigned", FaultBadSignature, 2, []*message{unsigned, prevoteA}},
-		{"two proposals", FaultTwoVotes, 0, []*message{proposal(0, 0, 0, entryA), proposal(0, 0, 0, entryB)}},
+		{"two proposals", FaultDoubleVote, 0, []*message{proposal(0, 0, 0, entryA), proposal(0, 0, 0, entryB)}},
 		{"proposal out of turn", FaultNotLeader, 2, []*message{proposal(2, 0, 0, entryA)}},
 		{"invalid proposal", FaultInvalidEntry, 0, []*message{proposal(0, 0, 0, newEntry([]byte("invalid")))}},
 		{"proposal with a certificate of its round", FaultMalformed, 0, []*message{proposal(0, 0, 0, forgery)}},

@@ -83,8 +83,8 @@ func TestDoubleVotesInTwoSlotsAreAProof(t *testing.T) {
 		n.start()
 	}
 
-	if len(faults) != 3 || faults[0].Proof != nil || faults[1].Proof != nil || faults[2].Kind != FaultDoubleVotes {
-		t.Fatalf("faults = %+v, want two without a proof and then %s", faults, FaultDoubleVotes)
+	if len(faults) != 3 || faults[0].Proof != nil || faults[1].Proof != nil || faults[2].Kind != FaultRepeatedDoubleVote {
+		t.Fatalf("faults = %+v, want two without a proof and then %s", faults, FaultRepeatedDoubleVote)
 	}
 
 	if culprit, err := VerifyDoubleVotes(logID, faults[2].Proof, drivetest.Verify); culprit != name(3) || err != nil {
@@ -124,7 +124,7 @@ func TestDoubleVoteIsFoundInACertificate(t *testing.T) {
 	if len(eventsOf[Decided](out.Out)) != 1 {
 		t.Errorf("events = %+v, want Decided", out.Out)
 	}
-	if f := out.Faults; len(f) != 1 || f[0].Culprit != name(3) || f[0].Kind != FaultTwoVotes {
-		t.Errorf("faults = %+v, want %s of member 3", f, FaultTwoVotes)
+	if f := out.Faults; len(f) != 1 || f[0].Culprit != name(3) || f[0].Kind != FaultDoubleVote {
+		t.Errorf("faults = %+v, want %s of member 3", f, FaultDoubleVote)
 	}
 }

@@ -62,7 +62,7 @@ func FromCommittee(committee module.Committee, fault protocols.Fault) (*Evidence
 	switch fault.Kind {
 	case sign.FaultBadPartial:
 		return e.withProof(sourceSign, fault.Proof)
-	case consensus.FaultDoubleVotes:
+	case consensus.FaultRepeatedDoubleVote:
 		return e.withProof(sourceConsensus, fault.Proof)
 	}
 	return nil, false

@@ -21,7 +21,7 @@ import (
 
 var kinds = []string{
 	echo.FaultEquivocation, dkg.FaultDealing, dkg.FaultShare, dkg.FaultComplaint, dkg.FaultSigned,
-	sign.FaultBadPartial, consensus.FaultDoubleVotes, KindBadDealing,
+	sign.FaultBadPartial, consensus.FaultRepeatedDoubleVote, KindBadDealing,
 }
 
 func eachKind(t *testing.T, test func(t *testing.T, kind string, e *Evidence)) {
@@ -181,7 +181,7 @@ func TestSuspicionIsNoEvidence(t *testing.T) {
 	faults := []protocols.Fault{
 		{Kind: dkg.FaultComplaint},
 		{Kind: sign.FaultBadPartial},
-		{Kind: consensus.FaultTwoVotes, Proof: []byte{1}},
+		{Kind: consensus.FaultDoubleVote, Proof: []byte{1}},
 	}
 
 	for _, fault := range faults {

@@ -231,7 +231,7 @@ func doubleVotes(signer member, scope module.Committee, slots ...uint64) protoco
 			proof = slices.Concat(proof, vote, sig[:])
 		}
 	}
-	return protocols.Fault{Culprit: signer.ID, Kind: consensus.FaultDoubleVotes, Proof: proof}
+	return protocols.Fault{Culprit: signer.ID, Kind: consensus.FaultRepeatedDoubleVote, Proof: proof}
 }
 
 // sized returns s behind its length in one byte.

@@ -113,7 +113,7 @@ func (e *Evidence) verifyDoubleVotes(verify protocols.Verify) (Verdict, error) {
 	if err != nil {
 		return Verdict{}, err
 	}
-	return e.committeeVerdict(culprit, consensus.FaultDoubleVotes, "signed conflicting votes in two slots of the log")
+	return e.committeeVerdict(culprit, consensus.FaultRepeatedDoubleVote, "signed conflicting votes in two slots of the log")
 }
 
 func (e *Evidence) committeeVerdict(culprit module.MemberID, kind, offence string) (Verdict, error) {

@@ -178,7 +178,7 @@ func offenceOf(cause membership.Cause) bond.Offence {
 		return bond.Silence
 	case cause.Reason != membership.Cheated:
 		return bond.NoOffence
-	case cause.Offence == echo.FaultEquivocation || cause.Offence == consensus.FaultDoubleVotes:
+	case cause.Offence == echo.FaultEquivocation || cause.Offence == consensus.FaultRepeatedDoubleVote:
 		return bond.Equivocation
 	}
 	return bond.Fault

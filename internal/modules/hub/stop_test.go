@@ -29,10 +29,10 @@ const (
 // cell, level ci all pairs of the three dimensions, and the default level the steps of an emergency.
 func TestEveryStopHoldsAPayday(t *testing.T) {
 	kinds := []string{"one reward", "two rewards", "a carry"}
-	for b, stops := range moduletest.Brakes() {
+	for b, stops := range moduletest.Stops() {
 		for k, kind := range kinds {
 			for stage, name := range []string{"not drafted", "unsigned", "in the mempool", "in a block"} {
-				isEmergency := slices.Equal(stops, []moduletest.Brake{moduletest.Pause, moduletest.Cancel}) &&
+				isEmergency := slices.Equal(stops, []moduletest.Stop{moduletest.Pause, moduletest.Cancel}) &&
 					(stage == unsigned || stage == inMempool)
 				if !isEmergency && !level.Pick(false, (b+k+stage)%len(kinds) == 0, true) {
 					continue
@@ -103,7 +103,7 @@ func (w *world) setLimits(limits policy.Limits) {
 	w.Settle()
 }
 
-func (w *incident) apply(stop moduletest.Brake) {
+func (w *incident) apply(stop moduletest.Stop) {
 	switch stop {
 	case moduletest.Pause:
 		w.pause(0, 1)
@@ -166,7 +166,7 @@ func (w *incident) passDay() {
 	w.mine(2)
 }
 
-func (w *incident) check(stops []moduletest.Brake) {
+func (w *incident) check(stops []moduletest.Stop) {
 	before := w.market.Balance(market.Script("thief"))
 	wantPaid := func(want bool) {
 		w.t.Helper()
@@ -179,7 +179,7 @@ func (w *incident) check(stops []moduletest.Brake) {
 	for _, stop := range stops {
 		w.apply(stop)
 	}
-	has := func(b moduletest.Brake, lastStage int) bool {
+	has := func(b moduletest.Stop, lastStage int) bool {
 		return slices.Contains(stops, b) && w.stage <= lastStage
 	}
 	isCancelled := has(moduletest.Cancel, inMempool) && w.stage != notDrafted

@@ -43,13 +43,13 @@ func TestEveryWayToStopAPaymentHolds(t *testing.T) {
 		{"sweep", bitcoin.PayoutList{}},
 	}
 
-	for b, stops := range moduletest.Brakes() {
+	for b, stops := range moduletest.Stops() {
 		for k, kind := range kinds {
 			for stage, name := range []string{"proposed", "queued", "unsigned", "in the mempool", "in a block"} {
 				if stage == queued && kind.name == "sweep" {
 					continue // Sweeps have no queue.
 				}
-				isEmergency := slices.Equal(stops, []moduletest.Brake{moduletest.Pause, moduletest.Cancel}) &&
+				isEmergency := slices.Equal(stops, []moduletest.Stop{moduletest.Pause, moduletest.Cancel}) &&
 					(stage == unsigned || stage == inMempool)
 				coversPair := (b+k+stage)%(inBlock+1) == 0
 				if !isEmergency && !level.Pick(false, coversPair, true) {
@@ -119,7 +119,7 @@ func newIncident(t *testing.T, kind string, wrong bitcoin.PayoutList, stage int)
 	return w
 }
 
-func (w *incident) apply(stop moduletest.Brake) {
+func (w *incident) apply(stop moduletest.Stop) {
 	switch stop {
 	case moduletest.Pause:
 		for _, m := range w.Members {
@@ -192,12 +192,12 @@ func (w *incident) goOn() {
 	w.step(2)
 }
 
-func (w *incident) check(stops []moduletest.Brake) {
+func (w *incident) check(stops []moduletest.Stop) {
 	for _, stop := range stops {
 		w.apply(stop)
 	}
 
-	has := func(b moduletest.Brake, lastStage int) bool {
+	has := func(b moduletest.Stop, lastStage int) bool {
 		return slices.Contains(stops, b) && w.stage <= lastStage
 	}
 	isHeld := has(moduletest.Pause, unsigned)

@@ -43,7 +43,7 @@ func doubleVotes(federation module.Hash, key ed25519.PrivateKey) []byte {
 		}
 	}
 
-	e, _ := evidence.FromCommittee(committee, protocols.Fault{Kind: consensus.FaultDoubleVotes, Proof: proof})
+	e, _ := evidence.FromCommittee(committee, protocols.Fault{Kind: consensus.FaultRepeatedDoubleVote, Proof: proof})
 	return e.PEM()
 }
 

@@ -32,7 +32,7 @@ members (the signing threshold) are running.
 JSON: an empty object.`,
 		Example: "  frostfed admin stop",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			res, err := UnlessHung(cmd.Context(), 0, func(ctx context.Context) (*pb.StopResponse, error) {
+			res, err := unlessHung(cmd.Context(), 0, func(ctx context.Context) (*pb.StopResponse, error) {
 				return cli.CallAdmin(ctx, a, cli.AdminClient.Stop, new(pb.StopRequest))
 			})
 			if errno.IsNobodyListening(err) {
@@ -55,8 +55,8 @@ JSON: an empty object.`,
 // which a member tests the log by default.
 const hungAfter = 30 * time.Second
 
-// UnlessHung makes a call that may take some time, and gives up on a daemon that accepts it but does not answer.
-func UnlessHung[T any](ctx context.Context, takes time.Duration, call func(context.Context) (T, error)) (T, error) {
+// unlessHung makes a call that may take some time, and gives up on a daemon that accepts it but does not answer.
+func unlessHung[T any](ctx context.Context, takes time.Duration, call func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, takes+hungAfter)
 	defer cancel()
 	res, err := call(ctx)

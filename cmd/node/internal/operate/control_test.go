@@ -1,4 +1,4 @@
-package operate_test
+package operate
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operate"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -29,7 +28,7 @@ func TestCallGivesUpOnAHungDaemon(t *testing.T) {
 	}
 	for hung, call := range calls {
 		synctest.Test(t, func(t *testing.T) {
-			_, err := operate.UnlessHung(t.Context(), 0, call)
+			_, err := unlessHung(t.Context(), 0, call)
 			if _, _, hint := new(cli.App).Explain(err); !strings.Contains(hint, "disk") {
 				t.Errorf("with a hung %s the hint is %q, want one that names the disk", hung, hint)
 			}

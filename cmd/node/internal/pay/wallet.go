@@ -100,7 +100,7 @@ JSON: ReceivingAddress of the API, or with --list ListReceivingAddressesResponse
 			// Without a label or a request ID, each run must reserve a new address.
 			requestID = cmp.Or(requestID, rand.Text())
 		}
-		address, err := s.Member.CreateReceivingAddress(s.Submit, &pb.CreateReceivingAddressRequest{
+		address, err := s.Member.CreateReceivingAddress(s.SubmitCtx, &pb.CreateReceivingAddressRequest{
 			ReceivingAddress: &pb.ReceivingAddress{Label: label},
 			RequestId:        requestID,
 		})
@@ -340,7 +340,7 @@ rescan past blocks; to add an earlier payment, see 'frostfed wallet import'.`,
 			return cli.Usage(errors.New("a limit must be positive"), "")
 		}
 
-		status, err := s.Member.GetWalletStatus(s.Submit, &pb.GetWalletStatusRequest{})
+		status, err := s.Member.GetWalletStatus(s.SubmitCtx, &pb.GetWalletStatusRequest{})
 		if err != nil {
 			return err
 		}
@@ -369,7 +369,7 @@ each member looks up the output in its own Bitcoin node.`,
 	cmd.Flags().BytesHexVar(&key, "key", nil, "the treasury key of the address in `HEX` (default the current key)")
 	cli.Require(cmd, "index")
 	return vote.WithVote(a, cmd, "the members have decided", func(s *vote.Session, args []string) error {
-		status, err := s.Member.GetWalletStatus(s.Submit, &pb.GetWalletStatusRequest{})
+		status, err := s.Member.GetWalletStatus(s.SubmitCtx, &pb.GetWalletStatusRequest{})
 		if err != nil {
 			return err
 		}

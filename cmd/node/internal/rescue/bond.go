@@ -68,7 +68,7 @@ that was admitted after the recovery file was written finds its deposit with --b
 
 func rescueBondPlanCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
-	var order rescue.Order
+	var order rescue.SweepOptions
 	var scanFile string
 	var feeRate float64
 	var highFee bool
@@ -174,7 +174,7 @@ JSON: exits (outpoint, amountSat, feeSat, validFromHeight, locked, txid, file).`
 		if err != nil {
 			return err
 		}
-		PrintLeftOut(r.Err, dust)
+		printLeftOut(r.Err, dust)
 		if len(exits) == 0 {
 			return cli.Hinted(errors.New("the scan has no refund, bond or deposit of yours that can pay its fee"),
 				"get the newest recovery file, run 'frostfed rescue bond descriptors' with --backup, and scan again")

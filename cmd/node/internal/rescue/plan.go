@@ -79,7 +79,7 @@ func printKeyHolders(w io.Writer, keys []*rescue.Key) {
 
 func rescuePlanCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
-	var order rescue.Order
+	var order rescue.SweepOptions
 	var message messageFlags
 	var scanFile string
 	var feeRate float64
@@ -169,7 +169,7 @@ func (r *rescuer) scan(name string) (*rescue.Scan, error) {
 // createPlans writes the plans of a sweep into a new folder, and shows them.
 func (r *rescuer) createPlans(federation *rescue.Federation, sweep *rescue.Sweep, highFee bool, folder string) error {
 	if len(sweep.Jobs) == 0 {
-		PrintLeftOut(r.Err, sweep.LeftOut)
+		printLeftOut(r.Err, sweep.LeftOut)
 		empty := errors.New("the scan has no UTXO that these signers can spend now")
 		for _, u := range sweep.LeftOut {
 			if errors.Is(u.Reason, rescue.ErrSigners) {
@@ -212,7 +212,7 @@ func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, 
 	err := r.Show(result, func(w io.Writer) {
 		printRecoveryFile(w, federation.File)
 		printPlans(w, result.Plans)
-		PrintLeftOut(w, sweep.LeftOut)
+		printLeftOut(w, sweep.LeftOut)
 		next := "'frostfed rescue sign'"
 		if sweep.Jobs[0].Plan.IsMessage() {
 			next += "\nwith the same --key, and with its own copy of the message as --message"
@@ -229,9 +229,9 @@ func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, 
 	return err
 }
 
-// PrintLeftOut prints one row for each reason, because there may be thousands of UTXOs. All immature coinbases share
+// printLeftOut prints one row for each reason, because there may be thousands of UTXOs. All immature coinbases share
 // one row, which shows the block height at which the youngest coinbase matures.
-func PrintLeftOut(w io.Writer, utxos []rescue.LeftOut) {
+func printLeftOut(w io.Writer, utxos []rescue.LeftOut) {
 	var youngest rescue.LeftOut
 	for _, u := range utxos {
 		if errors.Is(u.Reason, rescue.ErrImmature) && u.Height >= youngest.Height {

@@ -1,4 +1,4 @@
-package rescue_test
+package rescue
 
 import (
 	"fmt"
@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	rescuecmd "github.com/frostfed/frostfed/cmd/node/internal/rescue"
 	"github.com/frostfed/frostfed/internal/rescue"
 )
 
@@ -20,7 +19,7 @@ func TestImmatureCoinbasesShareOneRow(t *testing.T) {
 	}
 
 	var out strings.Builder
-	rescuecmd.PrintLeftOut(&out, []rescue.LeftOut{immature(2), leftOut(9, rescue.ErrSigners), immature(3), immature(1)})
+	printLeftOut(&out, []rescue.LeftOut{immature(2), leftOut(9, rescue.ErrSigners), immature(3), immature(1)})
 
 	want := regexp.MustCompile(`\n *3 +3\.0+ +immature coinbase until 102\n *1 +1\.0+ +wrong signers\n$`)
 	if !want.MatchString(out.String()) {

@@ -34,7 +34,7 @@ func confirmVote(a *cli.App, preview *pb.Preview, c Consent, question string) er
 // PreviewAndDecide is Decide for a change that cannot be undone. It first shows the consequences, and asks the
 // question.
 func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question string) (*pb.Proposal, error) {
-	p, err := s.Member.CreateProposal(s.Submit, &pb.CreateProposalRequest{Proposal: change, PreviewOnly: true})
+	p, err := s.Member.CreateProposal(s.SubmitCtx, &pb.CreateProposalRequest{Proposal: change, PreviewOnly: true})
 	if err != nil || p.State == pb.Proposal_STATE_APPROVED {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question stri
 	submit, cancel := s.AfterPrompt()
 	defer cancel()
 	later := *s
-	later.Submit = submit
+	later.SubmitCtx = submit
 	later.weaken = c.Weaken
 	// Vote for the change that the operator has seen, in which the preview may have filled in fields.
 	return later.Decide(&pb.Proposal{Change: p.Change})

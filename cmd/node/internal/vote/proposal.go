@@ -175,7 +175,7 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 			return s.approveSigning(args[0], c.Yes, override)
 		}
 
-		r, err := NewReview(s.Submit, s.Member, args[0])
+		r, err := NewReview(s.SubmitCtx, s.Member, args[0])
 		if err != nil {
 			return err
 		}
@@ -249,10 +249,10 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 		if err != nil {
 			return err
 		}
-		p, err := s.Member.RejectProposal(s.Submit, &pb.RejectProposalRequest{Name: name})
+		p, err := s.Member.RejectProposal(s.SubmitCtx, &pb.RejectProposalRequest{Name: name})
 		if cli.HasReason(err, pb.ErrorInfo_REASON_ENDED) {
 			// How it has ended decides whether the rejection is too late or merely unnecessary.
-			if ended, getErr := s.Member.GetProposal(s.Submit, &pb.GetProposalRequest{Name: name}); getErr == nil {
+			if ended, getErr := s.Member.GetProposal(s.SubmitCtx, &pb.GetProposalRequest{Name: name}); getErr == nil {
 				p, err = ended, nil
 			}
 		}
@@ -310,7 +310,7 @@ JSON: Proposal of the API.`,
 		if err != nil {
 			return err
 		}
-		p, err := s.Member.WithdrawProposal(s.Submit, &pb.WithdrawProposalRequest{Name: name})
+		p, err := s.Member.WithdrawProposal(s.SubmitCtx, &pb.WithdrawProposalRequest{Name: name})
 		if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_AUTHOR) || cli.HasReason(err, pb.ErrorInfo_REASON_REJECTED) {
 			return cli.Hinted(errors.New(cli.PlainError(err)),
 				"vote against it with 'frostfed proposal reject %s'", args[0])

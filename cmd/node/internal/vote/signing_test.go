@@ -1,10 +1,9 @@
-package vote_test
+package vote
 
 import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
 
 // TestSummaryShowsTheReference checks that an operator can tell rivals from lookalikes in a list (G14).
@@ -16,7 +15,7 @@ func TestSummaryShowsTheReference(t *testing.T) {
 		"\u043e1": `for "\u043e1": message "pay"`,
 	}
 	for reference, want := range summaries {
-		if got := vote.SigningSummary(&pb.SigningRequest{Reference: reference, Payload: message}); got != want {
+		if got := signingSummary(&pb.SigningRequest{Reference: reference, Payload: message}); got != want {
 			t.Errorf("summary = %s, want %s", got, want)
 		}
 	}

@@ -56,10 +56,10 @@ func (g Group) Approvers() string {
 
 var gitHeader = regexp.MustCompile(`^object \w+\ntype \w+\ntag (.*)\n`)
 
-// Summary is [SigningSummary] with the name of a tag, or with each name of a file and the members that claim it. Names
+// Summary is [signingSummary] with the name of a tag, or with each name of a file and the members that claim it. Names
 // are in ASCII, so that look-alike characters stand out.
 func (g Group) Summary() string {
-	text := SigningSummary(g[0])
+	text := signingSummary(g[0])
 	var names []string
 	claims := make(map[string]Group)
 	for _, r := range g {
