@@ -8,6 +8,10 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
+// A member that signs two conflicting votes can help to fork the log, and its own signatures prove that it did so. The
+// machine stores the first such pair of each peer. With a second pair from another slot, it reports a proof of cheating
+// that anybody can verify.
+
 // ErrNoProof means that the bytes given to [VerifyDoubleVotes] convict nobody.
 var ErrNoProof = errors.New("not a proof of double votes")
 
@@ -22,15 +26,15 @@ func (d *doubleVote) layout(c *codec.Codec) {
 	c.Check(d[0].conflicts(&d[1]))
 }
 
-// doubleVotes is the proof of FaultRepeatedDoubleVote. The encoding, with the notation of [message], is:
+// A doubleVoteProof is the proof of FaultRepeatedDoubleVote. The encoding, with the notation of [message], is:
 //
 //	culprit u8+bytes | vote | vote | vote | vote
-type doubleVotes struct {
+type doubleVoteProof struct {
 	culprit       protocols.NodeID
 	first, second doubleVote // in different slots
 }
 
-func (p *doubleVotes) layout(c *codec.Codec) {
+func (p *doubleVoteProof) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &p.culprit)
 	p.first.layout(c)
 	p.second.layout(c)
@@ -52,7 +56,7 @@ func (m *Machine) reportDoubleVote(member int, d doubleVote, out *Effects) {
 		return
 	}
 
-	proof := doubleVotes{culprit: id, first: *p.doubleVote, second: d}
+	proof := doubleVoteProof{culprit: id, first: *p.doubleVote, second: d}
 	out.Faults = append(out.Faults, protocols.Fault{
 		Culprit: id,
 		Kind:    FaultRepeatedDoubleVote,
@@ -61,15 +65,17 @@ func (m *Machine) reportDoubleVote(member int, d doubleVote, out *Effects) {
 	})
 }
 
-// VerifyDoubleVotes verifies the Proof of a fault of kind [FaultRepeatedDoubleVote] in the committee whose ID is log, and
+// VerifyDoubleVotes verifies the Proof of a fault of kind [FaultRepeatedDoubleVote] in the given committee, and
 // returns who signed the votes. It does not check that the culprit was a member. The error wraps [ErrNoProof].
-func VerifyDoubleVotes(log [32]byte, proof []byte, verify protocols.Verify) (culprit protocols.NodeID, err error) {
-	var p doubleVotes
+func VerifyDoubleVotes(
+	committeeID [32]byte, proof []byte, verify protocols.Verify,
+) (culprit protocols.NodeID, err error) {
+	var p doubleVoteProof
 	if !codec.Read(proof, p.layout) {
 		return "", fmt.Errorf("%w: it does not hold conflicting votes in two slots", ErrNoProof)
 	}
 	for _, v := range []vote{p.first[0], p.first[1], p.second[0], p.second[1]} {
-		if !v.signedBy(log, p.culprit, verify) {
+		if !v.signedBy(committeeID, p.culprit, verify) {
 			return "", fmt.Errorf("%w: a signature is invalid", ErrNoProof)
 		}
 	}

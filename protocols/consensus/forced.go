@@ -5,10 +5,14 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A member that the operator has forced to vote may have forgotten a precommit, with which faulty members hold a
-// decision that they show to nobody. Another honest member is then locked on that entry, and sends its certificate to
-// the leader of each round that it asks for (A5). So the member waits for its turn as leader, and inherits that lock
-// (A11).
+// A member whose database may lack some of its votes abstains (guard.go). If that leaves too few members for a quorum,
+// the operator can force it to vote. This file limits the risk of doing so (A11).
+//
+// The danger is a forgotten precommit. Faulty members may have completed a certificate with it, and kept that decision
+// secret, so a vote for another entry could fork the log. But another honest member is then locked on the decided
+// entry, and sends its prevote certificate to the leader of each round that it asks for (A5). So the forced member
+// casts no vote until its turn as leader has come and it has received these reports. It then prevotes only the entry
+// with the latest certificate, if there is one, as if it were locked on that entry itself.
 
 // ForceVoting records that the operator has made sure that no other process runs with this identity, and accepts the
 // risk of forgotten votes. The member votes again after some rounds, unless the log has forked. The call does
@@ -22,7 +26,8 @@ func (m *Machine) ForceVoting(now protocols.Time) Effects {
 		return out
 	}
 
-	// Earlier rounds do not count, because the operators may only just have brought back the locked member.
+	// Discard the lock reports that have arrived so far, because the operators may only just have brought the locked
+	// member back online.
 	for i := range m.ballots[0] {
 		m.ballots[0][i].lockReport = 0
 	}
@@ -38,12 +43,12 @@ func (m *Machine) sitsOut() bool {
 		return false
 	}
 	if m.slot == below {
-		// The lost database may have been one decision ahead of all honest peers. Without them it cannot have left
-		// round 0, but it may have prevoted there.
+		// Before it lost its database, this member may have been one slot ahead of all honest peers, and may have
+		// prevoted in round 0 of that slot. It cannot have reached a later round, because that takes a quorum.
 		return m.round == 0
 	}
 
-	// reported counts the peers that have reported their locks more than some rounds ago.
+	// reported counts the peers whose lock reports are more than the given number of rounds old.
 	reported := func(rounds int) int {
 		return xslices.Count(m.ballots[0], func(b ballot) bool {
 			return b.lockReport > 0 && int64(m.round)-int64(b.lockReport) > int64(rounds)
@@ -54,8 +59,9 @@ func (m *Machine) sitsOut() bool {
 		return false
 	}
 
-	// A missing peer may be faulty, so the wait must end. It may also have skipped this member's round before the two
-	// were connected, so the wait lasts until the next such round has passed.
+	// A peer that has not reported may be faulty, so the reports of t-1 peers must suffice in the end. But an honest
+	// peer may have skipped this member's round because the two were not connected yet. Waiting n more rounds makes
+	// this member the leader once more, which gives that peer a second chance.
 	return reported(n) < m.quorum-1
 }
 

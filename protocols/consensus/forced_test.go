@@ -200,7 +200,7 @@ func TestRoundsThatAForcedMemberSitsOut(t *testing.T) {
 		}, 18},
 		"the entry of a lock is on its way": {func(n *node) {
 			lock := withCertificate(n.state.largeEntry(0, 7), kindPrevote, 0, 0, 0, 2, 3)
-			n.receive(2, n.M.outlined(roundChange(0, 1, lock)))
+			n.receive(2, n.M.withOutline(roundChange(0, 1, lock)))
 		}, 6},
 		"the next slot": {decide, 1},
 		"the slot after that": {func(n *node) {

@@ -27,7 +27,7 @@ func FuzzDecode(f *testing.F) {
 // FuzzProofs checks that only what the members have signed is accepted as a proof.
 func FuzzProofs(f *testing.F) {
 	f.Add(encodeProof(withCertificate(entryA, kindPrecommit, 7, 2, 0, 1, 3)))
-	doubles := doubleVotes{culprit: name(3), first: doubleVoteOf(3, 0), second: doubleVoteOf(3, 1)}
+	doubles := doubleVoteProof{culprit: name(3), first: doubleVoteOf(3, 0), second: doubleVoteOf(3, 1)}
 	f.Add(codec.Write(doubles.layout))
 
 	f.Fuzz(func(t *testing.T, proof []byte) {
@@ -83,7 +83,7 @@ func FuzzStep(f *testing.F) {
 	f.Add(first, roundChange(0, 5, nil).encode(), []byte{0x00, 0x04, 0x21, 0x31})
 	for _, k := range []kind{kindPrevote, kindRoundChange, kindDecision} {
 		msg := largeMessages()[k]
-		f.Add(outlined(msg).encode(), partMessage(largeCommand(1)).encode(), []byte{0x00, 0x20, 0x02, 0x31, 0x00})
+		f.Add(withOutline(msg).encode(), partMessage(largeCommand(1)).encode(), []byte{0x00, 0x20, 0x02, 0x31, 0x00})
 	}
 
 	f.Fuzz(func(t *testing.T, a, b, script []byte) {

@@ -2,6 +2,13 @@ package consensus
 
 import "github.com/frostfed/frostfed/protocols"
 
+// Votes are not gossiped, and an idle committee sends nothing, so a member could miss a decision without noticing.
+// Members therefore exchange greetings when they connect, and when one of them seems to be behind. A greeting names the
+// sender's open slot, and a peer that is one slot ahead answers with the missing decision (A8).
+//
+// A greeting also carries the receiver's own latest vote, by which the receiver detects that it has lost records
+// (guard.go), and the hash of the last entry, by which it detects a fork.
+
 // greet sends a peer a greeting, which contains this member's open slot and the latest vote that it holds from that
 // peer.
 func (m *Machine) greet(to int, out *Effects) { m.greetWith(to, m.peers[to].latest, out) }

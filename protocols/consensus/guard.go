@@ -28,8 +28,8 @@ type guard struct {
 	forked       bool   // two entries were decided for one slot; never reset (A13)
 }
 
-// abstains returns why this member casts no votes, or nil.
-func (m *Machine) abstains() error {
+// checkMayVote returns the reason why this member must abstain, or nil if it may vote.
+func (m *Machine) checkMayVote() error {
 	switch {
 	case m.guard.forked:
 		return ErrForked

@@ -184,7 +184,7 @@ func TestSecondProcessIsNoticed(t *testing.T) {
 		}
 	}
 
-	if x, y := a.M.abstains(), b.M.abstains(); !errors.Is(x, ErrCopied) && !errors.Is(y, ErrCopied) {
+	if x, y := a.M.checkMayVote(), b.M.checkMayVote(); !errors.Is(x, ErrCopied) && !errors.Is(y, ErrCopied) {
 		t.Errorf("reasons to abstain = %v and %v, want %v for a process", x, y, ErrCopied)
 	}
 	w.Run(10_000)

@@ -69,7 +69,7 @@ func (w *world) runHistory(total *tally) {
 			}
 		}
 
-		if x.forgetful && x.M.abstains() != nil {
+		if x.forgetful && x.M.checkMayVote() != nil {
 			total.forced++
 			x.do(x.M.ForceVoting(w.Now))
 			x.restored = false
@@ -221,8 +221,8 @@ func (a *attacker) sendNonsense(to int) {
 		greeting(slot+uint64(r.IntN(1000)), hash{}, vote{}),
 		greeting(a.M.slot, hash{1}, vote{}),
 		decision(slot, forged(x, a.M.quorum)),
-		a.M.outlined(decision(slot, forged(large, a.M.quorum))),
-		a.M.outlined(roundChange(slot, round, forged(large, a.M.quorum))),
+		a.M.withOutline(decision(slot, forged(large, a.M.quorum))),
+		a.M.withOutline(roundChange(slot, round, forged(large, a.M.quorum))),
 		partMessage(largeCommand(9999)),
 	}
 	a.w.send(a.node, to, messages[r.IntN(len(messages))].encode())

@@ -255,7 +255,7 @@ type View struct {
 
 // View returns the present state.
 func (m *Machine) View() View {
-	abstains := cmp.Or(m.abstains(), m.signErr)
+	abstains := cmp.Or(m.checkMayVote(), m.signErr)
 	if abstains == nil && m.round > 0 && m.sitsOut() { // In round 0 the log may be idle, so that nothing waits.
 		abstains = ErrForced
 	}
@@ -297,7 +297,7 @@ func (m *Machine) wakeAt(t protocols.Time) { m.wake = min(m.wake, t) }
 // send sends a message to a peer, if the peer is reachable.
 func (m *Machine) send(to int, msg *message, out *Effects) {
 	if p := &m.peers[to]; p.up {
-		msg = m.outlined(msg)
+		msg = m.withOutline(msg)
 		p.noteOffer(msg)
 		out.Send = append(out.Send, m.envelope(to, msg.encode()))
 	}

@@ -10,9 +10,12 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Most of an entry has reached every member before it is proposed. So messages carry an outline of the entry, which
-// names its large parts by their hashes (A15). The voting rules see an entry only once it is complete. To them, a
-// missing part is a delayed message, and a withheld part is a message that was never sent.
+// An entry consists mostly of commands that their authors have already sent to every member, so sending it whole would
+// waste the leader's bandwidth. Messages carry an outline instead, in which each large part is replaced by its hash, or
+// "named" (A15). The receiver fills in the parts that it has, and asks the sender for the rest with WANT.
+//
+// This cannot affect safety, because the voting rules see an entry only once it is complete. To them, a missing part is
+// a delayed message, and a withheld part is a message that was never sent.
 
 const (
 	// MinNamedPart is the size in bytes of the smallest part that an outline names. A smaller part is not worth the
@@ -26,8 +29,8 @@ const (
 	// honest peer needs one for each kind of message, and one for its proposal in a later slot.
 	maxLookups = 4
 
-	// slowLink is the bandwidth that a member expects of a peer at least, in bytes per millisecond: 1 Mbit/s.
-	slowLink = 125
+	// minBandwidth is the bandwidth that a member expects of a peer at least, in bytes per millisecond: 1 Mbit/s.
+	minBandwidth = 125
 )
 
 // HashPart returns the hash by which an outline names a part.
@@ -95,8 +98,8 @@ type assembly struct {
 	isDone  bool           // no part is missing, and the message has been handled
 }
 
-// outlined returns msg with an outline in place of its entry's data, or msg itself if it has no part to name.
-func (m *Machine) outlined(msg *message) *message {
+// withOutline returns msg with an outline in place of its entry's data, or msg itself if it has no part to name.
+func (m *Machine) withOutline(msg *message) *message {
 	if msg.entry == nil {
 		return msg
 	}
@@ -147,8 +150,9 @@ func (m *Machine) handleOutline(from int, msg *message, out *Effects) {
 		return
 	}
 
-	// A small outline can stand for a large entry, which this member must copy and hash. So a peer that sends more
-	// outlines than it needs must also send their parts.
+	// A small outline can stand for a large entry, which this member must copy and hash. To bound that work, only a
+	// peer's first few outlines of a round are filled from local parts. For any further outline, the peer must upload
+	// the parts itself.
 	p := &m.peers[from]
 	if p.lookups < maxLookups {
 		p.lookups++
@@ -156,7 +160,7 @@ func (m *Machine) handleOutline(from int, msg *message, out *Effects) {
 	}
 
 	p.assemblies = slices.DeleteFunc(p.assemblies, func(a *assembly) bool { return a.msg.kind == msg.kind })
-	a := &assembly{msg: msg, askAt: m.now + m.patience(msg)}
+	a := &assembly{msg: msg, askAt: m.now + m.wantDelay(msg)}
 	p.assemblies = append(p.assemblies, a)
 	m.assemble(from, a, out)
 }
@@ -211,9 +215,9 @@ func (m *Machine) assemblies(yield func(int, *assembly) bool) {
 	}
 }
 
-// patience returns how long this member waits for the parts of a message to come from elsewhere, before it asks the
+// wantDelay returns how long this member waits for the parts of a message to come from elsewhere, before it asks the
 // sender. For a proposal or a ROUND-CHANGE, no third member can lengthen the wait.
-func (m *Machine) patience(msg *message) protocols.Time {
+func (m *Machine) wantDelay(msg *message) protocols.Time {
 	if msg.kind == kindPrevote {
 		// The round must have time left for the answer. Otherwise a member that gives a part only to the leaders could
 		// make the rounds of all honest leaders fail.
@@ -223,14 +227,16 @@ func (m *Machine) patience(msg *message) protocols.Time {
 		return 0 // The proposal waits for this entry.
 	}
 
-	// All peers send the same decision. The first is asked at once, and each step doubles the number asked.
+	// Many peers may offer the same decision, and one copy is enough. So ask the first peer at once, the second after
+	// one step, the next two after two steps, the next four after three, and so on. A step is a round trip plus the
+	// time to transfer the entry over a slow link.
 	var earlier uint
 	for _, a := range m.assemblies {
 		if !a.isDone && a.msg.entry.hash == msg.entry.hash {
 			earlier++
 		}
 	}
-	step := m.pace().Bound + protocols.Time(msg.outline.size()/slowLink)
+	step := m.pace().Bound + protocols.Time(msg.outline.size()/minBandwidth)
 	return protocols.Time(bits.Len(earlier)) * step
 }
 

@@ -21,7 +21,9 @@ func largeMessages() map[kind]*message {
 	}
 }
 
-func outlined(msg *message) *message { return (&Machine{cfg: Config{Host: new(node)}}).outlined(msg) }
+func withOutline(msg *message) *message {
+	return (&Machine{cfg: Config{Host: new(node)}}).withOutline(msg)
+}
 
 // receivers returns to whom the effects send a message of one kind.
 func receivers(out Effects, k kind) []protocols.NodeID {
@@ -37,7 +39,7 @@ func receivers(out Effects, k kind) []protocols.NodeID {
 // A member that voted for a mere outline could help to decide an entry that nobody can supply.
 func TestNoVoteWithoutTheWholeEntry(t *testing.T) {
 	n := alone(t)
-	out := n.receive(0, outlined(proposal(0, 0, 0, largeEntry)))
+	out := n.receive(0, withOutline(proposal(0, 0, 0, largeEntry)))
 	for _, i := range []int{0, 2, 3} {
 		out.Append(n.receive(i, voteMessage(i, kindPrevote, 0, 0, largeEntry)))
 		out.Append(n.receive(i, voteMessage(i, kindPrecommit, 0, 0, largeEntry)))
@@ -115,7 +117,7 @@ func TestWantIsAnsweredOnce(t *testing.T) {
 // The faulty member is the first to send the decision, and repeats it. Only the parts do not come.
 func TestWithheldDecisionComesFromAnotherPeer(t *testing.T) {
 	n := alone(t)
-	msg := outlined(largeMessages()[kindDecision])
+	msg := withOutline(largeMessages()[kindDecision])
 	n.known = nil
 
 	var out Effects
@@ -139,7 +141,7 @@ func TestWithheldDecisionComesFromAnotherPeer(t *testing.T) {
 func TestLeaderFetchesTheEntryOfALock(t *testing.T) {
 	for _, isServed := range []bool{true, false} {
 		n := alone(t)
-		n.receive(0, outlined(largeMessages()[kindRoundChange]))
+		n.receive(0, withOutline(largeMessages()[kindRoundChange]))
 		n.enter(1)
 		if isServed {
 			n.receive(0, partMessage(largeCommand(1)))

@@ -5,13 +5,13 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// VerifyProof reports whether a quorum of members precommitted the entry in proof for this slot, in the committee whose
-// ID is log (A4). The returned entry shares its bytes with proof. The caller need not be a member.
+// VerifyProof reports whether a quorum of members precommitted the entry in proof for this slot, in the given committee
+// (A4). The returned entry shares its bytes with proof. The caller need not be a member.
 func VerifyProof(
-	log [32]byte, members []protocols.NodeID, verify protocols.Verify, slot uint64, proof []byte,
+	committeeID [32]byte, members []protocols.NodeID, verify protocols.Verify, slot uint64, proof []byte,
 ) (entry []byte, ok bool) {
 	x := decodeProof(proof)
-	signed := func(i int, v vote) bool { return v.signedBy(log, members[i], verify) }
+	signed := func(i int, v vote) bool { return v.signedBy(committeeID, members[i], verify) }
 	if x == nil || !x.hasQuorum(len(members), kindPrecommit, slot, signed) {
 		return nil, false
 	}

@@ -83,7 +83,8 @@ func TestDoubleVotesInTwoSlotsAreAProof(t *testing.T) {
 		n.start()
 	}
 
-	if len(faults) != 3 || faults[0].Proof != nil || faults[1].Proof != nil || faults[2].Kind != FaultRepeatedDoubleVote {
+	if len(faults) != 3 || faults[0].Proof != nil || faults[1].Proof != nil ||
+		faults[2].Kind != FaultRepeatedDoubleVote {
 		t.Fatalf("faults = %+v, want two without a proof and then %s", faults, FaultRepeatedDoubleVote)
 	}
 
@@ -108,7 +109,7 @@ func TestHonestVotesAreNoProof(t *testing.T) {
 		"another member's vote": {cast, signed(2, kindPrecommit, 1, 0, entryB.hash)},
 	}
 	for what, second := range cases {
-		doubles := doubleVotes{culprit: name(3), first: first, second: second}
+		doubles := doubleVoteProof{culprit: name(3), first: first, second: second}
 		proof := codec.Write(doubles.layout)
 		if _, err := VerifyDoubleVotes(logID, proof, drivetest.Verify); !errors.Is(err, ErrNoProof) {
 			t.Errorf("VerifyDoubleVotes with %s: %v, want %v", what, err, ErrNoProof)

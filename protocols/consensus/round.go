@@ -6,6 +6,11 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
+// This file has the voting rules of one round, which are Tendermint's. The leader proposes an entry, and each member
+// prevotes it unless it is invalid or the member is locked on another entry. A member that sees a quorum of prevotes
+// precommits the entry, which locks it, and a quorum of precommits decides the slot. Incoming votes are only recorded
+// (votes.go); each Tick calls act to apply the rules to them.
+
 // leader returns the member that proposes in a round.
 func (m *Machine) leader(slot uint64, round uint32) int {
 	n := uint64(len(m.peers))
@@ -30,7 +35,7 @@ func (m *Machine) act(out *Effects) bool {
 		return false
 	}
 
-	if m.abstains() == nil && !m.sitsOut() {
+	if m.checkMayVote() == nil && !m.sitsOut() {
 		if m.precommit(out) {
 			return true
 		}
@@ -97,8 +102,9 @@ func (m *Machine) propose() *entry {
 		return m.prepared
 	}
 
-	// A leader keeps to its entry, because the peers have fetched it meanwhile. Otherwise a faulty member could give
-	// each leader a new part in each round, too large to be passed on within any time-out (A15).
+	// A leader proposes the same entry in all rounds of a slot that it leads, so that the parts which its peers have
+	// fetched stay useful. Otherwise a faulty member could give each leader a new part in each round, too large to be
+	// passed on before the round times out (A15).
 	data := m.proposed
 	if data == nil {
 		data = m.cfg.Host.Propose(m.now)
@@ -188,7 +194,7 @@ func (m *Machine) cast(kind kind, x *entry, out *Effects) bool {
 	}
 	m.saveBallot(out)
 
-	msg := m.outlined(own.message(kind))
+	msg := m.withOutline(own.message(kind))
 	body := msg.encode() // once for all peers, because a proposal is large
 	for i := range m.peers {
 		if p := &m.peers[i]; p.up {

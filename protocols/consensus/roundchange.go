@@ -8,6 +8,11 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
+// A round change replaces a leader that makes no progress (A5). A member that gives up on its round sends ROUND-CHANGE
+// for a later round, and stops voting in the earlier ones. The others join in once f+1 members have asked, and enter
+// the new round once a quorum has. The new leader also gets each member's latest prevote certificate, so that it can
+// propose an entry which the locked members accept.
+
 // watchLeader runs the timer of the round while there is something to decide. It leaves the round when the timer
 // expires or the leader is skipped, and reports whether it did.
 func (m *Machine) watchLeader(out *Effects) bool {
@@ -169,8 +174,9 @@ func (m *Machine) handleRoundChange(from int, msg *message, out *Effects) {
 		b.lockReport = msg.round
 	}
 
-	// The peer may have been too far behind to keep this member's ROUND-CHANGE. If it has gone back to an older
-	// database, its own ROUND-CHANGE need not be new.
+	// The peer asks for an earlier round than this member did, so repeat this member's ROUND-CHANGE: the peer may have
+	// dropped it while the slot was outside its window. Once for each connection, also answer a request that is not
+	// new, because a peer that was restored from an older database repeats its old requests.
 	if msg.round < m.own().roundChange && (isNew || !p.resentRoundChange) {
 		p.resentRoundChange = true
 		m.sendRoundChange(from, out)

@@ -107,7 +107,8 @@ func (m *Machine) skipFrom(leader int) protocols.Time {
 		case !m.peers[i].up:
 			return 0
 		case m.backoff.doublings > 0:
-			// The estimates have proved wrong, but a peer that is silent for a whole time-out has had its turn.
+			// The round-trip estimates have proved too low, so they cannot show who lags. Skip only a peer that has
+			// been silent for a whole time-out.
 			return pace.SilentFrom(m.cfg.Members[i], patience)
 		}
 		return pace.LagsFrom(m.cfg.Members[i])

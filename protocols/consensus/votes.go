@@ -20,7 +20,8 @@ type ballot struct {
 	lockReport uint32
 }
 
-// A heldVote is verified only when a quorum needs it, so a third of all votes cost no signature check.
+// A heldVote is a vote in a ballot. Its signature is verified only when a certificate needs it, which saves the checks
+// for the third of the members that a quorum leaves out.
 type heldVote struct {
 	vote
 	verified bool
@@ -59,7 +60,8 @@ func (m *Machine) ballot(member int, slot uint64) *ballot {
 // own returns this member's ballot in the open slot.
 func (m *Machine) own() *ballot { return &m.ballots[0][m.self] }
 
-// distrust reports a fault, after which the member can cause no more checks of certificates in the open slot.
+// distrust reports a member's fault, and ignores its further certificates in the open slot, so that it cannot waste
+// more signature checks.
 func (m *Machine) distrust(member int, fault string, out *Effects) {
 	m.ballots[0][member].distrusted = true
 	out.Blame(m.cfg.Members[member], fault, "")

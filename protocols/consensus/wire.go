@@ -58,7 +58,7 @@ const (
 // member i. An entry's signatures are precommits in a DECISION, and prevotes elsewhere. Only a PREVOTE may carry an
 // entry without signers, and the entry's round is then 0. A voter signs:
 //
-//	tagVote u8+bytes | log [32] | voter u8+bytes | kind u8 | slot u64 | round u32 | hash [32]
+//	tagVote u8+bytes | committeeID [32] | voter u8+bytes | kind u8 | slot u64 | round u32 | hash [32]
 //
 // The other messages are not signed, because they are never shown to a third member.
 type message struct {
@@ -98,16 +98,16 @@ func (v *vote) before(w *vote) bool {
 	return cmp.Or(cmp.Compare(v.slot, w.slot), cmp.Compare(v.round, w.round), cmp.Compare(v.kind, w.kind)) < 0
 }
 
-func (v *vote) signedBy(log [32]byte, voter protocols.NodeID, verify protocols.Verify) bool {
-	return verify(voter, v.preimage(log, voter), v.sig[:])
+func (v *vote) signedBy(committeeID [32]byte, voter protocols.NodeID, verify protocols.Verify) bool {
+	return verify(voter, v.preimage(committeeID, voter), v.sig[:])
 }
 
 // preimage returns what voter signs.
-func (v *vote) preimage(log [32]byte, voter protocols.NodeID) []byte {
+func (v *vote) preimage(committeeID [32]byte, voter protocols.NodeID) []byte {
 	tag := tagVote
 	return codec.Write(func(c *codec.Codec) {
 		codec.Bytes(c, 1, &tag)
-		c.Fixed(log[:])
+		c.Fixed(committeeID[:])
 		codec.Bytes(c, 1, &voter)
 		v.signedLayout(c)
 	})

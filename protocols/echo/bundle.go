@@ -12,7 +12,8 @@ import (
 // all its READYs to a set of senders and one hash. A receiver that can reproduce the hash counts the votes as if they
 // had come singly. A receiver that cannot sends UNBUNDLE, and gets them singly.
 //
-// So this file decides only how votes travel. It never casts one, and each vote still reaches each honest member.
+// Bundling changes only how votes travel, so Bracha's guarantees still hold: no vote is added, and each vote still
+// reaches each honest member.
 
 // A round holds the instances of one topic. It is not stored: after a restart, both ends send their votes again.
 type round struct {
@@ -157,7 +158,8 @@ func (r *round) knows(senders bitmap) bool {
 	return true
 }
 
-// expand counts the votes of a bundle, if each is for the first hash that this member has seen from its sender.
+// expand counts the votes of a bundle. A bundle does not say which hash each vote is for, so expand assumes the first
+// hash that this member has seen from each sender, and checks that against the bundle's combined hash.
 func (m *Machine) expand(r *round, peer int, b message, e *Effects) {
 	var named []*instance
 	var hashes []byte

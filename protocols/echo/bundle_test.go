@@ -53,7 +53,7 @@ func TestHonestRoundCostsThreeMessagesForEachPeerAndNoWait(t *testing.T) {
 	c.run()
 	c.wantRound(7, "abcdefg")
 
-	c.Run(10 * pullAfter)
+	c.Run(10 * minPullTimeout)
 	if want := map[byte]int{kindSend: 7 * 6, kindBundle: 2 * 7 * 6}; !maps.Equal(c.sent, want) {
 		t.Errorf("messages by kind = %v, want %v", c.sent, want)
 	}
@@ -70,7 +70,7 @@ func TestLateSenderAndRestartCauseNoSingleVotes(t *testing.T) {
 	for i, m := range c.machines {
 		c.Do(i, m.Resync(c.Now, "alice"))
 	}
-	c.Run(10 * pullAfter)
+	c.Run(10 * minPullTimeout)
 
 	c.deal(4)
 	c.run()
@@ -92,7 +92,7 @@ func TestFaultySenderNeitherStallsNorSplitsARound(t *testing.T) {
 		c.mute["dave"] = true
 		c.deal(3)
 
-		for range (3*hold + 3*pullAfter) / hold {
+		for range (3*hold + 3*minPullTimeout) / hold {
 			for i, payload := range given {
 				if payload != "" {
 					c.step(i, "dave", sendOf("dave", "topic", payload))
@@ -133,10 +133,10 @@ func TestOnePeerExplainsTheBundlesAboutAWithheldPayload(t *testing.T) {
 		c.step(i, "grace", sendOf("grace", "topic", "g"))
 	}
 
-	c.Run(pullAfter)
+	c.Run(minPullTimeout)
 	c.wantRound(6, "abcdefg")
 
-	c.Run(10 * pullAfter)
+	c.Run(10 * minPullTimeout)
 	if c.sent[kindUnbundle] != 1 {
 		t.Errorf("%d peers were asked for single votes, want 1", c.sent[kindUnbundle])
 	}
@@ -171,7 +171,7 @@ func TestFaultyPeerGetsLittleWorkOutOfBundles(t *testing.T) {
 	for _, senders := range []bitmap{{}, {1 << 4}, {1, 0}} {
 		c.step(alice, "dave", message{kind: kindBundle, topic: "topic", vote: kindEcho, senders: senders}.encode())
 	}
-	c.Run(10 * pullAfter)
+	c.Run(10 * minPullTimeout)
 
 	if want := map[byte]int{kindEcho: 4, kindReady: 4}; !maps.Equal(c.sent, want) {
 		t.Errorf("messages by kind = %v, want %v", c.sent, want)

@@ -95,7 +95,7 @@ func FuzzStep(f *testing.F) {
 		for _, bundle := range []bool{false, true} {
 			m := newCluster(t, 4).reconfigure(func(cfg *Config) { cfg.Bundle = bundle }).machines[bob]
 			for i, raw := range [][]byte{a, b, a} {
-				now := protocols.Time(i) * pullAfter
+				now := protocols.Time(i) * minPullTimeout
 				for _, from := range names[:4] {
 					m.Step(now, from, bytes.Clone(raw))
 				}

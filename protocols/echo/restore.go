@@ -93,22 +93,22 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 		return nil, Effects{}, err
 	}
 
-	left := make(map[string][]byte)
+	unread := make(map[string][]byte)
 	for _, r := range records {
-		left[r.Key] = r.Value
+		unread[r.Key] = r.Value
 	}
 
 	var e Effects
-	for _, key := range slices.Sorted(maps.Keys(left)) {
+	for _, key := range slices.Sorted(maps.Keys(unread)) {
 		if id, ok := strings.CutPrefix(key, recordVotes); ok {
-			if err := m.restoreInstance(id, left[key], left[recordPayload+id], &e); err != nil {
+			if err := m.restoreInstance(id, unread[key], unread[recordPayload+id], &e); err != nil {
 				return nil, Effects{}, fmt.Errorf("echo: restore %q: %w", key, err)
 			}
-			delete(left, key)
-			delete(left, recordPayload+id)
+			delete(unread, key)
+			delete(unread, recordPayload+id)
 		}
 	}
-	if len(left) > 0 {
+	if len(unread) > 0 {
 		return nil, Effects{}, fmt.Errorf("echo: restore: %w: unknown key, or payload without votes", ErrRecord)
 	}
 
@@ -144,7 +144,7 @@ func (m *Machine) restoreInstance(id string, votes, stored []byte, e *Effects) e
 			v = int16(len(in.values))
 			in.values = append(in.values, value{signed: *s})
 			if v == 1 {
-				in.report(*s, e) // a second signed hash proves equivocation
+				in.reportEquivocation(*s, e) // a second signed hash proves equivocation
 			}
 		}
 
@@ -160,16 +160,16 @@ func (m *Machine) restoreInstance(id string, votes, stored []byte, e *Effects) e
 	}
 
 	// The stored payload must be the delivered one or, before delivery, the echoed one.
-	holds := in.delivered
-	if holds == none {
-		holds = in.echoes[m.self]
+	payloadOf := in.delivered
+	if payloadOf == none {
+		payloadOf = in.echoes[m.self]
 	}
-	if holds != none {
-		if len(stored) == 0 || stored[0] != recordVersion || in.values[holds].hash != HashPayload(stored[1:]) {
+	if payloadOf != none {
+		if len(stored) == 0 || stored[0] != recordVersion || in.values[payloadOf].hash != HashPayload(stored[1:]) {
 			return fmt.Errorf("%w: payload does not match the votes", ErrRecord)
 		}
 		in.payload = stored[1:]
-		in.payloadOf = holds
+		in.payloadOf = payloadOf
 	} else if stored != nil {
 		return fmt.Errorf("%w: the payload was neither echoed nor delivered", ErrRecord)
 	}

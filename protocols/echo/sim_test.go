@@ -210,7 +210,7 @@ func (w *world) settle() {
 		w.begin(b)
 	}
 
-	w.Until(1000*pullAfter, w.Quiet)
+	w.Until(1000*minPullTimeout, w.Quiet)
 	if !w.Quiet() {
 		w.Fatal("the traffic does not stop")
 	}

@@ -31,14 +31,14 @@ func (c Ceremony) ID() module.Hash {
 	return module.Sum(tagCeremony, codec.Write(c.layout))
 }
 
-func (c *Ceremony) layout(f *codec.Codec) {
-	f.Fixed(c.Federation[:])
-	codec.Int(f, 8, &c.Number)
-	codec.List(f, 1, &c.Participants, func(p *Participant) {
-		layoutMemberID(f, &p.ID)
-		f.Fixed(p.HostKey[:])
+func (c *Ceremony) layout(k *codec.Codec) {
+	k.Fixed(c.Federation[:])
+	codec.Int(k, 8, &c.Number)
+	codec.List(k, 1, &c.Participants, func(p *Participant) {
+		layoutMemberID(k, &p.ID)
+		k.Fixed(p.HostKey[:])
 	})
-	f.Check(len(c.Participants) <= protocols.MaxMembers)
+	k.Check(len(c.Participants) <= protocols.MaxMembers)
 }
 
 // Notary returns the dkg.Notary that verifies the signatures on this ceremony's broadcasts. A key generation that uses

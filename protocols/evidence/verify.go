@@ -113,7 +113,8 @@ func (e *Evidence) verifyDoubleVotes(verify protocols.Verify) (Verdict, error) {
 	if err != nil {
 		return Verdict{}, err
 	}
-	return e.committeeVerdict(culprit, consensus.FaultRepeatedDoubleVote, "signed conflicting votes in two slots of the log")
+	const offence = "signed conflicting votes in two slots of the log"
+	return e.committeeVerdict(culprit, consensus.FaultRepeatedDoubleVote, offence)
 }
 
 func (e *Evidence) committeeVerdict(culprit module.MemberID, kind, offence string) (Verdict, error) {

@@ -8,13 +8,19 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// A spare is a node that the operators have admitted in advance, and a call is the decision that gives it the seat of a
+// member that is silent or waits to depart. No operator takes part in an automatic call: each member judges which seats
+// are vacant and which spares are ready, and votes accordingly. This file chooses those votes, and spare.go has the
+// rules by which the log checks and applies them.
+
 // maxPairing limits the spares and the seats that a member pairs in its votes, because a command has room for only 256
 // observations (rule R3 in docs/spec/replica.md).
 const maxPairing = 10
 
-// dueCalls returns a call for every pair of a ready spare and a seat that needs one (M12). Members can differ on which
-// spares are ready and which seats are vacant. Because each votes for all its pairs, a pair that all honest members see
-// gets all their votes, whatever further pairs faulty nodes cause at some of them, up to the limit of maxPairing.
+// dueCalls returns a call for every pair of a ready spare and a seat that needs one (M12). Members can disagree on
+// which spares are ready and which seats are vacant, so their votes could split if each chose only one pair. Each
+// therefore votes for all its pairs, up to maxPairing spares and seats. A pair that all honest members see then gets
+// all their votes, even if faulty nodes make some of them see further pairs.
 func (r *Reactor) dueCalls(local module.Local) []message {
 	if len(r.readiness.validUntil) == 0 || !local.Committee().Has(local.Self()) {
 		return nil
@@ -26,7 +32,7 @@ func (r *Reactor) dueCalls(local module.Local) []message {
 
 	unwanted := slices.Concat(r.PassedOver(local), votedToRemove(local))
 	spares := r.state.spares().filter(func(n *Node) bool {
-		return !slices.Contains(unwanted, n.ID) && !r.state.isLeftOver(n.ID)
+		return !slices.Contains(unwanted, n.ID) && !r.state.isObsoleteSpare(n.ID)
 	})
 
 	var calls []message
@@ -38,8 +44,9 @@ func (r *Reactor) dueCalls(local module.Local) []message {
 	return calls
 }
 
-// votedToRemove returns the nodes for whose open removal this member has voted. An accomplice of a distrusted spare
-// could otherwise leave, and so have it seated before the last operator has voted.
+// votedToRemove returns the nodes that this member has voted to remove, in proposals that are still open. It does not
+// vote to call such a spare. Otherwise a member that colludes with the spare could vacate its own seat, and the spare
+// would get that seat before the removal is decided.
 func votedToRemove(local module.Local) []module.MemberID {
 	var ids []module.MemberID
 	for _, p := range local.Proposals() {
@@ -54,8 +61,8 @@ func votedToRemove(local module.Local) []module.MemberID {
 }
 
 // vacantSeats returns the members that need a successor and have none. Those that would hold up the ceremony come
-// first, because the spares may not suffice for all. A member that only owes steps of a ceremony keeps its seat,
-// because faulty members can keep an honest member's broadcasts from being delivered.
+// first, because the spares may not suffice for all. Stalling a ceremony does not make a seat vacant, because faulty
+// members can make an honest member appear to stall, by keeping its broadcasts from being delivered.
 func (r *Reactor) vacantSeats(self module.MemberID) nodes {
 	overdue := r.watchdog.overdue()
 	silent := r.state.unreplaced().filter(func(n *Node) bool {
@@ -66,7 +73,7 @@ func (r *Reactor) vacantSeats(self module.MemberID) nodes {
 		_, isReachable := r.readiness.sendAt[n.ID]
 		return n.hasCheated() || (!isReachable && n.ID != self)
 	}
-	waiting := r.state.stuck().filter(func(n *Node) bool { return silent.find(n.ID) == nil })
+	waiting := r.state.stuckMembers().filter(func(n *Node) bool { return silent.find(n.ID) == nil })
 	slices.SortStableFunc(waiting, func(a, b *Node) int { return xslices.TrueFirst(blocks(a), blocks(b)) })
 	return slices.Concat(silent, waiting)
 }

@@ -30,8 +30,13 @@ const (
 	maxAddrSize   = 128
 
 	// maxCardSize is the size of a card with the longest name and addresses.
-	maxCardSize = 1 + 1 + maxNameSize + 32 + 33 + 32 + 32 + 8 + 1 + MaxCardAddrs*(1+maxAddrSize) + 3*64 +
-		1 + maxRefundSize + 64
+	maxCardSize = 1 + // the kind
+		1 + maxRefundSize + 64 + // Refund, with its signature
+		1 + maxNameSize + // Name
+		32 + 33 + 32 + 32 + // Identity, Host, Overlay and Bond
+		8 + // Issued
+		1 + MaxCardAddrs*(1+maxAddrSize) + // Addrs
+		3*64 // the signatures
 )
 
 // MaxCardAddrs is the largest number of addresses on a card.
@@ -87,7 +92,7 @@ func NewCard(keys *memberkey.Keys, name string, issued uint64, addrs []string, r
 		Identity: [32]byte(keys.Identity.Public().(ed25519.PublicKey)),
 		Host:     keys.Host.Public(),
 		Overlay:  keys.OverlayPublic(),
-		Bond:     [32]byte(bond[1:]),
+		Bond:     [32]byte(bond[1:]), // without the parity byte
 		Issued:   issued,
 		Addrs:    slices.Clone(addrs),
 	}
@@ -201,8 +206,8 @@ func (c *Card) equal(other *Card) bool {
 	return c.Identity == other.Identity && slices.Equal(c.Bytes(), other.Bytes())
 }
 
-// verifyAll verifies the cards of a committee, and checks that they are distinct.
-func verifyAll(cards []*Card) error {
+// verifyCards verifies the cards of a committee, and checks that they are distinct.
+func verifyCards(cards []*Card) error {
 	for i, card := range cards {
 		if err := card.verify(); err != nil {
 			return fmt.Errorf("card %d: %w", i+1, err)

@@ -23,7 +23,9 @@ const (
 	maxModules         = 16
 	maxParamsSize      = 512
 
-	maxPlanSize = 1 + maxCharterNameSize + 1 + 255 + 1 + maxModules*(1+maxModuleNameSize+4+2+maxParamsSize)
+	maxPlanSize = 1 + maxCharterNameSize + // Name
+		1 + 255 + // Network
+		1 + maxModules*(1+maxModuleNameSize+4+2+maxParamsSize) // Modules, each with Name, Version and Params
 
 	// MaxCharterSize is an upper bound for the size in bytes of a charter's binary encoding.
 	MaxCharterSize = 1 + maxPlanSize + 1 + protocols.MaxMembers*maxCardSize
@@ -118,7 +120,7 @@ func (c *Charter) verify() error {
 	if !slices.IsSortedFunc(c.Founders, compareHostKeys) {
 		return charterErrorf("the cards are not sorted by host key")
 	}
-	if err := verifyAll(c.Founders); err != nil {
+	if err := verifyCards(c.Founders); err != nil {
 		return charterErrorf("%w", err)
 	}
 	return nil

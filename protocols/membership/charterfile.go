@@ -60,10 +60,10 @@ func CheckVersion(text []byte) error {
 	if file.Version == 0 || file.Version == charterVersion {
 		return nil
 	}
-	return otherVersion(file.Version)
+	return otherVersionError(file.Version)
 }
 
-func otherVersion(version int) error {
+func otherVersionError(version int) error {
 	return charterErrorf("%w: it has version %d, and this program reads version %d",
 		ErrOtherVersion, version, charterVersion)
 }
@@ -79,7 +79,7 @@ func ParseCharter(text []byte) (*Charter, error) {
 	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&file)
 	// The version comes before err, because a file of another version may have keys that are unknown here.
 	if file.Version != 0 && file.Version != charterVersion {
-		return nil, otherVersion(file.Version)
+		return nil, otherVersionError(file.Version)
 	}
 	if err != nil {
 		return nil, charterErrorf("%w", withPosition(err))

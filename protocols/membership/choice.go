@@ -77,7 +77,7 @@ func (r *Reactor) Selection(view module.View) Selection {
 
 	s := Selection{Decided: m.selection, Err: c.err}
 	for _, id := range m.selection {
-		if n := m.active(id); n == nil || n.Departing {
+		if n := m.findActive(id); n == nil || n.Departing {
 			s.Lost = append(s.Lost, id)
 		} else if m.isUnbonded(id) {
 			s.Unpaid = append(s.Unpaid, id)

@@ -17,8 +17,9 @@ var ErrHeld = errors.New("automatic changes of members are on hold")
 // at every member.
 func (m *Module) SetHold(reason func() error) { m.hold = reason }
 
-// checkHold returns an error that wraps ErrHeld while automatic changes must wait. Members withhold their votes for an
-// observation whose check fails, and the log refuses it even if a faulty member completes the earlier votes.
+// checkHold returns an error that wraps ErrHeld while automatic changes must wait. That stops a change in two places:
+// members do not vote for it, and Decide refuses it. The second is needed because a faulty member could add the
+// deciding vote to votes that were cast before the hold.
 func (m *Module) checkHold() error {
 	if m.hold == nil {
 		return nil

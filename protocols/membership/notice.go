@@ -92,13 +92,14 @@ func (r *Reactor) Notices(absent []module.MemberID) []Notice {
 	return notices
 }
 
-// hasSpareFor reports whether a spare is ready for a seat, or would free the ceremony if it were redirected there.
-// missing lists the nodes that do not answer or owe steps.
+// hasSpareFor reports whether a spare could usefully take a member's seat. That is either an uncalled spare that is
+// ready, or a called spare that should be redirected, because this member blocks the ceremony and the member that the
+// spare was to replace does not. missing lists the nodes that do not answer or owe messages to the ceremony.
 func (r *Reactor) hasSpareFor(seat *Node, missing []module.MemberID) bool {
 	m := r.state
 	blocks := func(n *Node) bool { return n != nil && (n.hasCheated() || slices.Contains(missing, n.ID)) }
 	return slices.ContainsFunc(m.applicants, func(n *Node) bool {
-		if !n.isAdmittedAsSpare() || !m.mayEnter(n.ID) || m.isLeftOver(n.ID) {
+		if !n.isAdmittedAsSpare() || !m.mayEnter(n.ID) || m.isObsoleteSpare(n.ID) {
 			return false
 		}
 		if n.Spare {

@@ -22,7 +22,7 @@ func (m *Module) proofOf(e *evidence.Evidence) (message, error) {
 
 // isNewOffence reports whether a proof would change the state.
 func (m *Module) isNewOffence(proof message) bool {
-	n := m.convictable(proof.node)
+	n := m.findConvictable(proof.node)
 	return n != nil && !n.hasCause(Cause{Reason: Cheated, Offence: proof.offence})
 }
 
@@ -33,7 +33,7 @@ func (m *Module) isNewOffence(proof message) bool {
 // evidence. The module also verifies no proof from a node that has sent a false proof before, because an honest member
 // verifies what it sends.
 func (m *Module) applyProof(env module.Env, from module.MemberID, claim message) error {
-	sender := m.active(from)
+	sender := m.findActive(from)
 	if sender == nil {
 		return ErrUnknownNode
 	}

@@ -9,6 +9,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// A ceremony needs every node of the next committee, so calling a spare that is offline or far behind would stall the
+// change. A spare therefore sends each member a regular report for as long as it could do a member's work, and members
+// vote to call only spares with a recent report.
+
 // FaultBadReport is the kind of fault of a node that sends this module a message which is not a spare's report.
 const FaultBadReport = "bad_spare_report"
 
@@ -96,7 +100,7 @@ func (r *Reactor) sendReports(local module.Local, out *module.Effects) protocols
 		return protocols.Never
 	}
 	now := local.Now()
-	if _, isUnfit := r.unfitWait(local.Self()); isUnfit {
+	if _, isUnfit := r.notReadyWait(local.Self()); isUnfit {
 		return now + reportInterval
 	}
 
@@ -117,12 +121,12 @@ func (r *Reactor) sendReports(local module.Local, out *module.Effects) protocols
 	return deadline
 }
 
-// unfitWait explains why this node, a spare, could not do a member's work. It returns false if it could.
-func (r *Reactor) unfitWait(self module.MemberID) (module.Wait, bool) {
+// notReadyWait explains why this node, a spare, could not do a member's work. It returns false if it could.
+func (r *Reactor) notReadyWait(self module.MemberID) (module.Wait, bool) {
 	wait := module.Wait{Reason: WaitSpare, Members: []module.MemberID{self}}
 	condition := r.condition()
 	switch {
-	case r.state.isLeftOver(self):
+	case r.state.isObsoleteSpare(self):
 		wait.Until = "this spare is switched off, because none is called after the closing of the federation"
 	case condition.IsRestored:
 		wait.Reason = WaitSpareRestored
@@ -143,7 +147,7 @@ func (r *Reactor) unfitWait(self module.MemberID) (module.Wait, bool) {
 // so any other node goes by whether it reaches the spare.
 func (r *Reactor) lacksReport(local module.Local, spare module.MemberID) bool {
 	if spare == local.Self() {
-		_, isUnfit := r.unfitWait(spare)
+		_, isUnfit := r.notReadyWait(spare)
 		return isUnfit
 	}
 	if !local.Committee().Has(local.Self()) {
@@ -164,11 +168,11 @@ func (r *Reactor) PassedOver(local module.Local) []module.MemberID {
 func (r *Reactor) readinessWaits(local module.Local) []module.Wait {
 	missing := r.state.spares().filter(func(n *Node) bool { return r.lacksReport(local, n.ID) })
 	if missing.find(local.Self()) != nil {
-		wait, _ := r.unfitWait(local.Self()) // lacksReport has just found this node unfit.
+		wait, _ := r.notReadyWait(local.Self()) // lacksReport has just found this node unfit.
 		return []module.Wait{wait}
 	}
 
-	missing = missing.filter(func(n *Node) bool { return !r.state.isLeftOver(n.ID) })
+	missing = missing.filter(func(n *Node) bool { return !r.state.isObsoleteSpare(n.ID) })
 	if len(missing) == 0 || !local.Committee().Has(local.Self()) {
 		return nil
 	}

@@ -7,7 +7,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file holds the log's rules for spares (M12). Each node's own part is in readiness.go and calls.go.
+// Replacing a failed member normally takes the votes of t operators, who may not be at hand. So they can admit a spare
+// in advance: an applicant that stays out of the committee until the members call it to a seat (M12). The operators can
+// also call it by hand, by admitting it again, or redirect a called spare to another seat.
+//
+// This file has the replicated rules. readiness.go and calls.go decide when a member votes for a call.
 
 func (n *Node) isAdmittedAsSpare() bool { return n.SpareSerial != 0 }
 
@@ -55,19 +59,19 @@ func (s *state) renumber(spare *Node) {
 	spare.SpareSerial = s.spareSerial
 }
 
-// An overtakenError refuses an Admit with an old serial number. It matches ErrLapsed, because in both cases the
+// A staleSerialError refuses an Admit with an old serial number. It matches ErrLapsed, because in both cases the
 // operators must preview and propose the change again.
-type overtakenError struct{ spare string }
+type staleSerialError struct{ spare string }
 
-func (e overtakenError) Error() string {
+func (e staleSerialError) Error() string {
 	return fmt.Sprintf("the spare %s was admitted, called or dropped after the preview", e.spare)
 }
 
-func (overtakenError) Unwrap() error { return ErrLapsed }
+func (staleSerialError) Unwrap() error { return ErrLapsed }
 
 // checkCall checks the observation that a spare should take a member's seat.
 func (m *Module) checkCall(id module.MemberID, admission uint64, seat module.MemberID) error {
-	n, err := m.admitted(id, admission)
+	n, err := m.findAdmission(id, admission)
 	if err != nil {
 		return err
 	}
@@ -80,22 +84,25 @@ func (m *Module) checkCall(id module.MemberID, admission uint64, seat module.Mem
 	if !m.mayEnter(id) {
 		return fmt.Errorf("%w: %s has not passed the gate", ErrOutdated, n.Card.Name)
 	}
-	if err := m.checkOpenTo(n.Card); err != nil {
+	if err := m.checkMayBond(n.Card); err != nil {
 		return err
 	}
 	return m.checkHold()
 }
 
-// checkOpenTo returns the escrow's objection to a newcomer. Once a card is admitted, only a closing causes one (B14).
-func (m *Module) checkOpenTo(card *Card) error {
+// checkMayBond returns an error if a newcomer could not lock a bond. For a card that was already admitted, that happens
+// only if the operators have since closed the federation (B14).
+func (m *Module) checkMayBond(card *Card) error {
 	if m.escrow == nil {
 		return nil
 	}
 	return m.escrow.CheckApplicant(card)
 }
 
-// isLeftOver reports whether a spare will never be called, because the federation is closing or closed.
-func (m *Module) isLeftOver(spare module.MemberID) bool { return m.checkOpenTo(m.Card(spare)) != nil }
+// isObsoleteSpare reports whether a spare will never be called, because the federation is closing or closed.
+func (m *Module) isObsoleteSpare(spare module.MemberID) bool {
+	return m.checkMayBond(m.Card(spare)) != nil
+}
 
 // call lets a spare enter in place of a member, or beside all members if seat is empty. The spare keeps its admission,
 // and therefore its bond.
@@ -109,16 +116,17 @@ func (m *Module) call(env module.Env, n *Node, seat module.MemberID) {
 	env.Emit(Called{Card: n.Card, Replaces: seat})
 }
 
-// isAtGate reports whether an applicant has yet to meet the condition of the Gate. After a closing a spare has no bond,
-// and does not wait for one either.
+// isAtGate reports whether an applicant has yet to meet the condition of the Gate. That does not apply to a spare of a
+// closed federation, which has no bond but will never need one.
 func (m *Module) isAtGate(n *Node) bool {
 	if n.Spare {
-		return !m.mayEnter(n.ID) && !m.isLeftOver(n.ID)
+		return !m.mayEnter(n.ID) && !m.isObsoleteSpare(n.ID)
 	}
 	return !n.passedGate
 }
 
-// stuck returns the waiting members that no applicant will release.
-func (m *Module) stuck() nodes {
+// stuckMembers returns the members that have left or cheated, but must keep their seats even if all applicants enter,
+// because the committee would be too small without them.
+func (m *Module) stuckMembers() nodes {
 	return m.unreplaced().filter(func(n *Node) bool { return slices.Contains(m.waiting, n.ID) })
 }

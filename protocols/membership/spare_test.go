@@ -20,7 +20,7 @@ func (b *bench) admitSpare(node int) module.Motion {
 }
 
 func (b *bench) call(spare, seat int) module.Motion {
-	call := message{op: opCall, node: idOf(spare), admission: b.m.active(idOf(spare)).Admission, seat: idOf(seat)}
+	call := message{op: opCall, node: idOf(spare), admission: b.m.findActive(idOf(spare)).Admission, seat: idOf(seat)}
 	return module.Motion{Kind: module.Observation, Body: call.encode()}
 }
 

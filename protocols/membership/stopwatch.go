@@ -18,27 +18,29 @@ const confirmations = 12
 // [ProbeStatement] to get that confirmation. So an outage of any length uses up at most a twelfth of a time-out.
 type stopwatch struct {
 	confirmed   protocols.Time // at most the time-out
-	provisional protocols.Time // at most the allowance
+	provisional protocols.Time // at most maxProvisional
 
 	// These fields mean nothing to another process, and are not stored.
 	isRunning bool
 	updatedAt protocols.Time // up to when provisional includes the elapsed time
 }
 
-// allowance returns how much time may be provisional. It is 0 once the time-out has expired.
-func (s *stopwatch) allowance(timeout protocols.Time) protocols.Time {
-	return max(0, min(twelfthOf(timeout), timeout-s.confirmed))
+// maxProvisional returns how much time may be provisional. It is 0 once the time-out has expired.
+func (s *stopwatch) maxProvisional(timeout protocols.Time) protocols.Time {
+	return max(0, min(confirmationInterval(timeout), timeout-s.confirmed))
 }
 
-// twelfthOf returns a twelfth of a time-out, rounded up.
-func twelfthOf(timeout protocols.Time) protocols.Time { return (timeout-1)/confirmations + 1 }
+// confirmationInterval returns a twelfth of a time-out, rounded up.
+func confirmationInterval(timeout protocols.Time) protocols.Time {
+	return (timeout-1)/confirmations + 1
+}
 
 // update adds the time since the last update if the stopwatch was running, and then starts or stops it.
 func (s *stopwatch) update(now, timeout protocols.Time, run bool) {
 	if s.isRunning {
 		s.provisional += max(0, now-s.updatedAt)
 	}
-	s.provisional = min(s.provisional, s.allowance(timeout))
+	s.provisional = min(s.provisional, s.maxProvisional(timeout))
 	s.isRunning = run
 	s.updatedAt = now
 }
@@ -62,7 +64,7 @@ func (s *stopwatch) isExpired(timeout protocols.Time) bool { return s.confirmed 
 
 // isPaused reports whether the stopwatch needs a confirmation before it can go on.
 func (s *stopwatch) isPaused(timeout protocols.Time) bool {
-	return !s.isExpired(timeout) && s.provisional >= s.allowance(timeout)
+	return !s.isExpired(timeout) && s.provisional >= s.maxProvisional(timeout)
 }
 
 // deadline returns when the stopwatch will pause, or protocols.Never.
@@ -70,7 +72,7 @@ func (s *stopwatch) deadline(timeout protocols.Time) protocols.Time {
 	if !s.isRunning || s.isExpired(timeout) || s.isPaused(timeout) {
 		return protocols.Never
 	}
-	return s.updatedAt + s.allowance(timeout) - s.provisional
+	return s.updatedAt + s.maxProvisional(timeout) - s.provisional
 }
 
 func (s *stopwatch) layout(c *codec.Codec) {

@@ -10,6 +10,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// The log has no clock, so each member measures by itself how long the other nodes keep it waiting. It has up to three
+// timers for each node: for silence, for messages that the node owes to a key ceremony, and for a missing deposit.
+// These time-outs last hours or days, so the timers are stored at regular checkpoints and survive a restart.
+
 const (
 	hour protocols.Time = 60 * 60 * 1000
 	day                 = 24 * hour
@@ -141,7 +145,8 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 	}
 
 	for _, n := range state.members.without(local.Self()) {
-		keep(timerID{node: n.ID, admission: n.Admission, reason: Silent}, w.timeouts.Silence, true)
+		const run = true // A silence timer always runs; each message of the node resets it.
+		keep(timerID{node: n.ID, admission: n.Admission, reason: Silent}, w.timeouts.Silence, run)
 		keepSteps(n, w.timeouts.MemberSteps)
 		keepDeposit(n, w.timeouts.MemberDeposit)
 	}
@@ -219,7 +224,8 @@ func (w *watchdog) checkpoint(now protocols.Time) []protocols.Record {
 
 	if isDue {
 		w.saved = copyStarted(w.timers)
-		w.checkpointAt = now + twelfthOf(min(w.timeouts.Silence, w.timeouts.MemberSteps, w.timeouts.ApplicantSteps))
+		shortest := min(w.timeouts.Silence, w.timeouts.MemberSteps, w.timeouts.ApplicantSteps)
+		w.checkpointAt = now + confirmationInterval(shortest)
 	}
 
 	record := protocols.Record{Key: timersKey, Value: codec.Write(timersLayout(&w.saved)), Deferred: !w.mustSync}

@@ -47,7 +47,7 @@ func (s *state) checkStoredVersions(records []protocols.Record) error {
 		return err
 	}
 	for _, v := range stored {
-		if err := supports(s.installed, v); err != nil && asOutdated(err) == nil {
+		if err := checkSupported(s.installed, v); err != nil && asOutdated(err) == nil {
 			return err
 		}
 	}

@@ -72,8 +72,8 @@ func (e *VersionError) Error() string {
 		e.Version, e.Name, e.Oldest, e.Newest)
 }
 
-// contain calls f and turns a panic into an error that wraps ErrPanic.
-func contain(f func() error) (err error) {
+// catchPanic calls f and turns a panic into an error that wraps ErrPanic.
+func catchPanic(f func() error) (err error) {
 	defer func() {
 		if value := recover(); value != nil {
 			err = fmt.Errorf("%w: %v", ErrPanic, value)

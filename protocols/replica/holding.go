@@ -13,9 +13,9 @@ import (
 // command could thus fill the uplinks of all leaders. So the members tell each other which large command of each author
 // they hold, and propose it only when a quorum holds the same (R8).
 
-// holdFor is the least time for which a member holds one version of a command. It must change eventually, because an
-// honest author that restarts can leave the members with different versions.
-const holdFor = 5 * second
+// minHoldTime is the least time for which a member holds one version of a command. It must change eventually, because
+// an honest author that restarts can leave the members with different versions.
+const minHoldTime = 5 * second
 
 // A holding is what a member knows about the large versions of one author's next command.
 type holding struct {
@@ -57,8 +57,8 @@ func (p mempool) proposable(author int) *Command {
 	return q.held.cmd
 }
 
-// countHolders counts the members that hold the same command of an author as this member. If proposable counted them,
-// each Tick would visit n² notices while all members deal.
+// countHolders counts the members that hold the same command of an author as this member. The count is cached, because
+// each Tick would otherwise visit n² notices when all members have large commands.
 func (p mempool) countHolders(author int) {
 	q := &p[author]
 	q.held.holders = 1 // the author
@@ -69,7 +69,8 @@ func (p mempool) countHolders(author int) {
 	}
 }
 
-// holdCommands takes hold of new large commands, and tells the members. It returns when it must be called again.
+// holdCommands chooses the version of each new large command that this member holds, and announces its hash to the
+// members. It returns when it must be called again.
 func (r *Replica) holdCommands(now protocols.Time, out *Effects) protocols.Time {
 	deadline := protocols.Never
 	for author := range r.mempool {
@@ -84,7 +85,7 @@ func (r *Replica) holdCommands(now protocols.Time, out *Effects) protocols.Time 
 
 		data := codec.Write(q.cmd.layout)
 		current := encodedCommand{seq: q.cmd.Seq, hash: consensus.HashPart(data), data: data}
-		q.held = holding{cmd: q.cmd, until: now + holdFor, current: current, previous: q.held.current}
+		q.held = holding{cmd: q.cmd, until: now + minHoldTime, current: current, previous: q.held.current}
 		q.notices[r.seat.self] = current.hash
 		r.mempool.countHolders(author)
 		r.sendNotice(author, out, r.peers.reachable(r.seat.committee.Has)...)

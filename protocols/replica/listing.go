@@ -7,8 +7,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A listing follows the blobs that the modules list. An entry changes few of them, so only the differences are looked
-// up and sorted. The zero value is empty.
+// A listing is the sorted set of the blob hashes that the modules refer to. The state hash covers this set, so it is
+// needed after every entry. An entry changes few of the hashes, so update finds the differences instead of sorting them
+// all again. The zero value is empty.
 type listing struct {
 	hashes []module.Hash       // the argument of the last update
 	counts map[module.Hash]int // how often each occurs in hashes; never 0

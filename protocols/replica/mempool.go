@@ -16,6 +16,9 @@ const (
 	// relayCost is the minimum charge for a command that relays a guest's statement. Once the burst is used up, guests
 	// can therefore trigger only one command of each member per second.
 	relayCost = authorRate
+
+	// pairCost, times the square of the committee's size, is the minimum charge for other commands; see mempool.cost.
+	pairCost = 16
 )
 
 // An author can revise its command while a leader proposes it, so a member keeps the last few versions (A15).
@@ -173,7 +176,7 @@ func (p mempool) readyAt(delay func(*Command) protocols.Time) protocols.Time {
 // Every entry costs 2n(n-1) messages however small it is, so the minimum charge grows with n². One member can trigger
 // 64 entries per second in a committee of 4, and one per second in a committee of 32 or more.
 func (p mempool) cost(cmd *Command) int64 {
-	least := min(16*len(p)*len(p), authorRate)
+	least := min(pairCost*len(p)*len(p), authorRate)
 	if slices.ContainsFunc(cmd.Ops, func(op Op) bool { return op.Kind == OpRelay }) {
 		least = relayCost
 	}

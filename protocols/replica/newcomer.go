@@ -6,10 +6,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A newcomer depends on no single peer, so that it can join while nobody watches it (R11). It skips the entries of past
-// committees, which their members could forge, and begins with a snapshot that the recent committee or a successor has
-// certified. Such a snapshot is genuine whoever sends it. The closing entries that come with it may be false, so the
-// newcomer keeps those of each peer apart, in memory, until that peer's snapshot has confirmed them.
+// A newcomer must be able to join unattended, so no single faulty peer may be able to mislead or block it (R11). It
+// skips the entries of past committees, which their members could forge. It begins with a snapshot that the committee
+// of its invitation (Config.Recent) or a successor has certified, which is genuine whoever sends it. The closing
+// entries that come with the snapshot may be false, so the newcomer keeps those of each peer apart, in memory, until
+// that peer's snapshot has confirmed them.
 //
 // A restored member cannot do the same. The recent committee may need its vote to certify anything, and if it was
 // removed meanwhile it gets no snapshot (R12).

@@ -255,8 +255,8 @@ func TestClosingEntryOvertakesASnapshot(t *testing.T) {
 		if isRefused := r.Slot() == 0; isRefused != test.isOvertaken {
 			t.Errorf("%s: refused = %t, want %t", name, isRefused, test.isOvertaken)
 		}
-		if r.stopped != nil {
-			t.Errorf("%s: stopped by %v, want a running node", name, r.stopped)
+		if r.stopErr != nil {
+			t.Errorf("%s: stopped by %v, want a running node", name, r.stopErr)
 		}
 	}
 }

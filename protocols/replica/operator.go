@@ -35,6 +35,9 @@ const (
 	BackAndVote
 )
 
+// noSupport opens a proposal without approving it.
+const noSupport Support = 0
+
 // OpenOptions are the optional parts of a proposal.
 type OpenOptions struct {
 	// Support is the operator's approval, or 0. An approval goes to the open proposal with the same content,
@@ -62,7 +65,7 @@ func (r *Replica) Open(now protocols.Time, name string, proposal []byte, options
 	if err := r.Check(name, proposal); err != nil {
 		return 0, err
 	}
-	if options.Support != 0 {
+	if options.Support != noSupport {
 		p := r.state.proposals.findEqual(name, newChunked(proposal))
 		if p != nil && r.reviewer.isLate(p) {
 			return 0, ErrExpired
@@ -167,8 +170,8 @@ func (r *Replica) Withdraw(now protocols.Time, id module.ProposalID) (Ticket, er
 // may call it too. It returns ErrUnknownModule, ErrNotMember, ErrTooLarge, ErrBusy, or the reason why this replica has
 // stopped.
 func (r *Replica) Submit(now protocols.Time, name string, statement []byte) (Ticket, error) {
-	if r.stopped != nil {
-		return 0, r.stopped
+	if r.stopErr != nil {
+		return 0, r.stopErr
 	}
 	if _, err := r.state.module(name); err != nil {
 		return 0, err
@@ -194,8 +197,8 @@ func maxStatementSize(isMember bool) int {
 
 // checkMember returns the reason why this replica has stopped, or ErrNotMember if it is not in the committee.
 func (r *Replica) checkMember() error {
-	if r.stopped != nil {
-		return r.stopped
+	if r.stopErr != nil {
+		return r.stopErr
 	}
 	if !r.state.committee.Has(r.cfg.Self) {
 		return ErrNotMember

@@ -12,8 +12,8 @@ import (
 
 // How long a member waits before it repeats a statement that the log has refused. The wait doubles with each refusal.
 const (
-	firstRetry = second
-	lastRetry  = 10 * minute
+	minRetryDelay = second
+	maxRetryDelay = 10 * minute
 )
 
 // A reactorSet calls this node's module reactors. If a reactor panics, this member loses only the result of that call.
@@ -48,13 +48,13 @@ type desire struct {
 	deadline     protocols.Time
 }
 
-// consult calls Desired on the reactors, lower modules first.
+// consult calls Desired on the reactors, in the order of the charter.
 func (rs *reactorSet) consult(now protocols.Time, problems *problemSet) desire {
 	d := desire{blobs: make(blobSet), deadline: protocols.Never}
 	var desired []Op
 	for _, v := range rs.state.versions.inForce {
 		var statements, observations [][]byte
-		err := contain(func() error {
+		err := catchPanic(func() error {
 			reactor := rs.byName[v.Name]
 			local := rs.local(now, v.Name)
 			if timer, ok := reactor.(module.Timer); ok {
@@ -119,9 +119,9 @@ func (rs *reactorSet) addObservation(d *desire, name string, observation []byte)
 	return nil
 }
 
-// observe records the result of one of this node's statements. A module's reactor desires a statement until the state
-// reflects it, so without a pause a statement that is always refused would cause one entry after the other (R6).
-func (rs *reactorSet) observe(now protocols.Time, statement Op, err error) {
+// noteResult records the result of one of this node's statements. A module's reactor desires a statement until the
+// state reflects it, so without a pause a statement that is always refused would cause one entry after the other (R6).
+func (rs *reactorSet) noteResult(now protocols.Time, statement Op, err error) {
 	if err == nil {
 		delete(rs.refused, statement)
 		return
@@ -130,7 +130,7 @@ func (rs *reactorSet) observe(now protocols.Time, statement Op, err error) {
 		return // The module has not seen the statement, so it has not refused it.
 	}
 
-	delay := min(max(firstRetry, 2*rs.refused[statement].delay), lastRetry)
+	delay := min(max(minRetryDelay, 2*rs.refused[statement].delay), maxRetryDelay)
 	rs.refused[statement] = refusal{err: err, delay: delay, retryAt: now + delay}
 }
 
@@ -141,7 +141,7 @@ func (rs *reactorSet) review(now protocols.Time, p *proposal) (objection, panick
 		return err, nil
 	}
 
-	panicked = contain(func() error {
+	panicked = catchPanic(func() error {
 		motion := p.motion()
 		motion.Deadline = p.deadline
 		objection = rs.byName[p.module].Review(rs.local(now, p.module), motion)
@@ -161,7 +161,7 @@ func (rs *reactorSet) waits(now protocols.Time) []module.Wait {
 		if !ok {
 			continue
 		}
-		err := contain(func() error {
+		err := catchPanic(func() error {
 			waits = append(waits, waiter.Waits(rs.local(now, v.Name))...)
 			return nil
 		})

@@ -9,6 +9,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// A member keeps no queue of its reactors' statements and votes. Instead, after every change it compares what they want
+// with what the state shows, and signs one command with the difference, which also carries the operator's calls. That
+// recovers from lost messages, restarts and handovers alike.
+//
+// Only one command is pending at a time. If the member wants something else before the log has applied it, it signs a
+// new version with the same sequence number, and the log applies at most one of the versions.
+
 // This constant fails to compile unless the largest statement fits in a command beside the most observations and votes.
 const _ = uint(maxOpsSize - reviewsSize - opOverhead - payloadOverhead - MaxStatementSize)
 
@@ -165,7 +172,8 @@ func (r *Replica) sendCommand(now protocols.Time, d desire, ops []Op, out *Effec
 
 	s.hasRevisedLarge = s.pending != nil && (s.hasRevisedLarge || s.pending.isLarge())
 	s.pending = cmd
-	r.mempool.add(now, cmd, true)
+	const fromAuthor = true
+	r.mempool.add(now, cmd, fromAuthor)
 
 	encoded := codec.Write(cmd.layout)
 	r.mempool[s.self].remember(cmd.Seq, encoded)
@@ -200,18 +208,21 @@ func (r *Replica) reconcileGuest(d desire, problems *problemSet, out *Effects) {
 	sent.message().send(out, r.peers.reachable(r.state.committee.Has)...)
 }
 
-// observe takes note of what an applied command has carried into the log for this node.
-func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Command, receipts []receipt, out *Effects) {
+// onCommandApplied looks for this node's own operations in an applied command, which may be its own or may relay its
+// statement as a guest. It reports their results to the operator and the reactors, and ends a restore.
+func (r *Replica) onCommandApplied(
+	now protocols.Time, author module.MemberID, cmd *Command, receipts []receipt, out *Effects,
+) {
 	for i, op := range cmd.Ops {
 		// A faulty member could place a guest's statement after a forged operation, so that the log skips it. The other
 		// members must then keep the statement and relay it themselves.
 		if op.Kind != OpRelay || errors.Is(receipts[i].err, ErrAfterForgery) {
 			continue
 		}
-		statement, isOwn := r.relay.observe(op, r.state.slot-1)
+		statement, isOwn := r.relay.markApplied(op, r.state.slot-1)
 		if isOwn {
 			r.operator.confirm([]Op{statement}, receipts[i:], out)
-			r.reactors.observe(now, statement, receipts[i].err)
+			r.reactors.noteResult(now, statement, receipts[i].err)
 		}
 	}
 
@@ -228,7 +239,7 @@ func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Comma
 	r.operator.confirm(cmd.Ops, receipts, out)
 	for i, op := range cmd.Ops {
 		if op.Kind == OpStatement {
-			r.reactors.observe(now, op, receipts[i].err)
+			r.reactors.noteResult(now, op, receipts[i].err)
 		}
 	}
 
@@ -238,7 +249,7 @@ func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Comma
 	r.endRestored(out)
 }
 
-// endRestored records that the votes of a lost disk can no longer count.
+// endRestored clears the mark of a restored database, once all votes that it may lack are in decided slots.
 func (r *Replica) endRestored(out *Effects) {
 	if r.isRestored {
 		r.isRestored = false

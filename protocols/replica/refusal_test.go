@@ -103,7 +103,7 @@ func TestCertifiedSnapshotIsRefusedWithTheReason(t *testing.T) {
 	forgetful.installed["chain"] = forgetfulModule{forgetful.installed["chain"]}
 	blobs := source.snapshot()
 	image := source.encoded.data
-	recut := chunked{hashes: []module.Hash{blobs.add(image[:1]), blobs.add(image[1:])}}
+	recut := chunkedBytes{hashes: []module.Hash{blobs.add(image[:1]), blobs.add(image[1:])}}
 
 	reasons.Check(t, reasons.Table{
 		{"a malformed root", newTestState(t).restore(blobs.add([]byte{1}), blobs), errBadSnapshot.Error()},
@@ -163,8 +163,8 @@ func TestOvertakenSnapshotIsNotInstalled(t *testing.T) {
 		if len(out.Faults) != test.faults {
 			t.Errorf("after %s: faults = %v, want %d", name, out.Faults, test.faults)
 		}
-		if r.stopped != nil {
-			t.Errorf("after %s: stopped by %v, want a running node", name, r.stopped)
+		if r.stopErr != nil {
+			t.Errorf("after %s: stopped by %v, want a running node", name, r.stopErr)
 		}
 	}
 }
@@ -173,8 +173,8 @@ func TestGuestStatementBehindAForgeryStaysWaiting(t *testing.T) {
 	r, _ := newCluster(t, 4, 1).newReplica(0, nil)
 	for err, want := range map[error]int{nil: 0, ErrAfterForgery: 1} {
 		statement := newRelayed(guestStatement{guest: idOf(4)}, 0)
-		r.relay.waiting = []relayed{statement}
-		r.observe(0, idOf(1), &Command{Ops: []Op{statement.op}}, []receipt{{err: err}}, new(Effects))
+		r.relay.waiting = []relayedStatement{statement}
+		r.onCommandApplied(0, idOf(1), &Command{Ops: []Op{statement.op}}, []receipt{{err: err}}, new(Effects))
 		if got := len(r.relay.waiting); got != want {
 			t.Errorf("after the result %v, %d statements wait, want %d", err, got, want)
 		}
@@ -233,7 +233,7 @@ func TestUndecodableDecisionStopsTheMember(t *testing.T) {
 	var out Effects
 	r.handleAgreement(consensus.Effects{Out: []consensus.Event{consensus.Decided{Proof: []byte{1}}}}, &out)
 	r.applyEntries(0, &out)
-	if !errors.Is(r.stopped, ErrDiverged) || r.history.length() != 0 {
-		t.Errorf("stopped by %v with %d entries, want %v and none", r.stopped, r.history.length(), ErrDiverged)
+	if !errors.Is(r.stopErr, ErrDiverged) || r.history.length() != 0 {
+		t.Errorf("stopped by %v with %d entries, want %v and none", r.stopErr, r.history.length(), ErrDiverged)
 	}
 }

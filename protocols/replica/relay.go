@@ -12,14 +12,14 @@ import (
 type relay struct {
 	// waiting holds the newest statement of each peer until a command has carried it, oldest first. A new statement
 	// goes to the end, so a guest that keeps sending cannot displace another. The statements are not verified.
-	waiting []relayed
+	waiting []relayedStatement
 
 	// sent is the statement that this node has sent as a guest of the current committee, until the log shows it.
-	sent *relayed
+	sent *relayedStatement
 }
 
-// A relayed is a guest's signed statement.
-type relayed struct {
+// A relayedStatement is a guest's signed statement.
+type relayedStatement struct {
 	guest     module.MemberID
 	statement Op // what the guest would put into a command if it were a member
 	op        Op // the OpRelay that stands for it
@@ -29,13 +29,13 @@ type relayed struct {
 	slot uint64
 }
 
-func newRelayed(g guestStatement, slot uint64) relayed {
+func newRelayed(g guestStatement, slot uint64) relayedStatement {
 	statement := Op{OpStatement, string(g.payload)}
-	return relayed{guest: g.guest, statement: statement, op: newOp(OpRelay, g.layout), slot: slot}
+	return relayedStatement{guest: g.guest, statement: statement, op: newOp(OpRelay, g.layout), slot: slot}
 }
 
-func (w *relayed) message() message {
-	return message{kind: msgRelay, number: w.slot, body: []byte(w.op.Body)}
+func (rs *relayedStatement) message() message {
+	return message{kind: msgRelay, number: rs.slot, body: []byte(rs.op.Body)}
 }
 
 // receive takes a msgRelay, and returns false if it is malformed.
@@ -44,7 +44,7 @@ func (rl *relay) receive(from module.MemberID, m message) bool {
 	if !codec.Read(m.body, g.layout) || g.guest != from {
 		return false
 	}
-	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.guest == from })
+	rl.waiting = slices.DeleteFunc(rl.waiting, func(rs relayedStatement) bool { return rs.guest == from })
 	rl.waiting = append(rl.waiting, newRelayed(g, m.number))
 	return true
 }
@@ -53,28 +53,28 @@ func (rl *relay) receive(from module.MemberID, m message) bool {
 // A statement is not dropped when its guest becomes unreachable, because the guest need not notice the outage, and
 // would then not send it again.
 func (rl *relay) dropBefore(firstSlot uint64) {
-	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.slot < firstSlot })
+	rl.waiting = slices.DeleteFunc(rl.waiting, func(rs relayedStatement) bool { return rs.slot < firstSlot })
 }
 
 // ops returns the waiting statements that are valid in s. The other statements stay queued, because their guests may be
 // ahead of this member in the log.
 func (rl *relay) ops(s *state) []Op {
 	var ops []Op
-	for _, w := range rl.waiting {
-		if w.slot > s.slot {
+	for _, rs := range rl.waiting {
+		if rs.slot > s.slot {
 			continue
 		}
-		if _, err := s.parseRelay([]byte(w.op.Body)); err == nil {
-			ops = append(ops, w.op)
+		if _, err := s.parseRelay([]byte(rs.op.Body)); err == nil {
+			ops = append(ops, rs.op)
 		}
 	}
 	return ops
 }
 
-// observe processes an OpRelay that the entry at slot has executed. If the operation carried this node's own statement,
-// observe returns that statement.
-func (rl *relay) observe(op Op, slot uint64) (statement Op, isOwn bool) {
-	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.op == op && w.slot <= slot })
+// markApplied processes an OpRelay that the entry at slot has executed. If the operation carried this node's own
+// statement, markApplied returns that statement.
+func (rl *relay) markApplied(op Op, slot uint64) (statement Op, isOwn bool) {
+	rl.waiting = slices.DeleteFunc(rl.waiting, func(rs relayedStatement) bool { return rs.op == op && rs.slot <= slot })
 	if rl.sent == nil || rl.sent.op != op {
 		return Op{}, false
 	}

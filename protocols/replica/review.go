@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// maxReviews is the largest number of automatic votes in one command. The budget for them refills within a
-	// second, so other members' proposals cannot keep this member's commands out of the log (R8).
+	// maxReviews is the largest number of automatic votes in one command. So many votes use up less than a second of
+	// this member's rate limit, so a flood of proposals cannot keep its other commands out of the log (R8).
 	maxReviews = 256
 
-	// reviewsSize is the room in bytes that each command reserves for them.
+	// reviewsSize is the room in bytes that each command reserves for them. A vote's body is a proposal ID of 8 bytes.
 	reviewsSize = maxReviews * (opOverhead + 8)
 )
 
@@ -101,7 +101,7 @@ func (rv *reviewer) votes(now protocols.Time, acts []Op, problems *problemSet, o
 
 	var ops []Op
 	date := rv.reactors.confirmedDate()
-	for _, p := range rv.reactors.state.proposals.inTurn() {
+	for _, p := range rv.reactors.state.proposals.roundRobin() {
 		if len(ops) == maxReviews {
 			return ops
 		}
@@ -143,7 +143,7 @@ func (rv *reviewer) retractions(problems *problemSet) []Op {
 			continue
 		}
 
-		err := contain(func() error {
+		err := catchPanic(func() error {
 			for _, id := range retractor.Retractions() {
 				if p := rs.state.proposals.find(id); p != nil && p.votes[rs.self] == OpYes {
 					ops = append(ops, proposalOp(OpRetract, id))

@@ -214,8 +214,9 @@ func (r *Replica) handleAgreement(effects consensus.Effects, out *Effects) {
 			p := r.peers.get(event.Peer)
 			p.length = max(p.length, event.Slot)
 		case consensus.Older:
-			// After forced voting, the agreement of a later committee is told of neither the restore nor the forcing.
-			// For the rest of the member the restore goes on, so the event must still report it.
+			// Once voting was forced, takeSeat starts the agreements of later committees without Config.Restored, so
+			// they do not know of the restore. Forgotten votes are still expected, and must not be taken for an
+			// undeclared rollback.
 			event.Restored = event.Restored || r.isRestored
 			out.Out = append(out.Out, event)
 		default:

@@ -21,11 +21,11 @@ const (
 
 // A server answers the requests of peers that are behind (R9). It also works after a halt.
 type server struct {
-	history  *history
-	lineage  *lineage
-	peers    peerTable
-	readable func(module.MemberID) uint64 // Replica.readable
-	estimate protocols.Estimator          // may be nil
+	history   *history
+	lineage   *lineage
+	peers     peerTable
+	readLimit func(module.MemberID) uint64 // Replica.readLimit
+	estimate  protocols.Estimator          // may be nil
 
 	announced uint64 // length of the history when peers were last told, or 0 if the state has changed since
 }
@@ -67,7 +67,7 @@ func (s *server) handle(now protocols.Time, from module.MemberID, m message, out
 }
 
 // length returns where the log ends for a peer (R12).
-func (s *server) length(to module.MemberID) uint64 { return min(s.history.length(), s.readable(to)) }
+func (s *server) length(to module.MemberID) uint64 { return min(s.history.length(), s.readLimit(to)) }
 
 // extent returns the message that announces which entries a peer can get. It is also the answer to a request that the
 // node cannot serve, because the requested data may have been pruned.
@@ -85,7 +85,7 @@ func (s *server) entries(to module.MemberID, slot uint64) message {
 	if slot < first || slot >= length {
 		return s.extent(to)
 	}
-	proofs := fitting(s.history.proofs[slot-first : length-first])
+	proofs := truncateToAnswer(s.history.proofs[slot-first : length-first])
 	return message{kind: msgEntries, number: slot, body: codec.Write(proofs.layout)}
 }
 
@@ -102,12 +102,12 @@ func (s *server) blobs(to module.MemberID, hashes hashList) message {
 	if len(found) == 0 {
 		return s.extent(to)
 	}
-	found = fitting(found)
+	found = truncateToAnswer(found)
 	return message{kind: msgBlobs, body: codec.Write(found.layout)}
 }
 
-// fitting returns the first items, as many as go into one answer.
-func fitting(items byteList) byteList {
+// truncateToAnswer returns the first items, as many as go into one answer.
+func truncateToAnswer(items byteList) byteList {
 	size := 0
 	for i, item := range items {
 		if size >= answerSize || i == maxListed {
@@ -120,8 +120,8 @@ func fitting(items byteList) byteList {
 
 // offer returns the successions since a committee, and the newest snapshot if all of them fit.
 func (s *server) offer(to module.MemberID, committee uint64) message {
-	readable := s.readable(to)
-	rest := s.lineage.successions[:s.lineage.at(readable).Number]
+	readLimit := s.readLimit(to)
+	rest := s.lineage.successions[:s.lineage.at(readLimit).Number]
 	rest = rest[min(committee, uint64(len(rest))):]
 
 	var o offer
@@ -133,7 +133,7 @@ func (s *server) offer(to module.MemberID, committee uint64) message {
 	}
 
 	for _, cp := range s.history.checkpoints {
-		if len(rest) == 0 && cp.slot < readable {
+		if len(rest) == 0 && cp.slot < readLimit {
 			o.slot = cp.slot
 			o.proof = s.history.proof(cp.slot)
 		}
@@ -152,7 +152,7 @@ func (s *server) announce(learnsFromAgreement func(module.MemberID) bool, out *E
 		if learnsFromAgreement(id) {
 			continue
 		}
-		knowsItsEnd := s.peers[id].told == s.readable(id) // The log no longer grows for a former node (R12).
+		knowsItsEnd := s.peers[id].told == s.readLimit(id) // The log no longer grows for a former node (R12).
 		if !knowsItsEnd {
 			s.extent(id).send(out, id)
 		}

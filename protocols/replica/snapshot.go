@@ -27,14 +27,14 @@ const chunkSize = 128 << 10
 // errBadSnapshot means that certified bytes do not decode, so they come from a release with other formats.
 var errBadSnapshot = errors.New("snapshot does not decode to the state that it was taken from")
 
-// A chunked is a value of any length, which a snapshot holds as a list of blobs. The zero value is empty.
-type chunked struct {
+// A chunkedBytes is a value of any length, which a snapshot holds as a list of blobs. The zero value is empty.
+type chunkedBytes struct {
 	data   []byte
 	hashes []module.Hash // of the chunks of data; only the last chunk can be shorter than chunkSize, and none is empty
 }
 
-func newChunked(data []byte) chunked {
-	v := chunked{data: data}
+func newChunked(data []byte) chunkedBytes {
+	v := chunkedBytes{data: data}
 	for chunk := range slices.Chunk(data, chunkSize) {
 		v.hashes = append(v.hashes, hashBlob(chunk))
 	}
@@ -42,7 +42,7 @@ func newChunked(data []byte) chunked {
 }
 
 // extend appends at most chunkSize bytes to a value that has only full chunks.
-func (v *chunked) extend(chunk []byte) {
+func (v *chunkedBytes) extend(chunk []byte) {
 	if len(chunk) > 0 {
 		v.data = append(v.data, chunk...)
 		v.hashes = append(v.hashes, hashBlob(chunk))
@@ -50,27 +50,27 @@ func (v *chunked) extend(chunk []byte) {
 }
 
 // layout describes the hashes alone. After decoding, load brings the data.
-func (v *chunked) layout(c *codec.Codec) { hashesLayout(c, 3, &v.hashes) }
+func (v *chunkedBytes) layout(c *codec.Codec) { hashesLayout(c, 3, &v.hashes) }
 
 // root returns the blob that lists the chunks.
-func (v *chunked) root() []byte { return codec.Write(v.layout) }
+func (v *chunkedBytes) root() []byte { return codec.Write(v.layout) }
 
 // store adds the chunks to blobs.
-func (v *chunked) store(blobs blobSet) {
+func (v *chunkedBytes) store(blobs blobSet) {
 	for i, hash := range v.hashes {
 		blobs[hash] = v.data[i*chunkSize : min((i+1)*chunkSize, len(v.data))]
 	}
 }
 
 // load joins the chunks, all of which must be in blobs.
-func (v *chunked) load(blobs blobSet) {
+func (v *chunkedBytes) load(blobs blobSet) {
 	v.data = bytes.Join(xslices.Map(v.hashes, func(hash module.Hash) []byte { return blobs[hash] }), nil)
 }
 
 // An image is the middle level of a snapshot.
 type image struct {
 	logState logState
-	modules  []moduleImage // lower modules first
+	modules  []moduleImage // in the order of the charter
 	blobs    []module.Hash // what the modules list, in ascending order
 }
 
@@ -89,7 +89,7 @@ func (im *image) layout(c *codec.Codec) {
 }
 
 // encode returns the image of the state.
-func (s *state) encode() chunked {
+func (s *state) encode() chunkedBytes {
 	im := image{logState: s.logState, blobs: s.listing.sorted}
 	for _, v := range s.versions.inForce {
 		im.modules = append(im.modules, moduleImage{v, s.installed[v.Name].Snapshot()})
@@ -114,7 +114,7 @@ func readSnapshot(hash module.Hash, blobs blobSet) (im *image, missing []module.
 	if !blobs.has(hash) {
 		return nil, []module.Hash{hash}, nil
 	}
-	var encoded chunked
+	var encoded chunkedBytes
 	if !codec.Read(blobs[hash], encoded.layout) {
 		return nil, nil, errBadSnapshot
 	}
@@ -151,7 +151,7 @@ func (s *state) restore(hash module.Hash, blobs blobSet) error {
 		return fmt.Errorf("snapshot lacks blob %v", missing[0])
 	}
 	for _, m := range im.modules {
-		if err := supports(s.installed, m.ModuleVersion); err != nil {
+		if err := checkSupported(s.installed, m.ModuleVersion); err != nil {
 			return err
 		}
 	}
@@ -165,7 +165,7 @@ func (s *state) restore(hash module.Hash, blobs blobSet) error {
 	s.listing = listing{}
 	s.versions.inForce = xslices.Map(im.modules, func(m moduleImage) ModuleVersion { return m.ModuleVersion })
 
-	return contain(func() error {
+	return catchPanic(func() error {
 		if err := s.restoreModules(im.modules); err != nil {
 			return err
 		}

@@ -28,7 +28,7 @@ type state struct {
 
 	// The following fields are derived from the others, by seal.
 	listing listing          // the keys of blobs
-	encoded chunked          // the image; see snapshot.go
+	encoded chunkedBytes     // the image; see snapshot.go
 	hash    module.Hash      // what the next entry must have as its PrevState
 	next    module.Committee // what the next entry must name; the zero value if no committee is ready (M6)
 }
@@ -102,7 +102,7 @@ func newState(founders module.Committee, charter []ModuleVersion, modules []modu
 	return s, nil
 }
 
-// modules returns the modules, lower modules first.
+// modules returns the modules, in the order of the charter.
 func (s *state) modules() []module.Module {
 	return xslices.Map(s.versions.inForce, func(v ModuleVersion) module.Module { return s.installed[v.Name] })
 }
@@ -117,7 +117,7 @@ func (s *state) module(name string) (module.Module, error) {
 
 // seal drops the blobs that no module lists, and computes the derived fields. It ends every change of the state.
 func (s *state) seal() {
-	s.relist()
+	s.pruneBlobs()
 
 	s.next = module.Committee{}
 	for _, m := range s.modules() {
@@ -130,8 +130,8 @@ func (s *state) seal() {
 	s.hash = hashBlob(s.encoded.root())
 }
 
-// relist drops the blobs that no module lists. It panics if a module lists a blob that it has not put.
-func (s *state) relist() {
+// pruneBlobs drops the blobs that no module lists. It panics if a module lists a blob that it has not put.
+func (s *state) pruneBlobs() {
 	listed := slices.Concat(xslices.Map(s.modules(), blobsOf)...)
 	added, removed := s.listing.update(listed)
 	if missing := s.blobs.missing(added); len(missing) > 0 {
@@ -207,12 +207,12 @@ func (s *state) authenticate(cmd *Command) error {
 
 // check returns the error with which a module would refuse a motion. Check changes nothing, so a panic in it is just
 // another refusal (R10).
-func (s *state) check(name string, p module.Motion) error {
+func (s *state) check(name string, motion module.Motion) error {
 	m, err := s.module(name)
 	if err != nil {
 		return err
 	}
-	return contain(func() error { return m.Check(view{s, name}, p) })
+	return catchPanic(func() error { return m.Check(view{s, name}, motion) })
 }
 
 // checkObservation is check for the blob of an observation.

@@ -18,11 +18,11 @@ func (r *Replica) Committees() []module.Committee { return slices.Clip(r.lineage
 // Successions returns the closing entries that a node may read, from the committee with a number on, as many as fit in
 // maxSize bytes. It returns nil if there are none.
 func (r *Replica) Successions(asker module.MemberID, from uint32, maxSize int) []byte {
-	readable := r.readable(asker)
-	end := r.lineage.at(readable).Number
-	if readable == r.lineage.releaseLength(asker) {
+	readLimit := r.readLimit(asker)
+	end := r.lineage.at(readLimit).Number
+	if readLimit == r.lineage.releaseLength(asker) {
 		// A departed member also gets the closing entry of the first committee without it; see IsReleased.
-		end = min(r.lineage.at(readable-1).Number+1, r.lineage.newest().Number)
+		end = min(r.lineage.at(readLimit-1).Number+1, r.lineage.newest().Number)
 	}
 
 	var o offer

@@ -371,7 +371,7 @@ func TestLargeCommandFindsItsQuorum(t *testing.T) {
 	c.Run(second)
 	c.drop = func(_, _ int, m message) bool { return m.kind == msgHold }
 	ticket := c.submitPadded(0, largeSize)
-	c.Run(holdFor)
+	c.Run(minHoldTime)
 	if len(c.states) != slots {
 		t.Fatal("the log has grown, want no entry before a quorum is known to hold its command")
 	}

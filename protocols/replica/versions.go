@@ -9,6 +9,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// Operators install a new release at different times, but all members must apply each entry by the same rules. So the
+// log itself records which version of each module is in force. Each member announces the versions that its release can
+// run. A module moves to its next version automatically once all members have announced it, or by the operators' vote
+// once t members have.
+
 // Name is the name of the built-in module. Its version covers the rules and formats of this package (U1), and its
 // proposals are upgrades; see [UpgradeProposal].
 const Name = "replica"
@@ -66,8 +71,8 @@ func (r versionRange) includes(v ModuleVersion) bool {
 	return r.name == v.Name && r.oldest <= v.Version && v.Version <= r.newest
 }
 
-// supports returns a *VersionError unless one of the installed modules can run a version (U3).
-func supports(installed map[string]module.Module, v ModuleVersion) error {
+// checkSupported returns a *VersionError unless one of the installed modules can run a version (U3).
+func checkSupported(installed map[string]module.Module, v ModuleVersion) error {
 	var r versionRange
 	if m := installed[v.Name]; m != nil {
 		r = rangeOf(m)
@@ -164,13 +169,13 @@ func (t *versionTable) Apply(_ module.Env, from module.MemberID, statement []byt
 	return nil
 }
 
-func (t *versionTable) Check(view module.View, p module.Motion) error {
-	_, err := t.parse(view.Committee(), p)
+func (t *versionTable) Check(view module.View, motion module.Motion) error {
+	_, err := t.parse(view.Committee(), motion)
 	return err
 }
 
-func (t *versionTable) Decide(env module.Env, p module.Motion) error {
-	v, err := t.parse(env.Committee(), p)
+func (t *versionTable) Decide(env module.Env, motion module.Motion) error {
+	v, err := t.parse(env.Committee(), motion)
 	if err != nil {
 		return err
 	}
@@ -179,8 +184,8 @@ func (t *versionTable) Decide(env module.Env, p module.Motion) error {
 }
 
 // parse decodes a motion and checks it against the state.
-func (t *versionTable) parse(committee module.Committee, p module.Motion) (ModuleVersion, error) {
-	v, err := ParseUpgradeProposal(p.Body)
+func (t *versionTable) parse(committee module.Committee, motion module.Motion) (ModuleVersion, error) {
+	v, err := ParseUpgradeProposal(motion.Body)
 	if err != nil {
 		return v, err
 	}
@@ -194,7 +199,7 @@ func (t *versionTable) parse(committee module.Committee, p module.Motion) (Modul
 	}
 
 	needed := committee.Threshold()
-	if p.Kind == module.Observation {
+	if motion.Kind == module.Observation {
 		needed = len(committee.Members)
 	}
 	announcers := len(committee.Members) - len(t.lacking(committee, v))

@@ -5,6 +5,10 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
+// Shares are encrypted, so only its receiver can see that a share is wrong, and the others cannot take its word for
+// that. The receiver therefore broadcasts a complaint, with which every node can decrypt the disputed share and check
+// it.
+
 // An accusation says that one dealer's share for the author does not match that dealer's commitments. It reveals the
 // key that decrypts the share, so it always convicts either the dealer or the author.
 //

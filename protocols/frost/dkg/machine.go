@@ -211,7 +211,12 @@ func (m *Machine) owesResponse(i int) bool {
 func (m *Machine) convict(i int, kind string, proof []byte, e *Effects) {
 	if !m.participants[i].convicted && i != m.self {
 		culprit := m.session.Participants[i].ID
-		e.Faults = append(e.Faults, protocols.Fault{Culprit: culprit, Kind: kind, Detail: details[kind], Proof: proof})
+		e.Faults = append(e.Faults, protocols.Fault{
+			Culprit: culprit,
+			Kind:    kind,
+			Detail:  faultDetails[kind],
+			Proof:   proof,
+		})
 	}
 	m.participants[i].convicted = true
 }

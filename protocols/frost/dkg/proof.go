@@ -18,7 +18,8 @@ const (
 	FaultSignature = "bad_certificate_sig" // never has a proof
 )
 
-var details = map[string]string{
+// faultDetails holds the Detail of each kind of fault.
+var faultDetails = map[string]string{
 	FaultDealing:   "its dealing is malformed or has an invalid proof",
 	FaultShare:     "it dealt a share that does not match its commitments",
 	FaultComplaint: "its complaint is malformed or unfounded",
@@ -46,8 +47,8 @@ func (r *receipt) layout(c *codec.Codec) { c.Fixed(r.hash[:], r.sig[:]) }
 
 func (n Notary) receipt(b broadcast) receipt { return receipt{hash: n.Hash(b.payload), sig: b.sig} }
 
-// signed reports whether a receipt is valid for the given part of this session.
-func (s *session) signed(notary Notary, sender int, p part, r receipt) bool {
+// isValidReceipt reports whether a receipt is valid for the given part of this session.
+func (s *session) isValidReceipt(notary Notary, sender int, p part, r receipt) bool {
 	return notary.Verify(s.Participants[sender].ID, s.topics[p], r.hash, r.sig[:])
 }
 
@@ -149,7 +150,7 @@ func (s *session) verifyProof(notary Notary, p *proof) (culprit int, kind string
 	if p.claim == claimDealing {
 		topic = partDealing
 	}
-	if !s.signed(notary, p.sender, topic, notary.receipt(p.broadcast)) {
+	if !s.isValidReceipt(notary, p.sender, topic, notary.receipt(p.broadcast)) {
 		return 0, "", errUnsigned
 	}
 
@@ -165,7 +166,7 @@ func (s *session) verifyProof(notary Notary, p *proof) (culprit int, kind string
 		}
 		return p.sender, FaultComplaint, nil
 	case claimSigned:
-		if !s.signed(notary, p.sender, partSignature, p.signature) {
+		if !s.isValidReceipt(notary, p.sender, partSignature, p.signature) {
 			return 0, "", errUnsigned
 		}
 		return p.sender, FaultSigned, nil
@@ -182,7 +183,7 @@ func (s *session) verifyAccusation(notary Notary, p *proof) (culprit int, kind s
 	if i < 0 || accusations[i].dealing != dealing.hash {
 		return 0, "", errors.New("the complaint is not about this dealing")
 	}
-	if !s.signed(notary, p.accused, partDealing, dealing) {
+	if !s.isValidReceipt(notary, p.accused, partDealing, dealing) {
 		return 0, "", errUnsigned
 	}
 

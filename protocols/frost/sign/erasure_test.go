@@ -77,7 +77,7 @@ func TestSecretNoncesAreWiped(t *testing.T) {
 		runJobs(m, approval)
 		b := m.requests[id].batches[0]
 		offered := b.offers[coordinator].pubNonces
-		sign := message{kind: kindSign, batch: b.name, ref: noncesHash(offered), signers: all(2), list: offered}
+		sign := message{kind: kindSign, batch: b.batchID, ref: noncesHash(offered), signers: all(2), list: offered}
 		runJobs(m, m.Step(0, name(coordinator), sign.encode()))
 	}
 

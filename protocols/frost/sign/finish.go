@@ -6,9 +6,9 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// finished is a batch whose signatures are known. The machine keeps recent batches for members that were offline. After
-// a restart only the caller has the signatures; see [Wanted].
-type finished struct {
+// A finishedBatch is a batch whose signatures are known. The machine keeps recent batches for members that were
+// offline. After a restart only the caller has the signatures; see [Wanted].
+type finishedBatch struct {
 	batch  batchID
 	digest [32]byte
 	sigs   [][]byte
@@ -25,12 +25,12 @@ const (
 )
 
 // remember adds a batch to the history, and drops the oldest batch if the history is full.
-func (m *Machine) remember(f *finished) {
+func (m *Machine) remember(f *finishedBatch) {
 	m.finished[f.batch] = f
-	m.oldest = append(m.oldest, f)
-	if len(m.oldest) > maxHistory {
-		delete(m.finished, m.oldest[0].batch)
-		m.oldest = slices.Delete(m.oldest, 0, 1)
+	m.history = append(m.history, f)
+	if len(m.history) > maxHistory {
+		delete(m.finished, m.history[0].batch)
+		m.history = slices.Delete(m.history, 0, 1)
 	}
 }
 
@@ -40,13 +40,13 @@ func (m *Machine) remember(f *finished) {
 // caller informs the other members.
 func (m *Machine) finish(fx *effects, b *batch, sigs [][]byte) {
 	m.forget(b)
-	b.signed(b, sigs)
-	m.remember(&finished{batch: b.name, digest: b.digest, sigs: sigs, served: make(map[int]int)})
+	b.markSigned(b, sigs)
+	m.remember(&finishedBatch{batch: b.batchID, digest: b.digest, sigs: sigs, served: make(map[int]int)})
 
 	callerInforms := b.isNamedCoordinator && b.left == 0
 	for signerID, i := range b.key.members {
 		if i != m.self && !callerInforms && b.states[signerID].approves {
-			m.sendDone(fx, i, b.name, sigs)
+			m.sendDone(fx, i, b.batchID, sigs)
 		}
 	}
 
@@ -62,7 +62,7 @@ func (m *Machine) sendDone(fx *effects, to int, batch batchID, sigs [][]byte) {
 }
 
 // serve sends the signatures of a finished batch to a member that is still working on it.
-func (m *Machine) serve(fx *effects, to int, f *finished) {
+func (m *Machine) serve(fx *effects, to int, f *finishedBatch) {
 	if to != m.self && f.served[to] < maxServed {
 		f.served[to]++
 		m.sendDone(fx, to, f.batch, f.sigs)
@@ -93,7 +93,7 @@ func (m *Machine) onDone(fx *effects, b *batch, from int, msg *message) {
 
 	b.checked[from] = true
 	key := b.key
-	targets := b.targets[b.name.first:b.end]
+	targets := b.targets[b.batchID.first:b.end]
 	cost := b.size()
 	run := func() bool { return key.verify(targets, msg.list) }
 	work(m, fx, b, cost, run, func(fx *effects, valid bool) {

@@ -146,7 +146,7 @@ func (w *world) patched(id requestID, kind, v byte) *message {
 		return nil
 	}
 	b := r.batches[0]
-	msg := &message{kind: 1 + kind%kindDone, batch: b.name, digest: b.digest, signers: []int{0, 1}}
+	msg := &message{kind: 1 + kind%kindDone, batch: b.batchID, digest: b.digest, signers: []int{0, 1}}
 	pubNonces := func() [][]byte {
 		var out [][]byte
 		for _, target := range r.targets {

@@ -98,11 +98,11 @@ type Machine struct {
 	fixedTurnTime, fixedSessionTime protocols.Time // if not 0, they replace turnTime and sessionTime; for tests
 	inlineLimit                     int            // maxInlineCost, unless a test overrides it
 
-	keys     map[[32]byte]*key      // by ID; AddKey adds them, and none is removed
-	requests map[requestID]*request // Approve adds them; finish and Cancel remove them
-	open     []*batch               // the unfinished batches of all requests, oldest first
-	finished map[batchID]*finished  // recently signed batches; remember keeps at most maxHistory
-	oldest   []*finished            // the values of finished, oldest first
+	keys     map[[32]byte]*key          // by ID; AddKey adds them, and none is removed
+	requests map[requestID]*request     // Approve adds them; finish and Cancel remove them
+	open     []*batch                   // the unfinished batches of all requests, oldest first
+	finished map[batchID]*finishedBatch // recently signed batches; remember keeps at most maxHistory
+	history  []*finishedBatch           // the values of finished, oldest first
 
 	local   []*message // messages to this member itself; input empties the queue
 	dirty   []*batch   // batches that need a call of advance; input empties the queue
@@ -120,10 +120,10 @@ type job struct {
 // A peer is what this member knows about another member, independently of any request.
 type peer struct {
 	id        protocols.NodeID
-	down      bool    // it is unreachable; PeerUp and PeerDown set this
-	faulty    bool    // this member has a proof that it sent an invalid partial signature
-	early     []early // its messages about requests that this member has not approved yet
-	earlySize int     // their size in bytes; at most maxEarly
+	down      bool           // it is unreachable; PeerUp and PeerDown set this
+	faulty    bool           // this member has a proof that it sent an invalid partial signature
+	early     []earlyMessage // its messages about requests that this member has not approved yet
+	earlySize int            // their size in bytes; at most maxEarly
 }
 
 // New returns a machine without keys or requests. Errors wrap ErrConfig.
@@ -144,7 +144,7 @@ func New(cfg Config) (*Machine, error) {
 		inlineLimit: maxInlineCost,
 		keys:        make(map[[32]byte]*key),
 		requests:    make(map[requestID]*request),
-		finished:    make(map[batchID]*finished),
+		finished:    make(map[batchID]*finishedBatch),
 	}, nil
 }
 
@@ -203,7 +203,7 @@ func (m *Machine) handle(fx *effects, from int, msg *message) {
 		if from == m.self {
 			return
 		}
-		m.keep(from, msg)
+		m.bufferEarly(from, msg)
 		if msg.kind != kindDone {
 			fx.Out = append(fx.Out, Wanted{Request: msg.batch.request, Peer: m.peers[from].id, first: msg.batch.first})
 		}
@@ -239,7 +239,7 @@ func (m *Machine) Tick(now protocols.Time) protocols.Effects[Event] {
 		m.noteBacklog()
 		for _, b := range slices.Clone(m.open) {
 			m.announce(fx, b)
-			if b.wake <= m.now {
+			if b.wakeAt <= m.now {
 				m.markDirty(b)
 			}
 		}
@@ -250,7 +250,7 @@ func (m *Machine) Tick(now protocols.Time) protocols.Effects[Event] {
 func (m *Machine) Deadline() protocols.Time {
 	at := protocols.Never
 	for _, b := range m.open {
-		at = min(at, b.wake, b.announceAt())
+		at = min(at, b.wakeAt, b.announceAt())
 	}
 	return at
 }
@@ -290,7 +290,7 @@ func (m *Machine) setPeerDown(now protocols.Time, peer protocols.NodeID, down bo
 			signerID, participant := b.key.signerID(i)
 			isCurrentCoordinator := participant && b.turn > 0 && b.ranks[b.turn-1] == signerID
 			if down && isCurrentCoordinator {
-				b.next = m.now // turn to the next coordinator without waiting for the time-out
+				b.nextTurnAt = m.now // turn to the next coordinator without waiting for the time-out
 				m.announce(fx, b)
 			}
 			m.markDirty(b)
@@ -312,10 +312,10 @@ func (m *Machine) Resync(now protocols.Time, peer protocols.NodeID) protocols.Ef
 			}
 		}
 
-		for _, f := range m.oldest {
+		for _, f := range m.history {
 			delete(f.served, i) // the member may ask for the batch again
 		}
-		for _, f := range m.oldest[max(0, len(m.oldest)-maxResync):] {
+		for _, f := range m.history[max(0, len(m.history)-maxResync):] {
 			m.sendDone(fx, i, f.batch, f.sigs)
 		}
 	})
@@ -334,7 +334,7 @@ func (m *Machine) resyncBatch(fx *effects, b *batch, signerID int) {
 	case b.pending(signerID) && state.session.signings != nil:
 		m.send(fx, b, signerID, state.session.signMsgs[state.session.position(signerID)])
 	case state.needed:
-		m.send(fx, b, signerID, &message{kind: kindNeed, batch: b.name})
+		m.send(fx, b, signerID, &message{kind: kindNeed, batch: b.batchID})
 	}
 }
 

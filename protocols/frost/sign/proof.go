@@ -250,10 +250,10 @@ func (m *Machine) statement(b *batch, signerID int, signers []int, aggNonces, no
 		committee: m.cfg.Committee,
 		signer:    m.peers[b.key.members[signerID]].id,
 		group:     b.key.group,
-		batch:     b.name,
+		batch:     b.batchID,
 		signerIDs: signers,
 	}
-	for i, it := range b.items[b.name.first:b.end] {
+	for i, it := range b.items[b.batchID.first:b.end] {
 		st.items = append(st.items, signedItem{item: it, aggNonces: aggNonces[i], nonce: nonces[i], psig: psigs[i]})
 	}
 	return st

@@ -99,7 +99,7 @@ func TestAbandonedSessionIsNotOpened(t *testing.T) {
 		m.inlineLimit = 0
 
 		b := m.open[0]
-		ready := message{kind: kindReady, batch: b.name, digest: b.digest, list: b.states[0].pubNonces}
+		ready := message{kind: kindReady, batch: b.batchID, digest: b.digest, list: b.states[0].pubNonces}
 		job := m.Step(w.Now, name(1), ready.encode()).Work[0]
 		want := 1
 		if restarts {

@@ -47,10 +47,10 @@ func TestHistory(t *testing.T) {
 	}
 
 	for i := range maxHistory {
-		m.remember(&finished{batch: batchID{request: requestID{1, byte(i), byte(i >> 8)}}})
+		m.remember(&finishedBatch{batch: batchID{request: requestID{1, byte(i), byte(i >> 8)}}})
 	}
-	if len(m.finished) != maxHistory || len(m.oldest) != maxHistory {
-		t.Errorf("%d batches are kept and %d are listed, want %d", len(m.finished), len(m.oldest), maxHistory)
+	if len(m.finished) != maxHistory || len(m.history) != maxHistory {
+		t.Errorf("%d batches are kept and %d are listed, want %d", len(m.finished), len(m.history), maxHistory)
 	}
 	if m.finished[batchID{request: id}] != nil {
 		t.Error("the oldest batch is kept, want it dropped")

@@ -39,7 +39,9 @@ func parseSuite(b []byte) (scheme, error) {
 
 func (s *suite) usable(signerID int) bool { return s.PublicShare(signerID) != nil }
 func (s *suite) slow() bool               { return true }
-func (s *suite) nonceSize() int           { return 2 * s.Suite().PublicKeySize() }
+
+// nonceSize is the size of two points: the commitments to the hiding nonce and to the binding nonce.
+func (s *suite) nonceSize() int { return 2 * s.Suite().PublicKeySize() }
 
 func (s *suite) bind(items []Item) ([]target, error) {
 	out := make([]target, len(items))

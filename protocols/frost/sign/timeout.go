@@ -37,7 +37,7 @@ func (m *Machine) noteBacklog() {
 	age := min(m.now-m.jobs[0].since, maxBacklog)
 	for _, b := range m.open {
 		if age > b.backlog {
-			b.next += tripsPerTurn * queuesPerTrip * (age - b.backlog)
+			b.nextTurnAt += tripsPerTurn * queuesPerTrip * (age - b.backlog)
 			b.backlog = age
 		}
 	}
@@ -58,7 +58,7 @@ func (m *Machine) roundTrip(b *batch) protocols.Time {
 }
 
 // sessionTime returns how long a coordinator lets a session run alone before it opens another session, and how long it
-// waits for other signers before it asks a member that is not preferred; see Machine.preferred.
+// waits for other signers before it asks a member that is not preferred; see Machine.isPreferred.
 func (m *Machine) sessionTime(b *batch) protocols.Time {
 	return cmp.Or(m.fixedSessionTime, m.roundTrip(b))
 }

@@ -23,6 +23,7 @@ const (
 	codeAlphabet  = "0123456789ABCDEFGHJKMNPQRSTVWXYZ"
 	codeLength    = 24 // in characters
 	codeGroupSize = 4
+	checksumSize  = 2 // in bytes
 
 	tagSalt     = "frostfed/v1/founding/salt"
 	tagChecksum = "frostfed/v1/founding/checksum"
@@ -52,7 +53,7 @@ type Code struct {
 
 func (c Code) bytes() []byte {
 	sum := memberkey.Hash(tagChecksum, c.Host[:], c.Password[:])
-	return slices.Concat(c.Host[:], c.Password[:], sum[:2])
+	return slices.Concat(c.Host[:], c.Password[:], sum[:checksumSize])
 }
 
 // String returns the text of the code, which contains the secret part.

@@ -31,6 +31,9 @@ var (
 // wireReasons holds the reasons that a meeting can send. The index is the number on the wire.
 var wireReasons = []error{nil, ErrFull, ErrTaken, ErrDeclined, ErrUnsteady, ErrFounded, ErrStopped, ErrRefused}
 
+// noReason is the index of nil in wireReasons.
+const noReason = 0
+
 // A refusal is the reason why a founder cannot continue. The zero value means that the founder can continue.
 type refusal struct {
 	reason error  // one of wireReasons
@@ -44,22 +47,32 @@ func (r refusal) err() error {
 	return fmt.Errorf("%w: %w: %s", ErrEnded, r.reason, r.who)
 }
 
+// layout encodes or decodes a refusal: the reason's index in wireReasons, and then the name.
 func (r *refusal) layout(c *codec.Codec) {
-	var number int
-	for i, reason := range wireReasons {
-		if errors.Is(r.reason, reason) {
-			number = i
-		}
-	}
-
+	number := r.wireNumber() // Decoding overwrites it.
 	codec.Int(c, 1, &number)
 	codec.Bytes(c, 1, &r.who)
 
-	isNameValid := r.who == "" || (number > 0 && membership.CheckName(r.who) == nil)
-	c.Check(number < len(wireReasons) && isNameValid)
-	if c.Reading() && number < len(wireReasons) {
+	isKnown := number < len(wireReasons)
+	isNameValid := r.who == "" || (number != noReason && membership.CheckName(r.who) == nil)
+	c.Check(isKnown && isNameValid)
+
+	if c.Reading() && isKnown {
 		r.reason = wireReasons[number]
 	}
 }
 
-func deceived(detail string) error { return fmt.Errorf("%w: %w: %s", ErrEnded, ErrDeceived, detail) }
+// wireNumber returns the index of the reason in wireReasons.
+func (r *refusal) wireNumber() int {
+	for i, reason := range wireReasons {
+		if errors.Is(r.reason, reason) {
+			return i
+		}
+	}
+	return noReason
+}
+
+// deceptionError returns the error for a meeting that has violated the protocol.
+func deceptionError(detail string) error {
+	return fmt.Errorf("%w: %w: %s", ErrEnded, ErrDeceived, detail)
+}

@@ -30,8 +30,8 @@ type Founder struct {
 
 	// These fields repeat the meeting's last answer. The plan cannot change after Enter.
 	plan  membership.Plan
-	stage Step
-	ahead uint32
+	stage Step   // the last step that all founders have taken
+	ahead uint32 // bit i is set if the founder in seat i has taken a later step
 
 	// These fields belong to the present round. A nonce is revealed for only one roster.
 	nonce   [32]byte
@@ -71,7 +71,7 @@ func (f *Founder) Handle(raw []byte) error {
 		return a.refusal.err()
 	}
 	if f.step != Looking && !samePlan(a.plan, f.plan) {
-		return deceived("the plan has changed")
+		return deceptionError("the plan has changed")
 	}
 
 	f.plan = a.plan
@@ -107,22 +107,22 @@ func (f *Founder) acceptRoster(r roster) error {
 	own := f.entry()
 	isOwn := func(e entry) bool { return e.commitment == own.commitment && bytes.Equal(e.card, own.card) }
 	if len(r) != f.plan.Founders || !slices.ContainsFunc(r, isOwn) {
-		return deceived("the list of founders has the wrong length, or lacks this founder's card and commitment")
+		return deceptionError("the list of founders has the wrong length, or lacks this founder's card and commitment")
 	}
 
 	cards := make([]*membership.Card, len(r))
 	for i, e := range r {
 		var err error
 		if cards[i], err = membership.DecodeCard(e.card); err != nil {
-			return deceived(err.Error())
+			return deceptionError(err.Error())
 		}
 	}
 	charter, err := membership.NewCharter(f.plan.Name, f.plan.Network, cards, f.plan.Modules)
 	if err != nil {
-		return deceived(err.Error())
+		return deceptionError(err.Error())
 	}
 	if !slices.Equal(charter.Founders, cards) {
-		return deceived("the founders are in the wrong order")
+		return deceptionError("the founders are in the wrong order")
 	}
 
 	f.step = Revealed
@@ -134,7 +134,7 @@ func (f *Founder) acceptRoster(r roster) error {
 // computeCheck verifies all nonces against their commitments, and derives the check.
 func (f *Founder) computeCheck(nonces [][32]byte) error {
 	if len(nonces) != len(f.roster) {
-		return deceived("nonces are missing")
+		return deceptionError("nonces are missing")
 	}
 
 	id := f.charter.ID()
@@ -142,11 +142,12 @@ func (f *Founder) computeCheck(nonces [][32]byte) error {
 	transcript := slices.Concat(id[:], rosterHash[:])
 	for i, card := range f.charter.Founders {
 		if commit(card.NodeID(), nonces[i]) != f.roster[i].commitment {
-			return deceived("the nonce of " + card.Name + " does not match its commitment")
+			return deceptionError("the nonce of " + card.Name + " does not match its commitment")
 		}
 		transcript = append(transcript, nonces[i][:]...)
 	}
 
+	// The check is eight decimal digits of the hash, in two groups of four.
 	hash := memberkey.Hash(tagCheck, transcript)
 	digits := binary.BigEndian.Uint64(hash[:]) % 1e8
 	f.check = fmt.Sprintf("%04d %04d", digits/1e4, digits%1e4)
