@@ -9,7 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// searchers is the number of members that look up an absent member in the DHT often. All other members do so rarely.
+// searchers is the number of members that are chosen to look up an absent member in the DHT frequently, on behalf of
+// all the others; see Host.isSearcher.
 const searchers = 2
 
 // An absence paces the attempts to reach a member that is not connected. Only the supervisor of that member

@@ -61,9 +61,9 @@ func (cfg Config) transports() []newTransport {
 	return []newTransport{newTCP, cfg.newWebSocket}
 }
 
-// assembled is a libp2p host together with the components that must be closed with it. The host closes some of these
+// ownHost is a libp2p host together with the components that must be closed with it. The host closes some of these
 // components itself; closing them twice is harmless.
-type assembled struct {
+type ownHost struct {
 	*basichost.BasicHost
 	seen     func() []ma.Multiaddr // returns this node's public addresses, announced or observed by peers
 	circuits *reach.CircuitUpgrader
@@ -71,50 +71,50 @@ type assembled struct {
 }
 
 // Close implements host.Host.
-func (a *assembled) Close() error {
+func (own *ownHost) Close() error {
 	var errs []error
-	if a.BasicHost != nil {
-		errs = append(errs, a.BasicHost.Close())
+	if own.BasicHost != nil {
+		errs = append(errs, own.BasicHost.Close())
 	}
-	for _, f := range a.closers {
+	for _, f := range own.closers {
 		errs = append(errs, f())
 	}
 	return errors.Join(errs...)
 }
 
 // closeOnError closes a partly assembled host if *err is not nil.
-func (a *assembled) closeOnError(err *error) {
+func (own *ownHost) closeOnError(err *error) {
 	if *err != nil {
-		a.Close()
+		own.Close()
 	}
 }
 
 // start creates and starts the host on a swarm, and adds the circuit relay transport.
-func (a *assembled) start(sw *swarm.Swarm, up transport.Upgrader, opts *basichost.HostOpts) error {
+func (own *ownHost) start(sw *swarm.Swarm, up transport.Upgrader, opts *basichost.HostOpts) error {
 	var err error
-	a.BasicHost, err = basichost.NewHost(sw, opts)
+	own.BasicHost, err = basichost.NewHost(sw, opts)
 	if err != nil {
 		return fmt.Errorf("start libp2p: %w", err)
 	}
-	a.circuits = &reach.CircuitUpgrader{Upgrader: up}
-	if err := circuit.AddTransport(circuitHost{a.BasicHost}, a.circuits); err != nil {
+	own.circuits = &reach.CircuitUpgrader{Upgrader: up}
+	if err := circuit.AddTransport(circuitHost{own.BasicHost}, own.circuits); err != nil {
 		return fmt.Errorf("start libp2p: %w", err)
 	}
-	a.BasicHost.Start()
+	own.BasicHost.Start()
 	return nil
 }
 
 // newLibp2p assembles the libp2p host that cfg describes.
-func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) {
-	a := new(assembled)
-	defer a.closeOnError(&err)
+func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *ownHost, err error) {
+	own := new(ownHost)
+	defer own.closeOnError(&err)
 
 	conns, err := newConnManager(h.capacity, cfg.Seed)
 	if err != nil {
 		return nil, fmt.Errorf("set connection limits: %w", err)
 	}
-	a.closers = append(a.closers, conns.Close)
-	limits, err := h.addQuotas(a, cfg, conns)
+	own.closers = append(own.closers, conns.Close)
+	limits, err := h.addQuotas(own, cfg, conns)
 	if err != nil {
 		return nil, fmt.Errorf("set resource limits: %w", err)
 	}
@@ -140,7 +140,10 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	var swarmOpts []swarm.Option
 	var busOpts []eventbus.Option
 	dialBacks := nonMembersDialBacks + peerDialBacks*(h.capacity+len(cfg.RelayFor))
-	natOpts := []autonatv2.AutoNATOption{autonatv2.WithServerRateLimit(dialBacks, peerDialBacks, dialBacks, 2)}
+	const concurrentPerPeer = 2
+	natOpts := []autonatv2.AutoNATOption{
+		autonatv2.WithServerRateLimit(dialBacks, peerDialBacks, dialBacks, concurrentPerPeer),
+	}
 	if reg := cfg.Registerer; reg != nil {
 		rcmgr.MustRegisterWith(reg)
 		opts.EnableMetrics = true
@@ -151,7 +154,7 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	}
 
 	opts.EventBus = eventbus.NewBus(busOpts...)
-	sw, up, err := a.newSwarm(cfg, cfg.Identity, opts.EventBus, h.gate, limits, swarmOpts...)
+	sw, up, err := own.newSwarm(cfg, cfg.Identity, opts.EventBus, h.gate, limits, swarmOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -163,16 +166,16 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	observed.Start(sw)
 	// The manager of observed addresses must outlive the host. Once closed, it stays subscribed without reading, which
 	// would block the event bus.
-	a.closers = append(a.closers, observed.Close)
+	own.closers = append(own.closers, observed.Close)
 	opts.ObservedAddrsManager = observed
 
 	if h.mode != ReachPrivate {
-		opts.AutoNATv2, err = a.newAutoNAT(cfg, h.gate, limits, onlyProvenPaths(sw), natOpts)
+		opts.AutoNATv2, err = own.newAutoNAT(cfg, h.gate, limits, onlyProvenPaths(sw), natOpts)
 		if err != nil {
 			return nil, err
 		}
 	}
-	if err := a.start(sw, up, opts); err != nil {
+	if err := own.start(sw, up, opts); err != nil {
 		return nil, err
 	}
 
@@ -184,25 +187,25 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 		negotiate(s)
 	})
 
-	a.seen = func() []ma.Multiaddr {
+	own.seen = func() []ma.Multiaddr {
 		const minObservers = 1 // an address is worth trying even if only one peer has reported it
-		known := slices.Concat(a.AllAddrs(), addrs.announce, observed.Addrs(minObservers))
+		known := slices.Concat(own.AllAddrs(), addrs.announce, observed.Addrs(minObservers))
 		return slices.DeleteFunc(ma.Unique(known), func(m ma.Multiaddr) bool { return !manet.IsPublicAddr(m) })
 	}
-	return a, nil
+	return own, nil
 }
 
-// addQuotas creates the resource manager, with a lobby if cfg asks for one. a.Close closes it, even if this fails.
-func (h *Host) addQuotas(a *assembled, cfg Config, conns connmgr.ConnManager) (*quotas, error) {
+// addQuotas creates the resource manager, with a lobby if cfg asks for one. own.Close closes it in any case.
+func (h *Host) addQuotas(own *ownHost, cfg Config, conns connmgr.ConnManager) (*quotas, error) {
 	isMember := func(id peer.ID) bool {
 		return conns.IsProtected(id, memberTag) || conns.IsProtected(id, discovery.SeedTag) || h.paths.HasSlot(id)
 	}
 	limits, err := newQuotas(h.capacity+len(cfg.RelayFor), h.protocols, cfg.Registerer != nil, isMember,
-		h.find.IsKnownSubnet)
+		h.finder.IsKnownSubnet)
 	if err != nil {
 		return nil, err
 	}
-	a.closers = append(a.closers, limits.Close)
+	own.closers = append(own.closers, limits.Close)
 	limits.noteRead = h.noteRead
 
 	if cfg.Lobby {
@@ -222,7 +225,7 @@ func (h *Host) addQuotas(a *assembled, cfg Config, conns connmgr.ConnManager) (*
 // public address. Otherwise an AutoNAT client would mistake this node's failure for its own unreachability. libp2p's
 // default waits for 100 dials, which a healthy member may never make.
 func onlyProvenPaths(sw *swarm.Swarm) []swarm.Option {
-	proof := func(code int) *swarm.BlackHoleSuccessCounter {
+	successCounter := func(code int) *swarm.BlackHoleSuccessCounter {
 		counter := &swarm.BlackHoleSuccessCounter{N: 1, MinSuccesses: 1}
 		sw.Notify(&network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
 			_, err := c.RemoteMultiaddr().ValueForProtocol(code)
@@ -233,15 +236,15 @@ func onlyProvenPaths(sw *swarm.Swarm) []swarm.Option {
 		return counter
 	}
 	return []swarm.Option{
-		swarm.WithUDPBlackHoleSuccessCounter(proof(ma.P_UDP)),
-		swarm.WithIPv6BlackHoleSuccessCounter(proof(ma.P_IP6)),
+		swarm.WithUDPBlackHoleSuccessCounter(successCounter(ma.P_UDP)),
+		swarm.WithIPv6BlackHoleSuccessCounter(successCounter(ma.P_IP6)),
 		swarm.WithReadOnlyBlackHoleDetector(),
 	}
 }
 
 // newAutoNAT creates the AutoNAT client and server. The server dials peers back from a second identity, so that it
 // cannot reuse an existing connection.
-func (a *assembled) newAutoNAT(
+func (own *ownHost) newAutoNAT(
 	cfg Config, gate gater, limits network.ResourceManager, paths []swarm.Option, opts []autonatv2.AutoNATOption,
 ) (*autonatv2.AutoNAT, error) {
 	identity, _, err := crypto.GenerateEd25519Key(rand.Reader)
@@ -250,7 +253,7 @@ func (a *assembled) newAutoNAT(
 	}
 
 	bus := eventbus.NewBus()
-	sw, _, err := a.newSwarm(cfg, identity, bus, gate, limits,
+	sw, _, err := own.newSwarm(cfg, identity, bus, gate, limits,
 		append(paths, swarm.WithDialRanker(swarm.NoDelayDialRanker))...)
 	if err != nil {
 		return nil, err
@@ -264,7 +267,7 @@ func (a *assembled) newAutoNAT(
 
 // newSwarm creates the swarm of one identity. It runs Noise and yamux over the configured transports, and adds QUIC if
 // Config.QUIC is set.
-func (a *assembled) newSwarm(
+func (own *ownHost) newSwarm(
 	cfg Config, identity crypto.PrivKey, bus event.Bus, gate gater, limits network.ResourceManager,
 	opts ...swarm.Option,
 ) (*swarm.Swarm, transport.Upgrader, error) {
@@ -277,7 +280,7 @@ func (a *assembled) newSwarm(
 	if err != nil {
 		return nil, nil, fmt.Errorf("make peerstore: %w", err)
 	}
-	a.closers = append(a.closers, peers.Close)
+	own.closers = append(own.closers, peers.Close)
 	if err := errors.Join(peers.AddPrivKey(id, identity), peers.AddPubKey(id, identity.GetPublic())); err != nil {
 		return nil, nil, fmt.Errorf("add identity: %w", err)
 	}
@@ -295,7 +298,7 @@ func (a *assembled) newSwarm(
 	if err != nil {
 		return nil, nil, fmt.Errorf("start libp2p: %w", err)
 	}
-	a.closers = slices.Insert(a.closers, 0, sw.Close)
+	own.closers = slices.Insert(own.closers, 0, sw.Close)
 
 	// The configuration is copied because the default transport is a global. Keep-alives monitor the connections to
 	// seed nodes and relays. yamux, like TCP after 30 s, sends them only on a silent connection, so the heartbeats
@@ -329,7 +332,7 @@ func (a *assembled) newSwarm(
 		}
 	}
 	if cfg.QUIC {
-		if err := a.addQUIC(cfg, sw, identity, gate, limits); err != nil {
+		if err := own.addQUIC(cfg, sw, identity, gate, limits); err != nil {
 			return nil, nil, fmt.Errorf("add QUIC: %w", err)
 		}
 	}
@@ -337,7 +340,7 @@ func (a *assembled) newSwarm(
 }
 
 // addQUIC adds the QUIC transport to sw. QUIC has its own encryption and streams, so it needs no upgrader.
-func (a *assembled) addQUIC(
+func (own *ownHost) addQUIC(
 	cfg Config, sw *swarm.Swarm, identity crypto.PrivKey, gate gater, limits network.ResourceManager,
 ) error {
 	secret, err := identity.Raw()
@@ -364,7 +367,8 @@ func (a *assembled) addQUIC(
 			if err != nil {
 				return ctx, err
 			}
-			scope, err := limits.OpenConnection(network.DirInbound, false, from)
+			const usesFD = false // QUIC connections share the listener's socket
+			scope, err := limits.OpenConnection(network.DirInbound, usesFD, from)
 			if err != nil {
 				return ctx, err
 			}
@@ -381,7 +385,7 @@ func (a *assembled) addQUIC(
 	if err != nil {
 		return err
 	}
-	a.closers = append(a.closers, reuse.Close)
+	own.closers = append(own.closers, reuse.Close)
 
 	t, err := libp2pquic.NewTransport(identity, reuse, nil, gate, limits)
 	if err != nil {

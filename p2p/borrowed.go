@@ -19,18 +19,18 @@ import (
 // ErrHost means that Config.Host cannot be used. The error that wraps it gives the reason.
 var ErrHost = errors.New("cannot run on the application's libp2p host")
 
-// borrowed is the application's own libp2p host. Its Close removes only what this package has added.
-type borrowed struct {
+// borrowedHost is the application's own libp2p host. Its Close removes only what this package has added.
+type borrowedHost struct {
 	host.Host
 	network *borrowedNetwork
 }
 
 // borrow wraps Config.Host, which [checkBorrowed] has accepted. It returns ErrHost if the host is in use.
-func borrow(cfg Config) (*borrowed, error) {
+func borrow(cfg Config) (*borrowedHost, error) {
 	if slices.Contains(cfg.Host.Mux().Protocols(), heartbeatID) {
 		return nil, fmt.Errorf("%w: a member already runs on it", ErrHost)
 	}
-	return &borrowed{Host: cfg.Host, network: &borrowedNetwork{Network: cfg.Host.Network()}}, nil
+	return &borrowedHost{Host: cfg.Host, network: &borrowedNetwork{Network: cfg.Host.Network()}}, nil
 }
 
 // checkBorrowed returns ErrHost if Config.Host has another peer ID than self, or if cfg has settings that need control
@@ -56,10 +56,10 @@ func checkBorrowed(cfg Config, self peer.ID) error {
 }
 
 // Network implements host.Host.
-func (b *borrowed) Network() network.Network { return b.network }
+func (b *borrowedHost) Network() network.Network { return b.network }
 
 // Close implements host.Host.
-func (b *borrowed) Close() error {
+func (b *borrowedHost) Close() error {
 	for _, id := range b.Mux().Protocols() {
 		if isOurs(id) {
 			b.RemoveStreamHandler(id)
@@ -71,7 +71,7 @@ func (b *borrowed) Close() error {
 }
 
 // resetStreams ends the streams of this package on conns.
-func (b *borrowed) resetStreams(conns []network.Conn) {
+func (b *borrowedHost) resetStreams(conns []network.Conn) {
 	for _, conn := range conns {
 		for _, s := range conn.GetStreams() {
 			if isOurs(s.Protocol()) {

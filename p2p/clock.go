@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// The answer to a heartbeat carries the member's wall clock. This file turns those readings into PeerClock events. A
+// clock that runs normally is reported only once, because its later readings follow from the first.
+
 const (
 	// maxClockRoundTrip is the longest round trip of a heartbeat whose timestamp is still used. Without this limit, a
 	// relay could make an honest member's clock look slow by delaying its answer.
@@ -22,7 +25,7 @@ type reportedClock struct {
 
 // noteClock handles the timestamp in the answer to a ping. It posts a PeerClock if this is the first reading since the
 // member came up, or if the member's clock has jumped or drifted by more than clockStep. Only the supervisor calls it,
-// after publish.
+// after publishChanges.
 func (h *Host) noteClock(ctx context.Context, l *link, date int64, sent time.Time) {
 	l.mu.Lock()
 	epoch := l.reported

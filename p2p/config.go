@@ -237,8 +237,8 @@ type timing struct {
 	yield    time.Duration // how long the member with the higher ID waits for the other to dial
 	forget   time.Duration // between two purges of the addresses of disconnected non-members
 
-	find  discovery.Timing
-	reach reach.Timing
+	discovery discovery.Timing
+	reach     reach.Timing
 }
 
 // With round trips of 100 ms, a lost path is given up 10 s after the next heartbeat. That is at most 15 s after the
@@ -261,6 +261,6 @@ var defaultTiming = timing{
 	searchSpacing: time.Second,
 	guessSpacing:  time.Second / 4,
 
-	find:  discovery.DefaultTiming,
-	reach: reach.DefaultTiming,
+	discovery: discovery.DefaultTiming,
+	reach:     reach.DefaultTiming,
 }

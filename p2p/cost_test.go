@@ -200,7 +200,7 @@ func TestMemoryOfOneMember(t *testing.T) {
 		}
 
 		held := heap() - before
-		const unread = memberUnread + maxInbox*MaxFrame + bounds.MemberInbox
+		const unread = maxMemberMemory + maxInbox*MaxFrame + bounds.MemberInbox
 		t.Logf("%d MiB wait and take %d, and %d MiB are not read", sent>>20, held>>20, unread>>20)
 		if held < len(Channels())*maxQueueBytes/2 {
 			t.Errorf("only %d bytes wait for a member that does not read", held)

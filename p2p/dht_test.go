@@ -190,12 +190,12 @@ func TestTableFillsAgain(t *testing.T) {
 		alice := start(t, config(t, "alice", nil, addr))
 		eventually(t, "alice is connected", func() bool { return alice.Seeds()[0].Connected })
 		eventually(t, "the server has failed", func() bool { return counter(t, alice.metrics.reentries) > 1 })
-		if alice.find.Serves(server.ID()) {
+		if alice.finder.Serves(server.ID()) {
 			t.Fatal("a server that does not answer is in the table")
 		}
 
 		well.Store(true)
-		eventually(t, "the server is in the table", func() bool { return alice.find.Serves(server.ID()) })
+		eventually(t, "the server is in the table", func() bool { return alice.finder.Serves(server.ID()) })
 	})
 }
 

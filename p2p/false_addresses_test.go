@@ -134,7 +134,7 @@ func TestFastMaliciousServerDoesNotEndAPublicSearch(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		ipfs := ipfsNetwork(t, 2)
 		alice := start(t, atHome(t, 0, 1, ipfs[0].seed))
-		eventually(t, "both servers are known", func() bool { return alice.find.Servers() == 2 })
+		eventually(t, "both servers are known", func() bool { return alice.finder.Servers() == 2 })
 
 		sought := numbered(t, 100)
 		honest := ma.StringCast("/ip4/52.1.0.1/tcp/9470")
@@ -143,7 +143,7 @@ func TestFastMaliciousServerDoesNotEndAPublicSearch(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if found, err := alice.find.Lookup(ctx, sought); !ma.Contains(found, honest) {
+		if found, err := alice.finder.Lookup(ctx, sought); !ma.Contains(found, honest) {
 			t.Errorf("Lookup = %v, %v; want the honest server's %s among them", found, err, honest)
 		}
 	})

@@ -10,10 +10,13 @@ import (
 )
 
 // now returns the milliseconds since the host was made. It is the clock of the overlay's queues and pacers.
-func (h *Host) now() protocols.Time { return protocols.Time(time.Since(h.madeAt).Milliseconds()) }
+func (h *Host) now() protocols.Time { return protocols.Time(time.Since(h.createdAt).Milliseconds()) }
 
-// forward writes frames of the overlay, and returns when the link has room for more. Other members decide how many such
-// frames there are, so they must not fill the buffers of yamux and TCP; see [overlay.Pacer].
+// forward writes frames of the overlay, and returns when the link has room for more.
+//
+// Other members decide how many frames this node forwards. If those frames filled the buffers of yamux and TCP, this
+// node's own messages would wait behind them. So after each window of bytes, forward pings the member and waits for the
+// answer, which shows that the buffers have drained; see [overlay.Pacer].
 func (h *Host) forward(ctx context.Context, l *link, frames [][]byte) {
 	isFull := l.pacer.Spend(h.now(), frames)
 	written := h.writeBatch(ctx, l, protocols.Overlay, frames)
@@ -65,12 +68,12 @@ func (h *Host) awaitWindow(ctx context.Context, l *link) {
 // awaitRoundTrip pings a member. The answer shows that the bytes written before have left this node's buffers. The wait
 // also ends with ctx, after maxPongWait, and when there is a better connection.
 func (h *Host) awaitRoundTrip(ctx context.Context, l *link) error {
-	out := outbound{h: h, l: l, id: heartbeatID}
+	out := outbound{host: h, link: l, id: heartbeatID}
 	defer out.reset()
 	if err := out.open(ctx); err != nil {
 		return err
 	}
-	if err := out.s.SetDeadline(time.Now().Add(maxPongWait)); err != nil {
+	if err := out.stream.SetDeadline(time.Now().Add(maxPongWait)); err != nil {
 		return err
 	}
 
@@ -79,7 +82,7 @@ func (h *Host) awaitRoundTrip(ctx context.Context, l *link) error {
 		_, _, err := out.ping(roundTripSequence)
 		result <- err
 	}()
-	for ctx.Err() == nil && !h.paths.Replaced(out.s.Conn()) {
+	for ctx.Err() == nil && !h.paths.Replaced(out.stream.Conn()) {
 		select {
 		case err := <-result:
 			return err
@@ -88,6 +91,6 @@ func (h *Host) awaitRoundTrip(ctx context.Context, l *link) error {
 		}
 	}
 
-	_ = out.s.SetDeadline(time.Now()) // fails only if the stream has ended, which also ends the ping
+	_ = out.stream.SetDeadline(time.Now()) // fails only if the stream has ended, which also ends the ping
 	return <-result
 }

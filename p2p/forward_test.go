@@ -115,7 +115,7 @@ func TestFloodDoesNotHideASecondProcess(t *testing.T) {
 		time.Sleep(time.Second)
 
 		witness := bob.link(alice.self)
-		for range cloneReturns {
+		for range cloneReappearances {
 			witness.observe([instanceSize]byte{1})
 			witness.observe(alice.instance)
 		}

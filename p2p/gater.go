@@ -17,17 +17,17 @@ import (
 // applicants, DHT clients and AutoNAT dial-backs come from unknown peers. Host.handle checks membership for each stream
 // instead.
 //
-// Config.Neighbours sets such a list for tests and experiments, in which the connections must form a given graph.
+// Config.Neighbours sets an allow list for tests and experiments, in which the connections must form a given graph.
 type gater struct {
-	h      *Host                // nil in a Prober
-	local  bool                 // private addresses may be dialed like public addresses
-	anyKey bool                 // this node dials peers with any type of key
-	only   map[peer.ID]struct{} // the allowed peers; nil allows all
+	h         *Host                // nil in a Prober
+	local     bool                 // private addresses may be dialed like public addresses
+	anyKey    bool                 // this node dials peers with any type of key
+	allowList map[peer.ID]struct{} // the allowed peers; nil allows all
 }
 
 func (g gater) admits(id peer.ID) bool {
-	_, ok := g.only[id]
-	return ok || g.only == nil
+	_, ok := g.allowList[id]
+	return ok || g.allowList == nil
 }
 
 // acceptsKey reports whether a peer's type of key is accepted. The bootstrap peers of IPFS and its older nodes have RSA
@@ -36,7 +36,7 @@ func (g gater) acceptsKey(dir network.Direction, id peer.ID) bool {
 	if peers.IsEd25519(id) {
 		return true
 	}
-	return dir == network.DirOutbound && (g.anyKey || slices.Contains(g.h.find.SeedNodes(), id))
+	return dir == network.DirOutbound && (g.anyKey || slices.Contains(g.h.finder.SeedNodes(), id))
 }
 
 func (g gater) InterceptPeerDial(id peer.ID) bool {
@@ -69,7 +69,7 @@ func (g gater) InterceptAddrDial(id peer.ID, a ma.Multiaddr) bool {
 		return true
 	}
 
-	ok := g.h.find.IsTrustedAddr(id, a) || (isName && isPublic && g.h.find.NamesRelay(id, a))
+	ok := g.h.finder.IsTrustedAddr(id, a) || (isName && isPublic && g.h.finder.NamesRelay(id, a))
 	if !ok {
 		g.h.metrics.limited.WithLabelValues("private_address").Inc()
 	}

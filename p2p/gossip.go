@@ -26,11 +26,11 @@ func (h *Host) sendGossip(id peer.ID, items [][]byte) {
 	}
 
 	h.wg.Go(func() {
-		ctx, cancel := context.WithTimeout(h.running, maxPongWait) // so that rounds do not accumulate
+		ctx, cancel := context.WithTimeout(h.runCtx, maxPongWait) // so that blocked sends do not pile up
 		defer cancel()
-		out := outbound{h: h, l: l, id: gossipID}
+		out := outbound{host: h, link: l, id: gossipID}
 		if err := out.send(ctx, batch); err == nil {
-			out.s.Close()
+			out.stream.Close()
 		}
 	})
 }
@@ -44,15 +44,15 @@ func (h *Host) readGossip(ctx context.Context, l *link, s network.Stream) {
 			return
 		}
 		if errors.Is(err, errFrameSize) {
-			h.fault(ctx, l, FaultGossip, "")
+			h.reportFault(ctx, l, FaultGossip, "")
 		}
 		if err != nil {
 			return
 		}
 
-		wellFormed := h.find.HandleItem(l.id, item)
+		wellFormed := h.finder.HandleItem(l.id, item)
 		if !wellFormed {
-			h.fault(ctx, l, FaultGossip, "")
+			h.reportFault(ctx, l, FaultGossip, "")
 			return
 		}
 		h.noteAlive(l)

@@ -59,7 +59,7 @@ func recordItem(record string) []byte { return append([]byte{2}, record...) }
 
 // recordOf returns the timestamp and the addresses of the newest address record of a member that n would gossip.
 func (n *node) recordOf(id peer.ID) (issued uint64, addrs []string) {
-	for _, item := range n.find.Items(id) {
+	for _, item := range n.finder.Items(id) {
 		of, at, list, err := testRecords{}.Read(string(item[1:]))
 		if err == nil && peer.ID(of) == id && at >= issued {
 			issued, addrs = at, list
@@ -183,8 +183,8 @@ func TestManyAddressRecordsOfOneMember(t *testing.T) {
 
 		before := received()
 		for range 100 {
-			alice.find.HandleItem(ids[2], recordItem(recordText(ids[3], clock.Add(1), "/ip4/51.15.1.2/tcp/1")))
-			<-time.After(2 * fast.find.Gossip)
+			alice.finder.HandleItem(ids[2], recordItem(recordText(ids[3], clock.Add(1), "/ip4/51.15.1.2/tcp/1")))
+			<-time.After(2 * fast.discovery.Gossip)
 		}
 
 		if n := received() - before; n == 0 || n > 4*8 {
@@ -217,7 +217,7 @@ func TestMemberLeavesWhileItsAddressRecordIsSaved(t *testing.T) {
 		}
 	}
 
-	if !alice.find.HandleItem(ids[1], recordItem(recordText(ids[1], 10, "/ip4/51.15.1.2/tcp/1"))) {
+	if !alice.finder.HandleItem(ids[1], recordItem(recordText(ids[1], 10, "/ip4/51.15.1.2/tcp/1"))) {
 		t.Error("a good address record is a fault")
 	}
 	if alice.link(ids[1]) != nil {
@@ -232,7 +232,7 @@ func TestOwnOlderAddressRecord(t *testing.T) {
 		alice := start(t, gossiping(t, "alice", ids))
 
 		ahead := clock.Load() + 1_000_000
-		alice.find.HandleItem(ids[1], recordItem(recordText(ids[0], ahead, "/ip4/51.15.1.2/tcp/1")))
+		alice.finder.HandleItem(ids[1], recordItem(recordText(ids[0], ahead, "/ip4/51.15.1.2/tcp/1")))
 		eventually(t, "she signs a newer one", func() bool {
 			issued, _ := alice.recordOf(alice.self)
 			return issued > ahead
@@ -279,11 +279,11 @@ func TestPrivateAddressesAreForMembers(t *testing.T) {
 		bobConfig.MemberAddrs = map[peer.ID][]string{alice.self: {at.Addrs[0].String()}}
 		bob := start(t, bobConfig)
 		bob.awaitUp(ids...)
-		eventually(t, "bob learns it", func() bool { return ma.Contains(bob.find.Addrs(alice.self), lan) })
-		if !bob.find.IsTrustedAddr(alice.self, lan) {
+		eventually(t, "bob learns it", func() bool { return ma.Contains(bob.finder.Addrs(alice.self), lan) })
+		if !bob.finder.IsTrustedAddr(alice.self, lan) {
 			t.Error("the private address is not trusted for alice")
 		}
-		if bob.find.IsTrustedAddr(eve.ID(), lan) {
+		if bob.finder.IsTrustedAddr(eve.ID(), lan) {
 			t.Error("the private address is trusted for eve")
 		}
 	})

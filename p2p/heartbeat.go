@@ -44,8 +44,9 @@ const (
 	// keepAliveSequence marks a ping that gets no answer; see outbound.keepAlive.
 	keepAliveSequence = 0
 
-	// roundTripSequence marks a ping that is no heartbeat; see Host.awaitRoundTrip. Many can arrive in a second,
-	// so they must not count towards stableRun.
+	// roundTripSequence marks the pings of Host.awaitRoundTrip, which only wait for the send buffers to drain. Clone
+	// detection ignores them: it measures time by counting heartbeats (stableRun), and many of these pings can arrive
+	// in a second.
 	roundTripSequence = 1<<64 - 1
 
 	statusOK     = 0
@@ -75,7 +76,7 @@ var errHeartbeat = errors.New("malformed heartbeat")
 // Heartbeats are most of an idle member's traffic, so they are frequent only while data flows. The first frame
 // after a quiet time causes a heartbeat at once.
 func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
-	out := outbound{h: h, l: l, id: heartbeatID}
+	out := outbound{host: h, link: l, id: heartbeatID}
 	defer out.reset()
 
 	// The loop below cannot enforce maxUnanswered itself, because closing or resetting a stream blocks while yamux's
@@ -131,7 +132,8 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 			failures++
 		}
 
-		if !h.awaitNextBeat(ctx, l, wait, err == nil) {
+		mayIdle := err == nil
+		if !h.awaitNextBeat(ctx, l, wait, mayIdle) {
 			return answered
 		}
 	}
@@ -146,14 +148,14 @@ func (h *Host) improvePath(ctx context.Context, l *link, lastAnswer time.Time, i
 	if waited := time.Since(lastAnswer); isLate || waited >= maxPongWait {
 		rtt = waited
 	}
-	h.paths.Improve(ctx, l.id, h.find.Addrs(l.id), rtt, &l.upkeep)
+	h.paths.Improve(ctx, l.id, h.finder.Addrs(l.id), rtt, &l.upkeep)
 }
 
 // awaitNextBeat pauses for wait. If mayIdle is set, it extends the pause up to timing.idle for as long as no data
 // flows. It returns false if the connection is lost or ctx ends.
 func (h *Host) awaitNextBeat(ctx context.Context, l *link, wait time.Duration, mayIdle bool) bool {
 	lost := func() bool { return !h.paths.Connected(l.id) }
-	running := h.rest(ctx, l, wait, lost)
+	running := h.pause(ctx, l, wait, lost)
 	if !running || lost() {
 		return false
 	}
@@ -162,7 +164,7 @@ func (h *Host) awaitNextBeat(ctx context.Context, l *link, wait time.Duration, m
 	}
 
 	lostOrBusy := func() bool { return lost() || l.busy.Load() }
-	running = h.rest(ctx, l, h.timing.idle-wait, lostOrBusy)
+	running = h.pause(ctx, l, h.timing.idle-wait, lostOrBusy)
 	return running && !lost()
 }
 
@@ -175,8 +177,8 @@ func (h *Host) giveUp(l *link, reason error) {
 
 // beat sends one ping, waits for the answer, and records the round-trip time, the status and the clock.
 func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64) error {
-	out.move()
-	if out.s == nil {
+	out.closeIfReplaced()
+	if out.stream == nil {
 		start := time.Now()
 		if err := out.open(ctx); err != nil {
 			if peers.IsTimeout(err) {
@@ -189,7 +191,7 @@ func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64) err
 	start := time.Now()
 	status, date, err := out.pingWhileAlive(ctx, seq)
 	if errors.Is(err, errHeartbeat) {
-		h.fault(ctx, l, FaultHeartbeat, "answer")
+		h.reportFault(ctx, l, FaultHeartbeat, "answer")
 	}
 	if err != nil {
 		return err
@@ -198,7 +200,7 @@ func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64) err
 	h.noteAlive(l)
 	l.mu.Lock()
 	l.rtt = time.Since(start)
-	if conn := out.s.Conn().ID(); conn != l.rttConn || l.rtt < l.leastRTT {
+	if conn := out.stream.Conn().ID(); conn != l.rttConn || l.rtt < l.leastRTT {
 		l.leastRTT = l.rtt
 		l.rttConn = conn
 	}
@@ -211,7 +213,7 @@ func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64) err
 		h.log.Warn("this member's identity is in use by another process", "witness", l.id)
 		h.post(ctx, l, IdentityInUse{Witness: l.node})
 	}
-	h.publish(ctx, l)
+	h.publishChanges(ctx, l)
 	h.noteClock(ctx, l, date, start)
 	return nil
 }
@@ -228,7 +230,7 @@ func encodePong(ping [pingSize]byte, status byte, now time.Time) []byte {
 // pingWhileAlive is ping with a deadline that depends on the link. It times out after maxMisses or maxPongWait, or when
 // there is a better connection.
 func (o *outbound) pingWhileAlive(ctx context.Context, seq uint64) (status byte, date int64, err error) {
-	if err := o.s.SetDeadline(time.Now().Add(maxPongWait)); err != nil {
+	if err := o.stream.SetDeadline(time.Now().Add(maxPongWait)); err != nil {
 		return 0, 0, err
 	}
 
@@ -243,16 +245,16 @@ func (o *outbound) pingWhileAlive(ctx context.Context, seq uint64) (status byte,
 		select {
 		case <-done:
 			return status, date, err
-		case <-time.After(o.h.timeout(o.l, o.h.timing.answer)):
+		case <-time.After(o.host.timeout(o.link, o.host.timing.answer)):
 		}
 
-		o.l.countMiss(start)
-		if o.l.misses >= maxMisses || ctx.Err() != nil || o.h.paths.Replaced(o.s.Conn()) {
-			_ = o.s.SetDeadline(time.Now()) // fails only if the stream has ended, which also ends ping
+		o.link.countMiss(start)
+		if o.link.misses >= maxMisses || ctx.Err() != nil || o.host.paths.Replaced(o.stream.Conn()) {
+			_ = o.stream.SetDeadline(time.Now()) // fails only if the stream has ended, which also ends ping
 			<-done
 			return status, date, err
 		}
-		o.h.publish(ctx, o.l) // a frame may have shown that the member is up
+		o.host.publishChanges(ctx, o.link) // a frame may have shown that the member is up
 	}
 }
 
@@ -266,9 +268,9 @@ func (o *outbound) keepAlive() (stop func()) {
 			select {
 			case <-stopped:
 				return
-			case <-time.After(o.h.timing.answer):
+			case <-time.After(o.host.timing.answer):
 			}
-			if _, err := o.s.Write(encodePing(o.h.instance, keepAliveSequence)); err != nil {
+			if _, err := o.stream.Write(encodePing(o.host.instance, keepAliveSequence)); err != nil {
 				return
 			}
 		}
@@ -281,15 +283,15 @@ func (o *outbound) keepAlive() (stop func()) {
 
 // ping writes one heartbeat and reads its answer, both before the stream's deadline.
 func (o *outbound) ping(seq uint64) (status byte, date int64, err error) {
-	if _, err := o.s.Write(encodePing(o.h.instance, seq)); err != nil {
+	if _, err := o.stream.Write(encodePing(o.host.instance, seq)); err != nil {
 		return 0, 0, fmt.Errorf("send heartbeat: %w", err)
 	}
 	stopKeepAlives := o.keepAlive()
 	defer stopKeepAlives()
 
 	var pong [pongSize]byte
-	if _, err := io.ReadFull(o.s, pong[:]); err != nil {
-		if refused(err) {
+	if _, err := io.ReadFull(o.stream, pong[:]); err != nil {
+		if isGatedReset(err) {
 			return 0, 0, errRefused
 		}
 		return 0, 0, fmt.Errorf("await heartbeat: %w", err)
@@ -338,21 +340,21 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 
 // noteInstance records which process of a member has sent a heartbeat, and returns the status to answer with.
 func (h *Host) noteInstance(ctx context.Context, l *link, instance [instanceSize]byte, c network.Conn) byte {
-	if dead := l.replaces(instance, c); dead != nil {
+	if dead := l.noteHeartbeatConn(instance, c); dead != nil {
 		dead.Close()
 	}
 	status, newlyCloned := l.observe(instance)
 	if newlyCloned {
 		h.log.Warn("two processes use the identity of a member", "member", l.id)
-		h.fault(ctx, l, FaultCloned, "two processes send heartbeats alternately")
+		h.reportFault(ctx, l, FaultCloned, "two processes send heartbeats alternately")
 	}
 	return status
 }
 
-// replaces records the connection on which a process of the member sent a heartbeat. If the process is new, it returns
-// the connection of the previous process. After a power failure this is the only sign that the old connection is dead,
-// and libp2p would keep using that connection.
-func (l *link) replaces(instance [instanceSize]byte, c network.Conn) (dead network.Conn) {
+// noteHeartbeatConn records the connection on which a process of the member sent a heartbeat. If the process is new, it
+// returns the connection of the previous process. After a power failure this is the only sign that the old connection
+// is dead, and libp2p would keep using that connection.
+func (l *link) noteHeartbeatConn(instance [instanceSize]byte, c network.Conn) (dead network.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	isNew := instance != l.instances.current && !slices.Contains(l.instances.past[:], instance)
@@ -379,35 +381,36 @@ func (l *link) observe(instance [instanceSize]byte) (status byte, newlyCloned bo
 // instances distinguishes a restarted process from two processes that run at once. After a restart the old process
 // never sends another heartbeat, whereas two running processes alternate.
 type instances struct {
-	current [instanceSize]byte    // sender of the last heartbeat
-	past    [4][instanceSize]byte // a ring, so invented instances cannot use more memory
-	next    int                   // index in past that is overwritten next
-	run     int                   // consecutive heartbeats from current
-	returns int                   // how often a past instance has reappeared
+	current       [instanceSize]byte    // sender of the last heartbeat
+	past          [4][instanceSize]byte // a ring, so invented instances cannot use more memory
+	next          int                   // index in past that is overwritten next
+	run           int                   // consecutive heartbeats from current
+	reappearances int                   // how often a past instance has reappeared
 }
 
 const (
-	cloneReturns = 2  // a single reappearance may be a delayed packet
-	stableRun    = 12 // after this many heartbeats (one to three minutes), the other process counts as stopped
+	cloneReappearances = 2  // a single reappearance may be a delayed packet
+	stableRun          = 12 // after this many heartbeats (one to three minutes), the other process counts as stopped
 )
 
-func (in *instances) cloned() bool { return in.returns >= cloneReturns }
+func (in *instances) cloned() bool { return in.reappearances >= cloneReappearances }
 
+// observe records the sender of a heartbeat, and counts it if it is a process that another had already replaced.
 func (in *instances) observe(instance [instanceSize]byte) {
 	if instance == in.current {
 		in.run++
 		if in.run >= stableRun {
-			in.returns = 0
+			in.reappearances = 0
 		}
 		return
 	}
 
 	if slices.Contains(in.past[:], instance) {
-		in.returns++
+		in.reappearances++
 	} else {
 		// This process may have started after the operator removed the clone, and must not be stopped for a conflict
 		// that is over. If the other processes still run, they will reappear.
-		in.returns = 0
+		in.reappearances = 0
 	}
 
 	in.past[in.next] = in.current

@@ -38,7 +38,7 @@ var fast = timing{
 	yield:     20 * time.Millisecond,
 	forget:    50 * time.Millisecond,
 
-	find: discovery.Timing{
+	discovery: discovery.Timing{
 		Gossip:    20 * time.Millisecond,
 		Resolve:   2 * time.Second,
 		Lookup:    2 * time.Second,

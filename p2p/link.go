@@ -21,6 +21,10 @@ import (
 const notReported = 0
 
 // A link holds the state and the queues for one member, whether or not it is connected.
+//
+// Several goroutines mark the member as up or down, but only the supervisor posts the events, and it may run late. So
+// each period in which the member is up gets a number, its epoch. If the epoch has changed, the supervisor reports
+// PeerDown and PeerUp even though it never saw the member down.
 type link struct {
 	id      peer.ID
 	node    protocols.NodeID
@@ -28,12 +32,12 @@ type link struct {
 	inbox   chan Event                    // filled by Host.post, and emptied by Host.dispatch
 	changed chan struct{}                 // wakes the supervisor when the state of the link may have changed
 
-	// ctx ends when the member is removed or the host stops. Host.serve sets both fields.
+	// ctx ends when the member is removed or the host stops. Host.startSupervisor sets both fields.
 	ctx    context.Context
 	cancel context.CancelFunc
 
 	// gone is closed by SetMembers when it removes the member. Stream handlers cannot wait for ctx instead, because
-	// they can find the link before Host.serve has set ctx.
+	// they can find the link before Host.startSupervisor has set ctx.
 	gone chan struct{}
 
 	// inbound limits the bytes that the member sends. It outlives connections, so that reconnecting does not refill the

@@ -36,64 +36,67 @@ const (
 	maxAdmitted = 1024
 )
 
-// Each address (IPv4, or IPv6 /56) may open connections at lobbyOwnRate, whatever other addresses do. Connections
-// above that rate share lobbySpareRate.
+// Each address (IPv4, or IPv6 /56) may open connections at lobbyAddressRate, whatever other addresses do. Connections
+// above that rate share lobbySharedRate.
 var (
-	lobbyOwnRate   = rate.Limit{RPS: 2, Burst: 32}
-	lobbySpareRate = rate.Limit{RPS: 128, Burst: 2 * lobbyPlaces}
+	lobbyAddressRate = rate.Limit{RPS: 2, Burst: 32}
+	lobbySharedRate  = rate.Limit{RPS: 128, Burst: 2 * lobbyPlaces}
 )
 
 var errLobbyBytes = errors.New("a peer in the lobby sent too many bytes")
 
 // A lobby holds the inbound connections of a host that does not know its peers yet.
 type lobby struct {
-	own    *rate.Limiter  // limits the new connections of each address
-	spare  *xrate.Limiter // shared by the connections that exceed own
-	places int            // capacity; see visitor.places
+	addressRate *rate.Limiter  // limits the new connections of each address
+	sharedRate  *xrate.Limiter // shared by the connections that exceed addressRate
+	places      int            // capacity; see visitor.places
 
 	mu       sync.Mutex
 	visitors []visitor        // oldest first; connections of admitted peers occupy no place
 	admitted map[peer.ID]bool // added by Host.Admit, and never removed
 }
 
-// A visitor is an inbound connection.
+// noRelay is the relay of a direct connection.
+const noRelay peer.ID = ""
+
+// A visitor is an inbound connection in the lobby.
 type visitor struct {
 	scope   *connScope
 	conn    io.Closer
 	network netip.Prefix // IPv4 /24 or IPv6 /48; of the relay, for a circuit
-	relay   peer.ID      // empty for a direct connection
+	relay   peer.ID      // noRelay for a direct connection
 	peer    peer.ID      // empty until the handshake is complete
 	memory  int          // bytes reserved for its streams; only a seed node counts them
 }
 
 // places returns how many places the visitor occupies: one for the connection, and one for each stream window.
-func (v visitor) places() int { return 1 + v.memory/window }
+func (v visitor) places() int { return 1 + v.memory/streamWindow }
 
-func newLobby(places int, spare rate.Limit) *lobby {
+func newLobby(places int, sharedRate rate.Limit) *lobby {
 	return &lobby{
-		own:      &rate.Limiter{SubnetRateLimiter: peers.Rate(lobbyOwnRate)},
-		spare:    xrate.NewLimiter(xrate.Limit(spare.RPS), spare.Burst),
-		places:   places,
-		admitted: make(map[peer.ID]bool),
+		addressRate: &rate.Limiter{SubnetRateLimiter: peers.Rate(lobbyAddressRate)},
+		sharedRate:  xrate.NewLimiter(xrate.Limit(sharedRate.RPS), sharedRate.Burst),
+		places:      places,
+		admitted:    make(map[peer.ID]bool),
 	}
 }
 
 // limitEachPeer returns a resource manager in which peers share no limit. The places of the lobby bound the sum.
 func limitEachPeer(streams int, opts ...rcmgr.Option) (network.ResourceManager, error) {
-	limits := rcmgr.PartialLimitConfig{PeerDefault: peerLimits(4, streams, 2*streams*window)}
+	limits := rcmgr.PartialLimitConfig{PeerDefault: peerLimits(4, streams, 2*streams*streamWindow)}
 	return rcmgr.NewResourceManager(rcmgr.NewFixedLimiter(limits.Build(rcmgr.InfiniteLimits)),
 		append(opts, rcmgr.WithMetricsDisabled(), rcmgr.WithConnRateLimiters(new(rate.Limiter)))...)
 }
 
 // openLobby replaces the quota of non-members by a lobby. It is called before the host listens.
 func (q *quotas) openLobby() error {
-	each, err := limitEachPeer(lobbyStreams)
+	perPeer, err := limitEachPeer(lobbyStreams)
 	if err != nil {
 		return err
 	}
 	shared := q.nonMembers.peers
-	q.nonMembers.peers = each
-	q.lobby = newLobby(lobbyPlaces, lobbySpareRate)
+	q.nonMembers.peers = perPeer
+	q.lobby = newLobby(lobbyPlaces, lobbySharedRate)
 	return shared.Close()
 }
 
@@ -119,13 +122,13 @@ func (l *lobby) admit(id peer.ID) bool {
 	return l.admitted[id]
 }
 
-// enter gives a new connection a place, and returns the connection that the caller must close in return, or nil. That
-// is the new connection itself if its address connects too often.
+// enter adds a new connection to the lobby. It returns the connection that was evicted to make room, which the caller
+// must close, or nil. If the address connects too often, the new connection itself is returned.
 func (l *lobby) enter(conn manet.Conn, scope *connScope) (evicted io.Closer) {
 	from := conn.RemoteMultiaddr()
-	allowed := l.own.Allow(peers.Customer(from).Addr())
+	allowed := l.addressRate.Allow(peers.Customer(from).Addr())
 	if !allowed {
-		allowed = l.spare.Allow()
+		allowed = l.sharedRate.Allow()
 	}
 	if !allowed {
 		return conn
@@ -151,7 +154,7 @@ func (l *lobby) evict(relay peer.ID) io.Closer {
 	return conn
 }
 
-// victim returns the index of the visitor that must make room for a connection through relay, which is empty for a
+// victim returns the index of the visitor that must make room for a connection through relay, which is noRelay for a
 // direct connection. It returns false if nobody has to leave. The caller holds l.mu.
 func (l *lobby) victim(relay peer.ID) (int, bool) {
 	places := make(map[netip.Prefix]int)
@@ -159,7 +162,7 @@ func (l *lobby) victim(relay peer.ID) (int, bool) {
 	most := 0     // places of the network that has the most
 	circuits := 0 // connections through relay
 	for _, v := range l.visitors {
-		if relay != "" && v.relay == relay {
+		if relay != noRelay && v.relay == relay {
 			circuits++
 		}
 		if !l.admitted[v.peer] {
@@ -174,8 +177,8 @@ func (l *lobby) victim(relay peer.ID) (int, bool) {
 		return i, i >= 0
 	}
 
-	// A relay carries few circuits to one peer. If the new connection uses the last circuit, free a circuit for the
-	// next connection.
+	// A relay allows only reach.NonMemberCircuits circuits to this node, and would refuse a founder once strangers hold
+	// them all. So if the new connection takes the last circuit, the oldest one is closed to keep one free.
 	if circuits+1 >= reach.NonMemberCircuits {
 		if i, ok := oldest(func(v visitor) bool { return v.relay == relay }); ok {
 			return i, true
@@ -227,7 +230,7 @@ func (l lobbyListener) Accept() (manet.Conn, network.ConnManagementScope, error)
 	if err != nil {
 		return nil, nil, err
 	}
-	if c := scope.(*connScope); c.visitor {
+	if c := scope.(*connScope); c.isVisitor {
 		if evicted := l.lobby.enter(conn, c); evicted != nil {
 			_ = evicted.Close() // the reader of the connection will report that it has ended
 		}

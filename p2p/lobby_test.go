@@ -332,7 +332,7 @@ func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 			})
 			must.Do(t, attacker.Connect(t.Context(), info(t, founder)))
 			eventually(t, "the attacker is a server for the founder", func() bool {
-				return founder.find.Serves(attacker.ID())
+				return founder.finder.Serves(attacker.ID())
 			})
 		}
 

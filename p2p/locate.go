@@ -22,8 +22,8 @@ var (
 // connects to it. It returns the peer and the addresses that led to it. A DHT record that names a peer with another
 // fingerprint is ignored. The error is ErrNotAnnounced, or that of the first dial.
 func (h *Host) Locate(ctx context.Context, fp protocols.Fingerprint) (protocols.NodeID, []ma.Multiaddr, error) {
-	var first error
-	for hint := range h.find.Locate(ctx, fp) {
+	var firstErr error
+	for hint := range h.finder.Locate(ctx, fp) {
 		addrs, err := peers.Parse("record", hint.Addrs)
 		if err == nil {
 			err = h.connectAdmitted(ctx, hint.ID, addrs)
@@ -36,20 +36,21 @@ func (h *Host) Locate(ctx context.Context, fp protocols.Fingerprint) (protocols.
 				return hint.ID, addrs, nil
 			}
 		}
-		if first == nil {
-			first = err
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
 
-	if first == nil {
-		first = ErrNotAnnounced
+	if firstErr == nil {
+		firstErr = ErrNotAnnounced
 	}
-	return "", nil, first
+	return "", nil, firstErr
 }
 
 // LocateAt is Locate for a peer whose address is known. The error is ErrFingerprint, or that of a dial.
 func (h *Host) LocateAt(ctx context.Context, fp protocols.Fingerprint, addr ma.Multiaddr) (protocols.NodeID, error) {
 	// libp2p can only dial a known peer ID. If a different peer answers, however, the error contains that peer's ID.
+	// So the prober deliberately asks for the wrong peer, this node, to learn who is at addr.
 	prober, err := newProber(h.probeConfig)
 	if err != nil {
 		return "", err
@@ -57,14 +58,17 @@ func (h *Host) LocateAt(ctx context.Context, fp protocols.Fingerprint, addr ma.M
 	defer func() { _ = prober.Close() }() // it holds no connection
 
 	_, err = prober.Dial(ctx, h.ID(), []string{addr.String()})
-	var other *WrongPeerError
-	switch {
-	case errors.As(err, &other) && other.Got.Fingerprint() == fp:
-		return other.Got, h.connectAdmitted(ctx, other.Got, []ma.Multiaddr{addr})
-	case other != nil || err == nil:
+	if err == nil { // addr leads to this node itself
 		return "", fmt.Errorf("%w: %s", ErrFingerprint, addr)
 	}
-	return "", err
+	var other *WrongPeerError
+	if !errors.As(err, &other) {
+		return "", err
+	}
+	if other.Got.Fingerprint() != fp {
+		return "", fmt.Errorf("%w: %s", ErrFingerprint, addr)
+	}
+	return other.Got, h.connectAdmitted(ctx, other.Got, []ma.Multiaddr{addr})
 }
 
 // connectAdmitted admits a peer and dials it at addrs only.

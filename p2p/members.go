@@ -77,16 +77,16 @@ func (h *Host) memberIDs() []peer.ID {
 // ErrCapacity, it has changed nothing.
 func (h *Host) SetMembers(members []Member) error {
 	var ids []peer.ID
-	given := make(map[peer.ID][]ma.Multiaddr)
+	cardAddrs := make(map[peer.ID][]ma.Multiaddr)
 	for _, m := range members {
 		id := peer.ID(m.ID)
 		if !peers.IsEd25519(id) {
 			return fmt.Errorf("member %s: %w", id, ErrIdentity)
 		}
-		if id == h.self || given[id] != nil {
+		if _, isDuplicate := cardAddrs[id]; isDuplicate || id == h.self {
 			continue
 		}
-		given[id] = h.parseMemberAddrs(m)
+		cardAddrs[id] = h.parseMemberAddrs(m)
 		ids = append(ids, id)
 	}
 	if len(ids) > h.capacity {
@@ -102,7 +102,7 @@ func (h *Host) SetMembers(members []Member) error {
 	old := h.roster.Load()
 	next := newLinkSet(old, ids, h.protocols)
 	// The addresses are set first, because a new supervisor dials at once.
-	h.find.SetMembers(given)
+	h.finder.SetMembers(cardAddrs)
 	h.roster.Store(next)
 
 	for _, l := range next.order {
@@ -112,7 +112,7 @@ func (h *Host) SetMembers(members []Member) error {
 			if h.self > l.id && !h.paths.Connected(l.id) {
 				wait = h.timing.yield // both ends learn of each other at the same time, so only one should dial
 			}
-			h.serve(l, wait)
+			h.startSupervisor(l, wait)
 		}
 	}
 
@@ -127,8 +127,7 @@ func (h *Host) SetMembers(members []Member) error {
 	return nil
 }
 
-// parseMemberAddrs returns the addresses of m that parse. They come from the member's card, and may be malformed. The
-// result is never nil, because SetMembers recognises a repeated member by that.
+// parseMemberAddrs returns the addresses of m that parse. They come from the member's card, and may be malformed.
 func (h *Host) parseMemberAddrs(m Member) []ma.Multiaddr {
 	addrs := []ma.Multiaddr{}
 	for _, text := range m.Addrs {
@@ -144,16 +143,16 @@ func (h *Host) parseMemberAddrs(m Member) []ma.Multiaddr {
 
 // disconnect ends the streams of a former member. The application's own host keeps the connection.
 func (h *Host) disconnect(id peer.ID) {
-	if b, ok := h.host.(*borrowed); ok {
+	if b, ok := h.host.(*borrowedHost); ok {
 		b.resetStreams(b.Network().ConnsToPeer(id))
 		return
 	}
 	h.host.Network().ClosePeer(id)
 }
 
-// serve starts the supervisor of a member. It runs until the member is removed or the host stops. The first dial
-// happens after wait.
-func (h *Host) serve(l *link, wait time.Duration) {
-	l.ctx, l.cancel = context.WithCancel(h.running)
+// startSupervisor starts the supervisor of a member. It runs until the member is removed or the host stops. The first
+// dial happens after wait.
+func (h *Host) startSupervisor(l *link, wait time.Duration) {
+	l.ctx, l.cancel = context.WithCancel(h.runCtx)
 	h.wg.Go(func() { h.supervise(l.ctx, l, wait) })
 }

@@ -82,7 +82,7 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 		info.Inbound = c.Stat().Direction == network.DirInbound
 		info.Addr = c.RemoteMultiaddr().String()
 
-		relays := h.find.Relays(l.id)
+		relays := h.finder.Relays(l.id)
 		// Two private nodes that dial each other at the same moment can punch a hole by chance.
 		bothPrivate := !h.paths.Public() && len(relays) > 0 && manet.IsPublicAddr(c.RemoteMultiaddr())
 		info.NeedsRelay = info.Path != PathDirect || bothPrivate
@@ -101,7 +101,7 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 
 // Seeds returns the state of every configured seed node except this node, in the order of the configuration.
 func (h *Host) Seeds() []SeedInfo {
-	out := h.find.Seeds()
+	out := h.finder.Seeds()
 	for i := range out {
 		if l := h.link(peer.ID(out[i].ID)); l != nil {
 			out[i].LastError = h.peerInfo(l).LastError
@@ -124,8 +124,8 @@ func (h *Host) Reach() ReachInfo {
 	nodeID := func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) }
 	return ReachInfo{
 		Public:        h.paths.Public(),
-		PublicNetwork: h.find.IsPublic(),
-		DHTServers:    h.find.Servers(),
+		PublicNetwork: h.finder.IsPublic(),
+		DHTServers:    h.finder.Servers(),
 		Relays:        xslices.Map(h.paths.Reservations(), nodeID),
 	}
 }

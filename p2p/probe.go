@@ -43,18 +43,18 @@ func newProber(cfg Config) (_ *Prober, err error) {
 		return nil, fmt.Errorf("make an identity: %w", err)
 	}
 
-	a := new(assembled)
-	defer a.closeOnError(&err)
+	own := new(ownHost)
+	defer own.closeOnError(&err)
 	opts := &basichost.HostOpts{EventBus: eventbus.NewBus(), UserAgent: cfg.Agent}
 	gate := gater{local: true, anyKey: true} // the addresses come from the operator, so they are trusted
-	sw, up, err := a.newSwarm(cfg, identity, opts.EventBus, gate, &network.NullResourceManager{})
+	sw, up, err := own.newSwarm(cfg, identity, opts.EventBus, gate, &network.NullResourceManager{})
 	if err != nil {
 		return nil, err
 	}
-	if err := a.start(sw, up, opts); err != nil {
+	if err := own.start(sw, up, opts); err != nil {
 		return nil, err
 	}
-	return &Prober{a}, nil
+	return &Prober{own}, nil
 }
 
 // Close ends all connections.

@@ -201,7 +201,8 @@ func dialAndUpgrade(
 	ctx context.Context, t transport.Transport, up transport.Upgrader, limits network.ResourceManager,
 	to ma.Multiaddr, id peer.ID, connect func() (net.Conn, error),
 ) (transport.CapableConn, error) {
-	scope, err := limits.OpenConnection(network.DirOutbound, true, to)
+	const usesFD = true
+	scope, err := limits.OpenConnection(network.DirOutbound, usesFD, to)
 	if err != nil {
 		return nil, err
 	}

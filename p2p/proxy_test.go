@@ -122,7 +122,7 @@ func TestMemberWithAProxyShowsNoAddress(t *testing.T) {
 				return err == nil
 			}
 			known := slices.Concat(alice.host.Addrs(), alice.host.Network().ListenAddresses(),
-				bob.host.Peerstore().Addrs(ids[0]), bob.find.Addrs(ids[0]))
+				bob.host.Peerstore().Addrs(ids[0]), bob.finder.Addrs(ids[0]))
 			if slices.ContainsFunc(known, hasIP) {
 				t.Errorf("alice's addresses, as she and bob know them, are %v; want no IP address", known)
 			}
@@ -151,7 +151,7 @@ func TestSeedNodeThatOnlyTheProxyCanResolveServesTheDHT(t *testing.T) {
 	cfg := proxied(t, startProxy(t).Proxy, "alice", nil, byHiddenName(seed))
 	cfg.AllowLoopback = false // as on the internet, where the routing table limits the servers of one network
 	alice := start(t, cfg)
-	eventually(t, "the seed is in the routing table", func() bool { return alice.find.Serves(seed.self) })
+	eventually(t, "the seed is in the routing table", func() bool { return alice.finder.Serves(seed.self) })
 }
 
 func TestFailedProxyIsNotBypassed(t *testing.T) {

@@ -30,8 +30,8 @@ var (
 	ErrNoRelay = errors.New("this node cannot be dialed, and no relay has given it a reservation")
 )
 
-// publicLookups is how many times longer a look-up may take in the public DHT, which has thousands of servers.
-const publicLookups = 3
+// publicLookupFactor is how many times longer a look-up may take in the public DHT, which has thousands of servers.
+const publicLookupFactor = 3
 
 // SeedsOf returns the seed nodes that a host uses. These are the configured nodes, or the bootstrap peers of IPFS if
 // publicNetwork is true and configured is empty. In a test, SeedsOf returns an error in place of the bootstrap peers,
@@ -53,20 +53,20 @@ func SeedsOf(configured []string, publicNetwork bool) ([]string, error) {
 func (h *Host) AwaitDHT(ctx context.Context) error {
 	for {
 		seeds := h.Seeds()
-		entered := h.find.Servers() > 0
-		if entered && (!h.findable || h.find.CanAnnounce()) {
+		hasJoined := h.finder.Servers() > 0
+		if hasJoined && (!h.findable || h.finder.CanAnnounce()) {
 			return nil
 		}
 
 		mayWork := func(s SeedInfo) bool { return !s.Connected || s.LastError == "" }
-		if entered || slices.ContainsFunc(seeds, mayWork) {
-			running := repeat.Pause(ctx, h.timing.find.Searches)
+		if hasJoined || slices.ContainsFunc(seeds, mayWork) {
+			running := repeat.Pause(ctx, h.timing.discovery.Searches)
 			if running {
 				continue
 			}
 		}
 
-		if entered {
+		if hasJoined {
 			return ErrNoRelay
 		}
 		causes := slices.Compact(xslices.Map(seeds, describeSeed))
@@ -74,7 +74,8 @@ func (h *Host) AwaitDHT(ctx context.Context) error {
 	}
 }
 
-// describeSeed leaves out the peer ID, so that the bootstrap peers of IPFS, which share a DNS name, can share a line.
+// describeSeed returns a seed node's address and its last error. It leaves out the peer ID, so that the bootstrap peers
+// of IPFS, which share a DNS name, give equal lines that the caller can merge.
 func describeSeed(s SeedInfo) string {
 	address, _, _ := strings.Cut(s.Addrs[0], "/p2p/")
 	return address + ": " + cmp.Or(s.LastError, "no answer yet")

@@ -156,9 +156,9 @@ func TestQuietNonMembers(t *testing.T) {
 			}
 		}
 		eventually(t, "they have all that one address gets", func() bool {
-			alice.nonMembers.mu.Lock()
-			defer alice.nonMembers.mu.Unlock()
-			return alice.nonMembers.open[netip.MustParsePrefix("127.9.0.1/32")] == questionsPerIP
+			alice.questionLimits.mu.Lock()
+			defer alice.questionLimits.mu.Unlock()
+			return alice.questionLimits.open[netip.MustParsePrefix("127.9.0.1/32")] == questionsPerIP
 		})
 
 		if _, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err != nil {

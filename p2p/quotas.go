@@ -49,8 +49,8 @@ type quotas struct {
 	shared network.ResourceManager
 }
 
-// of returns the resource manager for an authenticated peer.
-func (q *quotas) of(id peer.ID) network.ResourceManager {
+// managerFor returns the resource manager for an authenticated peer.
+func (q *quotas) managerFor(id peer.ID) network.ResourceManager {
 	if q.isMember(id) {
 		return q.members.peers
 	}
@@ -74,9 +74,9 @@ func (q *quotas) OpenConnection(
 		return c, nil // for an outbound connection, libp2p calls SetPeer at once
 	}
 
-	c.visitor = q.entersLobby(usefd, remote)
-	if c.visitor {
-		c.own = rate.NewLimiter(seedOwnBytes, lobbyBytes)
+	c.isVisitor = q.entersLobby(usefd, remote)
+	if c.isVisitor {
+		c.visitorBytes = rate.NewLimiter(seedOwnBytes, lobbyBytes)
 		return c, nil
 	}
 
@@ -111,7 +111,7 @@ func (q *quotas) entersLobby(usefd bool, remote ma.Multiaddr) bool {
 
 // OpenStream implements network.ResourceManager.
 func (q *quotas) OpenStream(id peer.ID, dir network.Direction) (network.StreamManagementScope, error) {
-	scope, err := q.of(id).OpenStream(id, dir)
+	scope, err := q.managerFor(id).OpenStream(id, dir)
 	if err == nil && dir == network.DirInbound && !q.isMember(id) {
 		scope = nonMemberStream{scope, q}
 	}
@@ -164,9 +164,9 @@ type connScope struct {
 	streams *rate.Limiter // limits the streams that a non-member opens
 	bytes   *rate.Limiter // limits the bytes that a member sends
 
-	visitor  bool          // it came in through the lobby
-	received int           // bytes read in a founder's lobby; only the reader of the socket uses it
-	own      *rate.Limiter // bytes that a visitor of a seed node may send whatever other peers do
+	isVisitor    bool          // it came in through the lobby
+	received     int           // bytes read in a founder's lobby; only the reader of the socket uses it
+	visitorBytes *rate.Limiter // bytes that a visitor of a seed node may send whatever other peers do
 
 	mu         sync.Mutex // a connection may end while its peer is identified
 	identified bool       // set by SetPeer
@@ -175,18 +175,18 @@ type connScope struct {
 
 // limits returns the resource manager that counts the connection and its memory.
 func (c *connScope) limits(id peer.ID) network.ResourceManager {
-	if c.q.isSeed() && !c.visitor && !c.q.isMember(id) {
+	if c.q.isSeed() && !c.isVisitor && !c.q.isMember(id) {
 		return c.q.shared
 	}
-	return c.q.of(id)
+	return c.q.managerFor(id)
 }
 
 // SetPeer moves the connection to the quota of its peer.
 func (c *connScope) SetPeer(id peer.ID) error {
 	switch {
-	case c.visitor && c.q.isSeed() && c.q.isMember(id):
+	case c.isVisitor && c.q.isSeed() && c.q.isMember(id):
 		c.q.lobby.leave(c)
-	case c.visitor:
+	case c.isVisitor:
 		c.q.lobby.identify(c, id)
 	}
 
@@ -223,12 +223,12 @@ func (c *connScope) PeerScope() network.PeerScope {
 	if !c.identified {
 		return nil
 	}
-	return peerOfConn{c.ConnManagementScope.PeerScope(), c}
+	return connPeerScope{c.ConnManagementScope.PeerScope(), c}
 }
 
 // Done releases the connection's resources. A second call does nothing.
 func (c *connScope) Done() {
-	if c.visitor {
+	if c.isVisitor {
 		c.q.lobby.leave(c)
 	}
 	c.mu.Lock()
@@ -237,15 +237,15 @@ func (c *connScope) Done() {
 	c.ConnManagementScope.Done()
 }
 
-// peerOfConn is the scope of the peer of one connection.
-type peerOfConn struct {
+// connPeerScope is the scope of the peer of one connection.
+type connPeerScope struct {
 	network.PeerScope
 	conn *connScope
 }
 
 // BeginSpan reserves memory for a stream. It checks membership again, because the peer may have become a member since
 // it connected. If the peer opened the stream, an error ends the connection.
-func (p peerOfConn) BeginSpan() (network.ResourceScopeSpan, error) {
+func (p connPeerScope) BeginSpan() (network.ResourceScopeSpan, error) {
 	id := p.Peer()
 	if !p.conn.q.isMember(id) && !p.conn.streams.Allow() {
 		return nil, network.ErrResourceLimitExceeded
@@ -257,7 +257,7 @@ func (p peerOfConn) BeginSpan() (network.ResourceScopeSpan, error) {
 		span, err = s.BeginSpan()
 		return err
 	})
-	if err == nil && p.conn.visitor && p.conn.q.isSeed() {
+	if err == nil && p.conn.isVisitor && p.conn.q.isSeed() {
 		span = &visitorSpan{ResourceScopeSpan: span, conn: p.conn}
 	}
 	return span, err
@@ -276,7 +276,7 @@ func (p peerOfConn) BeginSpan() (network.ResourceScopeSpan, error) {
 type muxer struct{ *yamux.Transport }
 
 func (m muxer) NewConn(c net.Conn, server bool, scope network.PeerScope) (network.MuxedConn, error) {
-	if p, ok := scope.(peerOfConn); ok {
+	if p, ok := scope.(connPeerScope); ok {
 		c = socket{c, p}
 	}
 	return m.Transport.NewConn(c, server, scope)
@@ -285,7 +285,7 @@ func (m muxer) NewConn(c net.Conn, server bool, scope network.PeerScope) (networ
 // A socket is an authenticated connection below yamux; see muxer.
 type socket struct {
 	net.Conn
-	peer peerOfConn
+	peer connPeerScope
 }
 
 func (s socket) Close() error {
@@ -317,12 +317,12 @@ func (s socket) Read(b []byte) (int, error) {
 		if c.q.noteRead != nil {
 			c.q.noteRead(s.peer.Peer(), n)
 		}
-	case c.visitor && c.q.isSeed():
-		if c.own.AllowN(time.Now(), cost) {
+	case c.isVisitor && c.q.isSeed():
+		if c.visitorBytes.AllowN(time.Now(), cost) {
 			return n, err
 		}
 		limit = c.q.bytes
-	case c.visitor:
+	case c.isVisitor:
 		c.received += cost
 		if c.received > lobbyBytes {
 			return 0, errLobbyBytes

@@ -52,7 +52,7 @@ func testMembersHaveAQuota(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if err := span.ReserveMemory(window, network.ReservationPriorityAlways); err != nil {
+		if err := span.ReserveMemory(streamWindow, network.ReservationPriorityAlways); err != nil {
 			span.Done()
 			return err
 		}
@@ -142,7 +142,7 @@ func TestNonMembersHaveARate(t *testing.T) {
 			t.Errorf("%d streams on one connection in %d seconds, want at most %d", streams, seconds, most)
 		}
 
-		s := socket{endless{}, c.PeerScope().(peerOfConn)}
+		s := socket{endless{}, c.PeerScope().(connPeerScope)}
 		began := time.Now()
 		read := 0
 		b := make([]byte, 64<<10)

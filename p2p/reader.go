@@ -20,7 +20,7 @@ var errFrameSize = errors.New("frame size out of range")
 // before any of it is read.
 func (h *Host) handle(id protocol.ID, serve func(*link, network.Stream)) {
 	h.host.SetStreamHandler(id, func(s network.Stream) {
-		if !h.enter() {
+		if !h.trackGoroutine() {
 			s.ResetWithError(network.StreamShutdown)
 			return
 		}
@@ -43,7 +43,7 @@ func (h *Host) read(ctx context.Context, p protocols.Protocol, l *link, s networ
 		body, err := h.readFrame(ctx, l, s)
 		if errors.Is(err, errFrameSize) {
 			code = network.StreamProtocolViolation
-			h.fault(ctx, l, FaultFrameSize, string(p))
+			h.reportFault(ctx, l, FaultFrameSize, string(p))
 		}
 		if err != nil {
 			break
@@ -96,7 +96,7 @@ func readSize(r io.Reader, limit int) (int, error) {
 	return int(size), nil
 }
 
-func (h *Host) fault(ctx context.Context, l *link, kind, detail string) {
+func (h *Host) reportFault(ctx context.Context, l *link, kind, detail string) {
 	h.metrics.faults.WithLabelValues(kind).Inc()
 	h.post(ctx, l, PeerFault{Fault: protocols.Fault{Culprit: l.node, Kind: kind, Detail: detail}})
 }

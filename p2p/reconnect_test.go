@@ -172,7 +172,7 @@ func TestLookup(t *testing.T) {
 		eventually(t, "alice finds bob", func() bool {
 			alice.host.Network().ClosePeer(ids[1]) // a connected peer is not looked up
 			alice.host.Peerstore().ClearAddrs(ids[1])
-			addrs, _ := alice.find.Lookup(t.Context(), ids[1])
+			addrs, _ := alice.finder.Lookup(t.Context(), ids[1])
 			return ma.Contains(addrs, bob.host.Addrs()[0])
 		})
 	})

@@ -25,12 +25,12 @@ const (
 // openSeedLobby moves the inbound TCP connections of non-members from their shared quota to a lobby. It is called
 // before the host listens.
 func (q *quotas) openSeedLobby() error {
-	each, err := limitEachPeer(nonMemberStreams, connsPerIP(nonMembersPerIP), noLoopbackExemption())
+	perPeer, err := limitEachPeer(nonMemberStreams, connsPerIP(nonMembersPerIP), noLoopbackExemption())
 	if err != nil {
 		return err
 	}
 	q.shared = q.nonMembers.peers
-	q.nonMembers.peers = each
+	q.nonMembers.peers = perPeer
 	q.lobby = newLobby(seedPlaces, rate.Limit{RPS: nonMembersHandshakes, Burst: nonMembersHandshakeBurst})
 	return nil
 }
@@ -90,7 +90,7 @@ func (l *lobby) resize(scope *connScope, bytes int) (evicted []io.Closer) {
 	}
 
 	for {
-		conn := l.evict("")
+		conn := l.evict(noRelay)
 		if conn == nil {
 			break
 		}

@@ -136,7 +136,7 @@ func TestVisitorOfASeedHasBytesOfItsOwn(t *testing.T) {
 			q.bytes.ReserveN(time.Now(), nonMembersBytes)
 		}
 
-		s := socket{endless{}, c.PeerScope().(peerOfConn)}
+		s := socket{endless{}, c.PeerScope().(connPeerScope)}
 		for i, wantWait := range []bool{false, true} {
 			begin := time.Now()
 			if _, err := s.Read(make([]byte, lobbyBytes)); err != nil || (time.Since(begin) > 0) != wantWait {

@@ -33,7 +33,7 @@ func (h *Host) supervise(ctx context.Context, l *link, wait time.Duration) {
 	connectedOrMoved := func() bool { return h.paths.Connected(l.id) || l.moved.Load() }
 	failures := 0
 
-	for h.rest(ctx, l, wait, connectedOrMoved) {
+	for h.pause(ctx, l, wait, connectedOrMoved) {
 		moved := l.moved.Swap(false)
 		switch {
 		case h.paths.Connected(l.id):
@@ -42,7 +42,7 @@ func (h *Host) supervise(ctx context.Context, l *link, wait time.Duration) {
 				failures = 0
 				away = absence{since: time.Now()}
 			}
-			h.publish(ctx, l)
+			h.publishChanges(ctx, l)
 
 		case !h.gate.admits(l.id):
 			l.noteError(errNoNeighbour)
@@ -52,7 +52,7 @@ func (h *Host) supervise(ctx context.Context, l *link, wait time.Duration) {
 			continue
 
 		default:
-			err := h.unlessDialed(ctx, l, dial)
+			err := h.runDial(ctx, l, dial)
 			if err == nil && h.paths.Connected(l.id) {
 				wait = 0
 				continue
@@ -75,13 +75,13 @@ func (h *Host) noteFailedDial(l *link, err error, failures int) {
 	}
 }
 
-// rest waits until d has passed, or until the link changes and done returns true. Meanwhile it publishes the changes.
+// pause waits until d has passed, or until the link changes and done returns true. Meanwhile it publishes the changes.
 // It returns false when ctx ends.
-func (h *Host) rest(ctx context.Context, l *link, d time.Duration, done func() bool) bool {
+func (h *Host) pause(ctx context.Context, l *link, d time.Duration, done func() bool) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	for {
-		h.publish(ctx, l)
+		h.publishChanges(ctx, l)
 		select {
 		case <-timer.C:
 			return true
@@ -95,9 +95,9 @@ func (h *Host) rest(ctx context.Context, l *link, d time.Duration, done func() b
 	}
 }
 
-// publish posts the PeerDown, PeerUp and PeerRelayed events that are due. Only the supervisor calls it, so that the
-// first two alternate.
-func (h *Host) publish(ctx context.Context, l *link) {
+// publishChanges posts the PeerDown, PeerUp and PeerRelayed events that are due. Only the supervisor calls it, so that
+// the first two alternate.
+func (h *Host) publishChanges(ctx context.Context, l *link) {
 	down, up := l.takeChanges()
 	if down {
 		h.log.Info("member down", "member", l.id)
@@ -105,7 +105,7 @@ func (h *Host) publish(ctx context.Context, l *link) {
 	}
 	if up {
 		h.log.Info("member up", "member", l.id)
-		h.find.Refresh(l.id)
+		h.finder.Refresh(l.id)
 		h.post(ctx, l, PeerUp{ID: l.node})
 	}
 
@@ -118,9 +118,9 @@ func (h *Host) publish(ctx context.Context, l *link) {
 	}
 }
 
-// unlessDialed runs dial, which may take many seconds, and publishes changes of the link meanwhile. It cancels dial
-// once a direct connection exists, because the member may dial this node first.
-func (h *Host) unlessDialed(ctx context.Context, l *link, dial func(context.Context, *link) error) error {
+// runDial runs dial, which may take many seconds, and publishes changes of the link meanwhile. It cancels
+// dial once a direct connection exists, because the member may dial this node first.
+func (h *Host) runDial(ctx context.Context, l *link, dial func(context.Context, *link) error) error {
 	dialCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	done := make(chan error, 1)
@@ -134,7 +134,7 @@ func (h *Host) unlessDialed(ctx context.Context, l *link, dial func(context.Cont
 			}
 			return err
 		case <-l.changed:
-			h.publish(ctx, l)
+			h.publishChanges(ctx, l)
 			if h.paths.Direct(l.id) != nil { // with only a relayed connection, dial may still find a direct one
 				cancel()
 			}
@@ -150,9 +150,11 @@ const guessedRelays = 3
 // DHT returns.
 func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
 	defer func() { away.dialed = time.Now() }()
-	known := h.find.Addrs(l.id)
+	known := h.finder.Addrs(l.id)
 	guesses := h.paths.Circuits(l.id)
 
+	// A guess is a circuit through a relay at which the member may or may not have a reservation. Guesses and look-ups
+	// cost other nodes work, so both are rationed; see spacer.
 	isSearcher := len(known) == 0 || h.isSearcher(l.id)
 	now := time.Now()
 	up := time.Duration(h.countUp())
@@ -176,7 +178,7 @@ func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
 	}
 
 	away.lookedUp = time.Now()
-	found, lookupErr := h.find.Lookup(ctx, l.id)
+	found, lookupErr := h.finder.Lookup(ctx, l.id)
 	fresh := slices.DeleteFunc(found, func(a ma.Multiaddr) bool { return ma.Contains(known, a) })
 	switch {
 	case h.paths.Connected(l.id):

@@ -17,7 +17,7 @@ func TestDialEndsWhenDialed(t *testing.T) {
 		dialing := make(chan struct{})
 		done := make(chan error, 1)
 		go func() {
-			done <- alice.unlessDialed(deadline(t), l, func(ctx context.Context, _ *link) error {
+			done <- alice.runDial(deadline(t), l, func(ctx context.Context, _ *link) error {
 				close(dialing)
 				<-ctx.Done()
 				return ctx.Err()

@@ -64,14 +64,14 @@ var buffers = sync.Pool{New: func() any { return new([]byte) }}
 // write empties the queue of a member for protocol p. The stream stays open for the next writer, until the member is
 // disconnected or the host closes.
 func (h *Host) write(l *link, p protocols.Protocol) {
-	if !h.enter() { // This also waits until SetMembers has set l.ctx.
+	if !h.trackGoroutine() { // This also waits until SetMembers has set l.ctx.
 		return
 	}
 	defer h.wg.Done()
 
 	q := l.queues[p]
-	if q.out.h == nil {
-		q.out = outbound{h: h, l: l, id: wireID(p)}
+	if q.out.host == nil {
+		q.out = outbound{host: h, link: l, id: wireID(p)}
 	}
 
 	for l.ctx.Err() == nil {
@@ -117,38 +117,38 @@ func appendFrame(b, body []byte) []byte {
 // outbound is a stream that is opened when there is something to write and
 // opened again after it broke.
 type outbound struct {
-	h  *Host
-	l  *link
-	id protocol.ID
-	s  network.Stream // nil while no stream is open
+	host   *Host
+	link   *link
+	id     protocol.ID
+	stream network.Stream // nil while no stream is open
 }
 
 // send writes b to the member. If the existing stream has broken, send tries once more on a new stream. A
 // partly written frame on the old stream is discarded by the peer, so only frames that the peer had read completely can
 // arrive twice.
 func (o *outbound) send(ctx context.Context, b []byte) error {
-	o.move()
-	reused := o.s != nil
-	err := o.try(ctx, b)
+	o.closeIfReplaced()
+	reused := o.stream != nil
+	err := o.sendOnce(ctx, b)
 	if err != nil && reused && !errors.Is(err, os.ErrDeadlineExceeded) {
-		err = o.try(ctx, b)
+		err = o.sendOnce(ctx, b)
 	}
 	return err
 }
 
-// try writes b once. It first opens a stream if there is none, or if the stream's connection has been replaced, and
-// waits until that connection has capacity for b.
-func (o *outbound) try(ctx context.Context, b []byte) error {
-	for o.s == nil || !o.h.paths.AwaitCapacity(ctx, o.s.Conn(), len(b)) {
-		o.move()
-		if o.s != nil {
+// sendOnce writes b once. It first opens a stream if there is none, or if the stream's connection has been replaced,
+// and waits until that connection has capacity for b.
+func (o *outbound) sendOnce(ctx context.Context, b []byte) error {
+	for o.stream == nil || !o.host.paths.AwaitCapacity(ctx, o.stream.Conn(), len(b)) {
+		o.closeIfReplaced()
+		if o.stream != nil {
 			continue
 		}
 
 		start := time.Now()
 		err := o.open(ctx)
 		// Opening can time out on a slow link that still works. As in writeAll, keep trying while the member is up.
-		isWaiting := peers.IsTimeout(err) && time.Since(start) >= o.h.timing.write && o.l.isUp()
+		isWaiting := peers.IsTimeout(err) && time.Since(start) >= o.host.timing.write && o.link.isUp()
 		if err != nil && !isWaiting {
 			return err
 		}
@@ -165,8 +165,8 @@ func (o *outbound) try(ctx context.Context, b []byte) error {
 // time, and a reset would discard bytes that have already been transferred. So the write is given up only if the member
 // is down, which the heartbeats decide, or if there is a better connection.
 func (o *outbound) writeAll(ctx context.Context, b []byte) error {
-	s := o.s
-	interval := o.h.timeout(o.l, o.h.timing.write)
+	s := o.stream
+	interval := o.host.timeout(o.link, o.host.timing.write)
 	if err := s.SetWriteDeadline(time.Time{}); err != nil {
 		return err
 	}
@@ -175,7 +175,7 @@ func (o *outbound) writeAll(ctx context.Context, b []byte) error {
 	// A deadline cannot serve as this timer, because a stream is broken once its first write has timed out.
 	watcher := time.AfterFunc(interval, func() {
 		defer close(watched)
-		for o.l.isUp() && ctx.Err() == nil && !o.h.paths.Replaced(s.Conn()) {
+		for o.link.isUp() && ctx.Err() == nil && !o.host.paths.Replaced(s.Conn()) {
 			select {
 			case <-done:
 				return
@@ -197,34 +197,34 @@ func (o *outbound) writeAll(ctx context.Context, b []byte) error {
 // write, or in the heartbeat's read.
 func (o *outbound) open(ctx context.Context) error {
 	ctx = network.WithAllowLimitedConn(network.WithNoDial(ctx, "the supervisor dials"), "frostfed")
-	ctx, cancel := context.WithTimeout(ctx, o.h.timeout(o.l, o.h.timing.write))
+	ctx, cancel := context.WithTimeout(ctx, o.host.timeout(o.link, o.host.timing.write))
 	defer cancel()
-	s, err := o.h.host.NewStream(ctx, o.l.id, o.id)
+	s, err := o.host.host.NewStream(ctx, o.link.id, o.id)
 	if err != nil {
 		return fmt.Errorf("open %s: %w", o.id, err)
 	}
-	o.s = s
+	o.stream = s
 	return nil
 }
 
-// move closes a stream on a relayed connection once a direct connection or a newer circuit exists. The bytes that were
-// already written are still delivered.
-func (o *outbound) move() {
-	if o.s != nil && o.h.paths.Replaced(o.s.Conn()) {
-		o.s.Close()
-		o.s = nil
+// closeIfReplaced closes a stream on a relayed connection once a direct connection or a newer circuit exists. The bytes
+// that were already written are still delivered.
+func (o *outbound) closeIfReplaced() {
+	if o.stream != nil && o.host.paths.Replaced(o.stream.Conn()) {
+		o.stream.Close()
+		o.stream = nil
 	}
 }
 
 func (o *outbound) reset() {
-	if o.s != nil {
-		o.s.Reset()
-		o.s = nil
+	if o.stream != nil {
+		o.stream.Reset()
+		o.stream = nil
 	}
 }
 
-// refused reports whether the peer has reset a stream because it does not list this node as a member.
-func refused(err error) bool {
+// isGatedReset reports whether the peer has reset a stream because it does not list this node as a member.
+func isGatedReset(err error) bool {
 	var reset *network.StreamError
 	return errors.As(err, &reset) && reset.Remote && reset.ErrorCode == network.StreamGated
 }
@@ -256,7 +256,7 @@ func (h *Host) flush(ctx context.Context, l *link) {
 	for l.isWriting() {
 		select {
 		case <-ticker.C:
-		case <-h.running.Done(): // the writers have stopped
+		case <-h.runCtx.Done(): // the writers have stopped
 			return
 		case <-ctx.Done():
 			return

@@ -26,16 +26,16 @@ const (
 	maxAnswer          = 256 << 10 // bytes
 	maxAnswerPeers     = 21        // closest peers: a bucket of 20, and the requested peer
 	maxAnswerProviders = 64
-	maxFound           = 8   // addresses that are kept for each peer
-	maxClaimed         = 64  // more addresses for one peer count as a bad answer
+	maxAddrsPerPeer    = 8   // addresses that are kept for each peer
+	maxClaimedAddrs    = 64  // more addresses for one peer count as a bad answer
 	maxAddr            = 320 // bytes of an address
 	maxAddrParts       = 12  // components of an address; each needs far more memory than its encoding
 )
 
-// hints filters addresses from untrusted peers. Unless local is set, it drops private and loopback addresses, with
+// addrFilter filters addresses from untrusted peers. Unless local is set, it drops private and loopback addresses, with
 // which a peer could make this node dial machines in its own network. It also drops DNS names, which could resolve to
 // such addresses.
-type hints struct {
+type addrFilter struct {
 	local bool
 
 	// canDial, unless it is nil, drops addresses without a transport. IPFS nodes list so many of those that they
@@ -43,14 +43,14 @@ type hints struct {
 	canDial func(ma.Multiaddr) bool
 }
 
-func (h hints) good(a ma.Multiaddr) bool {
+func (f addrFilter) accepts(a ma.Multiaddr) bool {
 	if len(a) > maxAddrParts || len(a.Bytes()) > maxAddr {
 		return false
 	}
-	if h.canDial != nil && !h.canDial(a) {
+	if f.canDial != nil && !f.canDial(a) {
 		return false
 	}
-	if h.local {
+	if f.local {
 		return true
 	}
 
@@ -58,10 +58,10 @@ func (h hints) good(a ma.Multiaddr) bool {
 	return isIP && manet.IsPublicAddr(a)
 }
 
-// filter returns the first maxFound good addresses.
-func (h hints) filter(in []ma.Multiaddr) []ma.Multiaddr {
-	out := ma.FilterAddrs(in, h.good)
-	return slices.Clone(out[:min(len(out), maxFound)]) // A stored result must not keep the other addresses in memory.
+// apply returns the first maxAddrsPerPeer good addresses.
+func (f addrFilter) apply(in []ma.Multiaddr) []ma.Multiaddr {
+	out := ma.FilterAddrs(in, f.accepts)
+	return slices.Clone(out[:min(len(out), maxAddrsPerPeer)]) // a copy, so that the other addresses can be freed
 }
 
 // requestSender sends each DHT request on its own stream, and bounds and filters the answer. libp2p's own sender would
@@ -69,9 +69,9 @@ func (h hints) filter(in []ma.Multiaddr) []ma.Multiaddr {
 type requestSender struct {
 	host       host.Host
 	protos     []protocol.ID
-	hints      hints
+	filter     addrFilter
 	anyKey     bool          // peers need not have Ed25519 keys
-	limit      time.Duration // time-out of one request
+	timeout    time.Duration // time-out of one request
 	badAnswers func()        // counts answers that exceed a bound
 
 	checks sync.Map // the checks that are in flight: peer.ID to *serverCheck
@@ -165,7 +165,7 @@ func (s *requestSender) OnDisconnect(context.Context, peer.ID) {}
 
 // exchange sends m on a new stream. Unless answer is nil, it then reads the unfiltered answer into it.
 func (s *requestSender) exchange(ctx context.Context, to peer.ID, m, answer *kadpb.Message) error {
-	ctx, cancel := context.WithTimeout(ctx, s.limit)
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	stream, err := s.host.NewStream(ctx, to, s.protos...)
 	if err != nil {
@@ -222,7 +222,7 @@ func (s *requestSender) check(m, answer *kadpb.Message) error {
 // maxPeerID is the length in bytes of the longest peer ID, which holds a key of 42 bytes.
 const maxPeerID = 44
 
-func (s *requestSender) isPeer(raw []byte) bool {
+func (s *requestSender) isValidPeerID(raw []byte) bool {
 	id, err := peer.IDFromBytes(raw)
 	return err == nil && len(raw) <= maxPeerID && (s.anyKey || peers.IsEd25519(id))
 }
@@ -231,15 +231,15 @@ func (s *requestSender) isPeer(raw []byte) bool {
 func (s *requestSender) clean(in []*kadpb.Message_Peer) []*kadpb.Message_Peer {
 	var out []*kadpb.Message_Peer
 	for _, p := range in {
-		if p == nil || !s.isPeer(p.Id) {
+		if p == nil || !s.isValidPeerID(p.Id) {
 			s.badAnswers()
 			continue
 		}
-		if len(p.Addrs) > maxClaimed {
+		if len(p.Addrs) > maxClaimedAddrs {
 			s.badAnswers()
 		}
 
-		addrs := s.hints.filter(p.Addresses())
+		addrs := s.filter.apply(p.Addresses())
 		p.Addrs = nil
 		for _, addr := range addrs {
 			p.Addrs = append(p.Addrs, addr.Bytes())

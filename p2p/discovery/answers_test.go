@@ -41,7 +41,7 @@ func TestConcurrentChecksOfAServerShareAnAnswer(t *testing.T) {
 		})
 		must.Do(t, alice.Connect(t.Context(), *host.InfoFromHost(bob)))
 
-		sender := &requestSender{host: alice, protos: []protocol.ID{Protocol}, limit: time.Second}
+		sender := &requestSender{host: alice, protos: []protocol.ID{Protocol}, timeout: time.Second}
 		check := kadpb.NewMessage(kadpb.Message_FIND_NODE, []byte(bob.ID()), 0)
 		sendTen := func(m *kadpb.Message) int64 {
 			var wg sync.WaitGroup
@@ -101,7 +101,7 @@ func TestAnswersAreChecked(t *testing.T) {
 	}{
 		"honest":                 {answer: answerWith(one(good)), addrs: 1},
 		"private addresses":      {answer: answerWith(one(bad, good)), addrs: 1},
-		"thousands of addresses": {answer: answerWith(one(many...)), isBad: true, addrs: maxFound},
+		"thousands of addresses": {answer: answerWith(one(many...)), isBad: true, addrs: maxAddrsPerPeer},
 		"garbage addresses":      {answer: answerWith(one([]byte("garbage"), nil)), addrs: 0},
 		"no peer ID": {
 			answer: answerWith(&kadpb.Message_Peer{Id: []byte("nobody")}, &kadpb.Message_Peer{}, one(good)),
@@ -173,11 +173,11 @@ func TestHints(t *testing.T) {
 		}
 	}
 
-	if got := (hints{}).filter(slices.Clone(all)); !slices.EqualFunc(got, public, ma.Multiaddr.Equal) {
+	if got := (addrFilter{}).apply(slices.Clone(all)); !slices.EqualFunc(got, public, ma.Multiaddr.Equal) {
 		t.Errorf("the filter kept %v, want %v", got, public)
 	}
-	if got := (hints{local: true}).filter(slices.Clone(all)); len(got) != maxFound {
-		t.Errorf("the local filter kept %d addresses, want %d", len(got), maxFound)
+	if got := (addrFilter{local: true}).apply(slices.Clone(all)); len(got) != maxAddrsPerPeer {
+		t.Errorf("the local filter kept %d addresses, want %d", len(got), maxAddrsPerPeer)
 	}
 }
 
@@ -190,9 +190,9 @@ func TestLongAddresses(t *testing.T) {
 		"/ip4/51.15.1.2/tcp/1/sni/" + strings.Repeat("a", 1000): false,
 	}
 
-	for _, h := range []hints{{local: true}, {}} {
+	for _, h := range []addrFilter{{local: true}, {}} {
 		for addr, want := range isGood {
-			if got := h.good(ma.StringCast(addr)); got != want {
+			if got := h.accepts(ma.StringCast(addr)); got != want {
 				t.Errorf("%+v accepts %.40s: %v, want %v", h, addr, got, want)
 			}
 		}

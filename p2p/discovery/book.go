@@ -38,34 +38,33 @@ const (
 	// all seed nodes are gone.
 	maxServers = 16
 
-	cameFrom = "from:" // prefix of the Store line with the subnet from which a member connected
+	inboundSubnetPrefix = "from:" // prefix of the Store line with the subnet from which a member connected
 )
 
 // book is the address book. It exists because libp2p forgets a peer's addresses 15 minutes after the peer disconnects.
-// Apart from the configured addresses, it holds the addresses at which each member was last reached, those in its
-// newest address record, and the private addresses that it has gossiped. Addresses from DHT answers never enter the
-// book.
+// It keeps the addresses from each source apart, so that an update replaces only those of its own source. Addresses
+// from DHT answers never enter the book.
 type book struct {
-	mu       sync.Mutex
-	roster   map[peer.ID][]ma.Multiaddr // addresses from the last call of SetMembers
-	learned  map[peer.ID][]ma.Multiaddr // from identify; at most maxLearned each, best first
-	signed   map[peer.ID]addrRecord
-	gossiped map[peer.ID][]ma.Multiaddr
-	served   map[peer.ID][]ma.Multiaddr // non-member DHT servers; at most maxServers
-	came     map[peer.ID]netip.Prefix   // subnet of the last inbound connection; reveals a member's NAT
-	subnets  map[netip.Prefix]bool      // cache for IsKnownSubnet; nil when it must be rebuilt
+	mu            sync.Mutex
+	cardAddrs     map[peer.ID][]ma.Multiaddr // addresses from the last call of SetMembers
+	learned       map[peer.ID][]ma.Multiaddr // from identify; at most maxLearned each, best first
+	signed        map[peer.ID]addrRecord     // the newest address record of each member
+	gossiped      map[peer.ID][]ma.Multiaddr // sent by the member itself; may be private
+	servers       map[peer.ID][]ma.Multiaddr // non-member DHT servers; at most maxServers
+	inboundSubnet map[peer.ID]netip.Prefix   // of the last inbound connection; reveals a member's NAT
+	subnets       map[netip.Prefix]bool      // cache for IsKnownSubnet; nil when it must be rebuilt
 
-	saving sync.Mutex // held during save, so that calls of Store.Save never overlap
+	saveMu sync.Mutex // held during save, so that calls of Store.Save never overlap
 }
 
 // openBook creates the address book, and fills it from the Store.
 func (f *Finder) openBook() error {
 	f.book = book{
-		learned:  make(map[peer.ID][]ma.Multiaddr),
-		signed:   make(map[peer.ID]addrRecord),
-		gossiped: make(map[peer.ID][]ma.Multiaddr),
-		served:   make(map[peer.ID][]ma.Multiaddr),
-		came:     make(map[peer.ID]netip.Prefix),
+		learned:       make(map[peer.ID][]ma.Multiaddr),
+		signed:        make(map[peer.ID]addrRecord),
+		gossiped:      make(map[peer.ID][]ma.Multiaddr),
+		servers:       make(map[peer.ID][]ma.Multiaddr),
+		inboundSubnet: make(map[peer.ID]netip.Prefix),
 	}
 	if f.cfg.Store == nil {
 		return nil
@@ -93,9 +92,9 @@ func (f *Finder) load(id peer.ID, lines []string) {
 	for _, line := range lines {
 		if strings.HasPrefix(line, "/") {
 			list = append(list, line)
-		} else if from, ok := strings.CutPrefix(line, cameFrom); ok && f.remembers(id) {
-			b.came[id], _ = netip.ParsePrefix(from) // a damaged line gives the zero prefix
-		} else if record, err := f.readRecord(line); err == nil && record.of == id && f.cfg.IsMember(id) {
+		} else if from, ok := strings.CutPrefix(line, inboundSubnetPrefix); ok && f.remembers(id) {
+			b.inboundSubnet[id], _ = netip.ParsePrefix(from) // a damaged line gives the zero prefix
+		} else if record, err := f.readRecord(line); err == nil && record.owner == id && f.cfg.IsMember(id) {
 			b.signed[id] = record
 		}
 	}
@@ -109,8 +108,8 @@ func (f *Finder) load(id peer.ID, lines []string) {
 	switch {
 	case f.remembers(id):
 		b.learned[id] = addrs
-	case len(b.served) < maxServers && (f.cfg.Public || peers.IsEd25519(id)) && id != f.cfg.Self:
-		b.served[id] = addrs
+	case len(b.servers) < maxServers && (f.cfg.Public || peers.IsEd25519(id)) && id != f.cfg.Self:
+		b.servers[id] = addrs
 	}
 }
 
@@ -126,7 +125,7 @@ func (f *Finder) watchAddrs(ctx context.Context) error {
 		for {
 			select {
 			case e := <-sub.Out():
-				f.identified(e.(event.EvtPeerIdentificationCompleted))
+				f.handleIdentify(e.(event.EvtPeerIdentificationCompleted))
 			case <-ctx.Done():
 				return
 			}
@@ -139,7 +138,7 @@ func (f *Finder) watchAddrs(ctx context.Context) error {
 func (f *Finder) SetMembers(cards map[peer.ID][]ma.Multiaddr) {
 	f.book.mu.Lock()
 	defer f.book.mu.Unlock()
-	f.book.roster = cards
+	f.book.cardAddrs = cards
 	f.book.subnets = nil
 }
 
@@ -148,8 +147,8 @@ func (f *Finder) Addrs(id peer.ID) []ma.Multiaddr {
 	b := &f.book
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return ma.Unique(slices.Concat(b.learned[id], b.signed[id].addrs, b.gossiped[id], f.cfg.Known[id], b.roster[id],
-		b.served[id]))
+	return ma.Unique(slices.Concat(b.learned[id], b.signed[id].addrs, b.gossiped[id], f.cfg.Known[id], b.cardAddrs[id],
+		b.servers[id]))
 }
 
 // Relays returns the relays in a member's newest address record, each once.
@@ -173,7 +172,7 @@ func (f *Finder) IsTrustedAddr(id peer.ID, a ma.Multiaddr) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	given := slices.Concat(f.cfg.Known[id], b.roster[id])
+	given := slices.Concat(f.cfg.Known[id], b.cardAddrs[id])
 	if slices.ContainsFunc(given, isDNSName) {
 		return true // a may be the result of resolving that name
 	}
@@ -194,8 +193,8 @@ func isDNSName(a ma.Multiaddr) bool {
 // NamesRelay reports whether the operator or a member has given a circuit address that leads through a relay at a.
 func (f *Finder) NamesRelay(relay peer.ID, a ma.Multiaddr) bool {
 	leadsThrough := func(circuit ma.Multiaddr) bool {
-		by, _ := peers.RelayOf(circuit)
-		return by == relay && len(circuit) > len(a) && circuit[:len(a)].Equal(a)
+		via, _ := peers.RelayOf(circuit)
+		return via == relay && len(circuit) > len(a) && circuit[:len(a)].Equal(a)
 	}
 	return slices.ContainsFunc(slices.Concat(f.cfg.Members(), f.cfg.Guests), func(id peer.ID) bool {
 		return slices.ContainsFunc(f.Addrs(id), leadsThrough)
@@ -225,7 +224,7 @@ func (b *book) collectSubnets(configured map[peer.ID][]ma.Multiaddr) map[netip.P
 		}
 	}
 
-	for _, known := range []map[peer.ID][]ma.Multiaddr{configured, b.roster, b.learned, b.gossiped} {
+	for _, known := range []map[peer.ID][]ma.Multiaddr{configured, b.cardAddrs, b.learned, b.gossiped} {
 		for _, addrs := range known {
 			add(addrs)
 		}
@@ -233,7 +232,7 @@ func (b *book) collectSubnets(configured map[peer.ID][]ma.Multiaddr) map[netip.P
 	for _, record := range b.signed {
 		add(record.addrs)
 	}
-	for _, from := range b.came {
+	for _, from := range b.inboundSubnet {
 		subnets[from] = true
 	}
 
@@ -247,15 +246,15 @@ func (f *Finder) servers() []peer.AddrInfo {
 	defer f.book.mu.Unlock()
 
 	var out []peer.AddrInfo
-	for id, addrs := range f.book.served {
+	for id, addrs := range f.book.servers {
 		out = append(out, peer.AddrInfo{ID: id, Addrs: addrs})
 	}
 	return out
 }
 
-// identified records a peer's addresses after identify. The dialed address comes first, because it is known to work.
-// The listen addresses that the peer reports follow.
-func (f *Finder) identified(e event.EvtPeerIdentificationCompleted) {
+// handleIdentify records a peer's addresses after identify. The dialed address comes first, because it is known to
+// work. The listen addresses that the peer reports follow.
+func (f *Finder) handleIdentify(e event.EvtPeerIdentificationCompleted) {
 	if _, ok := peers.RelayOf(e.Conn.RemoteMultiaddr()); ok {
 		return
 	}
@@ -265,8 +264,8 @@ func (f *Finder) identified(e event.EvtPeerIdentificationCompleted) {
 	}
 
 	addrs := ma.FilterAddrs(ma.Unique(slices.Clone(e.ListenAddrs)), func(a ma.Multiaddr) bool {
-		by, circuit := peers.RelayOf(a)
-		return !circuit || by != "" // a circuit address without a relay ID cannot be dialed
+		via, circuit := peers.RelayOf(a)
+		return !circuit || via != "" // a circuit address without a relay ID cannot be dialed
 	})
 	if e.Conn.Stat().Direction == network.DirOutbound {
 		dialed := e.Conn.RemoteMultiaddr()
@@ -279,9 +278,9 @@ func (f *Finder) identified(e event.EvtPeerIdentificationCompleted) {
 	b.mu.Lock()
 	same := slices.EqualFunc(addrs, b.learned[e.Peer], ma.Multiaddr.Equal)
 	from := peers.Customer(e.Conn.RemoteMultiaddr())
-	moved := e.Conn.Stat().Direction == network.DirInbound && from != b.came[e.Peer]
+	moved := e.Conn.Stat().Direction == network.DirInbound && from != b.inboundSubnet[e.Peer]
 	if moved {
-		b.came[e.Peer] = from
+		b.inboundSubnet[e.Peer] = from
 	}
 	b.learned[e.Peer] = addrs
 	b.subnets = nil
@@ -302,26 +301,26 @@ func (f *Finder) rememberServer(e event.EvtPeerIdentificationCompleted) {
 
 	b := &f.book
 	b.mu.Lock()
-	var gone peer.ID // the server that makes room, if any
-	_, known := b.served[e.Peer]
-	if !known && len(b.served) >= maxServers {
-		for id := range b.served {
+	var evicted peer.ID // the server that makes room, if any
+	_, known := b.servers[e.Peer]
+	if !known && len(b.servers) >= maxServers {
+		for id := range b.servers {
 			if !f.paths.Connected(id) {
-				gone = id
+				evicted = id
 			}
 		}
 	}
 
-	keep := known || len(b.served) < maxServers || gone != ""
-	same := slices.EqualFunc(addrs, b.served[e.Peer], ma.Multiaddr.Equal)
+	keep := known || len(b.servers) < maxServers || evicted != ""
+	same := slices.EqualFunc(addrs, b.servers[e.Peer], ma.Multiaddr.Equal)
 	if keep {
-		delete(b.served, gone)
-		b.served[e.Peer] = addrs
+		delete(b.servers, evicted)
+		b.servers[e.Peer] = addrs
 	}
 	b.mu.Unlock()
 
-	if gone != "" {
-		f.save(gone)
+	if evicted != "" {
+		f.save(evicted)
 	}
 	if keep && !same {
 		f.save(e.Peer)
@@ -341,15 +340,15 @@ func (b *book) setGossiped(id peer.ID, addrs []ma.Multiaddr) {
 func (f *Finder) storeIfNewer(record addrRecord) bool {
 	b := &f.book
 	b.mu.Lock()
-	isNewer := record.issued > b.signed[record.of].issued
+	isNewer := record.issued > b.signed[record.owner].issued
 	if isNewer {
-		b.signed[record.of] = record
+		b.signed[record.owner] = record
 		b.subnets = nil
 	}
 	b.mu.Unlock()
 
 	if isNewer {
-		f.save(record.of)
+		f.save(record.owner)
 	}
 	return isNewer
 }
@@ -360,13 +359,13 @@ func (f *Finder) save(id peer.ID) {
 		return
 	}
 	b := &f.book
-	b.saving.Lock()
-	defer b.saving.Unlock()
+	b.saveMu.Lock()
+	defer b.saveMu.Unlock()
 
 	b.mu.Lock()
-	lines := xslices.Map(slices.Concat(b.learned[id], b.served[id]), ma.Multiaddr.String)
-	if from := b.came[id]; from.IsValid() {
-		lines = append(lines, cameFrom+from.String())
+	lines := xslices.Map(slices.Concat(b.learned[id], b.servers[id]), ma.Multiaddr.String)
+	if from := b.inboundSubnet[id]; from.IsValid() {
+		lines = append(lines, inboundSubnetPrefix+from.String())
 	}
 	if record, ok := b.signed[id]; ok {
 		lines = append(lines, record.text)

@@ -40,7 +40,7 @@ const (
 
 // startDHT starts the DHT, which runs until Close.
 func (f *Finder) startDHT() error {
-	local := hints{local: f.cfg.Local}
+	local := addrFilter{local: f.cfg.Local}
 	mode := dht.ModeAuto // serve the DHT once this node is publicly reachable
 	switch {
 	case f.cfg.Client || f.cfg.Public:
@@ -61,7 +61,7 @@ func (f *Finder) startDHT() error {
 		}
 		requests.serve(s)
 	}
-	node := dhtHost{Host: f.host, limit: f.cfg.Timing.Query, serve: serve}
+	node := dhtHost{Host: f.host, timeout: f.cfg.Timing.Query, serve: serve}
 
 	filter := local
 	if f.cfg.Public {
@@ -71,9 +71,9 @@ func (f *Finder) startDHT() error {
 		return &requestSender{
 			host:       node,
 			protos:     protos,
-			hints:      filter,
+			filter:     filter,
 			anyKey:     f.cfg.Public,
-			limit:      f.cfg.Timing.Query,
+			timeout:    f.cfg.Timing.Query,
 			badAnswers: f.cfg.Metrics.BadAnswers.Inc,
 		}
 	}
@@ -91,14 +91,14 @@ func (f *Finder) startDHT() error {
 		dht.Mode(mode),
 		dht.DisableValues(), // only provider records are needed
 		dht.RoutingTableRefreshPeriod(refreshPeriod),
-		dht.AddressFilter(local.filter),
-		dht.BootstrapPeersFunc(f.entries),
+		dht.AddressFilter(local.apply),
+		dht.BootstrapPeersFunc(f.bootstrapPeers),
 		dht.WithCustomMessageSender(newSender),
 	}
 	if !f.cfg.Local {
-		// One network (an IPv4 /16, or an IPv6 autonomous system) may have at most 4 entries in each bucket of the
-		// routing table, and 16 in all.
-		filter := namesAsOneNetwork{dht.NewRTPeerDiversityFilter(f.host, 4, 16)}
+		// Limit the entries that one network (an IPv4 /16, or an IPv6 autonomous system) has in the routing table.
+		const maxPerBucket, maxPerTable = 4, 16
+		filter := namesAsOneNetwork{dht.NewRTPeerDiversityFilter(f.host, maxPerBucket, maxPerTable)}
 		opts = append(opts, dht.RoutingTablePeerDiversityFilter(filter))
 	}
 	f.dht, err = dht.New(node, opts...)
@@ -110,13 +110,13 @@ func (f *Finder) startDHT() error {
 		records: f.records,
 		addrs:   f.host.Peerstore(),
 		nearest: f.dht.RoutingTable().NearestPeers,
-		allow:   f.newLimit(),
+		allow:   f.newRequestLimiter(),
 	}
 	return nil
 }
 
-// newLimit returns a function that reports whether one more request on a connection is within RequestRate.
-func (f *Finder) newLimit() func(network.Conn) bool {
+// newRequestLimiter returns a function that reports whether one more request on a connection is within RequestRate.
+func (f *Finder) newRequestLimiter() func(network.Conn) bool {
 	perAddress := rate.Limit{RPS: RequestRate, Burst: requestBurst}
 	members := &rate.Limiter{SubnetRateLimiter: peers.Rate(perAddress)}
 	nonMembers := &rate.Limiter{SubnetRateLimiter: peers.Rate(perAddress)}
@@ -139,10 +139,10 @@ func (f *Finder) newLimit() func(network.Conn) bool {
 // Serves reports whether a peer is in the DHT's routing table.
 func (f *Finder) Serves(id peer.ID) bool { return f.dht.RoutingTable().Find(id) != "" }
 
-// entries returns the bootstrap peers of the DHT: the servers used before, and then the seed nodes. While its routing
-// table is empty, the DHT calls entries every 2 minutes. That is too slow at startup, so reenter retries sooner.
-func (f *Finder) entries() []peer.AddrInfo {
-	if !f.entering.Load() {
+// bootstrapPeers returns the servers used before, and then the seed nodes. While its routing table is empty, the DHT
+// calls it every 2 minutes. That is too slow at startup, so keepBootstrapped retries sooner.
+func (f *Finder) bootstrapPeers() []peer.AddrInfo {
+	if !f.entered.Load() {
 		return nil
 	}
 
@@ -155,9 +155,9 @@ func (f *Finder) entries() []peer.AddrInfo {
 	return out
 }
 
-// reenter runs until ctx ends. While the routing table is empty, it dials the servers used before and bootstraps the
-// DHT again, with back-off.
-func (f *Finder) reenter(ctx context.Context) {
+// keepBootstrapped runs until ctx ends. While the routing table is empty, it dials the servers used before and
+// bootstraps the DHT again, with back-off.
+func (f *Finder) keepBootstrapped(ctx context.Context) {
 	for failures := 0; ; failures++ {
 		if f.dht.RoutingTable().Size() > 0 {
 			failures = 0
@@ -196,18 +196,18 @@ func (f *Finder) Lookup(ctx context.Context, id peer.ID) ([]ma.Multiaddr, error)
 	ctx, cancel := context.WithTimeout(ctx, f.cfg.Timing.Lookup)
 	defer cancel()
 
-	var met []ma.Multiaddr
+	var announced []ma.Multiaddr
 	var wg sync.WaitGroup
 	if f.cfg.Federation != [32]byte{} {
-		wg.Go(func() { met = f.atMeetingPoint(ctx, id) })
+		wg.Go(func() { announced = f.atMeetingPoint(ctx, id) })
 	}
 	info, err := f.dht.FindPeer(ctx, id)
 	wg.Wait()
 
-	found := ma.Unique(append(met, info.Addrs...))
+	found := ma.Unique(append(announced, info.Addrs...))
 	f.cfg.Metrics.Lookups.WithLabelValues(outcome(len(found) > 0)).Observe(time.Since(start).Seconds())
 	if len(found) > 0 {
-		return found[:min(len(found), 2*maxFound)], nil
+		return found[:min(len(found), 2*maxAddrsPerPeer)], nil // room for the results of both searches
 	}
 	return nil, err
 }
@@ -219,20 +219,20 @@ func (f *Finder) atMeetingPoint(ctx context.Context, id peer.ID) []ma.Multiaddr 
 		return f.atMemberKey(ctx, id)
 	}
 	select {
-	case f.meeting <- struct{}{}:
-		defer func() { <-f.meeting }()
+	case f.meetingLock <- struct{}{}:
+		defer func() { <-f.meetingLock }()
 	case <-ctx.Done():
 		return nil
 	}
 
-	if time.Since(f.metAt) > f.cfg.Timing.Meeting {
-		f.met = make(map[peer.ID][]ma.Multiaddr)
-		f.metAt = time.Now()
-		for _, seen := range f.meet(ctx, meetingPoint(f.cfg.Federation)) {
+	if time.Since(f.meetingSearchedAt) > f.cfg.Timing.Meeting {
+		f.meetingAddrs = make(map[peer.ID][]ma.Multiaddr)
+		f.meetingSearchedAt = time.Now()
+		for _, seen := range f.findProviders(ctx, meetingPoint(f.cfg.Federation)) {
 			if f.cfg.IsMember(seen.id) {
-				f.met[seen.id] = seen.best()
+				f.meetingAddrs[seen.id] = seen.best()
 			}
 		}
 	}
-	return slices.Clone(f.met[id])
+	return slices.Clone(f.meetingAddrs[id])
 }

@@ -91,7 +91,7 @@ type Timing struct {
 	Resolve   time.Duration // time-out for resolving the DNS name of a seed node
 	Lookup    time.Duration // time-out of one search in the DHT
 	Query     time.Duration // time-out for connecting to a DHT server, or for its answer
-	Settled   time.Duration // a search ends this long after twice the time of its first answer
+	Settled   time.Duration // if the first answer takes d, the search ends after 2d + Settled
 	Searches  time.Duration // pause after a search that found no peer
 	Meeting   time.Duration // how long the provider records of the federation are cached
 	Advertise time.Duration // time-out of one announcement in the DHT
@@ -128,12 +128,12 @@ type Finder struct {
 	messenger *kadpb.ProtocolMessenger
 	records   *records
 
-	entering atomic.Bool   // Enter was called
-	lookups  chan struct{} // a semaphore of size maxLookups
+	entered atomic.Bool   // Enter was called
+	lookups chan struct{} // a semaphore of size maxLookups
 
-	meeting chan struct{}              // a lock for met and metAt; it is held during a search
-	met     map[peer.ID][]ma.Multiaddr // addresses of members from the last search at the meeting point
-	metAt   time.Time                  // time of that search
+	meetingLock       chan struct{}              // guards the next two fields; it is held during a search
+	meetingAddrs      map[peer.ID][]ma.Multiaddr // addresses of members from the last search at the meeting point
+	meetingSearchedAt time.Time                  // time of that search
 }
 
 // New returns a Finder that knows the configured and stored addresses. It does not use the network.
@@ -143,7 +143,7 @@ func New(cfg Config) (*Finder, error) {
 		started:     time.Now(),
 		gossipState: newGossipState(),
 		lookups:     make(chan struct{}, maxLookups),
-		meeting:     make(chan struct{}, 1),
+		meetingLock: make(chan struct{}, 1),
 	}
 
 	seeds, err := parseSeeds(cfg.Seeds)
@@ -183,15 +183,15 @@ func (f *Finder) Serve(ctx context.Context, h host.Host, paths *reach.Manager) e
 // Enter dials the seed nodes, joins the DHT and announces this node. It must be called after the host listens.
 // If it were called earlier, peers would observe this node at an ephemeral port that cannot be dialed.
 func (f *Finder) Enter(ctx context.Context) error {
-	f.entering.Store(true)
+	f.entered.Store(true)
 	if f.cfg.AddrRecords != nil {
 		if err := f.startGossip(ctx); err != nil {
 			return fmt.Errorf("watch own addresses: %w", err)
 		}
 	}
 
-	f.cfg.Go(func() { _ = f.dht.Bootstrap(ctx) }) // reenter retries while the routing table is empty
-	f.cfg.Go(func() { f.reenter(ctx) })
+	f.cfg.Go(func() { _ = f.dht.Bootstrap(ctx) }) // keepBootstrapped retries after a failure
+	f.cfg.Go(func() { f.keepBootstrapped(ctx) })
 	for _, s := range f.seeds {
 		f.cfg.Go(func() { f.keepConnected(ctx, s) })
 	}

@@ -59,11 +59,11 @@ type Hint struct {
 // askSeed returns a seed node's record under the key of a fingerprint. It returns false if the seed node has none, or
 // does not answer.
 func (f *Finder) askSeed(ctx context.Context, seed peer.ID, key cid.Cid) (*peer.AddrInfo, bool) {
-	named, _, err := f.messenger.GetProviders(ctx, seed, key.Hash())
-	if err != nil || len(named) == 0 {
+	providers, _, err := f.messenger.GetProviders(ctx, seed, key.Hash())
+	if err != nil || len(providers) == 0 {
 		return nil, false
 	}
-	return named[0], true // A correct server has at most one record under this key.
+	return providers[0], true // A correct server has at most one record under this key.
 }
 
 // Locate searches once for the peer that has fingerprint fp and has set Config.Findable. It yields the answer of each
@@ -94,13 +94,13 @@ func (f *Finder) Locate(ctx context.Context, fp protocols.Fingerprint) iter.Seq[
 			}
 		}
 
-		searches := []func(context.Context, cid.Cid) []*sighting{f.meet}
+		searches := []func(context.Context, cid.Cid) []*sighting{f.findProviders}
 		if f.cfg.Public { // the second search happens only if the caller has no use for the result of the first
-			searches = append(searches, f.meetPatiently)
+			searches = append(searches, f.findAllProviders)
 		}
-		for _, meet := range searches {
-			search, cancel := context.WithTimeout(ctx, f.cfg.Timing.Lookup)
-			sightings := meet(search, key)
+		for _, search := range searches {
+			searchCtx, cancel := context.WithTimeout(ctx, f.cfg.Timing.Lookup)
+			sightings := search(searchCtx, key)
 			cancel()
 			if len(sightings) == 0 {
 				return

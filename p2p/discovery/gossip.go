@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -36,7 +37,8 @@ const (
 	maxRecordText = 4 << 10
 	maxAbsent     = 1024
 
-	// A tag is the end of a peer ID. If two members share a tag, that costs only a needless introduction.
+	// A tag abbreviates a member as the last tagSize bytes of its peer ID. If two members share a tag, that costs only
+	// a needless introduction.
 	tagSize = 4
 
 	// recordBurst is the number of address records that one member can make this node verify at once: two for every
@@ -62,7 +64,7 @@ type AddrRecords interface {
 // An addrRecord is an address record whose signature has been verified.
 type addrRecord struct {
 	text   string         // the signed record, as members pass it on
-	of     peer.ID        // the owner
+	owner  peer.ID        // the peer that has signed it
 	issued uint64         // in Unix seconds
 	addrs  []ma.Multiaddr // at most maxLearned
 }
@@ -80,7 +82,7 @@ func (f *Finder) readRecord(text string) (addrRecord, error) {
 	}
 
 	// An address that this version cannot parse is skipped, and the other addresses are kept.
-	record := addrRecord{text: text, of: peer.ID(id), issued: issued}
+	record := addrRecord{text: text, owner: peer.ID(id), issued: issued}
 	for _, s := range list[:min(len(list), maxLearned)] {
 		if a, err := ma.NewMultiaddr(s); err == nil {
 			record.addrs = append(record.addrs, a)
@@ -93,29 +95,29 @@ func (f *Finder) readRecord(text string) (addrRecord, error) {
 type gossipState struct {
 	news chan struct{} // signals that there is something to gossip
 
-	mu     sync.Mutex
-	own    addrRecord                   // this node's newest address record; sign writes it
-	after  uint64                       // this node's next address record must be issued later than this
-	due    map[peer.ID]bool             // members that get Finder.Items in the next round
-	owed   map[peer.ID]map[peer.ID]bool // by receiver, the members whose address records it gets in the next round
-	absent map[peer.ID][]byte           // by member, the tags that it has last named, until takeAbsent removes them
-	limits map[peer.ID]limits
+	mu             sync.Mutex
+	own            addrRecord                   // this node's newest address record; see renewOwnRecord
+	after          uint64                       // this node's next address record must be issued later than this
+	refreshDue     map[peer.ID]bool             // members that get Finder.Items in the next round
+	pendingRecords map[peer.ID]map[peer.ID]bool // by receiver, whose address records it gets in the next round
+	absent         map[peer.ID][]byte           // by member, the tags of those that it cannot reach; see takeAbsent
+	limits         map[peer.ID]limits
 }
 
 // limits holds the rate limits of one member. They outlive its connections.
 type limits struct {
-	gossiped   *rate.Limiter // limits the address records that the member sends
+	received   *rate.Limiter // limits the address records that the member sends
 	renewed    *rate.Limiter // limits the member's own new address records that this node forwards
 	introduced *rate.Limiter // limits how often this node introduces the member to others
 }
 
 func newGossipState() gossipState {
 	return gossipState{
-		news:   make(chan struct{}, 1),
-		due:    make(map[peer.ID]bool),
-		owed:   make(map[peer.ID]map[peer.ID]bool),
-		absent: make(map[peer.ID][]byte),
-		limits: make(map[peer.ID]limits),
+		news:           make(chan struct{}, 1),
+		refreshDue:     make(map[peer.ID]bool),
+		pendingRecords: make(map[peer.ID]map[peer.ID]bool),
+		absent:         make(map[peer.ID][]byte),
+		limits:         make(map[peer.ID]limits),
 	}
 }
 
@@ -125,7 +127,7 @@ func (g *gossipState) limitsOf(id peer.ID) limits {
 	l, ok := g.limits[id]
 	if !ok {
 		l = limits{
-			gossiped:   rate.NewLimiter(1, recordBurst),
+			received:   rate.NewLimiter(1, recordBurst),
 			renewed:    rate.NewLimiter(rate.Every(time.Minute), forwardBurst),
 			introduced: rate.NewLimiter(rate.Every(time.Minute), forwardBurst),
 		}
@@ -151,18 +153,18 @@ func (f *Finder) startGossip(ctx context.Context) error {
 	f.cfg.Go(func() {
 		defer changed.Close()
 		// Addresses change in bursts, at startup and after a network change, so the gossip is delayed to batch them.
-		var soon <-chan time.Time
+		var nextRound <-chan time.Time
 		for {
 			select {
 			case <-changed.Out():
 				f.Refresh(f.cfg.Members()...)
 			case <-f.gossipState.news:
-				if soon == nil {
-					soon = time.After(f.cfg.Timing.Gossip)
+				if nextRound == nil {
+					nextRound = time.After(f.cfg.Timing.Gossip)
 				}
-			case <-soon:
-				soon = nil
-				f.sign()
+			case <-nextRound:
+				nextRound = nil
+				f.renewOwnRecord()
 				f.gossip()
 			case <-ctx.Done():
 				return
@@ -182,9 +184,9 @@ func (f *Finder) gossip() {
 	}
 
 	g.mu.Lock()
-	due, owed := g.due, g.owed
-	g.due = make(map[peer.ID]bool)
-	g.owed = make(map[peer.ID]map[peer.ID]bool)
+	due, owed := g.refreshDue, g.pendingRecords
+	g.refreshDue = make(map[peer.ID]bool)
+	g.pendingRecords = make(map[peer.ID]map[peer.ID]bool)
 	g.mu.Unlock()
 
 	for _, id := range f.cfg.Members() {
@@ -207,10 +209,10 @@ func (f *Finder) gossip() {
 func (g *gossipState) passOn(owner peer.ID, to ...peer.ID) {
 	g.mu.Lock()
 	for _, id := range to {
-		if g.owed[id] == nil {
-			g.owed[id] = make(map[peer.ID]bool)
+		if g.pendingRecords[id] == nil {
+			g.pendingRecords[id] = make(map[peer.ID]bool)
 		}
-		g.owed[id][owner] = true
+		g.pendingRecords[id][owner] = true
 	}
 	g.mu.Unlock()
 	g.wake()
@@ -224,8 +226,9 @@ func (g *gossipState) noteAbsent(member peer.ID, tags []byte) {
 	g.wake()
 }
 
-// takeAbsent removes and returns a member's list of absent members, or nil. A list above the member's limit waits for a
-// later round. Without the limit, one small item would draw 2n address records in each round.
+// takeAbsent removes and returns a member's list of absent members, or nil. If the member has exceeded its rate of
+// introductions, the list is kept for a later round. Without that limit, one small item could make this node send 2n
+// address records in each round.
 func (g *gossipState) takeAbsent(member peer.ID) []byte {
 	limit := g.limitsOf(member).introduced
 
@@ -267,9 +270,9 @@ func (b *book) recordOf(id peer.ID) addrRecord {
 	return b.signed[id]
 }
 
-// holds reports whether the book has this address record. Every member may pass on the same address record, and only
-// the first copy is worth verifying.
-func (b *book) holds(text string) bool {
+// hasRecord reports whether the book has this address record. Every member may pass on the same address record, and
+// only the first copy is worth verifying.
+func (b *book) hasRecord(text string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, record := range b.signed {
@@ -284,14 +287,14 @@ func (b *book) holds(text string) bool {
 func (f *Finder) Refresh(ids ...peer.ID) {
 	f.gossipState.mu.Lock()
 	for _, id := range ids {
-		f.gossipState.due[id] = true
+		f.gossipState.refreshDue[id] = true
 	}
 	f.gossipState.mu.Unlock()
 	f.gossipState.wake()
 }
 
-// sign issues a new address record if this node's publishable addresses have changed.
-func (f *Finder) sign() {
+// renewOwnRecord issues a new address record if this node's publishable addresses have changed.
+func (f *Finder) renewOwnRecord() {
 	var addrs []ma.Multiaddr
 	for _, a := range f.host.Addrs() {
 		if _, circuit := peers.RelayOf(a); f.cfg.Local || circuit || manet.IsPublicAddr(a) {
@@ -320,7 +323,7 @@ func (f *Finder) sign() {
 	}
 
 	g.mu.Lock()
-	g.own = addrRecord{text: text, of: f.cfg.Self, issued: issued, addrs: addrs}
+	g.own = addrRecord{text: text, owner: f.cfg.Self, issued: issued, addrs: addrs}
 	g.mu.Unlock()
 	f.Refresh(f.cfg.Members()...)
 }
@@ -378,7 +381,7 @@ func encodeAbsent(ids []peer.ID) []byte {
 func encodeAddrs(addrs []ma.Multiaddr) []byte {
 	item := []byte{itemAddrs}
 	for _, a := range addrs {
-		if b := a.Bytes(); len(b) < 256 {
+		if b := a.Bytes(); len(b) <= math.MaxUint8 { // the length must fit into one byte
 			item = append(item, byte(len(b)))
 			item = append(item, b...)
 		}
@@ -417,11 +420,11 @@ func (f *Finder) HandleItem(from peer.ID, item []byte) bool {
 func (f *Finder) handleRecord(from peer.ID, text string) bool {
 	count := func(outcome string) { f.cfg.Metrics.AddrRecords.WithLabelValues(outcome).Inc() }
 
-	if f.book.holds(text) {
+	if f.book.hasRecord(text) {
 		count("known")
 		return true
 	}
-	if !f.gossipState.limitsOf(from).gossiped.Allow() {
+	if !f.gossipState.limitsOf(from).received.Allow() {
 		count("limited")
 		return true
 	}
@@ -433,7 +436,7 @@ func (f *Finder) handleRecord(from peer.ID, text string) bool {
 		count("bad")
 		return len(text) <= maxRecordText
 	}
-	owner := record.of
+	owner := record.owner
 	if owner == f.cfg.Self {
 		f.gossipState.handleOwnRecord(record)
 	}
@@ -455,8 +458,10 @@ func (f *Finder) handleRecord(from peer.ID, text string) bool {
 	}
 	f.cfg.Found(owner)
 
-	// The owner has sent its record to all members that it does not name as absent. Passing it on to them would cost
-	// each of n starting members n² records. But an owner that has moved may not know yet which links it lost.
+	// A record that comes straight from its owner is normally not passed on, because the owner sends it to all
+	// connected members itself, and asks for introductions to the others. Passing it on would make each of n starting
+	// members send n² records. The exception is an owner whose addresses have changed, because it may not have noticed
+	// yet which connections it has lost.
 	hasMoved := before.text != "" && !slices.EqualFunc(before.addrs, record.addrs, ma.Multiaddr.Equal)
 	if from != owner || hasMoved {
 		f.gossipState.passOn(owner, f.cfg.Members()...)

@@ -39,23 +39,23 @@ type sighting struct {
 	addrs   map[string]int // number of servers that returned each address, by its binary form
 }
 
-// drawnAddrs is the number of addresses that sighting.best picks at random.
-const drawnAddrs = 2
+// randomAddrs is the number of addresses that sighting.best picks at random.
+const randomAddrs = 2
 
 // best returns the addresses that the most servers returned, so that one malicious server cannot hide a member. The
-// last drawnAddrs addresses are picked at random from the rest, so that even a majority of malicious servers cannot
+// last randomAddrs addresses are picked at random from the rest, so that even a majority of malicious servers cannot
 // hide the member in every search.
 func (s *sighting) best() []ma.Multiaddr {
 	addrs := slices.SortedFunc(maps.Keys(s.addrs), func(a, b string) int {
 		return cmp.Or(s.addrs[b]-s.addrs[a], cmp.Compare(a, b))
 	})
-	if len(addrs) > maxFound {
-		rest := addrs[maxFound-drawnAddrs:]
+	if len(addrs) > maxAddrsPerPeer {
+		rest := addrs[maxAddrsPerPeer-randomAddrs:]
 		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	}
 
 	var out []ma.Multiaddr
-	for _, a := range addrs[:min(len(addrs), maxFound)] {
+	for _, a := range addrs[:min(len(addrs), maxAddrsPerPeer)] {
 		if m, err := ma.NewMultiaddrBytes([]byte(a)); err == nil { // always succeeds, because a was parsed before
 			out = append(out, m)
 		}
@@ -63,21 +63,22 @@ func (s *sighting) best() []ma.Multiaddr {
 	return out
 }
 
-// meet collects the provider records under a DHT key. It ends when the search is complete, or soon after the first
-// answer; see search. The peers that the most servers returned come first.
-func (f *Finder) meet(ctx context.Context, key cid.Cid) []*sighting {
+// findProviders collects the provider records under a DHT key. It ends when the search is complete, or soon after the
+// first answer; see search. The peers that the most servers returned come first.
+func (f *Finder) findProviders(ctx context.Context, key cid.Cid) []*sighting {
 	return f.search(ctx, key, f.cfg.Timing.Settled)
 }
 
-// meetPatiently is like meet, but an answer does not shorten the search. In the public DHT the honest servers are
-// several hops away, so one malicious server that answers at once would end every search before they are asked.
-func (f *Finder) meetPatiently(ctx context.Context, key cid.Cid) []*sighting {
+// findAllProviders is like findProviders, but an answer does not shorten the search. In the public DHT the honest
+// servers are several hops away, so one malicious server that answers at once would end every search before they are
+// asked.
+func (f *Finder) findAllProviders(ctx context.Context, key cid.Cid) []*sighting {
 	return f.search(ctx, key, f.cfg.Timing.Lookup)
 }
 
-// search collects the provider records under a DHT key. It ends when the DHT query is complete, or at twice the time of
-// the first answer plus settled.
-func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration) []*sighting {
+// search collects the provider records under a DHT key. It ends when the DHT query is complete, but does not wait for
+// slow servers: once the first record has arrived, the others get as much time again, plus grace.
+func (f *Finder) search(ctx context.Context, key cid.Cid, grace time.Duration) []*sighting {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -85,18 +86,18 @@ func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration)
 	sightings := make(map[peer.ID]*sighting)
 	answered := make(map[peer.ID]bool)
 	begin := time.Now()
-	onAnswer := func(server peer.ID, named []peer.AddrInfo) {
+	onAnswer := func(server peer.ID, providers []peer.AddrInfo) {
 		mu.Lock()
 		defer mu.Unlock()
-		if len(named) == 0 || answered[server] || len(answered) == maxAnswers {
+		if len(providers) == 0 || answered[server] || len(answered) == maxAnswers {
 			return
 		}
 		answered[server] = true
 		if len(answered) == 1 {
-			time.AfterFunc(time.Since(begin)+settled, cancel)
+			time.AfterFunc(time.Since(begin)+grace, cancel)
 		}
 
-		for _, info := range named {
+		for _, info := range providers {
 			seen := sightings[info.ID]
 			if seen == nil {
 				seen = &sighting{id: info.ID, addrs: make(map[string]int)}
@@ -115,7 +116,9 @@ func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration)
 	ctx = context.WithValue(ctx, answerHookKey{}, onAnswer)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for range f.dht.FindProvidersAsync(ctx, key, 0) {
+		const noLimit = 0
+		for range f.dht.FindProvidersAsync(ctx, key, noLimit) {
+			// The loop only waits for the query to end.
 		}
 	})
 	f.askKnownServers(func(server peer.ID) {
@@ -168,7 +171,9 @@ func (f *Finder) announce(ctx context.Context, key cid.Cid) error {
 		})
 	})
 	defer wg.Wait()
-	return f.dht.Provide(ctx, key, true)
+
+	const broadcast = true // send the record to the closest servers
+	return f.dht.Provide(ctx, key, broadcast)
 }
 
 // advertise announces this node under a DHT key. It does so at once, whenever the node's addresses change, and at least
@@ -186,8 +191,8 @@ func (f *Finder) advertise(ctx context.Context, key cid.Cid) error {
 		for {
 			wait := f.paths.Delay(failures)
 			if f.Servers() > 0 && f.CanAnnounce() {
-				round, cancel := context.WithTimeout(ctx, f.cfg.Timing.Advertise)
-				err := f.announce(round, key)
+				announceCtx, cancel := context.WithTimeout(ctx, f.cfg.Timing.Advertise)
+				err := f.announce(announceCtx, key)
 				cancel()
 				if err == nil {
 					// Repeat sooner after startup, because the routing table is still growing.

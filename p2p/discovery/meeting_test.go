@@ -10,7 +10,7 @@ import (
 func TestMaliciousMajorityDoesNotHideAnAddressInEverySearch(t *testing.T) {
 	honest := ma.StringCast("/ip4/52.0.0.1/tcp/9470")
 	r := sighting{addrs: map[string]int{string(honest.Bytes()): 1}}
-	for i := range maxFound {
+	for i := range maxAddrsPerPeer {
 		r.addrs[string(ma.StringCast(fmt.Sprintf("/ip4/51.0.0.%d/tcp/1", i+1)).Bytes())] = 2
 	}
 

@@ -44,7 +44,7 @@ func (f *Finder) protocol() protocol.ID {
 // atMemberKey returns the addresses that a member has announced in the public DHT.
 func (f *Finder) atMemberKey(ctx context.Context, member peer.ID) []ma.Multiaddr {
 	ctx = onlyProviders(ctx, func(id peer.ID) bool { return id == member })
-	for _, seen := range f.meetPatiently(ctx, memberKey(f.cfg.Federation, member)) {
+	for _, seen := range f.findAllProviders(ctx, memberKey(f.cfg.Federation, member)) {
 		if seen.id == member {
 			return seen.best()
 		}

@@ -27,19 +27,20 @@ const (
 // these records, and no other record displaces them.
 var membersNet = netip.PrefixFrom(netip.IPv6Unspecified(), 0)
 
-// records is an in-memory store of provider records. Any peer may add a record. The store bounds the records of each
-// peer, and one network cannot crowd out the other networks.
+// records is an in-memory store of provider records. Any peer may add a record, and identities are free, so a limit per
+// peer is not enough. Records are also counted by the IP network from which they came. When a key or the whole store is
+// full, the network with the most records loses one, so a flood from one network cannot crowd out the others.
 type records struct {
 	host     host.Host
-	hints    hints
+	filter   addrFilter
 	isMember func(peer.ID) bool
 
-	mu    sync.Mutex
-	keys  map[string][]provider // the records under each key; add and drop keep the three counts in step
-	each  map[peer.ID]int       // number of records of each provider
-	nets  map[netip.Prefix]int  // number of records of each network, over all keys
-	total int                   // number of all records
-	swept time.Time             // time of the last sweep by expireAll
+	mu          sync.Mutex
+	keys        map[string][]provider // the records under each key; add and drop keep the three counts in step
+	perProvider map[peer.ID]int       // number of records of each provider
+	perNetwork  map[netip.Prefix]int  // number of records of each network, over all keys
+	total       int                   // number of all records
+	sweptAt     time.Time             // time of the last sweep by expireAll
 }
 
 // A provider is one record under a key.
@@ -49,21 +50,21 @@ type provider struct {
 	at   time.Time    // when the record arrived
 }
 
-func newRecords(h host.Host, hints hints, isMember func(peer.ID) bool) *records {
+func newRecords(h host.Host, filter addrFilter, isMember func(peer.ID) bool) *records {
 	return &records{
-		host:     h,
-		hints:    hints,
-		isMember: isMember,
-		keys:     make(map[string][]provider),
-		each:     make(map[peer.ID]int),
-		nets:     make(map[netip.Prefix]int),
+		host:        h,
+		filter:      filter,
+		isMember:    isMember,
+		keys:        make(map[string][]provider),
+		perProvider: make(map[peer.ID]int),
+		perNetwork:  make(map[netip.Prefix]int),
 	}
 }
 
 // put stores a record. The caller has checked that it comes from the provider itself.
 func (r *records) put(key []byte, info peer.AddrInfo) {
 	r.add(string(key), provider{
-		info: peer.AddrInfo{ID: info.ID, Addrs: r.hints.filter(info.Addrs)},
+		info: peer.AddrInfo{ID: info.ID, Addrs: r.filter.apply(info.Addrs)},
 		net:  r.network(info.ID),
 		at:   time.Now(),
 	})
@@ -96,18 +97,18 @@ func (r *records) add(key string, record provider) {
 	defer r.mu.Unlock()
 	r.expire(key, record.at)
 
-	set := r.keys[key]
-	previous := slices.IndexFunc(set, func(o provider) bool { return o.info.ID == record.info.ID })
+	providers := r.keys[key]
+	previous := slices.IndexFunc(providers, func(p provider) bool { return p.info.ID == record.info.ID })
 	switch {
 	case previous >= 0:
 		r.drop(key, previous)
-	case r.each[record.info.ID] >= keysPerProvider:
+	case r.perProvider[record.info.ID] >= keysPerProvider:
 		return
 	case record.net == membersNet: // the remaining limits do not apply to members
-	case count(set, record.net) >= providersPerNet:
-		r.drop(key, oldest(set, record.net))
-	case len(set)-count(set, membersNet) >= providersPerKey:
-		r.drop(key, oldest(set, crowded(set)))
+	case countFrom(providers, record.net) >= providersPerNet:
+		r.drop(key, oldest(providers, record.net))
+	case len(providers)-countFrom(providers, membersNet) >= providersPerKey:
+		r.drop(key, oldest(providers, largestNetwork(providers)))
 	case r.total >= maxProviders:
 		r.expireAll(record.at)
 		if r.total >= maxProviders {
@@ -119,26 +120,26 @@ func (r *records) add(key string, record provider) {
 	}
 
 	r.keys[key] = append(r.keys[key], record)
-	r.each[record.info.ID]++
-	r.nets[record.net]++
+	r.perProvider[record.info.ID]++
+	r.perNetwork[record.net]++
 	r.total++
 }
 
 // makeRoom makes room for a record from the network requester. It drops a record of the network with the most records,
 // if that network has at least two more than requester. It reports whether it dropped a record.
 func (r *records) makeRoom(requester netip.Prefix) bool {
-	most := requester
-	for n, count := range r.nets {
-		if count > r.nets[most] && n != membersNet {
-			most = n
+	largest := requester
+	for n, count := range r.perNetwork {
+		if count > r.perNetwork[largest] && n != membersNet {
+			largest = n
 		}
 	}
-	if r.nets[most] <= r.nets[requester]+1 {
+	if r.perNetwork[largest] <= r.perNetwork[requester]+1 {
 		return false
 	}
 
-	for key, set := range r.keys {
-		if i := oldest(set, most); i >= 0 {
+	for key, providers := range r.keys {
+		if i := oldest(providers, largest); i >= 0 {
 			r.drop(key, i)
 			return true
 		}
@@ -148,20 +149,20 @@ func (r *records) makeRoom(requester netip.Prefix) bool {
 
 // drop removes the record at index i under a key. The caller holds r.mu.
 func (r *records) drop(key string, i int) {
-	set := r.keys[key]
-	id, from := set[i].info.ID, set[i].net
+	providers := r.keys[key]
+	id, from := providers[i].info.ID, providers[i].net
 
-	r.each[id]--
-	if r.each[id] == 0 {
-		delete(r.each, id)
+	r.perProvider[id]--
+	if r.perProvider[id] == 0 {
+		delete(r.perProvider, id)
 	}
-	r.nets[from]--
-	if r.nets[from] == 0 {
-		delete(r.nets, from)
+	r.perNetwork[from]--
+	if r.perNetwork[from] == 0 {
+		delete(r.perNetwork, from)
 	}
 	r.total--
 
-	r.keys[key] = slices.Delete(set, i, i+1)
+	r.keys[key] = slices.Delete(providers, i, i+1)
 	if len(r.keys[key]) == 0 {
 		delete(r.keys, key)
 	}
@@ -178,44 +179,44 @@ func (r *records) expire(key string, now time.Time) {
 // expireAll removes all expired records. It runs at most once a minute, so that a flood of records cannot force
 // constant scans.
 func (r *records) expireAll(now time.Time) {
-	if now.Sub(r.swept) < time.Minute {
+	if now.Sub(r.sweptAt) < time.Minute {
 		return
 	}
-	r.swept = now
+	r.sweptAt = now
 	for key := range r.keys {
 		r.expire(key, now)
 	}
 }
 
-// count returns the number of records from network n.
-func count(set []provider, n netip.Prefix) int {
+// countFrom returns the number of records from network n.
+func countFrom(providers []provider, n netip.Prefix) int {
 	c := 0
-	for _, o := range set {
-		if o.net == n {
+	for _, p := range providers {
+		if p.net == n {
 			c++
 		}
 	}
 	return c
 }
 
-// crowded returns the network of non-members that has the most records.
-func crowded(set []provider) netip.Prefix {
-	var most netip.Prefix
-	of := make(map[netip.Prefix]int)
-	for _, o := range set {
-		of[o.net]++
-		if of[o.net] > of[most] && o.net != membersNet {
-			most = o.net
+// largestNetwork returns the network of non-members that has the most records.
+func largestNetwork(providers []provider) netip.Prefix {
+	var largest netip.Prefix
+	counts := make(map[netip.Prefix]int)
+	for _, p := range providers {
+		counts[p.net]++
+		if counts[p.net] > counts[largest] && p.net != membersNet {
+			largest = p.net
 		}
 	}
-	return most
+	return largest
 }
 
 // oldest returns the index of the oldest record from network n, or -1 if there is none.
-func oldest(set []provider, n netip.Prefix) int {
+func oldest(providers []provider, n netip.Prefix) int {
 	found := -1
-	for i, o := range set {
-		if o.net == n && (found < 0 || o.at.Before(set[found].at)) {
+	for i, p := range providers {
+		if p.net == n && (found < 0 || p.at.Before(providers[found].at)) {
 			found = i
 		}
 	}
@@ -227,27 +228,27 @@ func oldest(set []provider, n netip.Prefix) int {
 func (r *records) sample(key []byte) []peer.AddrInfo {
 	r.mu.Lock()
 	r.expire(string(key), time.Now())
-	set := slices.Clone(r.keys[string(key)])
+	providers := slices.Clone(r.keys[string(key)])
 	r.mu.Unlock()
 
 	// Members get rank 0, and the k-th record of any other network gets rank k.
-	rand.Shuffle(len(set), func(i, j int) { set[i], set[j] = set[j], set[i] })
-	turn := make(map[netip.Prefix]int)
+	rand.Shuffle(len(providers), func(i, j int) { providers[i], providers[j] = providers[j], providers[i] })
+	seen := make(map[netip.Prefix]int)
 	rank := make(map[peer.ID]int)
-	for _, o := range set {
-		if o.net != membersNet {
-			turn[o.net]++
+	for _, p := range providers {
+		if p.net != membersNet {
+			seen[p.net]++
 		}
-		rank[o.info.ID] = turn[o.net]
+		rank[p.info.ID] = seen[p.net]
 	}
-	slices.SortStableFunc(set, func(a, b provider) int { return rank[a.info.ID] - rank[b.info.ID] })
+	slices.SortStableFunc(providers, func(a, b provider) int { return rank[a.info.ID] - rank[b.info.ID] })
 
 	var out []peer.AddrInfo
-	for _, o := range set[:min(len(set), maxAnswerProviders)] {
-		if o.info.ID == r.host.ID() {
-			o.info.Addrs = r.hints.filter(r.host.Addrs())
+	for _, p := range providers[:min(len(providers), maxAnswerProviders)] {
+		if p.info.ID == r.host.ID() {
+			p.info.Addrs = r.filter.apply(r.host.Addrs())
 		}
-		out = append(out, o.info)
+		out = append(out, p.info)
 	}
 	return out
 }

@@ -30,7 +30,7 @@ func TestProvidersAreBounded(t *testing.T) {
 	honest := record("honest", subnet(7), 0)
 
 	t.Run("keys of one provider", func(t *testing.T) {
-		store := newRecords(h, hints{}, nil)
+		store := newRecords(h, addrFilter{}, nil)
 		for i := range 100 {
 			store.add(fmt.Sprint("key", i), record("one", subnet(1), 0))
 		}
@@ -40,7 +40,7 @@ func TestProvidersAreBounded(t *testing.T) {
 	})
 
 	t.Run("providers of one key", func(t *testing.T) {
-		store := newRecords(h, hints{}, nil)
+		store := newRecords(h, addrFilter{}, nil)
 		store.add("federation", honest)
 
 		for i := range 1000 {
@@ -52,12 +52,12 @@ func TestProvidersAreBounded(t *testing.T) {
 			store.add("federation", record(id(20_000+i), subnet(10+i%1000), time.Duration(i)))
 		}
 		wantCount(t, "providers after a flood from 1,000 networks", len(store.keys["federation"]), providersPerKey)
-		wantCount(t, "counted providers", len(store.each), providersPerKey)
+		wantCount(t, "counted providers", len(store.perProvider), providersPerKey)
 		wantCount(t, "records", store.total, providersPerKey)
 	})
 
 	t.Run("answers and expiry", func(t *testing.T) {
-		store := newRecords(h, hints{}, nil)
+		store := newRecords(h, addrFilter{}, nil)
 		store.add("federation", honest)
 		for i := range 6 * providersPerNet {
 			store.add("federation", record(id(i), subnet(100+i/providersPerNet), 0))
@@ -77,7 +77,7 @@ func TestProvidersAreBounded(t *testing.T) {
 	})
 
 	t.Run("records in total", func(t *testing.T) {
-		store := newRecords(h, hints{}, nil)
+		store := newRecords(h, addrFilter{}, nil)
 		for i := range maxProviders + 100 {
 			store.add(fmt.Sprint("key", i/4), record(id(i), subnet(i), 0))
 		}
@@ -86,7 +86,7 @@ func TestProvidersAreBounded(t *testing.T) {
 	})
 
 	t.Run("a network that fills the store makes room for others", func(t *testing.T) {
-		store := newRecords(h, hints{}, nil)
+		store := newRecords(h, addrFilter{}, nil)
 		for i := range maxProviders + 100 {
 			store.add(fmt.Sprint("key", i/4), record(id(i), subnet(1), 0))
 		}
@@ -95,8 +95,8 @@ func TestProvidersAreBounded(t *testing.T) {
 
 		wantCount(t, "providers of the federation", len(store.keys["federation"]), 1)
 		wantCount(t, "records", store.total, maxProviders)
-		wantCount(t, "records of the flooding network", store.nets[subnet(1)], maxProviders-1)
-		wantCount(t, "networks", len(store.nets), 2)
+		wantCount(t, "records of the flooding network", store.perNetwork[subnet(1)], maxProviders-1)
+		wantCount(t, "networks", len(store.perNetwork), 2)
 	})
 }
 

@@ -77,7 +77,8 @@ func Resolve(ctx context.Context, text string) ([]peer.AddrInfo, error) {
 
 	s := seed{seedAddr: parsed[0]}
 	if s.name != nil {
-		if err := s.resolve(ctx, madns.DefaultResolver, ""); err != nil {
+		const noSelf = "" // no node is left out of the result
+		if err := s.resolve(ctx, madns.DefaultResolver, noSelf); err != nil {
 			return nil, errors.New(peers.Reason(err))
 		}
 	}
@@ -101,17 +102,19 @@ func (s *seed) current() []peer.AddrInfo {
 	return slices.Concat(s.infos, s.found)
 }
 
-func (s *seed) note(failure string) {
+func (s *seed) setFailure(failure string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failure = failure
 }
 
+func (s *seed) clearFailure() { s.setFailure("") }
+
 var errNoSeed = errors.New("the name has no record 'dnsaddr=/.../p2p/ID' of another node")
 
 // resolve looks up the DNS name and stores the resulting nodes, except self.
-func (s *seed) resolve(ctx context.Context, with *madns.Resolver, self peer.ID) error {
-	addrs, err := with.Resolve(ctx, s.name)
+func (s *seed) resolve(ctx context.Context, resolver *madns.Resolver, self peer.ID) error {
+	addrs, err := resolver.Resolve(ctx, s.name)
 	if err != nil {
 		return fmt.Errorf("resolve %s: %w", s.text[0], err)
 	}
@@ -125,7 +128,7 @@ func (s *seed) resolve(ctx context.Context, with *madns.Resolver, self peer.ID) 
 			continue
 		}
 		if at := slices.IndexFunc(s.found, func(o peer.AddrInfo) bool { return o.ID == i.ID }); at >= 0 {
-			if len(s.found[at].Addrs) < maxFound {
+			if len(s.found[at].Addrs) < maxAddrsPerPeer {
 				s.found[at].Addrs = append(s.found[at].Addrs, i.Addrs...)
 			}
 		} else if len(s.found) < maxResolved {
@@ -217,7 +220,7 @@ func (f *Finder) keepConnected(ctx context.Context, s *seed) {
 	failures := 0
 	for {
 		for f.cfg.IsMember(s.id) { // package p2p dials it
-			s.note("")
+			s.clearFailure()
 			if !repeat.Pause(ctx, f.paths.Delay(manyFailures)) {
 				return
 			}
@@ -225,7 +228,7 @@ func (f *Finder) keepConnected(ctx context.Context, s *seed) {
 
 		if err := f.connectSeed(ctx, s); err != nil && ctx.Err() == nil {
 			if !errors.Is(err, swarm.ErrDialBackoff) { // a back-off only means that the DHT has just dialed it too
-				s.note(peers.Reason(err))
+				s.setFailure(peers.Reason(err))
 			}
 			failures++
 			if failures == warnAfter {
@@ -235,7 +238,7 @@ func (f *Finder) keepConnected(ctx context.Context, s *seed) {
 
 		if node, ok := f.connectedNode(s); ok {
 			failures = 0
-			s.note("")
+			s.clearFailure()
 			if err := f.checkSeed(node); err != nil && !warned {
 				warned = true
 				f.cfg.Log.Warn("seed node does not serve the DHT that this node uses", "seed", s.text[0], "err", err)

@@ -32,12 +32,12 @@ const (
 // many peers that never answer.
 type dhtHost struct {
 	host.Host
-	limit time.Duration // time-out of one dial
-	serve network.StreamHandler
+	timeout time.Duration // time-out of one dial
+	serve   network.StreamHandler
 }
 
 func (h dhtHost) Connect(ctx context.Context, to peer.AddrInfo) error {
-	ctx, cancel := context.WithTimeout(ctx, h.limit)
+	ctx, cancel := context.WithTimeout(ctx, h.timeout)
 	defer cancel()
 	return h.Host.Connect(ctx, to)
 }
@@ -121,9 +121,9 @@ func (s *server) handleRequest(from peer.ID, raw []byte) (answer *kadpb.Message,
 	case kadpb.Message_GET_PROVIDERS:
 		answer.Key = request.Key
 		answer.ProviderPeers = kadpb.RawPeerInfosToPBPeers(s.records.sample(request.Key))
-		answer.CloserPeers = s.describe(s.closer(request.Key, from))
+		answer.CloserPeers = s.describe(s.closerPeers(request.Key, from))
 	case kadpb.Message_FIND_NODE:
-		ids := s.closer(request.Key, from)
+		ids := s.closerPeers(request.Key, from)
 		if target := peer.ID(request.Key); !slices.Contains(ids, target) {
 			ids = append(ids, target) // A client of the DHT is in no routing table.
 		}
@@ -134,8 +134,8 @@ func (s *server) handleRequest(from peer.ID, raw []byte) (answer *kadpb.Message,
 	return answer, true
 }
 
-// closer returns the servers that are nearest to a key, without the peer that asks.
-func (s *server) closer(key []byte, asker peer.ID) []peer.ID {
+// closerPeers returns the servers that are nearest to a key, without the peer that asks.
+func (s *server) closerPeers(key []byte, asker peer.ID) []peer.ID {
 	ids := s.nearest(kbucket.ConvertKey(string(key)), maxAnswerPeers)
 	ids = slices.DeleteFunc(ids, func(id peer.ID) bool { return id == asker })
 	return ids[:min(len(ids), maxAnswerPeers-1)]
@@ -145,13 +145,13 @@ func (s *server) closer(key []byte, asker peer.ID) []peer.ID {
 // ones first. Peers choose their own addresses, and could otherwise push an answer over maxAnswer, which would hide the
 // records in it.
 func (s *server) describe(ids []peer.ID) []*kadpb.Message_Peer {
-	public, all := hints{}, hints{local: true}
+	public, all := addrFilter{}, addrFilter{local: true}
 	var infos []peer.AddrInfo
 	for _, id := range ids {
 		known := slices.Clone(s.addrs.Addrs(id))
-		addrs := public.filter(known)
-		addrs = append(addrs, slices.DeleteFunc(known, public.good)...)
-		addrs = all.filter(addrs)
+		addrs := public.apply(known)
+		addrs = append(addrs, slices.DeleteFunc(known, public.accepts)...)
+		addrs = all.apply(addrs)
 		if len(addrs) > 0 {
 			infos = append(infos, peer.AddrInfo{ID: id, Addrs: addrs})
 		}

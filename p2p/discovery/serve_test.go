@@ -22,7 +22,7 @@ import (
 func bloated(id peer.ID) peer.AddrInfo {
 	info := peer.AddrInfo{ID: id}
 	name := strings.Repeat("x", maxAddr-20)
-	for port := range 4 * maxFound {
+	for port := range 4 * maxAddrsPerPeer {
 		info.Addrs = append(info.Addrs, ma.StringCast(fmt.Sprintf("/ip4/51.0.0.1/tcp/%d/sni/%s", 1+port, name)))
 	}
 	return info
@@ -39,7 +39,7 @@ func newServer(tb testing.TB) *server {
 		h.Peerstore().AddAddrs(table[i], bloated(table[i]).Addrs, time.Hour)
 	}
 	return &server{
-		records: newRecords(h, hints{}, func(id peer.ID) bool { return id == "member" }),
+		records: newRecords(h, addrFilter{}, func(id peer.ID) bool { return id == "member" }),
 		addrs:   h.Peerstore(),
 		nearest: func(_ kbucket.ID, count int) []peer.ID { return slices.Clone(table[:count]) },
 	}
@@ -77,8 +77,8 @@ func TestFloodOfRecordsHidesNoMember(t *testing.T) {
 		srv.handleRequest(id, encodeRequest(kadpb.Message_ADD_PROVIDER, "federation", bloated(id)))
 	}
 	addrs := srv.records.keys["federation"][0].info.Addrs
-	if cap(addrs) > maxFound {
-		t.Errorf("a record keeps %d addresses in memory, want at most %d", cap(addrs), maxFound)
+	if cap(addrs) > maxAddrsPerPeer {
+		t.Errorf("a record keeps %d addresses in memory, want at most %d", cap(addrs), maxAddrsPerPeer)
 	}
 
 	// The second flood comes from many networks.
@@ -111,7 +111,7 @@ func FuzzRequest(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, request []byte) {
-		srv.records = newRecords(srv.records.host, hints{}, srv.records.isMember)
+		srv.records = newRecords(srv.records.host, addrFilter{}, srv.records.isMember)
 		answer, ok := srv.handleRequest("sender", request)
 
 		wantBounded(t, answer)
@@ -130,8 +130,8 @@ func FuzzRequest(f *testing.F) {
 			if id := set[0].info.ID; id != "sender" {
 				t.Errorf("the record is of %q, want the sender", string(id))
 			}
-			if n := len(set[0].info.Addrs); n > maxFound {
-				t.Errorf("the record has %d addresses, want at most %d", n, maxFound)
+			if n := len(set[0].info.Addrs); n > maxAddrsPerPeer {
+				t.Errorf("the record has %d addresses, want at most %d", n, maxAddrsPerPeer)
 			}
 		}
 	})

@@ -19,46 +19,46 @@ import (
 // source peer that the relay reports. Only the handshake proves that source, so this node accepts the report only from
 // its own relays. A relay that lies uses up only the limits of its own circuits.
 
-// An arrival is an inbound circuit while the gater and the resource manager decide about it.
-type arrival struct {
+// An inboundCircuit shows the source of a new circuit to the gater and the resource manager.
+type inboundCircuit struct {
 	*meter
 	remote ma.Multiaddr // ends in the circuit's source; see peers.SourceOf
 }
 
 // RemoteMultiaddr implements manet.Conn.
-func (a arrival) RemoteMultiaddr() ma.Multiaddr { return a.remote }
+func (c inboundCircuit) RemoteMultiaddr() ma.Multiaddr { return c.remote }
 
-// GateMaListener implements transport.Upgrader. The listener returns arrivals.
+// GateMaListener implements transport.Upgrader. The listener returns inboundCircuits.
 func (u *CircuitUpgrader) GateMaListener(l manet.Listener) transport.GatedMaListener {
-	return u.Upgrader.GateMaListener(arrivalListener{l, u})
+	return u.Upgrader.GateMaListener(inboundListener{l, u})
 }
 
-type arrivalListener struct {
+type inboundListener struct {
 	manet.Listener
 	upgrader *CircuitUpgrader
 }
 
 // Accept implements manet.Listener.
-func (l arrivalListener) Accept() (manet.Conn, error) {
+func (l inboundListener) Accept() (manet.Conn, error) {
 	socket, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
 
 	serial := l.upgrader.serial.Add(1)
-	a := arrival{meter: newMeter(socket, serial), remote: socket.RemoteMultiaddr()}
+	c := inboundCircuit{meter: newMeter(socket, serial), remote: socket.RemoteMultiaddr()}
 	if from, ok := socket.RemoteAddr().(*client.NetAddr); ok {
 		if source, err := ma.NewComponent("p2p", from.Remote); err == nil {
-			a.remote = a.remote.Encapsulate(source)
+			c.remote = c.remote.Encapsulate(source)
 		}
 	}
-	return a, nil
+	return c, nil
 }
 
-// An allowance limits the inbound circuits through one relay, of one member or of all non-members.
-type allowance struct {
+// A circuitQuota limits the inbound circuits through one relay, of one member or of all non-members.
+type circuitQuota struct {
 	rate *rate.Limiter
-	open []arrival // the circuits of non-members, oldest first; some may have ended
+	open []inboundCircuit // the circuits of non-members, oldest first; some may have ended
 }
 
 // Admits reports whether an inbound connection may begin its handshake. It refuses only circuits: through each relay,
@@ -68,61 +68,63 @@ type allowance struct {
 // A relay that does not know the members allows only NonMemberCircuits circuits to this node in total. To leave room
 // for members, Admits closes the oldest circuit of the non-members once they hold more than half that number.
 func (m *Manager) Admits(conn network.ConnMultiaddrs) bool {
-	a, isCircuit := conn.(arrival)
+	c, isCircuit := conn.(inboundCircuit)
 	if !isCircuit {
 		return true
 	}
 
 	var from circuit
-	from.relay, _ = peers.RelayOf(a.remote)
+	from.relay, _ = peers.RelayOf(c.remote)
 	isOwnRelay := m.HasSlot(from.relay) || slices.Contains(m.cfg.Relays(), from.relay)
-	if source := peers.SourceOf(a.remote); isOwnRelay && m.cfg.IsMember(source) {
+	if source := peers.SourceOf(c.remote); isOwnRelay && m.cfg.IsMember(source) {
 		from.member = source
 	}
 
-	evicted, ok := m.admit(from, a)
+	evicted, ok := m.admit(from, c)
 	if evicted != nil {
 		_ = evicted.Close() // the reader of the circuit will report that it has ended
 	}
 	return ok
 }
 
-// admit charges a circuit to its allowance, and returns the circuit that must make room, or nil.
-func (m *Manager) admit(from circuit, a arrival) (evicted *meter, ok bool) {
+// admit charges a circuit to its quota, and returns the circuit that must make room, or nil.
+func (m *Manager) admit(from circuit, c inboundCircuit) (evicted *meter, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.allowances[from] == nil {
-		maps.DeleteFunc(m.allowances, func(_ circuit, l *allowance) bool { return l.isUnused() })
-		m.allowances[from] = &allowance{rate: rate.NewLimiter(1, 2*m.cfg.Members+16)}
+	if m.quotas[from] == nil {
+		maps.DeleteFunc(m.quotas, func(_ circuit, q *circuitQuota) bool { return q.isUnused() })
+		const perSecond = 1
+		burst := 2*m.cfg.Members + 16
+		m.quotas[from] = &circuitQuota{rate: rate.NewLimiter(perSecond, burst)}
 	}
 
-	limit := m.allowances[from]
-	if !limit.rate.Allow() {
+	quota := m.quotas[from]
+	if !quota.rate.Allow() {
 		return nil, false
 	}
 	if from.member != "" {
 		return nil, true
 	}
 
-	limit.open = slices.DeleteFunc(limit.open, arrival.hasEnded)
-	limit.open = append(limit.open, a)
-	if len(limit.open) > NonMemberCircuits/2 {
-		evicted = limit.open[0].meter
-		limit.open = limit.open[1:]
+	quota.open = slices.DeleteFunc(quota.open, inboundCircuit.hasEnded)
+	quota.open = append(quota.open, c)
+	if len(quota.open) > NonMemberCircuits/2 {
+		evicted = quota.open[0].meter
+		quota.open = quota.open[1:]
 	}
 	return evicted, true
 }
 
-// isUnused reports whether the allowance has no open circuit and a full token bucket, so that deleting it changes no
-// limit. admit deletes such allowances to bound their number.
-func (a *allowance) isUnused() bool {
-	a.open = slices.DeleteFunc(a.open, arrival.hasEnded)
-	return len(a.open) == 0 && a.rate.Tokens() >= float64(a.rate.Burst())
+// isUnused reports whether the quota has no open circuit and a full token bucket, so that deleting it changes no
+// limit. admit deletes such quotas to bound their number.
+func (q *circuitQuota) isUnused() bool {
+	q.open = slices.DeleteFunc(q.open, inboundCircuit.hasEnded)
+	return len(q.open) == 0 && q.rate.Tokens() >= float64(q.rate.Burst())
 }
 
-func (a arrival) hasEnded() bool {
+func (c inboundCircuit) hasEnded() bool {
 	select {
-	case <-a.ended:
+	case <-c.ended:
 		return true
 	default:
 		return false

@@ -26,9 +26,9 @@ const (
 	broken  = "broken"  // a circuit ended, which can have harmless causes
 )
 
-// enoughFaults is the number of broken circuits or slow heartbeats after which a relay is avoided. Circuits also end
+// faultThreshold is the number of broken circuits or slow heartbeats after which a relay is avoided. Circuits also end
 // for harmless reasons, such as the restart of a member.
-const enoughFaults = 3
+const faultThreshold = 3
 
 // A circuit leads to a member through a relay.
 type circuit struct{ relay, member peer.ID }
@@ -48,15 +48,15 @@ func (m *Manager) blame(c circuit, reason string) {
 	maps.DeleteFunc(m.faults, func(_ circuit, f faults) bool { return time.Since(f.last) > m.cfg.Timing.Avoid })
 
 	f := m.faults[c]
-	wasAvoided := f.count >= enoughFaults
+	wasAvoided := f.count >= faultThreshold
 	f.last = time.Now()
 	f.count++
 	if reason != broken {
-		f.count = enoughFaults
+		f.count = faultThreshold
 	}
 	m.faults[c] = f
 
-	if f.count >= enoughFaults && !wasAvoided {
+	if f.count >= faultThreshold && !wasAvoided {
 		m.cfg.Log.Warn("relay failed; preferring other relays",
 			"relay", c.relay, "member", c.member, "reason", reason, "for", m.cfg.Timing.Avoid)
 	}
@@ -68,18 +68,18 @@ func (m *Manager) avoided() map[circuit]bool {
 	defer m.mu.Unlock()
 	out := make(map[circuit]bool)
 	for c, f := range m.faults {
-		if f.count >= enoughFaults && time.Since(f.last) < m.cfg.Timing.Avoid {
+		if f.count >= faultThreshold && time.Since(f.last) < m.cfg.Timing.Avoid {
 			out[c] = true
 		}
 	}
 	return out
 }
 
-// rounds groups the addresses of a member into successive dials. The first round has the direct addresses and the
+// dialRounds groups the addresses of a member into successive dials. The first round has the direct addresses and the
 // circuits of one relay. Each later round has the circuits of one more relay, and connected relays come first. Given
 // all addresses at once, libp2p would not try a second relay while the first hangs, and would not report which relay
 // hung. Avoided relays come last. They are not left out, because the member may have no reservation on any other.
-func (m *Manager) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr {
+func (m *Manager) dialRounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr {
 	out := [][]ma.Multiaddr{nil}
 	circuits := make(map[peer.ID][]ma.Multiaddr)
 	for _, addr := range addrs {
@@ -150,9 +150,9 @@ func (m *Manager) GiveUp(member peer.ID) {
 	m.cfg.Host.Network().ClosePeer(member)
 }
 
-// lost handles the end of a connection. If it was a circuit and the last connection to a member, and the relay is still
-// connected, the loss counts against the relay.
-func (m *Manager) lost(c network.Conn) {
+// handleDisconnect handles the end of a connection. If it was a circuit and the last connection to a member, and the
+// relay is still connected, the loss counts against the relay.
+func (m *Manager) handleDisconnect(c network.Conn) {
 	id := c.RemotePeer()
 	if m.Connected(id) {
 		return

@@ -110,19 +110,19 @@ var DefaultTiming = Timing{
 
 // A Manager establishes and maintains this node's connections. Its methods are safe for concurrent use.
 type Manager struct {
-	cfg     Config
-	started time.Time
-	service service
-	holes   *holepunch.Service
-	slots   *autorelay.AutoRelay
-	news    chan struct{} // signals that a new relay candidate may exist
+	cfg               Config
+	started           time.Time
+	service           service
+	holePuncher       *holepunch.Service
+	autoRelay         *autorelay.AutoRelay
+	candidatesChanged chan struct{} // signals that a new relay candidate may exist
 
-	mu         sync.Mutex
-	public     bool                   // whether peers can dial this node; startPublic keeps it current
-	relays     []peer.ID              // relays with a reservation and a public address
-	punched    map[peer.ID]time.Time  // when a hole was punched to each connected peer
-	faults     map[circuit]faults     // recent failures, by relay and member
-	allowances map[circuit]*allowance // by relay and member; the member is empty for non-members
+	mu      sync.Mutex
+	public  bool                      // whether peers can dial this node; startPublic keeps it current
+	relays  []peer.ID                 // relays with a reservation and a public address
+	punched map[peer.ID]time.Time     // when a hole was punched to each connected peer
+	faults  map[circuit]faults        // recent failures, by relay and member
+	quotas  map[circuit]*circuitQuota // by relay and member; the member is empty for non-members
 
 	// renewals is written by updateRenewals. The key is the connection to the relay, because a relay forgets a
 	// reservation when the connection ends.
@@ -132,10 +132,10 @@ type Manager struct {
 // New returns a Manager, which does nothing until Start is called.
 func New(cfg Config) *Manager {
 	return &Manager{
-		cfg:     cfg,
-		started: time.Now(),
-		public:  cfg.Public,
-		news:    make(chan struct{}, 1),
+		cfg:               cfg,
+		started:           time.Now(),
+		public:            cfg.Public,
+		candidatesChanged: make(chan struct{}, 1),
 		service: service{
 			host:     cfg.Host,
 			members:  cfg.Members,
@@ -144,10 +144,10 @@ func New(cfg Config) *Manager {
 			slots:    cfg.NonMemberSlots,
 			metrics:  relayMetrics(cfg.Registerer),
 		},
-		punched:    make(map[peer.ID]time.Time),
-		faults:     make(map[circuit]faults),
-		allowances: make(map[circuit]*allowance),
-		renewals:   make(map[network.Conn]*renewal),
+		punched:  make(map[peer.ID]time.Time),
+		faults:   make(map[circuit]faults),
+		quotas:   make(map[circuit]*circuitQuota),
+		renewals: make(map[network.Conn]*renewal),
 	}
 }
 
@@ -155,8 +155,8 @@ func New(cfg Config) *Manager {
 // goroutines end with ctx.
 func (m *Manager) Start(ctx context.Context) error {
 	m.cfg.Host.Network().Notify(&network.NotifyBundle{
-		ConnectedF:    func(_ network.Network, c network.Conn) { m.connected(ctx, c) },
-		DisconnectedF: func(_ network.Network, c network.Conn) { m.lost(c) },
+		ConnectedF:    func(_ network.Network, c network.Conn) { m.handleConnect(ctx, c) },
+		DisconnectedF: func(_ network.Network, c network.Conn) { m.handleDisconnect(c) },
 	})
 	if m.cfg.Own == nil {
 		return nil
@@ -178,13 +178,13 @@ func (m *Manager) Start(ctx context.Context) error {
 // has ended, and before the host is closed.
 func (m *Manager) Close() error {
 	err := m.service.close()
-	if m.holes != nil {
-		err = errors.Join(err, m.holes.Close())
+	if m.holePuncher != nil {
+		err = errors.Join(err, m.holePuncher.Close())
 	}
-	if m.slots != nil {
+	if m.autoRelay != nil {
 		// AutoRelay is closed twice, because a reachability event during the first Close restarts its search for
 		// relays.
-		err = errors.Join(err, m.slots.Close(), m.slots.Close())
+		err = errors.Join(err, m.autoRelay.Close(), m.autoRelay.Close())
 	}
 	return err
 }
@@ -244,7 +244,7 @@ func (m *Manager) Connect(ctx context.Context, member peer.ID, addrs []ma.Multia
 	m.leaveBadSlots()
 
 	var first error
-	for i, round := range m.rounds(member, addrs) {
+	for i, round := range m.dialRounds(member, addrs) {
 		if m.cfg.Own != nil && !m.Connected(member) {
 			m.cfg.Host.Peerstore().ClearAddrs(member) // otherwise libp2p also retries the previous round
 		}

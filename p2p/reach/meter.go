@@ -14,9 +14,10 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 )
 
-// libp2p does not count the bytes of a circuit, does not dial a peer that is already connected, and puts new streams on
-// the connection that has the most streams. This file changes all three behaviours, because they prevent the renewal of
-// circuits.
+// To renew a circuit (renew.go), this node must know how much of the relay's byte limit is used, open a second circuit
+// to a connected peer, and move new streams to it. libp2p supports none of these, so this file wraps its circuit
+// transport: a meter counts the bytes, circuitListener.dial opens the second circuit, and meteredConn.IsClosed keeps
+// new streams off the old one.
 
 // A meter is the socket of one circuit, below the encryption. It counts the same bytes as the relay.
 type meter struct {
@@ -28,17 +29,17 @@ type meter struct {
 	maxBytes int64         // the relay's limit for each direction; 0 if there is none that renewal can keep up with
 	maxTime  time.Duration // the relay's time limit; 0 under the same condition
 
-	dialed   bool         // this node has dialed it
-	sent     atomic.Int64 // bytes
-	received atomic.Int64 // bytes
-	booked   atomic.Int64 // bytes that writers have announced with Manager.AwaitCapacity
-	spent    atomic.Bool  // so many bytes are used that a renewal is due
-	follows  atomic.Bool  // it has replaced another circuit
+	dialed     bool         // this node has dialed it
+	sent       atomic.Int64 // bytes
+	received   atomic.Int64 // bytes
+	booked     atomic.Int64 // bytes that writers have announced with Manager.AwaitCapacity
+	renewalDue atomic.Bool  // set by noteUsage
+	isRenewal  atomic.Bool  // it has replaced another circuit
 
 	// successor is the newest circuit to the same peer, or nil until there is a newer one. supersede writes it.
 	successor atomic.Pointer[network.Conn]
 
-	wake  chan struct{} // spent or successor has changed
+	wake  chan struct{} // renewalDue or successor has changed
 	ended chan struct{} // closed with the socket
 	end   func() error  // closes ended and the socket, once
 }
@@ -94,28 +95,28 @@ func (m *meter) Stat() network.ConnStats { return m.stat }
 func (m *meter) Write(b []byte) (int, error) {
 	n, err := m.Conn.Write(b)
 	total := m.sent.Add(int64(n))
-	m.spend(total)
+	m.noteUsage(total)
 	return n, err
 }
 
 func (m *meter) Read(b []byte) (int, error) {
 	n, err := m.Conn.Read(b)
 	total := m.received.Add(int64(n))
-	m.spend(total)
+	m.noteUsage(total)
 	return n, err
 }
 
 func (m *meter) Close() error { return m.end() }
 
-// spend records how many bytes are used in one direction. A renewal is due at a quarter of the limit, because the next
-// write of the other end may be too large for the rest of a public relay's circuit.
-func (m *meter) spend(used int64) {
+// noteUsage records how many bytes are used in one direction. A renewal is due at a quarter of the limit, because the
+// next write of the other end may be too large for the rest of a public relay's circuit.
+func (m *meter) noteUsage(used int64) {
 	isDue := m.maxBytes > 0 && used > m.maxBytes/4
 	if !isDue {
 		return
 	}
-	wasSpent := m.spent.Swap(true)
-	if !wasSpent {
+	wasDue := m.renewalDue.Swap(true)
+	if !wasDue {
 		m.signal()
 	}
 }
@@ -179,7 +180,7 @@ func (u *CircuitUpgrader) UpgradeGatedMaListener(
 	return u.listener
 }
 
-// meterListener turns each admitted arrival into its meter, which has the usual address of a circuit.
+// meterListener turns each admitted inboundCircuit into its meter, which has the usual address of a circuit.
 type meterListener struct{ transport.GatedMaListener }
 
 // Accept implements transport.GatedMaListener.
@@ -188,7 +189,7 @@ func (l meterListener) Accept() (manet.Conn, network.ConnManagementScope, error)
 	if err != nil {
 		return nil, nil, err
 	}
-	return socket.(arrival).meter, scope, nil
+	return socket.(inboundCircuit).meter, scope, nil
 }
 
 // circuitListener gives libp2p the inbound circuits, and the circuits that dial adds.

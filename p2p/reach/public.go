@@ -34,12 +34,12 @@ func (m *Manager) startPublic(ctx context.Context) error {
 		m.public = public
 		m.mu.Unlock()
 
-		now := network.ReachabilityPrivate
+		reachability := network.ReachabilityPrivate
 		if public {
-			now = network.ReachabilityPublic
+			reachability = network.ReachabilityPublic
 		}
-		m.cfg.Log.Info("reachability", "now", now.String())
-		_ = emitter.Emit(event.EvtLocalReachabilityChanged{Reachability: now}) // fails only after Close
+		m.cfg.Log.Info("reachability", "now", reachability.String())
+		_ = emitter.Emit(event.EvtLocalReachabilityChanged{Reachability: reachability}) // fails only after Close
 
 		if err := m.service.setRunning(public && !m.cfg.NoRelay); err != nil {
 			m.cfg.Log.Warn("could not start or stop the relay service", "err", err)
@@ -53,9 +53,9 @@ func (m *Manager) startPublic(ctx context.Context) error {
 
 		// One reachable address makes the node public. When the last such address is lost, as during a change of
 		// address, the node stays public for Timing.LeavePublic, so that peers can confirm a new address.
-		private := time.NewTimer(0)
-		private.Stop()
-		defer private.Stop()
+		leavePublic := time.NewTimer(0)
+		leavePublic.Stop()
+		defer leavePublic.Stop()
 
 		for {
 			select {
@@ -64,14 +64,14 @@ func (m *Manager) startPublic(ctx context.Context) error {
 				switch {
 				case !m.cfg.Learn: // reachability is configured, so the result is ignored
 				case len(found.Reachable) > 0:
-					private.Stop()
+					leavePublic.Stop()
 					if !m.Public() {
 						setPublic(true)
 					}
 				case m.Public():
-					private.Reset(m.cfg.Timing.LeavePublic)
+					leavePublic.Reset(m.cfg.Timing.LeavePublic)
 				}
-			case <-private.C:
+			case <-leavePublic.C:
 				setPublic(false)
 			case <-ctx.Done():
 				return

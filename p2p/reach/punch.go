@@ -21,15 +21,15 @@ func (m *Manager) startPunching(ctx context.Context) error {
 		return nil
 	}
 
-	trace := holepunch.WithTracer(tracer(m.traced))
+	trace := holepunch.WithTracer(tracer(m.handlePunchEvent))
 	if reg := m.cfg.Registerer; reg != nil {
 		trace = holepunch.WithMetricsAndEventTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(reg)),
-			tracer(m.traced))
+			tracer(m.handlePunchEvent))
 	}
 
 	node := directedHost{stoppingHost{m.cfg.Own, ctx}, m}
 	var err error
-	m.holes, err = holepunch.NewService(node, m.cfg.Own.IDService(), m.cfg.Seen, trace,
+	m.holePuncher, err = holepunch.NewService(node, m.cfg.Own.IDService(), m.cfg.Seen, trace,
 		holepunch.DirectDialTimeout(m.cfg.Timing.Upgrade))
 	return err
 }
@@ -39,8 +39,8 @@ type tracer func(*holepunch.Event)
 // Trace implements holepunch.EventTracer.
 func (t tracer) Trace(e *holepunch.Event) { t(e) }
 
-// traced counts the hole-punching attempts, and records when an attempt succeeded.
-func (m *Manager) traced(e *holepunch.Event) {
+// handlePunchEvent counts the hole-punching attempts, and records when an attempt succeeded.
+func (m *Manager) handlePunchEvent(e *holepunch.Event) {
 	count := func(method string, ok bool) {
 		outcome := "failed"
 		if ok {
@@ -79,7 +79,7 @@ type Upkeep struct {
 	attempts     int         // attempts to replace the circuit by a direct connection
 	upgrading    atomic.Bool // an attempt is running
 	circuit      *meter      // the circuit at the last heartbeat; nil if the link was not relayed
-	moved        int64       // bytes that circuit had carried by then
+	transferred  int64       // bytes that circuit had carried by then
 }
 
 // busyBytes is the traffic between two heartbeats above which a heartbeat may have waited behind the members' own
@@ -99,12 +99,12 @@ func (u *Upkeep) wasBusy(c network.Conn) bool {
 		return false
 	}
 
-	movedBefore := u.moved
-	u.moved = current.sent.Load() + current.received.Load()
+	before := u.transferred
+	u.transferred = current.sent.Load() + current.received.Load()
 	if current != previous {
-		return current.follows.Load() || u.moved > busyBytes
+		return current.isRenewal.Load() || u.transferred > busyBytes
 	}
-	return u.moved-movedBefore > busyBytes
+	return u.transferred-before > busyBytes
 }
 
 // Improve maintains the connection to a member, and is called after each heartbeat. rtt is the heartbeat's round-trip
@@ -118,13 +118,13 @@ func (m *Manager) Improve(ctx context.Context, member peer.ID, addrs []ma.Multia
 	c, relay, _ := m.Path(member)
 
 	wasBusy := u.wasBusy(c)
-	isExcused := wasBusy && rtt < MaxBusyRoundTrip
-	if relay != "" && rtt > m.cfg.Timing.Slow && !isExcused {
+	isDelayedByLoad := wasBusy && rtt < MaxBusyRoundTrip
+	if relay != "" && rtt > m.cfg.Timing.Slow && !isDelayedByLoad {
 		u.slow++
 	} else {
 		u.slow = 0
 	}
-	if u.slow >= enoughFaults {
+	if u.slow >= faultThreshold {
 		u.slow = 0
 		if m.leaveSlow(circuit{relay, member}) {
 			return
@@ -157,7 +157,7 @@ func (m *Manager) closeCircuits(member peer.ID, direct network.Conn) {
 // passed and no attempt is running.
 func (m *Manager) upgradeIfDue(ctx context.Context, member peer.ID, addrs []ma.Multiaddr, c network.Conn, u *Upkeep) {
 	usage := meterOf(c)
-	isRenewal := usage != nil && usage.follows.Load()
+	isRenewal := usage != nil && usage.isRenewal.Load()
 	if opened := c.Stat().Opened; opened.After(u.relayedSince) && !isRenewal {
 		// On a new circuit the pauses start over, because whatever prevented a direct connection may be gone.
 		u.relayedSince = opened
@@ -193,7 +193,7 @@ func (m *Manager) upgrade(ctx context.Context, member peer.ID) {
 	c, _, _ := m.Path(member)
 	hasAccepted := c != nil && !isDialed(c)
 	if err != nil && hasAccepted && m.canPunch() {
-		err = m.holes.DirectConnect(member)
+		err = m.holePuncher.DirectConnect(member)
 	}
 	if err != nil {
 		m.cfg.Log.Debug("a member stays relayed", "member", member, "err", peers.Reason(err))

@@ -16,7 +16,7 @@ func (c circuitOf) Stat() network.ConnStats { return c.meter.stat }
 
 func TestOnlyAQuietCircuitShowsThatItsRelayIsSlow(t *testing.T) {
 	first, renewed := newMeter(nil, 1), newMeter(nil, 2)
-	renewed.follows.Store(true)
+	renewed.isRenewal.Store(true)
 	steps := []struct {
 		what  string
 		meter *meter

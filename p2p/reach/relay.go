@@ -118,7 +118,7 @@ func (s *service) setRunning(on bool) error {
 
 // relay starts one of libp2p's relays, and returns its handler of requests.
 func (s *service) relay(limits relay.Resources) (network.StreamHandler, error) {
-	h := &captured{Host: s.host}
+	h := &capturingHost{Host: s.host}
 	made, err := relay.New(h, relay.WithResources(limits), relay.WithMetricsTracer(s.metrics),
 		relay.WithReservationAddressFilter(func(a ma.Multiaddr) bool { return s.local || manet.IsPublicAddr(a) }))
 	if err != nil {
@@ -135,17 +135,17 @@ func (s *service) close() error {
 	return s.setRunning(false)
 }
 
-// captured is a host that stores the stream handler that it is given, and does not register it.
-type captured struct {
+// capturingHost is a host that stores the stream handler that it is given, and does not register it.
+type capturingHost struct {
 	host.Host
 	handler network.StreamHandler
 }
 
-func (c *captured) SetStreamHandler(_ protocol.ID, handler network.StreamHandler) {
+func (c *capturingHost) SetStreamHandler(_ protocol.ID, handler network.StreamHandler) {
 	c.handler = handler
 }
 
-func (c *captured) RemoveStreamHandler(protocol.ID) {}
+func (c *capturingHost) RemoveStreamHandler(protocol.ID) {}
 
 // handle passes a request to the relay that is responsible for its sender.
 func (s *service) handle(stream network.Stream, members, nonMembers network.StreamHandler) {
@@ -163,7 +163,7 @@ func (s *service) handle(stream network.Stream, members, nonMembers network.Stre
 		// The reservation is made in both relays, but the member expects only one answer.
 		nonMembers(&discardingStream{Stream: stream, in: bytes.NewReader(request)})
 	}
-	members(&replayed{Stream: stream, in: io.MultiReader(bytes.NewReader(request), stream)})
+	members(&replayingStream{Stream: stream, in: io.MultiReader(bytes.NewReader(request), stream)})
 }
 
 // readRequest reads exactly one hop request, and returns its encoding and its type.
@@ -183,13 +183,13 @@ func readRequest(s network.Stream) (request []byte, kind pbv2.HopMessage_Type, e
 	return again.Bytes(), msg.GetType(), err
 }
 
-// replayed is a stream that first returns the bytes that were already read from it.
-type replayed struct {
+// replayingStream is a stream that first returns the bytes that were already read from it.
+type replayingStream struct {
 	network.Stream
 	in io.Reader
 }
 
-func (r *replayed) Read(p []byte) (int, error) { return r.in.Read(p) }
+func (r *replayingStream) Read(p []byte) (int, error) { return r.in.Read(p) }
 
 // discardingStream is a stream that reads from in and discards all writes.
 type discardingStream struct {

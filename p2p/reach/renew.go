@@ -23,11 +23,11 @@ import (
 //   - The end with the lower peer ID closes the older circuits once they are quiet. The ends may disagree on which
 //     circuit is the newest, so if both closed circuits, none might remain.
 
-// connected is called for each new connection. It must not block.
-func (m *Manager) connected(ctx context.Context, c network.Conn) {
+// handleConnect is called for each new connection. It must not block.
+func (m *Manager) handleConnect(ctx context.Context, c network.Conn) {
 	m.supersede(c)
 	if usage := meterOf(c); usage != nil {
-		m.cfg.Go(func() { m.tend(ctx, c, usage) })
+		m.cfg.Go(func() { m.maintainCircuit(ctx, c, usage) })
 	}
 }
 
@@ -43,7 +43,7 @@ func (m *Manager) supersede(added network.Conn) {
 	for i, c := range circuits {
 		usage := meterOf(c)
 		if i > 0 {
-			usage.follows.Store(true)
+			usage.isRenewal.Store(true)
 		}
 		if newest := circuits[len(circuits)-1]; c != newest {
 			usage.successor.Store(&newest)
@@ -52,9 +52,9 @@ func (m *Manager) supersede(added network.Conn) {
 	}
 }
 
-// lifetime returns the age at which this end renews a circuit. The dialer picks a random age, so that circuits that
-// began together are not renewed together.
-func (m *meter) lifetime() time.Duration {
+// renewalAge returns the age at which this end renews a circuit. The dialer picks a random age between 50% and 70% of
+// the relay's time limit, so that circuits that began together are not renewed together. The other end steps in at 80%.
+func (m *meter) renewalAge() time.Duration {
 	switch {
 	case m.maxTime == 0:
 		return math.MaxInt64
@@ -64,9 +64,9 @@ func (m *meter) lifetime() time.Duration {
 	return m.maxTime / 5 * 4
 }
 
-// tend renews one circuit when that is due, and closes it when it has been replaced.
-func (m *Manager) tend(ctx context.Context, c network.Conn, usage *meter) {
-	timer := time.NewTimer(usage.lifetime() - time.Since(usage.began))
+// maintainCircuit renews one circuit when that is due, and closes it when it has been replaced.
+func (m *Manager) maintainCircuit(ctx context.Context, c network.Conn, usage *meter) {
+	timer := time.NewTimer(usage.renewalAge() - time.Since(usage.began))
 	defer timer.Stop()
 
 	isDue := false
@@ -76,12 +76,12 @@ func (m *Manager) tend(ctx context.Context, c network.Conn, usage *meter) {
 		case <-timer.C:
 			isDue = true
 		case <-usage.wake:
-			awaitsDialer := usage.spent.Load() && !usage.dialed && !isDue
+			awaitsDialer := usage.renewalDue.Load() && !usage.dialed && !isDue
 			if awaitsDialer && !c.IsClosed() {
 				timer.Reset(m.cfg.Timing.Dial / 2) // the dialer renews first; writers wait twice this long
 				continue
 			}
-			isDue = isDue || usage.spent.Load()
+			isDue = isDue || usage.renewalDue.Load()
 		case <-usage.ended:
 			return
 		case <-ctx.Done():
@@ -117,13 +117,13 @@ func (m *Manager) renew(ctx context.Context, old network.Conn) error {
 	}
 
 	err := network.ErrNoRemoteAddrs
-	for _, round := range m.rounds(member, addrs) {
+	for _, round := range m.dialRounds(member, addrs) {
 		i := slices.IndexFunc(round, isCircuitAddr)
 		if i < 0 {
 			continue
 		}
-		dial, cancel := context.WithTimeout(ctx, m.cfg.Timing.Dial)
-		err = m.cfg.Upgrader.listener.dial(dial, round[i], member)
+		dialCtx, cancel := context.WithTimeout(ctx, m.cfg.Timing.Dial)
+		err = m.cfg.Upgrader.listener.dial(dialCtx, round[i], member)
 		cancel()
 		if err == nil || old.IsClosed() {
 			break
@@ -143,12 +143,12 @@ func (m *Manager) closeWhenQuiet(ctx context.Context, c network.Conn, usage *met
 	// IsClosed is true as long as the successor is open. If the successor breaks, this circuit is needed again.
 	before := int64(-1) // differs from every count, so the first pass always waits
 	for c.IsClosed() {
-		moved := usage.sent.Load() + usage.received.Load()
-		if moved == before {
+		transferred := usage.sent.Load() + usage.received.Load()
+		if transferred == before {
 			_ = c.Close() // an error means that it has ended already
 			return
 		}
-		before = moved
+		before = transferred
 
 		select {
 		case <-ticker.C:
@@ -182,7 +182,7 @@ func (m *Manager) AwaitCapacity(ctx context.Context, c network.Conn, size int) b
 	cost := int64(size + size/64 + 64) // with the headers of Noise and yamux
 	booked := usage.booked.Add(cost)
 	used := max(booked, usage.sent.Load()+cost) + unbooked
-	usage.spend(used)
+	usage.noteUsage(used)
 	isFirstWrite := booked == cost // if it does not fit, it would fit no other circuit either
 	if used <= usage.maxBytes || isFirstWrite {
 		return true

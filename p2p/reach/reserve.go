@@ -55,8 +55,8 @@ func (m *Manager) updateRenewals(ctx context.Context) {
 
 // reservedConns returns a connection to each relay on which this node should keep a reservation.
 func (m *Manager) reservedConns() []network.Conn {
-	// The relays that are no members are the seed nodes. A member forwards for the members that it reaches, so they
-	// need no circuit through it.
+	// Config.Relays lists members and seed nodes, and only the seed nodes need a reservation. Two members that both
+	// reach a third need no circuit through it, because it forwards their frames (package overlay).
 	seeds := slices.DeleteFunc(m.cfg.Relays(), m.cfg.IsMember)
 
 	var conns []network.Conn

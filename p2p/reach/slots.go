@@ -56,7 +56,7 @@ func (m *Manager) startSlots(ctx context.Context) error {
 	}
 
 	opts := []autorelay.Option{
-		autorelay.WithPeerSource(m.source),
+		autorelay.WithPeerSource(m.peerSource),
 		autorelay.WithMinInterval(5 * time.Second),
 		autorelay.WithBackoff(30 * time.Second),
 		autorelay.WithMinCandidates(1),
@@ -66,11 +66,11 @@ func (m *Manager) startSlots(ctx context.Context) error {
 		opts = append(opts, autorelay.WithMetricsTracer(autorelay.NewMetricsTracer(autorelay.WithRegisterer(reg))))
 	}
 
-	m.slots, err = autorelay.NewAutoRelay(node, opts...)
+	m.autoRelay, err = autorelay.NewAutoRelay(node, opts...)
 	if err != nil {
 		return err
 	}
-	m.slots.Start()
+	m.autoRelay.Start()
 	return nil
 }
 
@@ -97,7 +97,7 @@ func (m *Manager) noteRelayEvent(e any) {
 	}
 
 	select { // a peer was identified, and may be a relay
-	case m.news <- struct{}{}:
+	case m.candidatesChanged <- struct{}{}:
 	default:
 	}
 }
@@ -118,7 +118,7 @@ type slotStore struct {
 
 // Addrs returns one address for each stack of protocols, and prefers an address that this node has dialed.
 func (s slotStore) Addrs(relay peer.ID) []ma.Multiaddr {
-	const most = 24
+	const maxAddrs = 24
 	var dialed []ma.Multiaddr
 	for _, c := range s.network.ConnsToPeer(relay) {
 		if isDialed(c) {
@@ -131,26 +131,26 @@ func (s slotStore) Addrs(relay peer.ID) []ma.Multiaddr {
 		hasSameStack := func(b ma.Multiaddr) bool {
 			return slices.EqualFunc(a, b, func(x, y ma.Component) bool { return x.Code() == y.Code() })
 		}
-		if len(kept) < most && manet.IsPublicAddr(a) && !slices.ContainsFunc(kept, hasSameStack) {
+		if len(kept) < maxAddrs && manet.IsPublicAddr(a) && !slices.ContainsFunc(kept, hasSameStack) {
 			kept = append(kept, a)
 		}
 	}
 	return kept
 }
 
-// source is AutoRelay's peer source. It returns at most num relays, and leaves out the relays that have failed unless
-// all have. It waits until it has a candidate, because after an empty result AutoRelay waits a whole interval.
-func (m *Manager) source(ctx context.Context, num int) <-chan peer.AddrInfo {
+// peerSource is AutoRelay's peer source. It returns at most num relays, and leaves out the relays that have failed
+// unless all have. It waits until it has a candidate, because after an empty result AutoRelay waits a whole interval.
+func (m *Manager) peerSource(ctx context.Context, num int) <-chan peer.AddrInfo {
 	out := make(chan peer.AddrInfo, num)
 	go func() {
 		defer close(out)
 		for {
 			found := m.candidates()
-			if good := m.good(); len(good) > 0 {
+			if good := m.goodRelays(); len(good) > 0 {
 				found = good
 			}
 			if m.cfg.PublicRelays {
-				found = m.spread(found)
+				found = m.onePerSubnet(found)
 			}
 
 			for _, c := range found[:min(num, len(found))] {
@@ -161,7 +161,7 @@ func (m *Manager) source(ctx context.Context, num int) <-chan peer.AddrInfo {
 			}
 
 			select {
-			case <-m.news:
+			case <-m.candidatesChanged:
 			case <-ctx.Done():
 				return
 			}
@@ -184,9 +184,10 @@ func (m *Manager) candidates() []peer.AddrInfo {
 	return m.relaysAmong(ids)
 }
 
-// spread shuffles relays, and keeps one for each subnet (IPv4 /16, IPv6 /32) in which this node has no reservation yet.
-// One operator or one outage then rarely affects all reservations. If too few relays would remain, spread keeps all.
-func (m *Manager) spread(relays []peer.AddrInfo) []peer.AddrInfo {
+// onePerSubnet shuffles relays, and keeps one for each subnet (IPv4 /16, IPv6 /32) in which this node has no
+// reservation yet. One operator or one outage then rarely affects all reservations. If too few relays would remain, it
+// keeps all.
+func (m *Manager) onePerSubnet(relays []peer.AddrInfo) []peer.AddrInfo {
 	rand.Shuffle(len(relays), func(i, j int) { relays[i], relays[j] = relays[j], relays[i] })
 
 	taken := make(map[netip.Prefix]bool)
@@ -204,16 +205,16 @@ func (m *Manager) spread(relays []peer.AddrInfo) []peer.AddrInfo {
 		take(id)
 	}
 
-	var apart []peer.AddrInfo
+	var diverse []peer.AddrInfo
 	for _, relay := range relays {
 		if take(relay.ID) {
-			apart = append(apart, relay)
+			diverse = append(diverse, relay)
 		}
 	}
-	if len(apart) < wantedPublicSlots {
+	if len(diverse) < wantedPublicSlots {
 		return relays
 	}
-	return apart
+	return diverse
 }
 
 // relaysAmong returns the peers among ids that are connected directly and offer to relay, each once.
@@ -231,14 +232,14 @@ func (m *Manager) relaysAmong(ids []peer.ID) []peer.AddrInfo {
 	return out
 }
 
-// good returns the candidates that are not avoided for any member.
-func (m *Manager) good() []peer.AddrInfo {
-	bad := m.failed()
+// goodRelays returns the candidates that are not avoided for any member.
+func (m *Manager) goodRelays() []peer.AddrInfo {
+	bad := m.failedRelays()
 	return slices.DeleteFunc(m.candidates(), func(r peer.AddrInfo) bool { return bad[r.ID] })
 }
 
-// failed returns the relays that are avoided for any member.
-func (m *Manager) failed() map[peer.ID]bool {
+// failedRelays returns the relays that are avoided for any member.
+func (m *Manager) failedRelays() map[peer.ID]bool {
 	out := make(map[peer.ID]bool)
 	for c := range m.avoided() {
 		out[c.relay] = true
@@ -251,9 +252,9 @@ func (m *Manager) failed() map[peer.ID]bool {
 // libp2p look for another reservation.
 func (m *Manager) leaveBadSlots() {
 	ours := m.Slots()
-	bad := m.failed()
+	bad := m.failedRelays()
 	hasGoodSlot := slices.ContainsFunc(ours, func(id peer.ID) bool { return !bad[id] })
-	if len(ours) == 0 || hasGoodSlot || len(m.good()) == 0 {
+	if len(ours) == 0 || hasGoodSlot || len(m.goodRelays()) == 0 {
 		return
 	}
 

@@ -13,7 +13,7 @@ import (
 // waits for their requests, which a silent peer could otherwise hold for a minute.
 type stoppingHost struct {
 	*basichost.BasicHost
-	running context.Context
+	runCtx context.Context
 }
 
 // NewStream implements host.Host.
@@ -22,7 +22,7 @@ func (h stoppingHost) NewStream(ctx context.Context, to peer.ID, ids ...protocol
 	if err != nil {
 		return nil, err
 	}
-	release := context.AfterFunc(h.running, func() { s.Reset() })
+	release := context.AfterFunc(h.runCtx, func() { s.Reset() })
 	return stoppingStream{Stream: s, release: release}, nil
 }
 
