@@ -1,5 +1,8 @@
 package protocols
 
+// perToken is the number of thousandths in a token. Rate tokens per second are Rate thousandths per millisecond.
+const perToken = 1000
+
 // A Bucket is a token bucket that refills at Rate tokens per second and holds at most Burst tokens. A new Bucket is
 // full. Rate must be positive.
 type Bucket struct {
@@ -14,7 +17,7 @@ func (b *Bucket) Left(now Time) int64 {
 	elapsed := min(int64(now-b.at), b.spent/b.Rate+1) // capped, so that the multiplication cannot overflow
 	b.spent = max(0, b.spent-elapsed*b.Rate)
 	b.at = now
-	return b.Burst - (b.spent+999)/1000
+	return b.Burst - (b.spent+perToken-1)/perToken
 }
 
 // Take spends n tokens if that many are available, and reports whether it did.
@@ -29,11 +32,11 @@ func (b *Bucket) Take(now Time, n int64) bool {
 // Spend spends n tokens, even if that overdraws the bucket.
 func (b *Bucket) Spend(now Time, n int64) {
 	b.Left(now) // adds the refill up to now
-	b.spent += n * 1000
+	b.spent += n * perToken
 }
 
 // When returns the time from which n tokens are available.
 func (b *Bucket) When(n int64) Time {
-	missing := max(0, b.spent-(b.Burst-n)*1000) // in thousandths, of which Rate arrive in each millisecond
+	missing := max(0, b.spent-(b.Burst-n)*perToken) // in thousandths, of which Rate arrive in each millisecond
 	return b.at + Time((missing+b.Rate-1)/b.Rate)
 }

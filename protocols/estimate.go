@@ -7,7 +7,7 @@ const (
 	// MinBound is the floor. It absorbs the pauses of a disk or a scheduler, which a fast network would not cover.
 	MinBound Time = 100
 
-	// MaxBound is the cap. It limits what slow peers can cause when a quorum cannot be formed without them.
+	// MaxBound is the cap. It limits how far slow peers can stretch the time-outs when no quorum exists without them.
 	MaxBound Time = 5_000
 
 	// InitialBound applies while nothing has been measured.
@@ -33,7 +33,8 @@ type Estimate struct {
 	observedAt Time // of the latest round trip
 }
 
-// staleAfter is the age in milliseconds from which an estimate yields to a single faster round trip.
+// staleAfter is the age in milliseconds from which a single faster round trip replaces an estimate, instead of being
+// averaged into it.
 const staleAfter = 10_000
 
 // Observe adds a round trip that was measured at now, as in section 2 of RFC 6298. Smoothing takes dozens of round

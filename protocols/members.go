@@ -73,7 +73,7 @@ func Index(members []NodeID, self NodeID) (index map[NodeID]int, at int, err err
 
 	index = make(map[NodeID]int, len(members))
 	for i, id := range members {
-		if _, twice := index[id]; twice || len(id) == 0 || len(id) > MaxNodeID {
+		if _, isDuplicate := index[id]; isDuplicate || len(id) == 0 || len(id) > MaxNodeID {
 			return nil, 0, fmt.Errorf("member %d is listed twice, or has an ID of %d bytes", i, len(id))
 		}
 		index[id] = i

@@ -44,8 +44,8 @@ const (
 	Module     Protocol = "module/1"     // messages between the reactors of one module
 )
 
-// Acknowledged returns the channels whose messages package acked carries: all but Overlay. The first channel also
-// carries the handshakes of that package, so it is the one on which they never wait behind large messages.
+// Acknowledged returns the channels whose messages package acked carries: all but Overlay. That package sends its
+// handshakes on the first channel. Federation comes first because it has no large messages that could delay them.
 func Acknowledged() []Protocol {
 	return []Protocol{Federation, Echo, Sign, Log, Module}
 }

@@ -151,8 +151,9 @@ func FuzzStep(f *testing.F) {
 			if out := m.Tick(now); len(out.Send) > 3 {
 				t.Fatalf("%d envelopes for one frame", len(out.Send))
 			}
-			if p := m.peers["mallory"]; p.messages < 0 || p.bytes < 0 || p.early < 0 || p.early > earlyBytes {
-				t.Fatalf("accounts: %d messages, %d bytes, %d early", p.messages, p.bytes, p.early)
+			p := m.peers["mallory"]
+			if p.messages < 0 || p.bytes < 0 || p.bufferedBytes < 0 || p.bufferedBytes > maxBufferedBytes {
+				t.Fatalf("accounts: %d messages, %d bytes, %d early", p.messages, p.bytes, p.bufferedBytes)
 			}
 		}
 	})

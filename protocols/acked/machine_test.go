@@ -89,7 +89,7 @@ func TestSizes(t *testing.T) {
 		if got := bodies(p.events["bob"]); len(got) != 2 || !bytes.Equal(got[0], want) || string(got[1]) != "after" {
 			t.Errorf("size %d: got %d messages", size, len(got))
 		}
-		if s := p.alice.peers["bob"]; s.bytes != 0 || s.messages != 0 || s.owes() {
+		if s := p.alice.peers["bob"]; s.bytes != 0 || s.messages != 0 || s.owesResponse() {
 			t.Errorf("size %d: outbox not empty: %+v", size, s)
 		}
 		if len(p.faults) > 0 {
@@ -261,7 +261,7 @@ func TestOverflow(t *testing.T) {
 			p.send(p.alice, "bob", make([]byte, r.size))
 		}
 		s := p.alice.peers["bob"]
-		if over := r.sent > r.wantArrived; s.lost != over || s.messages != r.wantArrived {
+		if over := r.sent > r.wantArrived; s.overflowed != over || s.messages != r.wantArrived {
 			t.Errorf("%s: state for bob = %+v, want lost = %v and %d messages", r.name, s, over, r.wantArrived)
 		}
 
@@ -480,8 +480,8 @@ func TestEarlyFramesAreBounded(t *testing.T) {
 	}
 
 	p := m.peers["mallory"]
-	if p.early > earlyBytes || p.early == 0 {
-		t.Fatalf("%d bytes held", p.early)
+	if p.bufferedBytes > maxBufferedBytes || p.bufferedBytes == 0 {
+		t.Fatalf("%d bytes held", p.bufferedBytes)
 	}
 
 	var bits uint64
@@ -715,7 +715,7 @@ func TestQuietBounds(t *testing.T) {
 			p.alice.SendQuietly(p.Now, "bob", protocols.Echo, make([]byte, size))
 			p.Run(0)
 		}
-		if s := p.alice.peers["bob"]; s.messages > window/2 || s.bytes > flightBytes {
+		if s := p.alice.peers["bob"]; s.messages > window/2 || s.bytes > maxFlightBytes {
 			t.Errorf("size %d: %d messages of %d bytes wait", size, s.messages, s.bytes)
 		}
 	}

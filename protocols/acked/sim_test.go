@@ -210,10 +210,10 @@ func (w *world) settle() {
 			}
 		}
 		for _, p := range n.order {
-			if p.lost || p.stalled {
+			if p.overflowed || p.stalled {
 				w.Fatalf("%s still takes %s for overflowed or stalled: %+v", id, p.id, p)
 			}
-			if p.messages != 0 || p.bytes != 0 || p.early != 0 {
+			if p.messages != 0 || p.bytes != 0 || p.bufferedBytes != 0 {
 				w.Fatalf("%s still has queued messages or buffered frames for %s: %+v", id, p.id, p)
 			}
 		}

@@ -17,8 +17,9 @@ const (
 
 	segmentHeader = 1 + 2 // more, length
 
-	// fillBytes is how much of a frame a sender uses. Only a whole frame shows progress, and a full one would outlast
-	// the time-outs on a slow link. Package sealed adds little padding to this size.
+	// fillBytes is the size up to which a sender fills a frame. It is well below MaxFrame, because a frame is
+	// acknowledged only when all of it has arrived, and on a slow link 64 KiB would take longer than the time-outs.
+	// Package sealed adds little padding to this size.
 	fillBytes = 16_000
 
 	// window is the number of frames in flight on one stream. The held bitmap has a bit for each of them but the first,

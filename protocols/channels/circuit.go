@@ -6,28 +6,34 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
+// This file moves a conversation off a path that is too slow. Two kinds of path depend on third parties: a circuit,
+// which is a libp2p connection through a relay, and a route, on which other members forward the frames.
+//
 // A relay or a forwarder can pass just enough data that nothing times out, but too little for the protocols to make
 // progress. A congested link looks the same, and measuring the difference would add to the congestion. So a
-// conversation that is behind just takes its next path, and waits twice as long before each further move.
+// conversation is simply called behind once its oldest message has waited for behindAfter. It then tries its next path,
+// and waits twice as long before each further move. A node that leaves a circuit marks it as avoided in its link state,
+// so that the peer and other members' routes leave it too.
+//
 // docs/spec/transport.md has the rules, under "Conversations that fall behind".
 
 // Durations in milliseconds.
 const (
-	watchAfter   = 5_000       // from a frame that needs no acknowledgement to the probe that follows it
-	behindAfter  = 10_000      // how long a message waits before its conversation is behind
-	promptWithin = 3_000       // how long it may wait while the conversation keeps up
-	patience     = 40_000      // replaces behindAfter on a circuit, unless the node is calm
-	minStay      = 15_000      // the least time on a path, however far the conversation is behind
-	maxStay      = 60_000      // the limit up to which that time doubles
-	avoidFor     = 10 * 60_000 // how long a circuit is avoided after it was last behind
+	circuitProbeAfter = 5_000       // from a frame that needs no acknowledgement to the probe that follows it
+	behindAfter       = 10_000      // how long a message waits before its conversation is behind
+	promptWithin      = 3_000       // how long it may wait while the conversation keeps up
+	leaveAfter        = 40_000      // how long it waits before a circuit is left despite congestion
+	minStay           = 15_000      // the least time on a path, however far the conversation is behind
+	maxStay           = 60_000      // the limit up to which that time doubles
+	avoidFor          = 10 * 60_000 // how long a circuit is avoided after it was last behind
 )
 
 // A circuit is the state of a relayed link. It outlasts the connection, because the relay can reset that at will.
 type circuit struct {
 	downAt     protocols.Time // when the link was last lost
 	avoidUntil protocols.Time // until when this node avoids the link, as its link state says; 0 if it does not
-	peerAvoids bool           // the peer's link state avoids the link; follow writes it
-	peerLeft   bool           // the peer has taken a route; follow writes it
+	peerAvoids bool           // the peer's link state avoids the link; followPeerPath writes it
+	peerLeft   bool           // the peer has taken a route; followPeerPath writes it
 }
 
 // SetRelayed records whether the link to a node passes through a relay. The value is false at first, and holds across
@@ -57,19 +63,20 @@ func (m *Machine) isBypassed(p *peer) bool {
 	if c := p.circuit; c == nil || (c.avoidUntil == 0 && !c.peerLeft) {
 		return false
 	}
-	route, _ := m.meshFor(p).overlay.Route(p.id) // a peer outside the mesh gets a route without hops
+	route, _ := m.meshForPeer(p).overlay.Route(p.id) // a peer outside the mesh gets a route without hops
 	return len(route.Hops) > 0 && !route.Avoided
 }
 
-// follow keeps both ends of a circuit on the same kind of path, since each needs the other's acknowledgements. It
-// believes the peer, which can harm only its own conversation. forwarded is true if a frame has just come by a route.
-func (m *Machine) follow(now protocols.Time, p *peer, forwarded bool, e *Effects) {
+// followPeerPath leaves a circuit when the peer has left it, and returns when the peer has returned. Otherwise the
+// peer's messages would take the better path, but their acknowledgements would not. The peer's claims are not checked,
+// because a lie harms only its own conversation. forwarded is true if a frame has just come by a route.
+func (m *Machine) followPeerPath(now protocols.Time, p *peer, forwarded bool, e *Effects) {
 	c := p.circuit
 	if c == nil || m.mesh == nil {
 		return
 	}
 
-	listed, avoided := m.meshFor(p).overlay.LinkFrom(p.id)
+	listed, avoided := m.meshForPeer(p).overlay.LinkFrom(p.id)
 	peerHasReturned := c.peerAvoids && listed && !avoided
 	if peerHasReturned {
 		c.avoidUntil = 0
@@ -95,11 +102,11 @@ func (m *Machine) follow(now protocols.Time, p *peer, forwarded bool, e *Effects
 	}
 }
 
-// watch schedules a probe behind a quiet message or an overlay frame that is sent on a circuit. Neither causes an
-// acknowledgement, so only the probe shows whether the relay delays them. p may be nil.
-func (p *peer) watch(now protocols.Time) {
+// scheduleCircuitProbe schedules a probe behind a quiet message or an overlay frame that is sent on a circuit. Neither
+// causes an acknowledgement, so only the probe shows whether the relay delays them. p may be nil.
+func (p *peer) scheduleCircuitProbe(now protocols.Time) {
 	if p != nil && p.circuit != nil && p.path == Direct {
-		p.probeAt = min(p.probeAt, now+watchAfter)
+		p.probeAt = min(p.probeAt, now+circuitProbeAfter)
 	}
 }
 
@@ -137,10 +144,10 @@ func (m *Machine) mayLeave(now protocols.Time, p *peer) bool {
 	}
 
 	hasGoodLink := slices.ContainsFunc(m.peers, func(q *peer) bool { return q.path == Direct && m.keepsUp(now, q) })
-	return hasGoodLink && (waited >= patience || m.isCalm(now))
+	return hasGoodLink && (waited >= leaveAfter || m.isCalm(now))
 }
 
-// pathDeadline returns when nextPath is due. A link without a relay is never left.
+// pathDeadline returns when changePath is due. A link without a relay is never left.
 func (m *Machine) pathDeadline(p *peer) protocols.Time {
 	deadline := protocols.Never
 	mayMove := p.path == Forwarded || (p.linked && p.circuit != nil)
@@ -155,8 +162,8 @@ func (m *Machine) pathDeadline(p *peer) protocols.Time {
 	return deadline
 }
 
-// nextPath moves a conversation from its circuit to a route, or from its route to the circuit or the next route.
-func (m *Machine) nextPath(now protocols.Time, p *peer, e *Effects) {
+// changePath moves a conversation from its circuit to a route, or from its route to the circuit or the next route.
+func (m *Machine) changePath(now protocols.Time, p *peer, e *Effects) {
 	p.measureAt = now
 	if p.isAvoided() && now >= p.circuit.avoidUntil {
 		p.circuit.avoidUntil = 0
@@ -171,7 +178,7 @@ func (m *Machine) nextPath(now protocols.Time, p *peer, e *Effects) {
 	// update derives the path from avoidUntil, and the overlay prefers another route after Unanswered.
 	wasForwarded := p.path == Forwarded
 	if wasForwarded {
-		m.meshFor(p).overlay.Unanswered(now, p.id)
+		m.meshForPeer(p).overlay.Unanswered(now, p.id)
 	}
 	if wasForwarded && p.isAvoided() {
 		p.circuit.avoidUntil = 0
@@ -181,7 +188,8 @@ func (m *Machine) nextPath(now protocols.Time, p *peer, e *Effects) {
 	m.update(now, p, e)
 
 	if wasForwarded && p.path == Forwarded {
-		m.acked.Reroute(now, p.id, false) // update does this only if the kind of path changes
+		const direct = false
+		m.acked.Reroute(now, p.id, direct) // update does this only if the kind of path changes
 	}
 	if p.path == Forwarded {
 		p.stay = min(2*max(p.stay, minStay), maxStay)

@@ -40,7 +40,7 @@ func TestFaultyMemberCannotSpendAnothersBudget(t *testing.T) {
 			// Mallory avoids her relayed circuit to alice, so that alice answers through the forwarders.
 			attacker := w.nodes[mallory].Machine
 			var e Effects
-			attacker.nextPath(w.now, attacker.peer(w.id(alice)), &e)
+			attacker.changePath(w.now, attacker.peer(w.id(alice)), &e)
 			w.handle(mallory, e)
 			w.run(6 * second)
 			w.send(mallory, alice, protocols.Module, "by a route")

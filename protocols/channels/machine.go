@@ -86,8 +86,10 @@ type Machine struct {
 	mesh *mesh
 
 	// previous holds the meshes of recent rosters, newest first. They serve the peers to which mesh has no route yet.
-	// They gain no links, and carry nothing to or from a node that has left the roster. Each has had a link, so there
-	// are at most overlap/joinDelay. The slice is replaced and never modified, because it can change during a loop.
+	// They gain no links, and carry nothing to or from a node that has left the roster.
+	//
+	// A mesh is kept only if a link has joined it, which takes joinDelay, so there are at most overlap/joinDelay. The
+	// slice is replaced and never modified, because a mesh can be dropped during a loop over it.
 	previous []*mesh
 
 	// records holds what the last overlay has persisted. The next overlay starts from it.
@@ -134,7 +136,7 @@ func (m *Machine) Send(now protocols.Time, message protocols.Envelope) Effects {
 
 	if message.Quiet {
 		m.acked.SendQuietly(now, message.To, message.Protocol, message.Body)
-		p.watch(now)
+		p.scheduleCircuitProbe(now)
 	} else {
 		m.acked.Send(now, message.To, message.Protocol, message.Body)
 	}
@@ -174,20 +176,20 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, protocol proto
 func (m *Machine) receiveOverlayFrame(now protocols.Time, from protocols.NodeID, frame []byte, e *Effects) {
 	m.startup.noteOverlayFrame(now, from, m.mesh.size)
 
-	via := m.meshOf(from, frame)
+	via := m.meshForFrame(from, frame)
 	source, _ := via.overlay.ClaimedSource(frame) // a frame without a source is not accepted below
 	acceptedBefore := via.overlay.Stats().Accepted
 	m.handleOverlay(now, via, via.overlay.Step(now, from, frame), e)
 
-	// The author is charged for the work (E7). The source is the author only of a fresh and correctly signed frame,
-	// so that forgeries and replays cannot use up its share.
+	// The driver charges the processing time of this frame to lastAuthor (E7). That is the claimed source only if the
+	// frame was fresh and correctly signed, so that forgeries and replays cannot use up the source's share.
 	if via.overlay.Stats().Accepted > acceptedBefore {
 		m.lastAuthor = source
 	}
 }
 
-// meshOf returns the mesh that takes a frame of the overlay.
-func (m *Machine) meshOf(from protocols.NodeID, frame []byte) *mesh {
+// meshForFrame returns the mesh that takes a frame of the overlay.
+func (m *Machine) meshForFrame(from protocols.NodeID, frame []byte) *mesh {
 	for _, via := range m.previous {
 		if via.overlay.Owns(from, frame) {
 			return via
@@ -201,7 +203,7 @@ func (m *Machine) ClaimedSource(from protocols.NodeID, p protocols.Protocol, fra
 	if p != protocols.Overlay || m.mesh == nil {
 		return "", false
 	}
-	return m.meshOf(from, frame).overlay.ClaimedSource(frame)
+	return m.meshForFrame(from, frame).overlay.ClaimedSource(frame)
 }
 
 // LastAuthor returns the node that has caused the work of the last [Machine.Step] (E7): the source of a forwarded frame
@@ -275,15 +277,16 @@ func (m *Machine) Tick(now protocols.Time) Effects {
 
 // tickPeer updates the path to one peer, and handles its timers.
 func (m *Machine) tickPeer(now protocols.Time, p *peer, e *Effects) {
-	m.follow(now, p, false, e)
+	const forwarded = false // a tick brings no frame
+	m.followPeerPath(now, p, forwarded, e)
 	m.updateOverlayLink(now, p, e)
 	if now >= m.pathDeadline(p) {
-		m.nextPath(now, p, e)
+		m.changePath(now, p, e)
 	}
 
 	if now >= p.remindAt {
 		p.remindAt = protocols.Never
-		p.resend = true
+		p.upEventDue = true
 		m.update(now, p, e)
 	}
 

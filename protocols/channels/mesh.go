@@ -24,11 +24,19 @@ const (
 	// measureEvery is the time in milliseconds between two reports of a link's round-trip time to the overlay.
 	measureEvery = 60_000
 
-	// smallFrame is the size in bytes up to which a flood also uses the circuit that its conversation has left.
+	// smallFrame is the size in bytes of the largest forwarded frame of which a copy may still cross the bypassed
+	// circuit to its receiver; see sendForwarded.
 	smallFrame = 1_000
 
 	// minMeshSize is the smallest roster that has a forwarder besides a sender and a receiver.
 	minMeshSize = 3
+)
+
+// These name the arguments of overlay.Machine.Link.
+const (
+	linkUp     = true
+	linkDown   = false
+	unknownRTT = 0
 )
 
 // A mesh forwards frames among the nodes of one roster. Its overlay and sealed machines both identify nodes by their
@@ -64,12 +72,12 @@ func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
 		return
 	}
 
-	forwarding := overlay.Config{
+	overlayConfig := overlay.Config{
 		Context: m.announcement.roster,
 		Self:    m.cfg.Self,
 		Sign:    func(preimage []byte) [64]byte { return overlay.Sign(m.cfg.Identity, preimage) },
 	}
-	sealing := sealed.Config{
+	sealedConfig := sealed.Config{
 		Context: m.announcement.roster,
 		Self:    m.cfg.Self,
 		Secret:  m.cfg.OverlaySecret,
@@ -80,16 +88,17 @@ func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
 		if !ok {
 			return
 		}
-		forwarding.Members = append(forwarding.Members, overlay.Member{ID: entry.ID, Identity: [32]byte(identity)})
-		sealing.Members = append(sealing.Members, sealed.Member(entry))
+		member := overlay.Member{ID: entry.ID, Identity: [32]byte(identity)}
+		overlayConfig.Members = append(overlayConfig.Members, member)
+		sealedConfig.Members = append(sealedConfig.Members, sealed.Member(entry))
 	}
 
-	overlayMachine, overlayEffects, err := overlay.Restore(forwarding, m.records)
+	overlayMachine, overlayEffects, err := overlay.Restore(overlayConfig, m.records)
 	if err != nil {
 		panic(fmt.Sprintf("channels: %v", err)) // New has checked the records, and the roster is canonical
 	}
-	sealing.Incarnation = overlayMachine.Incarnation()
-	sealedMachine, sealedEffects, err := sealed.New(sealing)
+	sealedConfig.Incarnation = overlayMachine.Incarnation()
+	sealedMachine, sealedEffects, err := sealed.New(sealedConfig)
 	if err != nil {
 		panic(fmt.Sprintf("channels: %v", err)) // a canonical roster names this node with its own key
 	}
@@ -116,8 +125,8 @@ func (m *Machine) dropPrevious(now protocols.Time, via *mesh, e *Effects) {
 	}
 }
 
-// meshFor returns the mesh that carries the frames to a forwarded peer: the newest with a route, or else m.mesh.
-func (m *Machine) meshFor(p *peer) *mesh {
+// meshForPeer returns the mesh that carries the frames to a forwarded peer: the newest with a route, or else m.mesh.
+func (m *Machine) meshForPeer(p *peer) *mesh {
 	for _, via := range m.previous {
 		if via.routed[p.id] && !m.mesh.routed[p.id] {
 			return via
@@ -142,7 +151,7 @@ func (m *Machine) canForward(p *peer) bool {
 func (m *Machine) updateOverlayLink(now protocols.Time, p *peer, e *Effects) {
 	if !p.linked || !p.inRoster {
 		for _, via := range m.previous {
-			m.handleOverlay(now, via, via.overlay.Link(now, p.id, false, 0), e)
+			m.handleOverlay(now, via, via.overlay.Link(now, p.id, linkDown, unknownRTT), e)
 		}
 	}
 
@@ -163,7 +172,7 @@ func (m *Machine) updateOverlayLink(now protocols.Time, p *peer, e *Effects) {
 
 	p.inOverlay = true
 	p.measureAt = now + measureEvery
-	m.handleOverlay(now, m.mesh, m.mesh.overlay.Link(now, p.id, true, m.linkRTT(p)), e)
+	m.handleOverlay(now, m.mesh, m.mesh.overlay.Link(now, p.id, linkUp, m.linkRTT(p)), e)
 }
 
 // linkRTT returns the round-trip time from which the overlay derives the cost of the link to a peer.
@@ -183,7 +192,7 @@ func (m *Machine) leaveOverlay(now protocols.Time, p *peer, e *Effects) {
 	if p.inOverlay {
 		p.inOverlay = false
 		p.joinAt = now + joinDelay
-		m.handleOverlay(now, m.mesh, m.mesh.overlay.Link(now, p.id, false, 0), e)
+		m.handleOverlay(now, m.mesh, m.mesh.overlay.Link(now, p.id, linkDown, unknownRTT), e)
 	}
 }
 
@@ -216,7 +225,7 @@ func (m *Machine) transmit(now protocols.Time, frames []protocols.Envelope, e *E
 func (m *Machine) sendForwarded(now protocols.Time, p *peer, frame protocols.Envelope, e *Effects) {
 	// Each time-out escalates the forwarding: from one route to disjoint routes, and then to flooding.
 	attempts := m.acked.Attempts(p.id, frame.Protocol)
-	via := m.meshFor(p)
+	via := m.meshForPeer(p)
 	if attempts > 0 {
 		via.overlay.Unanswered(now, p.id)
 	}
@@ -254,7 +263,8 @@ func (m *Machine) handleSealed(now protocols.Time, via *mesh, effects sealed.Eff
 				continue
 			}
 			if plaintext.protocol != protocols.Overlay { // that name is reserved
-				m.follow(now, m.peer(event.From), true, e)
+				const forwarded = true
+				m.followPeerPath(now, m.peer(event.From), forwarded, e)
 				m.receiveFrame(now, m.peer(event.From), plaintext.protocol, plaintext.frame, e)
 			}
 		}
@@ -275,7 +285,7 @@ func (m *Machine) handleOverlay(now protocols.Time, via *mesh, effects overlay.E
 	}
 
 	for _, frame := range effects.Send {
-		m.peer(frame.To).watch(now)
+		m.peer(frame.To).scheduleCircuitProbe(now)
 	}
 	e.Send = append(e.Send, effects.Send...)
 	e.Faults = append(e.Faults, effects.Faults...)

@@ -179,7 +179,7 @@ func TestUpTellsWhetherMessagesWereLost(t *testing.T) {
 // A circuit closes with a vote in it, beside a flight that is too large to resend without a poll. The vote has no timer
 // of its own, and must arrive even if the first poll or its report is lost.
 func TestQuietMessageSurvivesItsCircuit(t *testing.T) {
-	for _, size := range []int{1, 2 * smallFlight} {
+	for _, size := range []int{1, 2 * maxResendUnpolled} {
 		for loser := range 2 {
 			w := newNetwork(t, 2, upTo(2))
 			w.openCircuit(0, 1)

@@ -22,9 +22,9 @@ const (
 	// before.
 	remindEvery = 15_000
 
-	// smallFlight is the most bytes that are resent without a poll when a circuit opens or closes. Congestion can
+	// maxResendUnpolled is the most bytes that are resent without a poll when a circuit opens or closes. Congestion can
 	// close circuits, and needless copies would prolong that congestion.
-	smallFlight = 16_000
+	maxResendUnpolled = 16_000
 )
 
 // A peer is what this node knows about another node.
@@ -32,11 +32,11 @@ type peer struct {
 	id protocols.NodeID
 
 	// These fields and mesh.routed are the inputs. Machine.update must be called after each change.
-	inRoster bool // set by SetRoster
-	linked   bool // set by LinkUp and LinkDown
-	received bool // a frame has arrived since the present path came into use
-	stalled  bool // package acked has reported that the peer does not acknowledge
-	resend   bool // the caller must get an Up event, even if the peer is up already
+	inRoster   bool // set by SetRoster
+	linked     bool // set by LinkUp and LinkDown
+	received   bool // a frame has arrived since the present path came into use
+	stalled    bool // package acked has reported that the peer does not acknowledge
+	upEventDue bool // the caller must get an Up event, even if the peer is up already
 
 	circuit *circuit // nil unless the latest link was relayed
 
@@ -45,7 +45,8 @@ type peer struct {
 	up     bool // the last event was Up
 	intact bool // see Up.Intact
 
-	// A conversation that is behind takes its next path no earlier than moveAt. stay is its back-off.
+	// moveAt is the earliest time at which a slow conversation may change its path. stay is the least time between two
+	// such changes, which doubles while they do not help; see circuit.go.
 	moveAt, stay protocols.Time
 
 	// probeAt is when a forwarded or relayed peer is probed, or Never.
@@ -54,7 +55,8 @@ type peer struct {
 	// remeasureAt is when the peer is probed if its estimate is still high, or Never. receiveFrame sets it.
 	remeasureAt protocols.Time
 
-	// discarded is true if messages were discarded because the peer was outside the roster.
+	// discarded is true if messages were discarded because the peer was outside the roster. When the peer enters the
+	// roster, SetRoster restarts the conversation, so that the peer resends them.
 	discarded bool
 
 	// announced is the peer's latest announcement, and zero before the first.
@@ -155,25 +157,25 @@ func (m *Machine) update(now protocols.Time, p *peer, e *Effects) {
 	}
 
 	up := p.received && !p.stalled
-	if p.resend {
+	if p.upEventDue {
 		p.intact = false
 	}
 	switch {
-	case up && (!p.up || p.resend):
+	case up && (!p.up || p.upEventDue):
 		e.Out = append(e.Out, Up{p.id, p.intact})
 		p.intact = true
 	case !up && p.up:
 		e.Out = append(e.Out, Down{p.id})
 	}
 	p.up = up
-	p.resend = false
+	p.upEventDue = false
 }
 
 // bestPath prefers the link to a peer, unless that is a bypassed circuit and a route exists.
 func (m *Machine) bestPath(p *peer) Path {
 	if p.inRoster && m.mesh != nil {
 		needsRoute := !p.linked || m.isBypassed(p)
-		if needsRoute && m.meshFor(p).routed[p.id] {
+		if needsRoute && m.meshForPeer(p).routed[p.id] {
 			return Forwarded
 		}
 	}
@@ -198,7 +200,7 @@ func (m *Machine) setPath(now protocols.Time, p *peer, path Path) {
 	case path == Unreachable:
 		m.acked.PeerDown(now, p.id)
 		return
-	case p.circuit != nil && m.statsOf(p).InFlight > smallFlight:
+	case p.circuit != nil && m.statsOf(p).InFlight > maxResendUnpolled:
 		m.acked.Reroute(now, p.id, path == Direct)
 	case path == Direct:
 		m.acked.LinkUp(now, p.id)
@@ -240,7 +242,7 @@ func (m *Machine) handleAcked(now protocols.Time, effects acked.Effects, e *Effe
 			m.receiveMessage(now, p, event, e)
 		case acked.Resumed:
 			p = m.peer(event.Peer)
-			p.resend = true
+			p.upEventDue = true
 			m.announce(now, p)
 		case acked.Stalled:
 			p = m.peer(event.Peer)

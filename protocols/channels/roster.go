@@ -27,7 +27,7 @@ type Peer struct {
 // must depend on nothing but the replicated state.
 func (m *Machine) SetRoster(now protocols.Time, roster []Peer) Effects {
 	var e Effects
-	roster = m.canonical(roster)
+	roster = m.canonicalRoster(roster)
 	hash := m.hashRoster(roster)
 	if hash == m.announcement.roster {
 		return e
@@ -51,7 +51,7 @@ func (m *Machine) SetRoster(now protocols.Time, roster []Peer) Effects {
 		}
 		if p.linked && p.path != Unreachable {
 			m.announce(now, p)
-			p.resend = m.hasOtherRoster(p)
+			p.upEventDue = m.hasOtherRoster(p)
 		}
 		m.update(now, p, &e)
 	}
@@ -59,8 +59,8 @@ func (m *Machine) SetRoster(now protocols.Time, roster []Peer) Effects {
 	return e
 }
 
-// canonical returns a roster with this node, sorted by ID and without duplicates.
-func (m *Machine) canonical(roster []Peer) []Peer {
+// canonicalRoster returns a roster with this node, sorted by ID and without duplicates.
+func (m *Machine) canonicalRoster(roster []Peer) []Peer {
 	secret := m.cfg.OverlaySecret()
 	defer clear(secret[:])
 
@@ -96,7 +96,8 @@ type announcement struct {
 }
 
 func (a *announcement) layout(c *codec.Codec) {
-	c.Const(1)
+	const version = 1
+	c.Const(version)
 	c.Fixed(a.roster[:])
 	codec.Int(c, 8, &a.incarnation)
 }

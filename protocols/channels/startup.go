@@ -6,7 +6,8 @@ const (
 	// maxPause is the longest time in milliseconds for which any startup waits for its next link.
 	maxPause = 40_000
 
-	// startupPauses limits a startup to so many pauses, because faulty peers can connect one at a time.
+	// startupPauses bounds a whole startup, as a multiple of the wait for one link. Faulty peers could otherwise
+	// prolong it by connecting one at a time.
 	startupPauses = 10
 )
 
@@ -14,9 +15,10 @@ const (
 // meanwhile. When n nodes start together and have half of their links, one link state costs about n²/4 frames, and the
 // other pairs open sessions that they soon abandon. That work would delay the very links that make it unnecessary.
 //
-// The methods take the size n of the roster, and ignore everything after the end.
+// The methods take the size n of the roster, and do nothing once the startup has ended.
 type startup struct {
-	endsAt, limit protocols.Time // both are 0 before the first link
+	endsAt protocols.Time // each new link postpones it; 0 before the first link
+	limit  protocols.Time // endsAt never exceeds it; 0 before the first link
 
 	linked     map[protocols.NodeID]bool // the peers that have had a link
 	forwarding map[protocols.NodeID]bool // the neighbours that have sent a frame of the overlay
@@ -42,8 +44,8 @@ func (s *startup) noteLink(now protocols.Time, id protocols.NodeID, n int) {
 	}
 }
 
-// noteOverlayFrame ends the startup once an honest neighbour is known to have ended its own. So a node that restarts
-// in a running federation does not wait.
+// noteOverlayFrame ends the startup once f+1 neighbours have sent frames of the overlay. At least one of them is honest
+// and has ended its own startup, so a node that restarts in a running federation does not wait.
 func (s *startup) noteOverlayFrame(now protocols.Time, from protocols.NodeID, n int) {
 	if now >= s.endsAt {
 		return

@@ -70,7 +70,7 @@ func (m *Machine) Status() []Status {
 			s.RTT = m.Estimate(p.id).RTT
 		}
 		if p.path == Forwarded {
-			route, _ := m.meshFor(p).overlay.Route(p.id) // a forwarded peer is a member of its mesh
+			route, _ := m.meshForPeer(p).overlay.Route(p.id) // a forwarded peer is a member of its mesh
 			s.Via = route.Hops
 		}
 		return s

@@ -23,10 +23,10 @@ const (
 	neighbourLinksRate  = 1 // multiplied by the number of members
 	neighbourLinksBurst = 8 // multiplied by the number of members
 
-	// strikes is the number of bad signatures after which the neighbour that forwarded them is ignored for muteFor
+	// maxStrikes is the number of bad signatures after which the neighbour that forwarded them is ignored for muteFor
 	// milliseconds. An honest neighbour never forwards a bad signature.
-	strikes = 3
-	muteFor = 60_000
+	maxStrikes = 3
+	muteFor    = 60_000
 )
 
 // canAfford reports whether a source has the budget for a fresh frame, and charges nothing. After a restart this node

@@ -6,9 +6,10 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// An overload looks like loss, and loss causes copies of a frame: on several routes, or in a flood. Those copies could
-// keep the overload going, so their budget is far below the rate of a slow uplink. A copy is charged for every link
-// that it crosses. Even if all members spend their budgets, the mean uplink therefore carries only one such budget.
+// A retry sends several copies of a frame: on all disjoint routes, or as a flood. But an overloaded network causes
+// retries too, and their copies could keep the overload going. So copies have a budget of their own, far below the rate
+// of a slow uplink. A copy is charged for every link that it crosses. Even if all members spend their budgets, the
+// average uplink therefore carries only one such budget.
 const (
 	copyRate  = 2 << 10  // bytes per second
 	calmRate  = 64 << 10 // replaces copyRate; see SetCalm
@@ -16,6 +17,9 @@ const (
 
 	// preludeBytes covers the frames that precede a retransmission: a handshake, and a poll on each channel.
 	preludeBytes = 3 << 10
+
+	// framesPerMessage is the number of overlay frames that one frame of package acked can fill.
+	framesPerMessage = 2
 
 	// maxFreeReply is the size of the largest body that answers a flood without being charged. It covers
 	// acknowledgements and handshakes.
@@ -25,23 +29,23 @@ const (
 // SetCalm tells the machine whether the links are known to have room, which is false at first. Copies then have a
 // larger budget.
 func (m *Machine) SetCalm(calm bool) {
-	m.copies.rate = copyRate
+	m.copyBudget.rate = copyRate
 	if calm {
-		m.copies.rate = calmRate
+		m.copyBudget.rate = calmRate
 	}
 }
 
-// payCopies charges an attempt of 1 or more for a frame, and reports whether the budget allows it. If not, the account
-// saves up for a whole retransmission, in which one frame of package acked can fill two overlay frames.
-func (m *Machine) payCopies(now protocols.Time, to uint16, size int64, try int) bool {
-	links := int64(m.crossings(to, try))
+// chargeCopies charges the copies of a retry (try >= 1) to copyBudget, and reports whether the budget allows them. If
+// not, the destination's account saves up until it can pay for a whole retransmission.
+func (m *Machine) chargeCopies(now protocols.Time, to uint16, size int64, try int) bool {
+	links := int64(m.linksCrossed(to, try))
 	cost := links * size
-	goal := links * (preludeBytes + 2*size)
-	return m.copies.take(now, to, cost, goal)
+	goal := links * (preludeBytes + framesPerMessage*size)
+	return m.copyBudget.take(now, to, cost, goal)
 }
 
-// crossings estimates how many links an attempt of 1 or more crosses.
-func (m *Machine) crossings(to uint16, try int) int {
+// linksCrossed estimates how many links the copies of a retry (try >= 1) cross in total.
+func (m *Machine) linksCrossed(to uint16, try int) int {
 	n := 0
 	if try == tryAllRoutes {
 		for _, route := range m.paths[to].routes {

@@ -26,7 +26,7 @@ func TestRoutesInADenseGraph(t *testing.T) {
 	load := make([]int, n)
 	for from := uint16(10); from < n; from++ {
 		for to := from + 10; to < n; to += 10 {
-			routes, _ := g.choose(from, to, wanted)
+			routes, _ := g.chooseRoutes(from, to, wanted)
 			good := make(map[uint16]bool)
 			for _, route := range routes {
 				if via := route[1]; len(route) == 3 && via%10 != to%10 && costs[via] == 1 {
@@ -43,7 +43,7 @@ func TestRoutesInADenseGraph(t *testing.T) {
 	if most := slices.Max(load); most > 36 {
 		t.Errorf("one member forwards for %d of 360 pairs, want at most a tenth", most)
 	}
-	if got := testing.AllocsPerRun(1, func() { g.choose(10, 20, wanted) }); got >= n {
+	if got := testing.AllocsPerRun(1, func() { g.chooseRoutes(10, 20, wanted) }); got >= n {
 		t.Errorf("choosing routes allocates %v times, so it has searched the whole graph", got)
 	}
 }

@@ -59,14 +59,14 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 
 	s := &m.sources[f.src]
 	if f.incarnation < s.incarnation {
-		m.remind(now, at, f.src, &e)
+		m.returnNewestLinkState(now, at, f.src, &e)
 		return e
 	}
 	if f.incarnation == s.incarnation && !s.window.Fresh(f.seq) {
 		return e // a replay, or another copy of a flood
 	}
 
-	if !m.worthChecking(now, n, s, &f, len(raw)) {
+	if !m.admitToVerification(now, n, s, &f, len(raw)) {
 		return e
 	}
 	if !verify(m.members[f.src].Identity[:], raw) {
@@ -99,7 +99,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 // admit charges a neighbour for a frame of the given size. It returns false if the neighbour lacks the budget, or is
 // being ignored because of bad signatures.
 func (n *neighbour) admit(now protocols.Time, size int) bool {
-	if now < n.muted {
+	if now < n.mutedUntil {
 		return false
 	}
 	return n.bucket.Take(now, int64(size))
@@ -125,7 +125,7 @@ func (m *Machine) deliver(now protocols.Time, f *frame, e *Effects) {
 	case kindShortFlood:
 		p.floodedAt = now
 	case kindFlood:
-		p.floodedAt, p.fullyAt = now, now
+		p.floodedAt, p.fullFloodAt = now, now
 	}
 
 	e.Out = append(e.Out, Delivered{From: m.members[f.src].ID, Body: f.body})
@@ -182,11 +182,11 @@ func SourceIndex(raw []byte) int {
 // outOfRange reports whether a position lies beyond the roster.
 func (m *Machine) outOfRange(at uint16) bool { return int(at) >= len(m.members) }
 
-// worthChecking reports whether a frame would be used if its signature is valid. Verification is the most expensive
-// step, and a member can send an unlimited number of validly signed frames.
+// admitToVerification reports whether a frame would be used if its signature is valid. Verification is the most
+// expensive step, and a member can send an unlimited number of validly signed frames.
 //
 // It charges a link state to the neighbour's budget for link states. It never charges the source.
-func (m *Machine) worthChecking(now protocols.Time, n *neighbour, s *source, f *frame, size int) bool {
+func (m *Machine) admitToVerification(now protocols.Time, n *neighbour, s *source, f *frame, size int) bool {
 	if f.kind == kindLinkState && f.incarnation == s.linkIncarnation && f.seq <= s.linkSeq {
 		return false // a newer link state has arrived already
 	}
@@ -236,8 +236,8 @@ func (m *Machine) strike(now protocols.Time, neighbour uint16, e *Effects) {
 
 	n := &m.neighbours[neighbour]
 	n.strikes++
-	if n.strikes >= strikes {
+	if n.strikes >= maxStrikes {
 		n.strikes = 0
-		n.muted = now + muteFor
+		n.mutedUntil = now + muteFor
 	}
 }

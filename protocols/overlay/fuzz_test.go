@@ -190,7 +190,7 @@ func FuzzStep(f *testing.F) {
 			}
 		}
 
-		n.neighbours[2].muted = 0
+		n.neighbours[2].mutedUntil = 0
 		e := n.Step(w.Now, id(2),
 			w.frame(3, frame{dst: 0, route: []uint16{3, 2, 1, 0}, incarnation: maxSeq - 1, seq: maxSeq - 1}))
 		if len(e.Send) != 1 || len(e.Faults) != 0 {

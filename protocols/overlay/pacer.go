@@ -44,8 +44,9 @@ func (p *Pacer) Spend(now protocols.Time, frames [][]byte) (isFull bool) {
 // Resume begins the next window, which is at most twice what the last one has carried. idleRTT is the link's round-trip
 // time without load, in milliseconds. That part of the wait is due to distance, and says nothing about bandwidth.
 //
-// The driver must first rest for as long as the ping has waited in buffers. A window holds at least one frame, and all
-// links share the member's uplink, so without rests their windows together would overflow a slow uplink's buffer.
+// The result is how long the driver must pause before it writes again, which is the time that the ping has spent in
+// buffers. A window holds at least one frame, and all links share the member's uplink, so without these pauses their
+// windows together would overflow a slow uplink's buffer.
 func (p *Pacer) Resume(now, idleRTT protocols.Time) (rest protocols.Time) {
 	took := max(now-p.since-idleRTT, targetDelay/2)
 	p.window = p.used * targetDelay / int64(took)

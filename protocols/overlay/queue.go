@@ -24,8 +24,9 @@ const _ = uint(maxQueued/protocols.MaxRoster - MaxFrame)
 // A Queue holds the frames that wait for the link to one neighbour. The driver of a [Machine] keeps one for each link,
 // because only the driver knows when the link has room; see [Pacer].
 //
-// The sources take turns, so a faulty source delays mostly its own frames. Within a source the destinations take turns,
-// so the replies that a faulty member draws from an honest source displace only each other.
+// The queue is round-robin on two levels. Each source has a backlog, and the backlogs take turns, so a faulty source
+// delays mostly its own frames. Within a backlog each destination has a lane, and the lanes take turns. So if a faulty
+// member provokes many replies from an honest source, they do not displace that source's frames to others.
 //
 // The zero value is empty. A Queue is not safe for concurrent use.
 type Queue struct {
@@ -100,7 +101,8 @@ func (q *Queue) Pop(now protocols.Time) (frames [][]byte, dropped int) {
 		return nil, 0
 	}
 
-	// The last source goes to the end only now, so that a frame that has arrived during its turn need not wait for two.
+	// The source that was served last moves to the back now, and not at the end of its turn. A source that has joined
+	// the queue in between thus gets ahead of it, instead of waiting through a second turn.
 	if q.backlogs[0].hadTurn {
 		served := rotate(q.backlogs)
 		served.hadTurn = false
@@ -139,7 +141,7 @@ func (q *Queue) PopSmall(allowance int) (frames [][]byte, left int) {
 }
 
 // cutOverdue shortens the lanes in which a frame has waited too long, and returns the number of dropped frames. It
-// spares the other lanes, because a faulty destination can make its own lane overdue by drawing replies.
+// spares the other lanes, because a faulty destination can make its own lane overdue by provoking replies.
 func (q *Queue) cutOverdue(now protocols.Time, b *backlog) (dropped int) {
 	var overdue []*lane
 	spared := b.bytes
@@ -160,8 +162,9 @@ func (q *Queue) cutOverdue(now protocols.Time, b *backlog) (dropped int) {
 // no Machine sends, but which package p2p accepts from its caller.
 func (b *backlog) hasSeveralFrames() bool { return len(b.lanes) > 1 || len(b.lanes[0].frames) > 1 }
 
-// shed removes the oldest frame from the longest of some lanes of b. The link state and the newest frame come last.
-// Those two fit into shortBacklog, and into an equal share of the queue for each member of a roster.
+// shed drops the oldest frame from the longest of the given lanes of b, and the second piece of a pair with it. It
+// spares the source's link state and its newest frame while there is anything else to drop. Those two fit into
+// shortBacklog, and into an equal share of the queue for each member of a roster.
 func (q *Queue) shed(b *backlog, lanes []*lane) (dropped int) {
 	expendable := func(l *lane) int {
 		if l.dst == everybody || (l == b.newest && len(l.frames) == 1) {

@@ -175,5 +175,7 @@ func layoutLinks(c *codec.Codec, links *[]link) {
 // coarse, so that small fluctuations change no route. A false cost can affect only which routes are preferred. An rtt
 // of 0 means unknown.
 func costOf(rtt protocols.Time) uint8 {
-	return uint8(min(max(1, bits.Len64(uint64(rtt))-3), maxCost))
+	const fastBits = 4 // round trips below 2^4 ms all cost 1
+	doublings := max(0, bits.Len64(uint64(rtt))-fastBits)
+	return uint8(min(1+doublings, maxCost))
 }

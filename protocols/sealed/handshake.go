@@ -10,14 +10,29 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
+// A handshake has three packets: the initiator's first message (initiate), the responder's answer (handleFirst), and a
+// data packet with which the initiator confirms the session (handleAnswer). Forwarders can lose or replay them. So the
+// initiator repeats its first message until it is answered, and numbers its handshakes, so that the responder can
+// refuse old ones.
+
 const prologueTag = "frostfed/sealed/kk/1"
 
-// state returns a new handshake state for p. The ephemeral secret is a parameter, so that the same state can be
-// rebuilt.
+// These name this member's role in the calls of newHandshakeState and newSession.
+const (
+	asInitiator = true
+	asResponder = false
+)
+
+// firstHandshakeTry is the Packet.Try with which the packets of a handshake begin. It makes package overlay use all
+// disjoint routes at once, because messages are waiting for the handshake.
+const firstHandshakeTry = 1
+
+// newHandshakeState returns a new handshake state for p. The ephemeral secret is a parameter, so that the same state
+// can be rebuilt.
 //
 // The prologue binds the roster and both roles. The first message therefore fails authentication if the members have
 // different rosters, or if it is reflected to its sender.
-func (p *peer) state(initiator bool, secret *[32]byte, ephemeral *[32]byte) *noise.HandshakeState {
+func (p *peer) newHandshakeState(initiator bool, secret *[32]byte, ephemeral *[32]byte) *noise.HandshakeState {
 	from, to := p.m.index, p.index
 	if !initiator {
 		from, to = to, from
@@ -45,7 +60,7 @@ func (p *peer) state(initiator bool, secret *[32]byte, ephemeral *[32]byte) *noi
 // An initiation is a handshake that this member has started. It holds the inputs from which the Noise state can be
 // rebuilt, because one invalid answer would corrupt a stored state permanently.
 type initiation struct {
-	ephemeral [32]byte       // the ephemeral secret; drop erases it
+	ephemeral [32]byte       // the ephemeral secret; dropInitiation erases it
 	payload   []byte         // the plaintext of the first message
 	session   uint32         // the session number that this member has chosen
 	packet    []byte         // the first message
@@ -69,22 +84,29 @@ func (p *peer) initiate(now protocols.Time, e *Effects) {
 	p.initiateDue = false
 	p.initiateAt = now + handshakeSpacing
 
-	a := &initiation{session: p.freeNumber(), wait: retryMin, begun: now, sent: now, next: now + retryMin}
-	p.m.random(a.ephemeral[:])
+	pending := &initiation{
+		session: p.newSessionNumber(),
+		wait:    retryMin,
+		begun:   now,
+		sent:    now,
+		next:    now + retryMin,
+	}
+	p.m.random(pending.ephemeral[:])
 	p.m.count++
-	a.payload = binary.BigEndian.AppendUint64(a.payload, p.m.cfg.Incarnation)
-	a.payload = binary.BigEndian.AppendUint64(a.payload, p.m.count)
-	a.payload = binary.BigEndian.AppendUint32(a.payload, a.session)
+	pending.payload = binary.BigEndian.AppendUint64(pending.payload, p.m.cfg.Incarnation)
+	pending.payload = binary.BigEndian.AppendUint64(pending.payload, p.m.count)
+	pending.payload = binary.BigEndian.AppendUint32(pending.payload, pending.session)
 
 	secret := p.m.cfg.Secret()
 	defer clear(secret[:])
-	packet, _, _, err := p.state(true, &secret, &a.ephemeral).WriteMessage([]byte{kindFirst}, a.payload)
+	handshake := p.newHandshakeState(asInitiator, &secret, &pending.ephemeral)
+	packet, _, _, err := handshake.WriteMessage([]byte{kindFirst}, pending.payload)
 	if err != nil {
 		panic(fmt.Sprintf("sealed: %v", err)) // keys were checked by New, sizes are fixed
 	}
 
-	a.packet = packet
-	p.initiation = a
+	pending.packet = packet
+	p.initiation = pending
 	p.emitFirst(e)
 }
 
@@ -95,16 +117,16 @@ func (p *peer) emitFirst(e *Effects) {
 	p.emit(p.initiation.packet, p.tries, e)
 }
 
-// drop ends a handshake that this member began, and erases its ephemeral secret.
-func (p *peer) drop(a *initiation) {
-	clear(a.ephemeral[:])
+// dropInitiation ends a handshake that this member began, and erases its ephemeral secret.
+func (p *peer) dropInitiation(pending *initiation) {
+	clear(pending.ephemeral[:])
 	p.initiation = nil
 }
 
-// freeNumber returns a random session number that is not in use with this peer.
-func (p *peer) freeNumber() uint32 {
+// newSessionNumber returns a random session number that is not in use with this peer.
+func (p *peer) newSessionNumber() uint32 {
 	for {
-		var b [4]byte
+		var b [sessionNumberSize]byte
 		p.m.random(b[:])
 		n := binary.BigEndian.Uint32(b[:])
 		if p.session(n) == nil && (p.initiation == nil || p.initiation.session != n) {
@@ -113,16 +135,17 @@ func (p *peer) freeNumber() uint32 {
 	}
 }
 
-// first answers the first message of a handshake.
-func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
+// handleFirst answers the first message of a handshake.
+func (p *peer) handleFirst(now protocols.Time, message []byte, e *Effects) {
 	if bytes.Equal(message, p.answered.first) {
-		// The same answer is resent, so that only one session results. Its attempts are counted by time, because the
-		// copies that arrive at once have only taken other routes, and show no loss.
-		try := 1 + int((now-p.answered.at)/retryMin)
+		// The same answer is resent, so that only one session results. try grows with the time since the first answer,
+		// and not with each duplicate, because duplicates that arrive together have only taken different routes, and do
+		// not mean that the answer was lost.
+		try := firstHandshakeTry + int((now-p.answered.at)/retryMin)
 		p.emit(p.answered.packet, try, e)
 		return
 	}
-	if !p.work.Take(now, 1) {
+	if !p.handshakeBudget.Take(now, 1) {
 		p.refused++
 		return
 	}
@@ -132,7 +155,7 @@ func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 	var ephemeral [32]byte
 	defer clear(ephemeral[:])
 	p.m.random(ephemeral[:])
-	state := p.state(false, &secret, &ephemeral)
+	state := p.newHandshakeState(asResponder, &secret, &ephemeral)
 	payload, _, _, err := state.ReadMessage(nil, message)
 	if err != nil {
 		p.refused++
@@ -140,18 +163,18 @@ func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 	}
 
 	// The incarnation and the count are big-endian, so their bytes compare as the numbers do.
-	begun := payload[:orderSize]
-	if bytes.Compare(begun, p.greatest[:]) <= 0 {
+	order := payload[:orderSize]
+	if bytes.Compare(order, p.newestHandshake[:]) <= 0 {
 		// This is a replay, because the peer has started the same or a later handshake before.
 		p.refused++
 		return
 	}
 
-	own := p.freeNumber()
+	own := p.newSessionNumber()
 	theirs := binary.BigEndian.Uint32(payload[orderSize:])
 	reply := binary.BigEndian.AppendUint32(nil, own)
 	reply = binary.BigEndian.AppendUint32(reply, theirs)
-	packet, there, back, err := state.WriteMessage([]byte{kindAnswer}, reply)
+	packet, toResponder, toInitiator, err := state.WriteMessage([]byte{kindAnswer}, reply)
 	if err != nil {
 		p.refused++ // an ephemeral key of low order
 		return
@@ -159,21 +182,21 @@ func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 
 	// The session stays unconfirmed until a data packet decrypts in it. Only that proves that the first message was
 	// neither replayed nor forged.
-	s := newSession(now, false, own, theirs, there, back)
+	s := newSession(now, asResponder, own, theirs, toResponder, toInitiator)
 	s.crossed = p.initiation != nil
-	p.greatest = [orderSize]byte(begun)
+	p.newestHandshake = [orderSize]byte(order)
 	p.answered = answered{first: bytes.Clone(message), packet: packet, session: s, at: now}
-	p.add(s)
-	p.emit(packet, 1, e)
+	p.addSession(s)
+	p.emit(packet, firstHandshakeTry, e)
 }
 
-// answer processes the second message of the handshake that this member has started.
-func (p *peer) answer(now protocols.Time, message []byte, e *Effects) {
-	a := p.initiation
-	if a == nil {
+// handleAnswer processes the second message of the handshake that this member has started.
+func (p *peer) handleAnswer(now protocols.Time, message []byte, e *Effects) {
+	pending := p.initiation
+	if pending == nil {
 		return
 	}
-	if !p.work.Take(now, 1) {
+	if !p.handshakeBudget.Take(now, 1) {
 		p.refused++
 		return
 	}
@@ -182,27 +205,27 @@ func (p *peer) answer(now protocols.Time, message []byte, e *Effects) {
 	// to reach the point at which it expects the answer.
 	secret := p.m.cfg.Secret()
 	defer clear(secret[:])
-	state := p.state(true, &secret, &a.ephemeral)
-	if _, _, _, err := state.WriteMessage(nil, a.payload); err != nil {
+	state := p.newHandshakeState(asInitiator, &secret, &pending.ephemeral)
+	if _, _, _, err := state.WriteMessage(nil, pending.payload); err != nil {
 		panic(fmt.Sprintf("sealed: %v", err)) // the same call succeeded in initiate
 	}
 
-	reply, there, back, err := state.ReadMessage(nil, message)
-	if err != nil || binary.BigEndian.Uint32(reply[4:]) != a.session {
+	reply, toResponder, toInitiator, err := state.ReadMessage(nil, message)
+	if err != nil || binary.BigEndian.Uint32(reply[sessionNumberSize:]) != pending.session {
 		p.refused++
 		return
 	}
 
 	theirs := binary.BigEndian.Uint32(reply)
-	s := newSession(now, true, a.session, theirs, there, back)
-	p.drop(a)
-	p.add(s)
+	s := newSession(now, asInitiator, pending.session, theirs, toResponder, toInitiator)
+	p.dropInitiation(pending)
+	p.addSession(s)
 	p.establish(now, s)
 
 	// The responder sends nothing in this session until it has received a packet in it. An empty packet serves if no
 	// waiting message will.
 	if p.current != s || len(p.waiting) == 0 {
-		p.sealPiece(now, s, piece{}, 1, e)
+		p.sealPiece(now, s, piece{}, firstHandshakeTry, e)
 	}
 	p.flush(now, e)
 }

@@ -35,8 +35,8 @@ const (
 	// restartAfter is the time after which a new first message replaces an unanswered one. It is below RetireAfter, so
 	// the responder still has the unconfirmed session for any first message that is being resent.
 	restartAfter = 60_000
-	// crossing is the time within which two sessions count as initiated simultaneously by both ends.
-	crossing = 10_000
+	// simultaneousWithin is the time within which two sessions count as initiated simultaneously by both ends.
+	simultaneousWithin = 10_000
 )
 
 // These constants bound the memory and the work for one peer.
@@ -158,23 +158,23 @@ func New(cfg Config) (*Machine, Effects, error) {
 		}
 
 		p := &peer{
-			m:      m,
-			id:     member.ID,
-			index:  uint16(i),
-			static: member.Overlay,
-			work:   protocols.Bucket{Rate: handshakesPerSecond, Burst: handshakesPerSecond},
+			m:               m,
+			id:              member.ID,
+			index:           uint16(i),
+			static:          member.Overlay,
+			handshakeBudget: protocols.Bucket{Rate: handshakesPerSecond, Burst: handshakesPerSecond},
 		}
 		m.peers[member.ID] = p
 		m.order = append(m.order, p)
-		p.check(&secret, &e)
+		p.vetKey(&secret, &e)
 	}
 	return m, e, nil
 }
 
-// check sets p.unusable, and reports a fault if the peer's key is invalid. If the peer's key equalled this member's
+// vetKey sets p.unusable, and reports a fault if the peer's key is invalid. If the peer's key equalled this member's
 // key, this member could complete a handshake with itself. A key of low order gives a publicly known shared secret, and
 // the library refuses it.
-func (p *peer) check(secret *[32]byte, e *Effects) {
+func (p *peer) vetKey(secret *[32]byte, e *Effects) {
 	p.unusable = true
 	if p.static == [32]byte{} {
 		return // a missing key is no fault
@@ -204,7 +204,7 @@ func (m *Machine) SetIncarnation(incarnation uint64) {
 	m.cfg.Incarnation = incarnation
 	for _, p := range m.order {
 		if p.initiation != nil {
-			p.drop(p.initiation)
+			p.dropInitiation(p.initiation)
 			p.initiateDue = true
 		}
 	}
@@ -245,11 +245,11 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 
 	switch pk.kind {
 	case kindFirst:
-		p.first(now, pk.noise, &e)
+		p.handleFirst(now, pk.noise, &e)
 	case kindAnswer:
-		p.answer(now, pk.noise, &e)
+		p.handleAnswer(now, pk.noise, &e)
 	default:
-		p.data(now, pk, &e)
+		p.handleData(now, pk, &e)
 	}
 	return e
 }

@@ -14,17 +14,17 @@ type peer struct {
 	id       protocols.NodeID
 	index    uint16   // its position in the roster
 	static   [32]byte // its overlay key
-	unusable bool     // check has refused that key, so no packets are exchanged
+	unusable bool     // vetKey has refused that key, so no packets are exchanged
 
 	// Handshakes.
-	initiation  *initiation      // this member's handshake in progress, or nil
-	initiateDue bool             // a handshake was postponed until initiateAt
-	tries       int              // first messages sent since there was last a session
-	initiateAt  protocols.Time   // the earliest time for a new handshake
-	wanted      protocols.Time   // when a session was last needed
-	answered    answered         // kept in case the peer repeats its first message
-	greatest    [orderSize]byte  // incarnation and count of the peer's newest handshake
-	work        protocols.Bucket // limits the handshake messages that are processed
+	initiation      *initiation      // this member's handshake in progress, or nil
+	initiateDue     bool             // a handshake was postponed until initiateAt
+	tries           int              // first messages sent since there was last a session
+	initiateAt      protocols.Time   // the earliest time for a new handshake
+	neededAt        protocols.Time   // when a session was last needed
+	answered        answered         // kept in case the peer repeats its first message
+	newestHandshake [orderSize]byte  // incarnation and count of the peer's newest handshake
+	handshakeBudget protocols.Bucket // limits the handshake messages that are processed
 
 	sessions []*session // oldest first
 	current  *session   // the session used for sending, or nil
@@ -54,7 +54,7 @@ func (p *peer) session(own uint32) *session {
 // send encrypts a message, or holds it until there is a usable session. A session that is due for rekeying stays in
 // use during the handshake.
 func (p *peer) send(now protocols.Time, message []byte, try int, e *Effects) {
-	p.wanted = now
+	p.neededAt = now
 	s := p.current
 	if s == nil || s.needsRekey(now) {
 		p.initiate(now, e)
@@ -96,23 +96,23 @@ func (p *peer) sealPiece(now protocols.Time, s *session, pc piece, try int, e *E
 
 	s.counter++
 	s.bytes += uint64(len(plain))
-	s.used = now
+	s.usedAt = now
 	p.emit(packet, try, e)
 }
 
-// data decrypts a data packet, and delivers the message that it completes.
-func (p *peer) data(now protocols.Time, pk packet, e *Effects) {
+// handleData decrypts a data packet, and delivers the message that it completes.
+func (p *peer) handleData(now protocols.Time, pk packet, e *Effects) {
 	s := p.session(pk.session)
 	if s == nil {
 		// One end has restarted, so this member starts a new handshake. The protocol has no "unknown session" message,
 		// because a forwarder could forge it.
-		p.wanted = now
+		p.neededAt = now
 		p.initiate(now, e)
-		if a := p.initiation; a != nil {
+		if pending := p.initiation; pending != nil {
 			// Packets from the peer arrive, so the back-off of the handshake is reset.
-			earliest := max(now, a.sent+handshakeSpacing)
-			a.next = min(a.next, earliest)
-			a.wait = retryMin
+			earliest := max(now, pending.sent+handshakeSpacing)
+			pending.next = min(pending.next, earliest)
+			pending.wait = retryMin
 		}
 		return
 	}
@@ -130,7 +130,7 @@ func (p *peer) data(now protocols.Time, pk packet, e *Effects) {
 	// The state changes only after authentication, so that a forgery can neither use up a counter nor confirm a
 	// session.
 	s.window.Mark(pk.counter)
-	s.opened, s.used = now, now
+	s.receivedAt, s.usedAt = now, now
 	s.bytes += uint64(len(plain))
 	if !s.established {
 		p.establish(now, s)
@@ -150,10 +150,10 @@ func (p *peer) data(now protocols.Time, pk packet, e *Effects) {
 	}
 }
 
-// add stores a new session. If there are too many unconfirmed sessions, it removes the oldest.
-func (p *peer) add(s *session) {
+// addSession stores a new session. If there are too many unconfirmed sessions, it removes the oldest.
+func (p *peer) addSession(s *session) {
 	p.sessions = append(p.sessions, s)
-	p.bound(maxUnconfirmed, func(s *session) bool { return !s.established })
+	p.limitSessions(maxUnconfirmed, func(s *session) bool { return !s.established })
 }
 
 // establish marks a session as established, and makes it the session for sending. If both ends initiated simultaneously
@@ -165,41 +165,41 @@ func (p *peer) establish(now protocols.Time, s *session) {
 	p.handshakes++
 
 	old := p.current
-	oldHasPrecedence := old != nil && simultaneous(old, s) && !p.byLower(s)
+	oldHasPrecedence := old != nil && simultaneous(old, s) && !p.initiatedByLower(s)
 	if !oldHasPrecedence || old.isExhausted() {
 		if old != nil {
-			old.opened = now // packets in flight on the old session get RetireAfter from now
+			old.receivedAt = now // packets in flight on the old session get RetireAfter from now
 		}
 		p.current = s
 	}
 
-	p.bound(maxEstablished, func(s *session) bool { return s.established && s != p.current })
+	p.limitSessions(maxEstablished, func(s *session) bool { return s.established && s != p.current })
 }
 
 // simultaneous reports whether both ends initiated at once. That is so if the sessions were established close together,
 // and the peer's first message arrived while this member's own handshake was in progress. A first message that arrives
 // later may indicate a restart of the peer.
 func simultaneous(old, s *session) bool {
-	return (old.crossed || s.crossed) && s.establishedAt < old.establishedAt+crossing
+	return (old.crossed || s.crossed) && s.establishedAt < old.establishedAt+simultaneousWithin
 }
 
-// byLower reports whether the member with the lower index began the session.
-func (p *peer) byLower(s *session) bool { return s.initiated == (p.m.index < p.index) }
+// initiatedByLower reports whether the member with the lower index began the session.
+func (p *peer) initiatedByLower(s *session) bool { return s.initiated == (p.m.index < p.index) }
 
-// bound removes one session if more than limit sessions match kind. It removes the session that has gone longest
+// limitSessions removes one session if more than limit sessions match. It removes the session that has gone longest
 // without receiving a packet.
-func (p *peer) bound(limit int, kind func(*session) bool) {
-	all := slices.DeleteFunc(slices.Clone(p.sessions), func(s *session) bool { return !kind(s) })
+func (p *peer) limitSessions(limit int, matches func(*session) bool) {
+	all := slices.DeleteFunc(slices.Clone(p.sessions), func(s *session) bool { return !matches(s) })
 	if len(all) > limit {
-		worst := slices.MinFunc(all, func(a, b *session) int { return cmp.Compare(a.opened, b.opened) })
-		p.remove(func(s *session) bool { return s == worst })
+		stalest := slices.MinFunc(all, func(a, b *session) int { return cmp.Compare(a.receivedAt, b.receivedAt) })
+		p.removeSessions(func(s *session) bool { return s == stalest })
 	}
 }
 
-// remove deletes the sessions for which over returns true.
-func (p *peer) remove(over func(*session) bool) {
+// removeSessions deletes the sessions for which shouldRemove returns true.
+func (p *peer) removeSessions(shouldRemove func(*session) bool) {
 	p.sessions = slices.DeleteFunc(p.sessions, func(s *session) bool {
-		if !over(s) {
+		if !shouldRemove(s) {
 			return false
 		}
 		if s == p.current {
@@ -212,36 +212,36 @@ func (p *peer) remove(over func(*session) bool) {
 	})
 }
 
-// ends returns the time at which a session is removed if it is not used.
-func (p *peer) ends(s *session) protocols.Time {
+// expiresAt returns the time at which a session is removed if it is not used.
+func (p *peer) expiresAt(s *session) protocols.Time {
 	if s == p.current {
-		return s.used + IdleAfter
+		return s.usedAt + IdleAfter
 	}
-	return s.opened + RetireAfter
+	return s.receivedAt + RetireAfter
 }
 
 // tick removes the expired sessions, and abandons, restarts or repeats the handshake in progress.
 func (p *peer) tick(now protocols.Time, e *Effects) {
-	p.remove(func(s *session) bool { return now >= p.ends(s) })
+	p.removeSessions(func(s *session) bool { return now >= p.expiresAt(s) })
 
-	if a := p.initiation; a != nil {
+	if pending := p.initiation; pending != nil {
 		switch {
-		case now >= p.wanted+abandonAfter:
-			p.drop(a)
+		case now >= p.neededAt+abandonAfter:
+			p.dropInitiation(pending)
 			p.tries = 0
 			p.waiting = nil
 			p.bytes = 0
-		case now >= a.begun+restartAfter:
+		case now >= pending.begun+restartAfter:
 			// The new handshake begins at once, and inherits the back-off.
-			p.drop(a)
+			p.dropInitiation(pending)
 			p.initiateAt = now
 			p.initiate(now, e)
-			p.initiation.wait = a.wait
-			p.initiation.next = now + a.wait
-		case now >= a.next:
-			a.wait = min(2*a.wait, retryMax)
-			a.sent = now
-			a.next = now + a.wait
+			p.initiation.wait = pending.wait
+			p.initiation.next = now + pending.wait
+		case now >= pending.next:
+			pending.wait = min(2*pending.wait, retryMax)
+			pending.sent = now
+			pending.next = now + pending.wait
 			p.emitFirst(e)
 		}
 	}
@@ -254,10 +254,10 @@ func (p *peer) tick(now protocols.Time, e *Effects) {
 func (p *peer) deadline() protocols.Time {
 	d := protocols.Never
 	for _, s := range p.sessions {
-		d = min(d, p.ends(s))
+		d = min(d, p.expiresAt(s))
 	}
 	if p.initiation != nil {
-		d = min(d, p.initiation.next, p.initiation.begun+restartAfter, p.wanted+abandonAfter)
+		d = min(d, p.initiation.next, p.initiation.begun+restartAfter, p.neededAt+abandonAfter)
 	}
 	if p.initiateDue {
 		d = min(d, p.initiateAt)

@@ -21,29 +21,31 @@ type session struct {
 	bytes   uint64           // plaintext bytes in both directions
 
 	establishedAt protocols.Time // when it was established
-	opened        protocols.Time // when a packet was last decrypted
-	used          protocols.Time // when a packet was last sent or decrypted
+	receivedAt    protocols.Time // when a packet was last decrypted
+	usedAt        protocols.Time // when a packet was last sent or decrypted
 
 	partial      []partial // unfinished messages, oldest first
 	partialBytes int
 }
 
-// newSession creates a session from the two cipher states of a handshake. there is the direction from initiator to
-// responder. The session uses their ciphers with explicit counters, because the library's implicit counters would break
-// the session at the first lost packet.
-func newSession(now protocols.Time, initiated bool, own, theirs uint32, there, back *noise.CipherState) *session {
+// newSession creates a session from the two cipher states of a handshake. The session uses their ciphers with explicit
+// counters, because the library's implicit counters would break the session at the first lost packet.
+func newSession(
+	now protocols.Time, initiated bool, own, theirs uint32, toResponder, toInitiator *noise.CipherState,
+) *session {
+	send, receive := toResponder, toInitiator
 	if !initiated {
-		there, back = back, there
+		send, receive = receive, send
 	}
 	return &session{
-		initiated: initiated,
-		own:       own,
-		theirs:    theirs,
-		seal:      there.Cipher(),
-		open:      back.Cipher(),
-		window:    protocols.NewWindow(windowSize),
-		opened:    now,
-		used:      now,
+		initiated:  initiated,
+		own:        own,
+		theirs:     theirs,
+		seal:       send.Cipher(),
+		open:       receive.Cipher(),
+		window:     protocols.NewWindow(windowSize),
+		receivedAt: now,
+		usedAt:     now,
 	}
 }
 

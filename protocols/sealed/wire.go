@@ -33,17 +33,19 @@ const (
 	kindAnswer = 2
 	kindData   = 3
 
+	sessionNumberSize = 4
+
 	keySize    = 32
 	tagSize    = 16
 	firstSize  = 1 + keySize + firstPayload + tagSize
 	answerSize = 1 + keySize + answerPayload + tagSize
-	dataHeader = 1 + 4 + 8
+	dataHeader = 1 + sessionNumberSize + 8 // kind, session, counter
 
 	orderSize     = 8 + 8 // incarnation and count, which order a member's handshakes
-	firstPayload  = orderSize + 4
-	answerPayload = 4 + 4
+	firstPayload  = orderSize + sessionNumberSize
+	answerPayload = 2 * sessionNumberSize
 
-	pieceHeader = 1 + 1 + 2
+	pieceHeader = 1 + 1 + 2 // position, count, length
 	maxPiece    = 12<<10 - pieceHeader
 	maxPieces   = 6
 

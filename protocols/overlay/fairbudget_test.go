@@ -16,7 +16,7 @@ func TestEachDestinationGetsItsShare(t *testing.T) {
 		limit = 3 * large * 1000 / rate // the milliseconds in which a third of the rate pays for the large frame
 	)
 	for victim := range uint16(3) {
-		s := newShares(rate, burst, 3)
+		s := newFairBudget(rate, burst, 3)
 		var spent int64
 		for now := protocols.Time(0); !s.take(now, victim, large, large); now++ {
 			for to := range uint16(3) {
