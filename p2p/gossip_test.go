@@ -23,13 +23,14 @@ import (
 type testRecords struct{ self peer.ID }
 
 // clock makes each address record newer than all before.
-var clock atomic.Uint64
+var recordClock atomic.Uint64
 
-func (c testRecords) Own(addrs []string, after uint64) (string, uint64, error) {
-	issued := max(clock.Add(1), after+1)
-	return recordText(c.self, issued, addrs...), issued, nil
+func (r testRecords) Own(addrs []string, after uint64) (string, uint64, error) {
+	issued := max(recordClock.Add(1), after+1)
+	return recordText(r.self, issued, addrs...), issued, nil
 }
 
+// recordText returns an address record in the format of testRecords.
 func recordText(id peer.ID, issued uint64, addrs ...string) string {
 	return strings.Join(append([]string{"record", id.String(), fmt.Sprint(issued)}, addrs...), " ")
 }
@@ -39,15 +40,18 @@ func (testRecords) Read(text string) (protocols.NodeID, uint64, []string, error)
 	if len(f) < 3 || f[0] != "record" {
 		return "", 0, nil, errors.New("not an address record")
 	}
-	id, err := peer.Decode(f[1])
+	owner, timestamp, addrs := f[1], f[2], f[3:]
+
+	id, err := peer.Decode(owner)
 	if err != nil {
 		return "", 0, nil, err
 	}
-	issued, err := strconv.ParseUint(f[2], 10, 64)
-	return protocols.NodeID(id), issued, f[3:], err
+	issued, err := strconv.ParseUint(timestamp, 10, 64)
+	return protocols.NodeID(id), issued, addrs, err
 }
 
-func gossiping(tb testing.TB, name string, members []peer.ID, seeds ...string) Config {
+// gossipConfig is like config, but the node also exchanges address records.
+func gossipConfig(tb testing.TB, name string, members []peer.ID, seeds ...string) Config {
 	cfg := config(tb, name, members, seeds...)
 	_, self := key(tb, name)
 	cfg.AddrRecords = testRecords{self}
@@ -55,12 +59,15 @@ func gossiping(tb testing.TB, name string, members []peer.ID, seeds ...string) C
 }
 
 // recordItem returns the gossip item for an address record.
-func recordItem(record string) []byte { return append([]byte{2}, record...) }
+func recordItem(record string) []byte {
+	const itemRecord = 2 // as in package discovery
+	return append([]byte{itemRecord}, record...)
+}
 
 // recordOf returns the timestamp and the addresses of the newest address record of a member that n would gossip.
 func (n *node) recordOf(id peer.ID) (issued uint64, addrs []string) {
 	for _, item := range n.finder.Items(id) {
-		of, at, list, err := testRecords{}.Read(string(item[1:]))
+		of, at, list, err := testRecords{}.Read(string(item[1:])) // items of other kinds do not parse
 		if err == nil && peer.ID(of) == id && at >= issued {
 			issued, addrs = at, list
 		}
@@ -73,12 +80,12 @@ func (n *node) recordOf(id peer.ID) (issued uint64, addrs []string) {
 func TestMemberIntroducesMembers(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
-		alice := start(t, gossiping(t, "alice", ids))
+		alice := start(t, gossipConfig(t, "alice", ids))
 		saved := &memBook{saved: make(map[protocols.NodeID][]string)}
-		carolConfig := gossiping(t, "carol", ids, alice.Addrs()[0])
+		carolConfig := gossipConfig(t, "carol", ids, alice.Addrs()[0])
 		carolConfig.AddrBook = saved
 		carolConfig.Reachability = ReachPrivate // no DHT server, and alice will not be asked
-		bob := start(t, gossiping(t, "bob", ids, alice.Addrs()[0]))
+		bob := start(t, gossipConfig(t, "bob", ids, alice.Addrs()[0]))
 		carol := start(t, carolConfig)
 		for _, n := range []*node{alice, bob, carol} {
 			n.awaitUp(ids...)
@@ -92,30 +99,34 @@ func TestMemberIntroducesMembers(t *testing.T) {
 			})
 		})
 
+		// While Carol is offline, Bob restarts on another port.
 		carol.stop()
 		bob.stop()
-		moved := start(t, gossiping(t, "bob", ids, alice.Addrs()[0]))
+		movedBob := start(t, gossipConfig(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitCount(PeerUp{bob.ID()}, 2)
 
+		// Carol returns with only his old address in her address book.
 		carol = start(t, carolConfig)
 		carol.awaitUp(ids...)
 		eventually(t, "carol knows where bob is, by his address record", func() bool {
 			_, addrs := carol.recordOf(bob.self)
-			return slices.Contains(addrs, moved.host.Addrs()[0].String())
+			return slices.Contains(addrs, movedBob.host.Addrs()[0].String())
 		})
 	})
 }
 
-// Each member learns the address record of every other, also if it cannot connect to it. A full mesh passes none on.
+// Each member learns the address record of every other, even of those to which it cannot connect, and gets only a few
+// copies. That holds whether the members start together or one after another.
 func TestAddressRecordsReachAllMembers(t *testing.T) {
 	names := []string{"alice", "bob", "carol", "dave", "erin"}
+	const hub = 2 // Carol is the centre of the star
 	topologies := []struct {
 		name     string
 		isLinked func(a, b int) bool
 		copies   int // how many times a member may receive each address record, on average
 	}{
 		{"full mesh", func(int, int) bool { return true }, 2},
-		{"star", func(a, b int) bool { return a == 2 || b == 2 }, 6},
+		{"star", func(a, b int) bool { return a == hub || b == hub }, 6},
 		{"chain", func(a, b int) bool { return a == b+1 || b == a+1 }, 6},
 	}
 	var ids []peer.ID
@@ -130,7 +141,7 @@ func TestAddressRecordsReachAllMembers(t *testing.T) {
 			run := func(t *testing.T) {
 				var nodes []*node
 				for i, name := range names {
-					cfg := gossiping(t, name, ids)
+					cfg := gossipConfig(t, name, ids)
 					cfg.timing = defaultTiming
 					cfg.Listen = address(i)
 					cfg.MemberAddrs = make(map[peer.ID][]string)
@@ -168,8 +179,8 @@ func TestAddressRecordsReachAllMembers(t *testing.T) {
 func TestManyAddressRecordsOfOneMember(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 4)
-		alice := start(t, gossiping(t, "alice", ids))
-		bob := start(t, gossiping(t, "bob", ids, alice.Addrs()[0]))
+		alice := start(t, gossipConfig(t, "alice", ids))
+		bob := start(t, gossipConfig(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids[:2]...)
 		bob.awaitUp(ids[:2]...)
 
@@ -181,44 +192,48 @@ func TestManyAddressRecordsOfOneMember(t *testing.T) {
 			return n
 		}
 
+		// Carol keeps sending Alice new records of Dave, each in a round of its own.
+		carol, dave := ids[2], ids[3]
 		before := received()
 		for range 100 {
-			alice.finder.HandleItem(ids[2], recordItem(recordText(ids[3], clock.Add(1), "/ip4/51.15.1.2/tcp/1")))
+			alice.finder.HandleItem(carol, recordItem(recordText(dave, recordClock.Add(1), "/ip4/51.15.1.2/tcp/1")))
 			<-time.After(2 * fast.discovery.Gossip)
 		}
 
-		if n := received() - before; n == 0 || n > 4*8 {
-			t.Errorf("bob received %v address records, want 1 to 32", n)
+		const limit = 4 * 8 // package discovery passes on a burst of 8 records for each of the 4 members
+		if n := received() - before; n == 0 || n > limit {
+			t.Errorf("bob received %v address records, want 1 to %d", n, limit)
 		}
 	})
 }
 
-// leavingBook removes a member while its address record is being saved.
-type leavingBook struct {
+// A hookedStore calls onSave instead of saving, so that a test can act in the middle of Finder.HandleItem.
+type hookedStore struct {
 	discovery.Store
-	leave func()
+	onSave func()
 }
 
-func (b *leavingBook) Save(protocols.NodeID, []string) error {
-	b.leave()
+func (b *hookedStore) Save(protocols.NodeID, []string) error {
+	b.onSave()
 	return nil
 }
 
-// A member can send new address records of itself until the moment it is expelled.
+// Bob is removed from the members while Alice is saving his address record. She must cope with his link being gone, and
+// must not count the record as a fault.
 func TestMemberLeavesWhileItsAddressRecordIsSaved(t *testing.T) {
 	_, ids := roster(t, 2)
-	book := &leavingBook{Store: &memBook{}}
-	cfg := gossiping(t, "alice", ids)
+	book := &hookedStore{Store: &memBook{}}
+	cfg := gossipConfig(t, "alice", ids)
 	cfg.AddrBook = book
 	alice := start(t, cfg)
-	book.leave = func() {
+	book.onSave = func() {
 		if err := alice.SetMembers(nil); err != nil {
 			t.Error(err)
 		}
 	}
 
 	if !alice.finder.HandleItem(ids[1], recordItem(recordText(ids[1], 10, "/ip4/51.15.1.2/tcp/1"))) {
-		t.Error("a good address record is a fault")
+		t.Error("a valid address record was refused")
 	}
 	if alice.link(ids[1]) != nil {
 		t.Fatal("bob is still a member")
@@ -229,9 +244,10 @@ func TestMemberLeavesWhileItsAddressRecordIsSaved(t *testing.T) {
 func TestOwnOlderAddressRecord(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
-		alice := start(t, gossiping(t, "alice", ids))
+		alice := start(t, gossipConfig(t, "alice", ids))
 
-		ahead := clock.Load() + 1_000_000
+		// Bob sends back a record that Alice signed while her clock was far ahead.
+		ahead := recordClock.Load() + 1_000_000
 		alice.finder.HandleItem(ids[1], recordItem(recordText(ids[0], ahead, "/ip4/51.15.1.2/tcp/1")))
 		eventually(t, "she signs a newer one", func() bool {
 			issued, _ := alice.recordOf(alice.self)
@@ -245,12 +261,13 @@ func TestPrivateAddressesAreForMembers(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		lan := ma.StringCast("/ip4/192.168.7.7/tcp/9470")
-		cfg := gossiping(t, "alice", ids)
+		cfg := gossipConfig(t, "alice", ids)
 		cfg.AllowLoopback = false
 		cfg.Reachability = ReachPublic
 		cfg.Announce = []string{lan.String(), "/ip4/51.15.1.2/tcp/9470"}
 		alice := start(t, cfg)
 
+		// Eve is not a member, and identify shows her only the public address.
 		eve := nonMember(t, "eve")
 		at := peer.AddrInfo{
 			ID:    alice.self,
@@ -264,6 +281,7 @@ func TestPrivateAddressesAreForMembers(t *testing.T) {
 			t.Error("a non-member has learnt the private address")
 		}
 
+		// Alice's signed address record leaves out the private address too.
 		var addrs []string
 		eventually(t, "she has a record", func() bool {
 			_, addrs = alice.recordOf(alice.self)
@@ -273,13 +291,16 @@ func TestPrivateAddressesAreForMembers(t *testing.T) {
 			t.Error("the address record names the private address")
 		}
 
-		bobConfig := gossiping(t, "bob", ids)
+		// Bob is a member. He gets the private address by gossip, and may dial it, but only to reach Alice.
+		bobConfig := gossipConfig(t, "bob", ids)
 		bobConfig.AllowLoopback = false
 		bobConfig.Reachability = ReachPublic
 		bobConfig.MemberAddrs = map[peer.ID][]string{alice.self: {at.Addrs[0].String()}}
 		bob := start(t, bobConfig)
 		bob.awaitUp(ids...)
-		eventually(t, "bob learns it", func() bool { return ma.Contains(bob.finder.Addrs(alice.self), lan) })
+		eventually(t, "bob learns the private address", func() bool {
+			return ma.Contains(bob.finder.Addrs(alice.self), lan)
+		})
 		if !bob.finder.IsTrustedAddr(alice.self, lan) {
 			t.Error("the private address is not trusted for alice")
 		}
@@ -295,11 +316,11 @@ func TestPrivateAddressesAreNotDialed(t *testing.T) {
 		cfg := config(t, "alice", nil)
 		cfg.AllowLoopback = false
 		alice := start(t, cfg)
-		bait := nonMember(t, "mallory")
-		must.Do(t, bait.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")))
+		mallory := nonMember(t, "mallory")
+		must.Do(t, mallory.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")))
 
-		err := alice.paths.Dial(deadline(t), peer.AddrInfo{ID: bait.ID(), Addrs: bait.Addrs()})
-		if err == nil || alice.paths.Connected(bait.ID()) {
+		err := alice.paths.Dial(deadline(t), peer.AddrInfo{ID: mallory.ID(), Addrs: mallory.Addrs()})
+		if err == nil || alice.paths.Connected(mallory.ID()) {
 			t.Fatal("alice dialed a private address from a non-member")
 		}
 		if got := counter(t, alice.metrics.limited.WithLabelValues("private_address")); got == 0 {

@@ -308,7 +308,7 @@ func testPoisoned(t *testing.T) {
 	poisoned := append(attackers, deadAddr+"/p2p/"+numbered(t, 1).String())
 
 	member := func(i int, seeds ...string) Config {
-		cfg := gossiping(t, names[i], ids, seeds...)
+		cfg := gossipConfig(t, names[i], ids, seeds...)
 		cfg.Federation = federation
 		cfg.timing = defaultTiming
 		return cfg

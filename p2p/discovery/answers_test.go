@@ -83,7 +83,7 @@ func TestAnswersAreChecked(t *testing.T) {
 	good := ma.StringCast("/ip4/51.15.1.2/tcp/1").Bytes()
 	bad := ma.StringCast("/ip4/192.168.1.1/tcp/1").Bytes()
 	one := func(addrs ...[]byte) *kadpb.Message_Peer {
-		return &kadpb.Message_Peer{Id: []byte(someone(t)), Addrs: addrs}
+		return &kadpb.Message_Peer{Id: []byte(newPeerID(t)), Addrs: addrs}
 	}
 	many := make([][]byte, 5000)
 	for i := range many {

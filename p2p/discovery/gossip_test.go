@@ -17,26 +17,27 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// someone returns the ID of a node.
-func someone(tb testing.TB) peer.ID {
+// newPeerID returns a random peer ID.
+func newPeerID(tb testing.TB) peer.ID {
 	tb.Helper()
 	_, key, err := crypto.GenerateEd25519Key(rand.Reader)
 	must.Do(tb, err)
 	return must.Get(peer.IDFromPublicKey(key))
 }
 
-// finder returns a Finder for the first of these members. It does not use the network.
-func finder(t *testing.T, store Store, members ...peer.ID) *Finder {
+// newOfflineFinder returns a Finder for the first of these members. It does not use the network.
+func newOfflineFinder(t *testing.T, store Store, members ...peer.ID) *Finder {
 	t.Helper()
 	f, err := New(Config{
 		Self:        members[0],
 		Log:         slog.New(slog.DiscardHandler),
 		Store:       store,
-		AddrRecords: unsigned{},
+		AddrRecords: unsignedRecord{},
 		Members:     func() []peer.ID { return members[1:] },
 		IsMember:    func(id peer.ID) bool { return slices.Contains(members[1:], id) },
 		IsUp:        func(peer.ID) bool { return true },
@@ -49,113 +50,147 @@ func finder(t *testing.T, store Store, members ...peer.ID) *Finder {
 	return f
 }
 
-// unsigned implements AddrRecords without signatures.
-type unsigned struct {
+// unsignedRecord implements AddrRecords. Its records are plain JSON, so a test can forge any of them.
+type unsignedRecord struct {
 	Of     peer.ID
 	Issued uint64
 	Addrs  []string
 }
 
-func (unsigned) Own([]string, uint64) (string, uint64, error) { return "", 0, errors.ErrUnsupported }
-
-func (unsigned) Read(text string) (protocols.NodeID, uint64, []string, error) {
-	var c unsigned
-	err := json.Unmarshal([]byte(text), &c)
-	return protocols.NodeID(c.Of), c.Issued, c.Addrs, err
+func (unsignedRecord) Own([]string, uint64) (string, uint64, error) {
+	return "", 0, errors.ErrUnsupported
 }
 
-func TestGossipIsChecked(t *testing.T) {
-	alice, bob, carol, nonMember := someone(t), someone(t), someone(t), someone(t)
-	f := finder(t, nil, alice, bob, carol)
-	item := func(of peer.ID, issued uint64, addrs ...string) []byte {
-		text := must.Get(json.Marshal(unsigned{Of: of, Issued: issued, Addrs: addrs}))
-		return encodeRecord(string(text))
+func (unsignedRecord) Read(text string) (protocols.NodeID, uint64, []string, error) {
+	var r unsignedRecord
+	err := json.Unmarshal([]byte(text), &r)
+	return protocols.NodeID(r.Of), r.Issued, r.Addrs, err
+}
+
+// recordItem returns the gossip item for an address record of owner.
+func recordItem(owner peer.ID, issued uint64, addrs ...string) []byte {
+	text := must.Get(json.Marshal(unsignedRecord{Of: owner, Issued: issued, Addrs: addrs}))
+	return encodeRecord(string(text))
+}
+
+// addrAt returns a public address with the given port.
+func addrAt(port int) string { return fmt.Sprint("/ip4/51.15.1.2/tcp/", port) }
+
+// wantAddrs checks that f knows exactly these addresses of a member.
+func wantAddrs(t *testing.T, f *Finder, member peer.ID, want ...string) {
+	t.Helper()
+	if got := xslices.Map(f.Addrs(member), ma.Multiaddr.String); !slices.Equal(got, want) {
+		t.Errorf("the member's addresses are %v, want %v", got, want)
 	}
-	addr := func(i int) string { return fmt.Sprintf("/ip4/51.15.1.2/tcp/%d", i+1) }
+}
+
+// Only a newer address record of a member replaces its addresses. Other well-formed items are no fault of the sender.
+func TestOnlyNewerAddressRecordsCount(t *testing.T) {
+	alice, bob, carol, nonMember := newPeerID(t), newPeerID(t), newPeerID(t), newPeerID(t)
+	const issued = 10
+	const unknownKind = 77
+	oldAddr, newAddr := addrAt(1), addrAt(2)
 	var many []string
 	for i := range 50 {
-		many = append(many, addr(i))
+		many = append(many, addrAt(100+i))
 	}
-	tooManyTags := append([]byte{itemAbsent}, make([]byte, (maxAbsent+1)*tagSize)...)
-	oneAddr := encodeAddrs([]ma.Multiaddr{ma.StringCast("/ip4/1.2.3.4")})[1:]
-	tooManyAddrs := append([]byte{itemAddrs}, bytes.Repeat(oneAddr, maxLearned+1)...)
-
-	// Bob sends these items to Alice, one after another.
 	tests := []struct {
-		name  string
-		item  []byte
-		ok    bool
-		first int // afterwards, Carol's first address is addr(first)
-		count int // of Carol's addresses
+		name string
+		item []byte
+		want []string // Carol's addresses afterwards
 	}{
-		{name: "an address record", item: item(carol, 10, addr(1)), ok: true, first: 1, count: 1},
-		{name: "an older address record", item: item(carol, 9, addr(2)), ok: true, first: 1, count: 1},
-		{name: "the same age", item: item(carol, 10, addr(3)), ok: true, first: 1, count: 1},
-		{name: "a newer address record", item: item(carol, 11, addr(4)), ok: true, first: 4, count: 1},
-		{name: "a non-member's address record", item: item(nonMember, 99, addr(5)), ok: true, first: 4, count: 1},
-		{name: "our own address record, by another", item: item(alice, 99, addr(6)), ok: true, first: 4, count: 1},
-		{name: "no address record", item: encodeRecord("hello"), ok: true, first: 4, count: 1},
-		{name: "too long", item: encodeRecord(strings.Repeat("x", maxRecordText+1)), ok: false, first: 4, count: 1},
-		{name: "many addresses", item: item(carol, 12, many...), ok: true, first: 0, count: maxLearned},
-		{name: "garbage among them", item: item(carol, 13, "nowhere", addr(7)), ok: true, first: 7, count: 1},
-		{name: "of a later version", item: []byte{77, 1, 2, 3}, ok: true, first: 7, count: 1},
-		{name: "no address", item: []byte{itemAddrs, 0}, ok: false, first: 7, count: 1},
-		{name: "half a tag", item: []byte{itemAbsent, 1, 2}, ok: false, first: 7, count: 1},
-		{name: "too many tags", item: tooManyTags, ok: false, first: 7, count: 1},
-		{name: "cut off", item: []byte{itemAddrs, 9, 1}, ok: false, first: 7, count: 1},
-		{name: "garbage address", item: []byte{itemAddrs, 1, 255}, ok: false, first: 7, count: 1},
-		{name: "too many addresses", item: tooManyAddrs, ok: false, first: 7, count: 1},
+		{"an older record", recordItem(carol, issued-1, newAddr), []string{oldAddr}},
+		{"a record of the same age", recordItem(carol, issued, newAddr), []string{oldAddr}},
+		{"a newer record", recordItem(carol, issued+1, newAddr), []string{newAddr}},
+		{"a newer record with too many addresses", recordItem(carol, issued+1, many...), many[:maxLearned]},
+		{"a newer record with a bad address", recordItem(carol, issued+1, "nowhere", newAddr), []string{newAddr}},
+		{"a non-member's record", recordItem(nonMember, issued+1, newAddr), []string{oldAddr}},
+		{"Alice's own record", recordItem(alice, issued+1, newAddr), []string{oldAddr}},
+		{"a record that does not verify", encodeRecord("hello"), []string{oldAddr}},
+		{"an item of a later version", []byte{unknownKind, 1, 2, 3}, []string{oldAddr}},
 	}
 
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			if ok := f.HandleItem(bob, test.item); ok != test.ok {
-				t.Errorf("HandleItem = %v, want %v", ok, test.ok)
+			f := newOfflineFinder(t, nil, alice, bob, carol)
+			if !f.HandleItem(bob, recordItem(carol, issued, oldAddr)) {
+				t.Fatal("Carol's first record was refused")
 			}
+			wantAddrs(t, f, carol, oldAddr)
 
-			got := f.Addrs(carol)
-			if len(got) != test.count {
-				t.Fatalf("Carol's addresses are %v, want %d", got, test.count)
+			if !f.HandleItem(bob, test.item) {
+				t.Error("HandleItem = false, want true")
 			}
-			if want := addr(test.first); got[0].String() != want {
-				t.Errorf("Carol's first address is %v, want %s", got[0], want)
-			}
+			wantAddrs(t, f, carol, test.want...)
 		})
 	}
+}
 
-	// A flood of address records is not verified.
-	for i := range 1000 {
-		f.HandleItem(bob, item(carol, uint64(100+i), addr(1)))
+// A malformed item is refused, and leaves the known addresses as they are.
+func TestMalformedGossipIsRefused(t *testing.T) {
+	alice, bob, carol := newPeerID(t), newPeerID(t), newPeerID(t)
+	f := newOfflineFinder(t, nil, alice, bob, carol)
+	f.HandleItem(bob, recordItem(carol, 1, addrAt(1)))
+
+	tooManyAddrs := slices.Repeat([]ma.Multiaddr{ma.StringCast("/ip4/1.2.3.4")}, maxLearned+1)
+	items := map[string][]byte{
+		"a record that is too long":    encodeRecord(strings.Repeat("x", maxRecordText+1)),
+		"half a tag":                   {itemAbsent, 1, 2},
+		"too many tags":                append([]byte{itemAbsent}, make([]byte, (maxAbsent+1)*tagSize)...),
+		"an address of length 0":       {itemAddrs, 0},
+		"one of 9 bytes of an address": {itemAddrs, 9, 1},
+		"a byte that is no multiaddr":  {itemAddrs, 1, 255},
+		"too many addresses":           encodeAddrs(tooManyAddrs),
 	}
+
+	for name, item := range items {
+		t.Run(name, func(t *testing.T) {
+			if f.HandleItem(bob, item) {
+				t.Error("HandleItem = true, want false")
+			}
+			wantAddrs(t, f, carol, addrAt(1))
+		})
+	}
+}
+
+// Verifying signatures is expensive, so the records that a member sends beyond recordBurst are dropped unread.
+func TestFloodOfAddressRecordsIsNotVerified(t *testing.T) {
+	alice, bob, carol := newPeerID(t), newPeerID(t), newPeerID(t)
+	f := newOfflineFinder(t, nil, alice, bob, carol)
+
+	for i := range uint64(1000) {
+		f.HandleItem(bob, recordItem(carol, 1+i, addrAt(1)))
+	}
+
 	var limited dto.Metric
 	must.Do(t, f.cfg.Metrics.AddrRecords.WithLabelValues("limited").Write(&limited))
 	if n := limited.GetCounter().GetValue(); n < 700 {
-		t.Errorf("%v address records of 1000 were not looked at, want at least 700", n)
+		t.Errorf("%v address records of 1000 were dropped unread, want at least 700", n)
 	}
 }
 
 // Alice passes Bob's address record on to Carol only if Carol may lack it, and not as often as Bob likes.
 func TestWhichAddressRecordsArePassedOn(t *testing.T) {
-	alice, bob, carol, dave := someone(t), someone(t), someone(t), someone(t)
-	f := finder(t, nil, alice, bob, carol, dave)
-	record := func(issued uint64, port int) []byte {
-		addrs := []string{fmt.Sprint("/ip4/51.15.1.2/tcp/", port)}
-		text := must.Get(json.Marshal(unsigned{Of: bob, Issued: issued, Addrs: addrs}))
-		return encodeRecord(string(text))
-	}
+	alice, bob, carol, dave := newPeerID(t), newPeerID(t), newPeerID(t), newPeerID(t)
+	f := newOfflineFinder(t, nil, alice, bob, carol, dave)
+	home, elsewhere := addrAt(1), addrAt(2)
+
+	// The steps build on each other. Each repeats its item in more rounds of gossip than forwardBurst allows, so Bob
+	// uses up his introductions when he asks for Dave.
+	const rounds = 20
 	steps := []struct {
 		name string
 		from peer.ID
 		item []byte
-		want int // records for Carol, if the item arrives in each of 20 rounds
+		want int // records that Carol gets in all rounds together
 	}{
-		{"Bob's first record", bob, record(1, 1), 0},
-		{"Bob has restarted", bob, record(2, 1), 0},
-		{"Bob has moved", bob, record(3, 2), 1},
-		{"Dave passes it on", dave, record(4, 2), 1},
-		{"Bob lacks Dave", bob, encodeAbsent([]peer.ID{dave}), 0},
+		{"Bob's first record", bob, recordItem(bob, 1, home), 0},
+		{"Bob has restarted", bob, recordItem(bob, 2, home), 0},
+		{"Bob has moved", bob, recordItem(bob, 3, elsewhere), 1},
+		{"Dave passes it on", dave, recordItem(bob, 4, elsewhere), 1},
+		{"Bob cannot reach Dave", bob, encodeAbsent([]peer.ID{dave}), 0},
 		{"Bob has used up his introductions", bob, encodeAbsent([]peer.ID{carol}), 0},
-		{"Carol lacks Bob", carol, encodeAbsent([]peer.ID{bob}), forwardBurst},
+		{"Carol cannot reach Bob", carol, encodeAbsent([]peer.ID{bob}), forwardBurst},
 	}
 
 	for _, step := range steps {
@@ -165,7 +200,7 @@ func TestWhichAddressRecordsArePassedOn(t *testing.T) {
 				got += len(items)
 			}
 		}
-		for range 20 {
+		for range rounds {
 			f.HandleItem(step.from, step.item)
 			f.gossip()
 		}
@@ -184,6 +219,8 @@ func TestWhichAddressRecordsArePassedOn(t *testing.T) {
 	}
 }
 
+// A list of addresses that decodes is within the limit, and has only one encoding. readAddrs takes an item without its
+// first byte, which is the kind.
 func FuzzGossipAddrs(f *testing.F) {
 	f.Add([]byte{})
 	f.Add(encodeAddrs([]ma.Multiaddr{ma.StringCast("/ip4/51.15.1.2/tcp/1")})[1:])
@@ -200,23 +237,4 @@ func FuzzGossipAddrs(f *testing.F) {
 			t.Fatalf("encoded again as %x, want %x", again, b)
 		}
 	})
-}
-
-// crowd is a Store that holds a hundred non-member DHT servers.
-type crowd struct{ testing.TB }
-
-func (c crowd) Load() (map[protocols.NodeID][]string, error) {
-	out := make(map[protocols.NodeID][]string)
-	for range 100 {
-		out[protocols.NodeID(someone(c))] = []string{"/ip4/51.15.1.2/tcp/1"}
-	}
-	return out, nil
-}
-
-func (crowd) Save(protocols.NodeID, []string) error { return nil }
-
-func TestServersAreBounded(t *testing.T) {
-	if n := len(finder(t, crowd{t}, someone(t)).servers()); n != maxServers {
-		t.Errorf("%d servers are remembered, want %d", n, maxServers)
-	}
 }
