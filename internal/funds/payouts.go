@@ -153,7 +153,9 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 		if !t.Replica.Committee().Has(t.Self) {
 			out.Refusal = member.ErrNotMember
 		}
-		out.Hold = b.Policy.Hold(local, out.Spend)
+		if wait, isHeld := b.Policy.Hold(local, out.Spend); isHeld {
+			out.Hold = wait
+		}
 		out.Spend.Fee, out.Missing = b.Treasury.Estimate(decoded.List)
 		return out, nil
 	})

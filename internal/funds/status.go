@@ -87,7 +87,7 @@ func (h hooks) Usage(t member.Turn) []member.Usage {
 	b := h.b
 	unconfirmed := make(map[string]int) // by the module that owns the payments
 	most := 0
-	for _, p := range b.Wallet.Unconfirmed("") {
+	for _, p := range b.Wallet.AllUnconfirmed() {
 		unconfirmed[p.Owner]++
 		most = max(most, unconfirmed[p.Owner])
 	}

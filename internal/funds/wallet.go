@@ -211,7 +211,7 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 		s := ChainStatus{
 			FeeMax:        b.Chain.FeeMax(),
 			RelaysTRUC:    b.Chain.RelaysTRUC(),
-			Held:          b.WalletReactor.MaySpend(t.Local(wallet.Name)),
+			Held:          b.WalletReactor.CheckSpending(t.Local(wallet.Name)),
 			UnknownSpends: b.Wallet.UnknownSpends(),
 			Quota:         b.Treasury.Quota(),
 			Watched:       b.Chain.Watched(bitcoin.Receive),

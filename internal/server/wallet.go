@@ -93,7 +93,7 @@ func otherDescriptors(key bitcoin.Key, extents [bitcoin.Branches]uint32) []strin
 	return descriptors
 }
 
-// holdOf converts an error of wallet.Reactor.MaySpend.
+// holdOf converts an error of wallet.Reactor.CheckSpending.
 func holdOf(err error) pb.WalletStatus_Hold {
 	switch {
 	case err == nil:

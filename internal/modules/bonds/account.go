@@ -26,11 +26,11 @@ type account struct {
 	replaces  module.MemberID // the member whose place the node was admitted or called to take, or empty
 
 	// These fields record the reports of the membership module. Once set, they are never reset.
-	hasCause bool           // the node is being removed, or will be as soon as there is room
-	isFormer bool           // the node has departed or was dropped
-	hasLeft  bool           // the node has asked to leave
-	leftAt   bitcoin.Height // the chain's MaxHeight at that time
-	offence  bond.Offence   // the offence with the highest fine
+	isBeingRemoved bool           // the node is being removed, or will be as soon as there is room
+	isFormer       bool           // the node has departed or was dropped
+	hasLeft        bool           // the node has asked to leave
+	leftAt         bitcoin.Height // the chain's MaxHeight at that time
+	offence        bond.Offence   // the offence with the highest fine
 
 	// addresses holds every script that was offered for a deposit with this bond key, oldest first, unless a later
 	// admission has taken them over. They stay watched. key is the treasury key of the last script, or zero.
@@ -58,7 +58,7 @@ func (a *account) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &a.refund.Address)
 	codec.Int(c, 8, &a.admission)
 	codec.Bytes(c, 1, &a.replaces)
-	c.Bool(&a.hasCause)
+	c.Bool(&a.isBeingRemoved)
 	c.Bool(&a.isFormer)
 	c.Bool(&a.hasLeft)
 	codec.Int(c, 4, &a.leftAt)
@@ -97,7 +97,7 @@ func (m escrow) MayEnter(id module.MemberID) bool {
 
 // isLocked reports whether a node's bond is unspent, and came from a transition that is deep enough.
 func (m *Module) isLocked(a *account) bool {
-	deep := m.lastDeep()
+	deep := m.newestDeep()
 	return deep != nil && slices.ContainsFunc(deep.Descriptor.Bonds, a.owns) && m.hasBond(a)
 }
 
@@ -124,7 +124,7 @@ func (m escrow) Admitted(n membership.Node) {
 	}
 
 	m.accounts = append(m.accounts, a)
-	m.scanned = needsScan
+	m.scannedRevision = needsScan
 	m.revision++
 }
 
@@ -135,19 +135,19 @@ func (m escrow) Removing(node membership.Node, isFormer bool) {
 		return
 	}
 
-	a.hasCause = true
+	a.isBeingRemoved = true
 	a.isFormer = a.isFormer || isFormer
-	m.scanned = needsScan
+	m.scannedRevision = needsScan
 
 	for _, cause := range node.Causes {
 		if cause.Reason == membership.Left && !a.hasLeft {
 			a.hasLeft = true
 			a.leftAt = m.chain.MaxHeight()
 		}
-		a.offence = m.worse(a.offence, offenceOf(cause))
+		a.offence = m.worseOffence(a.offence, offenceOf(cause))
 		for _, earlier := range m.accounts { // a proof of cheating applies to all admissions of the node
 			if cause.Reason == membership.Cheated && earlier.holder.Identity == a.holder.Identity {
-				earlier.offence = m.worse(earlier.offence, offenceOf(cause))
+				earlier.offence = m.worseOffence(earlier.offence, offenceOf(cause))
 			}
 		}
 	}
@@ -184,8 +184,8 @@ func offenceOf(cause membership.Cause) bond.Offence {
 	return bond.Fault
 }
 
-// worse returns the offence with the higher fine, or the more serious offence if the fines are equal.
-func (m *Module) worse(a, b bond.Offence) bond.Offence {
+// worseOffence returns the offence with the higher fine, or the more serious offence if the fines are equal.
+func (m *Module) worseOffence(a, b bond.Offence) bond.Offence {
 	lesser, graver := min(a, b), max(a, b)
 	if m.params.Fine(lesser, bond.WholeBond) > m.params.Fine(graver, bond.WholeBond) {
 		return lesser

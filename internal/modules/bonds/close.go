@@ -12,6 +12,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// This file winds a federation up (B14). After the operators have voted to close it, no node is admitted. Once the
+// outstanding payouts have confirmed, a last transition refunds all bonds, and the fee reserve goes to the address that
+// the proposal names.
+
 // ErrClosed is the error for an admission or a second closing after the operators have closed the federation.
 var ErrClosed = errors.New("the operators have closed the federation")
 
@@ -67,15 +71,15 @@ func (m *Module) close(p module.Motion) error {
 		return err
 	}
 	m.reserveTo, _ = ParseProposal(m.federation.Network, p.Body) // checkClose has parsed the same body
-	m.scanned = needsScan
+	m.scannedRevision = needsScan
 	return nil
 }
 
 // isClosing reports whether the operators have decided to close the federation.
 func (s *state) isClosing() bool { return s.reserveTo != "" }
 
-// isLastDue reports whether the next transition is the last one, which refunds all bonds (B14).
-func (m *Module) isLastDue() bool {
+// isClosingTransitionDue reports whether the next transition is the last one, which refunds all bonds (B14).
+func (m *Module) isClosingTransitionDue() bool {
 	if !m.isClosing() {
 		return false
 	}
@@ -90,7 +94,7 @@ func (m *Module) isLastDue() bool {
 // count, because anybody can cause one. Nor do renewals of a pool's UTXO, whose budget may never reach the market's
 // fee.
 func (m *Module) awaitedPayment() (until string, isWaiting bool) {
-	for _, p := range m.wallet.Unconfirmed("") {
+	for _, p := range m.wallet.AllUnconfirmed() {
 		if p.Owner != Name && !paysNobody(p.Attempts[0]) {
 			return fmt.Sprintf("payment %d confirms", p.ID), true
 		}

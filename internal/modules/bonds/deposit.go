@@ -12,6 +12,10 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
+// This file classifies the payments to the module's addresses. Each node has its own deposit address, which anybody can
+// pay any number of times. The oldest usable output there is the node's deposit, and becomes its bond. The others are
+// surplus, and are returned to the node. Payments to the donation address top up the fee reserve.
+
 // maxSurplus is the number of a node's unusable deposits that are shown and returned at a time. The limit is needed
 // because anybody can pay to a deposit address.
 const maxSurplus = 4

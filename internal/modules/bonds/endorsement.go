@@ -29,7 +29,7 @@ func (m *Module) Apply(_ module.Env, from module.MemberID, statement []byte) err
 	if !codec.Read(statement, e.layout) || founder < 0 {
 		return ErrMalformed
 	}
-	if !slices.Contains(m.firsts, e.descriptor) {
+	if !slices.Contains(m.firstDescriptors, e.descriptor) {
 		return ErrStale
 	}
 	if m.hasEndorsed(e.descriptor, founder) {
@@ -62,7 +62,7 @@ func (m *Module) endorsementsOf(descriptor module.Hash) []bond.Endorsement {
 // called when the payment of a first transition has ended.
 func (m *Module) dropEndorsements() {
 	first := m.record(0)
-	m.firsts = slices.DeleteFunc(m.firsts, func(hash module.Hash) bool {
+	m.firstDescriptors = slices.DeleteFunc(m.firstDescriptors, func(hash module.Hash) bool {
 		if first != nil && hash == first.Descriptor.Hash() {
 			return false
 		}

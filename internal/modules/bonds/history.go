@@ -42,8 +42,8 @@ func (m *Module) record(number int) *record {
 // last returns the newest transition in the chain, or nil.
 func (m *Module) last() *record { return m.record(m.history.Len() - 1) }
 
-// lastDeep returns the newest transition that has enough confirmations, or nil.
-func (m *Module) lastDeep() *record { return m.lastAtDepth(bond.Confirmations) }
+// newestDeep returns the newest transition that has enough confirmations, or nil.
+func (m *Module) newestDeep() *record { return m.lastAtDepth(bond.Confirmations) }
 
 // lastAtDepth returns the newest transition that is at least depth blocks deep, or nil.
 func (m *Module) lastAtDepth(depth int) *record {

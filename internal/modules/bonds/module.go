@@ -64,7 +64,8 @@ type Module struct {
 	// only a hint where to look for a proof, so a reorganisation does not change it.
 	exits *blobmap.Map[bitcoin.Height]
 
-	// endorsements holds the founders' verified signatures of the descriptors in state.firsts, by endorsementKey.
+	// endorsements holds the founders' verified signatures of the descriptors in state.firstDescriptors, by
+	// endorsementKey.
 	endorsements *blobmap.Map[bond.Endorsement]
 }
 
@@ -83,17 +84,17 @@ type state struct {
 	// a return.
 	payments []wallet.PaymentID
 
-	// refunding holds the numbers of the transitions with a refund whose return is not final, in ascending order. The
+	// openRefunds holds the numbers of the transitions with a refund whose return is not final, in ascending order. The
 	// wallet's call of Confirmed adds to it, and EndEntry deletes from it.
-	refunding []uint32
+	openRefunds []uint32
 
 	// reserveTo is the address that receives the fee reserve. It is empty until the operators close the federation, and
 	// never changes afterwards.
 	reserveTo string
 
-	// firsts holds the hashes of the descriptors of all transitions that are, or can still become, the first transition
-	// in the chain.
-	firsts []module.Hash
+	// firstDescriptors holds the hashes of the descriptors of all transitions that are, or can still become, the first
+	// transition in the chain.
+	firstDescriptors []module.Hash
 
 	// donations holds the largest donations that were free at the last scan, largest first. After the last
 	// transition it also holds immature and reserved donations.
@@ -102,14 +103,14 @@ type state struct {
 	// key is the treasury key under which deposit addresses are offered. It is zero before the first key.
 	key [33]byte
 
-	// scanned is the chain's revision at the last scan of its outputs, or needsScan.
-	scanned uint64
+	// scannedRevision is the chain's revision at the last scan of its outputs, or needsScan.
+	scannedRevision uint64
 
-	// revision increases when an account is opened, a transition gets an attempt or ends, or refunding shrinks.
+	// revision increases when an account is opened, a transition gets an attempt or ends, or openRefunds shrinks.
 	revision uint64
 }
 
-// needsScan is the value of state.scanned after an account has changed or the federation was closed.
+// needsScan is the value of state.scannedRevision after an account has changed or the federation was closed.
 const needsScan = 0
 
 // New returns the module of a federation without transitions, and registers it with the modules below. The params must
@@ -182,11 +183,11 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 // EndEntry looks for deposits and donations if the chain or an account has changed. It then offers an address to each
 // node that owes a deposit, and begins the returns that are due.
 func (m *Module) EndEntry(env module.Env) {
-	if m.scanned == m.chain.Revision() {
+	if m.scannedRevision == m.chain.Revision() {
 		return
 	}
 
-	m.scanned = m.chain.Revision()
+	m.scannedRevision = m.chain.Revision()
 	m.scan()
 	m.offerAddresses()
 	m.forgetRefunds()
@@ -248,11 +249,11 @@ func (s *snapshot) layout(c *codec.Codec) {
 	codec.List(c, 4, &s.accounts, func(a **account) { codec.New(c, a).layout(c) })
 	codec.List(c, 4, &s.payments, func(id *wallet.PaymentID) { codec.Int(c, 8, id) })
 	codec.List(c, 1, &s.donations, func(d *bond.Donation) { d.Layout(c) })
-	codec.List(c, 4, &s.refunding, func(number *uint32) { codec.Int(c, 4, number) })
+	codec.List(c, 4, &s.openRefunds, func(number *uint32) { codec.Int(c, 4, number) })
 	codec.Bytes(c, 1, &s.reserveTo)
 	c.Fixed(s.key[:])
-	codec.Int(c, 8, &s.scanned, &s.revision)
-	for _, hashes := range []*[]module.Hash{&s.firsts, &s.history, &s.exits, &s.endorsements} {
+	codec.Int(c, 8, &s.scannedRevision, &s.revision)
+	for _, hashes := range []*[]module.Hash{&s.firstDescriptors, &s.history, &s.exits, &s.endorsements} {
 		codec.List(c, 4, hashes, func(hash *module.Hash) { c.Fixed(hash[:]) })
 	}
 }

@@ -44,8 +44,9 @@ func stateOf(a wallet.Attempt) bond.State {
 	return bond.State{Descriptor: noteOf(a).descriptor, TxID: a.TxID, Reserve: bitcoin.Sat(a.Tx.TxOut[0].Value)}
 }
 
-// withExits returns the quote for a transition, which must confirm before the exits of the present bonds open (W13).
-func (m *Module) withExits(quote wallet.Quote) wallet.Quote {
+// withExitDeadline makes a quote urgent as the bonds' time lock nears its end. A transition must confirm before then,
+// because afterwards each owner can withdraw its bond alone (W13).
+func (m *Module) withExitDeadline(quote wallet.Quote) wallet.Quote {
 	if last := m.last(); last != nil {
 		return quote.WithLock(last.Height, m.params.Delay)
 	}
@@ -55,7 +56,7 @@ func (m *Module) withExits(quote wallet.Quote) wallet.Quote {
 // attempt builds a transition at the fee of a quote.
 func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt, error) {
 	reserve, weight := m.federation.Measure(t)
-	fee, err := m.withExits(quote).Fee(weight, budget(reserve))
+	fee, err := m.withExitDeadline(quote).Fee(weight, budget(reserve))
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
@@ -142,8 +143,8 @@ func (m owner) Attempted(env module.Env, p wallet.Payment) {
 	}
 
 	state := stateOf(p.Newest())
-	if hash := state.Descriptor.Hash(); state.Descriptor.Number == 0 && !slices.Contains(m.firsts, hash) {
-		m.firsts = append(m.firsts, hash)
+	if hash := state.Descriptor.Hash(); state.Descriptor.Number == 0 && !slices.Contains(m.firstDescriptors, hash) {
+		m.firstDescriptors = append(m.firstDescriptors, hash)
 	}
 	m.revision++
 	env.Emit(TransitionBuilt{State: state, Payment: p.ID})
@@ -157,8 +158,8 @@ func (m owner) Confirmed(env module.Env, p wallet.Payment) {
 
 	r := &record{State: stateOf(p.Mined()), Height: p.Height, donations: noteOf(p.Mined()).donations}
 	m.history.Set(recordKey(int(r.Descriptor.Number)), r)
-	if i, ok := slices.BinarySearch(m.refunding, r.Descriptor.Number); !ok && len(r.Descriptor.Refunds) > 0 {
-		m.refunding = slices.Insert(m.refunding, i, r.Descriptor.Number)
+	if i, ok := slices.BinarySearch(m.openRefunds, r.Descriptor.Number); !ok && len(r.Descriptor.Refunds) > 0 {
+		m.openRefunds = slices.Insert(m.openRefunds, i, r.Descriptor.Number)
 	}
 	env.Emit(TransitionConfirmed{State: r.State, Height: r.Height})
 }

@@ -15,15 +15,19 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// This file decides when a transition is due, and what it contains. Transitions form a chain: output 0 of each, the
+// state output, holds the fee reserve and is spent by the next. A transition is due when the bonds or the treasury key
+// change, or when the bonds must be renewed before their time lock lets the owners withdraw them.
+
 // The reasons why no transition can begin. Waits explains each to the operator.
 var (
-	errNotDue     = errors.New("bonds: no transition is due")
-	errOpen       = errors.New("bonds: a transition is under way")
-	errStateSpent = errors.New("bonds: an unknown transaction has spent the state output")
-	errKey        = errors.New("bonds: the committee's treasury key is not usable yet")
-	errFounders   = errors.New("bonds: the first transition waits for deposits")
-	errShallow    = errors.New("bonds: the last transition is not deep enough")
-	errReserve    = errors.New("bonds: the fee reserve cannot pay for the transition")
+	errNotDue      = errors.New("bonds: no transition is due")
+	errUnderWay    = errors.New("bonds: a transition is under way")
+	errStateSpent  = errors.New("bonds: an unknown transaction has spent the state output")
+	errKeyNotReady = errors.New("bonds: the committee's treasury key is not usable yet")
+	errNoDeposits  = errors.New("bonds: the first transition waits for deposits")
+	errShallow     = errors.New("bonds: the last transition is not deep enough")
+	errLowReserve  = errors.New("bonds: the fee reserve cannot pay for the transition")
 )
 
 // observation returns the observation that a transition is due. The observation contains only the state output to
@@ -65,8 +69,8 @@ func (m *Module) nextPayment(committee module.Committee) (wallet.Terms, wallet.A
 	reserve, weight := m.federation.Measure(t)
 	first, err := m.attempt(t, quote)
 	missing := quote.Rate.Fee(weight) - budget(reserve)
-	if missing > 0 && (err != nil || m.withExits(quote).CheckMarket(weight, budget(reserve)) != nil) {
-		return wallet.Terms{}, wallet.Attempt{}, fmt.Errorf("%w: it lacks %v at %v", errReserve, missing, quote.Rate)
+	if missing > 0 && (err != nil || m.withExitDeadline(quote).CheckMarket(weight, budget(reserve)) != nil) {
+		return wallet.Terms{}, wallet.Attempt{}, fmt.Errorf("%w: it lacks %v at %v", errLowReserve, missing, quote.Rate)
 	}
 	if err != nil {
 		return wallet.Terms{}, wallet.Attempt{}, err
@@ -90,17 +94,17 @@ func (m *Module) plan(committee module.Committee) (bond.Transition, error) {
 	}
 	key, ok := m.keys.Treasury()
 	if !ok || key.Committee != committee.Number {
-		return bond.Transition{}, errKey
+		return bond.Transition{}, errKeyNotReady
 	}
 
 	d := &bond.Descriptor{Federation: m.federation.ID, Key: [33]byte(key.Public), Committee: committee.Number}
-	isLast := m.isLastDue()
+	isLast := m.isClosingTransitionDue()
 	m.listBonds(d, last, isLast)
 	t := bond.Transition{Descriptor: d}
 
 	if last == nil {
 		if len(d.Bonds) == 0 || len(m.awaitedMembers(committee)) > 0 {
-			return bond.Transition{}, errFounders
+			return bond.Transition{}, errNoDeposits
 		}
 	} else {
 		onlyRenews := !isLast && isRenewal(last.Descriptor, d)
@@ -129,7 +133,7 @@ func (m *Module) plan(committee module.Committee) (bond.Transition, error) {
 func (m *Module) checkIdle(last *record) error {
 	if last == nil {
 		if len(m.payments) > 0 {
-			return errOpen
+			return errUnderWay
 		}
 		return nil
 	}
@@ -138,7 +142,7 @@ func (m *Module) checkIdle(last *record) error {
 		return errStateSpent
 	}
 	if _, isReserved := m.wallet.ReservedBy(last.OutPoint()); isReserved {
-		return errOpen
+		return errUnderWay
 	}
 	return nil
 }
@@ -183,7 +187,7 @@ func (m *Module) awaitedMembers(committee module.Committee) []module.MemberID {
 	var ids []module.MemberID
 	for _, id := range committee.Members {
 		a := m.active(id)
-		if a == nil || a.hasCause || isReady(a) {
+		if a == nil || a.isBeingRemoved || isReady(a) {
 			continue
 		}
 		isReplacement := func(other *account) bool { return other.replaces == id && isReady(other) }

@@ -59,7 +59,7 @@ func (r *Reactor) endorse(self module.MemberID) (statements [][]byte) {
 	if r.founder < 0 || r.state.founders[r.founder] != self {
 		return nil
 	}
-	for _, descriptor := range r.state.firsts {
+	for _, descriptor := range r.state.firstDescriptors {
 		if r.state.hasEndorsed(descriptor, r.founder) {
 			continue
 		}

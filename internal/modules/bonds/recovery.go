@@ -27,7 +27,7 @@ func (m *Module) States() []bond.State {
 	var final []bond.State
 	for r := m.last(); r != nil; r = m.record(int(r.Descriptor.Number) - 1) {
 		isOpen := slices.ContainsFunc(open, func(s bond.State) bool { return s.TxID == r.TxID })
-		if !isOpen && (len(final) == 0 || slices.Contains(m.refunding, r.Descriptor.Number)) {
+		if !isOpen && (len(final) == 0 || slices.Contains(m.openRefunds, r.Descriptor.Number)) {
 			final = slices.Insert(final, 0, r.State)
 		}
 	}

@@ -112,14 +112,14 @@ func (m *Module) dueReturns() []Return {
 			output, _ := m.chain.Output(at)
 			lock := m.federation.DepositLock(output.Key, a.holder.BondKey)
 			u := bond.UTXO{OutPoint: at, Value: output.Value, Lock: lock}
-			add(u, a.holder.Name, a.refund.Address, m.whySurplus(a, output))
+			add(u, a.holder.Name, a.refund.Address, m.surplusReason(a, output))
 		}
 	}
 	return returns
 }
 
-// whySurplus returns why an output at a node's deposit address does not become its bond.
-func (m *Module) whySurplus(a *account, output chainstate.Output) string {
+// surplusReason returns why an output at a node's deposit address does not become its bond.
+func (m *Module) surplusReason(a *account, output chainstate.Output) string {
 	switch {
 	case !m.needsBond(a):
 		return "deposit that is no longer needed"
@@ -232,10 +232,10 @@ type refund struct {
 	output bond.UTXO
 }
 
-// refunds returns the refunds of the transitions in m.refunding.
+// refunds returns the refunds of the transitions in m.openRefunds.
 func (m *Module) refunds() []refund {
 	var list []refund
-	for _, number := range m.refunding {
+	for _, number := range m.openRefunds {
 		t := m.record(int(number))
 		if t == nil {
 			continue
@@ -254,7 +254,7 @@ func (m *Module) refunds() []refund {
 	return list
 }
 
-// forgetRefunds deletes the transitions from m.refunding that have left the chain, or whose refunds no reorganisation
+// forgetRefunds deletes the transitions from m.openRefunds that have left the chain, or whose refunds no reorganisation
 // can bring back.
 func (m *Module) forgetRefunds() {
 	var open []uint32
@@ -266,8 +266,8 @@ func (m *Module) forgetRefunds() {
 	}
 
 	open = slices.Compact(open)
-	if len(open) < len(m.refunding) {
-		m.refunding = open
+	if len(open) < len(m.openRefunds) {
+		m.openRefunds = open
 		m.revision++
 	}
 }

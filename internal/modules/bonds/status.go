@@ -144,23 +144,26 @@ const maxClaimedDeposits = 16
 // file.
 func (m *Module) Claims(bondKey [32]byte) []bond.UTXO {
 	var claims []bond.UTXO
-	add := func(s *bond.State, isFinal bool) {
-		for _, u := range m.federation.Outputs(s) {
-			_, isTracked := m.chain.Output(u.OutPoint) // a spent bond is tracked until the spend is final
-			isGone := isFinal && u.Lock.Path == bond.BondPath && !isTracked
+	add := func(outputs []bond.UTXO) {
+		for _, u := range outputs {
 			isOwn := u.Lock.Delay > 0 && u.Lock.Owner == bondKey
-			if isOwn && !isGone && !slices.Contains(claims, u) {
+			if isOwn && !slices.Contains(claims, u) {
 				claims = append(claims, u)
 			}
 		}
 	}
 
+	isSpentBond := func(u bond.UTXO) bool {
+		_, isTracked := m.chain.Output(u.OutPoint) // a spent bond is tracked until the spend is final
+		return u.Lock.Path == bond.BondPath && !isTracked
+	}
+
 	for _, r := range m.history.All() {
-		add(&r.State, true)
+		add(slices.DeleteFunc(m.federation.Outputs(&r.State), isSpentBond))
 	}
 	open := m.openAttempts()
 	for _, a := range open {
-		add(new(stateOf(a)), false)
+		add(m.federation.Outputs(new(stateOf(a))))
 	}
 	return m.appendDeposits(claims, bondKey, open)
 }
@@ -202,8 +205,8 @@ func (m *Module) appendDeposits(claims []bond.UTXO, bondKey [32]byte, open []wal
 	return claims
 }
 
-// lowReserve is the number of renewals below which the fee reserve is low.
-const lowReserve = 4
+// minRenewals is the number of renewals below which the fee reserve is low.
+const minRenewals = 4
 
 // A Reserve describes the money that pays the fees of transitions (B9).
 type Reserve struct {
@@ -233,7 +236,7 @@ func (r Reserve) needed() bitcoin.Sat {
 	if r.isEnding {
 		return r.RenewalFee
 	}
-	return lowReserve * r.RenewalFee
+	return minRenewals * r.RenewalFee
 }
 
 // Reserve returns the state of the fee reserve.
@@ -265,7 +268,7 @@ func (m *Module) reserveAmounts() Reserve {
 		_, weight := m.federation.Measure(renewal)
 		r.Value = last.Reserve
 		r.RenewalFee = rate.Fee(weight)
-		r.isEnding = m.isLastDue()
+		r.isEnding = m.isClosingTransitionDue()
 		r.RenewalHeight = last.Height + bitcoin.Height(m.params.Renewal) - 1
 	}
 	return r

@@ -62,7 +62,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	case errors.Is(err, errStateSpent):
 		add(WaitStateSpent, nil, "a reorganisation undoes the spend of %v; otherwise the operators rescue the bonds",
 			m.last().OutPoint())
-	case errors.Is(err, errReserve):
+	case errors.Is(err, errLowReserve):
 		add(WaitReserve, nil, "fees fall or somebody donates to %s (%v)", m.donationAddress(), err)
 	case errors.Is(err, errNotDue) && m.isClosing() && !m.hasEnded():
 		until, _ := m.awaitedPayment() // nothing else keeps the last transition from being due
@@ -74,12 +74,12 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 			add(WaitClosing, nil, "all returns confirm; that of %v (%s) waits until %s",
 				due.Value, due.Owner, due.Until)
 		}
-	case errors.Is(err, errNotDue), errors.Is(err, errOpen), errors.Is(err, errFounders), m.key == [33]byte{}:
+	case errors.Is(err, errNotDue), errors.Is(err, errUnderWay), errors.Is(err, errNoDeposits), m.key == [33]byte{}:
 		// Nothing is due, or another wait explains the delay.
 	default:
 		add(WaitTransition, nil, "this problem is resolved: %v", err)
 	}
-	if reserve.IsLow() && !errors.Is(err, errReserve) {
+	if reserve.IsLow() && !errors.Is(err, errLowReserve) {
 		add(WaitReserve, nil, "fees fall or somebody donates to %s: the reserve has %v, and should cover fees of %v",
 			m.donationAddress(), reserve.Value+reserve.Donations, reserve.needed())
 	}
@@ -100,7 +100,7 @@ func (m *Module) unusableDeposits() string {
 	for _, a := range m.accounts {
 		if len(a.surplus) > 0 && m.owesDeposit(a) {
 			output, _ := m.chain.Output(a.surplus[0])
-			fmt.Fprintf(&remarks, "; %s gets back the %s", a.holder.Name, m.whySurplus(a, output))
+			fmt.Fprintf(&remarks, "; %s gets back the %s", a.holder.Name, m.surplusReason(a, output))
 		}
 	}
 	return remarks.String()

@@ -72,12 +72,15 @@ func (m *Module) extend(env module.Env, blocks []filteredBlock) {
 	m.partial = partialBlock{}
 	m.setFees(env.Committee())
 
-	filter := m.filter
-	for i := 0; i < len(blocks) && m.filter == filter; i++ {
+	filterVersion := m.filter
+	for i := range blocks {
 		block := m.connect(env, &blocks[i])
 		m.reportRetired(env, block)
 		for _, observer := range m.observers {
 			observer.Connected(env, block)
+		}
+		if m.filter != filterVersion {
+			break
 		}
 	}
 	env.Emit(Extended{Height: m.tip().height, Hash: m.tip().hash})
@@ -124,7 +127,7 @@ func (m *Module) connect(env module.Env, filtered *filteredBlock) *Block {
 				Height:   block.Height,
 				Coinbase: tx.Coinbase,
 			}
-			isNew := m.track(record{Output: output, createdBy: ftx.position})
+			isNew := m.track(record{Output: output, createPosition: ftx.position})
 			if isNew {
 				tx.Creates = append(tx.Creates, output)
 			}
@@ -174,7 +177,7 @@ func (m *Module) spend(tx filteredTx) []Output {
 
 		r.SpentBy = tx.id
 		r.SpentAt = m.tip().height
-		r.spentBy = tx.position
+		r.spendPosition = tx.position
 		m.putOutput(key, r)
 		m.spent[r.SpentAt] = append(m.spent[r.SpentAt], key)
 		spends = append(spends, r.Output)

@@ -9,6 +9,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// All members must build the same transactions, but their Bitcoin nodes estimate different fee rates. So each member
+// reports its estimate to the log, and the state uses the median.
+
 // A report is this module's only statement. It holds one member's fee estimate, fee limit and relay policy. The state
 // stores the values that it derives from all reports in the same type.
 type report struct {

@@ -33,7 +33,7 @@ func FuzzModule(f *testing.F) {
 		{kind: kindPart, blocks: codec.Write(block.layout), isLast: true},
 		{kind: kindPart, blocks: []byte{1}},
 		{kind: kindRewind, fork: 1},
-		{kind: kindFound, number: 1, utxo: &UTXO{Value: 1000, Height: 1}},
+		{kind: kindImport, number: 1, utxo: &UTXO{Value: 1000, Height: 1}},
 	}
 	for _, seed := range seeds {
 		seed.filter = c.filter

@@ -11,6 +11,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// The state never rescans, so it misses a payment to an address that it did not watch yet, or one that it ignored
+// during a dust flood. An import recovers such an output in two steps. First the operators approve a proposal that
+// names it. Then each member looks it up in its own Bitcoin node, and the state adopts the answer that a threshold of
+// members give (C4).
+
 // MaxImports is the largest number of outputs whose import can be pending at a time.
 const MaxImports = 100
 
@@ -29,7 +34,7 @@ func layoutImports(c *codec.Codec, imports *[]Import) {
 		bitcoin.LayoutOutPoint(c, &i.OutPoint)
 		c.Fixed(i.Key[:])
 		layoutPath(c, &i.Path)
-		c.Check(i.Path.Index < 1<<31)
+		c.Check(i.Path.Index < 1<<31) // Higher indexes are hardened (BIP 32).
 	})
 	c.Check(len(*imports) > 0)
 }
@@ -109,9 +114,9 @@ func (m *Module) isMissed(i Import) bool {
 	})
 }
 
-// prepareFound checks the answer to an import. The answer must describe the output as of the state's tip, so that the
-// state cannot miss a spend of the output.
-func (m *Module) prepareFound(o observation) (action, error) {
+// prepareImportAnswer checks the answer to an import. The answer must describe the output as of the state's tip, so
+// that the state cannot miss a spend of the output.
+func (m *Module) prepareImportAnswer(o observation) (action, error) {
 	i := slices.IndexFunc(m.imports, func(p pendingImport) bool { return p.number == o.number })
 	if i < 0 {
 		return nil, ErrStale

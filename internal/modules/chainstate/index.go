@@ -21,11 +21,11 @@ type index struct {
 	balances map[string]bitcoin.Sat
 
 	// counts holds the number of UTXOs of each value.
-	counts map[holder]map[bitcoin.Sat]int
+	counts map[ownerAndKey]map[bitcoin.Sat]int
 }
 
-// A holder is a module with one of the treasury keys.
-type holder struct {
+// An ownerAndKey is a module with one of the treasury keys.
+type ownerAndKey struct {
 	owner string
 	key   [33]byte
 }
@@ -39,13 +39,13 @@ func newIndex() index {
 		byMaturity: blobmap.New(noEncoding, nil),
 		byAddress:  blobmap.New(noEncoding, nil),
 		balances:   make(map[string]bitcoin.Sat),
-		counts:     make(map[holder]map[bitcoin.Sat]int),
+		counts:     make(map[ownerAndKey]map[bitcoin.Sat]int),
 	}
 }
 
-// ownerKey returns the prefix of an owner's keys in an index. The prefix is a hash of the owner's name, because the
+// ownerPrefix returns the prefix of an owner's keys in an index. The prefix is a hash of the owner's name, because the
 // name alone can be as long as the longest key.
-func ownerKey(owner string) string { return string(chainhash.HashB([]byte(owner))) }
+func ownerPrefix(owner string) string { return string(chainhash.HashB([]byte(owner))) }
 
 func numberKey(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
 
@@ -54,7 +54,7 @@ func addressKey(o Output) string { return string(chainhash.HashB(o.Script)) }
 // indexKeys returns the keys of an output in the four maps of an index. The bits of its value are inverted, so that
 // larger outputs sort first.
 func indexKeys(o Output) (byOutPoint, byValue, byMaturity, byAddress string) {
-	owner := ownerKey(o.Owner)
+	owner := ownerPrefix(o.Owner)
 	outPoint := outputKey(o.OutPoint)
 	matureAt := o.Height + SafeDepth - 1
 	if o.Coinbase {
@@ -76,7 +76,7 @@ func (x *index) add(o Output) {
 	x.byAddress.Set(byAddress, &o)
 
 	x.balances[o.Owner] += o.Value
-	h := holder{o.Owner, o.Key}
+	h := ownerAndKey{o.Owner, o.Key}
 	if x.counts[h] == nil {
 		x.counts[h] = make(map[bitcoin.Sat]int)
 	}
@@ -91,7 +91,7 @@ func (x *index) remove(o Output) {
 	x.byAddress.Delete(byAddress)
 
 	x.balances[o.Owner] -= o.Value
-	counts := x.counts[holder{o.Owner, o.Key}]
+	counts := x.counts[ownerAndKey{o.Owner, o.Key}]
 	counts[o.Value]--
 	if counts[o.Value] == 0 {
 		delete(counts, o.Value)
@@ -112,18 +112,18 @@ func outputsFrom(ordered *blobmap.Map[*Output], prefix, first string) iter.Seq[O
 // Unspent returns the UTXOs of one module, ordered by outpoint. There can be many thousands, so do not read them all
 // for each block.
 func (m *Module) Unspent(owner string) iter.Seq[Output] {
-	return outputsFrom(m.unspent.byOutPoint, ownerKey(owner), "")
+	return outputsFrom(m.unspent.byOutPoint, ownerPrefix(owner), "")
 }
 
 // Largest returns the UTXOs of one module at one treasury key, by descending value and then by outpoint.
 func (m *Module) Largest(owner string, key [33]byte) iter.Seq[Output] {
-	return outputsFrom(m.unspent.byValue, ownerKey(owner)+string(key[:]), "")
+	return outputsFrom(m.unspent.byValue, ownerPrefix(owner)+string(key[:]), "")
 }
 
 // Total returns the number and the sum of those UTXOs in Largest whose value is least or more. It reads only one
 // counter for each distinct value, and not the UTXOs.
 func (m *Module) Total(owner string, key [33]byte, least bitcoin.Sat) (count int, sum bitcoin.Sat) {
-	for value, n := range m.unspent.counts[holder{owner, key}] {
+	for value, n := range m.unspent.counts[ownerAndKey{owner, key}] {
 		if value >= least {
 			count += n
 			sum += bitcoin.Sat(n) * value
@@ -137,7 +137,7 @@ func (m *Module) Total(owner string, key [33]byte, least bitcoin.Sat) (count int
 func (m *Module) ByAddress(owner string) iter.Seq[iter.Seq[Output]] {
 	return func(yield func(iter.Seq[Output]) bool) {
 		ordered := m.unspent.byAddress
-		prefix := ownerKey(owner)
+		prefix := ownerPrefix(owner)
 		from := ""
 		for {
 			largest, ok := firstOutput(outputsFrom(ordered, prefix, from))
@@ -163,7 +163,7 @@ func firstOutput(outputs iter.Seq[Output]) (Output, bool) {
 
 // Recent returns the UTXOs of one module that are less than SafeDepth deep, or FinalDepth if a coinbase created them.
 func (m *Module) Recent(owner string) iter.Seq[Output] {
-	return outputsFrom(m.unspent.byMaturity, ownerKey(owner), numberKey(uint64(m.tip().height)+1))
+	return outputsFrom(m.unspent.byMaturity, ownerPrefix(owner), numberKey(uint64(m.tip().height)+1))
 }
 
 // Balance returns the sum of the UTXOs of one module, in constant time.

@@ -108,7 +108,7 @@ func lookUp(node Node, tip chainhash.Hash, imports []pendingImport) ([]observati
 		if err != nil {
 			return nil, fmt.Errorf("output %v: %w", p.outPoint, err)
 		}
-		answer := observation{kind: kindFound, tip: tip, number: p.number}
+		answer := observation{kind: kindImport, tip: tip, number: p.number}
 		if ok && utxo.Value >= DustLimit && bytes.Equal(utxo.Script, p.watch.Script) {
 			answer.utxo = &utxo
 		}

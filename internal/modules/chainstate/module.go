@@ -81,15 +81,15 @@ type state struct {
 	// branches holds the address ranges with which each new key begins, in the order of the calls to WatchBranch.
 	branches []branch
 
-	// outliers holds, for each branch, 1 more than the highest index of an address that WatchScript has added. It
+	// scriptExtents holds, for each branch, 1 more than the highest index of an address that WatchScript has added. It
 	// never decreases.
-	outliers [bitcoin.Branches]uint32
+	scriptExtents [bitcoin.Branches]uint32
 
 	// treasury holds the usable treasury keys, oldest first.
 	treasury []*watchedKey
 
-	// stray is the payment to a retired key that the status names, or zero. Only reportRetired changes it.
-	stray strayPayment
+	// retiredPayment is the payment to a retired key that the status names, or zero. Only reportRetired changes it.
+	retiredPayment retiredKeyPayment
 
 	// partial holds the decided parts of a next block that does not fit into one observation.
 	partial partialBlock
@@ -126,11 +126,11 @@ func (s *state) layout(c *codec.Codec) {
 	codec.Int(c, 4, &s.maxHeight)
 	codec.Int(c, 8, &s.revision, &s.filter, &s.lastImport)
 	codec.List(c, 1, &s.branches, func(b *branch) { b.layout(c) })
-	for i := range s.outliers {
-		codec.Number(c, &s.outliers[i])
+	for i := range s.scriptExtents {
+		codec.Number(c, &s.scriptExtents[i])
 	}
 	codec.List(c, 4, &s.treasury, func(k **watchedKey) { codec.New(c, k).layout(c) })
-	s.stray.layout(c)
+	s.retiredPayment.layout(c)
 	s.partial.layout(c)
 	codec.List(c, 4, &s.imports, func(p *pendingImport) { p.layout(c) })
 	codec.List(c, 1, &s.reports, func(r *memberReport) { r.layout(c) })
@@ -218,13 +218,13 @@ func (m *Module) prepare(view module.View, p module.Motion) (action, error) {
 	if o.tip != m.tip().hash {
 		return nil, ErrStale
 	}
-	if o.kind != kindFound && o.filter != m.filter { // The answer to an import does not depend on the filter.
+	if o.kind != kindImport && o.filter != m.filter { // The answer to an import does not depend on the filter.
 		return nil, ErrStale
 	}
 
 	switch o.kind {
-	case kindFound:
-		return m.prepareFound(o)
+	case kindImport:
+		return m.prepareImportAnswer(o)
 	case kindBlocks:
 		return m.prepareBlocks(o.blocks)
 	case kindPart:

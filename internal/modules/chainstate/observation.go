@@ -29,7 +29,7 @@ const (
 	kindBlocks observationKind = iota + 1 // the next blocks (C2)
 	kindPart                              // a part of a next block that is larger than maxPayload (C9)
 	kindRewind                            // the blocks above fork are not in the best chain (C11)
-	kindFound                             // the answer to an import (C4)
+	kindImport                            // the answer to an import (C4)
 )
 
 // An observation is a fact that a member has read from its Bitcoin node. Its kind determines which fields are set.
@@ -75,7 +75,7 @@ func (o *observation) layout(c *codec.Codec) {
 	case kindRewind:
 		codec.Int(c, 8, &o.filter)
 		codec.Int(c, 4, &o.fork)
-	case kindFound:
+	case kindImport:
 		codec.Int(c, 8, &o.number)
 		if c.More(o.utxo != nil) {
 			utxo := codec.New(c, &o.utxo)

@@ -33,9 +33,9 @@ func (o Output) IsSpent() bool { return o.SpentAt != 0 }
 type record struct {
 	Output
 
-	// createdBy and spentBy are the positions of the two transactions in their blocks. They restore the order of a
-	// block that is disconnected. An imported output has createdBy 0.
-	createdBy, spentBy uint32
+	// createPosition and spendPosition are the positions of the two transactions in their blocks. They restore the
+	// order of a block that is disconnected. An imported output has createPosition 0.
+	createPosition, spendPosition uint32
 }
 
 func (r *record) layout(c *codec.Codec) {
@@ -44,11 +44,11 @@ func (r *record) layout(c *codec.Codec) {
 	r.Watch.layout(c)
 	codec.Number(c, &r.Height)
 	c.Bool(&r.Coinbase)
-	codec.Number(c, &r.createdBy)
+	codec.Number(c, &r.createPosition)
 	codec.Number(c, &r.SpentAt)
 	if r.IsSpent() {
 		c.Fixed(r.SpentBy[:])
-		codec.Number(c, &r.spentBy)
+		codec.Number(c, &r.spendPosition)
 	}
 }
 

@@ -61,8 +61,8 @@ type Reactor struct {
 	// answers holds the result of the last look-up of imports.
 	answers []observation
 
-	// failure is the error of the last scan or look-up. isRetryDue is true if a poll has succeeded since then.
-	failure    error
+	// jobErr is the error of the last scan or look-up. isRetryDue is true if a poll has succeeded since then.
+	jobErr     error
 	isRetryDue bool
 
 	// changed is true if a job has ended since the last Advance.
@@ -131,11 +131,11 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 
 // Advance starts the next job: it polls the node, filters blocks, or looks up imports.
 func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool, deadline protocols.Time) {
-	r.align()
+	r.trimLookahead()
 	changed = r.changed
 	r.changed = false
 
-	mayRetry := r.failure == nil || r.isRetryDue
+	mayRetry := r.jobErr == nil || r.isRetryDue
 	mayRead := local.Committee().Has(local.Self()) && r.isNodeUsable() && mayRetry
 	switch {
 	case r.isBusy: // Only one job runs at a time.
@@ -151,8 +151,8 @@ func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool,
 	return out, changed, protocols.Never
 }
 
-// align drops the filtered blocks that the state has connected, or that are no longer of use.
-func (r *Reactor) align() {
+// trimLookahead drops the filtered blocks that the state has connected, or that are no longer of use.
+func (r *Reactor) trimLookahead() {
 	tip := r.state.tip()
 	if tip.hash == r.node.Hash {
 		r.comparedTip = tip.hash
@@ -254,7 +254,7 @@ func (r *Reactor) startScan() module.Effects {
 		blocks, err := scan(node, f, last, until)
 		return func(protocols.Time) {
 			l.blocks = append(l.blocks, blocks...)
-			r.failure = err
+			r.jobErr = err
 			r.isRetryDue = false
 		}
 	})
@@ -268,7 +268,7 @@ func (r *Reactor) startLookUp() module.Effects {
 		answers, err := lookUp(node, tip, imports)
 		return func(protocols.Time) {
 			r.answers = answers
-			r.failure = err
+			r.jobErr = err
 			r.isRetryDue = false
 		}
 	})

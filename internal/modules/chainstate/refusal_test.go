@@ -21,7 +21,7 @@ func TestObservationsAreRefusedWithTheReason(t *testing.T) {
 	block := codec.Write(new(filteredBlock).layout)
 	tip := c.tip().height
 	found := func(height bitcoin.Height) observation {
-		return observation{kind: kindFound, number: c.imports[0].number, utxo: &UTXO{Value: 1000, Height: height}}
+		return observation{kind: kindImport, number: c.imports[0].number, utxo: &UTXO{Value: 1000, Height: height}}
 	}
 	tests := map[string]struct {
 		observation

@@ -13,19 +13,19 @@ import (
 // The status names a payment to a retired key for a week. On its first day no smaller payment takes its place, so dust
 // cannot hide it. Both periods are measured in blocks.
 const (
-	strayWeek = 1008
-	strayDay  = 144
+	blocksPerWeek = 1008
+	blocksPerDay  = 144
 )
 
-// A strayPayment is a payment to a retired key. It outlasts a sweep and a reorganisation, because the payer still has
-// the old address.
-type strayPayment struct {
+// A retiredKeyPayment records a payment to a retired key, so that the status can warn the operators. The warning stays
+// even if the output is swept or reorganised away, because the payer still has the old address.
+type retiredKeyPayment struct {
 	outPoint wire.OutPoint
 	value    bitcoin.Sat
 	height   bitcoin.Height
 }
 
-func (p *strayPayment) layout(c *codec.Codec) {
+func (p *retiredKeyPayment) layout(c *codec.Codec) {
 	bitcoin.LayoutOutPoint(c, &p.outPoint)
 	codec.Int(c, 8, &p.value)
 	codec.Int(c, 4, &p.height)
@@ -50,19 +50,23 @@ func (m *Module) reportRetired(env module.Env, block *Block) {
 	}
 
 	env.Emit(paid)
-	if paid.Largest.Value >= m.stray.value || block.Height >= m.stray.height+strayDay {
-		m.stray = strayPayment{outPoint: paid.Largest.OutPoint, value: paid.Largest.Value, height: block.Height}
+	if paid.Largest.Value >= m.retiredPayment.value || block.Height >= m.retiredPayment.height+blocksPerDay {
+		m.retiredPayment = retiredKeyPayment{
+			outPoint: paid.Largest.OutPoint,
+			value:    paid.Largest.Value,
+			height:   block.Height,
+		}
 	}
 }
 
 // retiredWaits returns a wait if a retired key was paid in the last week.
 func (s *state) retiredWaits() []module.Wait {
-	end := s.stray.height + strayWeek
-	if s.stray.value == 0 || s.maxHeight >= end {
+	end := s.retiredPayment.height + blocksPerWeek
+	if s.retiredPayment.value == 0 || s.maxHeight >= end {
 		return nil
 	}
 
 	until := fmt.Sprintf("block %d, if the operators give the payer a current address: %v has paid %v to a retired key",
-		end, s.stray.outPoint, s.stray.value)
+		end, s.retiredPayment.outPoint, s.retiredPayment.value)
 	return []module.Wait{{Reason: WaitRetired, Until: until}}
 }

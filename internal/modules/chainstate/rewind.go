@@ -60,11 +60,11 @@ func (m *Module) txsAbove(fork bitcoin.Height) map[bitcoin.Height][]Tx {
 
 	for _, r := range m.outputs.All() {
 		if r.SpentAt > fork {
-			tx := find(place{r.SpentAt, r.SpentBy}, r.spentBy)
+			tx := find(place{r.SpentAt, r.SpentBy}, r.spendPosition)
 			tx.Spends = append(tx.Spends, r.Output)
 		}
 		if r.Height > fork {
-			tx := find(place{r.Height, r.OutPoint.Hash}, r.createdBy)
+			tx := find(place{r.Height, r.OutPoint.Hash}, r.createPosition)
 			tx.Coinbase = r.Coinbase
 			tx.Creates = append(tx.Creates, r.unspent().Output)
 		}
@@ -81,7 +81,7 @@ func (m *Module) txsAbove(fork bitcoin.Height) map[bitcoin.Height][]Tx {
 func (r record) unspent() record {
 	r.SpentBy = chainhash.Hash{}
 	r.SpentAt = 0
-	r.spentBy = 0
+	r.spendPosition = 0
 	return r
 }
 

@@ -22,7 +22,7 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 		return statements, nil
 	}
 
-	r.align()
+	r.trimLookahead()
 	for _, o := range slices.Concat(r.rewinds(), r.nextBlocks(), r.currentAnswers()) {
 		observations = append(observations, o.encode())
 	}
@@ -113,7 +113,7 @@ func (r *Reactor) nextBlocks() []observation {
 func (r *Reactor) currentAnswers() []observation {
 	var current []observation
 	for _, answer := range r.answers {
-		if _, err := r.state.prepareFound(answer); err == nil && answer.tip == r.state.tip().hash {
+		if _, err := r.state.prepareImportAnswer(answer); err == nil && answer.tip == r.state.tip().hash {
 			current = append(current, answer)
 		}
 	}

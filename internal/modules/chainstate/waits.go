@@ -69,8 +69,8 @@ func (r *Reactor) nodeWait() (module.Wait, bool) {
 	case fork != nil:
 		return wait(WaitFork, "enough members' Bitcoin nodes agree on block %d, which this member's node has replaced",
 			fork.height)
-	case r.node.Height > tip.height && r.failure != nil:
-		return wait(WaitNode, "this member's Bitcoin node delivers the next block: %v", r.failure)
+	case r.node.Height > tip.height && r.jobErr != nil:
+		return wait(WaitNode, "this member's Bitcoin node delivers the next block: %v", r.jobErr)
 	case r.node.Height > tip.height:
 		return wait(WaitBehind, "enough members have read block %d; this member's Bitcoin node is at block %d",
 			tip.height+1, r.node.Height)
@@ -103,8 +103,8 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	if len(r.state.imports) > 0 {
 		until := fmt.Sprintf("%d members look up the output %v at block %d",
 			committee.Threshold(), r.state.imports[0].outPoint, r.state.tip().height)
-		if r.failure != nil && r.AtTip() {
-			until += fmt.Sprintf("; this member cannot: %v", r.failure)
+		if r.jobErr != nil && r.AtTip() {
+			until += fmt.Sprintf("; this member cannot: %v", r.jobErr)
 		}
 		waits = append(waits, module.Wait{Reason: WaitImport, Until: until})
 	}

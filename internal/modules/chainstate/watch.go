@@ -112,7 +112,7 @@ func (m *Module) Watched(number bitcoin.Branch) uint32 {
 // Extents returns a count for each branch. Every key-path-only address of a treasury key that the state has ever
 // watched has an index below the count of its branch. No count ever decreases.
 func (m *Module) Extents() [bitcoin.Branches]uint32 {
-	extents := m.outliers
+	extents := m.scriptExtents
 	cover := func(branches []branch) {
 		for _, b := range branches {
 			if b.number < bitcoin.Branches {
@@ -139,7 +139,7 @@ func (m *Module) WatchScript(w Watch) {
 	}
 
 	if script := m.scriptAt(w.Key, w.Path); script != nil && bytes.Equal(script, w.Script) {
-		m.outliers[w.Path.Branch] = max(m.outliers[w.Path.Branch], w.Path.Index+1)
+		m.scriptExtents[w.Path.Branch] = max(m.scriptExtents[w.Path.Branch], w.Path.Index+1)
 	}
 	w.Script = bytes.Clone(w.Script)
 	m.scripts.Set(string(w.Script), w)

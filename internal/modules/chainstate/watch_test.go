@@ -93,11 +93,11 @@ func TestRetiredKeyIsStillWatched(t *testing.T) {
 
 	c.mine(payTx(address))
 	later := c.restored()
-	if waits := later.retiredWaits(); len(waits) != 1 || later.stray.value != 5000 {
+	if waits := later.retiredWaits(); len(waits) != 1 || later.retiredPayment.value != 5000 {
 		t.Errorf("waits = %v, want one for the largest payment", waits)
 	}
 
-	later.maxHeight += strayWeek
+	later.maxHeight += blocksPerWeek
 	if later.retiredWaits() != nil {
 		t.Error("the wait lasts for more than a week")
 	}

@@ -22,7 +22,7 @@ const maxRewards = 4
 func (m *Module) claims(tx chainstate.Tx) []wire.OutPoint {
 	if len(tx.Spends) == 1 && tx.Spends[0].Owner == Name && !m.isAttempt(tx) {
 		r, _ := m.record(tx.Spends[0].OutPoint)
-		m.recognise(r, tx.ID) // The outputs of a will get their records only now.
+		m.recogniseWill(r, tx.ID) // The outputs of a will get their records only now.
 	}
 
 	outputs := slices.DeleteFunc(slices.Clone(tx.Creates), func(o chainstate.Output) bool { return o.Owner != Name })
@@ -85,7 +85,7 @@ func (m owner) Spent(env module.Env, _ *chainstate.Block, tx chainstate.Tx) (wal
 	}
 	op := tx.Spends[0].OutPoint
 	r, _ := m.record(op)
-	spend, ok := m.recognise(r, tx.ID)
+	spend, ok := m.recogniseWill(r, tx.ID)
 	if !ok {
 		return wallet.Explanation{}, false
 	}
@@ -94,14 +94,14 @@ func (m owner) Spent(env module.Env, _ *chainstate.Block, tx chainstate.Tx) (wal
 	return wallet.Explanation{Memo: wallet.Memo{Kind: KindWill, Reference: op.String()}, Fee: spend.fee}, true
 }
 
-// recognise looks for txid among the transactions of the last wills that spend the output of r. The state stores no
+// recogniseWill looks for txid among the transactions of the last wills that spend the output of r. The state stores no
 // wills, because nearly all of them become invalid within a day. It recomputes them in the rare case that a transaction
 // other than a payment has spent the output.
 //
 // The first transaction of a will does not depend on the owners, so the wills of several tables can share it. The later
 // transactions of all these wills can then confirm. The resulting batch outputs are assigned the owners of the newest
 // table.
-func (m *Module) recognise(r record, txid chainhash.Hash) (willSpend, bool) {
+func (m *Module) recogniseWill(r record, txid chainhash.Hash) (willSpend, bool) {
 	if i := slices.IndexFunc(r.willSpends, func(s willSpend) bool { return s.txid == txid }); i >= 0 {
 		return r.willSpends[i], true
 	}

@@ -28,12 +28,13 @@ func (m owner) Purpose(p wallet.Payment) string {
 // Cancel returns the renewal of a fan-out's conflict input. Merging the inputs would mix the tables of their rewards,
 // which could then never be corrected (P21).
 func (m owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
-	n := note{kind: cancel, payday: noteOf(p.Newest()).payday, outbid: p.Newest().Fee()}
+	n := note{kind: cancel, payday: noteOf(p.Newest()).payday, outbidFee: p.Newest().Fee()}
 	return m.attempt(n, []wire.OutPoint{p.Conflict}, quote)
 }
 
-// Cancelled returns the inputs of a payday to the operators. A reward loses its table. The balances of a carry are
-// final, so later paydays wait for the operators instead (P21). The fan-out's outputs have tables of their own, so
+// Cancelled keeps the next payday from automatically repeating the cancelled one (P21). Each reward among its inputs
+// loses its table, so the operators must supply one again. The table of a carry output cannot be changed, so if there
+// is such an input, later paydays need the operators' approval. The fan-out's outputs have tables of their own, so
 // nothing needs to be undone if it confirms after all.
 func (m owner) Cancelled(p wallet.Payment) {
 	for _, in := range p.Attempts[0].Inputs {
@@ -47,11 +48,11 @@ func (m owner) Cancelled(p wallet.Payment) {
 	}
 }
 
-// leavesOut reports whether a draft lacks an output that a refused or cancelled payday may have had (P8).
+// omitsDisputedInput reports whether a draft lacks an output that a refused or cancelled payday may have had (P8).
 // Approving such a draft says nothing about that output, so later drafts must still wait for the operators.
-func (m *Module) leavesOut(draft payday) bool {
+func (m *Module) omitsDisputedInput(draft payday) bool {
 	inputFee := bitcoin.InputFee(m.wallet.CalmRate())
-	return slices.ContainsFunc(m.listing(), func(l listed) bool {
+	return slices.ContainsFunc(m.listing(), func(l listedOutput) bool {
 		utxo, _ := m.chain.Output(l.outPoint)
 		wasImmature := utxo.Coinbase && draft.height < utxo.Height+wallet.FinalDepth-1
 		couldBeInput := awaitsPayday(l.state) && l.value > inputFee && !wasImmature

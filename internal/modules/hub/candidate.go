@@ -16,6 +16,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// This file is one member's part in agreeing on which miners own a reward. The member computes a table from its own
+// pool node's weights, or takes one from its operator. Tables can be large, so it first reports only the table's hash
+// to the log. Once a threshold of members have reported the same hash, they vote the table into the state, chunk by
+// chunk.
+
 // A pool node often learns of a block a moment after the Bitcoin node. So after each block a failed query is repeated
 // up to maxRetries times, first after firstRetry milliseconds and then with a delay that doubles each time. The
 // operator is told after quietRetries of them.
@@ -25,9 +30,9 @@ const (
 	quietRetries int            = 3
 )
 
-// maxOldQuestions is the largest number of rewards in final blocks for which a member queries its pool node after each
+// maxOldQueries is the largest number of rewards in final blocks for which a member queries its pool node after each
 // block. The limit is needed because any miner can pay the pool in its coinbases, and such rewards never get a table.
-const maxOldQuestions = 16
+const maxOldQueries = 16
 
 // A candidate is the table of owners that this member has computed, or is computing, for one reward.
 type candidate struct {
@@ -48,8 +53,8 @@ type candidate struct {
 	// announced is the problem of the last TableMissing.
 	announced Problem
 
-	// turn is the height at which this reward was last chosen among the old rewards to be queried again, or 0.
-	turn bitcoin.Height
+	// queriedAt is the height at which this reward was last chosen among the old rewards to be queried again, or 0.
+	queriedAt bitcoin.Height
 }
 
 // An answer holds a table that is encoded for the log, or the reason why no table could be computed.
@@ -66,7 +71,7 @@ type answer struct {
 // newAnswer splits a table into chunks, and encodes an observation for each chunk.
 func newAnswer(reward wire.OutPoint, revision int, table pool.Table) *answer {
 	chunks := make(map[module.Hash][]byte)
-	id := cut(table, func(id module.Hash, _ chunk, encoded []byte) { chunks[id] = encoded })
+	id := splitIntoChunks(table, func(id module.Hash, _ chunk, encoded []byte) { chunks[id] = encoded })
 	if id == noTable {
 		chunks[noTable] = nil // One observation without a chunk removes the present table.
 	}
@@ -133,12 +138,12 @@ func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 
 	// The old rewards that have waited longest come first, and among those the largest.
 	slices.SortStableFunc(old, func(a, b oldReward) int {
-		return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(b.value, a.value))
+		return cmp.Or(cmp.Compare(a.queriedAt, b.queriedAt), cmp.Compare(b.value, a.value))
 	})
-	for _, c := range old[:min(len(old), maxOldQuestions)] {
+	for _, c := range old[:min(len(old), maxOldQueries)] {
 		c.askAt = now
 		c.retries = maxRetries // so that a failure is not retried
-		c.turn = r.state.chain.MaxHeight()
+		c.queriedAt = r.state.chain.MaxHeight()
 	}
 }
 
@@ -165,7 +170,7 @@ func (r *Reactor) advanceCandidates(now protocols.Time, out *module.Effects) pro
 
 		c.isAsking = true
 		c.askAt = protocols.Never
-		startJob(&r.jobs, out, r.newQuestion(w).ask, c.take)
+		startJob(&r.jobs, out, r.newTableQuery(w).ask, c.storeAnswer)
 	}
 	return deadline
 }
@@ -184,8 +189,8 @@ func (a *answer) mayBeTemporary() bool {
 	return a.problem == ProblemSource || a.problem == ProblemBlock
 }
 
-// take stores the result of a job.
-func (c *candidate) take(now protocols.Time, a *answer) {
+// storeAnswer stores the result of a job.
+func (c *candidate) storeAnswer(now protocols.Time, a *answer) {
 	c.answer = a
 	c.isAsking = false
 	if a.mayBeTemporary() && c.retries < maxRetries {
@@ -195,14 +200,14 @@ func (c *candidate) take(now protocols.Time, a *answer) {
 	}
 }
 
-// A question holds all that a job needs to compute the first table of a reward.
-type question struct {
+// A tableQuery holds all that a job needs to compute the first table of a reward.
+type tableQuery struct {
 	cfg    ReactorConfig
 	reward reward
 	terms  pool.Reward // without the coinbase's outputs
 }
 
-func (r *Reactor) newQuestion(w reward) question {
+func (r *Reactor) newTableQuery(w reward) tableQuery {
 	terms := pool.Reward{
 		Network:   r.state.chain.Network(),
 		Height:    w.height,
@@ -212,25 +217,25 @@ func (r *Reactor) newQuestion(w reward) question {
 		MinCredit: r.state.params.MinCredit,
 		IsOpen:    r.state.openAccounts(),
 	}
-	return question{cfg: r.cfg, reward: w, terms: terms}
+	return tableQuery{cfg: r.cfg, reward: w, terms: terms}
 }
 
 // openAccounts returns a function that reports whether an account has a row in any table that the state holds now (P7).
 // A job may call it. Members that ask at different entries can disagree, and all ask again after the next block.
 func (m *Module) openAccounts() func(pool.AccountID) bool {
-	var runs []pool.Table
+	var rowsByChunk []pool.Table
 	for _, r := range m.records.All() {
-		runs = append(runs, m.tables.runs(r.table)...)
+		rowsByChunk = append(rowsByChunk, m.tables.rowsByChunk(r.table)...)
 	}
 	return func(id pool.AccountID) bool {
-		return slices.ContainsFunc(runs, func(rows pool.Table) bool {
+		return slices.ContainsFunc(rowsByChunk, func(rows pool.Table) bool {
 			return rows[0].ID <= id && id <= rows[len(rows)-1].ID && rows.Find(id).Amount > 0
 		})
 	}
 }
 
 // ask computes the table from the pool node's weights, and checks it against the block's own coinbase (P2, P3).
-func (q question) ask() *answer {
+func (q tableQuery) ask() *answer {
 	if q.cfg.Source == nil {
 		return &answer{problem: ProblemNoSource}
 	}
@@ -257,12 +262,12 @@ func (q question) ask() *answer {
 		return &answer{problem: ProblemShares, err: err}
 	}
 	if len(table) > q.cfg.MaxAccounts {
-		return &answer{problem: ProblemTooLarge, err: tooLarge(table, q.cfg.MaxAccounts)}
+		return &answer{problem: ProblemTooLarge, err: tooLargeError(table, q.cfg.MaxAccounts)}
 	}
 	return newAnswer(q.reward.outPoint, q.reward.revision, table)
 }
 
-func tooLarge(table pool.Table, limit int) error {
+func tooLargeError(table pool.Table, limit int) error {
 	return fmt.Errorf("%w: the table has %d accounts, and this member allows %d", ErrLimit, len(table), limit)
 }
 
@@ -284,7 +289,7 @@ func (r *Reactor) Correct(reward wire.OutPoint, table pool.Table) error {
 		return fmt.Errorf("%w: it adds up to %v, and the reward is %v", pool.ErrTable, sum, w.value)
 	}
 	if len(table) > r.cfg.MaxAccounts {
-		return tooLarge(table, r.cfg.MaxAccounts)
+		return tooLargeError(table, r.cfg.MaxAccounts)
 	}
 
 	table = slices.Clone(table)

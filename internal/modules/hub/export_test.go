@@ -14,7 +14,7 @@ import (
 // Credits returns the observations of a table in their order.
 func Credits(reward wire.OutPoint, revision int, table pool.Table) (observations [][]byte) {
 	var chunks [][]byte
-	id := cut(table, func(_ module.Hash, _ chunk, encoded []byte) { chunks = append(chunks, encoded) })
+	id := splitIntoChunks(table, func(_ module.Hash, _ chunk, encoded []byte) { chunks = append(chunks, encoded) })
 	for _, encoded := range slices.Backward(chunks) {
 		observation := credit{reward: reward, revision: revision, table: id, chunk: encoded}
 		observations = append(observations, encode(&observation))

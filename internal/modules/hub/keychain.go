@@ -13,6 +13,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// The pool's address changes with each treasury key, and miners must be able to verify the new one from the
+// federation's ID alone. So the founders sign the first address's key, and each key signs its successor. These
+// signatures form the key chain (P19).
+
 // poolPath is the BIP 32 path from each treasury key to the pool's address under that key.
 var poolPath = bitcoin.Path{Branch: bitcoin.Pool}
 
@@ -52,9 +56,9 @@ func (m *Module) followKey() {
 	m.changed = true
 }
 
-// certified returns the number of generations that outsiders can verify by following the signatures from the founders
-// on.
-func (m *Module) certified() int {
+// numCertified returns the number of generations that outsiders can verify by following the signatures from the
+// founders on.
+func (m *Module) numCertified() int {
 	if len(m.endorsements) < m.founders.Threshold() {
 		return 0
 	}
@@ -75,7 +79,7 @@ func (m *Module) hasEndorsed(founder module.MemberID) bool {
 
 // owesEndorsement reports whether a member is a founder whose endorsement the key chain still needs.
 func (m *Module) owesEndorsement(id module.MemberID) bool {
-	return len(m.keys) > 0 && m.certified() == 0 && m.founders.Has(id) && !m.hasEndorsed(id)
+	return len(m.keys) > 0 && m.numCertified() == 0 && m.founders.Has(id) && !m.hasEndorsed(id)
 }
 
 func (m *Module) applyEndorsement(env module.Env, from module.MemberID, s *endorsement) error {
@@ -94,7 +98,7 @@ func (m *Module) applyEndorsement(env module.Env, from module.MemberID, s *endor
 }
 
 func (m *Module) applyCertificate(env module.Env, s *certificate) error {
-	if s.generation == 0 || s.generation != m.certified() || s.generation >= len(m.keys) {
+	if s.generation == 0 || s.generation != m.numCertified() || s.generation >= len(m.keys) {
 		return nil // This is no fault: every member sends the certificate, and only the first is needed.
 	}
 
@@ -122,7 +126,7 @@ func (m *Module) federation() [32]byte { return m.founders.Federation }
 // proves. It returns false until the founders have endorsed the first address, and while that newest address is at a
 // retired key. Older addresses keep working.
 func (m *Module) Address() (string, bool) {
-	n := m.certified()
+	n := m.numCertified()
 	if n == 0 || m.chain.IsRetired(m.keys[n-1].treasury) {
 		return "", false
 	}
@@ -140,7 +144,7 @@ func (m *Module) noteAddress(output chainstate.Output) {
 	}
 
 	m.oldAddressPaidAt = 0
-	replaced := m.keys[:max(0, m.certified()-1)]
+	replaced := m.keys[:max(0, m.numCertified()-1)]
 	if slices.ContainsFunc(replaced, func(k poolKey) bool { return k.treasury == output.Key }) {
 		m.oldAddressPaidAt = output.Height
 	}
@@ -149,7 +153,7 @@ func (m *Module) noteAddress(output chainstate.Output) {
 // KeyChain returns the chain of signatures that links the federation's ID to [Module.Address]. It returns false if the
 // pool has no address yet.
 func (m *Module) KeyChain() (*pool.KeyChain, bool) {
-	n := m.certified()
+	n := m.numCertified()
 	if n == 0 {
 		return nil, false
 	}

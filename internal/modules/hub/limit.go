@@ -10,6 +10,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// Each member has its own spending limits, and does not vote for a payday that exceeds them. So members announce their
+// limits in the log, and the module drafts paydays that are small enough for a threshold of them. If drafts fail
+// anyway, it backs off: it halves their size until one passes, and then doubles it again (P9).
+
 // A limitStatement announces the largest payday that its author's limits allow (P9).
 type limitStatement pool.Limit
 

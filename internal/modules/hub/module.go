@@ -68,7 +68,7 @@ type state struct {
 	hasObjection bool
 
 	// skipped is why the last try to draft a payday has left miners unpaid, if it has.
-	skipped skip
+	skipped skipReason
 
 	// limits holds the last limitStatement of each member of the committee that has made one.
 	limits []memberLimit
@@ -87,9 +87,9 @@ type state struct {
 	// closing is set for good when a closeProposal is decided.
 	closing bool
 
-	changed  bool   // the current entry has made a change that EndEntry must process
-	blocked  bool   // the wallet refused new payments when EndEntry last checked
-	revision uint64 // how often EndEntry has processed changes
+	changed         bool   // the current entry has made a change that EndEntry must process
+	isWalletBlocked bool   // the wallet refused new payments when EndEntry last checked
+	revision        uint64 // how often EndEntry has processed changes
 }
 
 func (s *state) layout(c *codec.Codec) {
@@ -104,7 +104,7 @@ func (s *state) layout(c *codec.Codec) {
 	codec.Int(c, 8, &s.backoff.Total, &s.backoff.Payee, &s.queued)
 	s.header.layout(c)
 	c.Bool(&s.changed)
-	c.Bool(&s.blocked)
+	c.Bool(&s.isWalletBlocked)
 	c.Bool(&s.closing)
 	codec.Int(c, 8, &s.revision)
 }
@@ -209,16 +209,16 @@ func (m *Module) EndEntry(env module.Env) {
 	if m.draft != 0 && !env.IsOpen(m.draft) {
 		m.changed = true // The draft was refused, or was approved but could not be carried out.
 	}
-	isBlocked := func() bool { return m.wallet.CanBegin(wallet.Terms{Owner: Name}) != nil }
-	hasWork := m.changed || (m.blocked && !isBlocked())
+	isBlocked := func() bool { return m.wallet.CheckTerms(wallet.Terms{Owner: Name}) != nil }
+	hasWork := m.changed || (m.isWalletBlocked && !isBlocked())
 	if !hasWork {
 		return
 	}
 
 	m.payBatches(env)
-	m.blocked = isBlocked()
+	m.isWalletBlocked = isBlocked()
 	m.draftPayday(env)
-	m.collect()
+	m.collectGarbage()
 	m.updateHeader()
 
 	m.changed = false

@@ -52,15 +52,15 @@ func paydayKey(id module.ProposalID) string {
 
 func (m *Module) payday(id module.ProposalID) (payday, bool) { return m.paydays.Get(paydayKey(id)) }
 
-// A skip is the reason why miners stay unpaid although the pool had spendable UTXOs.
-type skip uint8
+// A skipReason is the reason why miners stay unpaid although the pool had spendable UTXOs.
+type skipReason uint8
 
 const (
-	notSkipped   skip = iota
-	skipNoPayees      // no balance is worth its fee
-	skipOverhead      // the other fees are too high for the total that would be paid
-	skipLimit         // the members' limits have cut the payday down, or allow none
-	skipRefused       // the members have refused the draft
+	notSkipped   skipReason = iota
+	skipNoPayees            // no balance is worth its fee
+	skipOverhead            // the other fees are too high for the total that would be paid
+	skipLimit               // the members' limits have cut the payday down, or allow none
+	skipRefused             // the members have refused the draft
 )
 
 // closeDraft ends the current draft if the members have refused it, if an input has changed, or if it is a day old
@@ -76,7 +76,7 @@ func (m *Module) closeDraft(env module.Env, now bitcoin.Height) {
 
 	// If the proposal was closed although the payday was still possible, the members have objected to it. Later drafts
 	// then need the operators' approval, because they would pay the same balances (V4).
-	if isClosed && !m.blocked && !inputsChanged {
+	if isClosed && !m.isWalletBlocked && !inputsChanged {
 		m.hasObjection = true
 	}
 
@@ -101,7 +101,7 @@ func (m *Module) closeDraft(env module.Env, now bitcoin.Height) {
 func (m *Module) draftPayday(env module.Env) {
 	now := m.chain.MaxHeight()
 	m.closeDraft(env, now)
-	if now < m.nextPayday || m.blocked {
+	if now < m.nextPayday || m.isWalletBlocked {
 		return
 	}
 
@@ -236,9 +236,9 @@ func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 		return err
 	}
 
-	// This must precede begin, which adds the payday's own carry to the listing. leavesOut would take that carry for an
-	// output that the payday has left out.
-	hasObjection := m.hasObjection && m.leavesOut(p)
+	// This must precede begin, which adds the payday's own carry to the listing. omitsDisputedInput would take that
+	// carry for an output that the payday has left out.
+	hasObjection := m.hasObjection && m.omitsDisputedInput(p)
 	p.payment, err = m.begin(env, first)
 	if err != nil {
 		return err

@@ -36,15 +36,15 @@ const (
 
 // A note is what the wallet keeps for this module with each attempt.
 type note struct {
-	kind   paymentKind
-	payday module.ProposalID // 0 for a renewal and for the batch output of a will
-	outbid bitcoin.Sat       // the fee of the fan-out that a cancellation replaces
+	kind      paymentKind
+	payday    module.ProposalID // 0 for a renewal and for the batch output of a will
+	outbidFee bitcoin.Sat       // the fee of the fan-out that a cancellation replaces
 }
 
 func (n *note) layout(c *codec.Codec) {
 	codec.Int(c, 1, &n.kind)
 	codec.Int(c, 8, &n.payday)
-	codec.Int(c, 8, &n.outbid)
+	codec.Int(c, 8, &n.outbidFee)
 }
 
 func noteOf(a wallet.Attempt) note {
@@ -75,7 +75,7 @@ func (m *Module) plan(n note, inputs []wire.OutPoint, script []byte) (*pool.Paym
 	case batch:
 		return pool.PayBatch(r.withTable(m.tables.get(r.table)))
 	case renew, cancel:
-		return pool.Replace(r.withTable(nil), script, n.outbid) // The transaction does not depend on the owners.
+		return pool.Replace(r.withTable(nil), script, n.outbidFee) // The transaction does not depend on the owners.
 	case fanOut: // below
 	}
 
@@ -100,7 +100,7 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 	}
 
 	weight := plan.Weight()
-	fee, err := m.withWills(quote, inputs).Fee(weight, plan.Budget())
+	fee, err := m.withWillDeadline(quote, inputs).Fee(weight, plan.Budget())
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
@@ -124,8 +124,9 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 	return a, nil
 }
 
-// withWills returns the quote for a payment that must confirm before the last will of one of its inputs opens (W13).
-func (m *Module) withWills(quote wallet.Quote, inputs []wire.OutPoint) wallet.Quote {
+// withWillDeadline returns the quote for a payment that must confirm before the last will of one of its inputs opens
+// (W13).
+func (m *Module) withWillDeadline(quote wallet.Quote, inputs []wire.OutPoint) wallet.Quote {
 	for _, op := range inputs {
 		utxo, _ := m.chain.Output(op)
 		if r, _ := m.record(op); r.table != noTable || len(r.replaced) > 0 {
@@ -137,7 +138,7 @@ func (m *Module) withWills(quote wallet.Quote, inputs []wire.OutPoint) wallet.Qu
 
 // firstAttempt returns an attempt with which the wallet will begin a payment.
 func (m *Module) firstAttempt(n note, inputs []wire.OutPoint) (wallet.Attempt, error) {
-	if err := m.wallet.CanBegin(n.terms(inputs)); err != nil {
+	if err := m.wallet.CheckTerms(n.terms(inputs)); err != nil {
 		return wallet.Attempt{}, err
 	}
 	quote, err := m.wallet.Quote(inputs...)

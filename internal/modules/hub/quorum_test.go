@@ -32,7 +32,7 @@ func TestLimitsAndEndorsementsNeedTwoThirdsAtEverySize(t *testing.T) {
 			if 3*(i+1) >= 2*n {
 				wantKeys, wantLimit = 1, high
 			}
-			if got := m.certified(); got != wantKeys {
+			if got := m.numCertified(); got != wantKeys {
 				t.Errorf("%d of %d founders certify %d keys, want %d", i+1, n, got, wantKeys)
 			}
 			if got := m.paydayLimit(m.founders); got != pool.Limit(wantLimit) {

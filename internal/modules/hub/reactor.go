@@ -102,7 +102,7 @@ type Reactor struct {
 	candidates []*candidate
 
 	// listing is the last result of Module.listing. wills has an entry for each listed output that has a table.
-	listing []listed
+	listing []listedOutput
 	wills   map[wire.OutPoint]*willWork
 
 	// renewals lists the UTXOs that this member considers due for a renewal.
@@ -115,9 +115,9 @@ type Reactor struct {
 	endorsement    []byte
 	endorsementErr error
 
-	// spend describes the draft with the number spendOf.
-	spend   policy.Spend
-	spendOf module.ProposalID
+	// spend describes the draft with the number spendProposal.
+	spend         policy.Spend
+	spendProposal module.ProposalID
 
 	// isDirty is true if an input has arrived since the last Advance, and deadline is what that Advance returned.
 	isDirty  bool
@@ -139,7 +139,7 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	cfg.MaxAccounts = cmp.Or(cfg.MaxAccounts, DefaultMaxAccounts)
 	cfg.PublishDelay = cmp.Or(cfg.PublishDelay, DefaultPublishDelay)
 	r := &Reactor{state: state, cfg: cfg, signer: newSigner(), isDirty: true}
-	cfg.Wallet.SetHold(Name, r.hold)
+	cfg.Wallet.SetHold(Name, r.checkWillsPublished)
 	cfg.Policy.AddQueue(state.Queued)
 	return r
 }
@@ -197,7 +197,7 @@ func (r *Reactor) findRenewals() {
 	for _, l := range r.listing {
 		work := r.wills[l.outPoint]
 		hasWill := work != nil && work.will != pool.Hash{}
-		if r.state.isDue(l.record, hasWill) {
+		if r.state.isRenewalDue(l.record, hasWill) {
 			r.renewals = append(r.renewals, l.outPoint)
 		}
 	}
@@ -244,8 +244,8 @@ func (r *Reactor) spendOfDraft(proposal module.Motion) (policy.Spend, bool) {
 		return policy.Spend{}, false
 	}
 
-	if r.spendOf != proposal.ID {
-		r.spendOf = proposal.ID
+	if r.spendProposal != proposal.ID {
+		r.spendProposal = proposal.ID
 		r.spend = policy.Spend{Kind: policy.KindPayday, Reference: reference(proposal.ID)}
 		for _, a := range r.state.Payees(proposal.ID) {
 			r.spend.Payees = append(r.spend.Payees, bitcoin.Payee{Script: a.ID.Script(), Amount: a.Amount})

@@ -134,8 +134,8 @@ func (m *Module) isNeeded(r record) bool {
 	return isTracked || hasParent || isReserved || m.chain.MaxHeight() < r.keepUntil
 }
 
-// collect deletes the records, rewards, paydays and tables that can no longer matter (P17).
-func (m *Module) collect() {
+// collectGarbage deletes the records, rewards, paydays and tables that can no longer matter (P17).
+func (m *Module) collectGarbage() {
 	var tables []module.Hash
 	paydays := map[module.ProposalID]bool{m.draft: true}
 	for key, r := range m.records.All() {

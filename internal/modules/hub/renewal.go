@@ -13,9 +13,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// isDue reports whether the output of r is free and should be renewed (P13). hasWill is false if the output is too
-// small for a last will.
-func (m *Module) isDue(r record, hasWill bool) bool {
+// A last will becomes valid when its UTXO reaches a certain age, and then anybody can broadcast it. A working
+// federation prevents that by renewing the UTXO in time: it spends the UTXO to the pool's current address, which
+// invalidates the will and restarts the time lock (P13).
+
+// isRenewalDue reports whether the output of r is free and should be renewed (P13). hasWill is false if the output is
+// too small for a last will.
+func (m *Module) isRenewalDue(r record, hasWill bool) bool {
 	utxo, exists := m.chain.Output(r.outPoint)
 	if !exists || r.state == pool.Batch || !m.wallet.IsFree(utxo) {
 		return false
@@ -40,7 +44,7 @@ func (m *Module) isOld(utxo chainstate.Output) bool {
 // because only the modules' reactors compute wills.
 func (m *Module) checkRenewal(op wire.OutPoint) (wallet.Attempt, error) {
 	r, known := m.record(op)
-	if !known || !m.isDue(r, r.table != noTable) {
+	if !known || !m.isRenewalDue(r, r.table != noTable) {
 		return wallet.Attempt{}, fmt.Errorf("%w: %v", ErrNotDue, op)
 	}
 
@@ -51,7 +55,7 @@ func (m *Module) checkRenewal(op wire.OutPoint) (wallet.Attempt, error) {
 	}
 
 	// A renewal that cannot confirm would only keep its UTXO from the next payday.
-	quote := m.withWills(must(m.wallet.Quote(op)), inputs)
+	quote := m.withWillDeadline(must(m.wallet.Quote(op)), inputs)
 	plan := must(m.plan(note{kind: renew}, inputs, nil))
 	return first, quote.CheckMarket(first.Weight(), plan.Budget())
 }

@@ -191,67 +191,67 @@ func (m *Module) applyReport(from module.MemberID, s *reportStatement) error {
 	return nil
 }
 
-// A step is the change that one credit observation makes to the state: the chunk to store, and the reward with its
-// updated upload.
-type step struct {
+// A creditStep is the change that one credit observation makes to the state: the chunk to store, and the reward with
+// its updated upload.
+type creditStep struct {
 	reward reward
 	id     module.Hash
 	chunk  chunk
 }
 
 // checkCredit accepts the next chunk of the table that is being uploaded, or the first chunk of another table (P4).
-func (m *Module) checkCredit(f *credit) (step, error) {
-	w, err := m.openReward(f.reward)
+func (m *Module) checkCredit(obs *credit) (creditStep, error) {
+	w, err := m.openReward(obs.reward)
 	if err != nil {
-		return step{}, err
+		return creditStep{}, err
 	}
-	if w.revision != f.revision || w.table == f.table {
-		return step{}, ErrStale
+	if w.revision != obs.revision || w.table == obs.table {
+		return creditStep{}, ErrStale
 	}
 
 	// Another table discards the upload in progress, so the chunks of two tables are never mixed. w is a copy, and the
 	// state changes only in decideCredit.
 	u := &w.upload
-	if u.table != f.table {
-		*u = upload{table: f.table, next: f.table}
+	if u.table != obs.table {
+		*u = upload{table: obs.table, next: obs.table}
 	}
-	if f.table == noTable {
-		return step{reward: w}, nil
+	if obs.table == noTable {
+		return creditStep{reward: w}, nil
 	}
 
-	id := chunkID(f.chunk)
+	id := chunkID(obs.chunk)
 	if id != u.next {
-		return step{}, fmt.Errorf("%w: the chunk is not the next of its table", ErrStale)
+		return creditStep{}, fmt.Errorf("%w: the chunk is not the next of its table", ErrStale)
 	}
-	c, err := decodeChunk(f.chunk)
+	c, err := decodeChunk(obs.chunk)
 	if err != nil {
-		return step{}, err
+		return creditStep{}, err
 	}
 
 	if c.rows[0].ID <= u.last {
-		return step{}, fmt.Errorf("%w: its chunks are out of order", pool.ErrTable)
+		return creditStep{}, fmt.Errorf("%w: its chunks are out of order", pool.ErrTable)
 	}
 	u.sum += c.rows.Sum()
 	isComplete := u.sum == w.value
 	isLastChunk := c.next == noTable
 	if u.sum > w.value || isComplete != isLastChunk {
-		return step{}, fmt.Errorf("%w: it does not add up to %v", pool.ErrTable, w.value)
+		return creditStep{}, fmt.Errorf("%w: it does not add up to %v", pool.ErrTable, w.value)
 	}
 
 	u.next = c.next
 	u.last = c.rows[len(c.rows)-1].ID
 	u.accounts += len(c.rows)
-	return step{reward: w, id: id, chunk: c}, nil
+	return creditStep{reward: w, id: id, chunk: c}, nil
 }
 
 // decideCredit stores a chunk. With its last chunk, a table takes effect for all outputs of the reward.
-func (m *Module) decideCredit(env module.Env, f *credit) error {
-	s, err := m.checkCredit(f)
+func (m *Module) decideCredit(env module.Env, obs *credit) error {
+	s, err := m.checkCredit(obs)
 	if err != nil {
 		return err
 	}
 
-	if f.table != noTable {
+	if obs.table != noTable {
 		m.tables.putChunk(s.id, s.chunk)
 	}
 	w := s.reward

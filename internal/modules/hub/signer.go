@@ -110,7 +110,7 @@ func (r *Reactor) Signatures(task module.Hash) [][]byte { return r.signer.signat
 // (P19).
 func (r *Reactor) certificateTasks() []module.SigningTask {
 	m := r.state
-	next := m.certified()
+	next := m.numCertified()
 	if next == 0 || next == len(m.keys) {
 		return nil
 	}
@@ -142,7 +142,7 @@ func (r *Reactor) keyChainStatements(self module.MemberID) [][]byte {
 		statements = append(statements, r.endorsement)
 	}
 	if signatures := r.signer.get(r.certificateTasks()); len(signatures) > 0 {
-		statements = append(statements, encode(&certificate{r.state.certified(), signatures[0]}))
+		statements = append(statements, encode(&certificate{r.state.numCertified(), signatures[0]}))
 	}
 	return statements
 }

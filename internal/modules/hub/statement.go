@@ -32,14 +32,14 @@ func (h *header) layout(c *codec.Codec) {
 	c.Fixed(h.block[:], h.digest[:])
 }
 
-// A listed is an output that the pool's statement lists. Its height is 0 while its transaction is unconfirmed.
-type listed struct {
+// A listedOutput is an output that the pool's statement lists. Its height is 0 while its transaction is unconfirmed.
+type listedOutput struct {
 	record
 	height bitcoin.Height
 }
 
 // listing returns the pool's UTXOs, and the outputs of all attempts of its unconfirmed payments, ordered by outpoint.
-func (m *Module) listing() []listed {
+func (m *Module) listing() []listedOutput {
 	isExpected := make(map[chainhash.Hash]bool)
 	for _, p := range m.wallet.Unconfirmed(Name) {
 		for _, a := range p.Attempts {
@@ -47,15 +47,15 @@ func (m *Module) listing() []listed {
 		}
 	}
 
-	var list []listed
+	var list []listedOutput
 	for _, r := range m.records.All() {
 		if utxo, exists := m.unspent(r.outPoint); exists {
-			list = append(list, listed{record: r, height: utxo.Height})
+			list = append(list, listedOutput{record: r, height: utxo.Height})
 		} else if isExpected[r.outPoint.Hash] && r.parent != noOutPoint {
-			list = append(list, listed{record: r})
+			list = append(list, listedOutput{record: r})
 		}
 	}
-	slices.SortFunc(list, func(a, b listed) int { return bitcoin.CompareOutPoints(a.outPoint, b.outPoint) })
+	slices.SortFunc(list, func(a, b listedOutput) int { return bitcoin.CompareOutPoints(a.outPoint, b.outPoint) })
 	return list
 }
 
@@ -63,7 +63,7 @@ func (m *Module) listing() []listed {
 // reorganisation has removed that block.
 func (m *Module) updateHeader() {
 	digest := module.Sum(tagListing, codec.Write(func(c *codec.Codec) {
-		signer := m.certified()
+		signer := m.numCertified()
 		codec.Int(c, 4, &signer)
 		for _, l := range m.listing() {
 			bitcoin.LayoutOutPoint(c, &l.outPoint)

@@ -17,11 +17,11 @@ type statementWork struct {
 	// err is why readers would refuse the statement of the state's header, or nil.
 	err error
 
-	// sending is the signed statement that is being published, or nil. covers holds the last wills that it lists. A
-	// newer statement waits until the running job has ended, so that an older statement never overwrites the file
+	// sending is the signed statement that is being published, or nil. listedWills holds the last wills that it lists.
+	// A newer statement waits until the running job has ended, so that an older statement never overwrites the file
 	// pool.LatestName.
 	sending     *pool.Statement
-	covers      []*willWork
+	listedWills []*willWork
 	publication publication
 
 	// published is the newest statement that the Publisher has, or nil.
@@ -53,7 +53,7 @@ func (r *Reactor) advanceStatement(now protocols.Time, out *module.Effects) prot
 	}
 
 	// Readers must find every file that the statement refers to, so those files are published first (P18).
-	work.covers = nil
+	work.listedWills = nil
 	for _, l := range r.listing {
 		will := r.wills[l.outPoint]
 		if will == nil {
@@ -62,7 +62,7 @@ func (r *Reactor) advanceStatement(now protocols.Time, out *module.Effects) prot
 		if !will.publication.isDone {
 			return deadline
 		}
-		work.covers = append(work.covers, will)
+		work.listedWills = append(work.listedWills, will)
 	}
 
 	signed := *work.draft
@@ -77,7 +77,7 @@ func (r *Reactor) advanceStatement(now protocols.Time, out *module.Effects) prot
 func (r *Reactor) finishStatement(now protocols.Time, out *module.Effects) protocols.Time {
 	work := &r.statement
 	deadline := protocols.Never
-	for _, will := range work.covers {
+	for _, will := range work.listedWills {
 		if will.listedAt == protocols.Never {
 			will.listedAt = now
 			deadline = now + r.cfg.PublishDelay
@@ -87,7 +87,7 @@ func (r *Reactor) finishStatement(now protocols.Time, out *module.Effects) proto
 	out.Out = append(out.Out, Published{Statement: work.sending})
 	work.published = work.sending
 	work.sending = nil
-	work.covers = nil
+	work.listedWills = nil
 	work.publication = publication{}
 	return deadline
 }
@@ -96,11 +96,11 @@ func (r *Reactor) finishStatement(now protocols.Time, out *module.Effects) proto
 // chain or a will is missing.
 func (r *Reactor) draftStatement() (*pool.Statement, []module.SigningTask, error) {
 	m := r.state
-	if m.certified() == 0 {
+	if m.numCertified() == 0 {
 		return nil, nil, nil
 	}
 
-	signer := m.keys[m.certified()-1]
+	signer := m.keys[m.numCertified()-1]
 	s := &pool.Statement{
 		Federation: m.federation(),
 		Signer:     signer.output,

@@ -44,9 +44,9 @@ func decodeChunk(raw []byte) (chunk, error) {
 
 func chunkID(encoded []byte) module.Hash { return module.Sum(tagChunk, encoded) }
 
-// cut calls use for each chunk of a table, and returns the table's ID. It begins with the last chunk, because each
-// chunk contains the ID of the next.
-func cut(table pool.Table, use func(id module.Hash, c chunk, encoded []byte)) module.Hash {
+// splitIntoChunks calls use for each chunk of a table, and returns the table's ID. It begins with the last chunk,
+// because each chunk contains the ID of the next.
+func splitIntoChunks(table pool.Table, use func(id module.Hash, c chunk, encoded []byte)) module.Hash {
 	id := noTable
 	for len(table) > 0 {
 		first := len(table)
@@ -76,7 +76,7 @@ func (s tableStore) putChunk(id module.Hash, c chunk) {
 
 // put stores a table and returns its ID.
 func (s tableStore) put(table pool.Table) module.Hash {
-	return cut(table, func(id module.Hash, c chunk, _ []byte) { s.putChunk(id, c) })
+	return splitIntoChunks(table, func(id module.Hash, c chunk, _ []byte) { s.putChunk(id, c) })
 }
 
 // chunks returns the chunks of a table with their IDs, up to the first chunk that the store lacks.
@@ -92,17 +92,17 @@ func (s tableStore) chunks(table module.Hash) iter.Seq2[module.Hash, chunk] {
 	}
 }
 
-// runs returns the rows of a table, one slice for each chunk, without copying them.
-func (s tableStore) runs(table module.Hash) []pool.Table {
-	var runs []pool.Table
+// rowsByChunk returns the rows of a table, one slice for each chunk, without copying them.
+func (s tableStore) rowsByChunk(table module.Hash) []pool.Table {
+	var rowsByChunk []pool.Table
 	for _, c := range s.chunks(table) {
-		runs = append(runs, c.rows)
+		rowsByChunk = append(rowsByChunk, c.rows)
 	}
-	return runs
+	return rowsByChunk
 }
 
 // get returns a copy of a table.
-func (s tableStore) get(table module.Hash) pool.Table { return slices.Concat(s.runs(table)...) }
+func (s tableStore) get(table module.Hash) pool.Table { return slices.Concat(s.rowsByChunk(table)...) }
 
 // find returns one account of a table. Its amount is 0 if the table has no such account.
 func (s tableStore) find(table module.Hash, id pool.AccountID) pool.Account {

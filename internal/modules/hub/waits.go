@@ -166,8 +166,8 @@ func (r *Reactor) outputWaits(l *waitList) {
 			if _, err := m.batchAttempt(u.record, utxo); err != nil {
 				l.addf(refusalReason(err), nil, "the batch output %v can be paid: %v", u.outPoint, err)
 			}
-		case m.blocked:
-			l.addf(WaitWallet, nil, "a payday can be drafted: %v", m.wallet.CanBegin(wallet.Terms{Owner: Name}))
+		case m.isWalletBlocked:
+			l.addf(WaitWallet, nil, "a payday can be drafted: %v", m.wallet.CheckTerms(wallet.Terms{Owner: Name}))
 		case m.chain.MaxHeight() >= m.nextPayday:
 			l.addf(WaitTooSmall, nil, "the fee rate is low enough that %v is worth spending", u.outPoint)
 		default:
@@ -218,12 +218,12 @@ func (r *Reactor) paydayWaits(local module.Local, l *waitList) {
 func (r *Reactor) fileWaits(local module.Local, l *waitList) {
 	m := r.state
 	self := []module.MemberID{local.Self()}
-	certified := m.certified()
+	numCertified := m.numCertified()
 	switch {
-	case certified == len(m.keys): // The key chain is complete.
-	case r.endorsementErr != nil && certified == 0:
+	case numCertified == len(m.keys): // The key chain is complete.
+	case r.endorsementErr != nil && numCertified == 0:
 		l.addf(WaitKeyChain, self, "this member can sign with its identity key: %v", r.endorsementErr)
-	case certified == 0:
+	case numCertified == 0:
 		missing := slices.DeleteFunc(slices.Clone(m.founders.Members), m.hasEndorsed)
 		l.addf(WaitKeyChain, missing, "%d founders endorse the pool's first address", m.founders.Threshold())
 	default:

@@ -94,12 +94,12 @@ func (r *Reactor) advanceWills(now protocols.Time, out *module.Effects) protocol
 // willJob returns a job that computes the will and the files of an output.
 func (r *Reactor) willJob(output record) func() willFiles {
 	key, isLive := r.state.chain.Key(output.key)
-	runs := r.state.tables.runs(output.table)
+	rowsByChunk := r.state.tables.rowsByChunk(output.table)
 	terms := r.state.params.Terms
 
 	return func() willFiles {
 		var result willFiles
-		table := slices.Concat(runs...)
+		table := slices.Concat(rowsByChunk...)
 		will, err := newWill(output.withTable(table), output.state, terms)
 		switch {
 		case errors.Is(err, pool.ErrNoWill) || !isLive || output.isLate:
@@ -137,10 +137,10 @@ func (r *Reactor) publishJob(p willFiles) func() error {
 	}
 }
 
-// hold keeps this member from signing a payment's newest attempt until watchtowers have had time to copy the wills of
-// all its outputs (P15). The attempt invalidates the wills of its inputs when it confirms, so without the new wills
-// nobody could pay the miners if the members then disappeared.
-func (r *Reactor) hold(local module.Local, p wallet.Payment) error {
+// checkWillsPublished keeps this member from signing a payment's newest attempt until watchtowers have had time to copy
+// the wills of all its outputs (P15). The attempt invalidates the wills of its inputs when it confirms, so without the
+// new wills nobody could pay the miners if the members then disappeared.
+func (r *Reactor) checkWillsPublished(local module.Local, p wallet.Payment) error {
 	a := p.Newest()
 	if len(a.Change) == 0 {
 		return nil // No output stays in the pool.

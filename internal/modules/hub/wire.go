@@ -115,21 +115,21 @@ type credit struct {
 	chunk    []byte
 }
 
-func (f *credit) layout(c *codec.Codec) {
+func (o *credit) layout(c *codec.Codec) {
 	c.Const(opCredit)
-	bitcoin.LayoutOutPoint(c, &f.reward)
-	codec.Int(c, 1, &f.revision)
-	c.Fixed(f.table[:])
-	c.Rest(&f.chunk)
-	c.Check(len(f.chunk) <= maxChunkSize && (f.table == noTable) == (len(f.chunk) == 0))
+	bitcoin.LayoutOutPoint(c, &o.reward)
+	codec.Int(c, 1, &o.revision)
+	c.Fixed(o.table[:])
+	c.Rest(&o.chunk)
+	c.Check(len(o.chunk) <= maxChunkSize && (o.table == noTable) == (len(o.chunk) == 0))
 }
 
 // A renewal is the observation that a UTXO should move to the pool's current address (P13).
 type renewal struct{ utxo wire.OutPoint }
 
-func (f *renewal) layout(c *codec.Codec) {
+func (o *renewal) layout(c *codec.Codec) {
 	c.Const(opRenew)
-	bitcoin.LayoutOutPoint(c, &f.utxo)
+	bitcoin.LayoutOutPoint(c, &o.utxo)
 }
 
 // A Proposal is the content of a proposal to this module.

@@ -16,8 +16,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// none is the zero hash, which stands for a blob that does not exist yet.
-var none module.Hash
+// noBlob is the zero hash, which stands for a blob that does not exist yet.
+var noBlob module.Hash
 
 // A ceremony is one attempt to generate a key and, in a reconfiguration, to reshare all live keys (K2, K3).
 type ceremony struct {
@@ -59,7 +59,7 @@ func (c *ceremony) serves(change membership.Reconfiguration) bool {
 
 // isComplete reports whether every participant holds a verified share of every key (K5).
 func (c *ceremony) isComplete() bool {
-	return c.record != none && !slices.ContainsFunc(c.sessions, func(s *session) bool { return !s.isComplete() })
+	return c.record != noBlob && !slices.ContainsFunc(c.sessions, func(s *session) bool { return !s.isComplete() })
 }
 
 // indexOf returns the index of a participant, or -1.
@@ -119,7 +119,7 @@ func (m *Module) applyKeyRecord(env module.Env, s statement) error {
 	if s.ceremony > m.ceremonies {
 		return ErrStale
 	}
-	if c == nil || c.number != s.ceremony || c.record != none {
+	if c == nil || c.number != s.ceremony || c.record != noBlob {
 		return nil // Several members may submit the record, so duplicates are normal.
 	}
 

@@ -205,7 +205,7 @@ func (c *cluster) waitUsable(name string) Key {
 	c.Helper()
 	c.waitFor(timeLimit, "key "+name, func(n *node) bool {
 		key, _ := n.state.Key(name)
-		lacksShare := func(key Key) bool { return n.reactor.holding(key) == nil }
+		lacksShare := func(key Key) bool { return n.reactor.shareSet(key) == nil }
 		return key.Usable && !(n.replica.Committee().Has(n.id) && slices.ContainsFunc(n.state.keys, lacksShare))
 	})
 	key, _ := c.witness().state.Key(name)

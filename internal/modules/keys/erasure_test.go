@@ -23,7 +23,7 @@ func TestObsoleteSharesAreWiped(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := found(t, 2)
 			key := c.newKey("a", Bitcoin)
-			share := c.witness().reactor.holding(key).secrets[key.Position]
+			share := c.witness().reactor.shareSet(key).secrets[key.Position]
 			if slices.Max(share) == 0 {
 				t.Fatal("the share of a live key is zero")
 			}

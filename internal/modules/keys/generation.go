@@ -43,16 +43,16 @@ type generation struct {
 	peers   []*peer // the other members and participants
 	journal journal
 
-	// isForgetful is true if this node echoes no other sender; see forgotten.barsEchoes. It never changes.
+	// isForgetful is true if this node echoes no other sender; see lostVotes.barsEchoes. It never changes.
 	isForgetful bool
 
 	broadcast *echo.Machine
 	machine   *dkg.Machine
 
-	// submitAt is when this member's turn to submit the key record begins, or Never until it has the record. submits is
-	// true from that time on. awaitTurn writes both.
-	submitAt protocols.Time
-	submits  bool
+	// submitAt is when this member's turn to submit the key record begins, or Never until it has the record. maySubmit
+	// is true from that time on. scheduleSubmission writes both.
+	submitAt  protocols.Time
+	maySubmit bool
 
 	// err is a local failure that kept this node from broadcasting.
 	err error
@@ -79,7 +79,7 @@ func (r *Reactor) openGeneration(local module.Local, out *module.Effects) (*gene
 	g := &generation{
 		context:     c.context(local),
 		journal:     r.journal,
-		isForgetful: r.forgotten.barsEchoes(c.number, committee),
+		isForgetful: r.lostVotes.barsEchoes(c.number, committee),
 		submitAt:    protocols.Never,
 	}
 
@@ -115,13 +115,14 @@ func (r *Reactor) openGeneration(local module.Local, out *module.Effects) (*gene
 
 	for _, node := range nodes {
 		if node != local.Self() {
+			// The bucket gains one token each second, and a resend costs resendSeconds tokens.
 			budget := protocols.Bucket{Rate: 1, Burst: resendBurst * resendSeconds}
 			g.peers = append(g.peers, &peer{id: node, budget: budget})
 			g.reportRestore(node, out)
 		}
 		// A peer that opened the ceremony earlier must resend what this node has dropped (M6). Of any other loss, such
 		// as a restart of this node, the peer learns by PeerUp.
-		if r.dropped[node] >= c.number {
+		if r.lastDropped[node] >= c.number {
 			g.requestResend(node, out)
 		}
 	}
@@ -146,8 +147,9 @@ func (g *generation) reportRestore(to module.MemberID, out *module.Effects) {
 	}
 }
 
-// heldUp returns the participants whose broadcasts may lack only the echoes of restored members, and those members.
-func (g *generation) heldUp(committee module.Committee) (senders, restored []module.MemberID) {
+// blockedByRestored returns the participants whose broadcasts may lack only the echoes of restored members, and those
+// members.
+func (g *generation) blockedByRestored(committee module.Committee) (senders, restored []module.MemberID) {
 	for _, id := range committee.Members {
 		isForgetful := g.isForgetful // the only member that is not a peer is this node
 		if p := g.peer(id); p != nil {
@@ -217,10 +219,11 @@ func (g *generation) advance(now protocols.Time, out *module.Effects) protocols.
 	return min(deadline, g.broadcast.Deadline())
 }
 
-// awaitTurn lets one member submit the key record at once, and twice as many after each time-out, because the record
-// is large and the log needs only one copy (K2). It returns when it must be called again.
-func (r *Reactor) awaitTurn(local module.Local, g *generation) protocols.Time {
-	if g.submits || g.machine.Record() == nil {
+// scheduleSubmission decides when this member submits the key record. The record is large and the log needs only one
+// copy, so members take turns: one submits at once, and their number doubles with each time-out (K2). It returns when
+// it must be called again.
+func (r *Reactor) scheduleSubmission(local module.Local, g *generation) protocols.Time {
+	if g.maySubmit || g.machine.Record() == nil {
 		return protocols.Never
 	}
 
@@ -242,7 +245,7 @@ func (r *Reactor) awaitTurn(local module.Local, g *generation) protocols.Time {
 	if local.Now() < g.submitAt {
 		return g.submitAt
 	}
-	g.submits = true
+	g.maySubmit = true
 	r.changed = true
 	return protocols.Never
 }

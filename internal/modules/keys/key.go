@@ -17,6 +17,9 @@ type Suite = rfc9591.Suite
 // Bitcoin is the suite of keys that make BIP 340 signatures, by BIP 445.
 const Bitcoin Suite = 0
 
+// isSupported reports whether keys can be made for suite. Suite.Valid knows only the ciphersuites of RFC 9591.
+func isSupported(suite Suite) bool { return suite == Bitcoin || suite.Valid() }
+
 // A Kind determines what a key may sign (K1).
 type Kind uint8
 

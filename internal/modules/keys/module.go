@@ -205,7 +205,7 @@ func (m *Module) Upgrade(module.Env) {
 func (m *Module) Blobs() []module.Hash {
 	var hashes []module.Hash
 	add := func(hash module.Hash) {
-		if hash != none && !slices.Contains(hashes, hash) {
+		if hash != noBlob && !slices.Contains(hashes, hash) {
 			hashes = append(hashes, hash)
 		}
 	}

@@ -20,9 +20,9 @@ type part struct {
 	// dealing is the encoded statement that contains this member's dealing.
 	dealing *future[[]byte]
 
-	// response is this node's response to the dealings that basis identifies.
-	response *future[response]
-	basis    module.Hash
+	// response is this node's response to the dealings that dealingsID identifies.
+	response   *future[response]
+	dealingsID module.Hash
 }
 
 // A response is what a node computes from t dealings.
@@ -45,7 +45,7 @@ func (r *Reactor) advancePart(local module.Local, s *session, p *part, out *modu
 		if p.dealing == nil && r.state.owesDealing(committee, s, local.Self()) {
 			return r.startDealing(local, s, p, out)
 		}
-	case p.response == nil || p.basis != s.basis():
+	case p.response == nil || p.dealingsID != s.dealingsID():
 		return r.startResponse(local, s, p, out)
 	}
 	return nil
@@ -54,7 +54,7 @@ func (r *Reactor) advancePart(local module.Local, s *session, p *part, out *modu
 // startDealing starts the job that reshares this member's shares. It does nothing while the member is still computing
 // those shares.
 func (r *Reactor) startDealing(local module.Local, s *session, p *part, out *module.Effects) error {
-	if slices.ContainsFunc(s.keys, func(i int) bool { return r.holding(r.state.keys[i]) == nil }) {
+	if slices.ContainsFunc(s.keys, func(i int) bool { return r.shareSet(r.state.keys[i]) == nil }) {
 		return nil
 	}
 	params, err := r.state.sessionParams(local, s)
@@ -66,7 +66,7 @@ func (r *Reactor) startDealing(local module.Local, s *session, p *part, out *mod
 	var shares [][]byte
 	for _, i := range s.keys {
 		key := r.state.keys[i]
-		shares = append(shares, bytes.Clone(r.holding(key).secrets[key.Position]))
+		shares = append(shares, bytes.Clone(r.shareSet(key).secrets[key.Position]))
 	}
 	cfg := r.cfg
 	dealer := slices.Index(local.Committee().Members, local.Self())
@@ -99,9 +99,9 @@ func (r *Reactor) startResponse(local module.Local, s *session, p *part, out *mo
 		return err
 	}
 
-	p.basis = s.basis()
+	p.dealingsID = s.dealingsID()
 	job := responseJob{params: params}
-	job.observation = transcriptObservation{ceremony: p.ceremony, session: p.index, basis: p.basis}
+	job.observation = transcriptObservation{ceremony: p.ceremony, session: p.index, dealingsID: p.dealingsID}
 	for _, d := range s.dealings {
 		job.dealers = append(job.dealers, d.dealer)
 		job.dealings = append(job.dealings, local.Blob(d.blob))
@@ -170,7 +170,7 @@ func (j responseJob) run() (response, error) {
 // currentResponse returns this node's response to the session's present dealings, if it is ready.
 func (p *part) currentResponse(s *session) (response, bool) {
 	r, ok := p.response.get()
-	return r, ok && !s.isComplete() && p.basis == s.basis()
+	return r, ok && !s.isComplete() && p.dealingsID == s.dealingsID()
 }
 
 // responseStatement returns a participant's complaint or acknowledgement if the state lacks it, and otherwise nil.

@@ -34,8 +34,8 @@ func (k *Key) verify(message, signature []byte) bool {
 	return rfc9591.Verify(k.Suite, k.Public, message, signature)
 }
 
-// unproven returns the key that waits for a signature on this challenge, or nil.
-func (m *Module) unproven(view module.View, challenge module.Hash) *Key {
+// unprovenKey returns the key that waits for a signature on this challenge, or nil.
+func (m *Module) unprovenKey(view module.View, challenge module.Hash) *Key {
 	i := slices.IndexFunc(m.keys, func(key Key) bool { return !key.Usable && key.challenge(view) == challenge })
 	if i < 0 {
 		return nil
@@ -44,7 +44,7 @@ func (m *Module) unproven(view module.View, challenge module.Hash) *Key {
 }
 
 func (m *Module) applyKeyProof(env module.Env, s statement) error {
-	key := m.unproven(env, s.subject)
+	key := m.unprovenKey(env, s.subject)
 	if key == nil {
 		return nil // Every member submits the proof, so duplicates are normal.
 	}
@@ -61,7 +61,7 @@ func (m *Module) applyKeyProof(env module.Env, s statement) error {
 func (r *Reactor) Signing(local module.Local) []module.SigningTask {
 	var tasks []module.SigningTask
 	for _, key := range r.state.keys {
-		if key.Usable || r.holding(key) == nil {
+		if key.Usable || r.shareSet(key) == nil {
 			continue
 		}
 		if challenge := key.challenge(local); r.proofs[challenge] == nil {

@@ -35,7 +35,7 @@ var (
 // An Action is what a proposal asks for.
 type Action uint8
 
-// The actions.
+// A proposal either creates a key or retires one.
 const (
 	NewKey Action = iota + 1 // make a signer key (K7)
 	Retire                   // stop using a signer key, or stop relying on an old treasury key (K8)
@@ -49,21 +49,21 @@ type Proposal struct {
 	Options       // only for NewKey
 }
 
-func (r *Proposal) layout(c *codec.Codec) {
-	codec.Int(c, 1, &r.Action)
-	c.Check(r.Action == NewKey || r.Action == Retire)
-	if r.Action == NewKey {
-		codec.Int(c, 1, &r.Suite)
-		r.Options.layout(c)
+func (p *Proposal) layout(c *codec.Codec) {
+	codec.Int(c, 1, &p.Action)
+	c.Check(p.Action == NewKey || p.Action == Retire)
+	if p.Action == NewKey {
+		codec.Int(c, 1, &p.Suite)
+		p.Options.layout(c)
 	}
-	name := []byte(r.Name)
+	name := []byte(p.Name)
 	c.Rest(&name)
-	r.Name = string(name)
+	p.Name = string(name)
 }
 
 // order returns what a NewKey proposal with the number id asks for.
-func (r *Proposal) order(id module.ProposalID) Order {
-	return Order{Name: r.Name, Suite: r.Suite, Options: r.Options, Proposal: id}
+func (p *Proposal) order(id module.ProposalID) Order {
+	return Order{Name: p.Name, Suite: p.Suite, Options: p.Options, Proposal: id}
 }
 
 // NewKeyProposal encodes the proposal to make a signer key. See [CheckName] for valid names.
@@ -78,11 +78,11 @@ func RetireProposal(name string) []byte {
 
 // ParseProposal decodes a proposal, or returns ErrMalformed. It does not check name and suite.
 func ParseProposal(body []byte) (Proposal, error) {
-	var r Proposal
-	if !codec.Read(body, r.layout) {
+	var p Proposal
+	if !codec.Read(body, p.layout) {
 		return Proposal{}, ErrMalformed
 	}
-	return r, nil
+	return p, nil
 }
 
 // CheckName returns an error that wraps ErrName unless a signer key may have this name. A name has 1 to MaxName
@@ -107,41 +107,43 @@ func CheckName(name string) error {
 }
 
 // checkProposal decodes a proposal and checks it against the state.
-func (m *Module) checkProposal(p module.Motion) (Proposal, error) {
-	r, err := ParseProposal(p.Body)
+func (m *Module) checkProposal(motion module.Motion) (Proposal, error) {
+	p, err := ParseProposal(motion.Body)
 	if err != nil {
-		return r, err
+		return p, err
 	}
-	if r.Action == NewKey {
-		return r, m.checkNewKey(r)
+	if p.Action == NewKey {
+		return p, m.checkNewKey(p)
 	}
-	return r, m.checkRetire(r.Name)
+	return p, m.checkRetire(p.Name)
 }
 
-func (m *Module) checkNewKey(r Proposal) error {
-	if err := CheckName(r.Name); err != nil {
+// checkNewKey returns an error unless the proposed key can be queued. If the same key was decided before, the error
+// wraps module.ErrDecided, so that a caller can tell a repetition from a clash of names.
+func (m *Module) checkNewKey(p Proposal) error {
+	if err := CheckName(p.Name); err != nil {
 		return err
 	}
-	if r.Suite != Bitcoin && !r.Suite.Valid() {
+	if !isSupported(p.Suite) {
 		return ErrSuite
 	}
-	if r.Majority && r.Once {
+	if p.Majority && p.Once {
 		return ErrOptions
 	}
 
-	if decided, exists := m.Decided(r.Name); exists {
-		if decided.Suite == r.Suite && decided.Options == r.Options {
+	if decided, exists := m.Decided(p.Name); exists {
+		if decided.Suite == p.Suite && decided.Options == p.Options {
 			return module.Decided(ErrExists)
 		}
 		return fmt.Errorf("%w: %s", ErrExists, decided.Describe())
 	}
-	if m.wasRetired(r.Name) {
+	if m.wasRetired(p.Name) {
 		return ErrRetired
 	}
 	if m.countSignerKeys() >= MaxKeys {
 		return fmt.Errorf("%w: the limit is %d, so retire a key first", ErrLimit, MaxKeys)
 	}
-	return m.checkSeries(r)
+	return m.checkSeries(p)
 }
 
 // countSignerKeys returns the number of live and queued signer keys.
@@ -149,6 +151,7 @@ func (m *Module) countSignerKeys() int {
 	return len(m.queue) + xslices.Count(m.keys, func(key Key) bool { return key.Kind == Signer })
 }
 
+// checkRetire returns an error unless the named key can be retired. A treasury key needs a usable successor first.
 func (m *Module) checkRetire(name string) error {
 	if m.wasRetired(name) {
 		return module.ErrDecided
@@ -170,17 +173,17 @@ func (m *Module) checkRetire(name string) error {
 }
 
 // decideProposal queues a new key or retires a key.
-func (m *Module) decideProposal(env module.Env, p module.Motion) error {
-	r, err := m.checkProposal(p)
+func (m *Module) decideProposal(env module.Env, motion module.Motion) error {
+	p, err := m.checkProposal(motion)
 	if err != nil {
 		return err
 	}
 
-	switch r.Action {
+	switch p.Action {
 	case NewKey:
-		m.queue = append(m.queue, r.order(p.ID))
+		m.queue = append(m.queue, p.order(motion.ID))
 	case Retire:
-		i := m.indexOfName(r.Name)
+		i := m.indexOfName(p.Name)
 		MarkRetired(env, m.keys, i)
 		if m.keys[i].Kind == Signer {
 			m.retire(i)
@@ -193,8 +196,8 @@ func (m *Module) decideProposal(env module.Env, p module.Motion) error {
 }
 
 // MarkRetired marks live[index] as retired, and emits [KeyRetired] for each key that it marks. live must be sorted from
-// oldest to newest. A treasury key takes all older treasury keys with it, because each committee that has held it has
-// inherited them too (K8).
+// oldest to newest. Retiring a treasury key also retires all older treasury keys, because its holders also have shares
+// of those (K8).
 func MarkRetired(env module.Env, live []Key, index int) {
 	isTreasury := live[index].Kind == Treasury
 	for i := range live[:index+1] {

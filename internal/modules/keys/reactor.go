@@ -37,10 +37,10 @@ type Reactor struct {
 
 	jobs      jobs
 	journal   journal
-	forgotten forgotten
+	lostVotes lostVotes
 
-	// holdings has an entry for each live record while this node is in the committee.
-	holdings map[module.Hash]*future[*holding]
+	// shareSets has an entry for each live record while this node is in the committee.
+	shareSets map[module.Hash]*future[*shareSet]
 
 	// proofs holds the signatures on challenges that the log does not show yet.
 	proofs map[module.Hash][]byte
@@ -48,8 +48,8 @@ type Reactor struct {
 	// role is this node's part in the ceremony that Advance saw last, or nil if it had none.
 	role *role
 
-	// dropped holds, by sender, the latest ceremony of which Handle has dropped a message. openGeneration reads it.
-	dropped map[module.MemberID]uint64
+	// lastDropped holds, by sender, the latest ceremony of which Handle has dropped a message. openGeneration reads it.
+	lastDropped map[module.MemberID]uint64
 
 	// changed is true if the result of Desired, Signing or Share may have changed since the last Advance.
 	changed bool
@@ -81,19 +81,19 @@ type role struct {
 // NewReactor returns one node's reactor for a module.
 func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	return &Reactor{
-		state:    state,
-		cfg:      cfg,
-		jobs:     jobs{running: make(map[string]func(any))},
-		journal:  make(journal),
-		holdings: make(map[module.Hash]*future[*holding]),
-		proofs:   make(map[module.Hash][]byte),
-		dropped:  make(map[module.MemberID]uint64),
+		state:       state,
+		cfg:         cfg,
+		jobs:        jobs{running: make(map[string]func(any))},
+		journal:     make(journal),
+		shareSets:   make(map[module.Hash]*future[*shareSet]),
+		proofs:      make(map[module.Hash][]byte),
+		lastDropped: make(map[module.MemberID]uint64),
 	}
 }
 
 // Start loads the records of a key generation that a restart has interrupted.
 func (r *Reactor) Start(records []protocols.Record) error {
-	rest, err := r.forgotten.load(records)
+	rest, err := r.lostVotes.load(records)
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (r *Reactor) currentRole() *role {
 
 // currentGeneration returns the key generation that the state waits for, or nil.
 func (r *Reactor) currentGeneration() *generation {
-	if role := r.currentRole(); role != nil && r.state.running.record == none {
+	if role := r.currentRole(); role != nil && r.state.running.record == noBlob {
 		return role.generation
 	}
 	return nil
@@ -132,7 +132,7 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 		if g != nil && g.context.Number == m.ceremony {
 			g.receive(local.Now(), input.From, m.body, &out)
 		} else {
-			r.dropped[input.From] = max(r.dropped[input.From], m.ceremony)
+			r.lastDropped[input.From] = max(r.lastDropped[input.From], m.ceremony)
 		}
 	case module.PeerUp:
 		if g != nil {
@@ -152,16 +152,16 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 // ceremony.
 func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool, deadline protocols.Time) {
 	isRestored := r.cfg.IsRestored != nil && r.cfg.IsRestored()
-	r.forgotten.update(isRestored, r.state.ceremonies, &out)
+	r.lostVotes.update(isRestored, r.state.ceremonies, &out)
 	r.advanceShares(local, &out)
 	maps.DeleteFunc(r.proofs, func(challenge module.Hash, _ []byte) bool {
-		return r.state.unproven(local, challenge) == nil
+		return r.state.unprovenKey(local, challenge) == nil
 	})
 	deadline = r.advanceCeremony(local, &out)
 
 	// Echo's records are needed until the key record is in the log, or the ceremony is replaced.
 	finished := r.state.ceremonies
-	if c := r.state.running; c != nil && c.record == none {
+	if c := r.state.running; c != nil && c.record == noBlob {
 		finished--
 	}
 	r.journal.prune(finished, &out)
@@ -192,7 +192,7 @@ func (r *Reactor) advanceCeremony(local module.Local, out *module.Effects) (dead
 		return protocols.Never
 	}
 	broadcastDue := r.role.generation.advance(local.Now(), out)
-	turnDue := r.awaitTurn(local, r.role.generation)
+	turnDue := r.scheduleSubmission(local, r.role.generation)
 	return min(broadcastDue, turnDue)
 }
 
@@ -203,7 +203,7 @@ func (r *Reactor) openRole(local module.Local, out *module.Effects) {
 	for i := range c.sessions {
 		r.role.parts = append(r.role.parts, &part{ceremony: c.number, index: i})
 	}
-	if c.record == none {
+	if c.record == noBlob {
 		r.role.generation, r.role.err = r.openGeneration(local, out)
 	}
 	r.changed = true
@@ -220,7 +220,7 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 
 	c := r.state.running
 	var large [][]byte
-	if g := r.currentGeneration(); g != nil && g.submits && role.committee.Has(local.Self()) {
+	if g := r.currentGeneration(); g != nil && g.maySubmit && role.committee.Has(local.Self()) {
 		large = append(large, statement{op: opKeyRecord, ceremony: c.number, body: g.machine.Record()}.encode())
 	}
 	for i, s := range c.sessions {
@@ -228,7 +228,7 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 		if dealing, ok := p.dealing.get(); ok && r.state.owesDealing(role.committee, s, local.Self()) {
 			large = append(large, dealing)
 		}
-		if response, ok := p.currentResponse(s); ok && s.transcript == none {
+		if response, ok := p.currentResponse(s); ok && s.transcript == noBlob {
 			observations = append(observations, response.observation)
 		}
 		if encoded := p.responseStatement(local, s, c.indexOf(local.Self())); encoded != nil {

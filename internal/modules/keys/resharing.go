@@ -11,7 +11,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file holds the module's side of a resharing session, from the first dealing to the final record.
+// This file holds the module's side of resharing, which gives the next committee shares of the existing keys. Each of t
+// members splits its own share among the receivers, and publishes the encrypted pieces as a dealing. The members vote
+// on the combination of these dealings, the transcript. Each receiver then checks its new shares, and either
+// acknowledges them or complains. A valid complaint removes the bad dealing, and another member's takes its place.
 
 // applyDealing stores a member's dealing if the session still needs dealings (K3).
 func (m *Module) applyDealing(env module.Env, s *session, from module.MemberID, st statement) error {
@@ -55,8 +58,8 @@ func (m *Module) checkTranscript(raw []byte) (*session, transcriptObservation, e
 		return nil, o, err
 	}
 
-	awaitsTranscript := len(s.dealings) == s.threshold && s.transcript == none
-	if !awaitsTranscript || o.basis != s.basis() {
+	awaitsTranscript := len(s.dealings) == s.threshold && s.transcript == noBlob
+	if !awaitsTranscript || o.dealingsID != s.dealingsID() {
 		return nil, o, ErrStale
 	}
 	return s, o, nil
@@ -101,18 +104,18 @@ func (m *Module) applyComplaint(env module.Env, s *session, st statement) error 
 	env.Emit(evidence.FromDealing(params, culprit, env.Blob(d.blob), d.signature, st.body))
 	m.convicted = append(m.convicted, culprit)
 	for _, s := range m.running.sessions {
-		s.void(dealer)
+		s.dropDealing(dealer)
 	}
 	m.members.Convict(env, culprit, evidence.KindBadDealing)
 	return nil
 }
 
-// void removes the dealing of dealer, if the session has it, together with the transcript and the acknowledgements that
-// depend on it.
-func (s *session) void(dealer int) {
+// dropDealing removes the dealing of dealer, if the session has it, together with the transcript and the
+// acknowledgements that depend on it.
+func (s *session) dropDealing(dealer int) {
 	if i := slices.Index(s.dealings, s.dealingOf(dealer)); i >= 0 {
 		s.dealings = slices.Delete(s.dealings, i, i+1)
-		s.transcript = none
+		s.transcript = noBlob
 		s.parsedTranscript = nil
 		s.acks = nil
 	}
@@ -125,7 +128,7 @@ func (m *Module) applyAck(env module.Env, s *session, from module.MemberID, st s
 	if receiver < 0 {
 		return ErrSender
 	}
-	if s.transcript == none || s.transcript != st.subject {
+	if s.transcript == noBlob || s.transcript != st.subject {
 		return ErrStale
 	}
 	if s.hasAck(receiver) {

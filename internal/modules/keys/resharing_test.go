@@ -171,7 +171,7 @@ func TestDealerThatCheatsAnOfflineMemberIsConvicted(t *testing.T) {
 	c.start(c.addNode())
 	c.admit(4, "")
 	c.waitFor(timeLimit, "the key record", func(n *node) bool {
-		return n.state.running != nil && n.state.running.record != none
+		return n.state.running != nil && n.state.running.record != noBlob
 	})
 
 	c.stop(victim)
@@ -217,7 +217,7 @@ func TestConvictionVoidsTheDealingInAllIncompleteSessions(t *testing.T) {
 			t.Fatalf("convicted = %q, want %q", s.convicts, want)
 		}
 		for i, session := range s.state.running.sessions {
-			if len(session.dealings) != 2 || session.transcript != none || len(session.acks) != 0 {
+			if len(session.dealings) != 2 || session.transcript != noBlob || len(session.acks) != 0 {
 				t.Fatalf("session %d = %+v, want two dealings and nothing else", i, session)
 			}
 			s.want("a new dealing of the cheat", s.apply(cheat, s.dealing(i, cheat).encode()), ErrSender)
@@ -323,7 +323,11 @@ func TestNobodyAcknowledgesAnotherTranscript(t *testing.T) {
 	s := newStage(t)
 	s.deal(0, 0, 1, 2)
 	session, _ := s.session(0)
-	p := &part{ceremony: 3, basis: session.basis(), response: &future[response]{isDone: true, value: s.respond(0, 4)}}
+	p := &part{
+		ceremony:   3,
+		dealingsID: session.dealingsID(),
+		response:   &future[response]{isDone: true, value: s.respond(0, 4)},
+	}
 	if got := p.responseStatement(s, session, 4); got != nil {
 		t.Errorf("verdict before the vote = %x, want none", got)
 	}

@@ -20,14 +20,14 @@ func Series(name string) string {
 }
 
 // checkSeries returns an error unless a new key agrees with all earlier keys of its series on signing once (K10).
-func (m *Module) checkSeries(r Proposal) error {
+func (m *Module) checkSeries(p Proposal) error {
 	earlier := slices.Concat(m.queue, m.everRetired)
 	for _, key := range m.keys {
 		earlier = append(earlier, key.order())
 	}
 
 	for _, o := range earlier {
-		if o.Once != r.Once && Series(o.Name) == Series(r.Name) {
+		if o.Once != p.Once && Series(o.Name) == Series(p.Name) {
 			return fmt.Errorf("%w: it is in one series with %q, so both keys must sign once or neither; "+
 				"change that option or the name", ErrName, o.Name)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-const tagBasis = "frostfed/v1/keys/dealings"
+const tagDealingsID = "frostfed/v1/keys/dealings"
 
 // keysPerSession is the largest number of keys in one resharing session. It keeps a dealing small enough for one
 // command: with 128 members, a dealing has 216 KiB.
@@ -29,13 +29,13 @@ type session struct {
 	// dealings holds at most t dealings, in log order. Their dealers are distinct, and no dealer is convicted.
 	dealings []*dealing
 
-	// transcript is the blob that members have computed from exactly these dealings, or none.
+	// transcript is the blob that members have computed from exactly these dealings, or noBlob.
 	transcript module.Hash
 
 	// acks holds the valid acknowledgements of that transcript, in log order. Their receivers are distinct.
 	acks []ack
 
-	// record is the blob of the result, and none until the session is complete.
+	// record is the blob of the result, and noBlob until the session is complete.
 	record module.Hash
 
 	// These two fields are caches, which are filled on first use. They are not part of the state.
@@ -92,7 +92,7 @@ func planSessions(keys []Key, n int) []*session {
 	return sessions
 }
 
-func (s *session) isComplete() bool { return s.record != none }
+func (s *session) isComplete() bool { return s.record != noBlob }
 
 // needsDealings reports whether the session is incomplete and has fewer than t dealings.
 func (s *session) needsDealings() bool { return !s.isComplete() && len(s.dealings) < s.threshold }
@@ -107,13 +107,13 @@ func (s *session) hasAck(receiver int) bool {
 	return slices.ContainsFunc(s.acks, func(a ack) bool { return a.receiver == receiver })
 }
 
-// basis returns a hash that identifies the present dealings.
-func (s *session) basis() module.Hash {
+// dealingsID returns a hash that identifies the present dealings.
+func (s *session) dealingsID() module.Hash {
 	var hashes []byte
 	for _, d := range s.dealings {
 		hashes = append(hashes, d.blob[:]...)
 	}
-	return module.Sum(tagBasis, hashes)
+	return module.Sum(tagDealingsID, hashes)
 }
 
 // session returns a session of the running ceremony, or ErrStale.

@@ -13,8 +13,8 @@ import (
 
 const tagShareID = "frostfed/v1/keys/sharing"
 
-// A holding is this member's shares of the keys of one record. It exists only in memory (K9).
-type holding struct {
+// A shareSet is this member's shares of the keys of one record. It exists only in memory (K9).
+type shareSet struct {
 	committee module.Committee
 	self      int // index in the committee
 
@@ -35,48 +35,48 @@ func (r *Reactor) Share(public []byte) (sign.Key, bool) {
 		return sign.Key{}, false
 	}
 	key := r.state.keys[i]
-	h := r.holding(key)
-	if h == nil {
+	set := r.shareSet(key)
+	if set == nil {
 		return sign.Key{}, false
 	}
 
-	share, err := h.share(key)
+	share, err := set.share(key)
 	if err != nil {
 		return sign.Key{}, false // Only a faulty member can arrange a share that cannot sign, and only for itself.
 	}
 	id := module.Sum(tagShareID, slices.Concat(key.Record[:], key.Public))
-	return sign.Key{ID: id, Participants: slices.Clone(h.committee.Members), Share: share}, true
+	return sign.Key{ID: id, Participants: slices.Clone(set.committee.Members), Share: share}, true
 }
 
-func (h *holding) share(key Key) (sign.Share, error) {
-	secret := h.secrets[key.Position]
+func (set *shareSet) share(key Key) (sign.Share, error) {
+	secret := set.secrets[key.Position]
 	if key.Suite == Bitcoin {
 		return sign.BitcoinShare{
-			T:         key.Threshold(len(h.committee.Members)),
+			T:         key.Threshold(len(set.committee.Members)),
 			ThreshPK:  [33]byte(key.Public),
-			PubShares: xslices.Map(h.keys[key.Position].PublicShares, func(b []byte) [33]byte { return [33]byte(b) }),
+			PubShares: xslices.Map(set.keys[key.Position].PublicShares, func(b []byte) [33]byte { return [33]byte(b) }),
 			SecShare:  bytes.Clone(secret),
 		}, nil
 	}
-	public := h.suiteKeys[key.Position]
-	share, err := public.NewShare(h.self, secret)
+	public := set.suiteKeys[key.Position]
+	share, err := public.NewShare(set.self, secret)
 	return sign.SuiteShare{Key: public, Share: share}, err
 }
 
-// holding returns the shares that include a key's, or nil if this member does not have them.
-func (r *Reactor) holding(key Key) *holding {
-	h, _ := r.holdings[key.Record].get()
-	return h
+// shareSet returns the shares that include a key's, or nil if this member does not have them.
+func (r *Reactor) shareSet(key Key) *shareSet {
+	set, _ := r.shareSets[key.Record].get()
+	return set
 }
 
 // advanceShares starts a job for each record that is new, and wipes the shares of records that are no longer live.
 func (r *Reactor) advanceShares(local module.Local, out *module.Effects) {
-	for hash, f := range r.holdings {
+	for hash, f := range r.shareSets {
 		if !slices.ContainsFunc(r.state.keys, func(key Key) bool { return key.Record == hash }) {
 			if h, ok := f.get(); ok {
 				wipe(h.secrets)
 			}
-			delete(r.holdings, hash)
+			delete(r.shareSets, hash)
 		}
 	}
 
@@ -86,42 +86,42 @@ func (r *Reactor) advanceShares(local module.Local, out *module.Effects) {
 		return
 	}
 	for _, key := range r.state.keys {
-		if r.holdings[key.Record] != nil {
+		if r.shareSets[key.Record] != nil {
 			continue
 		}
 
 		// The job passes on an error of loadRecord, so that Waits finds it in the future.
 		rec, err := loadRecord(local, key.Record)
 		hostSecret := r.cfg.HostSecret
-		r.holdings[key.Record] = startJob(&r.jobs, out, func() (*holding, error) {
+		r.shareSets[key.Record] = startJob(&r.jobs, out, func() (*shareSet, error) {
 			if err != nil {
 				return nil, err
 			}
-			return newHolding(rec, key, committee, self, hostSecret)
+			return newShareSet(rec, key, committee, self, hostSecret)
 		})
 	}
 }
 
-// newHolding computes a member's shares from r, the record of key. All keys of a record have the same suite and
+// newShareSet computes a member's shares from r, the record of key. All keys of a record have the same suite and
 // threshold. It is slow.
-func newHolding(r record, key Key, committee module.Committee, self int, secret func() [32]byte) (*holding, error) {
-	h := &holding{committee: committee, self: self, keys: r.keys}
+func newShareSet(r record, key Key, committee module.Committee, self int, secret func() [32]byte) (*shareSet, error) {
+	set := &shareSet{committee: committee, self: self, keys: r.keys}
 	if key.Suite != Bitcoin {
 		for _, shared := range r.keys {
 			public, err := shared.RFC9591(key.Suite, key.Threshold(len(committee.Members)))
 			if err != nil {
 				return nil, err
 			}
-			h.suiteKeys = append(h.suiteKeys, public)
+			set.suiteKeys = append(set.suiteKeys, public)
 		}
 	}
 
 	var err error
-	h.secrets, err = r.secretShares(secret())
+	set.secrets, err = r.secretShares(secret())
 	if err != nil {
 		return nil, err
 	}
-	return h, nil
+	return set, nil
 }
 
 func wipe(secrets [][]byte) {

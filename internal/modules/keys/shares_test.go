@@ -60,7 +60,7 @@ func TestNoSecretLeavesTheReactor(t *testing.T) {
 			hostSecret := n.secrets.Host.Secret()
 			secrets = append(secrets, hostSecret[:])
 			for _, key := range n.state.keys {
-				secrets = append(secrets, bytes.Clone(n.reactor.holding(key).secrets[key.Position]))
+				secrets = append(secrets, bytes.Clone(n.reactor.shareSet(key).secrets[key.Position]))
 			}
 		}
 		if !bytes.Contains(public, key.Public) {

@@ -230,9 +230,13 @@ func (s *stage) deal(index int, dealers ...int) {
 func (s *stage) respond(index, receiver int) response {
 	session, params := s.session(index)
 	job := responseJob{
-		params:      params,
-		observation: transcriptObservation{ceremony: s.state.running.number, session: index, basis: session.basis()},
-		hostSecret:  s.members[receiver].secrets.Host.Secret,
+		params: params,
+		observation: transcriptObservation{
+			ceremony:   s.state.running.number,
+			session:    index,
+			dealingsID: session.dealingsID(),
+		},
+		hostSecret: s.members[receiver].secrets.Host.Secret,
 	}
 	for _, d := range session.dealings {
 		job.dealers, job.dealings = append(job.dealers, d.dealer), append(job.dealings, s.Blob(d.blob))
@@ -257,7 +261,7 @@ func (s *stage) ack(index, receiver int) statement {
 // acknowledge decides the transcript of a session if that is due, and applies some acknowledgements.
 func (s *stage) acknowledge(index int, receivers ...int) {
 	s.Helper()
-	if session, _ := s.session(index); session.transcript == none {
+	if session, _ := s.session(index); session.transcript == noBlob {
 		s.want("the transcript", s.observe(s.respond(index, 0).observation), nil)
 	}
 	for _, receiver := range receivers {

@@ -30,7 +30,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 
 	waits = append(waits, r.ceremonyWaits(local.Committee())...)
 	if g := r.currentGeneration(); g != nil {
-		if senders, restored := g.heldUp(local.Committee()); len(senders) > 0 {
+		if senders, restored := g.blockedByRestored(local.Committee()); len(senders) > 0 {
 			const until = "enough members that were not restored echo the key generation, or a rotation restarts it"
 			waits = append(waits, module.Wait{Reason: WaitEchoes, Until: until, Members: restored})
 		}
@@ -75,12 +75,12 @@ func (r *Reactor) ceremonyWaits(committee module.Committee) []module.Wait {
 	}
 
 	var waits []module.Wait
-	if c.record == none {
+	if c.record == noBlob {
 		wait := module.Wait{Reason: WaitGeneration}
 		wait.Until = fmt.Sprintf("all participants of ceremony %d have generated the key %q, or the operators "+
 			"replace or remove those that block it", c.number, c.order.Name)
 		if g := r.currentGeneration(); g != nil {
-			excused, _ := g.heldUp(committee)
+			excused, _ := g.blockedByRestored(committee)
 			isExcused := func(id module.MemberID) bool { return slices.Contains(excused, id) }
 			wait.Members = slices.DeleteFunc(g.machine.Waiting(), isExcused)
 		}
@@ -106,7 +106,7 @@ func (m *Module) sessionWait(committee module.Committee, s *session) module.Wait
 		})
 		until := fmt.Sprintf("%d members have dealt", s.threshold)
 		return module.Wait{Reason: WaitDealings, Until: until, Members: dealers}
-	case s.transcript == none:
+	case s.transcript == noBlob:
 		until := fmt.Sprintf("%d members have voted for the transcript", committee.Threshold())
 		return module.Wait{Reason: WaitTranscript, Until: until}
 	}
@@ -123,7 +123,7 @@ func (m *Module) sessionWait(committee module.Committee, s *session) module.Wait
 // failure returns a local error that keeps this node from holding its shares or from doing its part, or nil.
 func (r *Reactor) failure() error {
 	for _, key := range r.state.keys {
-		if err := r.holdings[key.Record].failure(); err != nil {
+		if err := r.shareSets[key.Record].failure(); err != nil {
 			return fmt.Errorf("share of key %q: %w", key.Name, err)
 		}
 	}

@@ -71,8 +71,8 @@ type transcriptObservation struct {
 	ceremony uint64
 	session  int
 
-	// basis identifies the dealings; see session.basis.
-	basis module.Hash
+	// dealingsID identifies the dealings; see session.dealingsID.
+	dealingsID module.Hash
 
 	// record is the session's record without the acknowledgements.
 	record []byte
@@ -81,7 +81,7 @@ type transcriptObservation struct {
 func (o *transcriptObservation) layout(c *codec.Codec) {
 	codec.Int(c, 8, &o.ceremony)
 	codec.Int(c, 2, &o.session)
-	c.Fixed(o.basis[:])
+	c.Fixed(o.dealingsID[:])
 	c.Rest(&o.record)
 }
 

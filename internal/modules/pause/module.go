@@ -1,7 +1,7 @@
 // Package pause lets an operator stop a member from signing (G17 in docs/spec/signer.md).
 //
-// The [Reactor] keeps the operator's order on the member's own disk, so a pause needs no quorum. The [Module] holds a
-// copy of each member's order, so that the others see it, and so that it survives the loss of that disk. The driver
+// The [Reactor] keeps the operator's setting on the member's own disk, so a pause needs no quorum. The [Module] holds a
+// copy of each member's setting, so that the others see it, and so that it survives the loss of that disk. The driver
 // enforces the pause where it starts signing tasks.
 package pause
 
@@ -31,49 +31,50 @@ type Changed struct {
 	Reason string
 }
 
-// An order is an operator's decision to pause or to resume. It is both the statement and the record.
-type order struct {
-	// serial is higher in each later order of a member, so neither an old disk nor a late statement can undo an order.
+// A setting is an operator's decision to pause or to resume. It has the same encoding in the log and on disk.
+type setting struct {
+	// serial is higher in each later setting of a member, so neither an old disk nor a late statement can undo a
+	// setting.
 	serial uint64
 
 	paused bool
 	reason string // empty unless paused
 }
 
-func (o *order) layout(c *codec.Codec) {
-	codec.Int(c, 8, &o.serial)
-	c.Bool(&o.paused)
-	codec.Bytes(c, 1, &o.reason)
-	c.Check(isReason(o.reason) && (o.paused || o.reason == ""))
+func (s *setting) layout(c *codec.Codec) {
+	codec.Int(c, 8, &s.serial)
+	c.Bool(&s.paused)
+	codec.Bytes(c, 1, &s.reason)
+	c.Check(isValidReason(s.reason) && (s.paused || s.reason == ""))
 }
 
-// isReason reports whether a text is safe to show in other operators' terminals.
-func isReason(text string) bool { return len(text) <= MaxReasonSize && module.IsPlainText(text) }
+// isValidReason reports whether a text is safe to show in other operators' terminals.
+func isValidReason(text string) bool { return len(text) <= MaxReasonSize && module.IsPlainText(text) }
 
 // Module is the replicated half of the pause.
 type Module struct {
-	// orders holds the newest order that each member of the committee has reported.
-	orders map[module.MemberID]order
+	// settings holds the newest setting that each member of the committee has reported.
+	settings map[module.MemberID]setting
 }
 
 // New returns a state in which nobody has paused.
-func New() *Module { return &Module{orders: make(map[module.MemberID]order)} }
+func New() *Module { return &Module{settings: make(map[module.MemberID]setting)} }
 
 // Name implements [module.Module].
 func (*Module) Name() string { return Name }
 
-// Apply stores the sender's order, unless the state has a newer one.
+// Apply stores the sender's setting, unless the state has a newer one.
 func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) error {
-	var next order
+	var next setting
 	if !codec.Read(statement, next.layout) {
 		return ErrMalformed
 	}
-	last := m.orders[from]
+	last := m.settings[from]
 	if next.serial <= last.serial {
 		return nil
 	}
 
-	m.orders[from] = next
+	m.settings[from] = next
 	if next.paused != last.paused || next.reason != last.reason {
 		env.Emit(Changed{Member: from, Paused: next.paused, Reason: next.reason})
 	}
@@ -89,18 +90,18 @@ func (*Module) Decide(module.Env, module.Motion) error { return ErrMalformed }
 // EndEntry implements [module.Module].
 func (*Module) EndEntry(module.Env) {}
 
-// OnHandover forgets the orders of departed members.
+// OnHandover forgets the settings of departed members.
 func (m *Module) OnHandover(env module.Env) {
-	maps.DeleteFunc(m.orders, func(id module.MemberID, _ order) bool { return !env.Committee().Has(id) })
+	maps.DeleteFunc(m.settings, func(id module.MemberID, _ setting) bool { return !env.Committee().Has(id) })
 }
 
 func (m *Module) layout(c *codec.Codec) {
-	members := slices.Sorted(maps.Keys(m.orders))
+	members := slices.Sorted(maps.Keys(m.settings))
 	codec.List(c, 1, &members, func(id *module.MemberID) {
 		codec.Bytes(c, 1, id)
-		o := m.orders[*id]
-		o.layout(c)
-		m.orders[*id] = o
+		s := m.settings[*id]
+		s.layout(c)
+		m.settings[*id] = s
 	})
 }
 

@@ -17,21 +17,21 @@ type Reactor struct {
 	state *Module
 	self  module.MemberID
 
-	// own is the order on this member's disk, and reported is its value at the last Advance.
-	own, reported order
+	// stored is the setting on this member's disk, and reported is its value at the last Advance.
+	stored, reported setting
 
-	// isFresh is true if the operator gave own to this process. No order in the log can then be newer, whatever its
-	// serial is.
-	isFresh bool
+	// isSetSinceStart is true if the operator has paused or resumed since this process started. The stored setting is
+	// then newer than any in the log, whatever their serials are.
+	isSetSinceStart bool
 }
 
 // NewReactor returns the reactor of the member self. Call Start before any other method.
 func NewReactor(m *Module, self module.MemberID) *Reactor { return &Reactor{state: m, self: self} }
 
-// Start loads the order that an earlier process has stored.
+// Start loads the setting that an earlier process has stored.
 func (r *Reactor) Start(records []protocols.Record) error {
 	for _, record := range records {
-		if err := codec.Parse(record.Value, r.own.layout); err != nil {
+		if err := codec.Parse(record.Value, r.stored.layout); err != nil {
 			return fmt.Errorf("pause: record %q: %w", record.Key, err)
 		}
 	}
@@ -41,17 +41,17 @@ func (r *Reactor) Start(records []protocols.Record) error {
 // Of reports whether a member is paused, and why. This member's own pause shows at once, and that of another member
 // when the log has it.
 func (r *Reactor) Of(member module.MemberID) (reason string, isPaused bool) {
-	o := r.newest(member)
-	return o.reason, o.paused
+	s := r.newest(member)
+	return s.reason, s.paused
 }
 
-// Serial returns the number of this member's newest order to pause or to resume, or 0 if it has given none.
+// Serial returns the number of this member's latest pause or resumption, or 0 if there has been none.
 func (r *Reactor) Serial() uint64 { return r.newest(r.self).serial }
 
-func (r *Reactor) newest(member module.MemberID) order {
-	logged := r.state.orders[member]
-	if member == r.self && (r.isFresh || r.own.serial > logged.serial) {
-		return r.own
+func (r *Reactor) newest(member module.MemberID) setting {
+	logged := r.state.settings[member]
+	if member == r.self && (r.isSetSinceStart || r.stored.serial > logged.serial) {
+		return r.stored
 	}
 	return logged
 }
@@ -66,30 +66,30 @@ func Describe(name, reason string) string {
 
 // Pause pauses this member, or changes its reason. The error wraps ErrReason.
 func (r *Reactor) Pause(local module.Local, reason string) (module.Effects, error) {
-	if !isReason(reason) {
+	if !isValidReason(reason) {
 		return module.Effects{}, fmt.Errorf("%w: it may have at most %d bytes of printable text",
 			ErrReason, MaxReasonSize)
 	}
-	return r.store(local, order{paused: true, reason: reason}), nil
+	return r.store(local, setting{paused: true, reason: reason}), nil
 }
 
 // Resume ends this member's pause, if it has one.
-func (r *Reactor) Resume(local module.Local) module.Effects { return r.store(local, order{}) }
+func (r *Reactor) Resume(local module.Local) module.Effects { return r.store(local, setting{}) }
 
-// store makes o the newest order. Its serial is at least the date, because a member that has lost its disk does not
+// store makes s the newest setting. Its serial is at least the date, because a member that has lost its disk does not
 // know its last serial until it has caught up with the log.
-func (r *Reactor) store(local module.Local, o order) module.Effects {
+func (r *Reactor) store(local module.Local, s setting) module.Effects {
 	date := uint64(max(0, local.Date()))
-	o.serial = max(r.own.serial, r.state.orders[r.self].serial, date) + 1
-	r.own = o
-	r.isFresh = true
-	return module.Effects{Persist: []protocols.Record{{Key: "order", Value: codec.Write(o.layout)}}}
+	s.serial = max(r.stored.serial, r.state.settings[r.self].serial, date) + 1
+	r.stored = s
+	r.isSetSinceStart = true
+	return module.Effects{Persist: []protocols.Record{{Key: "order", Value: codec.Write(s.layout)}}}
 }
 
-// Desired returns the stored order until the log has it.
+// Desired returns the stored setting until the log has it.
 func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
-	if r.own.serial > r.state.orders[r.self].serial && local.Committee().Has(r.self) {
-		statements = append(statements, codec.Write(r.own.layout))
+	if r.stored.serial > r.state.settings[r.self].serial && local.Committee().Has(r.self) {
+		statements = append(statements, codec.Write(r.stored.layout))
 	}
 	return statements, nil
 }
@@ -100,15 +100,16 @@ func (*Reactor) Review(module.Local, module.Motion) error { return ErrMalformed 
 // Handle implements [module.Service]. The reactor has no messages and no jobs.
 func (*Reactor) Handle(module.Local, module.Input) module.Effects { return module.Effects{} }
 
-// Advance implements [module.Service]. After a restore, the log can hold an earlier order of this member with a serial
-// that is at least that of a fresh order. Advance then stores the fresh order with a higher serial, so that it wins.
+// Advance implements [module.Service]. After a restore, the log can hold an earlier setting of this member with a
+// serial that is at least that of a fresh setting. Advance then stores the fresh setting with a higher serial, so that
+// it wins.
 func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
-	logged := r.state.orders[r.self]
-	if r.isFresh && logged != r.own && logged.serial >= r.own.serial {
-		fx = r.store(local, r.own)
+	logged := r.state.settings[r.self]
+	if r.isSetSinceStart && logged != r.stored && logged.serial >= r.stored.serial {
+		fx = r.store(local, r.stored)
 	}
 
-	changed = r.own != r.reported
-	r.reported = r.own
+	changed = r.stored != r.reported
+	r.reported = r.stored
 	return fx, changed, protocols.Never
 }

@@ -9,9 +9,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// This file enforces the limit on spending within 144 blocks. A yes vote reserves its amount at once, so that several
+// open proposals cannot together exceed the limit. But members that reserve their limits for different proposals could
+// deadlock. Older proposals therefore have priority: a member retracts its votes for newer ones to make room (V3).
+
 // Used returns the amount that counts against the daily limit at present (V3).
 func (r *Reactor) Used() bitcoin.Sat {
-	used := r.cfg.Wallet.Outflow() + r.promised
+	used := r.cfg.Wallet.Outflow() + r.reserved
 	for _, queued := range r.queues {
 		used += queued()
 	}
@@ -26,12 +30,16 @@ func (r *Reactor) Allowance(own func() bitcoin.Sat) (total, payee bitcoin.Sat) {
 		return l.Spend, l.Payee
 	}
 
-	usedByOthers := r.Used() - r.promised - own()
+	usedByOthers := r.Used() - r.reserved - own()
 	room := max(1, l.Daily-usedByOthers) // at least 1, because 0 would mean no limit
 	return min(room, cmp.Or(l.Spend, room)), l.Payee
 }
 
-// dailyWait reports whether a spend must wait for room in the daily limit, of which Used plus correction is taken.
+// noCorrection makes dailyWait use the result of Used as it is.
+const noCorrection bitcoin.Sat = 0
+
+// dailyWait reports whether a spend must wait because it would exceed the daily limit. correction is added to the
+// amount already used; see priorityCorrection.
 func (r *Reactor) dailyWait(local module.Local, spend Spend, correction bitcoin.Sat) (module.Wait, bool) {
 	limit := r.cfg.Limits.Daily
 	if limit == 0 {
@@ -44,24 +52,25 @@ func (r *Reactor) dailyWait(local module.Local, spend Spend, correction bitcoin.
 
 	wait := ownWait(local, WaitDailyLimit, "%v fit into the limit of %v for 144 blocks, of which %v are used",
 		spend.Leaving(), limit, used)
-	if i := slices.IndexFunc(r.reviews, func(v *review) bool { return v.promised > 0 }); i >= 0 {
+	if i := slices.IndexFunc(r.reviews, func(rev *review) bool { return rev.reserved > 0 }); i >= 0 {
 		wait.Until += fmt.Sprintf("; the operator frees %v by rejecting proposal %d",
-			r.reviews[i].promised, r.reviews[i].id)
+			r.reviews[i].reserved, r.reviews[i].id)
 	}
 	return wait, true
 }
 
-// precedence returns the correction to Used that gives older spends the first claim on the daily limit (V3). It adds
-// what older spends than v wait for, and subtracts the votes for newer spends, which can be retracted.
-func (r *Reactor) precedence(v *review) (correction bitcoin.Sat) {
+// priorityCorrection returns what to add to Used when judging rev, so that older spends have priority (V3). The room
+// that older spends are waiting for counts as used. The room that newer spends have reserved counts as free, because
+// those votes can be retracted, unless the operator has cast them against the policy.
+func (r *Reactor) priorityCorrection(rev *review) (correction bitcoin.Sat) {
 	if r.cfg.Limits.Daily == 0 {
 		return 0
 	}
 	for _, other := range r.reviews {
-		if other.id < v.id {
-			correction += other.claimed
-		} else if other.id > v.id && !other.isOverride {
-			correction -= other.promised
+		if other.id < rev.id {
+			correction += other.requested
+		} else if other.id > rev.id && !other.isOverride {
+			correction -= other.reserved
 		}
 	}
 	return correction
@@ -71,17 +80,17 @@ func (r *Reactor) precedence(v *review) (correction bitcoin.Sat) {
 // fits. Otherwise members that approve two spends in different orders would use up their limits for different spends,
 // and neither spend might get enough votes (V3).
 func (r *Reactor) Retractions() []module.ProposalID {
-	i := slices.IndexFunc(r.reviews, func(v *review) bool { return v.claimed > 0 })
+	i := slices.IndexFunc(r.reviews, func(rev *review) bool { return rev.requested > 0 })
 	if i < 0 || r.cfg.Limits.Daily == 0 {
 		return nil
 	}
 
 	var ids []module.ProposalID
-	excess := r.Used() + r.reviews[i].claimed - r.cfg.Limits.Daily
-	for _, v := range slices.Backward(r.reviews[i+1:]) {
-		if excess > 0 && v.isYes && !v.isOverride {
-			ids = append(ids, v.id)
-			excess -= v.promised
+	excess := r.Used() + r.reviews[i].requested - r.cfg.Limits.Daily
+	for _, rev := range slices.Backward(r.reviews[i+1:]) {
+		if excess > 0 && rev.isYes && !rev.isOverride {
+			ids = append(ids, rev.id)
+			excess -= rev.reserved
 		}
 	}
 	return ids

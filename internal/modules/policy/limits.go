@@ -73,7 +73,7 @@ func checkTotal(s Spend, limit bitcoin.Sat, errLimit error) error {
 		return nil
 	}
 	if s.Rest != nil {
-		return restExceeds(errLimit, limit)
+		return restLimitError(errLimit, limit)
 	}
 	if leaving := s.Leaving(); leaving > limit {
 		return fmt.Errorf("the total of %v is %w, %v", leaving, errLimit, limit)
@@ -110,12 +110,12 @@ func (l Limits) checkPayees(network bitcoin.Network, s Spend) error {
 		return fmt.Errorf("%s is %w", describeScript(network, s.Rest), ErrNotAllowed)
 	}
 	if l.Payee > 0 {
-		return restExceeds(ErrPayeeLimit, l.Payee)
+		return restLimitError(ErrPayeeLimit, l.Payee)
 	}
 	return nil
 }
 
-func restExceeds(err error, limit bitcoin.Sat) error {
+func restLimitError(err error, limit bitcoin.Sat) error {
 	return fmt.Errorf(`the amount "rest" is unknown, so it counts as %w, %v`, err, limit)
 }
 

@@ -40,7 +40,7 @@ type Wallet interface {
 
 // A Guard reports whether this member may vote for any spend at present. *wallet.Reactor is a Guard.
 type Guard interface {
-	MaySpend(local module.Local) error
+	CheckSpending(local module.Local) error
 }
 
 // ReactorConfig configures one member's policy.
@@ -73,8 +73,8 @@ type Reactor struct {
 	// operatorApproved holds the open proposals that this member backs, as CountVotes last saw them in the log.
 	operatorApproved map[module.ProposalID]bool
 
-	// promised is the sum of review.promised.
-	promised bitcoin.Sat
+	// reserved is the sum of review.reserved.
+	reserved bitcoin.Sat
 
 	// tickets holds the [Validate] events that the validator has not answered, even if their proposals have ended.
 	tickets    map[Ticket]*review
@@ -96,9 +96,9 @@ type review struct {
 	// refusal is why this member votes no. It never changes once it is set (V2).
 	refusal error
 
-	// promised is the amount that the spend counts against the daily limit: Spend.Leaving if this member votes yes, and
+	// reserved is the amount that the spend counts against the daily limit: Spend.Leaving if this member votes yes, and
 	// 0 otherwise. The vote need not have reached the log yet.
-	promised bitcoin.Sat
+	reserved bitcoin.Sat
 
 	// approved is true once ReviewSpend has returned nil, until the log shows that the vote is retracted.
 	approved bool
@@ -107,8 +107,8 @@ type review struct {
 	// that vote. CountVotes writes both.
 	isYes, isOverride bool
 
-	// claimed is Spend.Leaving while the spend waits only for the retraction of votes for newer spends, and else 0.
-	claimed bitcoin.Sat
+	// requested is Spend.Leaving while the spend waits only for the retraction of votes for newer spends, and else 0.
+	requested bitcoin.Sat
 
 	// wait is why this member has not voted. Its reason is empty if it has.
 	wait module.Wait
@@ -155,126 +155,130 @@ func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Motion) (Sp
 		no := slices.Contains(proposal.No, local.Self())
 		r.operatorApproved[proposal.ID] = slices.Contains(proposal.Backers, local.Self())
 
-		v := r.find(proposal.ID)
-		if v == nil {
+		rev := r.find(proposal.ID)
+		if rev == nil {
 			if spend, ok := spendOf(proposal.Motion); ok {
-				v = r.add(proposal.Motion, spend)
+				rev = r.add(proposal.Motion, spend)
 			}
 		}
-		if v != nil {
-			r.noteVote(v, yes, no)
+		if rev != nil {
+			r.noteVote(rev, yes, no)
 		}
 	}
 }
 
 // noteVote takes this member's vote on a spend from the log.
-func (r *Reactor) noteVote(v *review, yes, no bool) {
+func (r *Reactor) noteVote(rev *review, yes, no bool) {
 	switch {
-	case yes && !v.isYes: // A yes vote has reached the log.
-		v.isOverride = !v.approved && (v.wait.Reason != "" || v.refusal != nil || r.Check(v.spend) != nil)
-	case !yes && v.isYes: // The yes vote was taken back.
-		v.approved = false
-		v.isOverride = false
+	case yes && !rev.isYes: // A yes vote has reached the log.
+		rev.isOverride = !rev.approved && (rev.wait.Reason != "" || rev.refusal != nil || r.Check(rev.spend) != nil)
+	case !yes && rev.isYes: // The yes vote was taken back.
+		rev.approved = false
+		rev.isOverride = false
 	case !yes && !no: // This member has not voted.
 		return
 	}
 
-	v.isYes = yes
-	v.wait = module.Wait{}
-	v.validation.wanted = false
-	v.claimed = 0
-	r.promise(v, yes)
+	rev.isYes = yes
+	rev.wait = module.Wait{}
+	rev.validation.wanted = false
+	rev.requested = 0
+	if yes {
+		r.reserve(rev)
+	} else {
+		r.release(rev)
+	}
 }
 
 // ReviewSpend is this member's policy for a proposal that spends UTXOs. A reactor calls it from its Review, and returns
 // its result: nil to vote yes, an error that wraps module.ErrUndecided to wait, or a refusal, which wraps one of this
 // package's errors. The reactor retains spend, and does not modify it.
 func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend Spend) error {
-	v := r.find(proposal.ID)
-	if v == nil {
-		v = r.add(proposal, spend)
+	rev := r.find(proposal.ID)
+	if rev == nil {
+		rev = r.add(proposal, spend)
 	}
-	v.spend = spend
-	v.wait = module.Wait{}
-	v.validation.wanted = false
-	v.claimed = 0
+	rev.spend = spend
+	rev.wait = module.Wait{}
+	rev.validation.wanted = false
+	rev.requested = 0
 
-	if v.refusal == nil && !v.approved {
+	if rev.refusal == nil && !rev.approved {
 		err := r.Check(spend)
 		if err != nil && spend.Kind == KindPayday {
-			v.wait = ownWait(local, WaitPaydayLimit, "a smaller payday is drafted, or the limit is raised: %v", err)
-			return &undecided{v.wait}
+			rev.wait = ownWait(local, WaitPaydayLimit, "a smaller payday is drafted, or the limit is raised: %v", err)
+			return &undecidedError{rev.wait}
 		}
 		if err != nil && spend.Kind == KindSweep {
-			v.wait = ownWait(local, WaitSweepLimit, "fees fall, or the limit is raised or overridden: %v", err)
-			return &undecided{v.wait}
+			rev.wait = ownWait(local, WaitSweepLimit, "fees fall, or the limit is raised or overridden: %v", err)
+			return &undecidedError{rev.wait}
 		}
-		v.refusal = err
+		rev.refusal = err
 	}
-	if v.refusal != nil {
-		return v.refusal
-	}
-
-	if wait, mustWait := r.obstacle(local, v); mustWait {
-		v.wait = wait
-		v.validation.wanted = wait.Reason == WaitValidator
-		return &undecided{wait}
+	if rev.refusal != nil {
+		return rev.refusal
 	}
 
-	// Only this member's votes for newer spends can still be in the way. The claim makes Retractions take them back.
-	if !v.approved {
-		if wait, mustWait := r.dailyWait(local, spend, 0); mustWait {
-			v.wait = wait
-			v.claimed = spend.Leaving()
-			return &undecided{wait}
+	if wait, mustWait := r.obstacle(local, rev); mustWait {
+		rev.wait = wait
+		rev.validation.wanted = wait.Reason == WaitValidator
+		return &undecidedError{wait}
+	}
+
+	// Only this member's votes for newer spends can still be in the way. Setting requested makes Retractions take them
+	// back.
+	if !rev.approved {
+		if wait, mustWait := r.dailyWait(local, spend, noCorrection); mustWait {
+			rev.wait = wait
+			rev.requested = spend.Leaving()
+			return &undecidedError{wait}
 		}
 	}
 
-	v.approved = true
-	r.promise(v, true)
+	rev.approved = true
+	r.reserve(rev)
 	return nil
 }
 
 // obstacle returns the reason why this member cannot yet approve a spend that is within its limits. It returns false
 // if at most this member's votes for newer spends are in the way.
-func (r *Reactor) obstacle(local module.Local, v *review) (module.Wait, bool) {
+func (r *Reactor) obstacle(local module.Local, rev *review) (module.Wait, bool) {
 	// A pause delays even a vote that the policy has approved (V2). The daily limit does not, because that spend
 	// already counts against it.
-	wait, isHeld := r.hold(local, v.spend, r.precedence(v))
-	if isHeld && (wait.Reason == WaitHeld || !v.approved) {
+	wait, isHeld := r.hold(local, rev.spend, r.priorityCorrection(rev))
+	if isHeld && (wait.Reason == WaitHeld || !rev.approved) {
 		return wait, true
 	}
-	if v.approved {
+	if rev.approved {
 		return module.Wait{}, false
 	}
 
-	if r.NeedsOperator(v.id, v.author) {
-		if v.spend.FollowsObjection {
+	if r.NeedsOperator(rev.id, rev.author) {
+		if rev.spend.FollowsObjection {
 			const until = "the operator approves, because an earlier %s was refused or cancelled"
-			return ownWait(local, WaitOperator, until, v.spend.Kind), true
+			return ownWait(local, WaitOperator, until, rev.spend.Kind), true
 		}
 		return ownWait(local, WaitOperator, "the operator approves"), true
 	}
 
-	if !r.cfg.HasValidator || v.validation.approved {
+	if !r.cfg.HasValidator || rev.validation.approved {
 		return module.Wait{}, false
 	}
-	if reason := v.validation.reason; reason != "" {
+	if reason := rev.validation.reason; reason != "" {
 		return ownWait(local, WaitValidator, "the validator approves; its last answer was: %s", reason), true
 	}
 	return ownWait(local, WaitValidator, "the validator answers"), true
 }
 
 // Hold reports whether a pause, this member's Bitcoin node or the daily limit would delay the spend now. If so, the
-// result describes the delay. Otherwise its Reason field is empty.
-func (r *Reactor) Hold(local module.Local, spend Spend) module.Wait {
-	wait, _ := r.hold(local, spend, 0)
-	return wait
+// result describes the delay.
+func (r *Reactor) Hold(local module.Local, spend Spend) (wait module.Wait, isHeld bool) {
+	return r.hold(local, spend, noCorrection)
 }
 
 // hold is Hold with a correction to the used part of the daily limit.
 func (r *Reactor) hold(local module.Local, spend Spend, correction bitcoin.Sat) (wait module.Wait, isHeld bool) {
-	if err := r.cfg.Guard.MaySpend(local); err != nil {
+	if err := r.cfg.Guard.CheckSpending(local); err != nil {
 		return ownWait(local, WaitHeld, "this member may spend again (%v)", err), true
 	}
 	return r.dailyWait(local, spend, correction)
@@ -292,23 +296,23 @@ func (r *Reactor) NeedsOperator(id module.ProposalID, author module.MemberID) bo
 	}
 
 	// Members have objected to an earlier draft, and an automatic vote for the next one would undo that decision.
-	v := r.find(id)
-	return v != nil && v.spend.FollowsObjection
+	rev := r.find(id)
+	return rev != nil && rev.spend.FollowsObjection
 }
 
 func ownWait(local module.Local, reason, until string, args ...any) module.Wait {
 	return module.Wait{Reason: reason, Until: fmt.Sprintf(until, args...), Members: []module.MemberID{local.Self()}}
 }
 
-// undecided is module.ErrUndecided with the reason.
-type undecided struct{ wait module.Wait }
+// undecidedError is module.ErrUndecided with the reason.
+type undecidedError struct{ wait module.Wait }
 
-func (e *undecided) Error() string { return e.wait.Reason + ": " + e.wait.Until }
-func (e *undecided) Unwrap() error { return module.ErrUndecided }
+func (e *undecidedError) Error() string { return e.wait.Reason + ": " + e.wait.Until }
+func (e *undecidedError) Unwrap() error { return module.ErrUndecided }
 
 func (r *Reactor) position(id module.ProposalID) (int, bool) {
-	return slices.BinarySearchFunc(r.reviews, id, func(v *review, id module.ProposalID) int {
-		return cmp.Compare(v.id, id)
+	return slices.BinarySearchFunc(r.reviews, id, func(rev *review, id module.ProposalID) int {
+		return cmp.Compare(rev.id, id)
 	})
 }
 
@@ -320,33 +324,36 @@ func (r *Reactor) find(id module.ProposalID) *review {
 }
 
 func (r *Reactor) add(proposal module.Motion, spend Spend) *review {
-	v := &review{id: proposal.ID, author: proposal.Author, spend: spend}
-	i, _ := r.position(v.id)
-	r.reviews = slices.Insert(r.reviews, i, v)
-	return v
+	rev := &review{id: proposal.ID, author: proposal.Author, spend: spend}
+	i, _ := r.position(rev.id)
+	r.reviews = slices.Insert(r.reviews, i, rev)
+	return rev
 }
 
-// promise sets whether a spend counts against the daily limit because this member has voted for it.
-func (r *Reactor) promise(v *review, yes bool) {
-	r.promised -= v.promised
-	v.promised = 0
-	if yes {
-		v.promised = v.spend.Leaving()
-	}
-	r.promised += v.promised
+// reserve counts a spend against the daily limit, because this member votes for it.
+func (r *Reactor) reserve(rev *review) {
+	r.release(rev)
+	rev.reserved = rev.spend.Leaving()
+	r.reserved += rev.reserved
+}
+
+// release undoes reserve. It does nothing if the spend has no reservation.
+func (r *Reactor) release(rev *review) {
+	r.reserved -= rev.reserved
+	rev.reserved = 0
 }
 
 // forgetEnded drops the proposals that have ended. A decided spend still counts against the daily limit, as part of a
 // module's queue or of the wallet's outflow.
 func (r *Reactor) forgetEnded(view module.View) {
 	maps.DeleteFunc(r.operatorApproved, func(id module.ProposalID, _ bool) bool { return !view.IsOpen(id) })
-	r.reviews = slices.DeleteFunc(r.reviews, func(v *review) bool {
-		if view.IsOpen(v.id) {
+	r.reviews = slices.DeleteFunc(r.reviews, func(rev *review) bool {
+		if view.IsOpen(rev.id) {
 			return false
 		}
-		r.promise(v, false)
-		if v.validation.ticket != 0 {
-			r.cancelled = append(r.cancelled, v.validation.ticket)
+		r.release(rev)
+		if rev.validation.ticket != 0 {
+			r.cancelled = append(r.cancelled, rev.validation.ticket)
 		}
 		return true
 	})
@@ -380,24 +387,24 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 
 	changed = r.changed
 	r.changed = false
-	deadline = r.ask(local.Now(), &fx)
+	deadline = r.askValidator(local.Now(), &fx)
 	return fx, changed, deadline
 }
 
 // Waits implements [module.Waiter]. It lists the spends on which this member has not voted.
 func (r *Reactor) Waits(local module.Local) []module.Wait {
 	var waits []module.Wait
-	for _, v := range r.reviews {
-		if v.wait.Reason == "" || !local.IsOpen(v.id) {
+	for _, rev := range r.reviews {
+		if rev.wait.Reason == "" || !local.IsOpen(rev.id) {
 			continue
 		}
-		wait := v.wait
-		wait.Subject = fmt.Sprint("proposal ", v.id)
+		wait := rev.wait
+		wait.Subject = fmt.Sprint("proposal ", rev.id)
 		waits = append(waits, wait)
 
 		// Drafts normally pass without the operator, so this exception gets a wait of its own (V2).
-		if wait.Reason == WaitOperator && v.spend.FollowsObjection {
-			waits = append(waits, ownWait(local, WaitRefused, "the operators decide on proposal %d", v.id))
+		if wait.Reason == WaitOperator && rev.spend.FollowsObjection {
+			waits = append(waits, ownWait(local, WaitRefused, "the operators decide on proposal %d", rev.id))
 		}
 	}
 	return waits
@@ -409,8 +416,8 @@ func (r *Reactor) IsSpend(id module.ProposalID) bool { return r.find(id) != nil 
 // Wait returns why this member has not voted on a spend. It returns false if the member has voted, or has not reviewed
 // the proposal.
 func (r *Reactor) Wait(id module.ProposalID) (module.Wait, bool) {
-	if v := r.find(id); v != nil {
-		return v.wait, v.wait.Reason != ""
+	if rev := r.find(id); rev != nil {
+		return rev.wait, rev.wait.Reason != ""
 	}
 	return module.Wait{}, false
 }

@@ -74,8 +74,8 @@ type world struct {
 	cancelled []policy.Ticket
 }
 
-func (w *world) Outflow() bitcoin.Sat        { return w.outflow }
-func (w *world) MaySpend(module.Local) error { return w.held }
+func (w *world) Outflow() bitcoin.Sat             { return w.outflow }
+func (w *world) CheckSpending(module.Local) error { return w.held }
 
 func always(vote policy.Vote) func(policy.Validate) policy.Verdict {
 	return func(policy.Validate) policy.Verdict { return policy.Verdict{Vote: vote, Reason: "be\x1bcause"} }

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// The kinds of spends.
+// Values of Spend.Kind.
 const (
 	KindPayout = "payout" // a list of payees that a member has proposed
 	KindSweep  = "sweep"  // a transfer to the current key, which a module proposes by a fixed rule
@@ -39,7 +39,8 @@ type Spend struct {
 	FollowsObjection bool
 }
 
-// Leaving returns the sum of the payees' amounts and the fee. It does not include the amount that Rest receives.
+// Leaving returns the amount that leaves the federation: the payees' amounts plus the fee. It does not include the
+// amount that Rest receives.
 func (s Spend) Leaving() bitcoin.Sat {
 	leaving := s.Fee
 	for _, payee := range s.Payees {

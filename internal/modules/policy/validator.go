@@ -78,16 +78,16 @@ type validation struct {
 	reason           string
 }
 
-// ask emits the [Validate] events that are due, oldest proposal first, and returns when the next event is due.
-func (r *Reactor) ask(now protocols.Time, fx *module.Effects) protocols.Time {
+// askValidator emits the [Validate] events that are due, oldest proposal first, and returns when the next event is due.
+func (r *Reactor) askValidator(now protocols.Time, fx *module.Effects) protocols.Time {
 	asking := make(map[module.MemberID]int)
-	for _, v := range r.tickets {
-		asking[v.author]++
+	for _, rev := range r.tickets {
+		asking[rev.author]++
 	}
 
 	deadline := protocols.Never
-	for _, v := range r.reviews {
-		query := &v.validation
+	for _, rev := range r.reviews {
+		query := &rev.validation
 		if !query.wanted || query.ticket != 0 {
 			continue
 		}
@@ -95,15 +95,15 @@ func (r *Reactor) ask(now protocols.Time, fx *module.Effects) protocols.Time {
 			deadline = min(deadline, query.retryAt)
 			continue
 		}
-		if asking[v.author] >= MaxValidations {
+		if asking[rev.author] >= MaxValidations {
 			continue // One author must not keep the validator from the proposals of the others (V5).
 		}
 
-		asking[v.author]++
+		asking[rev.author]++
 		r.lastTicket++
 		query.ticket = r.lastTicket
-		r.tickets[query.ticket] = v
-		event := Validate{Ticket: query.ticket, Proposal: v.id, Author: v.author, Spend: v.spend.clone()}
+		r.tickets[query.ticket] = rev
+		event := Validate{Ticket: query.ticket, Proposal: rev.id, Author: rev.author, Spend: rev.spend.clone()}
 		fx.Out = append(fx.Out, event)
 	}
 	return deadline
@@ -112,13 +112,13 @@ func (r *Reactor) ask(now protocols.Time, fx *module.Effects) protocols.Time {
 // Verdict answers a [Validate] event. It ignores a ticket that is unknown or has been answered. An invalid vote counts
 // as Refuse. The returned effects are empty, because the member votes in the next call of [Reactor.ReviewSpend].
 func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) module.Effects {
-	v := r.tickets[ticket]
-	if v == nil {
+	rev := r.tickets[ticket]
+	if rev == nil {
 		return module.Effects{}
 	}
 
 	delete(r.tickets, ticket)
-	query := &v.validation
+	query := &rev.validation
 	query.ticket = 0
 	query.wanted = false
 	r.changed = true
@@ -132,8 +132,8 @@ func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) mo
 		query.retryAt = local.Now() + query.backoff
 		query.reason = reason
 	default:
-		if v.refusal == nil {
-			v.refusal = fmt.Errorf("%w: %s", ErrValidator, reason)
+		if rev.refusal == nil {
+			rev.refusal = fmt.Errorf("%w: %s", ErrValidator, reason)
 		}
 	}
 	return module.Effects{}

@@ -11,10 +11,15 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// This file keeps the operator's answers to requests. An ordinary approval covers one request, and ends with it. A
+// standing approval is given when the operator opens a request, and covers all equal requests until its deadline,
+// whoever proposes them. Refusals that cover all equal requests are in refusals.go.
+
 // answerPrefix begins the key of the record of an element of Reactor.answers.
 const answerPrefix = "answer/"
 
-// A Subject is what equal requests have in common (G18).
+// A Subject identifies what a request would sign. Two requests are called equal if they have the same subject, even if
+// their proposers, contexts or deadlines differ (G18).
 type Subject struct {
 	Key, Reference string
 	Digest         module.Hash
@@ -24,8 +29,8 @@ func (e *entry) subject() Subject {
 	return Subject{Key: e.Key, Reference: e.Reference, Digest: e.digest}
 }
 
-// isKnown is false until the payload has been decoded.
-func (s Subject) isKnown() bool { return s.Digest != module.Hash{} }
+// hasDigest is false until the payload has been decoded.
+func (s Subject) hasDigest() bool { return s.Digest != module.Hash{} }
 
 func (s *Subject) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &s.Key)
@@ -33,13 +38,15 @@ func (s *Subject) layout(c *codec.Codec) {
 	c.Fixed(s.Digest[:])
 }
 
-// label identifies what a request claims to be for, such as a file's name. It serves only for warnings (G21).
+// label hashes a request's key, reference and context, which say what it claims to be for, such as a file's name. If
+// the operator has approved another payload with the same label, the proposer is warned (G21).
 func (e *entry) label() module.Hash {
-	claim := Subject{Key: e.Key, Reference: e.Reference, Digest: module.Hash(sum(e.Context))}
-	return module.Hash(sum(codec.Write(claim.layout)))
+	claim := Subject{Key: e.Key, Reference: e.Reference, Digest: module.Hash(sha256Sum(e.Context))}
+	return module.Hash(sha256Sum(codec.Write(claim.layout)))
 }
 
-// A labelUse groups the answers that have one label and were given since the same order to pause or to resume.
+// A labelUse groups answers by label. It includes the pause serial, so that approvals from before a pause, which no
+// longer count, cause no warning.
 type labelUse struct {
 	label       module.Hash
 	pauseSerial uint64
@@ -85,7 +92,7 @@ func (a *Answer) layout(c *codec.Codec) {
 }
 
 func (a *Answer) recordKey() string {
-	return fmt.Sprintf("%s%x", answerPrefix, sum(codec.Write(a.layout)))
+	return fmt.Sprintf("%s%x", answerPrefix, sha256Sum(codec.Write(a.layout)))
 }
 
 // answerTo returns the operator's verdict on a request, or the zero value. An approval comes with its deadline.
@@ -101,7 +108,7 @@ func (r *Reactor) answerTo(e *entry) (verdict Verdict, deadline int64) {
 		if a.verdict.Vote == Refuse {
 			return a.verdict, 0
 		}
-		if r.isLive(a) {
+		if r.isValidApproval(a) {
 			verdict = a.verdict
 			deadline = max(deadline, a.Deadline)
 		}
@@ -114,9 +121,9 @@ func (r *Reactor) operatorVote(e *entry) Vote {
 	return verdict.Vote
 }
 
-// isLive reports whether an answer is an approval that counts: no pause has followed it (G17), and the member has got
-// no validator.
-func (r *Reactor) isLive(a Answer) bool {
+// isValidApproval reports whether an answer is an approval that counts: no pause has followed it (G17), and the member
+// has got no validator.
+func (r *Reactor) isValidApproval(a Answer) bool {
 	return a.verdict.Vote == Approve && a.pauseSerial == r.cfg.pauseSerial() && !r.cfg.HasValidator
 }
 
@@ -135,7 +142,7 @@ func (r *Reactor) addAnswer(a Answer) {
 	r.labels[use][a.Digest]++
 
 	r.answers[a.Subject] = append(r.answers[a.Subject], a)
-	r.answersEnd = min(r.answersEnd, a.Deadline)
+	r.nextAnswerExpiry = min(r.nextAnswerExpiry, a.Deadline)
 }
 
 // loadAnswer reads the record of an answer.
@@ -171,7 +178,7 @@ func (r *Reactor) findAnswers(matches func(Answer) bool) []Answer {
 // Approvals returns all approvals that still count (G20): first the operator's, ordered by deadline, and then one for
 // each open request that the validator or a binding has approved.
 func (r *Reactor) Approvals() []Answer {
-	list := r.findAnswers(r.isLive)
+	list := r.findAnswers(r.isValidApproval)
 	for _, e := range r.open {
 		if e.review.verdict.Vote == Approve && r.operatorVote(e) == noVote && r.pauseSerial == r.cfg.pauseSerial() {
 			list = append(list, r.newAnswer(e, e.review.verdict, ""))
@@ -191,7 +198,7 @@ func (r *Reactor) deleteAnswers(fx *module.Effects, s Subject, matches func(Answ
 
 		// The deletion is not deferred. Otherwise a crash could bring back an approval whose credential was revoked
 		// in the meantime, when Revoke could no longer find it.
-		write(fx, a.recordKey(), nil)
+		erase(fx, a.recordKey())
 		hasDeleted = true
 
 		use := labelUse{a.label, a.pauseSerial}
@@ -211,8 +218,8 @@ func (r *Reactor) deleteAnswers(fx *module.Effects, s Subject, matches func(Answ
 	return hasDeleted
 }
 
-// takeBack deletes the answers about a subject that match, and voids the approvals that rested on them alone.
-func (r *Reactor) takeBack(fx *module.Effects, s Subject, matches func(Answer) bool) {
+// revokeAnswers deletes the answers about a subject that match, and voids the approvals that rested on them alone.
+func (r *Reactor) revokeAnswers(fx *module.Effects, s Subject, matches func(Answer) bool) {
 	hasDeleted := r.deleteAnswers(fx, s, matches)
 	if !hasDeleted {
 		return
@@ -226,20 +233,20 @@ func (r *Reactor) takeBack(fx *module.Effects, s Subject, matches func(Answer) b
 			e.review.approvedUntil = deadline // The remaining approvals may end sooner.
 		} else {
 			e.review.voidApproval(fx)
-			e.review.question = 0 // so that a watcher gets the request again
+			e.review.question = 0 // so that NextQuestion returns the request again
 		}
 	}
 }
 
-func (r *Reactor) takeBackAll(fx *module.Effects, matches func(Answer) bool) {
+func (r *Reactor) revokeAllAnswers(fx *module.Effects, matches func(Answer) bool) {
 	for _, a := range r.findAnswers(matches) {
-		r.takeBack(fx, a.Subject, matches)
+		r.revokeAnswers(fx, a.Subject, matches)
 	}
 }
 
-// endConsent ends all approvals of the subjects that match, whether the operator or the validator gave them (G20).
-func (r *Reactor) endConsent(fx *module.Effects, matches func(Subject) bool) {
-	r.takeBackAll(fx, func(a Answer) bool { return a.verdict.Vote == Approve && matches(a.Subject) })
+// endApprovals ends all approvals of the subjects that match, whether the operator or the validator gave them (G20).
+func (r *Reactor) endApprovals(fx *module.Effects, matches func(Subject) bool) {
+	r.revokeAllAnswers(fx, func(a Answer) bool { return a.verdict.Vote == Approve && matches(a.Subject) })
 	for _, e := range r.open {
 		if matches(e.subject()) {
 			e.review.voidApproval(fx)
@@ -250,7 +257,7 @@ func (r *Reactor) endConsent(fx *module.Effects, matches func(Subject) bool) {
 // Revoke takes back all approvals that were given with a credential (G18).
 func (r *Reactor) Revoke(credential string) module.Effects {
 	var fx module.Effects
-	r.takeBackAll(&fx, func(a Answer) bool { return a.Credential == credential && a.verdict.Vote == Approve })
+	r.revokeAllAnswers(&fx, func(a Answer) bool { return a.Credential == credential && a.verdict.Vote == Approve })
 	return fx
 }
 
@@ -258,19 +265,19 @@ func (r *Reactor) Revoke(credential string) module.Effects {
 // that were taken back since (G18).
 func (r *Reactor) RevokeAll() module.Effects {
 	var fx module.Effects
-	r.takeBackAll(&fx, func(a Answer) bool { return a.verdict.Vote == Approve })
+	r.revokeAllAnswers(&fx, func(a Answer) bool { return a.verdict.Vote == Approve })
 	return fx
 }
 
 // pruneAnswers deletes the answers whose deadlines have passed, and returns when it must be called again.
 func (r *Reactor) pruneAnswers(local module.Local, fx *module.Effects) protocols.Time {
-	if date := local.ConfirmedDate(); date >= r.answersEnd {
-		r.takeBackAll(fx, func(a Answer) bool { return a.Deadline <= date })
+	if date := local.ConfirmedDate(); date >= r.nextAnswerExpiry {
+		r.revokeAllAnswers(fx, func(a Answer) bool { return a.Deadline <= date })
 
-		r.answersEnd = math.MaxInt64
+		r.nextAnswerExpiry = math.MaxInt64
 		for _, answers := range r.answers {
 			for _, a := range answers {
-				r.answersEnd = min(r.answersEnd, a.Deadline)
+				r.nextAnswerExpiry = min(r.nextAnswerExpiry, a.Deadline)
 			}
 		}
 	}
@@ -278,5 +285,5 @@ func (r *Reactor) pruneAnswers(local module.Local, fx *module.Effects) protocols
 	if len(r.answers) == 0 || local.ConfirmedDate() == 0 {
 		return protocols.Never
 	}
-	return clockAt(local, r.answersEnd)
+	return clockAt(local, r.nextAnswerExpiry)
 }

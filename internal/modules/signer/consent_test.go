@@ -127,13 +127,13 @@ func (w *walk) step(name string, r Request) {
 	case "wait":
 		w.cluster.now += minute
 	default:
-		w.takeBack(name, r, p.Credential)
+		w.revokeAnswers(name, r, p.Credential)
 	}
 	w.model.TakeBack(func(a consent.Approval) bool { return a.Deadline <= w.Date() })
 }
 
-// takeBack takes one of the steps that can end approvals.
-func (w *walk) takeBack(name string, r Request, credential string) {
+// revokeAnswers takes one of the steps that can end approvals.
+func (w *walk) revokeAnswers(name string, r Request, credential string) {
 	m := modelled(r)
 	switch name {
 	case "reject":

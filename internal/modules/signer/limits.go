@@ -13,10 +13,10 @@ const (
 	hour   = 60 * minute
 
 	// DefaultLifetime and MaxLifetime are the default and the longest time from a request to its deadline (G5). A
-	// request that operators must answer has peopleLifetime by default.
-	DefaultLifetime = 10 * minute
-	peopleLifetime  = 24 * hour
-	MaxLifetime     = 7 * 24 * hour
+	// request that operators must answer has operatorLifetime by default.
+	DefaultLifetime  = 10 * minute
+	operatorLifetime = 24 * hour
+	MaxLifetime      = 7 * 24 * hour
 
 	// Retention is how long a proposer keeps a finished request. It counts from the deadline if the operator has
 	// approved the request (G10).

@@ -39,13 +39,13 @@ func (*Module) Apply(module.Env, module.MemberID, []byte) error { return errNotB
 // Check implements [module.Module]. It leaves the payload and the digest to the voters, because decoding a PSBT is
 // slow, and may differ between releases.
 func (m *Module) Check(_ module.View, motion module.Motion) error {
-	_, err := m.admit(motion)
+	_, err := m.checkProposal(motion)
 	return err
 }
 
 // Decide implements [module.Module].
 func (m *Module) Decide(_ module.Env, motion module.Motion) error {
-	p, err := m.admit(motion)
+	p, err := m.checkProposal(motion)
 	if err != nil {
 		return err
 	}
@@ -53,8 +53,8 @@ func (m *Module) Decide(_ module.Env, motion module.Motion) error {
 	return nil
 }
 
-// admit decodes a proposal, and returns an error unless it can bind its reference now.
-func (m *Module) admit(motion module.Motion) (bindProposal, error) {
+// checkProposal decodes a proposal, and returns an error unless it can bind its reference now.
+func (m *Module) checkProposal(motion module.Motion) (bindProposal, error) {
 	var p bindProposal
 	if motion.Kind != module.Proposal || !codec.Read(motion.Body, p.layout) {
 		return p, errNotBinding

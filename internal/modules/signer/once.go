@@ -9,8 +9,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A request with a reference is sent and reviewed like any other. But an approval lets the member vote for the
-// request's binding, and only the binding lets it sign (G15).
+// This file implements double-sign protection. A key that signs once must never sign two payloads for one reference,
+// such as the number of a withdrawal, even if validators approve both. So an approval does not let a member sign yet.
+// It only lets the member vote in the log to bind the reference to the request's digest. The log accepts the first such
+// binding, and members sign only the payload that has won it (G15).
 
 // The reasons of the verdicts that a binding imposes.
 const (
@@ -43,7 +45,7 @@ func (r *Reactor) LowWatermark(key string) string {
 	return s.watermark
 }
 
-// finishLost ends a request of this member whose standing is lost.
+// finishLost ends a request of this member whose reference is bound to another payload, or overtaken.
 func (r *Reactor) finishLost(local module.Local, fx *module.Effects, e *entry) {
 	if b, _ := r.cfg.Module.bindings.get(e.Key, e.Reference); b.isOvertaken() {
 		r.finish(local, fx, e, Overtaken, ErrOvertaken.Error())
@@ -52,17 +54,17 @@ func (r *Reactor) finishLost(local module.Local, fx *module.Effects, e *entry) {
 	}
 }
 
-// A standing says how an open request relates to the bindings in this member's state.
-type standing uint8
+// A bindingState says how an open request relates to the bindings in this member's state.
+type bindingState uint8
 
 const (
-	unreferenced standing = iota // the request has no reference
-	unbound                      // the reference is free, or the digest has not been computed yet
-	won                          // the reference is bound to the request's digest
-	lost                         // the reference is bound to another digest, or overtaken
+	unreferenced bindingState = iota // the request has no reference
+	unbound                          // the reference is free, or the digest has not been computed yet
+	won                              // the reference is bound to the request's digest
+	lost                             // the reference is bound to another digest, or overtaken
 )
 
-func (r *Reactor) standing(e *entry) standing {
+func (r *Reactor) bindingState(e *entry) bindingState {
 	if e.Reference == "" {
 		return unreferenced
 	}
@@ -78,12 +80,12 @@ func (r *Reactor) standing(e *entry) standing {
 }
 
 // isSignable reports whether the bindings allow a signature for an open request (G14).
-func (r *Reactor) isSignable(e *entry) bool { return e.Reference == "" || r.standing(e) == won }
+func (r *Reactor) isSignable(e *entry) bool { return e.Reference == "" || r.bindingState(e) == won }
 
 // followBinding reports whether the log has decided about a request. The decision then replaces this member's verdict,
 // even its validator's refusal (G16).
-func (r *Reactor) followBinding(local *moment, fx *module.Effects, e *entry) bool {
-	s := r.standing(e)
+func (r *Reactor) followBinding(local *frozenLocal, fx *module.Effects, e *entry) bool {
+	s := r.bindingState(e)
 	isDecided := s == won || s == lost
 	if !isDecided || local.hasObstacle(e) {
 		return false
@@ -93,18 +95,18 @@ func (r *Reactor) followBinding(local *moment, fx *module.Effects, e *entry) boo
 	if s == lost {
 		// The answer is not Refuse. A proposer that is behind in the log would otherwise end the request as refused,
 		// and its caller would not learn of the winner.
-		answer(fx, e, Verdict{Later, reasonLost})
+		setVerdict(fx, e, Verdict{Later, reasonLost})
 	} else if e.review.verdict.Vote != Approve {
-		answer(fx, e, Verdict{Approve, reasonBound})
+		setVerdict(fx, e, Verdict{Approve, reasonBound})
 	}
 	return true
 }
 
 // advanceBinding notes whether this member votes for the binding of an open request, and whether it proposes it. It
 // reports whether either has changed.
-func (r *Reactor) advanceBinding(local *moment, e *entry) (changed bool) {
+func (r *Reactor) advanceBinding(local *frozenLocal, e *entry) (changed bool) {
 	v := e.review
-	if r.standing(e) != unbound || v.plan == nil {
+	if r.bindingState(e) != unbound || v.plan == nil {
 		return false
 	}
 
@@ -138,7 +140,7 @@ func (r *Reactor) advanceBinding(local *moment, e *entry) (changed bool) {
 func (r *Reactor) Proposing(module.Local) []module.OwnProposal {
 	var proposals []module.OwnProposal
 	for _, e := range r.open {
-		if e.review.isProposed && r.standing(e) == unbound {
+		if e.review.isProposed && r.bindingState(e) == unbound {
 			proposals = append(proposals, module.OwnProposal{Key: e.ID, Body: e.review.proposal, Deadline: e.Deadline})
 		}
 	}
@@ -183,7 +185,7 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 		if !slices.Contains(open.Yes, local.Self()) {
 			continue
 		}
-		p, err := r.cfg.Module.admit(open.Motion)
+		p, err := r.cfg.Module.checkProposal(open.Motion)
 		if err != nil {
 			continue
 		}

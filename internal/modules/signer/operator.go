@@ -106,14 +106,14 @@ func (r *Reactor) refuse(local module.Local, fx *module.Effects, id module.Hash,
 		if e.review == nil || e.review.plan == nil {
 			return 0, errNotOpen
 		}
-		r.takeBack(fx, a.Subject, func(earlier Answer) bool { return earlier.isStanding || earlier.Request == id })
+		r.revokeAnswers(fx, a.Subject, func(earlier Answer) bool { return earlier.isStanding || earlier.Request == id })
 		r.saveAnswer(fx, a)
 		e.review.voidApproval(fx)
 	} else {
-		if !a.isKnown() && (e.review == nil || !e.review.decided()) {
+		if !a.hasDigest() && (e.review == nil || !e.review.isDecided()) {
 			// The payload is not decoded, so any approval with this key and reference could be for it. They all end
 			// now, because the proposer can end the request before the digest is known (G20).
-			r.endConsent(fx, func(s Subject) bool { return s.Key == a.Key && s.Reference == a.Reference })
+			r.endApprovals(fx, func(s Subject) bool { return s.Key == a.Key && s.Reference == a.Reference })
 		}
 		r.saveRefusal(fx, a)
 	}
@@ -142,8 +142,8 @@ func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Has
 // must be able to take back an answer before that (G20).
 func (r *Reactor) findAnswerable(fx *module.Effects, id module.Hash) (*entry, error) {
 	e, err := r.find(id)
-	hasDigest := e != nil && e.subject().isKnown()
-	if answered := r.withheld(id); answered != nil && !hasDigest {
+	hasDigest := e != nil && e.subject().hasDigest()
+	if answered := r.entryFromAnswer(id); answered != nil && !hasDigest {
 		return answered, nil
 	}
 	if !errors.Is(err, ErrUnknownRequest) {
@@ -156,8 +156,8 @@ func (r *Reactor) findAnswerable(fx *module.Effects, id module.Hash) (*entry, er
 	return nil, errNotOpen
 }
 
-// withheld returns what an answer tells about a request that has not come again since the start, or nil.
-func (r *Reactor) withheld(id module.Hash) *entry {
+// entryFromAnswer returns what an answer tells about a request that has not come again since the start, or nil.
+func (r *Reactor) entryFromAnswer(id module.Hash) *entry {
 	if found := r.findAnswers(func(a Answer) bool { return a.Request == id }); found != nil {
 		return found[0].entry()
 	}
@@ -190,12 +190,12 @@ func (r *Reactor) approveOwn(local module.Local, fx *module.Effects, e *entry, p
 	// Another caller may have opened the request, and must not choose how long the operator's approval lasts.
 	a.Deadline = min(a.Deadline, r.askedDeadline(local, p))
 
-	standing := r.findAnswers(func(a Answer) bool { return a.isStanding && r.isLive(a) })
+	approvals := r.findAnswers(func(a Answer) bool { return a.isStanding && r.isValidApproval(a) })
 	isRepeated := func(earlier Answer) bool { return earlier.Request == e.ID && earlier.Credential == p.Credential }
-	if slices.ContainsFunc(standing, isRepeated) {
+	if slices.ContainsFunc(approvals, isRepeated) {
 		return nil
 	}
-	if len(standing) >= MaxStanding {
+	if len(approvals) >= MaxStanding {
 		return fmt.Errorf("%w: a member may have %d standing approvals", ErrLimit, MaxStanding)
 	}
 	r.saveAnswer(fx, a)
@@ -218,16 +218,16 @@ func (r *Reactor) askOperator(fx *module.Effects, e *entry) {
 		// These approvals are for other payloads, because one for this payload would have answered the request.
 		reason = rivalReason(approved)
 	}
-	answer(fx, e, Verdict{Later, reason})
+	setVerdict(fx, e, Verdict{Later, reason})
 }
 
 // awaitsOperator reports whether the operator has been asked about a request, and the answer is still needed.
 func (r *Reactor) awaitsOperator(e *entry) bool {
 	wasAsked := e.review != nil && e.review.question != 0
-	if !wasAsked || e.review.decided() {
+	if !wasAsked || e.review.isDecided() {
 		return false
 	}
-	return r.operatorVote(e) == noVote && r.standing(e) != lost
+	return r.operatorVote(e) == noVote && r.bindingState(e) != lost
 }
 
 // NextQuestion returns the first request that has begun to await the operator after a cursor and still does, with the

@@ -290,7 +290,7 @@ func TestAForgedTagCannotBlockTheGenuineOne(t *testing.T) {
 	c := newManualCluster(t)
 	tag := []byte("object 1")
 	c.addSuiteKey(rfc9591.Ed25519)
-	payload := Payload{Kind: RFC9591, Data: signedfile.Message(signedfile.Git, sum(tag))}
+	payload := Payload{Kind: RFC9591, Data: signedfile.Message(signedfile.Git, sha256Sum(tag))}
 	id := c.nodes[0].propose(RequestParams{Key: rfc9591.Ed25519.String(), Payload: payload, Context: tag})
 	c.run(hop)
 

@@ -105,14 +105,14 @@ func (p *Payload) check() error {
 		return fmt.Errorf("a payload of kind %v takes no path and no tweak", p.Kind)
 	case len(p.Path) > bitcoin.MaxDepth:
 		return fmt.Errorf("the path has %d steps, at most %d are allowed", len(p.Path), bitcoin.MaxDepth)
-	case len(p.MerkleRoot) > 0 && (len(p.MerkleRoot) != 32 || !p.tweaked()):
+	case len(p.MerkleRoot) > 0 && (len(p.MerkleRoot) != 32 || !p.isTweaked()):
 		return errors.New("a Merkle root has 32 bytes and needs the Taproot tweak")
 	}
 	return nil
 }
 
-// tweaked reports whether a message is signed by a Taproot output key.
-func (p *Payload) tweaked() bool { return p.Taproot || p.Kind == BIP322 }
+// isTweaked reports whether a message is signed by a Taproot output key.
+func (p *Payload) isTweaked() bool { return p.Taproot || p.Kind == BIP322 }
 
 func (p *Payload) layout(c *codec.Codec) {
 	codec.Int(c, 1, &p.Kind)

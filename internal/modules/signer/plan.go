@@ -144,7 +144,7 @@ func (p *plan) addPSBT(root bitcoin.Root, data []byte) error {
 
 func (p *plan) addMessage(root bitcoin.Root, payload Payload) error {
 	key, err := root.Derive(payload.Path)
-	if err == nil && payload.tweaked() {
+	if err == nil && payload.isTweaked() {
 		key, err = key.Taproot(payload.MerkleRoot)
 	}
 	if err != nil {

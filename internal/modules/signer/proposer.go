@@ -198,8 +198,8 @@ func (r *Reactor) Repeated(local module.Local, p RequestParams) (Status, error) 
 // isRepeatedBy reports whether p has the content of a request of this member.
 func (e *entry) isRepeatedBy(p RequestParams) bool {
 	if e.own.isHashed {
-		p.Payload.Data = sum(p.Payload.Data)
-		p.Context = sum(p.Context)
+		p.Payload.Data = sha256Sum(p.Payload.Data)
+		p.Context = sha256Sum(p.Context)
 	}
 	isSamePayload := p.Payload.check() == nil && e.Payload.equal(&p.Payload)
 	return e.Key == p.Key && isSamePayload && e.Reference == p.Reference && bytes.Equal(e.Context, p.Context)
@@ -221,7 +221,7 @@ func (p *RequestParams) check() error {
 // askedDeadline returns the deadline of p, or the default (G5).
 func (r *Reactor) askedDeadline(local module.Local, p RequestParams) int64 {
 	if p.Approve || !r.cfg.HasValidator {
-		return cmp.Or(p.Deadline, latestDate(local)+peopleLifetime)
+		return cmp.Or(p.Deadline, latestDate(local)+operatorLifetime)
 	}
 	return cmp.Or(p.Deadline, dateOf(local)+DefaultLifetime)
 }
@@ -292,11 +292,19 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 //
 // Errors are ErrUnknownRequest and ErrNotProposer.
 func (r *Reactor) Cancel(local module.Local, id module.Hash) (Status, module.Effects, error) {
-	return r.cancel(local, id, true)
+	return r.cancel(local, id, requestAndApprovals)
 }
 
-// cancel ends a request of this member if it is open. With endsConsent it also ends all approvals of equal requests.
-func (r *Reactor) cancel(local module.Local, id module.Hash, endsConsent bool) (Status, module.Effects, error) {
+// A cancelScope says what a cancellation ends.
+type cancelScope uint8
+
+const (
+	requestOnly         cancelScope = iota
+	requestAndApprovals             // also all approvals of equal requests
+)
+
+// cancel ends a request of this member if it is open, and whatever else scope includes.
+func (r *Reactor) cancel(local module.Local, id module.Hash, scope cancelScope) (Status, module.Effects, error) {
 	var fx module.Effects
 	e, err := r.findAnswerable(&fx, id)
 	if err != nil {
@@ -308,13 +316,13 @@ func (r *Reactor) cancel(local module.Local, id module.Hash, endsConsent bool) (
 
 	if e.own.state == Open {
 		reason := "the proposer cancelled the request"
-		if r.standing(e) == won {
+		if r.bindingState(e) == won {
 			reason = reasonCancelledLate
 		}
 		r.finish(local, &fx, e, Cancelled, reason)
 	}
-	if endsConsent {
-		r.endConsent(&fx, func(other Subject) bool { return other == e.subject() })
+	if scope == requestAndApprovals {
+		r.endApprovals(&fx, func(other Subject) bool { return other == e.subject() })
 	}
 
 	s := r.status(local, e)
@@ -332,7 +340,7 @@ var ErrApproved = errors.New("the operator has approved the request, or an equal
 // caller could hit that gap by cancelling an ended request again and again.
 func (r *Reactor) Withdraw(local module.Local, id module.Hash) (Status, module.Effects, error) {
 	e, err := r.findAnswerable(new(module.Effects), id)
-	if err == nil && slices.ContainsFunc(r.answers[e.subject()], r.isLive) {
+	if err == nil && slices.ContainsFunc(r.answers[e.subject()], r.isValidApproval) {
 		return Status{}, module.Effects{}, ErrApproved
 	}
 	return r.Abandon(local, id)
@@ -341,7 +349,7 @@ func (r *Reactor) Withdraw(local module.Local, id module.Hash) (Status, module.E
 // Abandon is [Reactor.Cancel] for a caller that has stopped waiting. It ends only the request, because nobody has
 // decided against its content.
 func (r *Reactor) Abandon(local module.Local, id module.Hash) (Status, module.Effects, error) {
-	return r.cancel(local, id, false)
+	return r.cancel(local, id, requestOnly)
 }
 
 // announce sends all open requests of this member to nodes that may lack them (G1). It first sends the list of open
@@ -361,8 +369,8 @@ func (r *Reactor) announce(fx *module.Effects, receivers ...module.MemberID) {
 	}
 }
 
-// handleAnswer notes a verdict or signatures of another node. Advance acts on them.
-func (o *ownRequest) handleAnswer(from module.MemberID, m message) {
+// handleReply notes a verdict or signatures of another node. Advance acts on them.
+func (o *ownRequest) handleReply(from module.MemberID, m message) {
 	if m.typ == msgVerdict {
 		o.verdicts[from] = m.verdict.printable()
 		return
@@ -376,16 +384,16 @@ func (o *ownRequest) handleAnswer(from module.MemberID, m message) {
 
 // advanceOwn ends an open request of this member if it can no longer be signed (G7). Otherwise it verifies the
 // signatures that other members have sent.
-func (r *Reactor) advanceOwn(local *moment, fx *module.Effects, e *entry) {
+func (r *Reactor) advanceOwn(local *frozenLocal, fx *module.Effects, e *entry) {
 	committee := local.committee
 	refusals := len(e.own.voters(committee, Refuse))
-	if r.standing(e) == won && !e.own.isDeadlineRefused(committee) {
+	if r.bindingState(e) == won && !e.own.isDeadlineRefused(committee) {
 		refusals = 0 // Honest members take them back when they see the binding (G16).
 	}
 
 	key, hasKey := local.key(e)
 	switch {
-	case r.standing(e) == lost:
+	case r.bindingState(e) == lost:
 		r.finishLost(local, fx, e)
 	case dateOf(local) >= e.Deadline:
 		r.finish(local, fx, e, Expired, "the deadline has passed")

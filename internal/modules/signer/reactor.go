@@ -64,9 +64,9 @@ type Reactor struct {
 	lastTicket Ticket
 
 	// answers holds the operator's answers, except for the refusals of subjects, which are shelved. None of their
-	// deadlines is before answersEnd.
-	answers    map[Subject][]Answer
-	answersEnd int64
+	// deadlines is before nextAnswerExpiry.
+	answers          map[Subject][]Answer
+	nextAnswerExpiry int64
 
 	// labels counts the elements of answers by digest, so that Advance need not search them for each request.
 	labels map[labelUse]map[module.Hash]int
@@ -152,7 +152,7 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 		}
 		for _, e := range r.open {
 			if e.Proposer == input.Peer {
-				repeatAnswer(&fx, e)
+				resendReply(&fx, e)
 			}
 		}
 	case module.JobDone:
@@ -186,7 +186,7 @@ func (r *Reactor) handleMessage(local module.Local, fx *module.Effects, in modul
 		}
 	case msgVerdict, msgSignatures:
 		if e := r.byID[m.id]; e != nil && e.own != nil && e.review != nil {
-			e.own.handleAnswer(in.From, m)
+			e.own.handleReply(in.From, m)
 		} else if e == nil {
 			// The sender may have missed the end of the request; see reminder.
 			send(fx, message{typ: msgEnd, id: m.id}, in.From)
@@ -199,7 +199,7 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 	return r.advance(r.freeze(local))
 }
 
-func (r *Reactor) advance(local *moment) (fx module.Effects, changed bool, deadline protocols.Time) {
+func (r *Reactor) advance(local *frozenLocal) (fx module.Effects, changed bool, deadline protocols.Time) {
 	now := local.Now()
 	date := dateOf(local)
 	r.store.prune(local.ConfirmedDate(), &fx) // first, because the shelf does not show the effects of this call
@@ -270,7 +270,7 @@ func (r *Reactor) add(e *entry) {
 // remove forgets an open request, which ends this member's part in reviewing and signing it.
 func (r *Reactor) remove(fx *module.Effects, e *entry) {
 	if !r.mustWithdraw {
-		r.mustWithdraw = e.review.isProposed || (e.review.votesYes && r.standing(e) == unbound)
+		r.mustWithdraw = e.review.isProposed || (e.review.votesYes && r.bindingState(e) == unbound)
 	}
 
 	e.review.interrupt(fx)

@@ -7,8 +7,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The operator's refusals are shelved, so they need neither a deadline nor a limit that a proposer could exhaust (G18).
-// Each value is an Answer.
+// A refusal by the operator must hold when the proposer submits the same payload again. Refusals are therefore kept on
+// the shelf, the part of the database that is read on demand. They take no memory there, so they need neither an expiry
+// nor a limit that a proposer could exhaust (G18). The value of each record is an Answer.
 const (
 	// shelfRefusal and the hash of a subject form the key of the refusal that is in force.
 	shelfRefusal = shelf + "n/"
@@ -19,7 +20,7 @@ const (
 )
 
 func (s Subject) refusalKey() string {
-	return fmt.Sprintf("%s%x", shelfRefusal, sum(codec.Write(s.layout)))
+	return fmt.Sprintf("%s%x", shelfRefusal, sha256Sum(codec.Write(s.layout)))
 }
 
 // readRefusal returns the shelved refusal with this key, taking into account the writes in fx that the shelf does not
@@ -55,11 +56,11 @@ func (r *Reactor) checkRefusal(fx *module.Effects, s Subject) error {
 
 // covers reports whether a refusal is for a request.
 func (a *Answer) covers(e *entry) bool {
-	return e.ID == a.Request || (a.isKnown() && e.subject() == a.Subject)
+	return e.ID == a.Request || (a.hasDigest() && e.subject() == a.Subject)
 }
 
-// impose applies a refusal to an open request that it covers.
-func (a *Answer) impose(fx *module.Effects, e *entry) {
+// applyRefusal applies a refusal to an open request that it covers.
+func (a *Answer) applyRefusal(fx *module.Effects, e *entry) {
 	e.review.voidApproval(fx)
 	e.review.refusal = a.verdict
 	if e.ID != a.Request {
@@ -71,35 +72,35 @@ func (a *Answer) impose(fx *module.Effects, e *entry) {
 // saveRefusal shelves a refusal in place of all answers about its subject, and applies it to the open requests.
 func (r *Reactor) saveRefusal(fx *module.Effects, a Answer) {
 	write(fx, shelfRefusedID+a.Request.String(), codec.Write(a.layout))
-	if a.isKnown() {
+	if a.hasDigest() {
 		write(fx, a.refusalKey(), codec.Write(a.layout))
 	}
 
 	r.deleteAnswers(fx, a.Subject, func(Answer) bool { return true })
 	for _, e := range r.open {
 		if a.covers(e) {
-			a.impose(fx, e)
+			a.applyRefusal(fx, e)
 		}
 	}
 }
 
 // recallRefusal applies an earlier refusal to a request whose digest has just become known.
 func (r *Reactor) recallRefusal(fx *module.Effects, e *entry) {
-	if a, ok := r.readRefusal(fx, shelfRefusedID+e.ID.String()); ok && !a.isKnown() {
+	if a, ok := r.readRefusal(fx, shelfRefusedID+e.ID.String()); ok && !a.hasDigest() {
 		// The operator refused this request before it was decoded. The refusal now extends to its equals.
 		r.saveRefusal(fx, r.newAnswer(e, a.verdict, a.Credential))
 		return
 	}
 	if a, ok := r.readRefusal(fx, e.subject().refusalKey()); ok {
-		a.impose(fx, e)
+		a.applyRefusal(fx, e)
 	}
 }
 
 // liftRefusal deletes the refusals of a request and its equals, which are then judged anew.
 func (r *Reactor) liftRefusal(fx *module.Effects, a Answer) {
-	write(fx, a.refusalKey(), nil)
-	if !a.isKnown() {
-		write(fx, shelfRefusedID+a.Request.String(), nil)
+	erase(fx, a.refusalKey())
+	if !a.hasDigest() {
+		erase(fx, shelfRefusedID+a.Request.String())
 	}
 
 	for _, e := range r.open {

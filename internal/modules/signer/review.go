@@ -73,7 +73,7 @@ func (v *review) voidApproval(fx *module.Effects) {
 	}
 }
 
-func (v *review) decided() bool { return v.verdict.Vote == Approve || v.verdict.Vote == Refuse }
+func (v *review) isDecided() bool { return v.verdict.Vote == Approve || v.verdict.Vote == Refuse }
 
 // deadline returns when the review must be advanced even if no input arrives.
 func (v *review) deadline(now protocols.Time) protocols.Time {
@@ -89,7 +89,7 @@ func (r *Reactor) handleRequest(local module.Local, fx *module.Effects, from mod
 	request.Proposer = from
 	request.ID = request.hash(local.Committee().Federation)
 	if known := r.byID[request.ID]; known != nil {
-		repeatAnswer(fx, known)
+		resendReply(fx, known)
 		return
 	}
 
@@ -128,11 +128,11 @@ func (r *Reactor) checkQuota(request *Request) error {
 }
 
 // advanceReview takes the next step towards this member's verdict.
-func (r *Reactor) advanceReview(local *moment, fx *module.Effects, e *entry) {
+func (r *Reactor) advanceReview(local *frozenLocal, fx *module.Effects, e *entry) {
 	v := e.review
 
 	// Even a member that does not sign needs the plan, to recognize the binding and the signatures of the others.
-	if v.plan == nil && !v.decided() {
+	if v.plan == nil && !v.isDecided() {
 		_, hasKey := local.key(e)
 		if hasKey && (e.own != nil || local.areMembers(e)) {
 			r.decode(local, fx, e)
@@ -142,19 +142,19 @@ func (r *Reactor) advanceReview(local *moment, fx *module.Effects, e *entry) {
 	// The operator's refusal comes first, because it holds even against a binding to this payload (G18).
 	byOperator, approvedUntil := r.answerTo(e)
 	v.approvedUntil = approvedUntil
-	if byOperator.Vote == Refuse && v.plan != nil && r.standing(e) != lost {
+	if byOperator.Vote == Refuse && v.plan != nil && r.bindingState(e) != lost {
 		if v.verdict != byOperator {
-			answer(fx, e, byOperator)
+			setVerdict(fx, e, byOperator)
 		}
 		return
 	}
 
 	isBound := r.followBinding(local, fx, e)
-	if isBound || v.decided() || v.ticket != 0 {
+	if isBound || v.isDecided() || v.ticket != 0 {
 		return
 	}
-	if local.hasObstacle(e) {
-		answer(fx, e, Verdict{Later, "waiting until " + local.obstacle(e).Until})
+	if obstacle, isBlocked := local.obstacle(e); isBlocked {
+		setVerdict(fx, e, Verdict{Later, "waiting until " + obstacle.Until})
 		return
 	}
 	if v.plan == nil {
@@ -215,10 +215,10 @@ func (r *Reactor) checkRequest(key *keys.Key, e *entry) error {
 
 // decode computes the plan of a request whose key is known, or refuses the request. A PSBT is decoded by a job, and
 // each proposer has at most one such job.
-func (r *Reactor) decode(local *moment, fx *module.Effects, e *entry) {
+func (r *Reactor) decode(local *frozenLocal, fx *module.Effects, e *entry) {
 	key, _ := local.key(e)
 	if err := r.checkRequest(key, e); err != nil {
-		answer(fx, e, Verdict{Refuse, err.Error()})
+		setVerdict(fx, e, Verdict{Refuse, err.Error()})
 		return
 	}
 
@@ -232,7 +232,7 @@ func (r *Reactor) decode(local *moment, fx *module.Effects, e *entry) {
 	}
 	accept := func(fx *module.Effects, d decoded) {
 		if d.err != nil {
-			answer(fx, e, Verdict{Refuse, d.err.Error()})
+			setVerdict(fx, e, Verdict{Refuse, d.err.Error()})
 			return
 		}
 		e.review.plan = d.plan
@@ -278,12 +278,12 @@ func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) mo
 	} else if verdict.Vote != Approve {
 		verdict.Vote = Refuse
 	}
-	answer(&fx, e, verdict)
+	setVerdict(&fx, e, verdict)
 	return fx
 }
 
-// answer sets this member's verdict, and sends it to the proposer if it has changed.
-func answer(fx *module.Effects, e *entry, verdict Verdict) {
+// setVerdict sets this member's verdict, and sends it to the proposer if it has changed.
+func setVerdict(fx *module.Effects, e *entry, verdict Verdict) {
 	verdict = verdict.printable()
 	if verdict == e.review.verdict {
 		return
@@ -301,8 +301,8 @@ func answer(fx *module.Effects, e *entry, verdict Verdict) {
 	send(fx, message{typ: msgVerdict, id: e.ID, verdict: verdict, isQuiet: isQuiet}, e.Proposer)
 }
 
-// repeatAnswer resends this member's verdict and signatures for a request to its proposer.
-func repeatAnswer(fx *module.Effects, e *entry) {
+// resendReply resends this member's verdict and signatures for a request to its proposer.
+func resendReply(fx *module.Effects, e *entry) {
 	if e.own != nil {
 		return
 	}
@@ -315,7 +315,7 @@ func repeatAnswer(fx *module.Effects, e *entry) {
 }
 
 // isApproved reports whether this member has approved an open request, and may act on that now.
-func (m *moment) isApproved(e *entry) bool {
+func (f *frozenLocal) isApproved(e *entry) bool {
 	deadline := e.Deadline
 	if e.review.approvedUntil != 0 {
 		deadline = min(deadline, e.review.approvedUntil)
@@ -323,20 +323,20 @@ func (m *moment) isApproved(e *entry) bool {
 
 	// The deadline is checked here too, because Advance is not called while this member catches up with the log.
 	// The wall clock counts as well, because the confirmed date stands still while the machine is suspended.
-	if max(m.date, m.confirmedDate) >= deadline {
+	if max(f.date, f.confirmedDate) >= deadline {
 		return false
 	}
-	return e.review.verdict.Vote == Approve && !m.isVoided && !m.hasObstacle(e)
+	return e.review.verdict.Vote == Approve && !f.hasStaleApprovals && !f.hasObstacle(e)
 }
 
 // Signing implements [module.Signer]. It lists the open requests that this member has approved, unless they lack their
 // binding.
 func (r *Reactor) Signing(local module.Local) []module.SigningTask {
-	m := r.freeze(local)
+	f := r.freeze(local)
 	var tasks []module.SigningTask
 	tasks = slices.Grow(tasks, len(r.open))
 	for _, e := range r.open {
-		if e.review.signatures == nil && m.isApproved(e) && r.isSignable(e) {
+		if e.review.signatures == nil && f.isApproved(e) && r.isSignable(e) {
 			tasks = append(tasks, module.SigningTask{
 				ID:          e.ID,
 				Key:         e.PublicKey,

@@ -16,7 +16,7 @@ import (
 // request had ended (G8).
 type State uint8
 
-// The states of a request.
+// A request begins as Open, and changes its state once.
 const (
 	Open       State = iota + 1
 	Signed           // the proposer has the verified signatures
@@ -126,7 +126,7 @@ type MemberVerdict struct {
 func (r *Reactor) Get(local module.Local, id module.Hash) (Status, error) {
 	e, err := r.find(id)
 	if err != nil {
-		e = r.withheld(id)
+		e = r.entryFromAnswer(id)
 		if e != nil {
 			wait := module.Wait{Reason: WaitProposer, Until: "the proposer sends the request again"}
 			return Status{Request: e.Request, State: Open, Wait: wait}, nil
@@ -148,7 +148,7 @@ func (r *Reactor) Get(local module.Local, id module.Hash) (Status, error) {
 
 // IsUndecided reports whether a request is open, and this member has neither approved nor refused it.
 func (r *Reactor) IsUndecided(id module.Hash) bool {
-	return r.byID[id] != nil && !r.byID[id].review.decided()
+	return r.byID[id] != nil && !r.byID[id].review.isDecided()
 }
 
 // Limits of one page of [Reactor.List].
@@ -283,13 +283,13 @@ func (r *Reactor) wait(local module.Local, e *entry) module.Wait {
 		return wait
 	}
 
-	if obstacle := r.freeze(local).obstacle(e); obstacle.Reason != "" {
+	if obstacle, isBlocked := r.freeze(local).obstacle(e); isBlocked {
 		return obstacle
 	}
 
 	v := e.review
 	switch {
-	case v.decided():
+	case v.isDecided():
 		return module.Wait{
 			Reason:  WaitProposer,
 			Until:   "the proposer ends the request",

@@ -42,22 +42,22 @@ func (c *Config) pauseSerial() uint64 {
 }
 
 func (r *Reactor) isPaused(local module.Local) bool {
-	return r.freeze(local).common.Reason == WaitPaused
+	return r.freeze(local).isPaused
 }
 
 // voidApprovals takes back all approvals after an order to pause or to resume (G17). It goes by the order's serial,
 // because a whole pause can pass without a call of Advance.
-func (r *Reactor) voidApprovals(local *moment, fx *module.Effects) {
-	if !local.isVoided {
+func (r *Reactor) voidApprovals(local *frozenLocal, fx *module.Effects) {
+	if !local.hasStaleApprovals {
 		return
 	}
 
 	r.pauseSerial = r.cfg.pauseSerial()
-	local.isVoided = false
+	local.hasStaleApprovals = false
 	for _, e := range r.open {
 		e.review.voidApproval(fx)
-		if local.common.Reason != WaitPaused {
-			e.review.question = 0 // so that a watcher gets the request again
+		if !local.isPaused {
+			e.review.question = 0 // so that NextQuestion returns the request again
 		}
 	}
 }
@@ -79,7 +79,7 @@ func (r *Reactor) stopOutcome(local module.Local, e *entry) StopOutcome {
 
 	v := e.review
 	isOpen := v != nil
-	if isOpen && (v.signatures != nil || r.standing(e) == won) {
+	if isOpen && (v.signatures != nil || r.bindingState(e) == won) {
 		return TooLate
 	}
 	if !isOpen && (e.own.state == Signed || e.own.reason == reasonCancelledLate) {
@@ -94,7 +94,7 @@ func (r *Reactor) stopOutcome(local module.Local, e *entry) StopOutcome {
 	// Until the payload is decoded, this member can compare it neither with the binding nor with other requests.
 	if isOpen {
 		mayHaveWon := isBound && v.plan == nil
-		refusalLacksDigest := v.refusal.Vote != noVote && !e.subject().isKnown() && !v.decided()
+		refusalLacksDigest := v.refusal.Vote != noVote && !e.subject().hasDigest() && !v.isDecided()
 		if mayHaveWon || refusalLacksDigest {
 			return Pending
 		}

@@ -48,24 +48,24 @@ type store struct {
 	pruneAt int64
 }
 
-func digits(number uint64) string { return fmt.Sprintf("%016x", number) }
+func sortableHex(number uint64) string { return fmt.Sprintf("%016x", number) }
 
-func sum(data []byte) []byte {
+func sha256Sum(data []byte) []byte {
 	hash := sha256.Sum256(data)
 	return hash[:]
 }
 
 func idempotencyPrefix(key string) string {
-	return fmt.Sprintf("%s%x", shelfIdempotency, sum([]byte(key)))
+	return fmt.Sprintf("%s%x", shelfIdempotency, sha256Sum([]byte(key)))
 }
 
 // dateKey orders a finished request by the start of its retention, which is the later of the two dates. Without a
 // confirmed date the key begins with 0, and keeps notBefore until prune has one.
 func dateKey(confirmed, notBefore int64, serial string) string {
 	if confirmed == 0 {
-		return shelfDate + digits(0) + "/" + serial + "/" + digits(uint64(notBefore))
+		return shelfDate + sortableHex(0) + "/" + serial + "/" + sortableHex(uint64(notBefore))
 	}
-	return shelfDate + digits(uint64(max(confirmed, notBefore))) + "/" + serial
+	return shelfDate + sortableHex(uint64(max(confirmed, notBefore))) + "/" + serial
 }
 
 // write adds a record that is not deferred, so a crash cannot undo a state that the application or another member has
@@ -73,6 +73,9 @@ func dateKey(confirmed, notBefore int64, serial string) string {
 func write(fx *module.Effects, key string, value []byte) {
 	fx.Persist = append(fx.Persist, protocols.Record{Key: key, Value: value})
 }
+
+// erase deletes a record. Like write, it is not deferred.
+func erase(fx *module.Effects, key string) { write(fx, key, nil) }
 
 // save persists a request that was just opened.
 func (s *store) save(fx *module.Effects, e *entry) {
@@ -92,22 +95,23 @@ func (s *store) index(e *entry) {
 func (s *store) shelve(fx *module.Effects, e *entry, date, notBefore int64) {
 	kept := *e
 	if e.own.state != Signed {
-		kept.Payload.Data = sum(e.Payload.Data)
-		kept.Context = sum(e.Context)
+		kept.Payload.Data = sha256Sum(e.Payload.Data)
+		kept.Context = sha256Sum(e.Context)
 	}
 
-	serial := digits(e.serial)
+	serial := sortableHex(e.serial)
 	keys := []string{shelfRequest + serial, shelfID + e.ID.String()}
 	if key := e.own.idempotencyKey; key != "" {
-		keys = append(keys, idempotencyPrefix(key)+digits(^e.serial)) // The newest attempt sorts first.
+		keys = append(keys, idempotencyPrefix(key)+sortableHex(^e.serial)) // The newest attempt sorts first.
 		if s.byIdempotencyKey[key] == e {
 			delete(s.byIdempotencyKey, key)
 		}
 	}
 
-	write(fx, e.ID.String(), nil)
-	write(fx, keys[0], codec.Write(kept.layoutRecord))
-	for _, key := range keys[1:] {
+	erase(fx, e.ID.String())
+	requestKey, indexKeys := keys[0], keys[1:]
+	write(fx, requestKey, codec.Write(kept.layoutRecord))
+	for _, key := range indexKeys {
 		write(fx, key, []byte(serial))
 	}
 	write(fx, dateKey(date, notBefore, serial), []byte(strings.Join(keys, " ")))
@@ -144,7 +148,9 @@ func (s *store) lookUp(prefix string) (*entry, error) {
 }
 
 // next returns the first finished request that has at least this position, or nil.
-func (s *store) next(position uint64) (*entry, error) { return s.read(shelfRequest, digits(position)) }
+func (s *store) next(position uint64) (*entry, error) {
+	return s.read(shelfRequest, sortableHex(position))
+}
 
 func (s *store) read(prefix, from string) (*entry, error) {
 	record, err := s.shelf.First(prefix, from)
@@ -177,7 +183,7 @@ func (s *store) prune(date int64, fx *module.Effects) {
 		case ended == 0: // There was no confirmed date when the request ended.
 			serial, suffix, _ := strings.Cut(rest, "/")
 			notBefore, _ := strconv.ParseInt(suffix, 16, 64) // dateKey has written this one too
-			write(fx, record.Key, nil)
+			erase(fx, record.Key)
 			write(fx, dateKey(date, notBefore, serial), record.Value)
 			pruneAt = date + Retention
 		case date < ended+Retention:

@@ -20,6 +20,13 @@ import (
 // minSplit is the smallest value of each output when change is split into two outputs.
 const minSplit bitcoin.Sat = 100_000
 
+// The numbers of change outputs that an attempt can have.
+const (
+	noChange    = 0
+	oneChange   = 1
+	splitChange = 2 // see fewUTXOs
+)
+
 // errShort means that the inputs do not pay for the payees and the fee.
 var errShort = errors.New("treasury: the free UTXOs do not cover the payment")
 
@@ -41,7 +48,7 @@ type builder struct {
 
 func (m *Module) newBuilder(n note, inputs []wallet.Input, quote wallet.Quote) (*builder, error) {
 	b := &builder{wallet: m.wallet, quote: quote, note: n, inputs: inputs}
-	for _, s := range n.shares {
+	for _, s := range n.portions {
 		list := m.book.list(s.number)
 		if m.book.get(s.number).isRest(s.span) {
 			b.rest = list.Rest
@@ -50,9 +57,9 @@ func (m *Module) newBuilder(n note, inputs []wallet.Input, quote wallet.Quote) (
 		}
 	}
 
-	count := uint32(1)
+	count := uint32(oneChange)
 	if n.split {
-		count = 2
+		count = splitChange
 	}
 	for i := range count {
 		watch, err := m.changeAddress((n.change + i) % ChangeAddresses)
@@ -93,11 +100,11 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	}
 
 	n := noteOf(p.Newest())
-	n.shares = slices.DeleteFunc(n.shares, m.isCancelled)
+	n.portions = slices.DeleteFunc(n.portions, m.isCancelled)
 
-	// A replacement races the original, even in a spike, if it cancels all rows or an amount above the market's fee for
-	// the original (T8).
-	cancelsAll := !n.isSweep && len(n.shares) == 0
+	// A cancellation works only if it confirms before the original. Paying for that race, even in a fee spike, is
+	// worthwhile if it cancels all rows, or saves more than the original's fee at the market's rate (T8).
+	cancelsAll := !n.isSweep && len(n.portions) == 0
 	races := cancelsAll || m.cancelledAmount(p) > quote.Rate.Fee(p.Attempts[0].Weight())
 	if !races {
 		quote = quote.WithoutRace()
@@ -108,8 +115,8 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 		return wallet.Attempt{}, err
 	}
 	if n.isSweep && m.canWait(p) {
-		cheapFee := consolidationRate.Fee(b.attempt(0).Weight())
-		return b.withChange(min(cheapFee, b.spare()-bitcoin.P2TR.Dust()))
+		cheapFee := consolidationRate.Fee(b.weight(oneChange))
+		return b.withChange(min(cheapFee, b.surplus()-bitcoin.P2TR.Dust()))
 	}
 
 	// A dropped input stays reserved for 100 blocks, so a cancellation keeps its inputs while they are cheap to move.
@@ -120,15 +127,15 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	b.dropInputs(p.Conflict, func(in wallet.Input) bool { return wantsFewestInputs && !m.chain.IsRetired(in.Key) })
 
 	return b.build(func() []chainstate.Output {
-		return largestFirst(append(m.funds().utxos, m.dropped(p)...))
+		return largestFirst(append(m.funds().utxos, m.droppedInputs(p)...))
 	})
 }
 
 // dropInputs removes the inputs that add more to the fee than they hold, smallest first. It also removes the
 // optional inputs that the payees and the fee do not need (T4).
 func (b *builder) dropInputs(conflict wire.OutPoint, isOptional func(wallet.Input) bool) {
-	weight := b.attempt(0).Weight()
-	spare := b.spare()
+	weight := b.weight(oneChange)
+	surplus := b.surplus()
 	byValue := func(x, y wallet.Input) int { return cmp.Compare(x.Value, y.Value) }
 	for _, in := range slices.SortedStableFunc(slices.Values(b.inputs), byValue) {
 		if in.OutPoint == conflict {
@@ -142,20 +149,20 @@ func (b *builder) dropInputs(conflict wire.OutPoint, isOptional func(wallet.Inpu
 			continue
 		}
 		isWorthItsFee := with-without <= in.Value
-		isSpare := isOptional(in) && spare-in.Value >= without+bitcoin.P2TR.Dust()
-		if isWorthItsFee && !isSpare {
+		isUnneeded := isOptional(in) && surplus-in.Value >= without+bitcoin.P2TR.Dust()
+		if isWorthItsFee && !isUnneeded {
 			continue
 		}
 
 		b.inputs = slices.DeleteFunc(b.inputs, func(other wallet.Input) bool { return other.OutPoint == in.OutPoint })
 		weight -= inputWeight
-		spare -= in.Value
+		surplus -= in.Value
 	}
 }
 
-// dropped returns the unspent inputs of a payment's first attempt that its newest attempt lacks, and that are worth
-// their fee.
-func (m *Module) dropped(p wallet.Payment) []chainstate.Output {
+// droppedInputs returns the unspent inputs of a payment's first attempt that its newest attempt lacks, and that are
+// worth their fee.
+func (m *Module) droppedInputs(p wallet.Payment) []chainstate.Output {
 	var utxos []chainstate.Output
 	rate, _ := m.chain.FeeRate()
 	for _, in := range m.wallet.Remaining(p.Attempts[0]) {
@@ -194,14 +201,14 @@ func (b *builder) addInput(utxo chainstate.Output) error {
 	return nil
 }
 
-// spare returns the value of the inputs minus the amounts of the payees.
-func (b *builder) spare() bitcoin.Sat {
+// surplus returns the value of the inputs minus the amounts of the payees.
+func (b *builder) surplus() bitcoin.Sat {
 	amount, _ := measure(b.payees)
-	spare := -amount
+	surplus := -amount
 	for _, input := range b.inputs {
-		spare += input.Value
+		surplus += input.Value
 	}
-	return spare
+	return surplus
 }
 
 // build returns the attempt. moreUTXOs returns the UTXOs that build may add as inputs, largest first. It is called only
@@ -211,15 +218,15 @@ func (b *builder) build(moreUTXOs func() []chainstate.Output) (wallet.Attempt, e
 	case b.rest != nil:
 		b.payees = []bitcoin.Payee{{Script: b.rest}}
 		dust, _ := bitcoin.DustLimit(b.rest) // the list was checked
-		fee, err := b.fee(0, b.spare()-dust)
+		fee, err := b.fee(noChange, b.surplus()-dust)
 		if err != nil {
 			return wallet.Attempt{}, err
 		}
-		b.payees[0].Amount = b.spare() - fee
-		b.note.shares[0].amount = b.payees[0].Amount
+		b.payees[0].Amount = b.surplus() - fee
+		b.note.portions[0].amount = b.payees[0].Amount
 		return b.attempt(), nil
 	case b.note.isSweep:
-		return b.withChange(min(b.spare()/sweepBudgetDivisor, b.spare()-bitcoin.P2TR.Dust()))
+		return b.withChange(min(b.surplus()/sweepBudgetDivisor, b.surplus()-bitcoin.P2TR.Dust()))
 	}
 
 	attempt, err := b.atQuote()
@@ -228,7 +235,7 @@ func (b *builder) build(moreUTXOs func() []chainstate.Output) (wallet.Attempt, e
 	}
 
 	utxos := moreUTXOs()
-	for len(utxos) > 0 && b.attempt(0).Weight()+inputWeight <= wallet.MaxTRUCWeight {
+	for len(utxos) > 0 && b.weight(oneChange)+inputWeight <= wallet.MaxTRUCWeight {
 		i := b.chooseUTXO(utxos)
 		if err := b.addInput(utxos[i]); err != nil {
 			return wallet.Attempt{}, err
@@ -244,35 +251,35 @@ func (b *builder) build(moreUTXOs func() []chainstate.Output) (wallet.Attempt, e
 // chooseUTXO returns the index of the smallest UTXO that covers the payees and twice the fee, or else of the largest
 // UTXO. An added UTXO stays reserved until the payment ends, even if an earlier attempt confirms.
 func (b *builder) chooseUTXO(largestFirst []chainstate.Output) int {
-	fee, _ := b.fee(1, bitcoin.MaxMoney) // atQuote has just computed this fee without an error
-	needed := 2*fee + bitcoin.P2TR.Dust() - b.spare()
+	fee, _ := b.fee(oneChange, bitcoin.MaxMoney) // atQuote has just computed this fee without an error
+	needed := 2*fee + bitcoin.P2TR.Dust() - b.surplus()
 	firstTooSmall := sort.Search(len(largestFirst), func(i int) bool { return largestFirst[i].Value < needed })
 	return max(0, firstTooSmall-1)
 }
 
 // atQuote returns the attempt with the full fee of the quote, or errShort if the inputs cannot pay that fee.
 func (b *builder) atQuote() (wallet.Attempt, error) {
-	if len(b.change) == 2 && b.attempt(0, 0).Weight() <= wallet.MaxTRUCWeight {
-		if fee, err := b.fee(2, bitcoin.MaxMoney); err == nil && b.spare()-fee >= 2*minSplit {
-			left := b.spare() - fee
+	if len(b.change) == splitChange && b.weight(splitChange) <= wallet.MaxTRUCWeight {
+		if fee, err := b.fee(splitChange, bitcoin.MaxMoney); err == nil && b.surplus()-fee >= 2*minSplit {
+			left := b.surplus() - fee
 			return b.attempt(left/2, left-left/2), nil
 		}
 	}
 
-	fee, err := b.fee(1, bitcoin.MaxMoney)
+	fee, err := b.fee(oneChange, bitcoin.MaxMoney)
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
-	if left := b.spare() - fee; left >= bitcoin.P2TR.Dust() {
+	if left := b.surplus() - fee; left >= bitcoin.P2TR.Dust() {
 		return b.attempt(left), nil
 	}
 
 	// The change would be dust, so it goes to the fee.
-	fee, err = b.fee(0, bitcoin.MaxMoney)
+	fee, err = b.fee(noChange, bitcoin.MaxMoney)
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
-	if len(b.payees) == 0 || b.spare() < fee {
+	if len(b.payees) == 0 || b.surplus() < fee {
 		return wallet.Attempt{}, errShort
 	}
 	return b.attempt(), nil
@@ -280,18 +287,18 @@ func (b *builder) atQuote() (wallet.Attempt, error) {
 
 // atBudget returns the attempt with the highest fee that its inputs can pay, if that fee can confirm (W13).
 func (b *builder) atBudget() (wallet.Attempt, error) {
-	spare := b.spare()
-	if spare < 0 {
-		return wallet.Attempt{}, fmt.Errorf("%w: %v are missing", errShort, -spare)
+	surplus := b.surplus()
+	if surplus < 0 {
+		return wallet.Attempt{}, fmt.Errorf("%w: %v are missing", errShort, -surplus)
 	}
 	if len(b.payees) == 0 {
-		return b.withChange(spare - bitcoin.P2TR.Dust())
+		return b.withChange(surplus - bitcoin.P2TR.Dust())
 	}
 
-	if fee, err := b.fee(1, b.spare()); err == nil && b.spare()-fee >= bitcoin.P2TR.Dust() {
-		return b.attempt(b.spare() - fee), nil
+	if fee, err := b.fee(oneChange, b.surplus()); err == nil && b.surplus()-fee >= bitcoin.P2TR.Dust() {
+		return b.attempt(b.surplus() - fee), nil
 	}
-	if _, err := b.fee(0, b.spare()); err != nil {
+	if _, err := b.fee(noChange, b.surplus()); err != nil {
 		return wallet.Attempt{}, err
 	}
 	return b.attempt(), nil
@@ -299,16 +306,21 @@ func (b *builder) atBudget() (wallet.Attempt, error) {
 
 // withChange returns the attempt with one change output and a fee of at most budget.
 func (b *builder) withChange(budget bitcoin.Sat) (wallet.Attempt, error) {
-	fee, err := b.fee(1, budget)
+	fee, err := b.fee(oneChange, budget)
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
-	return b.attempt(b.spare() - fee), nil
+	return b.attempt(b.surplus() - fee), nil
 }
 
 // fee returns the fee of the attempt with a number of change outputs.
 func (b *builder) fee(changeOutputs int, budget bitcoin.Sat) (bitcoin.Sat, error) {
-	return b.quote.Fee(b.attempt(make([]bitcoin.Sat, changeOutputs)...).Weight(), budget)
+	return b.quote.Fee(b.weight(changeOutputs), budget)
+}
+
+// weight returns the weight of the attempt with a number of change outputs.
+func (b *builder) weight(changeOutputs int) bitcoin.Weight {
+	return b.attempt(make([]bitcoin.Sat, changeOutputs)...).Weight()
 }
 
 // attempt returns the attempt with these amounts of change. Its outputs are sorted as in BIP 69, so that their order
@@ -330,6 +342,6 @@ func (b *builder) attempt(change ...bitcoin.Sat) wallet.Attempt {
 	attempt := b.wallet.NewAttempt(b.inputs, outputs)
 	attempt.Change = watches
 	attempt.Note = codec.Write(b.note.layout)
-	attempt.Cancels = len(b.note.shares) == 0 && !b.note.isSweep
+	attempt.Cancels = len(b.note.portions) == 0 && !b.note.isSweep
 	return attempt
 }

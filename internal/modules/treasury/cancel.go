@@ -33,12 +33,12 @@ func (m *Module) prepareCancel(id string) (effect, error) {
 	}, nil
 }
 
-func (m *Module) isCancelled(s share) bool { return m.book.get(s.number).cancelApproved }
+func (m *Module) isCancelled(s portion) bool { return m.book.get(s.number).cancelApproved }
 
 // cancelledAmount returns what the first attempt of p pays for cancelled payouts.
 func (m *Module) cancelledAmount(p wallet.Payment) bitcoin.Sat {
 	var sum bitcoin.Sat
-	for _, s := range noteOf(p.Attempts[0]).shares {
+	for _, s := range noteOf(p.Attempts[0]).portions {
 		if m.isCancelled(s) {
 			sum += s.amount
 		}
@@ -48,7 +48,7 @@ func (m *Module) cancelledAmount(p wallet.Payment) bitcoin.Sat {
 
 // paysCancelled reports whether the newest attempt of p pays rows of a cancelled payout.
 func (m *Module) paysCancelled(p wallet.Payment) bool {
-	return slices.ContainsFunc(noteOf(p.Newest()).shares, m.isCancelled)
+	return slices.ContainsFunc(noteOf(p.Newest()).portions, m.isCancelled)
 }
 
 // replaceCancelled replaces each unconfirmed transaction that pays a cancelled payout by an attempt without that
@@ -66,7 +66,7 @@ func (m *Module) replaceCancelled(env module.Env) {
 		if err := m.wallet.AddAttempt(env, Name, p.ID, next); err != nil {
 			continue
 		}
-		m.touch(p)
+		m.markChanged(p)
 	}
 }
 
@@ -121,7 +121,7 @@ func (o owner) Purpose(p wallet.Payment) string {
 	return fmt.Sprintf("sweep of %d UTXOs", len(p.Attempts[0].Inputs))
 }
 
-// Cancelled leaves later sweeps to the operators (T11).
+// Cancelled makes later sweeps need the operators' approval, so that the cancelled sweep is not simply repeated (T11).
 func (o owner) Cancelled(wallet.Payment) { o.m.sweep.hasObjection = true }
 
 // Cancel returns an attempt that moves only the conflict input of a sweep, and as many of its other inputs as the fee

@@ -22,14 +22,14 @@ const (
 )
 
 // chooseSweep returns the UTXOs of the most urgent sweep that is worth its fee, or nil.
-func (m *Module) chooseSweep(s *pass) []chainstate.Output {
+func (m *Module) chooseSweep(ps *pass) []chainstate.Output {
 	rate, _ := m.chain.FeeRate()
 	var candidates [][]chainstate.Output
 
 	// In a spike, a payout may need UTXOs that are not worth their fee at present, and that a sweep would leave out.
 	// So a sweep for a payout is considered only if the spendable UTXOs alone are too many for one transaction.
-	if s.wantsSweep && s.funds.count > MaxInputs {
-		candidates = append(candidates, s.funds.largestFirst())
+	if ps.wantsSweep && ps.funds.count > MaxInputs {
+		candidates = append(candidates, ps.funds.largestFirst())
 	}
 	candidates = append(candidates, m.atOlderKeys()...)
 

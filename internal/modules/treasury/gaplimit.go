@@ -6,6 +6,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// An external wallet can derive the treasury's addresses without reserving them. The state watches only a limited range
+// beyond the reserved addresses, the gap limit, and misses payments beyond it. So the module tracks the highest address
+// that was paid, and warns the operators once half of that range is used.
+
 // WaitGapLimit means that a wallet gives out addresses by itself, and may soon leave the watched range (T10).
 const WaitGapLimit = "gap_limit_low"
 
@@ -19,24 +23,24 @@ type paidAddress struct {
 	index uint32
 }
 
-// noteFarthest updates state.farthest for a new output. It ignores older keys, whose ranges cannot grow.
-func (m *Module) noteFarthest(o chainstate.Output) {
+// noteHighestPaid updates state.highestPaid for a new output. It ignores older keys, whose ranges cannot grow.
+func (m *Module) noteHighestPaid(o chainstate.Output) {
 	isLargeDeposit := o.Owner == Name && o.Path.Branch == bitcoin.Receive && o.Value >= largePayment
 	if !isLargeDeposit || o.Key != m.conditions().key {
 		return
 	}
-	if o.Key != m.farthest.key || o.Path.Index > m.farthest.index {
-		m.farthest = paidAddress{o.Key, o.Path.Index}
+	if o.Key != m.highestPaid.key || o.Path.Index > m.highestPaid.index {
+		m.highestPaid = paidAddress{o.Key, o.Path.Index}
 	}
 }
 
-// gapLimitWaits returns a wait while state.farthest is in the upper half of the unreserved range, or beyond it.
+// gapLimitWaits returns a wait while state.highestPaid is in the upper half of the unreserved range, or beyond it.
 func (m *Module) gapLimitWaits() []module.Wait {
 	key := m.conditions().key
-	index := m.farthest.index
+	index := m.highestPaid.index
 	reserved := uint32(len(m.byKey[key]))
 	watched := m.chain.Watched(bitcoin.Receive)
-	if m.farthest.key != key || watched == 0 || index < (reserved+watched+1)/2 {
+	if m.highestPaid.key != key || watched == 0 || index < (reserved+watched+1)/2 {
 		return nil
 	}
 

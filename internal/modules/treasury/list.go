@@ -13,26 +13,26 @@ import (
 const minScriptSize = 5
 
 // prepareList checks a payout list (T1).
-func (m *Module) prepareList(motion module.Motion, r *decodedProposal) (effect, error) {
-	if err := m.checkPayoutID(r); err != nil {
+func (m *Module) prepareList(motion module.Motion, proposal *decodedProposal) (effect, error) {
+	if err := m.checkPayoutID(proposal); err != nil {
 		return nil, err
 	}
-	if network := m.chain.Network(); r.List.Network != network {
-		return nil, fmt.Errorf("%w: the list is for %v, not for %v", bitcoin.ErrNetwork, r.List.Network, network)
+	if network := m.chain.Network(); proposal.List.Network != network {
+		return nil, fmt.Errorf("%w: the list is for %v, not for %v", bitcoin.ErrNetwork, proposal.List.Network, network)
 	}
-	if err := m.checkPayees(r.List); err != nil {
+	if err := m.checkPayees(proposal.List); err != nil {
 		return nil, err
 	}
 
 	return func(module.Env) error {
-		m.enqueue(motion, r)
+		m.enqueue(motion, proposal)
 		return nil
 	}, nil
 }
 
 // checkPayoutID returns an error unless the payout ID of a list is free.
-func (m *Module) checkPayoutID(r *decodedProposal) error {
-	earlier := m.book.find(r.PayoutID)
+func (m *Module) checkPayoutID(proposal *decodedProposal) error {
+	earlier := m.book.find(proposal.PayoutID)
 	if earlier == nil {
 		return nil
 	}
@@ -41,14 +41,15 @@ func (m *Module) checkPayoutID(r *decodedProposal) error {
 	switch {
 	case state == Cancelled:
 		return fmt.Errorf("%w: %q was cancelled and has paid nobody, so the list needs a new ID",
-			ErrPayoutIDUsed, r.PayoutID)
+			ErrPayoutIDUsed, proposal.PayoutID)
 	case earlier.cancelApproved:
 		return fmt.Errorf("%w: the operators have cancelled %q, but it has paid or may still pay its payees",
-			ErrPayoutIDUsed, r.PayoutID)
-	case earlier.hash != r.hash:
-		return fmt.Errorf("%w: %q names a different payout, whose state is %v", ErrPayoutIDUsed, r.PayoutID, state)
+			ErrPayoutIDUsed, proposal.PayoutID)
+	case earlier.hash != proposal.hash:
+		return fmt.Errorf("%w: %q names a different payout, whose state is %v",
+			ErrPayoutIDUsed, proposal.PayoutID, state)
 	}
-	return module.Decided(fmt.Errorf("%w: the state of %q is %v", ErrDuplicate, r.PayoutID, state))
+	return module.Decided(fmt.Errorf("%w: the state of %q is %v", ErrDuplicate, proposal.PayoutID, state))
 }
 
 func (m *Module) checkPayees(list bitcoin.PayoutList) error {
@@ -80,22 +81,22 @@ func (m *Module) checkPayee(script []byte, retired map[string]bool) error {
 	return fmt.Errorf("%w: %s %s", ErrPayee, address, problem)
 }
 
-func (m *Module) enqueue(motion module.Motion, r *decodedProposal) {
+func (m *Module) enqueue(motion module.Motion, proposal *decodedProposal) {
 	p := &payout{
 		number:    m.book.nextNumber(),
-		id:        r.PayoutID,
-		hash:      r.hash,
+		id:        proposal.PayoutID,
+		hash:      proposal.hash,
 		proposal:  motion.ID,
 		author:    motion.Author,
-		amount:    r.List.Total(),
-		hasRest:   r.List.Rest != nil,
-		fixedRows: len(r.List.Payees),
+		amount:    proposal.List.Total(),
+		hasRest:   proposal.List.Rest != nil,
+		fixedRows: len(proposal.List.Payees),
 		approvers: motion.Voters,
 	}
 	spans := []span{{0, p.fixedRows}, {p.fixedRows, p.rows()}}
-	p.setQueued(r.List, slices.DeleteFunc(spans, func(s span) bool { return s.from == s.to }))
+	p.setQueued(proposal.List, slices.DeleteFunc(spans, func(s span) bool { return s.from == s.to }))
 
-	m.book.lists.Set(numberKey(p.number), r.List)
+	m.book.lists.Set(numberKey(p.number), proposal.List)
 	m.put(p)
 	m.entry.added = append(m.entry.added, p.number)
 }

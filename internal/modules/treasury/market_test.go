@@ -72,7 +72,7 @@ func TestPayoutsInRecordedMarkets(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := calmAt(t, c.fees[0].Estimate, options{}, repeat(btc, 10)...)
 			var lists []bitcoin.PayoutList
-			for block := 0; block <= lastStart || len(w.node().wallet.Unconfirmed("")) > 0; block++ {
+			for block := 0; block <= lastStart || len(w.node().wallet.AllUnconfirmed()) > 0; block++ {
 				if block == len(c.fees) {
 					t.Fatalf("payouts are unconfirmed after %d blocks; waits: %v", block, w.Members[0].Waits())
 				}

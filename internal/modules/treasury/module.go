@@ -54,11 +54,11 @@ type state struct {
 	// quota changes only by a Watch proposal.
 	quota Quota
 
-	// allowances counts the addresses that each member has reserved at the current key, sorted by member.
-	allowances []allowance
+	// quotaUses counts the addresses that each member has reserved at the current key, sorted by member.
+	quotaUses []quotaUse
 
-	// farthest is the highest receiving address with a large payment. It counts only while its key is current.
-	farthest paidAddress
+	// highestPaid is the highest receiving address with a large payment. It counts only while its key is current.
+	highestPaid paidAddress
 
 	// nextChange is the index of the next payment's first change address.
 	nextChange uint32
@@ -121,20 +121,20 @@ type decodedProposal struct {
 	body []byte
 	hash bitcoin.ListHash
 
-	// passedOn is the relevant state at the time when the proposal last passed Check, or nil.
-	passedOn *basis
+	// checkedAgainst is the relevant state at the time when the proposal last passed Check, or nil.
+	checkedAgainst *checkedState
 }
 
 func decodeProposal(body []byte) (*decodedProposal, error) {
-	proposal, err := ParseProposal(body)
+	parsed, err := ParseProposal(body)
 	if err != nil {
 		return nil, err
 	}
-	r := &decodedProposal{Proposal: proposal, body: body}
-	if r.Action == PayList {
-		r.hash = r.List.Hash()
+	proposal := &decodedProposal{Proposal: parsed, body: body}
+	if proposal.Action == PayList {
+		proposal.hash = proposal.List.Hash()
 	}
-	return r, nil
+	return proposal, nil
 }
 
 // decode returns the content of a proposal. It caches open proposals, because decoding a list costs a curve operation
@@ -143,37 +143,37 @@ func (m *Module) decode(p module.Motion) (*decodedProposal, error) {
 	if p.Kind != module.Proposal {
 		return nil, ErrMalformed
 	}
-	if r := m.decoded[p.ID]; r != nil && bytes.Equal(r.body, p.Body) {
-		return r, nil
+	if proposal := m.decoded[p.ID]; proposal != nil && bytes.Equal(proposal.body, p.Body) {
+		return proposal, nil
 	}
 
-	r, err := decodeProposal(p.Body)
+	proposal, err := decodeProposal(p.Body)
 	if err == nil && p.ID != 0 {
-		m.decoded[p.ID] = r
+		m.decoded[p.ID] = proposal
 	}
-	return r, err
+	return proposal, err
 }
 
 // An effect carries out a proposal that has passed all checks. If it returns an error, the state is unchanged.
 type effect func(env module.Env) error
 
 // prepare checks a proposal against the state, and returns its effect.
-func (m *Module) prepare(p module.Motion, r *decodedProposal) (effect, error) {
-	switch r.Action {
+func (m *Module) prepare(p module.Motion, proposal *decodedProposal) (effect, error) {
+	switch proposal.Action {
 	case PayList:
-		return m.prepareList(p, r)
+		return m.prepareList(p, proposal)
 	case Cancel:
-		return m.prepareCancel(r.PayoutID)
+		return m.prepareCancel(proposal.PayoutID)
 	case Watch:
-		return m.prepareWatch(r.Quota)
+		return m.prepareWatch(proposal.Quota)
 	case Sweep:
-		return m.prepareSweep(p, r.UTXOs)
+		return m.prepareSweep(p, proposal.UTXOs)
 	}
 	return nil, ErrMalformed
 }
 
-// A basis is all of the state that the check of a list depends on.
-type basis struct {
+// A checkedState is all of the state that the check of a list depends on.
+type checkedState struct {
 	// key is the current key, whose change addresses a list must not pay.
 	key [33]byte
 
@@ -188,32 +188,32 @@ type basis struct {
 // megabytes of proposals open. So Check examines an open list again only when the state that it depends on has changed.
 // Decide always repeats the full check.
 func (m *Module) Check(_ module.View, p module.Motion) error {
-	r, err := m.decode(p)
+	proposal, err := m.decode(p)
 	if err != nil {
 		return err
 	}
 
-	now := basis{key: m.conditions().key, retired: len(m.retiredKeys()), earlier: m.book.find(r.PayoutID)}
-	if r.passedOn != nil && *r.passedOn == now {
+	now := checkedState{key: m.conditions().key, retired: len(m.retiredKeys()), earlier: m.book.find(proposal.PayoutID)}
+	if proposal.checkedAgainst != nil && *proposal.checkedAgainst == now {
 		return nil
 	}
 
-	if _, err := m.prepare(p, r); err != nil {
+	if _, err := m.prepare(p, proposal); err != nil {
 		return err
 	}
-	if r.Action == PayList {
-		r.passedOn = &now
+	if proposal.Action == PayList {
+		proposal.checkedAgainst = &now
 	}
 	return nil
 }
 
 // Decide implements [module.Module].
 func (m *Module) Decide(env module.Env, p module.Motion) error {
-	r, err := m.decode(p)
+	proposal, err := m.decode(p)
 	if err != nil {
 		return err
 	}
-	apply, err := m.prepare(p, r)
+	apply, err := m.prepare(p, proposal)
 	if err != nil {
 		return err
 	}
@@ -226,16 +226,16 @@ func (m *Module) EndEntry(env module.Env) {
 	maps.DeleteFunc(m.decoded, func(id module.ProposalID, _ *decodedProposal) bool { return !env.IsOpen(id) })
 	m.noteRefusedSweep(env)
 	if m.plannedFor.key != m.conditions().key {
-		m.allowances = nil
+		m.quotaUses = nil
 	}
 
 	if m.entry.replan || m.plannedFor != m.conditions() {
 		m.replaceCancelled(env)
 		m.blocker = 0
-		served := m.serve(env, m.book.queue())
+		served := m.payQueued(env, m.book.queue())
 		m.updateSweep(env, served)
 	} else if len(m.entry.added) > 0 && m.blocker == 0 {
-		served := m.serve(env, m.entry.added)
+		served := m.payQueued(env, m.entry.added)
 		m.updateSweep(env, served)
 	}
 	m.plannedFor = m.conditions()

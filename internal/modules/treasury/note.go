@@ -13,8 +13,8 @@ import (
 // A note records which payout rows an attempt pays. The wallet stores it with the attempt, so whichever attempt
 // confirms determines which rows are paid.
 type note struct {
-	// shares lists the rows that the attempt pays. It is empty if the attempt only pays back to the treasury.
-	shares []share
+	// portions lists the rows that the attempt pays. It is empty if the attempt only pays back to the treasury.
+	portions []portion
 
 	// isSweep marks the attempts of a sweep.
 	isSweep bool
@@ -30,8 +30,8 @@ type note struct {
 	approvers []module.MemberID
 }
 
-// A share is the rows of one payout that an attempt pays.
-type share struct {
+// A portion is the rows of one payout that an attempt pays.
+type portion struct {
 	number uint64
 	span
 
@@ -39,17 +39,17 @@ type share struct {
 	amount bitcoin.Sat
 }
 
-// shareSize is the size in bytes of an encoded share.
-const shareSize = 8 + 2 + 2 + 8
+// portionSize is the size in bytes of an encoded portion.
+const portionSize = 8 + 2 + 2 + 8
 
-func (s *share) layout(c *codec.Codec) {
+func (s *portion) layout(c *codec.Codec) {
 	codec.Int(c, 8, &s.number)
 	s.span.layout(c)
 	codec.Int(c, 8, &s.amount)
 }
 
 func (n *note) layout(c *codec.Codec) {
-	codec.List(c, 2, &n.shares, func(s *share) { s.layout(c) })
+	codec.List(c, 2, &n.portions, func(s *portion) { s.layout(c) })
 	c.Bool(&n.isSweep)
 	codec.Int(c, 4, &n.change)
 	c.Bool(&n.split)
@@ -68,27 +68,27 @@ func noteOf(a wallet.Attempt) note {
 	return n
 }
 
-// findShare returns the share of a that pays the given part of payout number. It decodes only that share, because it is
-// called for each of the hundreds of payouts that one transaction can pay.
-func findShare(a wallet.Attempt, number uint64, part Part) (share, bool) {
-	// A note begins with the number of shares in two bytes, and each share begins with the number of its payout.
+// findPortion returns the portion of a that pays the given part of payout number. It decodes only that portion, because
+// it is called for each of the hundreds of payouts that one transaction can pay.
+func findPortion(a wallet.Attempt, number uint64, part Part) (portion, bool) {
+	// A note begins with the number of portions in two bytes, and each portion begins with the number of its payout.
 	count := int(binary.BigEndian.Uint16(a.Note))
-	shares := a.Note[2:][:count*shareSize]
+	portions := a.Note[2:][:count*portionSize]
 
-	var s share
-	for raw := range slices.Chunk(shares, shareSize) {
+	var s portion
+	for raw := range slices.Chunk(portions, portionSize) {
 		if binary.BigEndian.Uint64(raw) == number && codec.Read(raw, s.layout) && s.from == part.From {
 			return s, true
 		}
 	}
-	return share{}, false
+	return portion{}, false
 }
 
 // payoutsOf returns the numbers of the payouts that any attempt of a payment pays, in ascending order.
 func payoutsOf(p wallet.Payment) []uint64 {
 	var numbers []uint64
 	for _, a := range p.Attempts {
-		for _, s := range noteOf(a).shares {
+		for _, s := range noteOf(a).portions {
 			numbers = append(numbers, s.number)
 		}
 	}

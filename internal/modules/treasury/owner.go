@@ -26,12 +26,12 @@ func (o owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, er
 	return o.m.nextAttempt(p, quote)
 }
 
-func (o owner) Attempted(_ module.Env, p wallet.Payment)   { o.m.touch(p) }
-func (o owner) Confirmed(_ module.Env, p wallet.Payment)   { o.m.touch(p) }
-func (o owner) Unconfirmed(_ module.Env, p wallet.Payment) { o.m.touch(p) }
+func (o owner) Attempted(_ module.Env, p wallet.Payment)   { o.m.markChanged(p) }
+func (o owner) Confirmed(_ module.Env, p wallet.Payment)   { o.m.markChanged(p) }
+func (o owner) Unconfirmed(_ module.Env, p wallet.Payment) { o.m.markChanged(p) }
 
-// touch marks the payouts of p so that PayoutChanged is emitted for them at the end of the entry.
-func (m *Module) touch(p wallet.Payment) {
+// markChanged marks the payouts of p so that PayoutChanged is emitted for them at the end of the entry.
+func (m *Module) markChanged(p wallet.Payment) {
 	for _, number := range payoutsOf(p) {
 		m.entry.changed[number] = true
 	}
@@ -45,12 +45,12 @@ func (o owner) Ended(_ module.Env, payment wallet.Payment) {
 		parts := p.parts[:0]
 		queued := p.queued
 		for _, part := range slices.Clone(p.parts) {
-			share, isPaid := settledShare(payment, number, part)
+			portion, isPaid := settledPortion(payment, number, part)
 			switch {
 			case part.Payment != payment.ID: // The part belongs to another payment, and stays as it is.
 			case isPaid:
 				part.State = Paid
-				part.Amount = share.amount
+				part.Amount = portion.amount
 				part.TxID = payment.Mined().TxID
 				part.Height = payment.Height
 			case p.cancelApproved:
@@ -71,13 +71,13 @@ func (o owner) Ended(_ module.Env, payment wallet.Payment) {
 	}
 }
 
-// settledShare returns the share of the confirmed attempt that paid part. It returns false unless the payment has
+// settledPortion returns the portion of the confirmed attempt that paid part. It returns false unless the payment has
 // settled with an attempt that pays part.
-func settledShare(payment wallet.Payment, number uint64, part Part) (share, bool) {
+func settledPortion(payment wallet.Payment, number uint64, part Part) (portion, bool) {
 	if payment.State != wallet.Settled {
-		return share{}, false
+		return portion{}, false
 	}
-	return findShare(payment.Mined(), number, part)
+	return findPortion(payment.Mined(), number, part)
 }
 
 // Describe gives the ledger one memo for each part, and one for each payout that the transaction cancels.
@@ -91,7 +91,7 @@ func (o owner) Describe(payment wallet.Payment) []wallet.Memo {
 	}
 
 	var memos []wallet.Memo
-	for _, s := range n.shares {
+	for _, s := range n.portions {
 		p := o.m.book.get(s.number)
 		memos = append(memos, wallet.Memo{
 			Kind:      KindPayout,
@@ -103,7 +103,7 @@ func (o owner) Describe(payment wallet.Payment) []wallet.Memo {
 	}
 
 	for _, number := range payoutsOf(payment) {
-		if !slices.ContainsFunc(n.shares, func(s share) bool { return s.number == number }) {
+		if !slices.ContainsFunc(n.portions, func(s portion) bool { return s.number == number }) {
 			memos = append(memos, wallet.Memo{Kind: wallet.KindCancellation, Reference: o.m.book.get(number).id})
 		}
 	}

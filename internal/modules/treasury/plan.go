@@ -90,15 +90,17 @@ const (
 	utxosBusy           // pending change must confirm first, and later payouts wait too
 )
 
-// isWorth reports whether fee is at most half of amount (T2).
-func isWorth(amount, fee bitcoin.Sat) bool { return fee <= amount/2 }
+// isWorthFee reports whether fee is at most half of amount (T2).
+func isWorthFee(amount, fee bitcoin.Sat) bool { return fee <= amount/2 }
 
-// aloneWeight returns the weight of a transaction that has the given outputs, one input and one change output.
-func aloneWeight(outputs bitcoin.Weight) bitcoin.Weight { return txWeight(1, outputs+changeWeight) }
+// standaloneWeight returns the weight of a transaction that has the given outputs, one input and one change output.
+func standaloneWeight(outputs bitcoin.Weight) bitcoin.Weight {
+	return txWeight(1, outputs+changeWeight)
+}
 
 // isDue reports whether p is paid even if no other payout shares its transaction and its fee.
 func (f *funds) isDue(p *payout) bool {
-	return p.begun || p.hasRest || isWorth(p.queuedAmount, f.rate.Fee(aloneWeight(p.queuedWeight)))
+	return p.begun || p.hasRest || isWorthFee(p.queuedAmount, f.rate.Fee(standaloneWeight(p.queuedWeight)))
 }
 
 // missing returns the amount by which all UTXOs and the pending change fall short of paying for outputs. It is at most
@@ -111,11 +113,11 @@ func (f *funds) missing(amount bitcoin.Sat, outputs bitcoin.Weight) bitcoin.Sat 
 	return amount + f.rate.Fee(weight) - f.value - f.pending.value
 }
 
-// toBegin returns the amount and the output weight that the funds must cover before p may begin (T2). A row for the
-// remaining balance counts as the dust limit plus a transaction of its own.
-func toBegin(p *payout) (bitcoin.Sat, bitcoin.Weight) {
+// neededToBegin returns the amount and the output weight that the funds must cover before p may begin (T2). A row for
+// the remaining balance counts as the dust limit plus a transaction of its own.
+func neededToBegin(p *payout) (bitcoin.Sat, bitcoin.Weight) {
 	if p.hasRest {
-		return p.queuedAmount + bitcoin.P2PKH.Dust(), p.queuedWeight + aloneWeight(changeWeight)
+		return p.queuedAmount + bitcoin.P2PKH.Dust(), p.queuedWeight + standaloneWeight(changeWeight)
 	}
 	return p.queuedAmount, p.queuedWeight
 }
@@ -127,8 +129,8 @@ func (f *funds) admit(p *payout, before selection) obstacle {
 		return noObstacle
 	}
 
-	amount, weight := toBegin(p)
-	if !p.hasRest && !isWorth(amount, f.rate.Fee(weight)) {
+	amount, weight := neededToBegin(p)
+	if !p.hasRest && !isWorthFee(amount, f.rate.Fee(weight)) {
 		return tooSmall
 	}
 	if f.missing(before.amount+amount, before.weight+weight) > 0 {
@@ -137,9 +139,9 @@ func (f *funds) admit(p *payout, before selection) obstacle {
 	return noObstacle
 }
 
-// cut returns how many of payees fit into a transaction that pays no other payout, and the UTXOs that this transaction
-// spends (T3).
-func (f *funds) cut(payees []bitcoin.Payee) (int, []chainstate.Output, obstacle) {
+// fitPayees returns how many of payees fit into a transaction that pays no other payout, and the UTXOs that this
+// transaction spends (T3).
+func (f *funds) fitPayees(payees []bitcoin.Payee) (int, []chainstate.Output, obstacle) {
 	utxos := f.utxos
 	s, count, stop := selection{}.add(payees, utxos, f.rate)
 	if count == 0 && stop == sizeLimit {
@@ -187,7 +189,7 @@ func (f *funds) admitRest() obstacle {
 		return needsSweep
 	case f.pending.payments > 0:
 		return utxosBusy
-	case !isWorth(value(f.restInputs()), sweepFee(f.restInputs(), f.rate)):
+	case !isWorthFee(value(f.restInputs()), sweepFee(f.restInputs(), f.rate)):
 		return tooSmall
 	}
 	return noObstacle

@@ -15,7 +15,7 @@ const MaxContext = 16 << 10
 // An Action is the kind of a proposal to this module.
 type Action uint8
 
-// The actions.
+// Members may propose every action except Sweep.
 const (
 	PayList Action = iota + 1 // queue a payout list (T1)
 	Cancel                    // cancel a payout as far as possible (T8)
@@ -43,57 +43,57 @@ type Proposal struct {
 	UTXOs []wire.OutPoint
 }
 
-func (r *Proposal) layout(c *codec.Codec) {
-	codec.Int(c, 1, &r.Action)
-	switch r.Action {
+func (p *Proposal) layout(c *codec.Codec) {
+	codec.Int(c, 1, &p.Action)
+	switch p.Action {
 	case PayList:
-		codec.Bytes(c, 2, &r.Context)
-		r.layoutList(c)
+		codec.Bytes(c, 2, &p.Context)
+		p.layoutList(c)
 	case Cancel:
-		codec.Bytes(c, 1, &r.PayoutID)
+		codec.Bytes(c, 1, &p.PayoutID)
 	case Watch:
-		r.Quota.layout(c)
+		p.Quota.layout(c)
 	case Sweep:
-		codec.List(c, 1, &r.UTXOs, func(utxo *wire.OutPoint) { bitcoin.LayoutOutPoint(c, utxo) })
+		codec.List(c, 1, &p.UTXOs, func(utxo *wire.OutPoint) { bitcoin.LayoutOutPoint(c, utxo) })
 	default:
 		c.Check(false)
 	}
 }
 
-func (r *Proposal) layoutList(c *codec.Codec) {
+func (p *Proposal) layoutList(c *codec.Codec) {
 	var raw []byte
 	if !c.Reading() {
-		raw = r.List.Encode()
+		raw = p.List.Encode()
 	}
 	c.Rest(&raw)
 	if c.Reading() {
 		list, err := bitcoin.DecodePayoutList(raw)
 		c.Check(err == nil)
-		r.List = list
-		r.PayoutID = list.PayoutID
+		p.List = list
+		p.PayoutID = list.PayoutID
 	}
 }
 
 // check validates the fields of a proposal without consulting the state.
-func (r *Proposal) check() error {
+func (p *Proposal) check() error {
 	switch {
-	case r.Action == Watch:
-		return r.Quota.check()
-	case r.Action == Sweep:
+	case p.Action == Watch:
+		return p.Quota.check()
+	case p.Action == Sweep:
 		return nil
-	case len(r.Context) > MaxContext:
+	case len(p.Context) > MaxContext:
 		return fmt.Errorf("%w: the context has more than %d bytes", ErrMalformed, MaxContext)
-	case r.PayoutID == "":
+	case p.PayoutID == "":
 		return fmt.Errorf("%w: the payout ID is empty", ErrMalformed)
 	}
-	return bitcoin.CheckPayoutID(r.PayoutID)
+	return bitcoin.CheckPayoutID(p.PayoutID)
 }
 
-func (r *Proposal) encode() ([]byte, error) {
-	if err := r.check(); err != nil {
+func (p *Proposal) encode() ([]byte, error) {
+	if err := p.check(); err != nil {
 		return nil, err
 	}
-	return codec.Write(r.layout), nil
+	return codec.Write(p.layout), nil
 }
 
 // PayoutID returns the ID under which [PayoutProposal] queues list. That is list.PayoutID, or else the list's hash in
@@ -108,27 +108,27 @@ func PayoutID(list bitcoin.PayoutList) string {
 // PayoutProposal encodes the proposal to pay a list that package bitcoin has made. See [Proposal] for the arguments.
 func PayoutProposal(list bitcoin.PayoutList, context []byte) ([]byte, error) {
 	list.PayoutID = PayoutID(list)
-	r := Proposal{Action: PayList, PayoutID: list.PayoutID, List: list, Context: context}
-	return r.encode()
+	p := Proposal{Action: PayList, PayoutID: list.PayoutID, List: list, Context: context}
+	return p.encode()
 }
 
 // CancelProposal encodes the proposal to cancel the payout with the given ID.
 func CancelProposal(id string) ([]byte, error) {
-	r := Proposal{Action: Cancel, PayoutID: id}
-	return r.encode()
+	p := Proposal{Action: Cancel, PayoutID: id}
+	return p.encode()
 }
 
 // WatchProposal encodes the proposal to increase the limits on addresses.
 func WatchProposal(quota Quota) ([]byte, error) {
-	r := Proposal{Action: Watch, Quota: quota}
-	return r.encode()
+	p := Proposal{Action: Watch, Quota: quota}
+	return p.encode()
 }
 
 // ParseProposal decodes a proposal. The result refers to body.
 func ParseProposal(body []byte) (Proposal, error) {
-	var r Proposal
-	if !codec.Read(body, r.layout) {
+	var p Proposal
+	if !codec.Read(body, p.layout) {
 		return Proposal{}, ErrMalformed
 	}
-	return r, r.check()
+	return p, p.check()
 }

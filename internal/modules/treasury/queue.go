@@ -28,53 +28,53 @@ type pass struct {
 // A batch is the rows that will share one payment.
 type batch struct {
 	selection
-	shares []share
+	portions []portion
 
 	// isDue is true if funds.isDue holds for at least one payout of the batch.
 	isDue bool
 }
 
-// serve begins payments for the payouts in numbers, in order. It stops at the first payout that must wait for pending
-// change to confirm. It returns nil if the wallet accepts no new payment at all.
-func (m *Module) serve(env module.Env, numbers []uint64) *pass {
-	if m.canBegin() != nil {
+// payQueued begins payments for the payouts in numbers, in order. It stops at the first payout that must wait for
+// pending change to confirm. It returns nil if the wallet accepts no new payment at all.
+func (m *Module) payQueued(env module.Env, numbers []uint64) *pass {
+	if m.checkCanBegin() != nil {
 		return nil
 	}
 
-	s := &pass{m: m, env: env}
+	ps := &pass{m: m, env: env}
 	if len(numbers) > 0 {
-		s.funds = m.funds()
+		ps.funds = m.funds()
 	}
 
 	for _, number := range numbers {
-		found := s.take(m.book.get(number))
-		s.wantsSweep = s.wantsSweep || found == needsSweep
+		found := ps.take(m.book.get(number))
+		ps.wantsSweep = ps.wantsSweep || found == needsSweep
 		if found == utxosBusy {
 			m.blocker = number
 			break
 		}
 	}
-	s.flush()
-	return s
+	ps.flush()
+	return ps
 }
 
-func (m *Module) canBegin() error {
+func (m *Module) checkCanBegin() error {
 	if _, ok := m.chain.CurrentKey(); !ok {
 		return ErrNoKey
 	}
-	return m.wallet.CanBegin(terms)
+	return m.wallet.CheckTerms(terms)
 }
 
 // take adds the queued rows of p to the batch, or begins separate payments for them. It returns the obstacle that
 // stopped it.
-func (s *pass) take(p *payout) obstacle {
-	if found := s.funds.admit(p, s.batch.selection); found != noObstacle {
+func (ps *pass) take(p *payout) obstacle {
+	if found := ps.funds.admit(p, ps.batch.selection); found != noObstacle {
 		return found
 	}
 	for _, rows := range p.queued {
-		take := s.takeRows
+		take := ps.takeRows
 		if p.isRest(rows) {
-			take = s.takeRest
+			take = ps.takeRest
 		}
 		if found := take(p, rows); found != noObstacle {
 			return found
@@ -85,32 +85,32 @@ func (s *pass) take(p *payout) obstacle {
 
 // takeRows adds rows with fixed amounts to the batch. If they do not fit even into an empty batch, it begins separate
 // payments for the first rows, until the others fit.
-func (s *pass) takeRows(p *payout, rows span) obstacle {
-	all := s.m.book.list(p.number).Payees
+func (ps *pass) takeRows(p *payout, rows span) obstacle {
+	all := ps.m.book.list(p.number).Payees
 	for rows.from < rows.to {
 		payees := all[rows.from:rows.to]
-		if next, _, stop := s.batch.add(payees, s.funds.utxos, s.funds.rate); stop == noLimit {
-			added := share{number: p.number, span: rows, amount: next.amount - s.batch.amount}
-			s.batch = batch{
+		if next, _, stop := ps.batch.add(payees, ps.funds.utxos, ps.funds.rate); stop == noLimit {
+			added := portion{number: p.number, span: rows, amount: next.amount - ps.batch.amount}
+			ps.batch = batch{
 				selection: next,
-				shares:    append(s.batch.shares, added),
-				isDue:     s.batch.isDue || s.funds.isDue(p),
+				portions:  append(ps.batch.portions, added),
+				isDue:     ps.batch.isDue || ps.funds.isDue(p),
 			}
 			return noObstacle
 		}
 
-		if len(s.batch.shares) > 0 {
-			s.flush()
+		if len(ps.batch.portions) > 0 {
+			ps.flush()
 			continue
 		}
 
-		count, utxos, found := s.funds.cut(payees)
+		count, utxos, found := ps.funds.fitPayees(payees)
 		if found != noObstacle {
 			return found
 		}
 		amount, _ := measure(payees[:count])
-		part := share{number: p.number, span: span{rows.from, rows.from + count}, amount: amount}
-		hasBegun := s.begin([]share{part}, utxos)
+		part := portion{number: p.number, span: span{rows.from, rows.from + count}, amount: amount}
+		hasBegun := ps.begin([]portion{part}, utxos)
 		if !hasBegun {
 			return utxosBusy
 		}
@@ -120,14 +120,14 @@ func (s *pass) takeRows(p *payout, rows span) obstacle {
 }
 
 // takeRest begins the payment for the row that receives the remaining balance. It shares no payment with other rows.
-func (s *pass) takeRest(p *payout, row span) obstacle {
-	s.flush()
-	f := s.m.restFunds(s.funds)
+func (ps *pass) takeRest(p *payout, row span) obstacle {
+	ps.flush()
+	f := ps.m.restFunds(ps.funds)
 	if found := f.admitRest(); found != noObstacle {
 		return found
 	}
 
-	hasBegun := s.begin([]share{{number: p.number, span: row}}, f.restInputs())
+	hasBegun := ps.begin([]portion{{number: p.number, span: row}}, f.restInputs())
 	if !hasBegun {
 		return utxosBusy
 	}
@@ -136,39 +136,39 @@ func (s *pass) takeRest(p *payout, row span) obstacle {
 
 // flush begins a payment for the batch, unless its total amount is too small for its fee. In that case the rows stay in
 // the queue.
-func (s *pass) flush() {
-	b := s.batch
-	s.batch = batch{}
-	if len(b.shares) > 0 && (b.isDue || isWorth(b.amount, s.funds.rate.Fee(aloneWeight(b.weight)))) {
-		s.begin(b.shares, s.funds.utxos[:b.inputs]) // If this fails, the rows stay in the queue too.
+func (ps *pass) flush() {
+	b := ps.batch
+	ps.batch = batch{}
+	if len(b.portions) > 0 && (b.isDue || isWorthFee(b.amount, ps.funds.rate.Fee(standaloneWeight(b.weight)))) {
+		ps.begin(b.portions, ps.funds.utxos[:b.inputs]) // If this fails, the rows stay in the queue too.
 	}
 }
 
 // begin makes a payment, and reports whether the wallet has accepted it. The wallet refuses it if too many payments are
 // unconfirmed.
-func (s *pass) begin(shares []share, utxos []chainstate.Output) bool {
-	m := s.m
-	f := s.funds
-	if m.canBegin() != nil {
+func (ps *pass) begin(portions []portion, utxos []chainstate.Output) bool {
+	m := ps.m
+	f := ps.funds
+	if m.checkCanBegin() != nil {
 		return false
 	}
-	attempt, err := m.firstAttempt(note{shares: shares, split: f.count+f.pending.outputs < fewUTXOs}, utxos)
+	attempt, err := m.firstAttempt(note{portions: portions, split: f.count+f.pending.outputs < fewUTXOs}, utxos)
 	if err != nil {
 		return false
 	}
-	id, err := m.begin(s.env, attempt)
+	id, err := m.begin(ps.env, attempt)
 	if err != nil {
 		return false
 	}
 
-	for _, paid := range noteOf(attempt).shares {
+	for _, paid := range noteOf(attempt).portions {
 		p := m.book.get(paid.number).clone()
 		p.dequeue(m.book.list(p.number), paid.span)
 		p.parts = append(p.parts, Part{From: paid.from, To: paid.to, State: Paying, Amount: paid.amount, Payment: id})
 		p.begun = true
 		m.put(p)
 	}
-	s.funds = m.funds()
+	ps.funds = m.funds()
 	return true
 }
 
@@ -178,6 +178,6 @@ func (m *Module) begin(env module.Env, first wallet.Attempt) (wallet.PaymentID, 
 	if err != nil {
 		return 0, err
 	}
-	m.nextChange = (m.nextChange + 2) % ChangeAddresses
+	m.nextChange = (m.nextChange + splitChange) % ChangeAddresses
 	return id, nil
 }

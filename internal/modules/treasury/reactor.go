@@ -27,8 +27,8 @@ type Reactor struct {
 	funds    *funds
 	fundsFor conditions
 
-	// tied is the result of describeTied. It is cached together with funds.
-	tied string
+	// unavailableText is the result of describeUnavailable. It is cached together with funds.
+	unavailableText string
 }
 
 var _ interface {

@@ -51,22 +51,22 @@ func (q Quota) PerBlock(committee module.Committee) uint32 {
 // QuotaUsed returns how many addresses member has reserved since the last block, and how many of its addresses have
 // received no payment.
 func (m *Module) QuotaUsed(member module.MemberID) (inBlock, unpaid uint32) {
-	if i, found := m.findAllowance(member); found {
-		return m.allowances[i].inBlock, m.allowances[i].unpaid
+	if i, found := m.findQuotaUse(member); found {
+		return m.quotaUses[i].inBlock, m.quotaUses[i].unpaid
 	}
 	return 0, 0
 }
 
-// An allowance counts a member's addresses against its quotas (T10).
-type allowance struct {
+// A quotaUse counts a member's addresses against its quotas (T10).
+type quotaUse struct {
 	member module.MemberID
 
 	// inBlock counts the addresses since the last block, and unpaid counts those whose PaidAt is 0.
 	inBlock, unpaid uint32
 }
 
-func (m *Module) findAllowance(member module.MemberID) (int, bool) {
-	return slices.BinarySearchFunc(m.allowances, member, func(a allowance, id module.MemberID) int {
+func (m *Module) findQuotaUse(member module.MemberID) (int, bool) {
+	return slices.BinarySearchFunc(m.quotaUses, member, func(a quotaUse, id module.MemberID) int {
 		return strings.Compare(string(a.member), string(id))
 	})
 }
@@ -84,10 +84,10 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 		return nil
 	}
 
-	i, found := m.findAllowance(from)
-	used := allowance{member: from}
+	i, found := m.findQuotaUse(from)
+	used := quotaUse{member: from}
 	if found {
-		used = m.allowances[i]
+		used = m.quotaUses[i]
 	}
 	if err := m.checkQuota(env.Committee(), used); err != nil {
 		return err
@@ -100,9 +100,9 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	used.inBlock++
 	used.unpaid++
 	if found {
-		m.allowances[i] = used
+		m.quotaUses[i] = used
 	} else {
-		m.allowances = slices.Insert(m.allowances, i, used)
+		m.quotaUses = slices.Insert(m.quotaUses, i, used)
 	}
 	address.Member = from
 	address.RequestID = r.requestID
@@ -113,7 +113,7 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	return nil
 }
 
-func (m *Module) checkQuota(committee module.Committee, used allowance) error {
+func (m *Module) checkQuota(committee module.Committee, used quotaUse) error {
 	if used.unpaid >= m.quota.Unpaid {
 		return fmt.Errorf("%w: it has %d unpaid addresses; use one of them, or have operators raise the limit",
 			ErrQuota, used.unpaid)
@@ -183,25 +183,29 @@ func (m *Module) watchAddresses() {
 type observer struct{ m *Module }
 
 func (o observer) Connected(_ module.Env, b *chainstate.Block) {
-	for i := range o.m.allowances {
-		o.m.allowances[i].inBlock = 0
+	for i := range o.m.quotaUses {
+		o.m.quotaUses[i].inBlock = 0
 	}
 	o.m.watchAddresses()
-	o.m.movePaidAt(b, 0, b.Height)
+	o.m.movePaidAt(b, notPaid, b.Height)
 	for _, tx := range b.Txs {
 		for _, output := range tx.Creates {
-			o.m.noteFarthest(output)
+			o.m.noteHighestPaid(output)
 		}
 	}
 }
 
-func (o observer) Disconnected(_ module.Env, b *chainstate.Block) { o.m.movePaidAt(b, b.Height, 0) }
+func (o observer) Disconnected(_ module.Env, b *chainstate.Block) {
+	o.m.movePaidAt(b, b.Height, notPaid)
+}
 
 // Imported leaves PaidAt alone: an import is no proof that a reserved address is in use.
-func (o observer) Imported(_ module.Env, output chainstate.Output) { o.m.noteFarthest(output) }
+func (o observer) Imported(_ module.Env, output chainstate.Output) { o.m.noteHighestPaid(output) }
 
-// movePaidAt changes PaidAt from one height to another, for the reserved addresses that a block pays. As in PaidAt, the
-// height 0 means unpaid.
+// notPaid is the Address.PaidAt of an address that no block pays.
+const notPaid bitcoin.Height = 0
+
+// movePaidAt changes PaidAt from one height to another, for the reserved addresses that a block pays.
 func (m *Module) movePaidAt(b *chainstate.Block, from, to bitcoin.Height) {
 	for _, tx := range b.Txs {
 		for _, utxo := range tx.Creates {
@@ -217,15 +221,15 @@ func (m *Module) movePaidAt(b *chainstate.Block, from, to bitcoin.Height) {
 			address.PaidAt = to
 			m.addresses.Set(numberKey(uint64(address.Number)), address)
 
-			// The allowances count only the addresses of the current key.
-			i, ok := m.findAllowance(address.Member)
+			// The quotas count only the addresses of the current key.
+			i, ok := m.findQuotaUse(address.Member)
 			if !ok || address.Key != m.conditions().key {
 				continue
 			}
-			if to == 0 {
-				m.allowances[i].unpaid++
+			if to == notPaid {
+				m.quotaUses[i].unpaid++
 			} else {
-				m.allowances[i].unpaid--
+				m.quotaUses[i].unpaid--
 			}
 		}
 	}

@@ -19,12 +19,12 @@ type snapshot struct {
 
 func (s *snapshot) layout(c *codec.Codec) {
 	s.quota.layout(c)
-	codec.List(c, 1, &s.allowances, func(a *allowance) {
+	codec.List(c, 1, &s.quotaUses, func(a *quotaUse) {
 		codec.Bytes(c, 1, &a.member)
 		codec.Int(c, 4, &a.inBlock, &a.unpaid)
 	})
-	c.Fixed(s.farthest.key[:])
-	codec.Int(c, 4, &s.farthest.index, &s.nextChange)
+	c.Fixed(s.highestPaid.key[:])
+	codec.Int(c, 4, &s.highestPaid.index, &s.nextChange)
 	codec.Int(c, 8, &s.plannedFor.revision, &s.blocker)
 	c.Fixed(s.plannedFor.key[:])
 	codec.Int(c, 8, &s.sweep.draft)

@@ -13,7 +13,7 @@ import (
 // A State describes the progress of a payout, or of a part of a payout.
 type State uint8
 
-// The states. Paid and all later states are final.
+// Paid and all later states are final.
 const (
 	Queued     State = iota + 1 // no transaction exists for any row yet
 	Paying                      // a transaction exists, and at least one row is unconfirmed
@@ -186,9 +186,9 @@ func (m *Module) status(p *payout) Payout {
 func (m *Module) openPart(number uint64, part Part) Part {
 	payment, _ := m.wallet.Payment(part.Payment)
 	if payment.State == wallet.Confirmed {
-		if share, ok := findShare(payment.Mined(), number, part); ok {
+		if portion, ok := findPortion(payment.Mined(), number, part); ok {
 			part.State = Confirmed
-			part.Amount = share.amount
+			part.Amount = portion.amount
 			part.TxID = payment.Mined().TxID
 			part.Height = payment.Height
 			return part
@@ -196,8 +196,8 @@ func (m *Module) openPart(number uint64, part Part) Part {
 	}
 
 	for _, attempt := range slices.Backward(payment.Attempts) {
-		if share, ok := findShare(attempt, number, part); ok {
-			part.Amount = share.amount
+		if portion, ok := findPortion(attempt, number, part); ok {
+			part.Amount = portion.amount
 			part.TxID = attempt.TxID
 			break
 		}

@@ -14,6 +14,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// A sweep moves UTXOs to one output at the current key. It takes funds away from older keys, of which former members
+// still have shares, and it consolidates small UTXOs. The module opens the proposal itself, as a draft, and members
+// normally approve it automatically. After a sweep was refused or cancelled, the next ones need the operators (T11).
+
 const (
 	// ManyUTXOs is the number of UTXOs above which the smallest UTXOs are consolidated.
 	ManyUTXOs = 200
@@ -151,7 +155,7 @@ func (m *Module) hasMoreToSweep() bool {
 // sweepable returns the UTXOs in named that are free and worth more than the fee for spending them. It returns an error
 // if sweeping these UTXOs would cost too much of their value.
 func (m *Module) sweepable(named []wire.OutPoint) ([]chainstate.Output, error) {
-	if err := m.canBegin(); err != nil {
+	if err := m.checkCanBegin(); err != nil {
 		return nil, err
 	}
 
@@ -220,7 +224,7 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 		m.sweep.forgetDraft()
 	}
 
-	if s == nil || m.canBegin() != nil {
+	if s == nil || m.checkCanBegin() != nil {
 		return
 	}
 	utxos := m.chooseSweep(s)
@@ -228,12 +232,12 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 		return
 	}
 
-	r := Proposal{Action: Sweep}
+	proposal := Proposal{Action: Sweep}
 	for _, utxo := range utxos {
-		r.UTXOs = append(r.UTXOs, utxo.OutPoint)
+		proposal.UTXOs = append(proposal.UTXOs, utxo.OutPoint)
 	}
-	m.sweep.draft = env.Draft(codec.Write(r.layout))
-	m.sweep.utxos = r.UTXOs
+	m.sweep.draft = env.Draft(codec.Write(proposal.layout))
+	m.sweep.utxos = proposal.UTXOs
 	m.sweep.isNeeded = s.wantsSweep
 }
 

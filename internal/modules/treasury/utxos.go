@@ -94,7 +94,8 @@ func (s selection) add(
 
 		// Add inputs until they cover the payees and the fee.
 		for {
-			if next.inputs > MaxInputs || txWeight(next.inputs, next.weight+2*changeWeight) > wallet.FirstWeight {
+			maxWeight := txWeight(next.inputs, next.weight+splitChange*changeWeight)
+			if next.inputs > MaxInputs || maxWeight > wallet.FirstWeight {
 				return s, i, sizeLimit
 			}
 			if next.value >= next.amount+rate.Fee(txWeight(next.inputs, next.weight)) {

@@ -107,7 +107,7 @@ func (r *Reactor) partWait(local module.Local, p *payout, part Part) module.Wait
 		return wait
 	}
 
-	_, isPaid := findShare(payment.Newest(), p.number, part)
+	_, isPaid := findPortion(payment.Newest(), p.number, part)
 	if !isPaid && payment.State == wallet.Pending {
 		return waitUntil(WaitReplaced, "these rows confirm, or their replacement %v does, which waits until %s",
 			payment.Newest().TxID, wait.Until)
@@ -124,9 +124,9 @@ func waitUntil(reason, format string, args ...any) module.Wait {
 	return module.Wait{Reason: reason, Until: fmt.Sprintf(format, args...)}
 }
 
-// queueWait explains why the first queued rows of p have no payment. It repeats the checks that Module.serve makes.
+// queueWait explains why the first queued rows of p have no payment. It repeats the checks that Module.payQueued makes.
 func (r *Reactor) queueWait(p *payout) module.Wait {
-	err := r.m.canBegin()
+	err := r.m.checkCanBegin()
 	switch {
 	case errors.Is(err, wallet.ErrUnknownSpend):
 		return waitUntil(wallet.WaitUnknownSpend, "operators decide to resume: %v", err)
@@ -139,13 +139,13 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	if now := r.m.conditions(); r.funds == nil || r.fundsFor != now {
 		r.funds = r.m.funds()
 		r.fundsFor = now
-		r.tied = r.m.describeTied()
+		r.unavailableText = r.m.describeUnavailable()
 	}
 
 	f := r.funds
 	rows := p.queued[0]
 	found := f.admit(p, selection{})
-	missing := f.missing(toBegin(p))
+	missing := f.missing(neededToBegin(p))
 	switch {
 	case found != noObstacle: // The payout cannot even begin.
 	case r.m.isBehindBlocker(p):
@@ -155,7 +155,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 		found = r.m.restFunds(f).admitRest()
 		missing = f.restMissing()
 	default:
-		_, _, found = f.cut(r.m.book.list(p.number).Payees[rows.from:rows.to])
+		_, _, found = f.fitPayees(r.m.book.list(p.number).Payees[rows.from:rows.to])
 	}
 
 	switch found {
@@ -172,7 +172,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	}
 
 	amount := p.queuedAmount
-	weight := aloneWeight(p.queuedWeight)
+	weight := standaloneWeight(p.queuedWeight)
 	if p.isRest(rows) {
 		amount = value(f.restInputs())
 		weight = txWeight(len(f.restInputs()), changeWeight)
@@ -195,12 +195,12 @@ func (m *Module) isBehindBlocker(p *payout) bool {
 
 func (r *Reactor) fundsWait(missing bitcoin.Sat) module.Wait {
 	return waitUntil(WaitFunds, "a further %v are deposited and deep enough, or operators cancel the payout%s",
-		missing, r.tied)
+		missing, r.unavailableText)
 }
 
-// describeTied describes the UTXOs that payouts cannot use at present, and what will release them. It returns clauses
-// to append to the text of a wait, or "" if there are no such UTXOs.
-func (m *Module) describeTied() string {
+// describeUnavailable describes the UTXOs that payouts cannot use at present, and what will release them. It returns
+// clauses to append to the text of a wait, or "" if there are no such UTXOs.
+func (m *Module) describeUnavailable() string {
 	var lost, stuck, retired bitcoin.Sat
 	var releasedAt bitcoin.Height
 	var oldest wallet.PaymentID

@@ -50,9 +50,9 @@ func (m *Module) Version(weight bitcoin.Weight) int32 {
 	return 2
 }
 
-// CanBegin returns an error if Begin would refuse any payment with these terms, whatever its transaction is. The error
-// wraps ErrUnknownOwner, ErrNoFeeRate, ErrUnknownSpend or ErrTooManyPayments.
-func (m *Module) CanBegin(terms Terms) error {
+// CheckTerms returns an error if Begin would refuse any payment with these terms, whatever its transaction is. The
+// error wraps ErrUnknownOwner, ErrNoFeeRate, ErrUnknownSpend or ErrTooManyPayments.
+func (m *Module) CheckTerms(terms Terms) error {
 	if m.owners[terms.Owner] == nil {
 		return fmt.Errorf("%w %q", ErrUnknownOwner, terms.Owner)
 	}
@@ -91,7 +91,7 @@ func (m *Module) Begin(env module.Env, terms Terms, first Attempt) (PaymentID, e
 
 // checkBegin returns the new payment, without its number and its attempt.
 func (m *Module) checkBegin(terms Terms, first Attempt) (Payment, error) {
-	if err := m.CanBegin(terms); err != nil {
+	if err := m.CheckTerms(terms); err != nil {
 		return Payment{}, err
 	}
 
@@ -125,7 +125,7 @@ func (m *Module) CheckAddAttempt(owner string, id PaymentID, next Attempt) error
 	if p.State != Pending && p.State != Broken {
 		return fmt.Errorf("%w: payment %d is %v", ErrState, id, p.State)
 	}
-	return m.checkAttempt(p.outbidding(), next)
+	return m.checkAttempt(p.withOutbidFee(), next)
 }
 
 // AddAttempt adds an attempt to a payment of this owner that is Pending or Broken, for example to cancel the payment.
@@ -136,7 +136,7 @@ func (m *Module) AddAttempt(env module.Env, owner string, id PaymentID, next Att
 		return err
 	}
 	p, _ := m.Payment(id)
-	m.add(env, p.outbidding(), next)
+	m.add(env, p.withOutbidFee(), next)
 	return nil
 }
 

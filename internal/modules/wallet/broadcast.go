@@ -31,7 +31,7 @@ type submission struct {
 }
 
 // resend marks the signed attempt to be submitted to the node again, without waiting for a block.
-func (g *progress) resend() { g.sentAt = chainhash.Hash{} }
+func (prog *progress) resend() { prog.sentAtTip = chainhash.Hash{} }
 
 // startBroadcast sends the newest signed attempt of each pending payment to the node, once for each tip (W15).
 func (r *Reactor) startBroadcast(fx *module.Effects, unconfirmed []Payment) {
@@ -49,10 +49,10 @@ func (r *Reactor) startBroadcast(fx *module.Effects, unconfirmed []Payment) {
 			continue
 		}
 
-		isDue := p.State == Pending && progress.sentAt != tip
+		isDue := p.State == Pending && progress.sentAtTip != tip
 		hasRoom := !r.isBroadcasting && len(batch) < maxSubmissions
 		if isDue && hasRoom {
-			progress.sentAt = tip
+			progress.sentAtTip = tip
 			txid := p.Attempts[progress.signed].TxID
 			batch = append(batch, submission{payment: p.ID, txid: txid, tx: r.assemble(p, progress.signed)})
 		}
@@ -86,14 +86,18 @@ func (p Payment) isRevoked(i int) bool {
 	return cancels || dropsPayees
 }
 
-func (r *Reactor) handleAnswers(batch []submission) {
+// isOriginalRevoked is isRevoked for the payment's first attempt.
+func (p Payment) isOriginalRevoked() bool { return p.isRevoked(0) }
+
+// recordSubmissions stores the node's answers when the job of startBroadcast has ended.
+func (r *Reactor) recordSubmissions(batch []submission) {
 	r.isBroadcasting = false
 	for _, s := range batch {
-		if g := r.progress[s.payment]; g != nil {
-			g.Sent = s.txid
-			g.Refusal = s.refusal
+		if prog := r.progress[s.payment]; prog != nil {
+			prog.Sent = s.txid
+			prog.Refusal = s.refusal
 			if s.refusal == nil {
-				g.Accepted = s.txid
+				prog.Accepted = s.txid
 			}
 		}
 	}

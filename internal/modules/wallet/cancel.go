@@ -30,7 +30,7 @@ type Canceller interface {
 // payment has ended.
 type Cancellation string
 
-// The results of a cancellation.
+// A cancellation races the original transaction, so it can fail.
 const (
 	NotCancelled          Cancellation = ""
 	CancellationPending   Cancellation = "pending"   // the original transaction can still confirm
@@ -122,15 +122,15 @@ func (m *Module) prepareCancellation(owner Canceller, p Payment) (func(module.En
 		return nil, err
 	}
 
-	p = p.outbidding()
+	p = p.withOutbidFee()
 	if err := m.checkAttempt(p, next); err != nil {
 		return nil, err
 	}
 	return func(env module.Env) { m.addAndNotify(env, p, next) }, nil
 }
 
-// outbidding returns the payment as it is once an attempt with other payees replaces its newest attempt.
-func (p Payment) outbidding() Payment {
-	p.outbid = p.Newest().Fee()
+// withOutbidFee prepares p for a replacement that changes its payees, by recording the fee that it must outbid.
+func (p Payment) withOutbidFee() Payment {
+	p.outbidFee = p.Newest().Fee()
 	return p
 }

@@ -68,7 +68,7 @@ func (m *Module) checkAttempt(p Payment, a Attempt) error {
 	if err := m.checkOutputs(p.Owner, a); err != nil {
 		return err
 	}
-	if err := m.checkForm(a); err != nil {
+	if err := m.checkStandard(a); err != nil {
 		return err
 	}
 	if a.Cancels && (len(p.Attempts) == 0 || a.cost() != a.Fee()) {
@@ -154,7 +154,7 @@ func (m *Module) checkInput(p Payment, in Input) error {
 		return nil // An earlier attempt of p has reserved it.
 	}
 
-	// Other payments may yield an input at a retired key, but only to the first attempt of a new payment.
+	// Other payments may release an input at a retired key, but only to the first attempt of a new payment.
 	if m.isReserved(utxo) || (len(holders) > 0 && len(p.Attempts) > 0) {
 		return fmt.Errorf("%w: %v is an input of payment %d", ErrReserved, in.OutPoint, holders[len(holders)-1])
 	}
@@ -198,7 +198,7 @@ func dustLimit(script []byte) (bitcoin.Sat, error) {
 	return bitcoin.DustLimit(script)
 }
 
-func (m *Module) checkForm(a Attempt) error {
+func (m *Module) checkStandard(a Attempt) error {
 	weight := a.Weight()
 	version := a.Tx.Version
 	switch {
@@ -225,12 +225,12 @@ func (m *Module) checkFee(p Payment, a Attempt) error {
 	if least := bitcoin.LowestFeeRate.Fee(weight); fee < least {
 		return fmt.Errorf("%w: the minimum relay fee is %v, but the transaction pays %v", ErrFee, least, fee)
 	}
-	if fee > p.outbid+withoutChange(feeMax.Fee(weight+changeWeight)) {
+	if fee > p.outbidFee+plusDustChange(feeMax.Fee(weight+changeWeight)) {
 		return fmt.Errorf("%w: %v for %d vB exceeds the fee_max of %v", ErrFee, fee, weight.VBytes(), feeMax)
 	}
 	return nil
 }
 
-// withoutChange returns the upper bound of a fee to which the owner has added its change, because a change output would
-// be dust.
-func withoutChange(fee bitcoin.Sat) bitcoin.Sat { return fee + bitcoin.P2TR.Dust() }
+// plusDustChange returns the upper bound of a fee to which the owner has added its change, because a change output
+// would be dust.
+func plusDustChange(fee bitcoin.Sat) bitcoin.Sat { return fee + bitcoin.P2TR.Dust() }

@@ -17,15 +17,15 @@ func (q Quote) Bumping(fee bitcoin.Sat, weight bitcoin.Weight) Quote {
 func (q Quote) Cancelling(fee bitcoin.Sat, weight bitcoin.Weight, hasPayees bool) Quote {
 	q.replacedFee = fee
 	q.replacedWeight = weight
-	q.outbid = fee
-	q.races = true
+	q.outbidFee = fee
+	q.racesOriginal = true
 	q.outbidsChild = hasPayees
 	return q
 }
 
 // InSpike returns the quote for a spike that begins above a rate.
 func (q Quote) InSpike(above bitcoin.SatPerKWU) Quote {
-	q.waits, q.spikeRate = true, above
+	q.waitsOutSpike, q.spikeRate = true, above
 	return q
 }
 

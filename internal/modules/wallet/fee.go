@@ -11,6 +11,14 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
+// This file chooses fees. An attempt normally pays the market's rate, and each bump aims to raise the fee by at least
+// half. Three limits apply: the budget is what the payment's owner can spare, fee_max is the highest rate that the
+// members allow, and the ceiling keeps repeated bumps near the market's rate.
+//
+// During a fee spike (see spike.go), a payment bids low and waits. It does not wait if somebody else could spend its
+// inputs first: when a time lock is about to end, when an input is at a retired key, or when it cancels an earlier
+// attempt that can still confirm.
+
 // BumpAge is the age in blocks at which an unconfirmed attempt is due for a fee bump.
 const BumpAge = 2
 
@@ -39,8 +47,8 @@ type Quote struct {
 	replacedFee    bitcoin.Sat
 	replacedWeight bitcoin.Weight
 
-	// outbid is as in Payment.
-	outbid bitcoin.Sat
+	// outbidFee is as in Payment.
+	outbidFee bitcoin.Sat
 
 	// outbidsChild is set by QuoteReplacement if the replaced attempt has payees, who may have spent their outputs.
 	outbidsChild bool
@@ -57,17 +65,18 @@ type Quote struct {
 	// isUrgent is set by WithLock and bumpTo. The attempt then bids as much of Rate as its limits allow.
 	isUrgent bool
 
-	// waits is true in a spike, unless an input is at a retired key or operators have chosen the rate.
-	waits bool
+	// waitsOutSpike is true in a spike, unless an input is at a retired key or operators have chosen the rate.
+	waitsOutSpike bool
 
-	// races overrides waits for a payment whose payees have changed, because it races its own earlier attempts.
-	races bool
+	// racesOriginal is true if the payment's payees have changed. The new attempt must then confirm before the original
+	// does, so this overrides waitsOutSpike.
+	racesOriginal bool
 }
 
 // WithoutRace returns the quote for a replacement that cancels too small an amount to be worth racing the original. It
 // waits out a spike like any other attempt, and adds nothing to outbid a payee's child.
 func (q Quote) WithoutRace() Quote {
-	q.races = false
+	q.racesOriginal = false
 	return q
 }
 
@@ -89,12 +98,12 @@ func (q Quote) CheckMarket(weight bitcoin.Weight, budget bitcoin.Sat) error {
 
 	// The allowance for an outbid fee only pays for the replacement. It must not let the attempt follow a market that
 	// is above fee_max.
-	q.outbid = 0
+	q.outbidFee = 0
 	if limit, name := q.limit(weight, budget); limit < q.Rate.Fee(weight) {
 		return fmt.Errorf("%w: %s allows %v, but the market asks for %v at %v",
 			ErrAtLimit, name, max(limit, 0), q.Rate.Fee(weight), q.Rate)
 	}
-	if q.waits && !q.races {
+	if q.waitsOutSpike && !q.racesOriginal {
 		return fmt.Errorf("%w: %v is a spike, so the fee stays within %v until higher rates have lasted for %d blocks",
 			ErrAtLimit, q.Rate, q.spikeRate, SpikeBlocks)
 	}
@@ -108,20 +117,20 @@ func (m *Module) Quote(inputs ...wire.OutPoint) (Quote, error) {
 	if rate == 0 {
 		return Quote{}, ErrNoFeeRate
 	}
-	waits := m.IsSpike() && !slices.ContainsFunc(inputs, m.isAtRetiredKey)
+	waitsOutSpike := m.IsSpike() && !slices.ContainsFunc(inputs, m.isAtRetiredKey)
 	return Quote{
-		Rate:      rate,
-		Max:       m.chain.FeeMax(),
-		spikeRate: m.spikeRate(),
-		height:    m.chain.MaxHeight(),
-		waits:     waits,
+		Rate:          rate,
+		Max:           m.chain.FeeMax(),
+		spikeRate:     m.spikeRate(),
+		height:        m.chain.MaxHeight(),
+		waitsOutSpike: waitsOutSpike,
 	}, nil
 }
 
 // quoteAgain is Quote for a payment that has begun. Once its payees have changed, it races its earlier attempts.
 func (m *Module) quoteAgain(p Payment) (Quote, error) {
 	quote, err := m.Quote(xslices.Map(p.Newest().Inputs, func(in Input) wire.OutPoint { return in.OutPoint })...)
-	quote.races = p.outbid != 0
+	quote.racesOriginal = p.outbidFee != 0
 	return quote, err
 }
 
@@ -129,7 +138,7 @@ func (m *Module) quoteAgain(p Payment) (Quote, error) {
 // the current fee rate, and enough to replace the newest attempt and a payee's child by RBF, as far as the owner's
 // budget allows (W16). The only possible error is ErrNoFeeRate.
 func (m *Module) QuoteReplacement(p Payment) (Quote, error) {
-	quote, err := m.quoteRBF(p.outbidding())
+	quote, err := m.quoteRBF(p.withOutbidFee())
 	payees, _ := p.Newest().payees()
 	quote.outbidsChild = len(payees) > 0
 	return quote, err
@@ -140,7 +149,7 @@ func (m *Module) quoteRBF(p Payment) (Quote, error) {
 	quote, err := m.quoteAgain(p)
 	quote.replacedFee = p.Newest().Fee()
 	quote.replacedWeight = p.Newest().Weight()
-	quote.outbid = p.outbid
+	quote.outbidFee = p.outbidFee
 	return quote, err
 }
 
@@ -170,9 +179,9 @@ func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, erro
 
 	fee := max(rate.Fee(weight), q.replacementFee(weight))
 	if q.isBump {
-		fee = max(fee, q.replacedFee+q.replacedFee/2)
+		fee = max(fee, q.bumpedFee())
 	}
-	if q.outbidsChild && q.races {
+	if q.outbidsChild && q.racesOriginal {
 		fee = max(fee, q.replacementFee(weight)+childFee(rate))
 	}
 
@@ -183,8 +192,13 @@ func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, erro
 	return min(max(fee, q.leastFee(weight)), limit), nil
 }
 
-// childFee returns what a cancellation adds for a payee's child, which the state cannot see: the fee of the largest
-// child while that is cheap, and at least that of an ordinary one. Many wallets pay 1 sat/vB even in a cheaper market.
+// bumpedFee returns the least fee that a bump aims for: 50 % more than the replaced attempt pays.
+func (q Quote) bumpedFee() bitcoin.Sat { return q.replacedFee + q.replacedFee/2 }
+
+// childFee returns the extra fee with which a cancellation evicts a payee's unconfirmed child transaction. RBF requires
+// paying for that child too, but the state cannot see mempools, so it must guess. It assumes the largest possible child
+// at a rate of up to CheapRate, or an ordinary child at the full rate if that costs more. The former rate is at least 1
+// sat/vB, which many wallets pay even in a cheaper market.
 func childFee(rate bitcoin.SatPerKWU) bitcoin.Sat {
 	cheapRate := min(max(rate, bitcoin.MinFeeRate), CheapRate)
 	return max(cheapRate.Fee(maxPinWeight), rate.Fee(childWeight))
@@ -193,22 +207,22 @@ func childFee(rate bitcoin.SatPerKWU) bitcoin.Sat {
 // spikeBid returns the fee of an attempt that waits out a spike. It returns false if the limits would not allow the
 // market's fee either, or if the replaced attempt pays nearly as much.
 func (q Quote) spikeBid(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, bool) {
-	q.waits = false
+	q.waitsOutSpike = false
 	bid := q.spikeRate.Fee(weight)
-	least := max(q.replacementFee(weight), q.replacedFee+q.replacedFee/2)
+	least := max(q.replacementFee(weight), q.bumpedFee())
 	return bid, bid >= least && q.CheckMarket(weight, budget) == nil
 }
 
 // limit returns the highest fee of the attempt, and the name of the rule that sets it.
 func (q Quote) limit(weight bitcoin.Weight, budget bitcoin.Sat) (limit bitcoin.Sat, name string) {
 	limit, name = budget, "the budget"
-	if most := q.outbid + q.Max.Fee(weight); most < limit {
+	if most := q.outbidFee + q.Max.Fee(weight); most < limit {
 		limit, name = most, "fee_max"
 	}
 
 	// The ceiling is high enough to outbid the largest child with which a payee can pin the attempt, and it keeps
 	// repeated bumps from raising the fee without limit (W13).
-	if ceiling := q.outbid + q.Rate.Fee(2*weight+maxPinWeight); q.isBump && ceiling < limit {
+	if ceiling := q.outbidFee + q.Rate.Fee(2*weight+maxPinWeight); q.isBump && ceiling < limit {
 		limit, name = ceiling, "the ceiling"
 	}
 	return limit, name
@@ -231,7 +245,7 @@ func (q Quote) replacementFee(weight bitcoin.Weight) bitcoin.Sat {
 
 	size := bitcoin.Sat(q.replacedWeight.VBytes())
 	increment := rateOf(q.replacedFee, q.replacedWeight).Increment()
-	if q.outbid != 0 {
+	if q.outbidFee != 0 {
 		// This attempt races the original, so nodes must accept it at the first try. Some nodes that relay lower rates
 		// still require an increment of 1 sat/vB (W16).
 		increment = bitcoin.MinFeeRate

@@ -11,6 +11,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// This file follows payments through blocks and reorganisations. A payment whose conflict input is removed by a
+// reorganisation is orphaned. Its owner must not pay again yet, because the input may return. The wallet therefore
+// records the transactions from which that input descends. If one of them is double-spent, the payment is conflicted,
+// and it ends when the double spend is final.
+
 // maxAncestry is the largest number of links in Payment.ancestry. If links are omitted, the wallet may fail to detect
 // that an orphaned payment can no longer confirm, and operators must abandon that payment. Omitting links never causes
 // a double payment.
@@ -39,7 +44,7 @@ func (m observer) Connected(env module.Env, b *chainstate.Block) {
 	m.outflow = slices.DeleteFunc(m.outflow, func(block blockOutflow) bool {
 		return block.height+OutflowBlocks <= m.chain.MaxHeight()
 	})
-	m.review(env)
+	m.updateStates(env)
 }
 
 // connect classifies tx for each account that it spends from, and adds it to the ledger.
@@ -183,12 +188,12 @@ func (m observer) Disconnected(env module.Env, b *chainstate.Block) {
 	}
 	m.outflow = slices.DeleteFunc(m.outflow, func(block blockOutflow) bool { return block.height >= b.Height })
 
-	for _, p := range m.Unconfirmed("") {
+	for _, p := range m.AllUnconfirmed() {
 		if _, exists := m.chain.Output(p.Conflict); !exists {
 			m.traceAncestry(p, b)
 		}
 	}
-	m.review(env)
+	m.updateStates(env)
 }
 
 // traceAncestry looks for ancestors of the payment's conflict input in the disconnected block b, and adds their inputs
@@ -227,13 +232,13 @@ func (m observer) Imported(env module.Env, utxo chainstate.Output) {
 		}
 		m.addRow(env, Row{Entry: entry})
 	}
-	m.review(env)
+	m.updateStates(env)
 }
 
-// review brings the state of each unconfirmed payment up to date.
-func (m *Module) review(env module.Env) {
+// updateStates brings the state of each unconfirmed payment up to date.
+func (m *Module) updateStates(env module.Env) {
 	m.revision++
-	for _, p := range m.Unconfirmed("") {
+	for _, p := range m.AllUnconfirmed() {
 		state, height := m.assess(p)
 		if state == p.State {
 			continue
@@ -252,12 +257,12 @@ func (m *Module) review(env module.Env) {
 // assess returns the state and the height of a payment that has no attempt in a block.
 func (m *Module) assess(p Payment) (State, bitcoin.Height) {
 	conflict, exists := m.chain.Output(p.Conflict)
-	if exists && conflict.SpentAt != 0 {
+	if exists && conflict.IsSpent() {
 		return Conflicted, conflict.SpentAt
 	}
 	if !exists {
 		for _, l := range p.ancestry {
-			if utxo, ok := m.chain.Output(l.outpoint); ok && utxo.SpentAt != 0 && utxo.SpentBy != l.spender {
+			if utxo, ok := m.chain.Output(l.outpoint); ok && utxo.IsSpent() && utxo.SpentBy != l.spender {
 				return Conflicted, utxo.SpentAt
 			}
 		}

@@ -9,6 +9,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// The ledger grows without bound, so it is kept outside the replicated state, as a hash chain called the journal. Each
+// row contains the hash of the row before it, and the state holds the hash of the last row. Any copy of the journal can
+// thus be verified by reading it backwards.
+
 const (
 	tagRow = "frostfed/v1/wallet/ledger row"
 

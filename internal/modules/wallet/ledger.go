@@ -87,7 +87,7 @@ func (m *Module) deposit(utxo chainstate.Output, time int64) Entry {
 
 	var reference string
 	if owner, ok := m.owners[utxo.Owner].(DepositNamer); ok {
-		reference = cut(owner.Depositor(utxo.Script))
+		reference = truncate(owner.Depositor(utxo.Script))
 	}
 	return Entry{
 		ID:        utxo.OutPoint.String(),
@@ -162,9 +162,9 @@ func (s spend) entries(b *chainstate.Block, txid chainhash.Hash, net bitcoin.Sat
 			Height:    b.Height,
 			Time:      b.Time,
 			Account:   s.account,
-			Kind:      cut(memo.Kind),
+			Kind:      truncate(memo.Kind),
 			Payment:   s.payment,
-			Reference: cut(memo.Reference),
+			Reference: truncate(memo.Reference),
 			Proposal:  memo.Proposal,
 			Approvers: slices.Clone(approvers),
 		}
@@ -184,7 +184,7 @@ func (s spend) entries(b *chainstate.Block, txid chainhash.Hash, net bitcoin.Sat
 	return entries
 }
 
-func cut(text string) string { return text[:min(len(text), maxText)] }
+func truncate(text string) string { return text[:min(len(text), maxText)] }
 
 // unbook removes the ledger entries of tx. If tx has only plain deposits, its entries are recomputed from its outputs.
 // Such entries are not stored, so a flood of them does not grow the wallet's state.
@@ -233,13 +233,13 @@ type blockOutflow struct {
 // Outflow returns the amount that has recently left the federation or is about to leave it, including fees. It counts
 // the payments in the last OutflowBlocks blocks, and the most expensive attempt of each unconfirmed payment. It ignores
 // payments with Terms.Exempt.
-func (m *Module) Outflow() bitcoin.Sat { return m.OutflowOf("") }
+func (m *Module) Outflow() bitcoin.Sat { return m.OutflowOf(allOwners) }
 
-// OutflowOf returns an owner's part of the Outflow. The empty name stands for all owners.
+// OutflowOf returns an owner's part of the Outflow.
 func (m *Module) OutflowOf(owner string) bitcoin.Sat {
 	var total bitcoin.Sat
 	for _, block := range m.outflow {
-		if owner == "" || block.owner == owner {
+		if owner == allOwners || block.owner == owner {
 			total += block.cost
 		}
 	}

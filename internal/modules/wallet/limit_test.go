@@ -51,8 +51,8 @@ func TestLimitOfPaymentsIsVisibleAndPerOwner(t *testing.T) {
 	w.fundFlood(wallet.MaxUnconfirmed)
 	w.flood(wallet.MaxUnconfirmed)
 	isLimit := func(wait module.Wait) bool { return wait.Reason == wallet.WaitPaymentLimit }
-	if err := w.wallet().CanBegin(wallet.Terms{Owner: bank}); !errors.Is(err, wallet.ErrTooManyPayments) {
-		t.Errorf("CanBegin at the limit: %v, want %v", err, wallet.ErrTooManyPayments)
+	if err := w.wallet().CheckTerms(wallet.Terms{Owner: bank}); !errors.Is(err, wallet.ErrTooManyPayments) {
+		t.Errorf("CheckTerms at the limit: %v, want %v", err, wallet.ErrTooManyPayments)
 	}
 	if waits := w.Members[0].Waits(); len(waits) != 2 || !slices.ContainsFunc(waits, isLimit) {
 		t.Errorf("the waits are %v, want one for the unconfirmed payments and one for the limit", waits)
@@ -60,8 +60,9 @@ func TestLimitOfPaymentsIsVisibleAndPerOwner(t *testing.T) {
 	w.pay("alice", 300_000)
 	w.mine(1)
 	w.wantPaid("alice", 300_000)
-	if err, waits := w.wallet().CanBegin(wallet.Terms{Owner: bank}), w.Members[0].Waits(); err != nil || waits != nil {
-		t.Errorf("after all have confirmed, CanBegin returns %v and the waits are %v, want neither", err, waits)
+	waits := w.Members[0].Waits()
+	if err := w.wallet().CheckTerms(wallet.Terms{Owner: bank}); err != nil || waits != nil {
+		t.Errorf("after all have confirmed, CheckTerms returns %v and the waits are %v, want neither", err, waits)
 	}
 }
 

@@ -49,8 +49,8 @@ type state struct {
 	// head commits to all rows of the ledger. Only addRow changes it.
 	head Head
 
-	// revision counts changes; see Revision. rebuiltAt is its value when EndEntry last tried to rebuild payments.
-	revision, rebuiltAt uint64
+	// revision counts changes; see Revision. rebuiltRevision is its value when EndEntry last tried to rebuild payments.
+	revision, rebuiltRevision uint64
 
 	// rate and feeMax are the chain's values at the end of the last entry.
 	rate, feeMax bitcoin.SatPerKWU
@@ -133,11 +133,17 @@ func (m *Module) Payments() iter.Seq[Payment] {
 	}
 }
 
-// Unconfirmed returns the unconfirmed payments of an owner, oldest first. The empty name stands for all owners.
+// allOwners takes the place of an owner's name to select the payments of every owner.
+const allOwners = ""
+
+// AllUnconfirmed returns the unconfirmed payments of all owners, oldest first.
+func (m *Module) AllUnconfirmed() []Payment { return m.Unconfirmed(allOwners) }
+
+// Unconfirmed returns the unconfirmed payments of an owner, oldest first.
 func (m *Module) Unconfirmed(owner string) []Payment {
 	var list []Payment
 	for _, id := range m.unconfirmed {
-		if p, _ := m.Payment(id); owner == "" || p.Owner == owner {
+		if p, _ := m.Payment(id); owner == allOwners || p.Owner == owner {
 			list = append(list, p)
 		}
 	}
@@ -225,11 +231,11 @@ func (m *Module) EndEntry(env module.Env) {
 		m.revision++
 	}
 
-	if m.rebuiltAt == m.revision {
+	if m.rebuiltRevision == m.revision {
 		return
 	}
 
-	for _, p := range m.Unconfirmed("") {
+	for _, p := range m.AllUnconfirmed() {
 		switch {
 		case p.isCancelled && !p.Newest().Cancels && p.State != Orphaned:
 			m.resumeCancellation(env, p)
@@ -240,7 +246,7 @@ func (m *Module) EndEntry(env module.Env) {
 			}
 		}
 	}
-	m.rebuiltAt = m.revision
+	m.rebuiltRevision = m.revision
 }
 
 // Store writes what has changed in this entry into blobs.

@@ -50,17 +50,17 @@ type Proposal struct {
 	TxID chainhash.Hash
 }
 
-func (r *Proposal) layout(c *codec.Codec) {
-	codec.Int(c, 1, &r.Action)
-	switch r.Action {
+func (p *Proposal) layout(c *codec.Codec) {
+	codec.Int(c, 1, &p.Action)
+	switch p.Action {
 	case Abandon, Cancel:
-		codec.Int(c, 8, &r.Payment)
+		codec.Int(c, 8, &p.Payment)
 	case Resume:
-		c.Fixed(r.TxID[:])
+		c.Fixed(p.TxID[:])
 	case Bump:
-		codec.Int(c, 8, &r.Payment)
-		codec.Int(c, 8, &r.Rate)
-		c.Check(r.Rate > 0)
+		codec.Int(c, 8, &p.Payment)
+		codec.Int(c, 8, &p.Rate)
+		c.Check(p.Rate > 0)
 	default:
 		c.Check(false)
 	}
@@ -89,11 +89,11 @@ func BumpProposal(id PaymentID, rate bitcoin.SatPerKWU) []byte {
 
 // ParseProposal decodes a proposal, or returns ErrMalformed.
 func ParseProposal(body []byte) (Proposal, error) {
-	var r Proposal
-	if !codec.Read(body, r.layout) {
+	var proposal Proposal
+	if !codec.Read(body, proposal.layout) {
 		return Proposal{}, ErrMalformed
 	}
-	return r, nil
+	return proposal, nil
 }
 
 // A bumpObservation states that a payment is due for a fee bump. It does not contain the fee, so the members' votes
@@ -133,19 +133,19 @@ func (m *Module) prepare(p module.Motion) (func(module.Env), error) {
 		return m.prepareBump(o)
 	}
 
-	var r Proposal
-	if p.Kind != module.Proposal || !codec.Read(p.Body, r.layout) {
+	var proposal Proposal
+	if p.Kind != module.Proposal || !codec.Read(p.Body, proposal.layout) {
 		return nil, ErrMalformed
 	}
-	switch r.Action {
+	switch proposal.Action {
 	case Abandon:
-		return m.prepareAbandon(r.Payment)
+		return m.prepareAbandon(proposal.Payment)
 	case Cancel:
-		return m.prepareCancel(r.Payment)
+		return m.prepareCancel(proposal.Payment)
 	case Bump:
-		return m.prepareRequestedBump(r)
+		return m.prepareRequestedBump(proposal)
 	case Resume:
-		return m.prepareResume(r.TxID)
+		return m.prepareResume(proposal.TxID)
 	}
 	return nil, ErrMalformed
 }
@@ -162,12 +162,12 @@ func (m *Module) prepareBump(o bumpObservation) (func(module.Env), error) {
 	return func(env module.Env) { m.addAndNotify(env, p, next) }, nil
 }
 
-func (m *Module) prepareRequestedBump(r Proposal) (func(module.Env), error) {
-	p, ok := m.Payment(r.Payment)
+func (m *Module) prepareRequestedBump(proposal Proposal) (func(module.Env), error) {
+	p, ok := m.Payment(proposal.Payment)
 	if !ok {
-		return nil, fmt.Errorf("%w %d", ErrUnknownPayment, r.Payment)
+		return nil, fmt.Errorf("%w %d", ErrUnknownPayment, proposal.Payment)
 	}
-	next, err := m.requestedBump(p, r.Rate)
+	next, err := m.requestedBump(p, proposal.Rate)
 	if err != nil {
 		return nil, err
 	}

@@ -86,27 +86,29 @@ func (r *Reactor) DescribePause(member module.MemberID) (string, bool) {
 	return pause.Describe(cmp.Or(name, "a member"), reason), true
 }
 
-// MaySpend returns why this member must neither vote for a spend nor sign one now, or nil. The error wraps
+// CheckSpending returns why this member must neither vote for a spend nor sign one now, or nil. The error wraps
 // ErrUnknownSpend, ErrPaused or [chainstate.ErrNotReady]. Only local.Self is used, so any reactor may pass its Local.
-func (r *Reactor) MaySpend(local module.Local) error {
+func (r *Reactor) CheckSpending(local module.Local) error {
 	if err := r.module.checkUnknownSpends(); err != nil {
 		return err
 	}
 	if _, isPaused := r.cfg.Pauses.Of(local.Self()); isPaused {
 		return ErrPaused
 	}
-	return r.MaySpendExempt()
+	return r.CheckExemptSpending()
 }
 
-// MaySpendExempt is like MaySpend, but for a payment with Terms.Exempt, to which pauses do not apply. The error wraps
-// [chainstate.ErrNotReady].
-func (r *Reactor) MaySpendExempt() error { return r.cfg.Chain.Ready() }
+// CheckExemptSpending is like CheckSpending, but for a payment with Terms.Exempt, to which pauses do not apply. The
+// error wraps [chainstate.ErrNotReady].
+func (r *Reactor) CheckExemptSpending() error { return r.cfg.Chain.Ready() }
 
-func (r *Reactor) maySign(local module.Local, p Payment) error {
+// checkSigning returns an error if this member must not sign p now, because spending is paused or its view of the chain
+// is out of date.
+func (r *Reactor) checkSigning(local module.Local, p Payment) error {
 	if r.IgnoresPauses(p) {
-		return r.MaySpendExempt()
+		return r.CheckExemptSpending()
 	}
-	return r.MaySpend(local)
+	return r.CheckSpending(local)
 }
 
 // IgnoresPauses reports whether this member signs the newest attempt of p during a pause (G17). A replacement that
@@ -115,7 +117,7 @@ func (r *Reactor) IgnoresPauses(p Payment) bool {
 	if p.Exempt || p.Newest().Cancels {
 		return true
 	}
-	if !p.isRevoked(0) {
+	if !p.isOriginalRevoked() {
 		return false
 	}
 

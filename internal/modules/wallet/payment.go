@@ -21,7 +21,7 @@ func (id PaymentID) key() string { return string(binary.BigEndian.AppendUint64(n
 // A State describes whether a payment is confirmed, or can still confirm.
 type State uint8
 
-// The states. In the first three, a payment is called unconfirmed.
+// In the first three states, a payment is called unconfirmed.
 const (
 	Pending    State = iota + 1 // the newest attempt can be mined
 	Broken                      // the newest attempt has lost an input, but the conflict input is unspent
@@ -76,9 +76,10 @@ type Payment struct {
 	// newest attempt was added, or after a reorganisation unconfirmed an attempt, whichever was later.
 	NextBump bitcoin.Height
 
-	// outbid is the fee of the attempt that was last replaced under W16, or 0. A small replacement must pay more than
-	// the whole fee of a large attempt, so fee_max and the ceiling apply only to what later attempts pay beyond it.
-	outbid bitcoin.Sat
+	// outbidFee is the fee of the attempt that was last replaced by one with other payees (W16), or 0. A small
+	// replacement must pay more than the whole fee of a large attempt, so fee_max and the ceiling apply only to what
+	// later attempts pay beyond it.
+	outbidFee bitcoin.Sat
 
 	// isCancelled is true once the operators have decided Cancel. An orphaned payment gets the attempt for it later.
 	isCancelled bool

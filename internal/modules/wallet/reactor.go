@@ -58,9 +58,9 @@ type Reactor struct {
 	holds  map[string]Hold
 
 	// progress holds this member's signing and broadcast state for each unconfirmed payment. Advance removes all other
-	// payments, and prunedAt is the module's revision when it last did so.
-	progress map[PaymentID]*progress
-	prunedAt uint64
+	// payments, and prunedRevision is the module's revision when it last did so.
+	progress       map[PaymentID]*progress
+	prunedRevision uint64
 
 	signatures signatureStore
 
@@ -93,17 +93,17 @@ type progress struct {
 	tasks     []module.SigningTask
 	isHashing bool
 
-	// sentAt is the state's tip when this member last sent the signed attempt to its node. It is zero if the attempt
+	// sentAtTip is the state's tip when this member last sent the signed attempt to its node. It is zero if the attempt
 	// must be sent now.
-	sentAt chainhash.Hash
+	sentAtTip chainhash.Hash
 	Broadcast
 
-	// bumpError is the result of Module.bump at the revision bumpAt.
-	bumpError error
-	bumpAt    uint64
+	// bumpError is the result of Module.bump at the revision bumpRevision.
+	bumpError    error
+	bumpRevision uint64
 }
 
-func (g *progress) isSigned() bool { return g.signed == g.attempts-1 }
+func (prog *progress) isSigned() bool { return prog.signed == prog.attempts-1 }
 
 // NewReactor returns the reactor of one member. Call Start before any other method.
 func NewReactor(m *Module, cfg ReactorConfig) *Reactor {
@@ -121,18 +121,18 @@ func (r *Reactor) Start(records []protocols.Record) error { return r.signatures.
 
 // progressOf returns this member's state for an unconfirmed payment, after updating it for the newest attempt.
 func (r *Reactor) progressOf(p Payment) *progress {
-	g := r.progress[p.ID]
-	if g == nil {
-		g = new(progress)
-		r.progress[p.ID] = g
+	prog := r.progress[p.ID]
+	if prog == nil {
+		prog = new(progress)
+		r.progress[p.ID] = prog
 	}
-	if g.attempts != len(p.Attempts) {
-		g.attempts = len(p.Attempts)
-		g.signed = r.newestSigned(p)
-		g.tasks = nil
-		g.isHashing = false
+	if prog.attempts != len(p.Attempts) {
+		prog.attempts = len(p.Attempts)
+		prog.signed = r.newestSigned(p)
+		prog.tasks = nil
+		prog.isHashing = false
 	}
-	return g
+	return prog
 }
 
 // Desired returns the fee bumps that this member votes for.
@@ -141,11 +141,11 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 		return nil, nil
 	}
 
-	for _, p := range r.module.Unconfirmed("") {
+	for _, p := range r.module.AllUnconfirmed() {
 		if len(observations) == maxBumpObservations {
 			break
 		}
-		if r.progressOf(p).isSigned() && r.maySign(local, p) == nil && r.checkBump(p) == nil {
+		if r.progressOf(p).isSigned() && r.checkSigning(local, p) == nil && r.checkBump(p) == nil {
 			bump := bumpObservation{payment: p.ID, attempts: len(p.Attempts)}
 			observations = append(observations, codec.Write(bump.layout))
 		}
@@ -158,17 +158,17 @@ func (r *Reactor) checkBump(p Payment) error {
 	if !r.module.isBumpDue(p) {
 		return ErrNotDue
 	}
-	return r.bumpObstacle(p)
+	return r.checkBumpLimits(p)
 }
 
-// bumpObstacle returns what would prevent the bump of a pending payment if it were due now, or nil.
-func (r *Reactor) bumpObstacle(p Payment) error {
-	g := r.progressOf(p)
-	if g.bumpAt != r.module.revision {
-		_, g.bumpError = r.module.bumpTo(p, followMarket)
-		g.bumpAt = r.module.revision
+// checkBumpLimits returns what would prevent the bump of a pending payment if it were due now, or nil.
+func (r *Reactor) checkBumpLimits(p Payment) error {
+	prog := r.progressOf(p)
+	if prog.bumpRevision != r.module.revision {
+		_, prog.bumpError = r.module.bumpTo(p, followMarket)
+		prog.bumpRevision = r.module.revision
 	}
-	return g.bumpError
+	return prog.bumpError
 }
 
 // Review leaves every proposal to the operator.
@@ -195,13 +195,13 @@ func (r *Reactor) Describe(proposal []byte) string {
 func (r *Reactor) Handle(_ module.Local, input module.Input) module.Effects {
 	if done, ok := input.(module.JobDone); ok {
 		switch result := done.Result.(type) {
-		case hashed:
-			if g := r.progress[result.payment]; g != nil && g.attempts == result.attempts {
-				g.tasks = result.tasks
-				g.isHashing = false
+		case sighashResult:
+			if prog := r.progress[result.payment]; prog != nil && prog.attempts == result.attempts {
+				prog.tasks = result.tasks
+				prog.isHashing = false
 			}
 		case []submission:
-			r.handleAnswers(result)
+			r.recordSubmissions(result)
 		}
 	}
 	return module.Effects{}
@@ -209,8 +209,8 @@ func (r *Reactor) Handle(_ module.Local, input module.Input) module.Effects {
 
 // Advance starts the jobs that are due, and deletes the signatures of payments that have ended.
 func (r *Reactor) Advance(module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
-	if r.prunedAt != r.module.revision {
-		r.prunedAt = r.module.revision
+	if r.prunedRevision != r.module.revision {
+		r.prunedRevision = r.module.revision
 		maps.DeleteFunc(r.progress, func(id PaymentID, _ *progress) bool {
 			p, ok := r.module.Payment(id)
 			return !ok || !p.State.IsUnconfirmed()
@@ -218,7 +218,7 @@ func (r *Reactor) Advance(module.Local) (fx module.Effects, changed bool, deadli
 		fx.Persist = r.signatures.prune(r.module)
 	}
 
-	unconfirmed := r.module.Unconfirmed("")
+	unconfirmed := r.module.AllUnconfirmed()
 	r.startHashing(&fx, unconfirmed)
 	r.startBroadcast(&fx, unconfirmed)
 	return fx, false, protocols.Never

@@ -198,8 +198,8 @@ func TestPauseActsBeforeTheLogHasIt(t *testing.T) {
 	m := w.Members[1]
 	m.Muted = true
 	w.pause(m)
-	if err := m.App.reactor.MaySpend(m.Local(wallet.Name)); !errors.Is(err, wallet.ErrPaused) {
-		t.Errorf("MaySpend of a paused member that cannot reach the log: %v, want %v", err, wallet.ErrPaused)
+	if err := m.App.reactor.CheckSpending(m.Local(wallet.Name)); !errors.Is(err, wallet.ErrPaused) {
+		t.Errorf("CheckSpending of a paused member that cannot reach the log: %v, want %v", err, wallet.ErrPaused)
 	}
 }
 
@@ -218,8 +218,8 @@ func TestUnknownSpendPausesEverybody(t *testing.T) {
 	if len(w.Signatures) != 0 {
 		t.Fatal("a payment was signed after an unknown spend")
 	}
-	if err := w.wallet().CanBegin(wallet.Terms{Owner: shop}); !errors.Is(err, wallet.ErrUnknownSpend) {
-		t.Errorf("CanBegin after an unknown spend: %v, want %v", err, wallet.ErrUnknownSpend)
+	if err := w.wallet().CheckTerms(wallet.Terms{Owner: shop}); !errors.Is(err, wallet.ErrUnknownSpend) {
+		t.Errorf("CheckTerms after an unknown spend: %v, want %v", err, wallet.ErrUnknownSpend)
 	}
 	exempt := w.order(shop, order{payee: "bob", amount: 100_000, exempt: true})
 	w.wantWait("as an exempt payment", exempt, wallet.WaitUnconfirmed)

@@ -48,7 +48,7 @@ func (m *Module) requestedBump(p Payment, rate bitcoin.SatPerKWU) (Attempt, erro
 // maxRate returns the highest rate that operators can request. For a cancellation, fee_max applies only beyond the fee
 // that it has outbid (W16).
 func (m *Module) maxRate(p Payment) bitcoin.SatPerKWU {
-	return min(m.chain.FeeMax()+rateOf(p.outbid, p.Newest().Weight()), bitcoin.MaxFeeRate)
+	return min(m.chain.FeeMax()+rateOf(p.outbidFee, p.Newest().Weight()), bitcoin.MaxFeeRate)
 }
 
 // bumpTo returns the next attempt of a pending payment at a fee rate, which may be followMarket.
@@ -65,7 +65,7 @@ func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	quote.isBump = true
 	if rate != followMarket {
 		quote.Rate = rate
-		quote.waits = false
+		quote.waitsOutSpike = false
 		quote.isUrgent = rate > quote.Max // maxRate has allowed it, so CheckMarket must not refuse it
 	}
 
@@ -84,12 +84,12 @@ func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	if err := m.checkAttempt(p, next); err != nil {
 		return Attempt{}, err
 	}
-	return next, checkBump(newest, next, bounds)
+	return next, checkOnlyFeeRises(newest, next, bounds)
 }
 
-// checkBump checks that next differs from previous only as a fee bump may. The check is needed because the members'
-// spending policies do not review fee bumps.
-func checkBump(previous, next Attempt, quote Quote) error {
+// checkOnlyFeeRises checks that next differs from previous only as a fee bump may. The check is needed because the
+// members' spending policies do not review fee bumps.
+func checkOnlyFeeRises(previous, next Attempt, quote Quote) error {
 	scripts, total := previous.payees()
 	if nextScripts, nextTotal := next.payees(); !slices.Equal(scripts, nextScripts) || nextTotal > total {
 		return ErrPayees
@@ -107,7 +107,7 @@ func checkBump(previous, next Attempt, quote Quote) error {
 
 	fee := next.Fee()
 	least := quote.leastFee(next.Weight())
-	if fee < least || fee > withoutChange(most) {
+	if fee < least || fee > plusDustChange(most) {
 		return fmt.Errorf("%w: the bump pays %v, and must pay %v to %v", ErrFee, fee, least, most)
 	}
 	return nil

@@ -12,6 +12,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+// This file gets attempts signed. Signatures never enter the log, so each member tracks them locally. A job computes
+// the sighashes of a payment's newest attempt, and groups them into one signing task for each treasury key among its
+// inputs. The driver runs FROST for the tasks that Signing lists, and hands the results to Signed. Once all tasks of an
+// attempt are signed, the member broadcasts it.
+
 const tagTask = "frostfed/v1/wallet/attempt"
 
 // taskID returns the ID of the signing task that signs the inputs of one attempt with one key.
@@ -38,14 +43,14 @@ func (p Payment) tasks() []module.SigningTask {
 	for _, in := range a.Inputs {
 		spent.AddPrevOut(in.OutPoint, wire.NewTxOut(int64(in.Value), in.Script))
 	}
-	shared := txscript.NewTxSigHashes(a.Tx, spent)
+	midstate := txscript.NewTxSigHashes(a.Tx, spent)
 
 	return xslices.Map(a.keys(), func(key [33]byte) module.SigningTask {
 		task := module.SigningTask{ID: p.taskID(len(p.Attempts)-1, key), Key: key[:]}
 		for i, in := range a.Inputs {
 			if in.Key == key {
 				// The only errors are an unknown sighash type and an index beyond the inputs.
-				sighash, _ := txscript.CalcTaprootSignatureHash(shared, txscript.SigHashDefault, a.Tx, i, spent)
+				sighash, _ := txscript.CalcTaprootSignatureHash(midstate, txscript.SigHashDefault, a.Tx, i, spent)
 				item := module.SigningItem{Message: sighash, Tweaks: in.Tweaks, XOnly: in.XOnly}
 				task.Items = append(task.Items, item)
 			}
@@ -54,14 +59,15 @@ func (p Payment) tasks() []module.SigningTask {
 	})
 }
 
-// hashed is the result of the job that computes a payment's signing tasks. It is valid only while the payment has the
-// same number of attempts.
-type hashed struct {
+// sighashResult is the result of the job that computes a payment's signing tasks. It is valid only while the payment
+// has the same number of attempts.
+type sighashResult struct {
 	payment  PaymentID
 	attempts int
 	tasks    []module.SigningTask
 }
 
+// startHashing starts a job to compute the signing tasks of each pending, unsigned payment that has none yet.
 func (r *Reactor) startHashing(fx *module.Effects, unconfirmed []Payment) {
 	for _, p := range unconfirmed {
 		progress := r.progressOf(p)
@@ -70,7 +76,7 @@ func (r *Reactor) startHashing(fx *module.Effects, unconfirmed []Payment) {
 			progress.isHashing = true
 			fx.Work = append(fx.Work, protocols.Job{
 				ID:  fmt.Sprintf("hash/%d/%d", p.ID, len(p.Attempts)),
-				Run: func() any { return hashed{payment: p.ID, attempts: len(p.Attempts), tasks: p.tasks()} },
+				Run: func() any { return sighashResult{payment: p.ID, attempts: len(p.Attempts), tasks: p.tasks()} },
 			})
 		}
 	}
@@ -81,9 +87,12 @@ func (r *Reactor) startHashing(fx *module.Effects, unconfirmed []Payment) {
 // the deciding vote, and then block the payment by refusing to sign (W4).
 func (r *Reactor) Signing(local module.Local) []module.SigningTask {
 	var tasks []module.SigningTask
-	for _, p := range r.module.Unconfirmed("") {
+	for _, p := range r.module.AllUnconfirmed() {
 		progress := r.progressOf(p)
-		if p.State != Pending || progress.isSigned() || r.maySign(local, p) != nil || r.held(local, p) != nil {
+		if p.State != Pending || progress.isSigned() {
+			continue
+		}
+		if r.checkSigning(local, p) != nil || r.checkHold(local, p) != nil {
 			continue
 		}
 		for _, task := range progress.tasks {
@@ -95,8 +104,8 @@ func (r *Reactor) Signing(local module.Local) []module.SigningTask {
 	return tasks
 }
 
-// held returns why the owner's reactor holds back the signature, or nil.
-func (r *Reactor) held(local module.Local, p Payment) error {
+// checkHold returns an error if the payment's owner has registered a [Hold] that delays this member's signature.
+func (r *Reactor) checkHold(local module.Local, p Payment) error {
 	if hold := r.holds[p.Owner]; hold != nil {
 		return hold(local, p)
 	}
@@ -105,7 +114,7 @@ func (r *Reactor) held(local module.Local, p Payment) error {
 
 // PaymentOf returns the payment that a task of Signing belongs to.
 func (r *Reactor) PaymentOf(task module.Hash) (Payment, bool) {
-	for _, p := range r.module.Unconfirmed("") {
+	for _, p := range r.module.AllUnconfirmed() {
 		if slices.ContainsFunc(r.progressOf(p).tasks, func(t module.SigningTask) bool { return t.ID == task }) {
 			return p, true
 		}
@@ -127,7 +136,7 @@ func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) 
 		}
 	}
 
-	r.startBroadcast(&fx, r.module.Unconfirmed(""))
+	r.startBroadcast(&fx, r.module.AllUnconfirmed())
 	return fx
 }
 

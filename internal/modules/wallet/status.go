@@ -58,9 +58,9 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	var waits []module.Wait
 	count := make(map[string]int)
 	if err := r.module.checkUnknownSpends(); err != nil {
-		waits = append(waits, r.refusalWait(local, err))
+		waits = append(waits, r.blockedWait(local, err))
 	}
-	for _, p := range r.module.Unconfirmed("") {
+	for _, p := range r.module.AllUnconfirmed() {
 		wait := r.wait(local, p)
 		count[wait.Reason]++
 		if count[wait.Reason] == 1 && wait.Reason != WaitUnknownSpend {
@@ -121,7 +121,7 @@ func (r *Reactor) mayBeHeldByPause(local module.Local, p Payment) bool {
 		return false
 	}
 
-	dropsSomePayees := p.isRevoked(0) && !p.Newest().Cancels
+	dropsSomePayees := p.isOriginalRevoked() && !p.Newest().Cancels
 	if !dropsSomePayees {
 		return false
 	}
@@ -131,22 +131,22 @@ func (r *Reactor) mayBeHeldByPause(local module.Local, p Payment) bool {
 // pendingWait explains a pending payment, which waits for signatures, a block or a fee bump.
 func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	progress := r.progressOf(p)
-	refusal := r.maySign(local, p)
+	signErr := r.checkSigning(local, p)
 	if !progress.isSigned() {
 		if !local.Committee().Has(local.Self()) { // only members learn whether it is signed
 			return module.Wait{Reason: WaitUnconfirmed, Until: "its transaction confirms"}
 		}
-		if refusal != nil {
-			return r.refusalWait(local, refusal)
+		if signErr != nil {
+			return r.blockedWait(local, signErr)
 		}
-		if err := r.held(local, p); err != nil {
+		if err := r.checkHold(local, p); err != nil {
 			return module.Wait{Reason: WaitSignature, Until: "its owner lets this member sign: " + err.Error()}
 		}
 		until := fmt.Sprintf("%d members sign", local.Committee().Threshold())
-		return r.membersWait(local, WaitSignature, until, r.IgnoresPauses(p))
+		return r.membersWait(local, p, WaitSignature, until)
 	}
 
-	if progress.Refusal != nil && progress.Sent == p.Newest().TxID && p.isRevoked(0) {
+	if progress.Refusal != nil && progress.Sent == p.Newest().TxID && p.isOriginalRevoked() {
 		return r.bumpAdvice(local, p, progress.Refusal)
 	}
 
@@ -156,7 +156,7 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 		until += fmt.Sprintf(" (this member's node refuses %v: %v)", progress.Sent, progress.Refusal)
 	}
 
-	err := r.bumpObstacle(p)
+	err := r.checkBumpLimits(p)
 	isDue := r.module.isBumpDue(p)
 	switch {
 	case !isDue && err == nil:
@@ -166,13 +166,13 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	case err != nil:
 		limit := strings.TrimPrefix(err.Error(), ErrAtLimit.Error()+": ") // the reason says that already
 		return module.Wait{Reason: WaitAtLimit, Until: until + ", or this changes: " + limit}
-	case refusal != nil:
-		return r.refusalWait(local, refusal)
+	case signErr != nil:
+		return r.blockedWait(local, signErr)
 	case !r.cfg.Chain.AtTip():
-		return r.refusalWait(local, chainstate.ErrNotReady)
+		return r.blockedWait(local, chainstate.ErrNotReady)
 	default:
 		until += fmt.Sprintf(", or %d members vote for the fee bump", local.Committee().Threshold())
-		return r.membersWait(local, WaitUnconfirmed, until, r.IgnoresPauses(p))
+		return r.membersWait(local, p, WaitUnconfirmed, until)
 	}
 	return module.Wait{Reason: WaitUnconfirmed, Until: until}
 }
@@ -192,23 +192,31 @@ func (r *Reactor) bumpAdvice(local module.Local, p Payment, refusal error) modul
 	return module.Wait{Reason: WaitRefused, Until: until}
 }
 
-// refusalWait explains an error of MaySpend.
-func (r *Reactor) refusalWait(local module.Local, err error) module.Wait {
+// blockedWait explains an error of CheckSpending.
+func (r *Reactor) blockedWait(local module.Local, err error) module.Wait {
 	switch {
 	case errors.Is(err, ErrUnknownSpend):
 		return module.Wait{Reason: WaitUnknownSpend, Until: "operators decide to resume: " + err.Error()}
 	case errors.Is(err, ErrPaused):
-		return r.membersWait(local, WaitSignature, "this member ends its pause, or enough other members sign", false)
+		const until = "this member ends its pause, or enough other members sign"
+		return r.withPausedMembers(local, module.Wait{Reason: WaitSignature, Until: until})
 	}
 	return module.Wait{Reason: WaitChainBehind, Until: fmt.Sprintf("this member may spend again (%v)", err)}
 }
 
-// membersWait returns a wait with the given reason and text. Unless isExempt is set, the wait also lists the paused
-// members and their reasons.
-func (r *Reactor) membersWait(local module.Local, reason, until string, isExempt bool) module.Wait {
+// membersWait returns a wait for other members to act on p. It names the paused members if pauses apply to p.
+func (r *Reactor) membersWait(local module.Local, p Payment, reason, until string) module.Wait {
 	wait := module.Wait{Reason: reason, Until: until}
+	if r.IgnoresPauses(p) {
+		return wait
+	}
+	return r.withPausedMembers(local, wait)
+}
+
+// withPausedMembers adds the paused members and their reasons to wait.
+func (r *Reactor) withPausedMembers(local module.Local, wait module.Wait) module.Wait {
 	for _, id := range local.Committee().Members {
-		if clause, isPaused := r.DescribePause(id); isPaused && !isExempt {
+		if clause, isPaused := r.DescribePause(id); isPaused {
 			wait.Members = append(wait.Members, id)
 			wait.Until += "; " + clause
 		}

@@ -81,7 +81,7 @@ func (m *Module) Reserved(owner string) iter.Seq2[chainstate.Output, Payment] {
 			}
 			for outpoint := range p.unminedInputs() {
 				utxo, ok := m.chain.Output(outpoint)
-				if !ok || utxo.IsSpent() || seen[outpoint] || m.yields(p, utxo) {
+				if !ok || utxo.IsSpent() || seen[outpoint] || m.releasesEarly(p, utxo) {
 					continue
 				}
 				if !yield(utxo, p) {
@@ -111,19 +111,19 @@ func (p Payment) unminedInputs() iter.Seq[wire.OutPoint] {
 
 // IsFree reports whether an output is unspent, unreserved and mature.
 func (m *Module) IsFree(utxo chainstate.Output) bool {
-	return utxo.SpentAt == 0 && !m.isReserved(utxo) && m.IsMature(utxo)
+	return !utxo.IsSpent() && !m.isReserved(utxo) && m.IsMature(utxo)
 }
 
 func (m *Module) isReserved(utxo chainstate.Output) bool {
 	return slices.ContainsFunc(m.reserved[utxo.OutPoint], func(id PaymentID) bool {
 		p, _ := m.Payment(id)
-		return !m.yields(p, utxo)
+		return !m.releasesEarly(p, utxo)
 	})
 }
 
-// yields reports whether p lets a new payment take one of its unspent inputs. A confirmed or conflicted payment
+// releasesEarly reports whether p lets a new payment take one of its unspent inputs. A confirmed or conflicted payment
 // normally keeps its inputs for 100 blocks, but former members could steal a UTXO at a retired key in that time (W2).
-func (m *Module) yields(p Payment, utxo chainstate.Output) bool {
+func (m *Module) releasesEarly(p Payment, utxo chainstate.Output) bool {
 	return !p.State.IsUnconfirmed() && !p.Exempt && m.chain.IsRetired(utxo.Key)
 }
 
@@ -178,5 +178,5 @@ func (m *Module) Remaining(a Attempt) []Input {
 
 func (m *Module) isUnspent(outpoint wire.OutPoint) bool {
 	output, ok := m.chain.Output(outpoint)
-	return ok && output.SpentAt == 0
+	return ok && !output.IsSpent()
 }

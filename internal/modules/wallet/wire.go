@@ -22,7 +22,7 @@ type snapshot struct {
 func (s *snapshot) layout(c *codec.Codec) {
 	codec.Int(c, 8, &s.lastID)
 	s.head.Layout(c)
-	codec.Int(c, 8, &s.revision, &s.rebuiltAt)
+	codec.Int(c, 8, &s.revision, &s.rebuiltRevision)
 	codec.Int(c, 8, &s.rate, &s.feeMax)
 	for i := range s.recent {
 		codec.Int(c, 4, &s.recent[i])
@@ -53,7 +53,7 @@ func (p *Payment) layout(c *codec.Codec) {
 	c.Check(Pending <= p.State && p.State <= Conflicted)
 	codec.Int(c, 4, &p.Height, &p.NextBump)
 	codec.Int(c, 1, &p.MinedIndex)
-	codec.Int(c, 8, &p.outbid)
+	codec.Int(c, 8, &p.outbidFee)
 	codec.List(c, 2, &p.ancestry, func(l *link) {
 		bitcoin.LayoutOutPoint(c, &l.outpoint)
 		c.Fixed(l.spender[:])
