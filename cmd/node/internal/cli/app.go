@@ -34,7 +34,7 @@ type App struct {
 }
 
 // Dir returns the data folder. It is absolute, so that hints work from anywhere. Commands get the folder only here,
-// so none of them touches a folder of another format, or calls the daemon that runs on it.
+// so the check of the folder's format version protects all of them.
 func (a *App) Dir() (string, error) {
 	folder := a.Folder
 	if folder == "" {

@@ -44,7 +44,7 @@ func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) i
 	// Cobra parses the flags first, and would blame a flag for the mistyped command before it.
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if c.HasSubCommands() {
-			return cmp.Or(knownCommand(c, c.Flags().Args()), err)
+			return cmp.Or(checkSubcommand(c, c.Flags().Args()), err)
 		}
 		return err
 	})
@@ -70,9 +70,9 @@ func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) i
 // prepare makes a command and its subcommands check their arguments against their usage lines, and set a.begun.
 func (a *App) prepare(c *cobra.Command) {
 	if c.HasSubCommands() {
-		c.Args = knownCommand
+		c.Args = checkSubcommand
 	} else if c.Args == nil {
-		c.Args = arguments(c.Use)
+		c.Args = argsFromUsage(c.Use)
 	}
 	c.Flags().VisitAll(acceptShortForm)
 	c.PersistentFlags().VisitAll(acceptShortForm)
@@ -93,12 +93,13 @@ func (a *App) prepare(c *cobra.Command) {
 func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short}
 	c.AddCommand(commands...)
-	onlyCommands(c)
+	requireSubcommand(c)
 	return c
 }
 
-// onlyCommands makes a missing subcommand an error. Cobra would print the help and succeed, which misleads scripts.
-func onlyCommands(c *cobra.Command) {
+// requireSubcommand makes a missing subcommand an error. Cobra would print the help and succeed, which misleads
+// scripts.
+func requireSubcommand(c *cobra.Command) {
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		return Usage(fmt.Errorf("%s needs a command", cmd.CommandPath()), "")
 	}
@@ -109,11 +110,11 @@ func checkHelpTopic(c *cobra.Command, rest []string) error {
 	if c.Use != c.Name() {
 		return nil
 	}
-	return knownCommand(c, rest)
+	return checkSubcommand(c, rest)
 }
 
-// knownCommand refuses an argument that is not a subcommand.
-func knownCommand(cmd *cobra.Command, args []string) error {
+// checkSubcommand refuses an argument that is not a subcommand.
+func checkSubcommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
@@ -125,9 +126,9 @@ func knownCommand(cmd *cobra.Command, args []string) error {
 	return Usage(fmt.Errorf("unknown command %q", args[0]), "%s", hint)
 }
 
-// arguments requires the arguments that a usage line names before its flags. [NAME] is optional, and NAME... can be
-// repeated.
-func arguments(use string) cobra.PositionalArgs {
+// argsFromUsage requires the arguments that a usage line names before its flags. [NAME] is optional, and NAME... can
+// be repeated.
+func argsFromUsage(use string) cobra.PositionalArgs {
 	names := strings.Fields(use)[1:]
 	if i := slices.IndexFunc(names, func(name string) bool { return strings.Contains(name, "--") }); i >= 0 {
 		names = names[:i]

@@ -63,7 +63,7 @@ func AsDaemon(ctx context.Context, a *App, logFormat string, work func(context.C
 		return err
 	}
 	a.LogProblems(log.Logger, slog.LevelError, "exiting", err)
-	return logged{err}
+	return loggedError{err}
 }
 
 // LogProblems writes one line for each problem in err.

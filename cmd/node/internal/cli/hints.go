@@ -14,8 +14,8 @@ const refundAddressHint = "the card's owner runs 'frostfed admin card --refund-a
 	"their own wallet; then repeat this with the new card"
 
 // reasonHints maps the API's error reasons to hints. They replace the API's own hints, which refer to API calls instead
-// of commands. A reason whose errors have different cures must not be listed, because only the member knows which cure
-// fits.
+// of commands. Do not list a reason whose remedy varies from case to case, because that would hide the member's more
+// specific hint.
 var reasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_OUTCOME_UNKNOWN: "this may still take effect; see 'frostfed status', and repeat the command",
 	pb.ErrorInfo_REASON_NOT_MEMBER:      "'frostfed status' shows this node's role, and what it waits for",
@@ -47,13 +47,14 @@ var commandTerms = strings.NewReplacer(
 	"start the member,", "start the member with 'frostfed run',",
 )
 
-// listedNouns are the top-level commands whose subcommand "list" shows the names that their other subcommands take.
-var listedNouns = []string{"proposal", "payout", "key", "sign", "member"}
+// commandsWithList are the top-level commands whose subcommand "list" shows the names that their other subcommands
+// take.
+var commandsWithList = []string{"proposal", "payout", "key", "sign", "member"}
 
 // HintFor returns the next step after an error of the API.
 func (a *App) HintFor(info *pb.ErrorInfo) string {
 	noun, _, _ := strings.Cut(strings.TrimPrefix(a.command, "frostfed "), " ")
-	hasList := slices.Contains(listedNouns, noun)
+	hasList := slices.Contains(commandsWithList, noun)
 	seeList := "see " + QuoteCommand("frostfed", noun, "list")
 
 	reason := info.GetReason()

@@ -40,7 +40,7 @@ func TestLocalnetCreatesAFederationOnceAndLeavesNothingAfterAnError(t *testing.T
 		t.Errorf("bob's card = %+v (error %v), want his host name on it", card, err)
 	}
 	flags := cli.PhraseFlags{File: filepath.Join(bob, "passphrase"), FD: -1}
-	passphrase, err := (&cli.App{Env: os.Getenv}).Passphrase(t.Context(), flags, false)
+	passphrase, err := (&cli.App{Env: os.Getenv}).Passphrase(t.Context(), flags, cli.ExistingPhrase)
 	must.Succeed(t, "read bob's passphrase file", err)
 	if _, err := datadir.Dir(bob).Keys(passphrase); err != nil {
 		t.Errorf("open bob's seed with his passphrase file: %v", err)

@@ -15,7 +15,7 @@ func (f File) checkProxy() error {
 		return nil
 	}
 
-	problems := []error{about("proxy.address", p2p.Proxy{Address: f.Proxy.Address}.Check())}
+	problems := []error{withKey("proxy.address", p2p.Proxy{Address: f.Proxy.Address}.Check())}
 	hasHalfALogin := (f.Proxy.User == "") != (f.Proxy.PasswordFile == "")
 	if f.Proxy.Address == "" || hasHalfALogin {
 		problems = append(problems, hint.New("proxy.user and proxy.password_file need each other and proxy.address",

@@ -39,7 +39,7 @@ func (p Pool) Node() (source poolnode.Source, err error) {
 
 // check returns the problems of the section pool, including keys that would silently have no effect.
 func (p Pool) check(own funds.PoolConfig) error {
-	problems := []error{within("pool.max_accounts", own.MaxAccounts, 1, math.MaxInt32)}
+	problems := []error{checkRange("pool.max_accounts", own.MaxAccounts, 1, math.MaxInt32)}
 
 	sources := []struct{ source, key, value string }{
 		{SourceCommand, "pool.command", p.Command},
@@ -58,6 +58,6 @@ func (p Pool) check(own funds.PoolConfig) error {
 	if own.Folder == "" {
 		problems = append(problems, hint.New("pool.public_folder is empty", `name a folder, such as "public"`))
 	}
-	problems = append(problems, oneOf("pool.source", p.Source, isKnown, "command, http or none"))
+	problems = append(problems, checkChoice("pool.source", p.Source, isKnown, "command, http or none"))
 	return hint.Join(problems...)
 }

@@ -36,7 +36,7 @@ func SavePublicNetwork(dir string, answer Consent) error {
 		return fmt.Errorf("read the configuration: %w", err)
 	}
 
-	line := []byte("public_network = " + scalar(answer))
+	line := []byte("public_network = " + tomlScalar(answer))
 	if publicNetworkLine.Match(text) {
 		text = publicNetworkLine.ReplaceAllLiteral(text, line)
 	} else {

@@ -191,7 +191,8 @@ func documentOf(settings []Setting) (document reflect.Value, store func()) {
 }
 
 // Write stores the file in a data folder, which must exist. It replaces an earlier file atomically. It writes only the
-// safeguards and the settings that differ from their defaults, because TOML would refuse to have a key appended again.
+// safeguards and the settings that differ from their defaults, so that the operator can append any other key:
+// TOML refuses a key that occurs twice.
 func (f File) Write(dir string) error {
 	text := f.text(func(s Setting) bool {
 		return s.isSafeguard() || !s.isDefault() || (s.Key == "network" && f.Network != "")
@@ -226,22 +227,22 @@ func (f File) text(includes func(Setting) bool) []byte {
 	return b.Bytes()
 }
 
-func (s Setting) isDefault() bool { return s.Text() == Setting{field: s.standard}.Text() }
+func (s Setting) isDefault() bool { return s.Text() == Setting{field: s.defaultValue}.Text() }
 
 // Text returns the setting's value as TOML.
 func (s Setting) Text() string {
 	if s.field.Kind() != reflect.Slice {
-		return scalar(s.Value())
+		return tomlScalar(s.Value())
 	}
 	items := make([]string, s.field.Len())
 	for i := range items {
-		items[i] = scalar(s.field.Index(i).Interface())
+		items[i] = tomlScalar(s.field.Index(i).Interface())
 	}
 	return "[" + strings.Join(items, ", ") + "]"
 }
 
-// scalar encodes a string, a number or a boolean. TOML reads them as JSON writes them, except for the character DEL.
-func scalar(value any) string {
+// tomlScalar encodes a string, a number or a boolean. TOML reads them as JSON writes them, except for DEL.
+func tomlScalar(value any) string {
 	text, err := json.Marshal(value)
 	if err != nil {
 		return "nan" // JSON refuses only numbers that are not finite, and no setting allows them

@@ -15,21 +15,22 @@ import (
 
 const maxAllowList = 1000
 
-// Validate returns all values that are wrong on any machine, joined by hint.Join. Each problem names its key.
+// Validate checks the settings without looking at this machine's files or ports. It returns all problems, joined by
+// hint.Join. Each problem names its key.
 func (f File) Validate() error {
 	_, isLevel := logLevels[f.LogLevel]
 	_, isNetwork := rpcURLs[f.Network]
 	problems := []error{
-		oneOf("network", f.Network, isNetwork || f.Network == "", "mainnet, testnet4, signet or regtest"),
+		checkChoice("network", f.Network, isNetwork || f.Network == "", "mainnet, testnet4, signet or regtest"),
 		f.checkPeering(),
 		f.checkProxy(),
 		f.checkWebSocket(),
 		f.checkListeners(),
-		oneOf("log_level", f.LogLevel, isLevel, "debug, info, warn or error"),
+		checkChoice("log_level", f.LogLevel, isLevel, "debug, info, warn or error"),
 		checkAPI(access.Settings(f.API)),
 		f.Pool.check(f.Funds.Pool),
 		f.checkPaths(),
-		about("member_timeout", f.checkTimeout()),
+		withKey("member_timeout", f.checkTimeout()),
 	}
 
 	if network, err := bitcoin.ParseNetwork(f.Network); isNetwork && err == nil {
@@ -55,22 +56,22 @@ func (f File) checkNoFunds() error {
 		"name the Bitcoin network, or leave that out for a federation that only signs")
 }
 
-func oneOf(key, value string, isKnown bool, choices string) error {
+func checkChoice(key, value string, isKnown bool, choices string) error {
 	if isKnown {
 		return nil
 	}
 	return hint.Add(fmt.Errorf("%s: %q is unknown", key, value), "use %s", choices)
 }
 
-func within[N int | int64](key string, value, least, most N) error {
+func checkRange[N int | int64](key string, value, least, most N) error {
 	if value < least || value > most {
 		return fmt.Errorf("%s: %d is not between %d and %d", key, value, least, most)
 	}
 	return nil
 }
 
-// about puts a key before each problem in err.
-func about(key string, err error) error {
+// withKey puts a key before each problem in err.
+func withKey(key string, err error) error {
 	return hint.Wrap(err, func(err error) error { return fmt.Errorf("%s: %w", key, err) })
 }
 
@@ -80,21 +81,21 @@ func (f File) checkPeering() error {
 		problems = append(problems, errors.New("listen: an address is needed, such as 0.0.0.0:9470"))
 	}
 	for _, addr := range f.Listen {
-		problems = append(problems, about("listen", p2p.CheckListen(addr, f.QUIC)))
+		problems = append(problems, withKey("listen", p2p.CheckListen(addr, f.QUIC)))
 	}
 	for _, addr := range f.Announce {
-		problems = append(problems, about("announce", p2p.CheckAnnounce(addr, f.QUIC)))
+		problems = append(problems, withKey("announce", p2p.CheckAnnounce(addr, f.QUIC)))
 	}
 	for _, addr := range f.Seeds {
-		problems = append(problems, about("seeds", p2p.CheckSeed(addr, f.QUIC)))
+		problems = append(problems, withKey("seeds", p2p.CheckSeed(addr, f.QUIC)))
 	}
 
 	isConsent := f.PublicNetwork == Ask || f.PublicNetwork == Yes || f.PublicNetwork == No
-	problems = append(problems, oneOf("public_network", string(f.PublicNetwork), isConsent, "yes, no or ask"))
+	problems = append(problems, checkChoice("public_network", string(f.PublicNetwork), isConsent, "yes, no or ask"))
 
 	reach := f.Reachability
 	isKnown := reach == p2p.ReachAuto || reach == p2p.ReachPublic || reach == p2p.ReachPrivate
-	problems = append(problems, oneOf("reachability", string(reach), isKnown, "auto, public or private"))
+	problems = append(problems, checkChoice("reachability", string(reach), isKnown, "auto, public or private"))
 	return hint.Join(problems...)
 }
 
@@ -118,7 +119,7 @@ func (f File) checkPaths() error {
 func checkAPI(a access.Settings) error {
 	var problems []error
 	for _, host := range a.Hosts {
-		problems = append(problems, about("api.hosts", access.CheckHost(host)))
+		problems = append(problems, withKey("api.hosts", access.CheckHost(host)))
 	}
 	if (a.CertFile == "") != (a.KeyFile == "") {
 		problems = append(problems, hint.New("api.cert_file and api.key_file belong together", "give both or neither"))
@@ -128,7 +129,10 @@ func checkAPI(a access.Settings) error {
 
 // Validate is [File.Validate] for this section alone. It also refuses keys that would silently have no effect.
 func (c Chain) Validate() error {
-	problems := []error{within("chain.poll_seconds", c.PollSeconds, 1, 600), about("chain.url", rpc.CheckURL(c.URL))}
+	problems := []error{
+		checkRange("chain.poll_seconds", c.PollSeconds, 1, 600),
+		withKey("chain.url", rpc.CheckURL(c.URL)),
+	}
 	if c.CookieFile == "" && (c.User == "") != (c.PasswordFile == "") {
 		problems = append(problems, hint.New("chain.user and chain.password_file belong together",
 			"give both, or chain.cookie_file"))
@@ -143,21 +147,21 @@ func (c Chain) Validate() error {
 func (p Policy) check(network bitcoin.Network, allowed []string) error {
 	amount := func(key string, a Amount) error {
 		_, err := a.Sat()
-		return about(key, err)
+		return withKey(key, err)
 	}
 
 	problems := []error{
-		within("policy.fee_max", p.FeeMax, 1, 10_000),
+		checkRange("policy.fee_max", p.FeeMax, 1, 10_000),
 		amount("policy.payee_limit", p.PayeeLimit),
 		amount("policy.spend_limit", p.SpendLimit),
 		amount("policy.daily_limit", p.DailyLimit),
-		within("policy.allow_list: the number of addresses", len(allowed), 0, maxAllowList),
-		within("policy.external_timeout", p.ExternalTimeout, 1, 600),
+		checkRange("policy.allow_list: the number of addresses", len(allowed), 0, maxAllowList),
+		checkRange("policy.external_timeout", p.ExternalTimeout, 1, 600),
 	}
 
 	for _, address := range allowed {
 		_, err := bitcoin.ParseAddress(network, address)
-		problems = append(problems, about(fmt.Sprintf("policy.allow_list: %.100q", address), err))
+		problems = append(problems, withKey(fmt.Sprintf("policy.allow_list: %.100q", address), err))
 	}
 
 	switch {

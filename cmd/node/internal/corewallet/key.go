@@ -99,17 +99,17 @@ func (k *Key) HexFingerprint() string {
 
 // Address returns the address of a descriptor of the form tr([fingerprint/branch/index]key), if it belongs to k.
 func (k *Key) Address(descriptor string) (string, error) {
-	foreign := fmt.Errorf("%w: %q is not one of its addresses", ErrOtherKey, descriptor)
+	errOtherKey := fmt.Errorf("%w: %q is not one of its addresses", ErrOtherKey, descriptor)
 	match := addressDescriptor.FindStringSubmatch(descriptor)
 	if match == nil {
-		return "", foreign
+		return "", errOtherKey
 	}
 
 	branch, _ := strconv.Atoi(match[1]) // nine digits always fit
 	index, _ := strconv.Atoi(match[2])
 	derived, err := k.Derive(bitcoin.Path{Branch: bitcoin.Branch(branch), Index: uint32(index)})
 	if err != nil || hex.EncodeToString(derived.InternalKey[:]) != match[3] {
-		return "", foreign
+		return "", errOtherKey
 	}
 	return derived.Address, nil
 }

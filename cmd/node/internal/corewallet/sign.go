@@ -54,14 +54,14 @@ func (k *Key) sign(ctx context.Context, packet *bitcoin.PSBT, deadline time.Time
 			Payload:    &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}},
 		},
 	}
-	r, err := persist(ctx, func() (*pb.SigningRequest, error) { return k.member.CreateSigningRequest(ctx, create) })
+	r, err := retry(ctx, func() (*pb.SigningRequest, error) { return k.member.CreateSigningRequest(ctx, create) })
 	if err != nil {
 		return nil, err
 	}
 
 	wait := &pb.WaitSigningRequestRequest{Name: r.Name}
 	for r.State == pb.SigningRequest_STATE_OPEN {
-		r, err = persist(ctx, func() (*pb.SigningRequest, error) { return k.member.WaitSigningRequest(ctx, wait) })
+		r, err = retry(ctx, func() (*pb.SigningRequest, error) { return k.member.WaitSigningRequest(ctx, wait) })
 		if err != nil {
 			return nil, err
 		}
@@ -76,8 +76,8 @@ func (k *Key) sign(ctx context.Context, packet *bitcoin.PSBT, deadline time.Time
 	return r.Result, nil
 }
 
-// persist repeats a call that is safe to repeat, until the member gives a definite answer or ctx ends.
-func persist[T any](ctx context.Context, call func() (T, error)) (T, error) {
+// retry repeats a call that is safe to repeat, until the member gives a definite answer or ctx ends.
+func retry[T any](ctx context.Context, call func() (T, error)) (T, error) {
 	result, err := call()
 	for isTransient(err) && repeat.Pause(ctx, retryPause) {
 		next, nextErr := call()

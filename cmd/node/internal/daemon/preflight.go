@@ -43,7 +43,7 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 		err = hint.Add(err, "put it back, or write a new file with 'frostfed admin config --default NETWORK'")
 	}
 
-	r := Report{File: f, Running: answers(filepath.Join(dir, client.SocketName))}
+	r := Report{File: f, Running: isListening(filepath.Join(dir, client.SocketName))}
 	charter, folderErr := datadir.Dir(dir).Check()
 	problems := []error{err, folderErr, filemode.CheckWriters(config.Path(dir))}
 	if reflect.ValueOf(f).IsZero() { // the file could not be decoded
@@ -218,8 +218,8 @@ func missingLogin(c config.Chain, charter *membership.Charter) []error {
 	return []error{hint.Add(fmt.Errorf("%s: %w", key, err), "check the path; a cookie exists only while the node runs")}
 }
 
-// answers reports whether a process accepts connections on a Unix socket.
-func answers(socket string) bool {
+// isListening reports whether a process accepts connections on a Unix socket.
+func isListening(socket string) bool {
 	conn, err := net.Dial("unix", socket)
 	if err != nil {
 		return false

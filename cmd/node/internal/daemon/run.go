@@ -66,7 +66,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 		return err
 	}
 
-	money, err := FundsConfig(o.Dir, o.File)
+	fundsCfg, err := FundsConfig(o.Dir, o.File)
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 		return err
 	}
 	defer func() { err = hint.Join(err, closeChain()) }()
-	money.Chain = backend
+	fundsCfg.Chain = backend
 
 	cfg.Validator = o.Validator
 	if p := o.File.Policy; len(p.External) > 0 {
@@ -90,11 +90,11 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 		defer program.Close()
 		cfg.Validator = program.Validate
 		if p.ExternalSpends {
-			money.Validator = program.ValidateSpend
+			fundsCfg.Validator = program.ValidateSpend
 		}
 	}
 	if HoldsBitcoin(charter.Modules) {
-		cfg.Funds = funds.New(money)
+		cfg.Funds = funds.New(fundsCfg)
 	}
 
 	d.member, err = frostfed.Open(ctx, cfg)

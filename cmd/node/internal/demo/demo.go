@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// patience limits each step of a demo. It is long enough for a loaded machine.
-	patience = 3 * time.Minute
+	// stepTimeout limits each step of a demo. It is long enough for a loaded machine.
+	stepTimeout = 3 * time.Minute
 
 	// pollInterval is the pause between two checks of a condition.
 	pollInterval = 25 * time.Millisecond
@@ -66,19 +66,26 @@ const (
 type stage struct {
 	*frostfedtest.Cluster // nil until the founders run
 
-	options  Options
-	start    time.Time
-	patience time.Duration // limits each step; Scale raises it
+	options     Options
+	start       time.Time
+	stepTimeout time.Duration // limits each step; Scale raises it
 
-	// lifetime is the context of the demo. ctx belongs to the current step, and endStep cancels it.
-	lifetime, ctx context.Context
-	endStep       context.CancelFunc
+	// demoCtx is the context of the demo. ctx belongs to the current step, and endStep cancels it.
+	demoCtx, ctx context.Context
+	endStep      context.CancelFunc
 
 	hosts hosts
 }
 
 func newStage(ctx context.Context, options Options) *stage {
-	return &stage{options: options, start: time.Now(), patience: patience, lifetime: ctx, ctx: ctx, endStep: func() {}}
+	return &stage{
+		options:     options,
+		start:       time.Now(),
+		stepTimeout: stepTimeout,
+		demoCtx:     ctx,
+		ctx:         ctx,
+		endStep:     func() {},
+	}
 }
 
 // play creates a federation and runs the steps of a demo. founding runs as soon as the founders do, and may be nil.
@@ -103,7 +110,7 @@ func (s *stage) play(founders int, founding func() error, steps []func() error, 
 		return founding()
 	}))
 
-	err := frostfedtest.Run(s.lifetime, founders, func(*frostfedtest.Cluster) error {
+	err := frostfedtest.Run(s.demoCtx, founders, func(*frostfedtest.Cluster) error {
 		for _, step := range steps {
 			if err := step(); err != nil {
 				return err
@@ -113,7 +120,7 @@ func (s *stage) play(founders int, founding func() error, steps []func() error, 
 		return nil
 	}, options...)
 	err = errors.Join(err, s.hosts.close())
-	return cmp.Or(s.lifetime.Err(), err)
+	return cmp.Or(s.demoCtx.Err(), err)
 }
 
 func (s *stage) report(e Event) {
@@ -124,7 +131,7 @@ func (s *stage) report(e Event) {
 // step begins a step.
 func (s *stage) step(format string, args ...any) {
 	s.endStep()
-	s.ctx, s.endStep = context.WithTimeout(s.lifetime, s.patience)
+	s.ctx, s.endStep = context.WithTimeout(s.demoCtx, s.stepTimeout)
 	s.report(Event{Kind: KindStep, Text: fmt.Sprintf(format, args...)})
 }
 

@@ -31,8 +31,9 @@ func startSeed(ctx context.Context) (*p2p.Host, error) {
 	})
 }
 
-// hosts holds the libp2p hosts of the members that have a tap. Such a member runs the unchanged library on a host
-// that the demo passes as [frostfed.Config.Host], so the library needs no hook for cheating or for eavesdropping.
+// hosts holds the libp2p hosts of the members that have a tap: a function that sees each outgoing frame, and can drop
+// it. Such a member runs the unchanged library on a host that the demo passes as [frostfed.Config.Host], so the library
+// needs no hook for cheating or for eavesdropping.
 type hosts struct {
 	byName map[string]host.Host
 	err    error // the failures to make or connect a host, which a callback of WithConfig cannot return

@@ -174,12 +174,12 @@ func (l *line) sign() error {
 	}
 
 	l.step("alice asks for a signature, and the demo records the frames on every link")
-	return l.signUnread(key)
+	return l.signAndCheckPrivacy(key)
 }
 
-// signUnread has the line sign a message, and checks that no frame since the last call of takeTraffic has shown the
-// message to a forwarder.
-func (l *line) signUnread(key *frostfed.Key) error {
+// signAndCheckPrivacy has the line sign a message, and checks that no frame since the last call of takeTraffic has
+// shown the message to a forwarder.
+func (l *line) signAndCheckPrivacy(key *frostfed.Key) error {
 	signature, err := l.signEd25519(key, lineMessage)
 	if err != nil {
 		return err

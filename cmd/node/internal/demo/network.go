@@ -210,7 +210,7 @@ func (l *layers) forward() error {
 	l.reportRoutes()
 
 	l.takeTraffic()
-	return l.signUnread(l.key)
+	return l.signAndCheckPrivacy(l.key)
 }
 
 // closeForbidden closes the connections that were made before the firewalls were switched on.

@@ -193,7 +193,7 @@ func (p *miningPool) vanish() error {
 	if err != nil {
 		return err
 	}
-	server := &http.Server{Handler: p.publicFiles(), ReadHeaderTimeout: patience}
+	server := &http.Server{Handler: p.publicFiles(), ReadHeaderTimeout: stepTimeout}
 	go func() { _ = server.Serve(listener) }() // it ends with Close, and the watchtower reports any earlier failure
 
 	p.watchtower, err = watchtower.New(watchtower.Config{
@@ -201,7 +201,7 @@ func (p *miningPool) vanish() error {
 		Mirrors:    []string{"http://" + listener.Addr().String()},
 		Folder:     watchtower.Folder(p.Config("watchtower").Dir),
 		Backend:    p.Regtest(),
-		Timeout:    patience,
+		Timeout:    stepTimeout,
 	})
 	if err == nil {
 		err = p.await(func() error { return p.watchtower.Sync(p.ctx) })

@@ -36,8 +36,8 @@ const (
 // progressInterval is the time between two reports about a step that is still running.
 const progressInterval = 3 * time.Second
 
-// A crowd is a federation of any size whose steps are measured.
-type crowd struct {
+// A scaleDemo is a federation of any size whose steps are measured.
+type scaleDemo struct {
 	*stage
 	size int
 	key  *frostfed.Key
@@ -53,118 +53,118 @@ type crowd struct {
 // Scale runs a demo in which the given number of members create a federation, sign, and replace a member. It reports
 // the time and the bytes of each step.
 func Scale(ctx context.Context, options Options, members int) error {
-	c := &crowd{stage: newStage(ctx, options), size: members}
-	c.patience *= time.Duration(1 + members*members/500) // as in package frostfedtest
+	s := &scaleDemo{stage: newStage(ctx, options), size: members}
+	s.stepTimeout *= time.Duration(1 + members*members/500) // as in package frostfedtest
 	if members > largeFederation {
-		c.step("For %d members, allow over %d open files, %d GB of memory, and many minutes",
+		s.step("For %d members, allow over %d open files, %d GB of memory, and many minutes",
 			members, members*members, (members*memberMB+999)/1000)
 	}
 	if most := capacity(runtime.GOMAXPROCS(0)); members > most {
-		c.step("This machine can carry about %d members in real time. With %d, links will time out, and the demo "+
+		s.step("This machine can carry about %d members in real time. With %d, links will time out, and the demo "+
 			"may not finish. Use --members %d, or more cores", most, members, most)
 	}
 
-	c.begin("%d members start on %d shared cores, connect, and generate their first key", members, runtime.NumCPU())
-	defer func() { c.stopProgress() }()
-	steps := []func() error{c.endFounding, c.generate, c.sign, c.replace, c.sign}
-	return c.play(members, nil, steps, frostfedtest.WithConfig(c.configure))
+	s.begin("%d members start on %d shared cores, connect, and generate their first key", members, runtime.NumCPU())
+	defer func() { s.stopProgress() }()
+	steps := []func() error{s.endFounding, s.generate, s.sign, s.replace, s.sign}
+	return s.play(members, nil, steps, frostfedtest.WithConfig(s.configure))
 }
 
 // capacity estimates how many members can share some cores without losing their links. Two cores were seen to carry 70
 // members but not 100, and the work that must fit into a time-out grows with the number of pairs.
 func capacity(cores int) int { return int(50 * math.Sqrt(float64(cores))) }
 
-func (c *crowd) configure(name string, cfg *frostfed.Config) {
+func (s *scaleDemo) configure(name string, cfg *frostfed.Config) {
 	count := func(_ protocols.NodeID, _ protocols.Protocol, frame []byte) bool {
-		c.sent.Add(int64(len(frame)))
+		s.sent.Add(int64(len(frame)))
 		return true
 	}
-	before := len(c.hosts.byName)
-	c.hosts.attach(name, cfg, count, nil)
+	before := len(s.hosts.byName)
+	s.hosts.attach(name, cfg, count, nil)
 
-	isNewFounder := before < len(c.hosts.byName) && before < c.size
-	if isNewFounder && c.size > largeFederation {
-		c.connect(cfg.Host)
+	isNewFounder := before < len(s.hosts.byName) && before < s.size
+	if isNewFounder && s.size > largeFederation {
+		s.connect(cfg.Host)
 	}
 }
 
 // connect connects a founder's host to the earlier hosts, one at a time. Running members would dial all at once, and
 // thousands of handshakes on one machine time out before they get their share of the processor.
-func (c *crowd) connect(newest host.Host) {
-	for _, other := range c.hosts.byName {
-		if other.ID() != newest.ID() && c.hosts.err == nil {
-			c.hosts.err = newest.Connect(c.lifetime, *host.InfoFromHost(other))
+func (s *scaleDemo) connect(newest host.Host) {
+	for _, other := range s.hosts.byName {
+		if other.ID() != newest.ID() && s.hosts.err == nil {
+			s.hosts.err = newest.Connect(s.demoCtx, *host.InfoFromHost(other))
 		}
 	}
 }
 
 // begin begins a step, and reports its progress until finish is called.
-func (c *crowd) begin(format string, args ...any) {
-	c.step(format, args...)
-	c.began = time.Now()
-	c.sent.Store(0)
+func (s *scaleDemo) begin(format string, args ...any) {
+	s.step(format, args...)
+	s.began = time.Now()
+	s.sent.Store(0)
 
-	ctx, cancel := context.WithCancel(c.lifetime)
+	ctx, cancel := context.WithCancel(s.demoCtx)
 	var reporter sync.WaitGroup
 	reporter.Go(func() {
 		for repeat.Pause(ctx, progressInterval) {
-			c.report(Event{Kind: KindProgress, Text: c.cost()})
+			s.report(Event{Kind: KindProgress, Text: s.cost()})
 		}
 	})
-	c.stopProgress = func() {
+	s.stopProgress = func() {
 		cancel()
 		reporter.Wait()
 	}
 }
 
 // finish reports the checked result of a step, with its cost.
-func (c *crowd) finish(format string, args ...any) {
-	c.stopProgress()
-	c.fact("%s: %s", fmt.Sprintf(format, args...), c.cost())
+func (s *scaleDemo) finish(format string, args ...any) {
+	s.stopProgress()
+	s.fact("%s: %s", fmt.Sprintf(format, args...), s.cost())
 }
 
-func (c *crowd) cost() string {
-	kB := float64(c.sent.Load()) / float64(c.size) / 1000
-	return fmt.Sprintf("%.2f s, %.1f kB sent per member", time.Since(c.began).Seconds(), kB)
+func (s *scaleDemo) cost() string {
+	kB := float64(s.sent.Load()) / float64(s.size) / 1000
+	return fmt.Sprintf("%.2f s, %.1f kB sent per member", time.Since(s.began).Seconds(), kB)
 }
 
-func (c *crowd) endFounding() error {
-	status, err := c.status()
+func (s *scaleDemo) endFounding() error {
+	status, err := s.status()
 	if err != nil {
 		return err
 	}
-	c.finish("a federation of %s", committee(status))
+	s.finish("a federation of %s", committee(status))
 	return nil
 }
 
-func (c *crowd) generate() error {
-	c.begin("They vote for a signer key, and generate it")
-	c.key = c.EnsureKey("notary")
-	c.finish("all members have the key %x...", c.key.PublicKey()[:8])
+func (s *scaleDemo) generate() error {
+	s.begin("They vote for a signer key, and generate it")
+	s.key = s.EnsureKey("notary")
+	s.finish("all members have the key %x...", s.key.PublicKey()[:8])
 	return nil
 }
 
-func (c *crowd) sign() error {
-	c.begin("The members sign a message with that key")
-	hash := sha256.Sum256([]byte(list(c.Names())))
-	raw, err := c.key.Sign(c.ctx, hash[:])
+func (s *scaleDemo) sign() error {
+	s.begin("The members sign a message with that key")
+	hash := sha256.Sum256([]byte(list(s.Names())))
+	raw, err := s.key.Sign(s.ctx, hash[:])
 	if err != nil {
 		return err
 	}
 
-	public, keyErr := schnorr.ParsePubKey(c.key.PublicKey())
+	public, keyErr := schnorr.ParsePubKey(s.key.PublicKey())
 	signature, err := schnorr.ParseSignature(raw)
 	if keyErr != nil || err != nil || !signature.Verify(hash[:], public) {
 		return errors.Join(keyErr, err, fmt.Errorf("btcec refuses the signature %x", raw))
 	}
-	c.finish("btcec accepts the %d-byte signature", len(raw))
+	s.finish("btcec accepts the %d-byte signature", len(raw))
 	return nil
 }
 
-func (c *crowd) replace() error {
-	old := c.Names()[c.size-1]
-	c.begin("They replace %s, and reshare their keys", old)
-	successor := c.Replace(old)
-	c.finish("%s has taken its place", successor)
+func (s *scaleDemo) replace() error {
+	old := s.Names()[s.size-1]
+	s.begin("They replace %s, and reshare their keys", old)
+	successor := s.Replace(old)
+	s.finish("%s has taken its place", successor)
 	return nil
 }

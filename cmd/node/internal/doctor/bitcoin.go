@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 )
 
-const checkNode = "check that the node runs, and that chain.* of config.toml names it and its credentials"
+const checkNodeAction = "check that the node runs, and that chain.* of config.toml names it and its credentials"
 
 // checkBitcoin asks the configured Bitcoin node, and compares the clock with its blocks.
 func (e *exam) checkBitcoin(ctx context.Context) []Check {
@@ -29,7 +29,7 @@ func (e *exam) checkBitcoin(ctx context.Context) []Check {
 
 	backend, closeBackend, err := daemon.OpenChain(*e.config)
 	if err != nil {
-		return append(failed(name, err, checkNode), noClock)
+		return append(failed(name, err, checkNodeAction), noClock)
 	}
 	defer func() { _ = closeBackend() }() // it only drops idle connections
 
@@ -96,7 +96,7 @@ func ratePinning(policy chain.RelayPolicy, wallet *pb.WalletStatus) Check {
 func nodeAction(err error) string {
 	var notReady *chain.NotReadyError
 	if !errors.As(err, &notReady) {
-		return checkNode
+		return checkNodeAction
 	}
 	switch notReady.Kind {
 	case chain.Syncing:
@@ -109,7 +109,7 @@ func nodeAction(err error) string {
 		return "allow the methods that docs/run/install.md lists in the node's rpcwhitelist"
 	case chain.Unreachable:
 	}
-	return checkNode
+	return checkNodeAction
 }
 
 const (

@@ -108,7 +108,7 @@ func rateDiagnosis(d *pb.Diagnosis) Check {
 		Steps:   d.Steps,
 	}
 	if d.Kind == member.WaitOwnClock {
-		c.Name = "clock" // for settleClock
+		c.Name = "clock" // for mergeClockChecks
 	}
 	return c
 }

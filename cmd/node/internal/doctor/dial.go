@@ -32,8 +32,10 @@ type target struct {
 	// dialAll sets these.
 	reached p2p.Reached
 	err     error
-	noDHT   error // why a seed node that responds gives no access to the DHT
+	dhtErr  error // why a seed node that responds gives no access to the DHT
 }
+
+func (t *target) isSeedOnly() bool { return t.name == "" }
 
 var errNoAddress = errors.New("no address is known; the running daemon finds it through other members")
 
@@ -127,8 +129,8 @@ func dialAll(ctx context.Context, file *config.File, targets []*target) error {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 			defer cancel()
 			t.reached, t.err = prober.Dial(ctx, t.id, t.addrs)
-			if t.err == nil && t.name == "" {
-				t.noDHT = t.reached.CheckDHT(file.PublicNetwork == config.Yes)
+			if t.err == nil && t.isSeedOnly() {
+				t.dhtErr = t.reached.CheckDHT(file.PublicNetwork == config.Yes)
 			}
 		})
 	}
@@ -161,7 +163,7 @@ func (t *target) check() Check {
 	name := "member"
 	subject := t.name
 	action := "ask its operator whether it runs; a member behind NAT cannot be dialed"
-	if t.name == "" {
+	if t.isSeedOnly() {
 		name = seedNode
 		subject = peer.ID(t.id).String()
 		action = otherSeeds
@@ -169,8 +171,8 @@ func (t *target) check() Check {
 
 	var wrong *p2p.WrongPeerError
 	switch {
-	case t.noDHT != nil:
-		return warning(name, "it answers, but "+t.noDHT.Error(), otherSeeds).about(subject)
+	case t.dhtErr != nil:
+		return warning(name, "it answers, but "+t.dhtErr.Error(), otherSeeds).about(subject)
 	case t.err == nil:
 		return ok(name, "it answers at %s within %v", t.reached.Addr, round(t.reached.Took)).about(subject)
 	case errors.As(t.err, &wrong):

@@ -26,7 +26,7 @@ import (
 // A Verdict is the result of a check.
 type Verdict string
 
-// The verdicts.
+// Only a Problem makes the command fail.
 const (
 	OK      Verdict = "ok"
 	Warning Verdict = "warning" // the member works, but somebody should look
@@ -106,13 +106,13 @@ func Examine(ctx context.Context, o Options) Report {
 	}
 
 	checks := runAll(ctx, o.Timeout, probes)
-	report.Checks = append(report.Checks, settleClock(checks)...)
+	report.Checks = append(report.Checks, mergeClockChecks(checks)...)
 	return report
 }
 
-// settleClock drops the other findings about the clock if one is a problem. The comparison with block times finds only
-// errors of about an hour, so it can pass while the comparison with the other members' clocks fails.
-func settleClock(checks []Check) []Check {
+// mergeClockChecks drops the other findings about the clock if one is a problem. The comparison with block times finds
+// only errors of about an hour, so it can pass while the comparison with the other members' clocks fails.
+func mergeClockChecks(checks []Check) []Check {
 	if !slices.ContainsFunc(checks, func(c Check) bool { return c.Name == "clock" && c.Verdict == Problem }) {
 		return checks
 	}
@@ -133,8 +133,8 @@ const grace = time.Second
 func runAll(ctx context.Context, timeout time.Duration, probes []probe) []Check {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	over, cancelOver := context.WithTimeout(context.WithoutCancel(ctx), timeout+grace)
-	defer cancelOver()
+	graceCtx, cancelGrace := context.WithTimeout(context.WithoutCancel(ctx), timeout+grace)
+	defer cancelGrace()
 
 	results := make([]chan []Check, len(probes))
 	for i, p := range probes {
@@ -147,7 +147,7 @@ func runAll(ctx context.Context, timeout time.Duration, probes []probe) []Check 
 		select {
 		case result := <-results[i]:
 			checks = append(checks, result...)
-		case <-over.Done():
+		case <-graceCtx.Done():
 			if len(results[i]) > 0 { // select chooses at random, so this probe may have finished too
 				checks = append(checks, <-results[i]...)
 				continue

@@ -100,7 +100,7 @@ func TestClockIsComparedWithTheNewestBlocks(t *testing.T) {
 func TestMembersOverruleTheBlocksAboutTheClock(t *testing.T) {
 	of := func(kind string, level pb.Diagnosis_Level) []Check {
 		d := &pb.Diagnosis{Kind: kind, Level: level, Action: "enable NTP"}
-		return settleClock([]Check{rateDiagnosis(d), ok("clock", "it fits the blocks")})
+		return mergeClockChecks([]Check{rateDiagnosis(d), ok("clock", "it fits the blocks")})
 	}
 	wantVerdicts(t, "own clock", of("own_clock", pb.Diagnosis_LEVEL_PROBLEM), Problem)
 	wantVerdicts(t, "another member's clock", of("peer_clock", pb.Diagnosis_LEVEL_WARNING), Warning, OK)

@@ -19,6 +19,14 @@ import (
 	"github.com/frostfed/frostfed/internal/server/access"
 )
 
+// Unix permission bits.
+const (
+	groupAndOtherBits = 0o077
+	groupWrite        = 0o020
+	otherRead         = 0o004
+	otherWrite        = 0o002
+)
+
 // checkFiles checks who can read and change the files that this member relies on.
 func (e *exam) checkFiles(context.Context) []Check {
 	const name = "files"
@@ -35,7 +43,7 @@ func (e *exam) checkFiles(context.Context) []Check {
 	}
 
 	var checks []Check
-	if mode := info.Mode().Perm(); mode&0o077 != 0 {
+	if mode := info.Mode().Perm(); mode&groupAndOtherBits != 0 {
 		seen := fmt.Sprintf("other users can enter the data folder (mode %04o)", mode)
 		checks = append(checks, warning(name, seen, "unless they must reach a socket: chmod 700 "+e.Dir).about(e.Dir))
 	}
@@ -45,7 +53,7 @@ func (e *exam) checkFiles(context.Context) []Check {
 		checks = append(checks, failed(name, filemode.CheckWriters(path), "chmod go-w "+path)...)
 		// CheckWriters accepts write access for the daemon's own groups. It cannot know who else is in those groups, so
 		// such access gets a warning here.
-		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o022 == 0o020 {
+		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&(groupWrite|otherWrite) == groupWrite {
 			seen := fmt.Sprintf("its group can change it (mode %04o)", info.Mode().Perm())
 			action := "unless this member is alone in that group, as in a container: chmod g-w " + path
 			checks = append(checks, warning(name, seen, action).about(path))
@@ -76,7 +84,7 @@ func checkNamedFiles(f config.File) []Check {
 		f.Chain.CookieFile, f.Chain.PasswordFile, f.API.KeyFile, f.Proxy.PasswordFile, f.Certificate.KeyFile,
 	}
 	for _, path := range secrets {
-		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o004 != 0 {
+		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&otherRead != 0 {
 			seen := fmt.Sprintf("all users can read this secret (mode %04o)", info.Mode().Perm())
 			checks = append(checks, warning(name, seen, "chmod o= "+path).about(path))
 		}
@@ -195,7 +203,7 @@ func (e *exam) checkPorts(context.Context) []Check {
 	if e.config.Proxy.Address != "" {
 		return []Check{skipped(name, "a member with a proxy accepts no incoming connections")}
 	}
-	if err := e.config.CheckPorts(false); err != nil {
+	if err := e.config.CheckPorts(false /* isRunning */); err != nil {
 		return failed(name, err, "set an address of this machine in "+config.Name)
 	}
 	return []Check{ok(name, "the addresses are free: %s", strings.Join(e.config.Listen, " "))}

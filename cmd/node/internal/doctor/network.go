@@ -71,14 +71,15 @@ func isAnswering(m *pb.Member) bool {
 	return m.Reachability == pb.Member_REACHABILITY_DIRECT || m.Reachability == pb.Member_REACHABILITY_FORWARDED
 }
 
-// needs returns the machines whose loss, one at a time, would make a member unreachable after a restart. The result
-// isStranded says that no machine would help, although the present connection works.
-func (v quorumView) needs(m *pb.Member) (machines []string, isStranded bool) {
+// dependencies returns the single points of failure on the route to m: its forwarders, and its relay if there is only
+// one. isStranded is true if the route needs a relay and none is left, so that the present connection works but could
+// not be made again after a restart.
+func (v quorumView) dependencies(m *pb.Member) (machines []string, isStranded bool) {
 	if m.Reachability == pb.Member_REACHABILITY_FORWARDED {
 		machines = xslices.Map(m.Forwarders, (*pb.MemberRef).GetName)
 		for _, first := range v.reached { // the route also needs the connection to its first forwarder
 			if len(machines) > 0 && first.Name == machines[0] && first.Reachability == pb.Member_REACHABILITY_DIRECT {
-				more, isStranded := v.needs(first)
+				more, isStranded := v.dependencies(first)
 				return append(machines, more...), isStranded
 			}
 		}
@@ -110,15 +111,15 @@ func (v quorumView) rateDependence() []Check {
 	}
 
 	var stranded []string
-	behind := make(map[string][]string) // names of the members that need each machine
+	dependents := make(map[string][]string) // names of the members that need each machine
 	for _, m := range v.reached {
-		machines, isStranded := v.needs(m)
+		machines, isStranded := v.dependencies(m)
 		if isStranded {
 			stranded = append(stranded, m.DisplayName)
 			continue
 		}
 		for _, machine := range slices.Compact(slices.Sorted(slices.Values(machines))) {
-			behind[machine] = append(behind[machine], m.DisplayName)
+			dependents[machine] = append(dependents[machine], m.DisplayName)
 		}
 	}
 
@@ -129,16 +130,16 @@ func (v quorumView) rateDependence() []Check {
 	}
 
 	var checks []Check
-	for _, machine := range slices.Sorted(maps.Keys(behind)) {
+	for _, machine := range slices.Sorted(maps.Keys(dependents)) {
 		subject, isMember := v.describe(machine)
-		lost := len(behind[machine])
+		lost := len(dependents[machine])
 		action := v.moreRelays()
 		if isMember {
 			lost++ // the machine's own vote
 			action = "have one more member open its port and set announce, or " + action
 		}
 		if lost > margin {
-			seen := "the quorum depends on this machine: it is the only route to " + someNames(behind[machine])
+			seen := "the quorum depends on this machine: it is the only route to " + someNames(dependents[machine])
 			checks = append(checks, warning(name, seen, action).about(subject))
 		}
 	}

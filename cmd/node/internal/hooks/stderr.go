@@ -33,8 +33,8 @@ func (p *Program) saveFailure(request string, cause error, stderr []byte) error 
 		text = fmt.Appendf(text, "%+q\n", bytes.TrimSuffix(line, []byte("\n")))
 	}
 
-	p.saving.Lock()
-	defer p.saving.Unlock()
+	p.saveMu.Lock()
+	defer p.saveMu.Unlock()
 	path := filepath.Join(p.cfg.Dir, member.FailureFile)
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // an old file would keep its mode
 		return err

@@ -20,7 +20,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
-// readsPerSecond bounds the requests that a waiting command reads. For each, the member searches all open requests.
+// readsPerSecond limits how many signing requests a waiting command polls in a second, because each poll makes the
+// member search all open requests.
 const readsPerSecond = 8
 
 // A fileWait follows the requests of a fileSigning. Only check writes its fields.
@@ -31,8 +32,8 @@ type fileWait struct {
 	warnings []string // those that have been printed
 }
 
-// collect writes each signature once it exists, so a file that fails or waits holds up no other. It outlasts a restart
-// of the daemon, because git would lose its tag.
+// collect writes each signature once it exists, so a file that fails or waits holds up no other. It keeps waiting
+// while the daemon restarts, because git gives up on a tag if its signing program fails.
 func (s *fileSigning) collect(files []*unsignedFile) error {
 	w := &fileWait{fileSigning: s, pending: files}
 	if s.noWait {
@@ -40,12 +41,12 @@ func (s *fileSigning) collect(files []*unsignedFile) error {
 	}
 
 	s.Wait = true
-	err := s.Await(func() (string, error) {
-		line, err := w.next()
+	err := s.Await(func() (vote.Progress, error) {
+		progress, err := w.next()
 		if s.Ctx.Err() == nil && connect.CodeOf(err) == connect.CodeUnavailable {
-			return "waiting until the daemon answers again", nil
+			return vote.Pending("waiting until the daemon answers again"), nil
 		}
-		return line, err
+		return progress, err
 	})
 	return hint.Join(append(w.failures, err)...)
 }
@@ -70,14 +71,14 @@ func (w *fileWait) report() error {
 	return hint.Join(append(w.failures, err)...)
 }
 
-// next waits briefly for the first pending file. It returns a line of progress, or "" once no file is pending.
-func (w *fileWait) next() (string, error) {
+// next waits briefly for the first pending file. The wait is done once no file is pending.
+func (w *fileWait) next() (vote.Progress, error) {
 	for {
 		if err := w.check(); err != nil {
-			return "", err
+			return vote.Progress{}, err
 		}
 		if len(w.pending) == 0 {
-			return "", nil
+			return vote.Done(), nil
 		}
 
 		// Each check reads all pending requests, so the wait between two checks grows with their number.
@@ -88,7 +89,7 @@ func (w *fileWait) next() (string, error) {
 			Timeout: &durationpb.Duration{Seconds: int64(1 + more/readsPerSecond)},
 		})
 		if err != nil {
-			return "", err
+			return vote.Progress{}, err
 		}
 		if r.State != pb.SigningRequest_STATE_OPEN {
 			continue
@@ -96,9 +97,9 @@ func (w *fileWait) next() (string, error) {
 
 		line := w.SigningProgress(w.key, r)
 		if more > 0 {
-			return fmt.Sprintf("%d files wait; %s: %s", len(w.pending), w.nameOf(first), line), nil
+			return vote.Pending(fmt.Sprintf("%d files wait; %s: %s", len(w.pending), w.nameOf(first), line)), nil
 		}
-		return w.nameOf(first) + ": " + line, nil
+		return vote.Pending(w.nameOf(first) + ": " + line), nil
 	}
 }
 

@@ -74,9 +74,10 @@ func (f folder) open(ctx context.Context) (lock io.Closer, err error) {
 		return nil, cli.Usage(fmt.Errorf("%s is not empty, and holds no local federation", f), advice)
 	}
 
+	// Once the members have run, which leaves a log, the chain must exist too: a new one would lack their funds.
 	parts := slices.Clone(names)
 	if _, err := os.Stat(f.path(founders[0] + ".log")); err == nil {
-		parts = append(parts, chainFolder) // the members have read it, and a new chain would lack their funds
+		parts = append(parts, chainFolder)
 	}
 	for _, part := range parts {
 		if _, err := os.Stat(f.path(part)); errors.Is(err, fs.ErrNotExist) {

@@ -23,7 +23,7 @@ import (
 
 const (
 	blockInterval = 5 * time.Second
-	patience      = 3 * time.Minute // for the whole start, on a loaded machine
+	startTimeout  = 3 * time.Minute // for the whole start, on a loaded machine
 )
 
 // Cmd returns the command 'frostfed demo local'.

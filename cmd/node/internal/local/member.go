@@ -74,11 +74,11 @@ func MemberCmd(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := daemon.CheckNetwork(file, bitcoin.Regtest.String(), true); err != nil {
+		if err := daemon.CheckNetwork(file, bitcoin.Regtest.String(), true /* holdsBitcoin */); err != nil {
 			return err
 		}
 		source := cli.PhraseFlags{File: filepath.Join(dir, daemon.LocalnetPassphrase), FD: -1}
-		passphrase, err := a.Passphrase(ctx, source, false)
+		passphrase, err := a.Passphrase(ctx, source, cli.ExistingPhrase)
 		if err != nil {
 			return err
 		}

@@ -22,15 +22,15 @@ const (
 	fundedHeight = 101 // the coinbase of block 1 funds the wallet, and must mature
 )
 
-// start runs the members until lifetime ends, and prints the guide once its commands work. Each step can be repeated,
+// start runs the members until runCtx ends, and prints the guide once its commands work. Each step can be repeated,
 // so a start completes an interrupted one.
-func (f *federation) start(lifetime context.Context) error {
-	ctx, cancel := context.WithTimeout(lifetime, patience)
+func (f *federation) start(runCtx context.Context) error {
+	ctx, cancel := context.WithTimeout(runCtx, startTimeout)
 	defer cancel()
 
 	fmt.Fprintf(f.Err, "Starting the federation in %s ...\n", cli.Clean(string(f.folder)))
 	for _, name := range founders {
-		if err := f.spawn(lifetime, name); err != nil {
+		if err := f.spawn(runCtx, name); err != nil {
 			return err
 		}
 	}
@@ -49,7 +49,7 @@ func (f *federation) start(lifetime context.Context) error {
 	if _, err := f.chain.Mine(max(1, fundedHeight-int(tip.Height)), chaintest.Script()); err != nil {
 		return err
 	}
-	if err := f.spawn(lifetime, newcomer); err != nil {
+	if err := f.spawn(runCtx, newcomer); err != nil {
 		return err
 	}
 

@@ -34,12 +34,16 @@ shows that the federation is closed.`,
 			return err
 		}
 
-		return s.ShowEffect(p, "The federation is "+closedText+".", func() (string, error) {
+		return s.ShowEffect(p, "The federation is "+closedText+".", func() (vote.Progress, error) {
 			status, err := s.Member.GetBondStatus(s.Ctx, &pb.GetBondStatusRequest{})
-			if err != nil || status.Closed {
-				return "", err
+			if err != nil {
+				return vote.Progress{}, err
 			}
-			return "the federation is closing; keep this member running, and see 'frostfed member bonds'", nil
+			if status.Closed {
+				return vote.Done(), nil
+			}
+			const text = "the federation is closing; keep this member running, and see 'frostfed member bonds'"
+			return vote.Pending(text), nil
 		})
 	})
 }

@@ -111,16 +111,16 @@ func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]funds.ExitTx, er
 		return nil, err
 	}
 
-	backend, done, err := cli.SyncedChain(ctx, a, charter.Network, f.node)
+	backend, closeChain, err := cli.SyncedChain(ctx, a, charter.Network, f.node)
 	if err != nil {
 		return nil, err
 	}
-	defer done()
+	defer closeChain()
 	if !f.send {
 		backend = withoutBroadcast{backend}
 	}
 
-	phrase, err := a.Passphrase(ctx, f.phrase, false)
+	phrase, err := a.Passphrase(ctx, f.phrase, cli.ExistingPhrase)
 	if err != nil {
 		return nil, err
 	}

@@ -83,7 +83,7 @@ JSON: an empty object.`,
 				return err
 			}
 
-			before, err := a.Passphrase(cmd.Context(), old, false)
+			before, err := a.Passphrase(cmd.Context(), old, cli.ExistingPhrase)
 			if err != nil {
 				return err
 			}
@@ -92,9 +92,9 @@ JSON: an empty object.`,
 			var after []byte
 			if fresh.FD < 0 && fresh.File == "" {
 				// Passphrase would fall back on the environment, which names the old passphrase.
-				after, err = a.AskPassphrase(cmd.Context(), true)
+				after, err = a.AskPassphrase(cmd.Context(), cli.NewPhrase)
 			} else {
-				after, err = a.Passphrase(cmd.Context(), fresh, true)
+				after, err = a.Passphrase(cmd.Context(), fresh, cli.NewPhrase)
 			}
 			if err != nil {
 				return err

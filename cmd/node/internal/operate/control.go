@@ -32,7 +32,7 @@ members (the signing threshold) are running.
 JSON: an empty object.`,
 		Example: "  frostfed admin stop",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			res, err := unlessHung(cmd.Context(), 0, func(ctx context.Context) (*pb.StopResponse, error) {
+			res, err := callWithTimeout(cmd.Context(), 0, func(ctx context.Context) (*pb.StopResponse, error) {
 				return cli.CallAdmin(ctx, a, cli.AdminClient.Stop, new(pb.StopRequest))
 			})
 			if errno.IsNobodyListening(err) {
@@ -51,13 +51,16 @@ JSON: an empty object.`,
 	}
 }
 
-// hungAfter is how much longer than expected a call may take before the daemon counts as hung. It exceeds the time for
-// which a member tests the log by default.
+// hungAfter is how much longer than expected a call may take before the daemon counts as hung. It exceeds the default
+// time-out of a health check.
 const hungAfter = 30 * time.Second
 
-// unlessHung makes a call that may take some time, and gives up on a daemon that accepts it but does not answer.
-func unlessHung[T any](ctx context.Context, takes time.Duration, call func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, takes+hungAfter)
+// callWithTimeout makes a call that should take no longer than expected. If the daemon has still not answered
+// hungAfter later, the error says that it hangs.
+func callWithTimeout[T any](
+	ctx context.Context, expected time.Duration, call func(context.Context) (T, error),
+) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, expected+hungAfter)
 	defer cancel()
 	res, err := call(ctx)
 

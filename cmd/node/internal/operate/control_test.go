@@ -28,7 +28,7 @@ func TestCallGivesUpOnAHungDaemon(t *testing.T) {
 	}
 	for hung, call := range calls {
 		synctest.Test(t, func(t *testing.T) {
-			_, err := unlessHung(t.Context(), 0, call)
+			_, err := callWithTimeout(t.Context(), 0, call)
 			if _, _, hint := new(cli.App).Explain(err); !strings.Contains(hint, "disk") {
 				t.Errorf("with a hung %s the hint is %q, want one that names the disk", hung, hint)
 			}

@@ -92,7 +92,7 @@ A verdict is ok, warning, problem or skipped.`,
 const preflightTimeout = 2 * time.Minute
 
 func showPreflight(ctx context.Context, a *cli.App, dir string, phrase cli.PhraseFlags) error {
-	start, startErr := preflight(a, dir, phrase)
+	report, startErr := preflight(a, dir, phrase)
 	hasPassphrase, phraseErr := checkPassphrase(ctx, a, dir, phrase)
 	withHint := func(problem error) error {
 		if _, text, next := a.Explain(problem); next != "" {
@@ -104,10 +104,10 @@ func showPreflight(ctx context.Context, a *cli.App, dir string, phrase cli.Phras
 	u := doctor.Upgrade{
 		Dir:           dir,
 		StartErr:      hint.Wrap(hint.Join(startErr, phraseErr), withHint),
-		StartWarnings: start.Warnings,
+		StartWarnings: report.Warnings,
 		HasPassphrase: hasPassphrase,
 	}
-	if start.Running {
+	if report.Running {
 		var err error
 		if u.Member, err = a.Client(); err != nil {
 			return err

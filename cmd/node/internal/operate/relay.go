@@ -103,7 +103,7 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 	file := f.settings(a)
 	o := daemon.RelayOptions{Dir: filepath.Join(dir, "relay"), File: file}
 
-	problems := []error{dirErr, file.Validate(), file.CheckPorts(false)}
+	problems := []error{dirErr, file.Validate(), file.CheckPorts(false /* isRunning */)}
 	for _, path := range f.charters {
 		charter, err := cli.ReadCharterFile(a, path)
 		problems = append(problems, err)
@@ -117,7 +117,7 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 		o.Members = append(o.Members, card)
 	}
 	if err := hint.Join(problems...); err != nil {
-		return cannotStart(err)
+		return startError(err)
 	}
 
 	a.LogProblems(env.Log, slog.LevelWarn, "starting in spite of a problem", hint.Join(process.LowLimits()...))

@@ -58,20 +58,20 @@ Environment variables override some settings of config.toml; see docs/run/refere
 func runMember(ctx context.Context, a *cli.App, env daemon.Env, flags cli.PhraseFlags) error {
 	dir, err := a.Dir()
 	if err != nil {
-		return cannotStart(err)
+		return startError(err)
 	}
 	report, err := preflight(a, dir, flags)
 	if err != nil {
 		_, phraseErr := checkPassphrase(ctx, a, dir, flags) // so that one attempt lists all problems
-		return cannotStart(hint.Join(err, phraseErr))
+		return startError(hint.Join(err, phraseErr))
 	}
 	if report.Running {
-		return cannotStart(fmt.Errorf("%w: %s", frostfed.ErrLocked, dir))
+		return startError(fmt.Errorf("%w: %s", frostfed.ErrLocked, dir))
 	}
 
-	phrase, err := a.Passphrase(ctx, flags, false)
+	phrase, err := a.Passphrase(ctx, flags, cli.ExistingPhrase)
 	if err != nil {
-		return cannotStart(err)
+		return startError(err)
 	}
 
 	a.LogProblems(env.Log, slog.LevelWarn, "starting in spite of a problem", hint.Join(report.Warnings...))
@@ -86,7 +86,7 @@ func runMember(ctx context.Context, a *cli.App, env daemon.Env, flags cli.Phrase
 	permanent := []error{frostfed.ErrPassphrase, keystore.ErrDamaged, store.ErrOwner}
 	for _, cause := range permanent {
 		if errors.Is(err, cause) {
-			return cannotStart(err)
+			return startError(err)
 		}
 	}
 	return err
@@ -108,7 +108,7 @@ func checkPassphrase(ctx context.Context, a *cli.App, dir string, p cli.PhraseFl
 	if p.FD < 0 && a.PhraseFile(p) == "" {
 		return false, nil
 	}
-	phrase, err := a.Passphrase(ctx, p, false)
+	phrase, err := a.Passphrase(ctx, p, cli.ExistingPhrase)
 	if err != nil {
 		return false, err
 	}
@@ -121,8 +121,8 @@ func checkPassphrase(ctx context.Context, a *cli.App, dir string, p cli.PhraseFl
 	return err == nil, nil
 }
 
-// cannotStart gives problems the exit code from which a service manager learns whether another attempt can succeed.
-func cannotStart(err error) error {
+// startError sets the exit code of a failed start, which tells a service manager whether a retry can succeed.
+func startError(err error) error {
 	code := cli.ExitError
 	for _, problem := range hint.Split(err) {
 		switch {

@@ -37,7 +37,7 @@ member and no key. See docs/run/pools.md.`,
 			if config.Network, err = bitcoin.ParseNetwork(network); err != nil {
 				return cli.Usage(err, "")
 			}
-			backend, closeNode, err := fullNode(a, config.Network, node)
+			backend, closeNode, err := openFullNode(a, config.Network, node)
 			if err != nil {
 				return err
 			}

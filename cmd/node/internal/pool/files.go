@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// taprootPrefix precedes the key in a Taproot output script.
+	// taprootPrefix precedes the key in a Taproot output script: OP_1, and a push of 32 bytes.
 	taprootPrefix = "\x51\x20"
 
 	// mirrorTimeout bounds all requests of one command to a mirror.
@@ -109,8 +109,8 @@ func mirrorFailure(err error) error {
 
 const fullNodeHint = "check that your Bitcoin node runs on the pool's network, and check the --chain flags"
 
-// fullNode returns the node of a miner or a watchtower, and the function that closes it. It contacts nobody.
-func fullNode(a *cli.App, network bitcoin.Network, flags cli.ChainFlags) (chain.Backend, func(), error) {
+// openFullNode returns the node of a miner or a watchtower, and the function that closes it. It contacts nobody.
+func openFullNode(a *cli.App, network bitcoin.Network, flags cli.ChainFlags) (chain.Backend, func(), error) {
 	file, err := cli.ChainConfig(a, network.String(), flags)
 	if err != nil {
 		return nil, nil, err

@@ -171,7 +171,7 @@ check their balances without access to a member, with 'frostfed verify balance'.
 			return cli.Ask(cmd, a, cli.MemberClient.GetMiner, request, func(w io.Writer, m *pb.Miner) {
 				rows := balanceRows(bitcoin.Sat(m.ProvisionalSat), bitcoin.Sat(m.CreditedSat),
 					bitcoin.Sat(m.InFlightSat), bitcoin.Sat(m.UndecidedSat))
-				cli.Fields(w, append(rows, [2]string{"by block", pastRewards}))
+				cli.Fields(w, append(rows, [2]string{"by block", pastRewardsHint}))
 			})
 		},
 	}

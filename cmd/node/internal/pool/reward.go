@@ -23,8 +23,8 @@ func poolRewards(ctx context.Context, c cli.MemberClient) (*pb.ListRewardsRespon
 	return all, err
 }
 
-// pastRewards says where a miner finds what each block has earned it. A member forgets a table after its payday.
-const pastRewards = "on the page of 'pool count', if the pool runs it"
+// pastRewardsHint says where a miner finds what each block has earned it. A member forgets a table after its payday.
+const pastRewardsHint = "on the page of 'pool count', if the pool runs it"
 
 var errNoReward = errors.New("no reward whose table can still change")
 
@@ -43,7 +43,7 @@ func findReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Reward,
 	case 0:
 		return nil, cli.Hinted(fmt.Errorf("%w matches %q", errNoReward, id),
 			"see 'frostfed pool rewards'; the rewards of a cancelled payday return after 100 blocks, and "+
-				"paid rewards are "+pastRewards)
+				"paid rewards are "+pastRewardsHint)
 	case 1:
 		return found[0], nil
 	}

@@ -54,7 +54,7 @@ be read. The output ends with the things that were not checked.`,
 				return showBalance(a, report, nil)
 			}
 
-			backend, closeNode, err := fullNode(a, verified.Network, node)
+			backend, closeNode, err := openFullNode(a, verified.Network, node)
 			if err != nil {
 				return err
 			}

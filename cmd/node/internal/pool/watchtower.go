@@ -93,7 +93,7 @@ func runWatchtower(ctx context.Context, a *cli.App, folder string, f watchtowerF
 		}
 	}
 
-	backend, closeNode, err := fullNode(a, network, f.node)
+	backend, closeNode, err := openFullNode(a, network, f.node)
 	if err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ that was admitted after the recovery file was written finds its deposit with --b
 	}
 	r.addBackupFlags(cmd, "your own backup `FILE`, to cover your own deposits")
 	return r.command(cmd, func(ctx context.Context, _ []string) error {
-		federation, err := r.federation()
+		federation, err := r.readFederation()
 		if err != nil {
 			return err
 		}
@@ -68,7 +68,7 @@ that was admitted after the recovery file was written finds its deposit with --b
 
 func rescueBondPlanCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
-	var order rescue.SweepOptions
+	var options rescue.SweepOptions
 	var scanFile string
 	var feeRate float64
 	var highFee bool
@@ -91,28 +91,28 @@ JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 
 	f := cmd.Flags()
 	f.StringVar(&scanFile, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
-	f.StringVar(&order.Address, "to", "", "`ADDRESS` that receives the fee reserve")
+	f.StringVar(&options.Address, "to", "", "`ADDRESS` that receives the fee reserve")
 	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
-	f.StringSliceVar(&order.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
+	f.StringSliceVar(&options.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
 	cli.Require(cmd, "scan", "to", "fee-rate", "signers")
 
 	return r.command(cmd, func(_ context.Context, args []string) error {
 		var err error
-		if order.FeeRate, err = cli.ParseFeeRate(feeRate); err != nil {
+		if options.FeeRate, err = cli.ParseFeeRate(feeRate); err != nil {
 			return err
 		}
-		federation, err := r.federation()
+		federation, err := r.readFederation()
 		if err != nil {
 			return err
 		}
-		scan, err := r.scan(scanFile)
+		scan, err := r.readScan(scanFile)
 		if err != nil {
 			return err
 		}
 
-		order.LeaveCostly = !highFee
-		refunds, err := federation.Refunds(scan, order)
+		options.LeaveCostly = !highFee
+		refunds, err := federation.Refunds(scan, options)
 		if err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ JSON: exits (outpoint, amountSat, feeSat, validFromHeight, locked, txid, file).`
 		if err != nil {
 			return err
 		}
-		scan, err := r.scan(scanFile)
+		scan, err := r.readScan(scanFile)
 		if err != nil {
 			return err
 		}

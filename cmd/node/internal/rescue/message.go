@@ -56,7 +56,7 @@ func (m *messageFlags) check(federation *rescue.Federation, jobs []*rescue.Job) 
 
 // planMessage writes the plan for a message into a new folder.
 func (r *rescuer) planMessage(m *messageFlags, operators []string, folder string) error {
-	federation, err := r.federation()
+	federation, err := r.readFederation()
 	if err != nil {
 		return err
 	}
@@ -68,5 +68,6 @@ func (r *rescuer) planMessage(m *messageFlags, operators []string, folder string
 	if err != nil {
 		return err
 	}
-	return r.createPlans(federation, &rescue.Sweep{Jobs: []*rescue.Job{job}}, false, folder)
+	const highFee = false // a message pays no fee
+	return r.createPlans(federation, &rescue.Sweep{Jobs: []*rescue.Job{job}}, highFee, folder)
 }

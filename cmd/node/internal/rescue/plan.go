@@ -43,7 +43,7 @@ check it.`,
 	gapLimitFlag(cmd, &gapLimit)
 	cmd.Flags().StringVar(&own, "own", "", "your own recovery `FILE`, of which --recovery must be a later version")
 	return r.command(cmd, func(context.Context, []string) error {
-		federation, err := r.federation()
+		federation, err := r.readFederation()
 		if err != nil {
 			return err
 		}
@@ -79,7 +79,7 @@ func printKeyHolders(w io.Writer, keys []*rescue.Key) {
 
 func rescuePlanCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
-	var order rescue.SweepOptions
+	var options rescue.SweepOptions
 	var message messageFlags
 	var scanFile string
 	var feeRate float64
@@ -106,10 +106,10 @@ publicKey), leftOut (outpoint, amountSat, reason).`,
 
 	f := cmd.Flags()
 	f.StringVar(&scanFile, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
-	f.StringVar(&order.Address, "to", "", "`ADDRESS` that receives all funds")
+	f.StringVar(&options.Address, "to", "", "`ADDRESS` that receives all funds")
 	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
-	f.StringSliceVar(&order.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
-	f.BoolVar(&order.LeavePool, "leave-pool", false, "leave a pool's funds to the miners' last wills")
+	f.StringSliceVar(&options.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
+	f.BoolVar(&options.LeavePool, "leave-pool", false, "leave a pool's funds to the miners' last wills")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
 	message.add(cmd)
 	cli.Require(cmd, "signers")
@@ -122,24 +122,24 @@ publicKey), leftOut (outpoint, amountSat, reason).`,
 			}
 		}
 		if message.isSet() {
-			return r.planMessage(&message, order.Operators, args[0])
+			return r.planMessage(&message, options.Operators, args[0])
 		}
 
 		var err error
-		if order.FeeRate, err = cli.ParseFeeRate(feeRate); err != nil {
+		if options.FeeRate, err = cli.ParseFeeRate(feeRate); err != nil {
 			return err
 		}
-		federation, err := r.federation()
+		federation, err := r.readFederation()
 		if err != nil {
 			return err
 		}
-		scan, err := r.scan(scanFile)
+		scan, err := r.readScan(scanFile)
 		if err != nil {
 			return err
 		}
 
-		order.LeaveCostly = !highFee
-		sweep, err := federation.Sweep(scan, order)
+		options.LeaveCostly = !highFee
+		sweep, err := federation.Sweep(scan, options)
 		if err != nil {
 			return err
 		}
@@ -153,8 +153,8 @@ publicKey), leftOut (outpoint, amountSat, reason).`,
 	})
 }
 
-// scan reads the output of scantxoutset.
-func (r *rescuer) scan(name string) (*rescue.Scan, error) {
+// readScan reads the output of scantxoutset.
+func (r *rescuer) readScan(name string) (*rescue.Scan, error) {
 	text, err := r.ReadText(name, maxScanSize)
 	if err != nil {
 		return nil, err

@@ -69,8 +69,8 @@ func (r *rescuer) addBackupFlags(cmd *cobra.Command, usage string) {
 	r.phrase.Add(cmd)
 }
 
-// federation reads the recovery file.
-func (r *rescuer) federation() (*rescue.Federation, error) {
+// readFederation reads the recovery file.
+func (r *rescuer) readFederation() (*rescue.Federation, error) {
 	file, err := parseRecoveryFile(r.recoveryFile)
 	if err != nil {
 		return nil, err
@@ -90,9 +90,10 @@ func parseRecoveryFile(path string) (*recovery.File, error) {
 	return file, nil
 }
 
-// openBackup opens the backup, and gives it the recovery file if that belongs to it. The caller wipes the backup.
+// openBackup decrypts the backup, and replaces the recovery file in it by that of --recovery. It fails if the two do
+// not fit together. The caller wipes the backup.
 func (r *rescuer) openBackup(ctx context.Context) (*backup.Backup, error) {
-	phrase, err := r.Passphrase(ctx, r.phrase, false)
+	phrase, err := r.Passphrase(ctx, r.phrase, cli.ExistingPhrase)
 	if err != nil {
 		return nil, err
 	}
@@ -113,8 +114,8 @@ func (r *rescuer) openBackup(ctx context.Context) (*backup.Backup, error) {
 	return b, nil
 }
 
-// operator opens the shares in the backup. The caller wipes the operator.
-func (r *rescuer) operator(ctx context.Context) (*rescue.Federation, *rescue.Operator, error) {
+// openOperator opens the shares in the backup. The caller wipes the operator.
+func (r *rescuer) openOperator(ctx context.Context) (*rescue.Federation, *rescue.Operator, error) {
 	b, err := r.openBackup(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -129,8 +130,8 @@ func (r *rescuer) operator(ctx context.Context) (*rescue.Federation, *rescue.Ope
 	return federation, operator, err
 }
 
-// progress prints the files that a command waits for.
-func (r *rescuer) progress(waiting []*rescue.FileError) {
+// printWaiting prints the files that a command waits for.
+func (r *rescuer) printWaiting(waiting []*rescue.FileError) {
 	fmt.Fprintln(r.Err)
 	for _, file := range waiting {
 		fmt.Fprintln(r.Err, "waiting for", cli.Clean(file.Error()))

@@ -49,7 +49,7 @@ JSON: signed (the names of the plans).`,
 	cli.AddYesFlag(cmd, &yes)
 
 	return r.command(cmd, func(ctx context.Context, args []string) error {
-		federation, operator, err := r.operator(ctx)
+		federation, operator, err := r.openOperator(ctx)
 		if err != nil {
 			return err
 		}
@@ -90,7 +90,7 @@ JSON: signed (the names of the plans).`,
 		}
 
 		fmt.Fprintln(r.Err, "\nKeep this command running, and exchange the folder's files with the other signers.")
-		err = folder.Sign(ctx, jobs, operator, r.progress)
+		err = folder.Sign(ctx, jobs, operator, r.printWaiting)
 		if errors.Is(err, context.Canceled) {
 			return cli.Hinted(errors.New("interrupted, and the secret nonces are gone"), "nothing is lost: %s",
 				planAgain)
@@ -148,7 +148,7 @@ JSON: transactions (plan, txid, file), signatures (their files).`,
   bitcoin-cli -stdin sendrawtransaction < rescue-1/plan-1.tx`,
 	}
 	return r.command(cmd, func(_ context.Context, args []string) error {
-		federation, err := r.federation()
+		federation, err := r.readFederation()
 		if err != nil {
 			return err
 		}

@@ -235,7 +235,7 @@ JSON: card, fingerprint, name, peerId, addresses, refundAddress.`,
 				return err
 			}
 
-			passphrase := func() ([]byte, error) { return a.Passphrase(cmd.Context(), phrase, false) }
+			passphrase := func() ([]byte, error) { return a.Passphrase(cmd.Context(), phrase, cli.ExistingPhrase) }
 			card, err := datadir.Dir(dir).RenewCard(refund, peering.Network{Peering: file.Peering}, passphrase)
 			if err != nil {
 				return err
@@ -284,5 +284,5 @@ func checkRefundAddress(networkName, address string) error {
 func renewCard(
 	ctx context.Context, a *cli.App, dir string, f config.File, p cli.PhraseFlags,
 ) (*membership.Card, error) {
-	return daemon.RenewCard(dir, f, func() ([]byte, error) { return a.Passphrase(ctx, p, false) })
+	return daemon.RenewCard(dir, f, func() ([]byte, error) { return a.Passphrase(ctx, p, cli.ExistingPhrase) })
 }

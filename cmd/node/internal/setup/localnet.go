@@ -96,9 +96,9 @@ func createLocalnet(ctx context.Context, a *cli.App, net daemon.Localnet, timeou
 	}
 	defer func() { _ = closeChain() }() // it only closes idle connections
 
-	waiting, cancel := context.WithTimeout(ctx, timeout)
+	syncCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err = daemon.AwaitSync(waiting, backend, func(reason string) {
+	err = daemon.AwaitSync(syncCtx, backend, func(reason string) {
 		fmt.Fprintf(a.Err, "Waiting for the Bitcoin node: %s\n", cli.Clean(reason))
 	})
 	if errors.Is(err, context.DeadlineExceeded) {

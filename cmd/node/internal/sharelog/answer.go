@@ -19,9 +19,9 @@ import (
 const maxWeights = 2_000_000
 
 // answer returns the weights of a block in the JSON that members read. It only looks up what a poll has stored, so all
-// members get the same bytes, and a stranger's question costs neither the node nor the count anything.
+// members get the same bytes, and a request causes no call to the Bitcoin node and no reading of the log.
 func (c *Counter) answer(hash chainhash.Hash) ([]byte, error) {
-	if stored, err := c.stored(hash); stored != nil || err != nil {
+	if stored, err := c.loadAnswer(hash); stored != nil || err != nil {
 		return stored, public(err)
 	}
 	if problem := c.shown.Load().Problem; problem != nil {
@@ -49,8 +49,8 @@ func (c *Counter) byAddress(limit int) map[string]uint64 {
 	return weights
 }
 
-// stored returns the answer for a block from the database, or nil if it has none.
-func (c *Counter) stored(hash chainhash.Hash) ([]byte, error) {
+// loadAnswer returns the answer for a block from the database, or nil if it has none.
+func (c *Counter) loadAnswer(hash chainhash.Hash) ([]byte, error) {
 	var answer []byte
 	err := c.db.View(func(tx *bbolt.Tx) error {
 		answer = bytes.Clone(tx.Bucket(answersBucket).Get(hash[:]))
@@ -59,9 +59,11 @@ func (c *Counter) stored(hash chainhash.Hash) ([]byte, error) {
 	return answer, err
 }
 
-// store saves the answer for a block, and what it gives each miner. ckpool pays its btcaddress in the first output of
-// the coinbase and pays no miner directly, so any other output is a fee.
-func (c *Counter) store(height int32, hash chainhash.Hash, coinbase *wire.MsgTx, weights map[string]uint64) error {
+// storeAnswer saves the answer for a block, and what it gives each miner. ckpool pays its btcaddress in the first
+// output of the coinbase and pays no miner directly, so any other output is a fee.
+func (c *Counter) storeAnswer(
+	height int32, hash chainhash.Hash, coinbase *wire.MsgTx, weights map[string]uint64,
+) error {
 	fees := []map[string]any{}
 	for _, out := range coinbase.TxOut[1:] {
 		if address, err := bitcoin.EncodeAddress(c.cfg.Network, out.PkScript); err == nil {

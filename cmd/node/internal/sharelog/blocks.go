@@ -65,7 +65,8 @@ func (c *Counter) answerBlocks(ctx context.Context) (isDone bool, problem error)
 	return problem == nil, problem
 }
 
-// mayHold reports whether the file can have the share of a block that has no answer.
+// mayHold reports whether the file must still be searched for the share that is the given block. That share
+// cannot be in a file whose lowest hash is above the block's hash.
 func (f *logFile) mayHold(block chainhash.Hash) bool {
 	return f.searched != block && f.Best <= block.String()
 }
@@ -76,7 +77,7 @@ func (c *Counter) search(ctx context.Context, f *logFile, hash chainhash.Hash) e
 	if !f.mayHold(hash) {
 		return nil
 	}
-	if stored, err := c.stored(hash); stored != nil || err != nil {
+	if stored, err := c.loadAnswer(hash); stored != nil || err != nil {
 		return err
 	}
 
@@ -104,5 +105,5 @@ func (c *Counter) search(ctx context.Context, f *logFile, hash chainhash.Hash) e
 		return hint.Add(publicError(fmt.Sprintf("no share up to block %d reaches --maxdiff", f.Height)),
 			"lower --maxdiff to ckpool's maxdiff, or give the reward a table with 'frostfed pool correct'")
 	}
-	return c.store(f.Height, hash, block.Transactions[0], c.byAddress(maxWeights))
+	return c.storeAnswer(f.Height, hash, block.Transactions[0], c.byAddress(maxWeights))
 }

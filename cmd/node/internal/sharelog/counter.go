@@ -4,6 +4,10 @@
 // The log has one file for each job. Shares count in the order of height, job and line. Times are ignored, because
 // the clock can step back. The counter remembers each file's checksum and work, and slides a window of sums over the
 // files. So neither its memory nor its folder grows with the number of shares.
+//
+// A block's weights, called its answer, are computed once and stored, so that all members fetch the same bytes. Most
+// polls read only the newest files. After a new block, after anything unexpected, and every ten minutes, the counter
+// instead makes a survey: it lists the whole log, and checks each file for changes.
 package sharelog
 
 import (
@@ -62,15 +66,15 @@ type Counter struct {
 	shown atomic.Pointer[view] // the result of the last poll
 
 	// Only polls use the other fields.
-	files   []*logFile               // in the order in which they count
-	changed map[job]*logFile         // the entries that differ from the database; nil for a deleted one
-	listed  time.Time                // when files last matched the log's names
-	blocks  map[int32]chainhash.Hash // the best chain at the heights of files; zero above the tip
-	window  window                   // changed by moveWindow
-	buffer  *bufio.Reader            // reused by each scan
+	files    []*logFile               // in the order in which they count
+	changed  map[job]*logFile         // the entries that differ from the database; nil for a deleted one
+	listedAt time.Time                // when the log's folders were last listed
+	blocks   map[int32]chainhash.Hash // the best chain at the heights of files; zero above the tip
+	window   window                   // changed by moveWindow
+	buffer   *bufio.Reader            // reused by each scan
 
-	// surveyed is when the whole log was last found in order, with an answer for each block. It is zero otherwise.
-	surveyed time.Time
+	// surveyedAt is when the whole log was last found in order, with an answer for each block. It is zero otherwise.
+	surveyedAt time.Time
 
 	// addresses has the address of each login of the last view, because decoding costs more than counting.
 	addresses map[string]string
@@ -100,12 +104,12 @@ func Open(cfg Config) (*Counter, error) {
 	}
 
 	c := &Counter{
-		cfg:     cfg,
-		db:      db,
-		window:  newWindow(cfg),
-		listed:  loadListed(cfg.Folder),
-		changed: make(map[job]*logFile),
-		buffer:  bufio.NewReaderSize(nil, bufferSize),
+		cfg:      cfg,
+		db:       db,
+		window:   newWindow(cfg),
+		listedAt: loadListed(cfg.Folder),
+		changed:  make(map[job]*logFile),
+		buffer:   bufio.NewReaderSize(nil, bufferSize),
 	}
 	loadErr := db.Update(c.load)
 	syncErr := durable.SyncDir(cfg.Folder)
@@ -172,7 +176,7 @@ func (c *Counter) follow(ctx context.Context, v *view) error {
 		return nil
 	}
 
-	c.surveyed = time.Time{}
+	c.surveyedAt = time.Time{}
 	if err := c.list(); err != nil {
 		return err
 	}
@@ -193,7 +197,7 @@ func (c *Counter) follow(ctx context.Context, v *view) error {
 	if isDone && nodeErr == nil {
 		c.bounds.Needed = c.window.oldest
 		if !c.lacksBlock() {
-			c.surveyed = time.Now()
+			c.surveyedAt = time.Now()
 		}
 	}
 	return cmp.Or(nodeErr, blockErr)

@@ -26,10 +26,10 @@ type logFile struct {
 	job
 	prefix
 	MaxDiff  float64   // the setting with which Work was computed
-	Modified time.Time // the file's time when the prefix was last found to hold
+	Modified time.Time // the file's modification time when the prefix was last verified
 
 	isHalfWritten bool           // a part of a line follows the prefix
-	searched      chainhash.Hash // a block that has its answer, or is not in the prefix
+	searched      chainhash.Hash // the last block whose share was searched for here, so that it is not repeated
 }
 
 // survey brings c.files up to date with the log.
@@ -70,18 +70,18 @@ func (c *Counter) list() error {
 		case f.compare(c.bounds.Needed) < 0:
 			deleted = append(deleted, f.job)
 		default:
-			return damaged(f.job, "was deleted while its shares were needed")
+			return damageError(f.job, "was deleted while its shares were needed")
 		}
 	}
 
 	// A job without shares has no file, so a gap in the IDs can be harmless or a deleted file. Only a counter that has
 	// been watching the log knows that the file never existed.
-	wasWatching := time.Since(c.listed).Abs() < maxAbsence
+	wasWatching := time.Since(c.listedAt).Abs() < maxAbsence
 	for _, j := range jobs {
 		_, follows := ids[j.ID-1]
 		followsGap := !follows && !j.isFirst()
 		if known[j] == nil && followsGap && !wasWatching {
-			return damaged(j, "follows a job whose file was deleted, or which had no shares")
+			return damageError(j, "follows a job whose file was deleted, or which had no shares")
 		}
 	}
 
@@ -90,7 +90,7 @@ func (c *Counter) list() error {
 	}
 	c.bounds.Deleted = slices.MaxFunc(append(deleted, c.bounds.Deleted), job.compare)
 
-	c.listed = time.Now()
+	c.listedAt = time.Now()
 	c.files = make([]*logFile, len(jobs))
 	for i, j := range jobs {
 		c.files[i] = known[j]
@@ -109,7 +109,7 @@ func (c *Counter) read(ctx context.Context, f *logFile) error {
 		return err
 	}
 	if info.Size() < f.Size {
-		return damaged(f.job, "was truncated")
+		return damageError(f.job, "was truncated")
 	}
 
 	isModified := info.Size() > f.Size || !info.ModTime().Equal(f.Modified)
@@ -130,7 +130,7 @@ func (c *Counter) read(ctx context.Context, f *logFile) error {
 
 	f.isHalfWritten = f.Size < info.Size() || f.Size == 0 // ckpool creates a file only to write a line.
 	if f.isHalfWritten && time.Since(f.Modified).Abs() >= maxDelay {
-		return badLine(f.job, f.Size, "is truncated")
+		return badLineError(f.job, f.Size, "is truncated")
 	}
 	return nil
 }

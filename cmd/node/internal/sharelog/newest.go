@@ -19,7 +19,7 @@ const surveyInterval = 10 * time.Minute
 // followNewest counts the new lines at the last two heights, where ckpool writes, and visits no older file. It returns
 // false if anything else may have happened, including an error. A survey of the whole log must then find out what.
 func (c *Counter) followNewest(ctx context.Context, v *view) bool {
-	if len(c.files) == 0 || time.Since(c.surveyed) >= surveyInterval || time.Since(c.listed) >= maxAbsence {
+	if len(c.files) == 0 || time.Since(c.surveyedAt) >= surveyInterval || time.Since(c.listedAt) >= maxAbsence {
 		return false
 	}
 
@@ -90,7 +90,7 @@ func (c *Counter) listNewest(known []*logFile, top int32) bool {
 		c.changed[j] = &logFile{job: j}
 		c.files = append(c.files, c.changed[j])
 	}
-	c.listed = time.Now()
+	c.listedAt = time.Now()
 	return true
 }
 

@@ -24,7 +24,7 @@ func TestOnlyASurveyVisitsOldFiles(t *testing.T) {
 		"a reorganisation": {event: func(r *rig) { r.best[2] = hashOf(99) }, isSurvey: true},
 		"a block's share":  {event: func(r *rig) { r.write(jobs-2, plain(102)) }, isSurvey: true},
 		"a height":         {event: func(r *rig) { r.write(9*jobsPerHeight, plain(99)) }, isSurvey: true},
-		"ten minutes":      {event: func(r *rig) { r.surveyed = time.Now().Add(-surveyInterval) }, isSurvey: true},
+		"ten minutes":      {event: func(r *rig) { r.surveyedAt = time.Now().Add(-surveyInterval) }, isSurvey: true},
 	}
 
 	for name, c := range tests {

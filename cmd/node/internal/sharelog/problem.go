@@ -29,14 +29,14 @@ func public(err error) error {
 	return errDisk
 }
 
-// damaged returns the error for a file whose shares are in doubt.
-func damaged(j job, what string) error {
+// damageError returns the error for a file whose shares are in doubt.
+func damageError(j job, what string) error {
 	return hint.Add(publicError(fmt.Sprintf("the share log's file %v %s", j, what)),
 		"restore what you can; then create the file %q in the counter's folder to count the log as it is",
 		acceptName)
 }
 
-func badLine(j job, offset int64, what string) error {
+func badLineError(j job, offset int64, what string) error {
 	return hint.Add(publicError(fmt.Sprintf("the line at byte %d of the share log's file %v %s", offset, j, what)),
 		"restore the file; or remove that line, and the file if it is then empty")
 }

@@ -50,7 +50,7 @@ func (c *Counter) scan(ctx context.Context, j job, done prefix, size int64, visi
 		return done, err
 	}
 	if sum.Sum32() != done.CRC {
-		return done, damaged(j, "was rewritten")
+		return done, damageError(j, "was rewritten")
 	}
 
 	c.buffer.Reset(io.LimitReader(file, size-done.Size))
@@ -67,7 +67,7 @@ func (c *Counter) scan(ctx context.Context, j job, done prefix, size int64, visi
 		// Any remaining error means that a line overflows the buffer.
 		isValid := err == nil && lines.split(text)
 		if !isValid {
-			return done, badLine(j, next.Size, "is not a share of that job")
+			return done, badLineError(j, next.Size, "is not a share of that job")
 		}
 
 		for _, s := range lines.shares {
@@ -93,7 +93,7 @@ func (c *Counter) scan(ctx context.Context, j job, done prefix, size int64, visi
 func (c *Counter) reread(ctx context.Context, f *logFile, visit visitor) error {
 	found, err := c.scan(ctx, f.job, prefix{}, f.Size, visit)
 	if err == nil && found != f.prefix {
-		return damaged(f.job, "was rewritten")
+		return damageError(f.job, "was rewritten")
 	}
 	return err
 }

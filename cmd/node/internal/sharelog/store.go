@@ -19,7 +19,7 @@ import (
 const (
 	databaseName = "counter.db"
 	acceptName   = "accept" // the operator creates it
-	listedName   = "listed" // Counter.listed, as text
+	listedName   = "listed" // Counter.listedAt, as text
 )
 
 // The buckets of the database. Nothing in the last two is ever changed.
@@ -101,7 +101,7 @@ func (c *Counter) save() error {
 // uninterrupted watching. Call it once the listed files are saved. It does not sync, because a lost time only makes the
 // next start stricter.
 func (c *Counter) saveListed() error {
-	return os.WriteFile(filepath.Join(c.cfg.Folder, listedName), []byte(c.listed.Format(time.RFC3339)), 0o600)
+	return os.WriteFile(filepath.Join(c.cfg.Folder, listedName), []byte(c.listedAt.Format(time.RFC3339)), 0o600)
 }
 
 // loadListed returns the time that saveListed has written. After any error it returns the zero time, which only makes
@@ -120,8 +120,8 @@ func putJSON(b *bbolt.Bucket, key []byte, value any) error {
 	return b.Put(key, data)
 }
 
-// accept forgets everything but the answers, if the operator has asked for that. It removes the request, so that it
-// excuses no later damage.
+// accept lets the operator resume counting after damage to the log. If the file acceptName exists, the counter forgets
+// what it knew about the log's files, and keeps its answers. It deletes that file, so that later damage is reported.
 func (c *Counter) accept() error {
 	err := os.Remove(filepath.Join(c.cfg.Folder, acceptName))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -138,6 +138,6 @@ func (c *Counter) accept() error {
 	c.files = nil
 	c.bounds = bounds{}
 	c.window = newWindow(c.cfg)
-	c.listed = time.Now()
+	c.listedAt = time.Now()
 	return nil
 }

@@ -15,7 +15,7 @@ const (
 	rounding = 1 + 1e-9
 )
 
-// A span is a range of a file's work, from the file's start.
+// A span is the half-open range [from, to) of the shares that count in one file, numbered from 0.
 type span struct{ from, to int64 }
 
 func (s span) overlap(other span) int64 { return max(0, min(s.to, other.to)-max(s.from, other.from)) }
@@ -33,7 +33,8 @@ func newWindow(cfg Config) window {
 	return window{size: int64(math.Round(cfg.Window / cfg.MaxDiff)), sums: make(map[string]int64)}
 }
 
-// moveWindow makes the window end after some work of a file. It reads only the files whose spans change.
+// moveWindow slides the window so that it ends in the file last, after the first end shares that count there. It reads
+// only the files whose part of the window changes.
 func (c *Counter) moveWindow(ctx context.Context, last *logFile, end int64) error {
 	w := &c.window
 
@@ -55,7 +56,7 @@ func (c *Counter) moveWindow(ctx context.Context, last *logFile, end int64) erro
 		oldest = f.job
 	}
 	if left > 0 && c.bounds.Deleted != (job{}) {
-		return damaged(c.bounds.Deleted, "was deleted, and a window reaches back to it")
+		return damageError(c.bounds.Deleted, "was deleted, and a window reaches back to it")
 	}
 
 	// The shares of a deleted file cannot be subtracted, so start from nothing if the old window included one.

@@ -82,11 +82,11 @@ treasuryKey, lockedSat, reserveSat, tipHeight, tipHash, bonds, closed.`,
 				return explainHistory(args[0], fmt.Errorf("%w, %v", verify.ErrOtherFederation, actual))
 			}
 
-			backend, done, err := cli.SyncedChain(cmd.Context(), a, files.Charter.Network, node)
+			backend, closeChain, err := cli.SyncedChain(cmd.Context(), a, files.Charter.Network, node)
 			if err != nil {
 				return err
 			}
-			defer done()
+			defer closeChain()
 
 			history, err := verify.Federation(cmd.Context(), id, files, backend)
 			if err != nil {

@@ -47,13 +47,13 @@ func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question stri
 	}
 	fmt.Fprintln(s.Err)
 
-	submit, cancel := s.AfterPrompt()
+	submitCtx, cancel := s.AfterPrompt()
 	defer cancel()
-	later := *s
-	later.SubmitCtx = submit
-	later.weaken = c.Weaken
+	confirmed := *s
+	confirmed.SubmitCtx = submitCtx
+	confirmed.weaken = c.Weaken
 	// Vote for the change that the operator has seen, in which the preview may have filled in fields.
-	return later.Decide(&pb.Proposal{Change: p.Change})
+	return confirmed.Decide(&pb.Proposal{Change: p.Change})
 }
 
 // PrintPreview prints the consequences of a change, and nothing if preview is nil.

@@ -49,7 +49,7 @@ func (g Group) Proposers() string {
 func (g Group) Approvers() string {
 	var members []*pb.MemberRef
 	for _, r := range g {
-		members = append(members, answering(r, pb.Verdict_ANSWER_APPROVE)...)
+		members = append(members, membersWithAnswer(r, pb.Verdict_ANSWER_APPROVE)...)
 	}
 	return joinNames(cli.DisplayNames(members))
 }

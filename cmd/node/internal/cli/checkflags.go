@@ -22,7 +22,8 @@ func RefuseFlags(cmd *cobra.Command, circumstance string, flags ...string) error
 
 // CheckGlobalFlags refuses values and combinations of the global flags that no command could obey.
 func (a *App) CheckGlobalFlags(cmd *cobra.Command) error {
-	// An unset variable in a script must not select the default member, or the socket's full rights.
+	// An empty value probably comes from an unset variable in a script. Treating the flag as absent would silently
+	// select the default member, or call its socket with full rights instead of a token's.
 	for _, name := range append([]string{"dir"}, RemoteFlags...) {
 		if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
 			return Usage(fmt.Errorf("--%s is empty", name), "give a value, or leave the flag out")
