@@ -157,8 +157,8 @@ func poolCorrectCmd(a *cli.App) *cobra.Command {
 		Short: "Vote on how a reward is divided among miners",
 		Long: `Vote for a table that divides a reward among miners. The table is either the reward's
 first table or a replacement for the current table. A table can be replaced until a payday
-(the daily payment to miners) spends the reward. It takes effect when t operators have
-each submitted the same table to their own member.
+(the daily payment to miners) spends the reward. It takes effect when two thirds of the
+operators have each submitted the same table to their own member.
 
 FILE is CSV as 'frostfed pool rewards --table' prints it, or - for standard input. Its
 amounts must add up to the reward.

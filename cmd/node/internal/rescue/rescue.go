@@ -37,8 +37,9 @@ func Cmd(a *cli.App) *cobra.Command {
 		rescueBondCmd(a),
 	)
 	cmd.Long = `Move a federation's funds when its daemons no longer work. A rescue needs the backups of t
-operators, the newest recovery file, and a Bitcoin node. The operators sign by exchanging files,
-and nobody learns a private key. A signer key of any suite can sign a message in the same way.
+operators (the key's signing threshold), the newest recovery file, and a Bitcoin node. The
+operators sign by exchanging files, and nobody learns a private key. A signer key of any suite
+can sign a message in the same way.
 
 Run the subcommands 'descriptors', 'plan', 'sign' and 'finish' in that order; see docs/run/rescue.md.`
 	return cmd
