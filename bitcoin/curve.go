@@ -47,7 +47,7 @@ func (p point) x() [32]byte { return [32]byte(p.compressed[1:]) }
 func (p point) even() point {
 	if p.affine.Y.IsOdd() {
 		p.affine.Y.Negate(1).Normalize()
-		p.compressed[0] = 2 // the prefix for an even y
+		p.compressed[0] = evenYPrefix
 	}
 	return p
 }
@@ -74,7 +74,7 @@ func (p point) addBase(tweak [32]byte) (point, error) {
 // execute verifies input i with the script engine.
 func execute(
 	tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes,
-	f txscript.PrevOutputFetcher, valid *txscript.SigCache,
+	f txscript.PrevOutputFetcher, sigCache *txscript.SigCache,
 ) error {
-	return runScripts(tx, i, prevout, shared, f, valid)
+	return runScripts(tx, i, prevout, shared, f, sigCache)
 }

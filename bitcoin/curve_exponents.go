@@ -20,7 +20,7 @@ func parsePoint(compressed [33]byte) (point, error) {
 }
 
 func onCurve(x []byte) bool {
-	_, err := parsePoint([33]byte(append([]byte{2}, x...)))
+	_, err := parsePoint([33]byte(append([]byte{evenYPrefix}, x...)))
 	return err == nil
 }
 
@@ -29,7 +29,7 @@ func (p point) bytes() [33]byte { return p.PlainPK() }
 func (p point) x() [32]byte { return p.XonlyPK() }
 
 func (p point) even() point {
-	c, err := p.Apply(make([]byte, 32), true)
+	c, err := p.Apply(make([]byte, 32), xOnlyTweak)
 	if err != nil {
 		panic(err) // the tweak is 0
 	}
@@ -37,7 +37,7 @@ func (p point) even() point {
 }
 
 func (p point) addBase(tweak [32]byte) (point, error) {
-	c, err := p.Apply(tweak[:], false)
+	c, err := p.Apply(tweak[:], plainTweak)
 	if err != nil {
 		return point{}, ErrIndex
 	}
@@ -48,17 +48,17 @@ func (p point) addBase(tweak [32]byte) (point, error) {
 // curve.
 func execute(
 	tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes,
-	f txscript.PrevOutputFetcher, valid *txscript.SigCache,
+	f txscript.PrevOutputFetcher, sigCache *txscript.SigCache,
 ) error {
 	if !txscript.IsPayToTaproot(prevout.PkScript) || len(tx.TxIn[i].Witness) != 1 {
-		return runScripts(tx, i, prevout, shared, f, valid)
+		return runScripts(tx, i, prevout, shared, f, sigCache)
 	}
 
 	hash, err := txscript.CalcTaprootSignatureHash(shared, txscript.SigHashDefault, tx, i, f)
 	if err != nil {
 		return err
 	}
-	key, err := parsePoint([33]byte(append([]byte{2}, prevout.PkScript[2:]...)))
+	key, err := parsePoint([33]byte(append([]byte{evenYPrefix}, prevout.PkScript[2:]...)))
 	if err != nil || !key.Verify(hash, tx.TxIn[i].Witness[0]) {
 		return errors.New("signature does not verify")
 	}

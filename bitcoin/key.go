@@ -32,6 +32,8 @@ const Branches = Pool + 1
 
 const hardened = 1 << 31 // first hardened index of BIP 32
 
+const evenYPrefix = 0x02 // first byte of a compressed point whose y coordinate is even
+
 // Path is an unhardened derivation path of two steps.
 type Path struct {
 	Branch Branch
@@ -167,7 +169,7 @@ func (k Key) Derive(p Path) (Derived, error) {
 	d.OutputKey = out.x()
 	d.Script = p2tr(d.OutputKey)
 	d.Tweaks = [][32]byte{branch.tweak, leaf.tweak, tapTweak}
-	d.XOnly = []bool{false, false, true}
+	d.XOnly = []bool{plainTweak, plainTweak, xOnlyTweak}
 	d.Address, err = EncodeAddress(k.network, d.Script)
 	if err != nil {
 		return Derived{}, err
@@ -193,7 +195,7 @@ func (n node) child(index uint32) (step, error) {
 // output without scripts.
 func taproot(internal [32]byte, root []byte) (out [33]byte, tweak [32]byte, err error) {
 	tweak = *chainhash.TaggedHash(chainhash.TagTapTweak, internal[:], root)
-	even, err := parsePoint([33]byte(append([]byte{2}, internal[:]...)))
+	even, err := parsePoint([33]byte(append([]byte{evenYPrefix}, internal[:]...)))
 	if err != nil {
 		return [33]byte{}, tweak, err
 	}

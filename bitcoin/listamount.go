@@ -38,7 +38,8 @@ func (u unit) parse(s string) (Sat, error) {
 	}
 
 	whole, decimals, _ := strings.Cut(withoutExponent(s), ".")
-	// Surplus zeros change nothing, except that "600.000" means 600,000 in many countries.
+	// Ignore trailing zeros beyond the unit's precision. Exactly three decimals are the exception, because "600.000"
+	// means 600,000 in many countries, and must not be read as 600.
 	if len(decimals) > u.decimals && len(decimals) != 3 {
 		decimals = strings.TrimRight(decimals, "0")
 	}

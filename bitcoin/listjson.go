@@ -38,7 +38,7 @@ func (p *listParser) parseJSON(data []byte) {
 	}
 
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		j.bad("text after the end of the list")
+		j.failFormat("text after the end of the list")
 	}
 }
 
@@ -54,7 +54,7 @@ func (j *jsonList) document() {
 		switch {
 		case known[key]:
 			j.scalar() // skip the value
-			j.bad("repeated key %s", quote(key))
+			j.failFormat("repeated key %s", quote(key))
 		case key == "id":
 			known[key] = true
 			j.setPayoutID(line, j.text(key))
@@ -68,7 +68,7 @@ func (j *jsonList) document() {
 			// A field such as "note": "week 47" must not make the whole file count as a sendmany.
 			_, isText := value.(string)
 			if !ok || (isText && len(key) < minAddressLength) || known["payouts"] {
-				j.bad("unknown key %s, or an address without an amount", quote(key))
+				j.failFormat("unknown key %s, or an address without an amount", quote(key))
 				return
 			}
 
@@ -90,7 +90,7 @@ func (j *jsonList) payout() {
 		key, _ := j.token().(string) // a key is a string, unless the parser has stopped
 		switch {
 		case seen[key] || (key != "address" && key != "sats" && key != "label"):
-			j.bad("unknown or repeated key %s", quote(key))
+			j.failFormat("unknown or repeated key %s", quote(key))
 			j.scalar() // skip the value
 		case key == "address":
 			addr = j.text(key)
@@ -107,7 +107,7 @@ func (j *jsonList) payout() {
 	case addr != "" && seen["sats"]:
 		j.add(j.line(), addr, amount, label)
 	case wellFormed:
-		j.bad("a payout needs address and sats")
+		j.failFormat("a payout needs address and sats")
 	}
 }
 
@@ -124,7 +124,7 @@ func (j *jsonList) pair() {
 			return
 		}
 	}
-	j.bad("expected an address and an amount in brackets")
+	j.failFormat("expected an address and an amount in brackets")
 }
 
 // btc parses an amount in BTC as Bitcoin Core and Electrum write it. If the amount is invalid, it records the problem
@@ -164,7 +164,7 @@ func numberText(token json.Token) (string, bool) {
 func (j *jsonList) text(key string) string {
 	s, ok := j.scalar().(string)
 	if !ok {
-		j.bad("%s must be text", key)
+		j.failFormat("%s must be text", key)
 	}
 	return s
 }
@@ -225,7 +225,7 @@ func (j *jsonList) line() int {
 	return 1 + j.newlines
 }
 
-// bad records an ErrFormat on the current line.
-func (j *jsonList) bad(format string, args ...any) {
+// failFormat records an ErrFormat on the current line.
+func (j *jsonList) failFormat(format string, args ...any) {
 	j.fail(j.line(), fmt.Errorf("%w: %s", ErrFormat, fmt.Sprintf(format, args...)))
 }

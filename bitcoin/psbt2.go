@@ -42,9 +42,11 @@ const anySize = -1
 
 var errPSBTEnd = errors.New("it ends too early")
 
-// A psbtMap is one key-value map of a PSBT: the global map, or the map of an input or output. Each element is a key
-// followed by its value. Both are slices of the data that was parsed.
-type psbtMap [][2][]byte
+// A psbtMap is one key-value map of a PSBT: the global map, or the map of an input or output.
+type psbtMap []psbtPair
+
+// A psbtPair is one field of a map. Its key begins with the field's type. Both slices point into the parsed data.
+type psbtPair struct{ key, value []byte }
 
 // readPSBTMap reads one map and the empty key that ends it. The unread bytes of r must be the end of data.
 func readPSBTMap(r *bytes.Reader, data []byte) (psbtMap, error) {
@@ -68,7 +70,7 @@ func readPSBTMap(r *bytes.Reader, data []byte) (psbtMap, error) {
 		if err != nil {
 			return nil, err
 		}
-		m = append(m, [2][]byte{key, value})
+		m = append(m, psbtPair{key, value})
 		if len(m) > maxPSBTFields {
 			return nil, errPSBTFields
 		}
@@ -98,7 +100,7 @@ func (m *psbtMap) take(kind byte, size int) ([]byte, error) {
 	var found []byte
 	rest := (*m)[:0]
 	for _, field := range *m {
-		key, value := field[0], field[1]
+		key, value := field.key, field.value
 		if len(key) != 1 || key[0] != kind {
 			rest = append(rest, field)
 			continue
@@ -124,11 +126,10 @@ func (m *psbtMap) need(kind byte, size int) ([]byte, error) {
 
 func (m psbtMap) write(b *bytes.Buffer) {
 	for _, field := range m {
-		for _, part := range field {
-			_ = wire.WriteVarBytes(b, 0, part) // a bytes.Buffer does not fail
-		}
+		_ = wire.WriteVarBytes(b, 0, field.key) // a bytes.Buffer does not fail
+		_ = wire.WriteVarBytes(b, 0, field.value)
 	}
-	b.WriteByte(0)
+	b.WriteByte(0) // the empty key that ends a map
 }
 
 // psbtVersion0 converts a PSBT of version 2 to version 0, which is the only version that btcd decodes. A PSBT with an
@@ -198,7 +199,7 @@ func psbtVersion0(data []byte) ([]byte, error) {
 
 	var out bytes.Buffer
 	out.Write(psbtMagic)
-	global = append(psbtMap{{{globalUnsignedTx}, encodeTx(tx)}}, global...)
+	global = append(psbtMap{{key: []byte{globalUnsignedTx}, value: encodeTx(tx)}}, global...)
 	global.write(&out)
 	out.Write(rest.Bytes())
 	// Keep any trailing bytes, so that the decoder of version 0 rejects them.
@@ -276,19 +277,19 @@ func (m *psbtMap) input(locks *lockTimes) (*wire.TxIn, error) {
 // lockTimes accumulates the lock time requirements of all inputs. An input may require a time, a height, either of the
 // two, or nothing.
 type lockTimes struct {
-	// some is true if any input requires a lock time. noTime is true if such an input accepts only a height, and
-	// noHeight is true if such an input accepts only a time.
-	some, noTime, noHeight bool
-	time, height           uint32
+	// isRequired is true if any input requires a lock time. needsHeight is true if such an input accepts only a height,
+	// and needsTime is true if such an input accepts only a time.
+	isRequired, needsHeight, needsTime bool
+	time, height                       uint32
 }
 
 func (l *lockTimes) add(time, height []byte) error {
 	if time == nil && height == nil {
 		return nil
 	}
-	l.some = true
-	l.noTime = l.noTime || time == nil
-	l.noHeight = l.noHeight || height == nil
+	l.isRequired = true
+	l.needsHeight = l.needsHeight || time == nil
+	l.needsTime = l.needsTime || height == nil
 
 	if time != nil {
 		t := binary.LittleEndian.Uint32(time)
@@ -310,13 +311,13 @@ func (l *lockTimes) add(time, height []byte) error {
 // choose returns the lock time of the transaction. Source: BIP 370, Determining Lock Time.
 func (l *lockTimes) choose(fallback []byte) (uint32, error) {
 	switch {
-	case !l.some && fallback == nil:
+	case !l.isRequired && fallback == nil:
 		return 0, nil
-	case !l.some:
+	case !l.isRequired:
 		return binary.LittleEndian.Uint32(fallback), nil
-	case !l.noHeight:
+	case !l.needsTime:
 		return l.height, nil
-	case !l.noTime:
+	case !l.needsHeight:
 		return l.time, nil
 	}
 	return 0, errors.New("one input needs a time as lock time, another a height")

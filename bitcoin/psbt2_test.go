@@ -157,7 +157,7 @@ func TestPSBTVersion2LockTime(t *testing.T) {
 func TestPSBTVersion2Refuses(t *testing.T) {
 	old := mustPSBT(t, sampleTx(t), nil)
 	without := func(m *psbtMap, kind byte) {
-		*m = slices.DeleteFunc(*m, func(f [2][]byte) bool { return bytes.Equal(f[0], []byte{kind}) })
+		*m = slices.DeleteFunc(*m, func(f psbtPair) bool { return bytes.Equal(f.key, []byte{kind}) })
 	}
 
 	edits := map[string]func(*version2){
@@ -195,4 +195,4 @@ func TestPSBTVersion2Refuses(t *testing.T) {
 	}
 }
 
-func field(kind byte, value []byte) [2][]byte { return [2][]byte{{kind}, value} }
+func field(kind byte, value []byte) psbtPair { return psbtPair{[]byte{kind}, value} }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
@@ -16,31 +17,49 @@ var errPSBTCount = errors.New("a transaction in it ends too early")
 // checkPSBTCounts returns an error if a transaction in a PSBT of version 0 has fewer elements than it announces, or
 // if the maps of its inputs are cut off. Otherwise it returns the number of inputs.
 func checkPSBTCounts(data []byte) (int, error) {
-	const txKey = "\x00" // the unsigned transaction in the global map, and the previous transaction in an input's map
 	r := bytes.NewReader(bytes.TrimPrefix(data, psbtMagic))
-	var inputs uint64
-	for i := uint64(0); i <= inputs; i++ {
-		isGlobal := i == 0
-		m, err := readPSBTMap(r, data)
+
+	// The global map holds the unsigned transaction, which determines how many input maps follow.
+	global, err := readPSBTMap(r, data)
+	if err != nil {
+		return 0, err
+	}
+	inputs := 0
+	for _, tx := range global.values(globalUnsignedTx) {
+		s := txScanner{rest: tx}
+		count := s.scan(wire.BaseEncoding)
+		if s.isShort {
+			return 0, fmt.Errorf("%v: %w", psbtPlace{index: 0}, errPSBTCount)
+		}
+		inputs = max(inputs, int(count))
+	}
+
+	// Each input map may hold the previous transaction of that input.
+	for i := range inputs {
+		input, err := readPSBTMap(r, data)
 		if err != nil {
 			return 0, err
 		}
-
-		for _, field := range m {
-			if string(field[0]) != txKey {
-				continue
-			}
-			s := txScanner{rest: field[1]}
-			n := s.scan(!isGlobal)
-			if isGlobal {
-				inputs = max(inputs, n)
-			}
+		for _, tx := range input.values(byte(psbt.NonWitnessUtxoType)) {
+			s := txScanner{rest: tx}
+			s.scan(wire.WitnessEncoding)
 			if s.isShort {
-				return 0, fmt.Errorf("%v: %w", psbtPlace{int(i), int(inputs)}, errPSBTCount)
+				return 0, fmt.Errorf("%v: %w", psbtPlace{index: 1 + i, inputs: inputs}, errPSBTCount)
 			}
 		}
 	}
-	return int(inputs), nil
+	return inputs, nil
+}
+
+// values returns the values of the fields whose key is the single byte kind. A malformed map may have several.
+func (m psbtMap) values(kind byte) [][]byte {
+	var values [][]byte
+	for _, pair := range m {
+		if bytes.Equal(pair.key, []byte{kind}) {
+			values = append(values, pair.value)
+		}
+	}
+	return values
 }
 
 // A txScanner walks through an encoded transaction without decoding it.
@@ -50,7 +69,7 @@ type txScanner struct {
 }
 
 // scan skips the transaction up to its lock time, and returns the number of inputs.
-func (s *txScanner) scan(allowsWitness bool) (inputs uint64) {
+func (s *txScanner) scan(encoding wire.MessageEncoding) (inputs uint64) {
 	// The sizes of the fixed fields, in bytes.
 	const (
 		version  = 4
@@ -61,22 +80,24 @@ func (s *txScanner) scan(allowsWitness bool) (inputs uint64) {
 	)
 
 	s.skip(version)
-	hasWitness := allowsWitness && bytes.HasPrefix(s.rest, []byte{wire.TxFlagMarker})
+	hasWitness := encoding == wire.WitnessEncoding && bytes.HasPrefix(s.rest, []byte{wire.TxFlagMarker})
 	if hasWitness {
 		s.skip(marker)
 	}
 
 	inputs = s.count()
-	s.skipScripts(inputs, outpoint, sequence)
-	s.skipScripts(s.count(), amount, 0)
+	s.skipByteStrings(inputs, outpoint, sequence)
+	outputs := s.count()
+	s.skipByteStrings(outputs, amount, 0)
 	for i := uint64(0); hasWitness && i < inputs && !s.isShort; i++ {
-		s.skipScripts(s.count(), 0, 0)
+		witnessItems := s.count()
+		s.skipByteStrings(witnessItems, 0, 0)
 	}
 	return inputs
 }
 
-// skipScripts skips n byte strings, each with a fixed number of bytes before and after it.
-func (s *txScanner) skipScripts(n, before, after uint64) {
+// skipByteStrings skips n byte strings, each with a fixed number of bytes before and after it.
+func (s *txScanner) skipByteStrings(n, before, after uint64) {
 	for ; n > 0 && !s.isShort; n-- {
 		s.skip(before)
 		s.skip(s.count())

@@ -28,7 +28,7 @@ func (p psbtPlace) String() string {
 	return fmt.Sprint("output ", p.index-1-p.inputs)
 }
 
-// A psbtField is one key-value pair of a PSBT.
+// A psbtField is one key-value pair of a PSBT, with the map that it belongs to.
 type psbtField struct {
 	place      psbtPlace
 	key, value []byte
@@ -46,7 +46,8 @@ func readPacket(data []byte) (*psbt.Packet, error) {
 	}
 
 	r := bytes.NewReader(data)
-	packet, err := psbt.NewFromRawBytes(r, false)
+	const isBase64 = false
+	packet, err := psbt.NewFromRawBytes(r, isBase64)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", locateField(data, inputs, r.Len()), err)
 	}
@@ -76,7 +77,7 @@ func withholdFields(data []byte, inputs int) (rest []byte, withheld []psbtField,
 		kept := m[:0]
 		seen := make(map[string]bool)
 		for _, pair := range m {
-			f := psbtField{place: place, key: pair[0], value: pair[1]}
+			f := psbtField{place: place, key: pair.key, value: pair.value}
 			switch {
 			case seen[string(f.key)]:
 				return nil, nil, fmt.Errorf("%v: field %#x is repeated", place, f.key[0])
@@ -94,7 +95,7 @@ func withholdFields(data []byte, inputs int) (rest []byte, withheld []psbtField,
 	return out.Bytes(), withheld, nil
 }
 
-func isUnsignedTx(pair [2][]byte) bool { return bytes.Equal(pair[0], []byte{globalUnsignedTx}) }
+func isUnsignedTx(pair psbtPair) bool { return bytes.Equal(pair.key, []byte{globalUnsignedTx}) }
 
 func (f psbtField) isSpentOutput() bool {
 	return f.place.isInput() && bytes.Equal(f.key, []byte{byte(psbt.WitnessUtxoType)})
@@ -154,12 +155,13 @@ func locateField(data []byte, inputs, unread int) string {
 			return place.String()
 		}
 		for _, pair := range m {
-			for _, part := range pair {
-				left -= wire.VarIntSerializeSize(uint64(len(part))) + len(part)
-			}
+			left -= varBytesSize(pair.key) + varBytesSize(pair.value)
 			if left <= unread {
-				return fmt.Sprintf("%v: field %#x", place, pair[0][0])
+				return fmt.Sprintf("%v: field %#x", place, pair.key[0])
 			}
 		}
 	}
 }
+
+// varBytesSize returns the size of b with its length prefix.
+func varBytesSize(b []byte) int { return wire.VarIntSerializeSize(uint64(len(b))) + len(b) }

@@ -30,13 +30,14 @@ func (s keySet) add(key ownKey) {
 	s[string(address.Hash160(public[:]))] = key
 }
 
-// A keyFinder finds the keys of a root that the inputs of one PSBT use. It derives each key itself, so a false field
-// cannot make a key ours.
+// A keyFinder finds the keys of a root that the inputs of one PSBT use. Wallets may omit or misstate BIP 32
+// derivations, so there are two ways: following the derivations that an input has, and trying the root's first
+// addresses. Each key is derived from the root, so a false field cannot make a key ours.
 type keyFinder struct {
 	root Root
 
 	// These counters bound the curve arithmetic that an untrusted PSBT can cause.
-	derivations int // derivations with our fingerprint, and keys that search has found; too many are an error
+	derivations int // derivations with our fingerprint, and keys of the first addresses; too many are an error
 	guesses     int // all other derivations; those beyond the limit are ignored
 	retries     int // shorter suffixes of paths; those beyond the limit are ignored
 
@@ -46,8 +47,8 @@ type keyFinder struct {
 	byScript map[string]ownKey
 }
 
-// named returns the root and the keys of ours to which the derivations of an input lead.
-func (f *keyFinder) named(in *psbt.PInput) ([]ownKey, error) {
+// fromDerivations returns the root and the keys of ours to which the derivations of an input lead.
+func (f *keyFinder) fromDerivations(in *psbt.PInput) ([]ownKey, error) {
 	keys := []ownKey{{TweakedKey: TweakedKey{point: f.root.node.point}}}
 	fingerprint := f.root.Fingerprint()
 	ours := binary.LittleEndian.Uint32(fingerprint[:])
@@ -117,8 +118,9 @@ func (f *keyFinder) follow(path []uint32, public []byte) (tried []ownKey, ok boo
 	return tried, false
 }
 
-// search returns the keys of the searched addresses that occur in an input. script is that of the spent output.
-func (f *keyFinder) search(in *psbt.PInput, script []byte) ([]ownKey, error) {
+// fromFirstAddresses returns the keys of the searched addresses that occur in an input. script is that of the spent
+// output.
+func (f *keyFinder) fromFirstAddresses(in *psbt.PInput, script []byte) ([]ownKey, error) {
 	if !txscript.IsPayToTaproot(script) {
 		return nil, nil
 	}
@@ -154,14 +156,14 @@ func (f *keyFinder) deriveBranch(b Branch) error {
 	if err != nil {
 		return err
 	}
-	parent := TweakedKey{}.tweaked(branch.point, branch.tweak, false)
+	parent := TweakedKey{}.tweaked(branch.point, branch.tweak, plainTweak)
 
 	for index := range uint32(searchedAddresses) {
 		child, err := branch.child(index)
 		if err != nil {
 			return err
 		}
-		key := ownKey{parent.tweaked(child.point, child.tweak, false), []uint32{uint32(b), index}}
+		key := ownKey{parent.tweaked(child.point, child.tweak, plainTweak), []uint32{uint32(b), index}}
 		output, err := key.Taproot(nil)
 		if err != nil {
 			return err

@@ -140,7 +140,7 @@ func TestErrorNamesWhatIsOddInAPSBT(t *testing.T) {
 		"amounts of its outputs":                  mustSerialize(t, negativeOutput),
 		"input 0: field 0x13":                     withField(1, []byte{0x13}, []byte{1}),
 		"output 1: field 0x5":                     withField(3, []byte{5}, []byte{1}),
-		"input 0: field 0x1 is not an output":     editedPSBT(func(m []psbtMap) { m[1][0][1][8]-- }),
+		"input 0: field 0x1 is not an output":     editedPSBT(func(m []psbtMap) { m[1][0].value[8]-- }),
 		"global map: field 0x0 is repeated":       editedPSBT(func(m []psbtMap) { m[0] = append(m[0], m[0][0]) }),
 		"the internal key is not":                 encodePSBT(falseKey),
 		"magic bytes":                             []byte("AgAAAAE="),

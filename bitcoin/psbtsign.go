@@ -67,8 +67,8 @@ func (p *PSBT) Slots(root Root) ([]Slot, error) {
 		}
 	}
 
-	if len(f.slots) == 0 && f.incomplete != nil {
-		return nil, fmt.Errorf("%w: %w", ErrNothingToSign, f.incomplete)
+	if len(f.slots) == 0 && f.prevoutErr != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNothingToSign, f.prevoutErr)
 	}
 	if len(f.slots) == 0 {
 		return nil, fmt.Errorf("%w: each is finalized, has another owner, or needs its BIP 32 derivation "+
@@ -115,7 +115,7 @@ type slotFinder struct {
 	psbt       *PSBT
 	keys       keyFinder
 	prevouts   *txscript.MultiPrevOutFetcher // holds an empty output for each spent output that the PSBT lacks
-	incomplete error                         // names such an input, if there is one
+	prevoutErr error                         // names an input whose spent output is missing, or is nil
 	shared     *txscript.TxSigHashes
 
 	leafBytes int // of all slots so far
@@ -133,7 +133,7 @@ func newSlotFinder(p *PSBT, root Root) (*slotFinder, error) {
 		spent[i] = p.Spent(i)
 		if spent[i] == nil {
 			spent[i] = new(wire.TxOut)
-			f.incomplete = fmt.Errorf("input %d lacks the output that it spends, which utxoupdatepsbt can add", i)
+			f.prevoutErr = fmt.Errorf("input %d lacks the output that it spends, which utxoupdatepsbt can add", i)
 		}
 		f.prevouts.AddPrevOut(in.PreviousOutPoint, spent[i])
 	}
@@ -158,7 +158,7 @@ func (f *slotFinder) addInput(i int) error {
 		return nil
 	}
 
-	keys, err := f.keys.named(in)
+	keys, err := f.keys.fromDerivations(in)
 	if err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (f *slotFinder) addInput(i int) error {
 	}
 
 	// The derivations lead to no key that signs here, so try the keys of the first addresses.
-	keys, err = f.keys.search(in, f.spent(i).PkScript)
+	keys, err = f.keys.fromFirstAddresses(in, f.spent(i).PkScript)
 	if err != nil {
 		return err
 	}
@@ -240,8 +240,8 @@ func (f *slotFinder) add(i int, key ownKey, leaf []byte) error {
 	if f.leafBytes > maxSignedLeafBytes {
 		return fmt.Errorf("the leaves of all signatures have more than %d bytes together", maxSignedLeafBytes)
 	}
-	if f.incomplete != nil && hashType&txscript.SigHashAnyOneCanPay == 0 {
-		return fmt.Errorf("its signature covers the spent outputs of all inputs, and %w", f.incomplete)
+	if f.prevoutErr != nil && hashType&txscript.SigHashAnyOneCanPay == 0 {
+		return fmt.Errorf("its signature covers the spent outputs of all inputs, and %w", f.prevoutErr)
 	}
 
 	var hash []byte

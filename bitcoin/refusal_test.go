@@ -64,7 +64,7 @@ func TestPSBTsAreRefusedWithTheReason(t *testing.T) {
 
 	paddedCount := asVersion2(t, good)
 	for i, f := range paddedCount.global {
-		if f[0][0] == globalInputs {
+		if f.key[0] == globalInputs {
 			paddedCount.global[i] = field(globalInputs, []byte{1, 0})
 		}
 	}
@@ -95,7 +95,7 @@ func TestPSBTsAreRefusedWithTheReason(t *testing.T) {
 		{"a sum that overflows", output(math.MaxInt64, 1), "amounts of its outputs"},
 		{"a truncated field", slots(slices.Clip(good[:len(good)-10])), "ends too early"},
 		{"a padded count", slots(paddedCount.bytes()), "is not a number"},
-		{"a short spent output", slots(editedPSBT(func(m []psbtMap) { m[1][0][1] = nil })), "is not an output"},
+		{"a short spent output", slots(editedPSBT(func(m []psbtMap) { m[1][0].value = nil })), "is not an output"},
 		{"a leaf of a future version", slots(encodePSBT(futureLeaf)), ErrNothingToSign.Error()},
 		{"too many derivations", slots(manyNamed), "derivations name this key"},
 		{"too many keys in scripts", slots(manyUnnamed), "our keys occur more than"},

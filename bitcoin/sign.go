@@ -51,7 +51,8 @@ func finish(unsigned *wire.MsgTx, prevouts []*wire.TxOut, signatures [][64]byte)
 	for i, sig := range signatures {
 		tx.TxIn[i].Witness = wire.TxWitness{sig[:]}
 	}
-	if err := verify(tx, prevouts, true); err != nil {
+	const inBatch = true
+	if err := verify(tx, prevouts, inBatch); err != nil {
 		return nil, err
 	}
 	return tx, nil
@@ -90,11 +91,12 @@ func preverify(
 // output that each input spends. The error wraps [ErrTx] if tx pays out more than it spends, or spends an output twice.
 // In all other cases it is a *[SignatureError] for the first input that fails.
 func Verify(tx *wire.MsgTx, prevouts []*wire.TxOut) error {
-	return verify(tx, prevouts, false)
+	const inBatch = false
+	return verify(tx, prevouts, inBatch)
 }
 
-// verify implements Verify. If fast is true, it checks key-path signatures with preverify first.
-func verify(tx *wire.MsgTx, prevouts []*wire.TxOut, fast bool) error {
+// verify implements Verify. If inBatch is true, it checks key-path signatures with preverify first.
+func verify(tx *wire.MsgTx, prevouts []*wire.TxOut, inBatch bool) error {
 	if len(prevouts) != len(tx.TxIn) {
 		return fmt.Errorf("%w: %d inputs, %d outputs to spend", ErrTx, len(tx.TxIn), len(prevouts))
 	}
@@ -113,12 +115,12 @@ func verify(tx *wire.MsgTx, prevouts []*wire.TxOut, fast bool) error {
 
 	f := fetcher(tx, prevouts)
 	shared := txscript.NewTxSigHashes(tx, f)
-	var valid *txscript.SigCache
-	if fast {
-		valid = preverify(tx, prevouts, shared, f)
+	var sigCache *txscript.SigCache
+	if inBatch {
+		sigCache = preverify(tx, prevouts, shared, f)
 	}
 	for i, prevout := range prevouts {
-		if err := execute(tx, i, prevout, shared, f, valid); err != nil {
+		if err := execute(tx, i, prevout, shared, f, sigCache); err != nil {
 			return &SignatureError{i, err}
 		}
 	}
@@ -128,10 +130,10 @@ func verify(tx *wire.MsgTx, prevouts []*wire.TxOut, fast bool) error {
 // runScripts runs the scripts of input i.
 func runScripts(
 	tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes,
-	f txscript.PrevOutputFetcher, valid *txscript.SigCache,
+	f txscript.PrevOutputFetcher, sigCache *txscript.SigCache,
 ) error {
 	engine, err := txscript.NewEngine(prevout.PkScript, tx, i, txscript.StandardVerifyFlags,
-		valid, shared, prevout.Value, f)
+		sigCache, shared, prevout.Value, f)
 	if err != nil {
 		return err
 	}

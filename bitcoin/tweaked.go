@@ -11,6 +11,12 @@ import (
 // MaxDepth is the largest number of steps in a path given to [Root.Derive].
 const MaxDepth = 8
 
+// The two modes of a tweak in BIP 445, as values of [TweakedKey.XOnly].
+const (
+	plainTweak = false // a step of BIP 32
+	xOnlyTweak = true  // the Taproot tweak
+)
+
 // A Root is a threshold key with its chain code. Unlike a [Key], it belongs to no network and allows any unhardened
 // path, because signatures depend on neither. Use Key for addresses and descriptors.
 type Root struct{ node node }
@@ -48,7 +54,7 @@ func (r Root) Derive(path []uint32) (TweakedKey, error) {
 		if err != nil {
 			return TweakedKey{}, err
 		}
-		key = key.tweaked(child.point, child.tweak, false)
+		key = key.tweaked(child.point, child.tweak, plainTweak)
 		parent = child.node
 	}
 	return key, nil
@@ -81,7 +87,7 @@ func (k TweakedKey) Taproot(merkleRoot []byte) (TweakedKey, error) {
 	if err != nil {
 		return TweakedKey{}, err
 	}
-	return k.tweaked(output, tweak, true), nil
+	return k.tweaked(output, tweak, xOnlyTweak), nil
 }
 
 // tweaked returns the key that is one tweak further from the root. It shares no memory with k.

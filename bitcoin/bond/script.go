@@ -180,4 +180,7 @@ func (d deriver) internal(l Lock) (Output, error) {
 }
 
 // isXOnly reports whether key is the x coordinate of a point on the curve.
-func isXOnly(key [32]byte) bool { return memberkey.ValidPublic(append([]byte{2}, key[:]...)) }
+func isXOnly(key [32]byte) bool {
+	const evenYPrefix = 0x02
+	return memberkey.ValidPublic(append([]byte{evenYPrefix}, key[:]...))
+}

@@ -99,12 +99,18 @@ func (t Terms) Check() error {
 	if t.EntryFee < 0 || t.EntryFee > bitcoin.MaxMoney-t.Amount {
 		return fmt.Errorf("%w: an entry fee of %v", ErrTerms, t.EntryFee)
 	}
+
+	// The delay must leave time for two transitions to take effect: the one that creates a bond, and its renewal.
 	if t.Delay <= 2*Confirmations {
 		return fmt.Errorf("%w: the delay of a bond must exceed %d blocks", ErrTerms, 2*Confirmations)
 	}
+
+	// A deposit is usable only in the first half of its delay, so it must get its confirmations by then. The second
+	// half lets the transition confirm before the owner can take the deposit back (B1).
 	if t.DepositDelay/2 <= Confirmations {
 		return fmt.Errorf("%w: half the delay of a deposit must exceed %d blocks", ErrTerms, Confirmations)
 	}
+
 	if max(t.Fines.Silence, t.Fines.Fault, t.Fines.Equivocation) > WholeBond {
 		return fmt.Errorf("%w: a fine exceeds the bond", ErrTerms)
 	}

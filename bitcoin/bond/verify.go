@@ -185,6 +185,7 @@ func (f *Federation) IsExit(tx *wire.MsgTx, s *State, r Release) bool {
 	if in == nil || len(in.Witness) < 3 { // a key-path spend has one element, and perhaps an annex
 		return false
 	}
+	leaf, control := in.Witness[1], in.Witness[2] // they follow the owner's signature
 	output, err := f.bondLock(f.stateLock(s.Descriptor), r.BondKey).Output()
-	return err == nil && bytes.Equal(in.Witness[1], output.Leaf) && bytes.Equal(in.Witness[2], output.Control)
+	return err == nil && bytes.Equal(leaf, output.Leaf) && bytes.Equal(control, output.Control)
 }

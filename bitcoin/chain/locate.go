@@ -46,7 +46,7 @@ func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Loca
 	claimed := make(map[int32]map[wire.OutPoint]int) // indices into out, by the height that the node reports
 	for i, w := range wanted {
 		out[i].OutPoint = w.OutPoint
-		o, tip, err := unspent(ctx, b, w.OutPoint, at)
+		o, tip, err := lookUpUTXO(ctx, b, w.OutPoint, at)
 		if errors.Is(err, ErrNotFound) {
 			continue
 		}
@@ -98,12 +98,12 @@ func readOutputs(ctx context.Context, b Backend, height int32, index map[wire.Ou
 	return nil
 }
 
-// maxOutputTries limits how often unspent queries the node for one output.
+// maxOutputTries limits how often lookUpUTXO queries the node for one output.
 const maxOutputTries = 100
 
-// unspent returns a UTXO and the tip at which the node reported it, which is the block at or a later block. If the tip
-// moves between two queries, it tries again.
-func unspent(ctx context.Context, b Backend, op wire.OutPoint, at BlockID) (Output, BlockID, error) {
+// lookUpUTXO returns a UTXO and the tip at which the node reported it, which is the block at or a later block. If the
+// tip moves between two queries, it tries again.
+func lookUpUTXO(ctx context.Context, b Backend, op wire.OutPoint, at BlockID) (Output, BlockID, error) {
 	tip := at
 	for range maxOutputTries {
 		o, err := b.Output(ctx, op)
@@ -120,9 +120,9 @@ func unspent(ctx context.Context, b Backend, op wire.OutPoint, at BlockID) (Outp
 
 // locateIn fills in the entries of out whose outputs the block creates. index maps an outpoint to its entry.
 func locateIn(block *wire.MsgBlock, height int32, index map[wire.OutPoint]int, out []Located) {
-	byTx := make(map[chainhash.Hash]bool, len(index))
+	isWantedTx := make(map[chainhash.Hash]bool, len(index))
 	for op := range index {
-		byTx[op.Hash] = true
+		isWantedTx[op.Hash] = true
 	}
 
 	for _, tx := range block.Transactions {
@@ -132,7 +132,7 @@ func locateIn(block *wire.MsgBlock, height int32, index map[wire.OutPoint]int, o
 				out[i].Height = 0 // spent in the block that created it
 			}
 		}
-		if !byTx[txid] {
+		if !isWantedTx[txid] {
 			continue
 		}
 		for vout, o := range tx.TxOut {

@@ -52,9 +52,9 @@ type Verified struct {
 	HeaderSource
 	now func() time.Time
 
-	turn    chan struct{} // a mutex for headers; it is a channel so that a context can cancel the wait
-	headers *headerChain
-	highest atomic.Int32 // headers.highest(), for reports of progress
+	headersLock chan struct{} // a mutex for headers; it is a channel so that a context can cancel the wait
+	headers     *headerChain
+	highest     atomic.Int32 // headers.highest(), for reports of progress
 }
 
 const (
@@ -71,7 +71,7 @@ func Verify(source HeaderSource, cfg VerifyConfig) *Verified {
 	v := &Verified{
 		HeaderSource: source,
 		now:          cfg.Now,
-		turn:         make(chan struct{}, 1),
+		headersLock:  make(chan struct{}, 1),
 		headers:      newHeaderChain(cfg.Params, cfg.Checkpoint),
 	}
 	if v.now == nil {
@@ -87,7 +87,7 @@ func (v *Verified) Ready(ctx context.Context) error {
 		return err
 	}
 
-	tip, err := v.verified(ctx, v.HeaderSource.Tip)
+	tip, err := v.askAndVerify(ctx, v.HeaderSource.Tip)
 	var notReady *NotReadyError
 	highest := v.highest.Load()
 	switch {
@@ -104,7 +104,7 @@ func (v *Verified) Ready(ctx context.Context) error {
 
 // Tip implements Backend.
 func (v *Verified) Tip(ctx context.Context) (BlockID, error) {
-	tip, err := v.verified(ctx, v.HeaderSource.Tip)
+	tip, err := v.askAndVerify(ctx, v.HeaderSource.Tip)
 	if err != nil {
 		return BlockID{}, err
 	}
@@ -113,7 +113,7 @@ func (v *Verified) Tip(ctx context.Context) (BlockID, error) {
 
 // BlockHashAt implements Backend.
 func (v *Verified) BlockHashAt(ctx context.Context, height int32) (chainhash.Hash, error) {
-	id, err := v.verified(ctx, func(ctx context.Context) (BlockID, error) {
+	id, err := v.askAndVerify(ctx, func(ctx context.Context) (BlockID, error) {
 		hash, err := v.HeaderSource.BlockHashAt(ctx, height)
 		return BlockID{Height: height, Hash: hash}, err
 	})
@@ -123,9 +123,9 @@ func (v *Verified) BlockHashAt(ctx context.Context, height int32) (chainhash.Has
 	return id.Hash, nil
 }
 
-// verified gets a block ID from the node by calling ask, and verifies it. If the error is not nil, the returned ID is
-// unverified.
-func (v *Verified) verified(ctx context.Context, ask func(context.Context) (BlockID, error)) (BlockID, error) {
+// askAndVerify gets a block ID from the node by calling ask, and verifies it. If the error is not nil, the returned ID
+// is unverified.
+func (v *Verified) askAndVerify(ctx context.Context, ask func(context.Context) (BlockID, error)) (BlockID, error) {
 	for try := 1; ; try++ {
 		id, err := ask(ctx)
 		if err == nil {
@@ -144,8 +144,8 @@ func (v *Verified) verify(ctx context.Context, id BlockID) error {
 	}
 
 	select {
-	case v.turn <- struct{}{}:
-		defer func() { <-v.turn }()
+	case v.headersLock <- struct{}{}:
+		defer func() { <-v.headersLock }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -107,13 +107,13 @@ func (c *Chain) Output(ctx context.Context, op wire.OutPoint) (out chain.Output,
 // Submit implements chain.Backend.
 func (c *Chain) Submit(ctx context.Context, tx *wire.MsgTx) error {
 	// Copy the transaction, because the mempool keeps a reference to it.
-	return c.change(ctx, func() error { return c.offer(btcutil.NewTx(tx.Copy()), true) })
+	return c.change(ctx, func() error { return c.offer(btcutil.NewTx(tx.Copy()), addToPool) })
 }
 
 // Test implements chain.Backend. It takes the write lock, because the check temporarily removes conflicting
 // transactions from the mempool.
 func (c *Chain) Test(ctx context.Context, tx *wire.MsgTx) error {
-	return c.change(ctx, func() error { return c.offer(btcutil.NewTx(tx.Copy()), false) })
+	return c.change(ctx, func() error { return c.offer(btcutil.NewTx(tx.Copy()), testOnly) })
 }
 
 // RelayPolicy implements chain.Relayer.

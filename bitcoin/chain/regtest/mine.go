@@ -17,8 +17,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// A wireBlock is a block template whose coinbase and nonce are not final yet.
-type wireBlock struct {
+// A blockTemplate is a block whose coinbase and nonce are not final yet.
+type blockTemplate struct {
 	*wire.MsgBlock
 	height    int32
 	generator *mining.BlkTmplGenerator
@@ -94,7 +94,7 @@ func (c *Chain) MineTxs(payTo []byte, txs ...*wire.MsgTx) (hash chainhash.Hash, 
 }
 
 // solve finishes b, finds its nonce, and makes it the tip.
-func (c *Chain) solve(b *wireBlock, payTo []byte) (chainhash.Hash, error) {
+func (c *Chain) solve(b *blockTemplate, payTo []byte) (chainhash.Hash, error) {
 	// The witness commitment leaves the coinbase out, so its script may change.
 	b.Transactions[0].TxOut[0].PkScript = payTo
 	// The extra nonce never repeats, so a block that is mined after Invalidate differs from the invalidated block.

@@ -27,8 +27,16 @@ const (
 // A txSet holds transactions of the pool by their IDs.
 type txSet map[chainhash.Hash]*btcutil.Tx
 
-// offer checks a transaction against the relay policy, and adds it to the pool if keep is true.
-func (c *Chain) offer(tx *btcutil.Tx, keep bool) error {
+// An offerMode says what happens to a transaction that passes the relay policy.
+type offerMode int
+
+const (
+	testOnly offerMode = iota
+	addToPool
+)
+
+// offer checks a transaction against the relay policy, and adds it to the pool if the mode is addToPool.
+func (c *Chain) offer(tx *btcutil.Tx, mode offerMode) error {
 	if c.pool.HaveTransaction(tx.Hash()) {
 		return nil
 	}
@@ -42,7 +50,7 @@ func (c *Chain) offer(tx *btcutil.Tx, keep bool) error {
 	evicted := c.withDescendants(conflicts)
 	fees := c.fees(evicted)
 	for _, other := range evicted {
-		c.pool.RemoveTransaction(other, false)
+		c.pool.RemoveTransaction(other, keepDescendants)
 	}
 
 	result, err := c.pool.CheckMempoolAcceptance(tx)
@@ -55,8 +63,9 @@ func (c *Chain) offer(tx *btcutil.Tx, keep bool) error {
 		err = c.checkReplacement(tx, int64(result.TxFee), conflicts, fees)
 	}
 
-	if err == nil && keep {
-		_, err = c.pool.ProcessTransaction(tx, false, true, 0)
+	if err == nil && mode == addToPool {
+		const allowOrphan, rateLimit = false, true
+		_, err = c.pool.ProcessTransaction(tx, allowOrphan, rateLimit, 0)
 		if err == nil {
 			return nil
 		}

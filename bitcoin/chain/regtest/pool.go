@@ -9,6 +9,12 @@ import (
 	"github.com/btcsuite/btcd/mempool"
 )
 
+// The values of the second argument of btcd's RemoveTransaction.
+const (
+	keepDescendants   = false
+	removeDescendants = true
+)
+
 // newPool returns a mempool with the parts of mainnet's relay policy that btcd implements. policy.go adds the rest.
 func newPool(c *Chain) *mempool.TxPool {
 	return mempool.New(&mempool.Config{
@@ -48,13 +54,14 @@ func (c *Chain) onBlock(n *blockchain.Notification) {
 	case blockchain.NTBlockConnected:
 		for _, tx := range block.Transactions()[1:] {
 			// Keep the transaction's descendants, which are still valid.
-			c.pool.RemoveTransaction(tx, false)
+			c.pool.RemoveTransaction(tx, keepDescendants)
 			c.pool.RemoveDoubleSpends(tx)
 		}
 	case blockchain.NTBlockDisconnected:
+		const isNew, rateLimit = false, false
 		for _, tx := range block.Transactions()[1:] {
-			if _, _, err := c.pool.MaybeAcceptTransaction(tx, false, false); err != nil {
-				c.pool.RemoveTransaction(tx, true)
+			if _, _, err := c.pool.MaybeAcceptTransaction(tx, isNew, rateLimit); err != nil {
+				c.pool.RemoveTransaction(tx, removeDescendants)
 			}
 		}
 	}
@@ -69,19 +76,21 @@ func (c *Chain) recheckPool() {
 		waiting = append(waiting, desc.Tx)
 	}
 	for _, tx := range waiting {
-		c.pool.RemoveTransaction(tx, false)
+		c.pool.RemoveTransaction(tx, keepDescendants)
 	}
 	c.readmit(waiting)
 }
 
 // readmit offers transactions that were in the pool before, in any order. It overwrites the slice.
 func (c *Chain) readmit(waiting []*btcutil.Tx) {
+	const isNew, rateLimit = false, false
+
 	// A child is accepted only after its parent, so repeat until a pass accepts no transaction.
 	for last := math.MaxInt; len(waiting) < last; {
 		last = len(waiting)
 		refused := waiting[:0]
 		for _, tx := range waiting {
-			missing, _, err := c.pool.MaybeAcceptTransaction(tx, false, false)
+			missing, _, err := c.pool.MaybeAcceptTransaction(tx, isNew, rateLimit)
 			if err != nil || len(missing) > 0 {
 				refused = append(refused, tx)
 			}

@@ -247,7 +247,7 @@ func (c *Chain) process(block *btcutil.Block) error {
 }
 
 // template assembles a block from source on top of the best chain.
-func (c *Chain) template(source mining.TxSource) (*wireBlock, error) {
+func (c *Chain) template(source mining.TxSource) (*blockTemplate, error) {
 	policy := mining.Policy{
 		BlockMaxWeight: blockchain.MaxBlockWeight - 4000, // room for the coinbase, as nodes leave
 		BlockMaxSize:   blockchain.MaxBlockBaseSize - 1000,
@@ -257,7 +257,7 @@ func (c *Chain) template(source mining.TxSource) (*wireBlock, error) {
 	if err != nil {
 		return nil, fmt.Errorf("assemble block: %w", err)
 	}
-	return &wireBlock{MsgBlock: t.Block, height: t.Height, generator: g}, nil
+	return &blockTemplate{MsgBlock: t.Block, height: t.Height, generator: g}, nil
 }
 
 // regtestParams returns a copy of the regtest parameters. A copy is needed because btcd binds the deployment timers in

@@ -21,6 +21,14 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
+// The values of positional RPC arguments.
+const (
+	rawBlock       = 0     // verbosity of getblock
+	rawHeader      = false // verbose of getblockheader
+	excludeMempool = false // include_mempool of gettxout
+	noFeeRateLimit = 0     // maxfeerate of sendrawtransaction
+)
+
 // Tip implements chain.Backend.
 func (c *Client) Tip(ctx context.Context) (chain.BlockID, error) {
 	var info struct {
@@ -49,7 +57,7 @@ func (c *Client) BlockHashAt(ctx context.Context, height int32) (chainhash.Hash,
 // Block implements chain.Backend.
 func (c *Client) Block(ctx context.Context, id chainhash.Hash) (*wire.MsgBlock, error) {
 	var raw hexBytes
-	err := c.ask(ctx, &raw, "getblock", id.String(), 0)
+	err := c.ask(ctx, &raw, "getblock", id.String(), rawBlock)
 	if isPruned(err) {
 		err = c.refetch(ctx, &raw, id)
 	}
@@ -88,8 +96,8 @@ func (c *Client) refetch(ctx context.Context, raw *hexBytes, id chainhash.Hash) 
 		return err
 	}
 
-	again := time.NewTicker(pause)
-	defer again.Stop()
+	ticker := time.NewTicker(pause)
+	defer ticker.Stop()
 	asked := 0
 	for _, i := range rand.Perm(len(peers)) {
 		if asked == tries || !slices.Contains(peers[i].Services[:], "NETWORK") {
@@ -102,17 +110,17 @@ func (c *Client) refetch(ctx context.Context, raw *hexBytes, id chainhash.Hash) 
 		}
 
 		for begin := time.Now(); time.Since(begin) < peerTimeout; {
-			if err := c.ask(ctx, raw, "getblock", id.String(), 0); !isPruned(err) {
+			if err := c.ask(ctx, raw, "getblock", id.String(), rawBlock); !isPruned(err) {
 				return err
 			}
 			select {
-			case <-again.C:
+			case <-ticker.C:
 			case <-ctx.Done():
 				return ctx.Err()
 			}
 		}
 	}
-	return c.ask(ctx, raw, "getblock", id.String(), 0)
+	return c.ask(ctx, raw, "getblock", id.String(), rawBlock)
 }
 
 // Output implements chain.Backend.
@@ -127,7 +135,7 @@ func (c *Client) Output(ctx context.Context, op wire.OutPoint) (chain.Output, er
 		} `json:"scriptPubKey"`
 		Coinbase bool `json:"coinbase"`
 	}
-	if err := c.ask(ctx, &answer, "gettxout", op.Hash.String(), op.Index, false); err != nil {
+	if err := c.ask(ctx, &answer, "gettxout", op.Hash.String(), op.Index, excludeMempool); err != nil {
 		return chain.Output{}, notFound(err, codeNotFound)
 	}
 	if answer == nil {
@@ -175,8 +183,8 @@ func (c *Client) spender(ctx context.Context, op wire.OutPoint) (*chainhash.Hash
 // Submit implements chain.Backend.
 func (c *Client) Submit(ctx context.Context, tx *wire.MsgTx) error {
 	var id hash
-	// 0 lifts the node's limit on the fee rate, which a small transaction can exceed when it replaces a large one.
-	err := c.ask(ctx, &id, "sendrawtransaction", encodeTx(tx), 0)
+	// Lift the node's limit on the fee rate, which a small transaction can exceed when it replaces a large one.
+	err := c.ask(ctx, &id, "sendrawtransaction", encodeTx(tx), noFeeRateLimit)
 	var answer *rpcError
 	if !errors.As(err, &answer) {
 		return err
@@ -233,7 +241,7 @@ func (c *Client) FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, er
 	if err != nil {
 		return 0, err
 	}
-	if !node.smartFee {
+	if !node.hasSmartFee {
 		return 0, fmt.Errorf("estimate fee: %w", chain.ErrUnsupported)
 	}
 
@@ -263,7 +271,7 @@ func (c *Client) FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, er
 // enough to estimate fees.
 func (c *Client) mempoolFloor(ctx context.Context) (json.Number, error) {
 	var pool struct {
-		Least json.Number `json:"mempoolminfee"`
+		Floor json.Number `json:"mempoolminfee"`
 		Relay json.Number `json:"minrelaytxfee"`
 	}
 	if err := c.ask(ctx, &pool, "getmempoolinfo"); err != nil {
@@ -274,11 +282,11 @@ func (c *Client) mempoolFloor(ctx context.Context) (json.Number, error) {
 	if err != nil {
 		return "", fmt.Errorf("minimum relay fee is malformed: %w", chain.ErrUnavailable)
 	}
-	isUsual := pool.Least == pool.Relay && bitcoin.SatPerKWU(relay/4) <= bitcoin.MinFeeRate
-	if pool.Least == "" || isUsual {
+	isUsual := pool.Floor == pool.Relay && bitcoin.SatPerKWU(relay/4) <= bitcoin.MinFeeRate
+	if pool.Floor == "" || isUsual {
 		return "", chain.ErrNotFound
 	}
-	return pool.Least, nil
+	return pool.Floor, nil
 }
 
 // isPruned reports whether err means that the node has pruned the requested block.

@@ -110,7 +110,7 @@ func (c *Client) forget() {
 
 func (c *Client) forgetLocked() {
 	c.node = nil
-	c.permitted = 0
+	c.allowedMethods = 0
 	c.http.CloseIdleConnections()
 }
 

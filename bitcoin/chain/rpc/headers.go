@@ -24,7 +24,7 @@ const (
 // Header implements chain.Backend.
 func (c *Client) Header(ctx context.Context, id chainhash.Hash) (wire.BlockHeader, error) {
 	var raw hexBytes
-	if err := c.ask(ctx, &raw, "getblockheader", id.String(), false); err != nil {
+	if err := c.ask(ctx, &raw, "getblockheader", id.String(), rawHeader); err != nil {
 		return wire.BlockHeader{}, notFound(err, codeNotFound)
 	}
 	return decodeHeader(raw, id)
@@ -38,7 +38,7 @@ func (c *Client) Headers(ctx context.Context, first int32, count int) ([]wire.Bl
 	}
 
 	raws, err := askEach[hexBytes](ctx, c, "getblockheader", count, func(i int) []any {
-		return []any{chainhash.Hash(ids[i]).String(), false}
+		return []any{chainhash.Hash(ids[i]).String(), rawHeader}
 	})
 	if err != nil {
 		return nil, notFound(err, codeNotFound)

@@ -50,7 +50,7 @@ func (c *Client) checkPermissions(ctx context.Context, pruned bool) error {
 	}
 
 	c.mu.Lock()
-	checked := c.permitted >= len(needed)
+	checked := c.allowedMethods >= len(needed)
 	c.mu.Unlock()
 	if checked {
 		return nil
@@ -74,6 +74,6 @@ func (c *Client) checkPermissions(ctx context.Context, pruned bool) error {
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.permitted = len(needed)
+	c.allowedMethods = len(needed)
 	return nil
 }

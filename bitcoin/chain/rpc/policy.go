@@ -24,7 +24,7 @@ func (c *Client) RelayPolicy(ctx context.Context, target int) (chain.RelayPolicy
 	if err != nil {
 		return chain.RelayPolicy{}, err
 	}
-	if !node.smartFee {
+	if !node.hasSmartFee {
 		rate, err := c.btcdFeeRate(ctx, target)
 		return chain.RelayPolicy{FeeRate: rate}, err
 	}

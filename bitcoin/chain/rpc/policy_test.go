@@ -53,7 +53,7 @@ func TestEstimateIsAtLeastTheFloorOfTheMempool(t *testing.T) {
 func TestBtcdGivesItsOwnEstimate(t *testing.T) {
 	for estimate, want := range map[string]bitcoin.SatPerKWU{"0.0001": 2500, "1e-6": 250, "0": 0, "-1": 0} {
 		c := fakeNode(t, map[string]string{"estimatefee": estimate})
-		c.node = &identity{smartFee: false}
+		c.node = &identity{hasSmartFee: false}
 		if got, err := c.RelayPolicy(t.Context(), 3); err != nil || got != (chain.RelayPolicy{FeeRate: want}) {
 			t.Errorf("estimatefee %s: policy = %+v, %v, want %v and no TRUC", estimate, got, err, want)
 		}

@@ -81,14 +81,14 @@ type Client struct {
 	// node caches the result of identify. It is nil before the first contact. It is reset after each connection
 	// failure, because a different node may answer next.
 	node *identity
-	// permitted is how many methods checkPermissions has found allowed on that node.
-	permitted int
+	// allowedMethods is how many methods checkPermissions has found allowed on that node.
+	allowedMethods int
 }
 
 var _ chain.HeaderSource = (*Client)(nil)
 
-// An identity holds the features of a node. smartFee is true if the node has estimatesmartfee, which btcd lacks.
-type identity struct{ smartFee bool }
+// An identity holds the features of a node. hasSmartFee is true if the node has estimatesmartfee, which btcd lacks.
+type identity struct{ hasSmartFee bool }
 
 // New checks the configuration and returns a client.
 func New(cfg Config) (*Client, error) {
@@ -155,11 +155,11 @@ func (c *Client) identify(ctx context.Context) (identity, error) {
 
 	// Bitcoin Core implements getnetworkinfo, and btcd does not.
 	err := c.call(ctx, &struct{}{}, "getnetworkinfo")
-	if err != nil && !isMissing(err) {
+	if err != nil && !isUnimplemented(err) {
 		return identity{}, err
 	}
 
-	found := identity{smartFee: err == nil}
+	found := identity{hasSmartFee: err == nil}
 	c.mu.Lock()
 	c.node = &found
 	c.mu.Unlock()
@@ -172,7 +172,7 @@ const (
 	pause = 50 * time.Millisecond // the pause after the first attempt; it is doubled after the second
 )
 
-// ask calls an RPC method, with the identification and the retries of retry.
+// ask calls an RPC method. Unlike call, it first checks the node's network, and tries again if the node is busy.
 func (c *Client) ask(ctx context.Context, result any, method string, params ...any) error {
 	return c.retry(ctx, func() error { return c.call(ctx, result, method, params...) })
 }

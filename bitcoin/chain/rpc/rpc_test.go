@@ -345,7 +345,7 @@ func FuzzAnswers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, answer []byte) {
 		c := must.Get(New(Config{URL: "http://unused.invalid", Params: &chaincfg.RegressionNetParams}))
 		c.http.Transport = answerAlways(answer)
-		c.node = &identity{smartFee: true}
+		c.node = &identity{hasSmartFee: true}
 		ctx := t.Context()
 		id := chainhash.Hash{1}
 		tx := wire.NewMsgTx(2)
@@ -354,18 +354,18 @@ func FuzzAnswers(f *testing.F) {
 			t.Errorf("accepted header %v", h)
 		}
 
-		c.node = &identity{smartFee: true} // a malformed answer makes the client discard the identity
+		c.node = &identity{hasSmartFee: true} // a malformed answer makes the client discard the identity
 		_ = decodeBatch(answer, 2, func(int) any { return new(hexBytes) })
 		if b, err := c.Block(ctx, id); err == nil {
 			t.Errorf("accepted block %v", b)
 		}
 
-		c.node = &identity{smartFee: true}
+		c.node = &identity{hasSmartFee: true}
 		if out, err := c.Output(ctx, wire.OutPoint{}); err == nil && (out.Confirmations < 1 || out.Value < 0) {
 			t.Errorf("accepted output %+v", out)
 		}
 
-		c.node = &identity{smartFee: true}
+		c.node = &identity{hasSmartFee: true}
 		if tip, err := c.Tip(ctx); err == nil && tip.Height < 0 {
 			t.Errorf("accepted tip %v", tip)
 		}

@@ -64,9 +64,9 @@ func (e *rpcError) Error() string {
 // Is makes an error that the caller does not handle match chain.ErrUnavailable, as if the node had not answered.
 func (e *rpcError) Is(target error) bool { return target == chain.ErrUnavailable }
 
-// isMissing reports whether err means that the node does not implement the method. For some unimplemented methods, btcd
+// isUnimplemented reports whether err means that the node does not implement the method. For some such methods, btcd
 // returns codeMisc instead of codeNoMethod.
-func isMissing(err error) bool {
+func isUnimplemented(err error) bool {
 	var e *rpcError
 	if !errors.As(err, &e) {
 		return false
