@@ -57,7 +57,7 @@ func (c Config) Extend(ctx context.Context, base member.Config, charter *members
 		claimsAreStale: true,
 	}
 	f.wiring = &wiring.BitcoinConfig{
-		Node:         &loggedNode{Node: node, lifetime: ctx, log: base.Log},
+		Node:         &loggedNode{Node: node, memberCtx: ctx, log: base.Log},
 		FeeMax:       c.FeeMax,
 		Poll:         milliseconds(c.ChainPoll),
 		Limits:       limits,

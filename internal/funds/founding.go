@@ -56,7 +56,8 @@ func chainParams(ctx context.Context, b chain.Backend, networkName string, terms
 		return params, err
 	}
 
-	// The network comes first, because the later checks would blame the node's chain or the birthday.
+	// Check the network first. With a node on the wrong network, the later checks would give misleading errors about
+	// its chain or the birthday.
 	genesis, err := b.BlockHashAt(ctx, 0)
 	if err != nil {
 		return params, fmt.Errorf("ask the Bitcoin node: %w", err)

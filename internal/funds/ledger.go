@@ -94,8 +94,9 @@ func (l Ledger) describe(t turn, row ledger.Row) LedgerRow {
 // Deposits returns the next deposits to the treasury that an application may credit (W18). They follow the row with the
 // number after, and have at least the given number of confirmations.
 func (l Ledger) Deposits(ctx context.Context, after uint64, confirmations int) ([]LedgerRow, error) {
-	// The tip and the pause are read before the rows. So a theft up to that tip shows either as the pause, or in the
-	// marks of the rows if the operators have already retired the key and resumed.
+	// Deposits to a stolen key must not be credited, so read the chain's status before the rows. A theft up to that tip
+	// then shows either in UnknownSpends, or in the rows' field Retired if the operators have already retired the key
+	// and resumed spending.
 	status, err := l.f.Wallet().ChainStatus(ctx)
 	if err != nil || len(status.UnknownSpends) > 0 {
 		return nil, err
@@ -127,12 +128,13 @@ func (l Ledger) Deposits(ctx context.Context, after uint64, confirmations int) (
 	}
 }
 
-// read runs a query beside the loop, and repeats it while the journal gains the rows that it needs.
+// read runs a query on the caller's goroutine, because disk reads must not block the event loop. If the journal lacks
+// rows that the query needs, it waits for them and tries again.
 func (l Ledger) read(ctx context.Context, q LedgerQuery) (rows []ledger.Row, more bool, err error) {
-	patient := ctx
+	waitCtx := ctx
 	if q.Patience > 0 {
 		var cancel context.CancelFunc
-		patient, cancel = context.WithTimeout(ctx, q.Patience)
+		waitCtx, cancel = context.WithTimeout(ctx, q.Patience)
 		defer cancel()
 	}
 
@@ -144,7 +146,7 @@ func (l Ledger) read(ctx context.Context, q LedgerQuery) (rows []ledger.Row, mor
 		}
 
 		// Wait until the journal is complete, or the range of its readable rows has changed.
-		err = l.f.await(patient, func(turn) (bool, error) {
+		err = l.f.await(waitCtx, func(turn) (bool, error) {
 			after, _ := l.f.journal.Span()
 			return after == 0 || after != before, nil
 		})

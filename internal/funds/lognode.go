@@ -11,8 +11,8 @@ import (
 // A loggedNode is a Bitcoin node that logs each change between being usable, syncing and failing.
 type loggedNode struct {
 	chainstate.Node
-	lifetime context.Context // a failure after its end is not the node's fault
-	log      *slog.Logger
+	memberCtx context.Context // a failure after its end is not the node's fault
+	log       *slog.Logger
 
 	mu   sync.Mutex
 	last string // the newest message in the log
@@ -22,7 +22,7 @@ type loggedNode struct {
 func (n *loggedNode) Status() (chainstate.NodeStatus, error) {
 	status, err := n.Node.Status()
 	switch {
-	case n.lifetime.Err() != nil:
+	case n.memberCtx.Err() != nil:
 		// The member is stopping, so the result says nothing about the node.
 	case err != nil:
 		n.note(slog.LevelWarn, "the Bitcoin node does not answer, or cannot be used", "err", err)
@@ -39,6 +39,6 @@ func (n *loggedNode) note(level slog.Level, message string, args ...any) {
 	defer n.mu.Unlock()
 	if message != n.last {
 		n.last = message
-		n.log.Log(n.lifetime, level, message, args...)
+		n.log.Log(n.memberCtx, level, message, args...)
 	}
 }

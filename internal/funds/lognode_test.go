@@ -25,7 +25,7 @@ func (n *settableNode) Status() (chainstate.NodeStatus, error) {
 func TestLogReportsOnceWhenTheBitcoinNodeFailsAndReturns(t *testing.T) {
 	var out bytes.Buffer
 	inner := new(settableNode)
-	n := &loggedNode{Node: inner, lifetime: t.Context(), log: slog.New(slog.NewTextHandler(&out, nil))}
+	n := &loggedNode{Node: inner, memberCtx: t.Context(), log: slog.New(slog.NewTextHandler(&out, nil))}
 	up, down := settableNode{isSynced: true}, settableNode{err: errors.New("connection refused")}
 	for _, *inner = range []settableNode{up, up, down, down, {}, up} {
 		_, _ = n.Status()

@@ -31,7 +31,8 @@ func (t turn) checkMoney() error {
 	return nil
 }
 
-// queryMoney has the loop run a function that needs t.Bitcoin once, and returns its result.
+// queryMoney runs call once on the event loop, and returns its result. It fails if the federation holds no bitcoin, or
+// if this member has not verified its state yet.
 func queryMoney[T any](ctx context.Context, f *Funds, call func(t turn) (T, error)) (T, error) {
 	var result T
 	err := f.await(ctx, func(t turn) (bool, error) {
@@ -57,7 +58,8 @@ func (f *Funds) readyForMoney(ctx context.Context) error {
 	return f.loop.AwaitSeat(ctx)
 }
 
-// callReactor gives an input to the reactor of a module, and has all reactors asked again.
+// callReactor runs input on behalf of a module's reactor, and then refreshes the replica, so that all reactors can act
+// on the change.
 func (t turn) callReactor(moduleName string, input func() error) error {
 	effects, err := t.Call(t.Now, moduleName, func(module.Local) (module.Effects, error) {
 		return module.Effects{}, input()

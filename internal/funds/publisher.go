@@ -58,12 +58,12 @@ func (p PoolConfig) config(ctx context.Context, dir datadir.Dir, log *slog.Logge
 
 // A source is a hub.Source. It returns in time even if the application's function hangs or panics.
 type source struct {
-	lifetime context.Context
-	shares   func(ctx context.Context, block chainhash.Hash) (pool.Shares, error)
+	memberCtx context.Context
+	shares    func(ctx context.Context, block chainhash.Hash) (pool.Shares, error)
 }
 
 func (s source) Shares(block chainhash.Hash) (pool.Shares, error) {
-	ctx, cancel := context.WithTimeout(s.lifetime, sourceTimeout)
+	ctx, cancel := context.WithTimeout(s.memberCtx, sourceTimeout)
 	defer cancel()
 
 	var shares pool.Shares
@@ -95,16 +95,17 @@ type publisher struct {
 	// mu keeps Retain from deleting a folder while Publish finds its files present.
 	mu sync.Mutex
 
-	// unneeded holds for how long no statement had needed each file or folder, such as "wills/ID", at the time pruned.
-	// Only running time counts, so the wall clock cannot cause a deletion. It is stored at unneededPath, outside the
-	// public folder, so that restarts do not put off the deletions for ever.
+	// unneeded holds the files and folders, such as "wills/ID", that no statement refers to, with how long that had
+	// been so at prunedAt. Only the time during which the member runs counts, so a jump of the wall clock cannot cause
+	// a deletion. The map is stored at unneededPath, outside the public folder, so that a restart does not begin the
+	// grace periods anew.
 	unneeded     map[string]time.Duration
 	unneededPath string
-	pruned       time.Time // the last call of prune, or the start
+	prunedAt     time.Time // the last call of prune, or the start
 }
 
 func newPublisher(folder, unneededPath string, log *slog.Logger) *publisher {
-	p := &publisher{folder: watchtower.Folder(folder), log: log, unneededPath: unneededPath, pruned: time.Now()}
+	p := &publisher{folder: watchtower.Folder(folder), log: log, unneededPath: unneededPath, prunedAt: time.Now()}
 	raw, err := durable.Read(unneededPath, maxUnneededSize)
 	if err == nil {
 		err = json.Unmarshal(raw, &p.unneeded)
@@ -147,7 +148,7 @@ func (p *publisher) prune(now time.Time, needed []string) error {
 
 		age, isKnown := p.unneeded[name]
 		if isKnown {
-			age += now.Sub(p.pruned)
+			age += now.Sub(p.prunedAt)
 		}
 		if age < grace {
 			unneeded[name] = age
@@ -157,7 +158,7 @@ func (p *publisher) prune(now time.Time, needed []string) error {
 	}
 
 	p.unneeded = unneeded
-	p.pruned = now
+	p.prunedAt = now
 	raw, err := json.Marshal(unneeded)
 	if err == nil {
 		err = durable.Replace(p.unneededPath, raw, 0o600)

@@ -63,8 +63,9 @@ func (h hooks) PendingSteps(t member.Turn, waits []member.Wait) []member.Pending
 	return slices.Concat(steps, h.pendingPaymentSteps(t), t.PendingSigningSteps(hub.WaitWills, hub.Name))
 }
 
-// pendingPaymentSteps returns the pending steps in the wallet's signing tasks. Pauses have their own diagnosis. So in a
-// task that pauses stop, it omits the steps of paused members, and all steps if too few members remain to sign.
+// pendingPaymentSteps returns the pending steps in the wallet's signing tasks. It omits delays that a pause explains,
+// because pauses are reported separately: the steps of paused members, and all steps if too few unpaused members remain
+// to sign. Tasks that are signed despite pauses keep all their steps.
 func (h hooks) pendingPaymentSteps(t member.Turn) []member.PendingStep {
 	isPaused := func(id module.MemberID) bool {
 		_, ok := t.Pauses.Of(id)

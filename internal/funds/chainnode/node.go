@@ -31,8 +31,8 @@ const (
 
 // A Node is a [chainstate.Node]. It is safe for concurrent use.
 type Node struct {
-	// lifetime ends all calls when the member stops.
-	lifetime context.Context
+	// memberCtx ends all calls when the member stops.
+	memberCtx context.Context
 
 	// verified names only blocks whose headers are valid. raw is the same backend without that check.
 	verified, raw chain.Backend
@@ -45,7 +45,7 @@ var _ chainstate.Node = (*Node)(nil)
 // Pass the backend itself rather than a wrapper, because New looks for its optional interfaces. It verifies the headers
 // of a HeaderSource. The embedded chain applies the same rules itself.
 func New(ctx context.Context, b chain.Backend, network bitcoin.Network) *Node {
-	n := &Node{lifetime: ctx, verified: b, raw: b}
+	n := &Node{memberCtx: ctx, verified: b, raw: b}
 	if source, ok := b.(chain.HeaderSource); ok {
 		cfg := chain.VerifyConfig{Params: network.Params(), Checkpoint: chain.Checkpoint(network.Params())}
 		if network != bitcoin.Regtest { // regtest nodes often run on a mock time
@@ -68,7 +68,7 @@ func (n *Node) Subscribe() (changed <-chan struct{}, stop func()) {
 // Status implements [chainstate.Node]. It returns a *[chain.NotReadyError] if the node cannot be used, unless the node
 // is merely syncing.
 func (n *Node) Status() (chainstate.NodeStatus, error) {
-	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
+	ctx, cancel := context.WithTimeout(n.memberCtx, timeout)
 	defer cancel()
 
 	err := n.verified.Ready(ctx)
@@ -104,14 +104,14 @@ func (n *Node) Status() (chainstate.NodeStatus, error) {
 
 // BlockHash implements [chainstate.Node].
 func (n *Node) BlockHash(height bitcoin.Height) (chainhash.Hash, error) {
-	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
+	ctx, cancel := context.WithTimeout(n.memberCtx, timeout)
 	defer cancel()
 	return n.verified.BlockHashAt(ctx, int32(height))
 }
 
 // Block implements [chainstate.Node]. A pruned node fetches a block that it has deleted from its peers.
 func (n *Node) Block(hash chainhash.Hash) (*wire.MsgBlock, error) {
-	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
+	ctx, cancel := context.WithTimeout(n.memberCtx, timeout)
 	defer cancel()
 	block, err := n.raw.Block(ctx, hash)
 	if err != nil {
@@ -125,7 +125,7 @@ func (n *Node) Block(hash chainhash.Hash) (*wire.MsgBlock, error) {
 
 // Unspent implements [chainstate.Node].
 func (n *Node) Unspent(op wire.OutPoint) (chainstate.UTXO, bool, error) {
-	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
+	ctx, cancel := context.WithTimeout(n.memberCtx, timeout)
 	defer cancel()
 	for range lookUpTries {
 		out, err := n.raw.Output(ctx, op)
@@ -159,7 +159,7 @@ func (n *Node) Unspent(op wire.OutPoint) (chainstate.UTXO, bool, error) {
 
 // Submit implements [chainstate.Node]. A refusal is a *[chain.RejectedError].
 func (n *Node) Submit(tx *wire.MsgTx) error {
-	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
+	ctx, cancel := context.WithTimeout(n.memberCtx, timeout)
 	defer cancel()
 	return n.raw.Submit(ctx, tx)
 }

@@ -18,10 +18,10 @@ const WaitRows = "ledger_rows"
 const FaultMessage = "bad_ledger_message"
 
 const (
-	// patience is the least time that a member waits for an answer before it also asks the next member, and how long it
-	// leaves a member alone that had no rows. maxPatience is the longest such wait. In milliseconds.
-	patience    protocols.Time = 2000
-	maxPatience protocols.Time = 30_000
+	// minTimeout and maxTimeout bound the wait for an answer, after which another member is asked as well. minTimeout
+	// is also the back-off for a member that has sent no usable rows. In milliseconds.
+	minTimeout protocols.Time = 2000
+	maxTimeout protocols.Time = 30_000
 
 	// serveRate bounds the bytes that one peer can make a member read and send in a second, after the first serveBurst.
 	// It is a quarter of what package acked sends to a peer, so votes and signatures keep the rest.
@@ -29,7 +29,7 @@ const (
 	serveBurst = 1 << 20
 )
 
-// A message asks for the rows that lead up to a head, or answers that question. An answer may have no rows.
+// A message asks for the rows that lead up to a head, or answers that request. An answer may have no rows.
 type message struct {
 	isAnswer bool
 	end      wallet.Head
@@ -47,8 +47,14 @@ func (m *message) sendTo(id module.MemberID, out *module.Effects) {
 	out.Send = append(out.Send, protocols.Envelope{To: id, Body: codec.Write(m.layout)})
 }
 
-// A Fetcher completes a journal from its file and from other members, and serves their fetchers (W23). It implements
-// [module.Service] and [module.Waiter]. Only its jobs use the disk: one job that fetches, and one that serves.
+// A Fetcher fills the gap in a journal, and answers the requests of other members' fetchers (W23). It implements
+// [module.Service] and [module.Waiter].
+//
+// After a restart or a snapshot, a member knows the ledger's head, but has not verified the rows before it. The fetcher
+// works backwards from that head, one chunk at a time. It first looks in the member's own file, and asks other members
+// for what is missing or damaged there. Each chunk must hash to a head that is already verified, so no peer is trusted.
+//
+// All disk access runs in jobs outside the event loop: at most one that fetches, and one that serves.
 type Fetcher struct {
 	journal *Journal
 	mayRead func(module.MemberID) bool
@@ -61,47 +67,47 @@ type Fetcher struct {
 	// lacking is the last head that a scan has not found in the file. It is zero while the journal is complete.
 	lacking wallet.Head
 
-	// source is the member whose turn it is, or nil.
+	// source is the member whose answer the fetcher is waiting for, or nil.
 	source *peer
 
 	// err is why the last rows from a peer could not be written, or nil.
 	err error
 }
 
+// A peer holds the requests in both directions between this member and one other node.
 type peer struct {
 	id   module.MemberID
 	isUp bool
 
-	// asked is this member's open question, or zero. answer holds the peer's rows until a job takes them, which closes
-	// the question. The next question waits for that, and for notBefore.
-	asked     wallet.Head
-	answer    []byte
-	notBefore protocols.Time
+	// ourRequest is the head whose rows this member has requested from the peer, or zero. answer holds the peer's rows
+	// until a job takes them, which clears both fields. No new request is sent before that, or before notBefore.
+	ourRequest wallet.Head
+	answer     []byte
+	notBefore  protocols.Time
 
-	// askedAt is when the last question was sent, and took is how long the last rows needed to arrive.
-	askedAt, took protocols.Time
+	// askedAt is when the last request was sent, and latency is how long the last rows took to arrive.
+	askedAt, latency protocols.Time
 
-	// waited is the length of all the peer's turns since the journal was last complete.
-	waited protocols.Time
+	// totalWait is how long the fetcher has waited for this peer since the journal was last complete.
+	totalWait protocols.Time
 
-	// wanted is the peer's unanswered question, or zero. A new question replaces it.
-	wanted wallet.Head
-	budget protocols.Bucket // in bytes
+	// theirRequest is the peer's unanswered request, or zero. A new request replaces it.
+	theirRequest wallet.Head
+	budget       protocols.Bucket // in bytes
 }
 
-// turn returns how long this member waits for the peer before it also asks another. The time grows with that of the
-// peer's last answer. A fixed time would always expire on a slow link, which would then carry each chunk once from
-// every member.
-func (p *peer) turn() protocols.Time { return min(max(2*p.took, patience), maxPatience) }
+// timeout returns how long this member waits for the peer before it also asks another. It adapts to the peer's latency.
+// A fixed timeout would always expire on a slow link, which would then carry each chunk once from every member.
+func (p *peer) timeout() protocols.Time { return min(max(2*p.latency, minTimeout), maxTimeout) }
 
 // The results of jobs.
 type (
-	scanned struct{ lacking wallet.Head }
-	filled  struct {
+	scanResult struct{ lacking wallet.Head }
+	fillResult struct {
 		from *peer
 		err  error
 	}
-	served struct {
+	serveResult struct {
 		to     module.MemberID
 		answer message
 	}
@@ -129,7 +135,7 @@ func (f *Fetcher) Handle(local module.Local, input module.Input) module.Effects 
 	case module.PeerUp:
 		p := f.peer(input.Peer)
 		p.isUp = true
-		p.asked = wallet.Head{}
+		p.ourRequest = wallet.Head{}
 		p.answer = nil
 	case module.PeerDown:
 		f.peer(input.Peer).isUp = false
@@ -141,8 +147,9 @@ func (f *Fetcher) Handle(local module.Local, input module.Input) module.Effects 
 	return out
 }
 
-// receive takes a message. An answer counts even if it is late and partly known. Otherwise a faulty member could
-// void each answer on a slow link by sending one row first.
+// receive handles a request or an answer. It accepts an answer even after the timeout, and even if another peer has
+// sent some of its rows since. Otherwise a faulty member could make every honest answer on a slow link useless by
+// sending one row first.
 func (f *Fetcher) receive(now protocols.Time, p *peer, body []byte, out *module.Effects) {
 	var m message
 	if !codec.Read(body, m.layout) {
@@ -152,15 +159,15 @@ func (f *Fetcher) receive(now protocols.Time, p *peer, body []byte, out *module.
 
 	switch {
 	case !m.isAnswer:
-		p.wanted = m.end
-	case m.end != p.asked || p.answer != nil:
-		// This member has no such open question, or has the answer already.
+		p.theirRequest = m.end
+	case m.end != p.ourRequest || p.answer != nil:
+		// This member has no such open request, or has the answer already.
 	case len(m.rows) == 0:
-		p.asked = wallet.Head{}
-		p.notBefore = now + patience
+		p.ourRequest = wallet.Head{}
+		p.notBefore = now + minTimeout
 	default:
 		p.answer = m.rows
-		p.took = now - p.askedAt
+		p.latency = now - p.askedAt
 	}
 }
 
@@ -172,28 +179,28 @@ func (f *Fetcher) startFetching(out *module.Effects, run func() any) {
 // finish takes the result of a job.
 func (f *Fetcher) finish(now protocols.Time, result any, out *module.Effects) {
 	switch r := result.(type) {
-	case scanned:
+	case scanResult:
 		f.isFetching = false
 		if r.lacking.Rows > 0 {
 			f.lacking = r.lacking
 		}
-	case filled:
+	case fillResult:
 		f.isFetching = false
 		if r.err != nil {
-			r.from.notBefore = now + patience
+			r.from.notBefore = now + minTimeout
 		}
 		if errors.Is(r.err, errForged) {
 			out.Blame(r.from.id, FaultMessage, "rows that do not match the ledger's hash")
 		} else {
 			f.err = r.err
 		}
-	case served:
+	case serveResult:
 		f.isServing = false
 		r.answer.sendTo(r.to, out)
 	}
 }
 
-// Advance asks for the next missing rows, and answers the next question.
+// Advance asks for the next missing rows, and answers the next request.
 func (f *Fetcher) Advance(local module.Local) (out module.Effects, changed bool, deadline protocols.Time) {
 	fetchDeadline := f.fetch(local, &out)
 	serveDeadline := f.serve(local.Now(), &out)
@@ -205,10 +212,10 @@ func (f *Fetcher) Advance(local module.Local) (out module.Effects, changed bool,
 func (f *Fetcher) fetch(local module.Local, out *module.Effects) (deadline protocols.Time) {
 	for _, p := range f.peers {
 		if p.answer != nil && !f.isFetching {
-			end, data := p.asked, p.answer
-			p.asked = wallet.Head{}
+			end, data := p.ourRequest, p.answer
+			p.ourRequest = wallet.Head{}
 			p.answer = nil
-			f.startFetching(out, func() any { return filled{p, f.journal.fill(end, data)} })
+			f.startFetching(out, func() any { return fillResult{p, f.journal.fill(end, data)} })
 		}
 	}
 
@@ -220,25 +227,25 @@ func (f *Fetcher) fetch(local module.Local, out *module.Effects) (deadline proto
 		f.lacking = wallet.Head{}
 		f.source = nil
 		for _, p := range f.peers {
-			p.waited = 0
+			p.totalWait = 0
 		}
 	case gap != f.lacking:
-		f.startFetching(out, func() any { return scanned{f.journal.scan()} })
+		f.startFetching(out, func() any { return scanResult{f.journal.scan()} })
 	default:
 		return f.ask(local, out)
 	}
 	return protocols.Never
 }
 
-// ask gives the next turn to the member whose turns have taken the least time. So a member that is silent, or sends few
-// rows slowly, wastes only its own share of the time.
+// ask requests the missing rows, unless a request for them is still within its timeout. It chooses the member for which
+// it has waited least in total, so a member that is silent or slow is asked less often than the others.
 func (f *Fetcher) ask(local module.Local, out *module.Effects) (deadline protocols.Time) {
 	now := local.Now()
 	if p := f.source; p != nil {
-		if p.isUp && p.asked == f.lacking && now < p.askedAt+p.turn() {
-			return p.askedAt + p.turn()
+		if p.isUp && p.ourRequest == f.lacking && now < p.askedAt+p.timeout() {
+			return p.askedAt + p.timeout()
 		}
-		p.waited += 1 + now - p.askedAt
+		p.totalWait += 1 + now - p.askedAt
 	}
 
 	f.source = nil
@@ -246,11 +253,11 @@ func (f *Fetcher) ask(local module.Local, out *module.Effects) (deadline protoco
 	for _, id := range local.Committee().Members {
 		p := f.peers[id]
 		switch {
-		case p == nil || !p.isUp || p.asked.Rows > 0:
-			// The member cannot be reached, or has not answered its last question.
+		case p == nil || !p.isUp || p.ourRequest.Rows > 0:
+			// The member cannot be reached, or has not answered its last request.
 		case now < p.notBefore:
 			deadline = min(deadline, p.notBefore)
-		case f.source == nil || p.waited < f.source.waited:
+		case f.source == nil || p.totalWait < f.source.totalWait:
 			f.source = p
 		}
 	}
@@ -258,19 +265,19 @@ func (f *Fetcher) ask(local module.Local, out *module.Effects) (deadline protoco
 		return deadline
 	}
 
-	f.source.asked = f.lacking
+	f.source.ourRequest = f.lacking
 	f.source.askedAt = now
-	question := message{end: f.lacking}
-	question.sendTo(f.source.id, out)
-	return now + f.source.turn()
+	request := message{end: f.lacking}
+	request.sendTo(f.source.id, out)
+	return now + f.source.timeout()
 }
 
-// serve answers the peer that has used the least of its budget. Every question costs a whole chunk, which is what it
-// makes this member read.
+// serve answers the peer that has used the least of its budget. Each request is charged as a whole chunk, because this
+// member may read that much from disk even if the answer is empty.
 func (f *Fetcher) serve(now protocols.Time, out *module.Effects) (deadline protocols.Time) {
 	var next *peer
 	for _, p := range f.peers {
-		if p.wanted.Rows > 0 && (next == nil || p.budget.Left(now) > next.budget.Left(now)) {
+		if p.theirRequest.Rows > 0 && (next == nil || p.budget.Left(now) > next.budget.Left(now)) {
 			next = p
 		}
 	}
@@ -283,10 +290,10 @@ func (f *Fetcher) serve(now protocols.Time, out *module.Effects) (deadline proto
 	}
 
 	// A peer that is not entitled to the ledger gets an answer without rows.
-	result := served{to: next.id, answer: message{isAnswer: true, end: next.wanted}}
+	result := serveResult{to: next.id, answer: message{isAnswer: true, end: next.theirRequest}}
 	mayRead := f.mayRead(next.id)
 	f.isServing = true
-	next.wanted = wallet.Head{}
+	next.theirRequest = wallet.Head{}
 	out.Work = append(out.Work, protocols.Job{ID: "serve", Run: func() any {
 		if mayRead {
 			result.answer.rows = f.journal.read(result.answer.end).data

@@ -129,7 +129,7 @@ func keepOneRow(m *message) {
 	m.rows = m.rows[len(rest):]
 }
 
-// TestOneHonestMemberSuffices checks rule W23: each faulty member delays 20 chunks by no more than one turn.
+// TestOneHonestMemberSuffices checks rule W23: each faulty member delays 20 chunks by no more than one timeout.
 func TestOneHonestMemberSuffices(t *testing.T) {
 	h := newHistory(4000, 1)
 	for name, c := range map[string]struct {
@@ -137,9 +137,9 @@ func TestOneHonestMemberSuffices(t *testing.T) {
 		delay   protocols.Time
 		isFault bool
 	}{
-		"silent":         {func(*message) {}, 1000 * patience, false},
+		"silent":         {func(*message) {}, 1000 * minTimeout, false},
 		"empty":          {func(m *message) { m.rows = nil }, tick, false},
-		"one row slowly": {keepOneRow, patience - 10*tick, false},
+		"one row slowly": {keepOneRow, minTimeout - 10*tick, false},
 		"one row fast":   {keepOneRow, tick, false},
 		"another head":   {func(m *message) { m.end.Size++ }, tick, false},
 		"a changed bit":  {func(m *message) { m.rows[len(m.rows)/2] ^= 1 }, tick, true},
@@ -154,7 +154,7 @@ func TestOneHonestMemberSuffices(t *testing.T) {
 				c.change(m)
 				return c.delay
 			}
-			net.run(3 * patience)
+			net.run(3 * minTimeout)
 			a.wantComplete(t)
 			blamesHonest := slices.ContainsFunc(net.faults, func(f protocols.Fault) bool { return f.Culprit == "d" })
 			if len(net.faults) > 0 != c.isFault || blamesHonest {
@@ -173,11 +173,11 @@ func TestLateAnswersCount(t *testing.T) {
 			return tick
 		case "b":
 			keepOneRow(m)
-			return patience / 2
+			return minTimeout / 2
 		}
-		return 5 * patience
+		return 5 * minTimeout
 	}
-	net.run(40 * patience)
+	net.run(40 * minTimeout)
 	a.wantComplete(t)
 }
 
@@ -189,10 +189,10 @@ func TestSlowLinkCarriesFewChunksTwice(t *testing.T) {
 		if !m.isAnswer {
 			return tick
 		}
-		freeAt = max(freeAt, net.now) + 3*patience
+		freeAt = max(freeAt, net.now) + 3*minTimeout
 		return freeAt - net.now
 	}
-	net.run(100 * patience)
+	net.run(100 * minTimeout)
 	a.wantComplete(t)
 	if extra := net.nodes["b"].sent + net.nodes["c"].sent + net.nodes["d"].sent - len(net.data); extra > 4*chunkSize {
 		t.Errorf("%d bytes were sent twice, want at most four chunks", extra)
@@ -202,7 +202,7 @@ func TestSlowLinkCarriesFewChunksTwice(t *testing.T) {
 // TestOnlyDamagedRowsAreFetchedAgain checks rule W23, for damage that a query finds and for damage before a start.
 func TestOnlyDamagedRowsAreFetchedAgain(t *testing.T) {
 	net, a := newNetwork(t, newHistory(1000, 1))
-	net.run(patience)
+	net.run(minTimeout)
 	sent := func() int { return net.nodes["b"].sent + net.nodes["c"].sent + net.nodes["d"].sent }
 	for _, restarts := range []bool{false, true} {
 		before := sent()
@@ -214,7 +214,7 @@ func TestOnlyDamagedRowsAreFetchedAgain(t *testing.T) {
 		if _, _, err := a.journal.Rows(t.Context(), Query{}); !errors.Is(err, ErrIncomplete) {
 			t.Fatalf("Rows of a damaged file = %v, want ErrIncomplete", err)
 		}
-		net.run(patience)
+		net.run(minTimeout)
 		a.wantComplete(t)
 		if sent()-before > chunkSize {
 			t.Errorf("the repair took %d bytes, want one chunk", sent()-before)
@@ -230,7 +230,7 @@ func TestSnapshotDuringAFetchLosesNoRow(t *testing.T) {
 	net.apply(t, a.journal, 1000, 1100)
 	net.run(12 * tick)
 	net.apply(t, a.journal, 1900, 2000)
-	net.run(patience)
+	net.run(minTimeout)
 	a.wantComplete(t)
 }
 
@@ -238,12 +238,12 @@ func TestSnapshotDuringAFetchLosesNoRow(t *testing.T) {
 func TestFullDiskIsNoFaultOfAPeer(t *testing.T) {
 	net, a := newNetwork(t, newHistory(10, 1))
 	a.file.err = errors.New("disk full")
-	net.run(patience)
+	net.run(minTimeout)
 	if waits := a.Waits(a); len(waits) != 1 || !strings.Contains(waits[0].Until, "disk full") || len(net.faults) > 0 {
 		t.Fatalf("waits = %v and faults = %v, want only a wait for the disk", waits, net.faults)
 	}
 	a.file.err = nil
-	net.run(patience)
+	net.run(minTimeout)
 	a.wantComplete(t)
 }
 
@@ -285,7 +285,7 @@ func FuzzMessage(f *testing.F) {
 		for _, n := range []*node{a, net.nodes["c"]} {
 			n.do(n.Handle(n, module.Message{From: "b", Body: body}))
 		}
-		net.run(patience)
+		net.run(minTimeout)
 		a.wantComplete(t)
 	})
 }

@@ -8,14 +8,17 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 )
 
-// With two distinct terms in a row, a segment's filter gives about 3 % false positives, and costs two bytes a row.
+// The rows stay on disk, and a query should not have to read them all. So the ledger is divided into segments, and
+// memory holds a Bloom filter of the searchable values of each. A query skips the segments whose filters do not match.
+//
+// With two distinct terms per row, a filter gives about 3 % false positives, and costs two bytes per row.
 const (
 	segmentRows  = 256
 	filterBits   = 4096
 	filterHashes = 5
 )
 
-// A segment is all that memory holds about segmentRows consecutive rows.
+// A segment is the in-memory summary of segmentRows consecutive rows.
 type segment struct {
 	// end is the head of the segment's newest row.
 	end wallet.Head
@@ -30,7 +33,8 @@ type segment struct {
 // segmentOf returns the index of the segment that holds the row with a number.
 func segmentOf(number uint64) int { return int((number - 1) / segmentRows) }
 
-// A term is the hash of a value that a query can ask for. Its seed is random, so payers cannot fill the filters.
+// A term is the hash of a value that a query can ask for. The hash has a random seed, so payers cannot choose values
+// that saturate the filters.
 type term uint64
 
 var seed = maphash.MakeSeed()

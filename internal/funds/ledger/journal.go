@@ -16,7 +16,8 @@ const chunkSize = 32 << 10
 // errForged means that bytes are not the rows that lead up to a head.
 var errForged = errors.New("the rows do not match the ledger's hash")
 
-// A File holds a journal. Its content may be anything. *os.File implements it.
+// A File stores a journal. It may be damaged or incomplete, because all that is read is verified. *os.File implements
+// it.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
@@ -25,7 +26,8 @@ type File interface {
 
 // A Journal is the ledger on disk. It is safe for concurrent use.
 type Journal struct {
-	// file needs no lock, because a byte is only ever written with the one value that the head allows.
+	// file needs no lock. Only verified rows are written, each at its fixed offset, so overlapping writes carry the
+	// same bytes.
 	file File
 
 	// mu guards the fields below. It is never held during I/O, so no reader delays the event loop.
@@ -34,8 +36,8 @@ type Journal struct {
 	// head is the newest head of a trusted state. Only Append changes it.
 	head wallet.Head
 
-	// The rows after the first intact rows, up to the head gap, are not verified yet. They are verified from the newest
-	// to the oldest. Both fields are zero if there are no such rows.
+	// The rows with the numbers intact+1 to gap.Rows are not verified yet. They are verified from the newest to the
+	// oldest, so gap moves down until it meets intact. Both fields are zero if there are no such rows.
 	intact uint64
 	gap    wallet.Head
 
@@ -98,8 +100,8 @@ func (j *Journal) missing() (gap wallet.Head, rows uint64) {
 	return j.gap, j.gap.Rows - j.intact
 }
 
-// widenGap marks the rows after the first intact rows, up to end, as not verified. One gap suffices, because the rows
-// between two gaps are found in the file again. The caller holds mu.
+// widenGap marks the rows intact+1 to end.Rows as not verified. If there is a gap already, the two are merged. That
+// loses nothing, because scan finds the good rows between them in the file again. The caller holds mu.
 func (j *Journal) widenGap(intact uint64, end wallet.Head) {
 	if j.gap.Rows == 0 || intact < j.intact {
 		j.intact = intact
@@ -109,7 +111,8 @@ func (j *Journal) widenGap(intact uint64, end wallet.Head) {
 	}
 }
 
-// narrowGap notes that the file holds a run.
+// narrowGap takes a run that is now in the file. If it includes the newest unverified row, the gap shrinks to the rows
+// before the run.
 func (j *Journal) narrowGap(r run) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -39,7 +39,7 @@ type Query struct {
 	After       uint64
 	NewestFirst bool
 
-	// Limit is the largest number of rows to return. It is MaxPage if it is 0 or larger.
+	// Limit is the largest number of rows to return. A value of 0, or above MaxPage, means MaxPage.
 	Limit int
 
 	// These fields select the rows with the same values, unless they are zero.
@@ -156,7 +156,8 @@ type reader struct {
 	err         error  // the first error, after which load returns nothing
 }
 
-// load returns the rows of segment i that lie in the span, newest first. It reports damage to the journal.
+// load returns the rows of segment i that lie in the span, newest first. If the file is damaged, it marks the rows as
+// unverified, so that they are fetched again.
 func (r *reader) load(ctx context.Context, i int) (rows []Row) {
 	r.err = cmp.Or(r.err, ctx.Err())
 	if r.err != nil {
