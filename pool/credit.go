@@ -46,8 +46,9 @@ type Reward struct {
 	// Cut is the federation's own fee. The zero value takes nothing.
 	Cut Cut
 
-	// MinCredit is the smallest part of the reward that opens an account. Without it, each satoshi of work would buy a
-	// row that never expires. IsOpen reports whether an account exists already, and may be nil if none does.
+	// MinCredit is the smallest part of the reward that opens an account. Accounts never expire, so without a minimum a
+	// miner could add a permanent row to the tables for each satoshi that it earns. IsOpen reports whether an account
+	// exists already, and may be nil if none does.
 	MinCredit bitcoin.Sat
 	IsOpen    func(AccountID) bool
 }
@@ -105,7 +106,7 @@ func (r Reward) Credit(shares Shares) (Table, error) {
 		return r.creditAsTold(shares.Credits)
 	}
 
-	ids, weights, junk, err := parseWeights(r.Network, shares.Weights)
+	ids, weights, noAddressWeight, err := parseWeights(r.Network, shares.Weights)
 	if err != nil {
 		return nil, err
 	}
@@ -115,19 +116,19 @@ func (r Reward) Credit(shares Shares) (Table, error) {
 	}
 
 	// The logins without an address get a share here, so that the other shares still match the coinbase's payments.
-	due := apportion(coinbase.total-coinbase.fees, append(weights, junk))
-	missing := make([]uint64, len(ids))
+	due := apportion(coinbase.total-coinbase.fees, append(weights, noAddressWeight))
+	stillDue := make([]uint64, len(ids))
 	for i, id := range ids {
 		paid := coinbase.direct[id]
 		if rest := due[i] - paid; rest > 0 && (paid == 0 || rest >= id.dustLimit()) {
-			missing[i] = uint64(rest)
+			stillDue[i] = uint64(rest)
 		}
 	}
-	if slices.Max(missing) == 0 {
-		missing = weights // Nobody is owed anything, but the output needs owners.
+	if slices.Max(stillDue) == 0 {
+		stillDue = weights // Nobody is owed anything, but the output needs owners.
 	}
 
-	table := r.divide(ids, missing)
+	table := r.divide(ids, stillDue)
 	if mismatch := coinbase.compare(r.Network, ids, due); mismatch.Total > mismatch.Limit {
 		mismatch.Table = table
 		return nil, mismatch
@@ -137,12 +138,12 @@ func (r Reward) Credit(shares Shares) (Table, error) {
 
 // creditAsTold returns the table for [Shares.Credits], whose amounts the pool has computed by its own rules.
 func (r Reward) creditAsTold(credits map[string]uint64) (Table, error) {
-	ids, amounts, junk, err := parseWeights(r.Network, credits)
+	ids, amounts, noAddressWeight, err := parseWeights(r.Network, credits)
 	if err != nil {
 		return nil, err
 	}
 
-	sum := junk
+	sum := noAddressWeight
 	for _, amount := range amounts {
 		sum += amount
 	}
@@ -179,11 +180,11 @@ func (r Reward) divide(ids []AccountID, weights []uint64) Table {
 	return Join(table, Table{federation})
 }
 
-// parseWeights returns the distinct accounts in order, each with the sum of its workers' weights. junk is the
-// weight of the logins without an address.
+// parseWeights returns the distinct accounts in order, each with the sum of its workers' weights, and the total weight
+// of the logins without an address.
 func parseWeights(
 	network bitcoin.Network, byLogin map[string]uint64,
-) (ids []AccountID, weights []uint64, junk uint64, err error) {
+) (ids []AccountID, weights []uint64, noAddressWeight uint64, err error) {
 	// A table serves to sort and add up, with weights in the place of amounts.
 	rows := make([]Account, 0, len(byLogin))
 	var total uint64
@@ -195,10 +196,10 @@ func parseWeights(
 		if id := ParseAccount(network, login); id != NoAccount {
 			rows = append(rows, Account{ID: id, Amount: bitcoin.Sat(weight)})
 		} else {
-			junk += weight
+			noAddressWeight += weight
 		}
 	}
-	if total == junk {
+	if total == noAddressWeight {
 		return nil, nil, 0, fmt.Errorf("%w: no login with a %v address has any weight", ErrShares, network)
 	}
 
@@ -209,7 +210,7 @@ func parseWeights(
 		ids[i] = a.ID
 		weights[i] = uint64(a.Amount)
 	}
-	return ids, weights, junk, nil
+	return ids, weights, noAddressWeight, nil
 }
 
 // A coinbase holds the outputs of a coinbase transaction, grouped by recipient.

@@ -142,9 +142,9 @@ func readCharter(charter []byte) (bitcoin.Network, [][32]byte, error) {
 			}
 			c.Large(1, &skipped) // name
 			c.Fixed(identity[:])
-			c.Next(33+32+32+8, &skipped) // three other keys, date
+			c.Next(33+32+32+8, &skipped) // host key, overlay key, bond key, time of issue
 			codec.List(c, 1, new([][]byte), func(address *[]byte) { c.Large(1, address) })
-			c.Next(3*64, &skipped) // signatures
+			c.Next(3*64, &skipped) // signatures by the identity, host and bond keys
 		})
 		c.Rest(&skipped) // modules
 		c.Check(len(founders) > 0)

@@ -102,7 +102,8 @@ func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, te
 	return p, nil
 }
 
-// equalShare returns the highest limit for one payee at which the payees, sorted largest first, get at most total.
+// equalShare returns the highest cap on each payee's amount that keeps their sum within total, or bitcoin.MaxMoney if
+// no cap is needed. The payees must be sorted largest first.
 func equalShare(payees []Account, total bitcoin.Sat) bitcoin.Sat {
 	for i, a := range slices.Backward(payees) {
 		if share := total / bitcoin.Sat(i+1); a.Amount > share {
@@ -186,7 +187,8 @@ func newPayday(inputs []UTXO, choose func(balances Table) []Account) (*Payday, e
 
 // maxOverhead returns how much of a payday may go to fees other than those for the payees' own outputs.
 func (t Terms) maxOverhead(paid bitcoin.Sat) bitcoin.Sat {
-	if t == t.Closing() {
+	isClosing := t == t.Closing()
+	if isClosing {
 		return percent(5, paid)
 	}
 	return percent(1, paid)

@@ -350,8 +350,9 @@ func (wt *Watchtower) eachUnspent(
 			visit(ref, p, out)
 			return nil
 		}
-		if int64(tip) < earliest+int64(p.txs[0].TxIn[0].Sequence) {
-			return nil
+		relativeLock := int64(p.txs[0].TxIn[0].Sequence)
+		if int64(tip) < earliest+relativeLock {
+			return nil // The transaction cannot have confirmed yet, so its outputs do not exist.
 		}
 		for i := range p.children {
 			if err := walk(ref.child(p, i)); err != nil {

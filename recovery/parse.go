@@ -219,7 +219,7 @@ func (b *Bonds) names() []string {
 
 // verifyKeys verifies all records, and sets the suite and the sharing of each key.
 func (f *File) verifyKeys() error {
-	records := make([]opened, len(f.Records))
+	records := make([]recordContent, len(f.Records))
 	for i, record := range f.Records {
 		content, err := record.open(f.Federation, nil)
 		if err != nil {

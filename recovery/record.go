@@ -68,7 +68,7 @@ func (f *File) Shares(seed []byte) ([]Share, error) {
 
 	// A record can cover several keys, so each is opened once and kept until the end. The shares get copies of its
 	// secrets.
-	records := make(map[int]opened)
+	records := make(map[int]recordContent)
 	defer func() {
 		for _, record := range records {
 			record.wipe()
@@ -102,8 +102,8 @@ func (f *File) Shares(seed []byte) ([]Share, error) {
 	return shares, nil
 }
 
-// opened is the verified content of a record.
-type opened struct {
+// recordContent is the verified content of a record.
+type recordContent struct {
 	suite     reshare.Suite
 	threshold int
 	hostKeys  [][33]byte
@@ -114,69 +114,74 @@ type opened struct {
 }
 
 // position returns the index of a key in the record, or -1.
-func (o opened) position(public []byte) int {
-	return slices.IndexFunc(o.keys, func(key reshare.Key) bool { return bytes.Equal(key.Public, public) })
+func (c recordContent) position(public []byte) int {
+	return slices.IndexFunc(c.keys, func(key reshare.Key) bool { return bytes.Equal(key.Public, public) })
 }
 
-func (o opened) wipe() {
-	for _, secret := range o.secrets {
+func (c recordContent) wipe() {
+	for _, secret := range c.secrets {
 		clear(secret)
 	}
 }
 
 // open verifies the signatures of all holders. Unless hostSecret is nil, it also decrypts that holder's shares, which
 // each protocol checks against the public shares.
-func (r Record) open(federation [32]byte, hostSecret []byte) (opened, error) {
+func (r Record) open(federation [32]byte, hostSecret []byte) (recordContent, error) {
 	switch r.Kind {
 	case ChillDKG:
 		out, params, err := chilldkg.Recover(hostSecret, r.Data)
 		if err != nil {
-			return opened{}, err
+			return recordContent{}, err
 		}
 		key, secret := reshare.FromChillDKG(out)
 		if out.SecShare != nil {
 			out.SecShare.Wipe()
 		}
-		return generated(reshare.Bitcoin, params, key, secret), nil
+		return keyGenContent(reshare.Bitcoin, params, key, secret), nil
 
 	case RFC9591:
 		out, params, err := rfc9591.Recover(hostSecret, r.Data)
 		if err != nil {
-			return opened{}, err
+			return recordContent{}, err
 		}
 		key, secret := reshare.FromRFC9591(out)
 		if out.Share != nil {
 			out.Share.Wipe()
 		}
-		return generated(params.Suite(), params.Hosts(), key, secret), nil
+		return keyGenContent(params.Suite(), params.Hosts(), key, secret), nil
 
 	case Resharing:
 		return openResharing(r.Data, federation, hostSecret)
 	}
-	return opened{}, fmt.Errorf("unknown kind %.20q", r.Kind)
+	return recordContent{}, fmt.Errorf("unknown kind %.20q", r.Kind)
 }
 
-// generated returns the content of a key generation's record, which has exactly one key.
-func generated(suite reshare.Suite, hosts *chilldkg.SessionParams, key reshare.Key, secret []byte) opened {
-	o := opened{suite: suite, threshold: hosts.T(), keys: []reshare.Key{key}, secrets: [][]byte{secret}}
-	for i := range hosts.N() {
-		o.hostKeys = append(o.hostKeys, hosts.HostPubkey(i))
+// keyGenContent returns the content of a key generation's record, which has exactly one key.
+func keyGenContent(suite reshare.Suite, hosts *chilldkg.SessionParams, key reshare.Key, secret []byte) recordContent {
+	content := recordContent{
+		suite:     suite,
+		threshold: hosts.T(),
+		keys:      []reshare.Key{key},
+		secrets:   [][]byte{secret},
 	}
-	return o
+	for i := range hosts.N() {
+		content.hostKeys = append(content.hostKeys, hosts.HostPubkey(i))
+	}
+	return content
 }
 
-func openResharing(data []byte, federation [32]byte, hostSecret []byte) (opened, error) {
+func openResharing(data []byte, federation [32]byte, hostSecret []byte) (recordContent, error) {
 	t, err := reshare.OpenRecord(data)
 	if err != nil {
-		return opened{}, err
+		return recordContent{}, err
 	}
 	if t.Federation() != federation {
-		return opened{}, fmt.Errorf("it belongs to federation %x", t.Federation())
+		return recordContent{}, fmt.Errorf("it belongs to federation %x", t.Federation())
 	}
 
-	o := opened{suite: t.Suite(), threshold: t.NewThreshold(), hostKeys: t.Receivers(), keys: t.Keys()}
+	content := recordContent{suite: t.Suite(), threshold: t.NewThreshold(), hostKeys: t.Receivers(), keys: t.Keys()}
 	if hostSecret != nil {
-		_, o.secrets, err = t.Shares(hostSecret)
+		_, content.secrets, err = t.Shares(hostSecret)
 	}
-	return o, err
+	return content, err
 }

@@ -95,7 +95,7 @@ func (s Summary) Covers(older Summary) error {
 	// Once the list of retired signer keys is full, a genuine file drops the oldest of them at each retirement.
 	mayDropSigners := retiredSigners >= MaxRetiredSigners
 	for _, old := range older.keys {
-		if slices.ContainsFunc(s.keys, old.hasNamesake) {
+		if slices.ContainsFunc(s.keys, old.clashesWith) {
 			return fmt.Errorf("%w: it gives the name %.64q to another key", ErrNotCovered, old.Name)
 		}
 
@@ -113,9 +113,9 @@ func (s Summary) Covers(older Summary) error {
 	return nil
 }
 
-// hasNamesake reports whether other is a different key with the same name. No signature covers a name, and the signers
-// of a rescue choose a key by it.
-func (k keyJSON) hasNamesake(other keyJSON) bool {
+// clashesWith reports whether other is a different key with the same name. No signature covers the names, and the
+// signers of a rescue choose a key by its name, so a forger could otherwise make them sign with the wrong key.
+func (k keyJSON) clashesWith(other keyJSON) bool {
 	return other.Name == k.Name && !bytes.Equal(other.Public, k.Public)
 }
 

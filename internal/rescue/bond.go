@@ -64,9 +64,9 @@ type Refunds struct {
 }
 
 // Refunds plans to pay each bond and each deposit of a scan to the refund address of its owner, and the state output to
-// order.Address. It levies no fine. The errors are ErrNoBonds and those of [Federation.Sweep].
-func (f *Federation) Refunds(scan *Scan, order SweepOptions) (*Refunds, error) {
-	reserve, err := f.checkOrder(order)
+// opts.Address. It levies no fine. The errors are ErrNoBonds and those of [Federation.Sweep].
+func (f *Federation) Refunds(scan *Scan, opts SweepOptions) (*Refunds, error) {
+	reserve, err := f.checkOptions(opts)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (f *Federation) Refunds(scan *Scan, order SweepOptions) (*Refunds, error) {
 			r.HasState = true
 		}
 
-		if job, reason := f.planRefund(scan, utxo, lock, reserve, order); reason != nil {
+		if job, reason := f.planRefund(scan, utxo, lock, reserve, opts); reason != nil {
 			r.LeftOut = append(r.LeftOut, LeftOut{utxo, reason})
 		} else {
 			r.Jobs = append(r.Jobs, job)
@@ -97,7 +97,9 @@ func (f *Federation) Refunds(scan *Scan, order SweepOptions) (*Refunds, error) {
 
 // planRefund returns the job for one UTXO, or the reason why there is none. reserve is the scriptPubKey that receives
 // an output without an owner.
-func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve []byte, order SweepOptions) (*Job, error) {
+func (f *Federation) planRefund(
+	scan *Scan, utxo UTXO, lock bond.Lock, reserve []byte, opts SweepOptions,
+) (*Job, error) {
 	if err := scan.checkMature(utxo); err != nil {
 		return nil, err
 	}
@@ -120,7 +122,7 @@ func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve [
 		outputs[0].Script = refund
 	}
 
-	fee := order.FeeRate.Fee(Weight(inputs, outputs))
+	fee := opts.FeeRate.Fee(Weight(inputs, outputs))
 	outputs[0].Amount = utxo.Amount - fee
 	if kind, _ := bitcoin.ScriptTypeOf(outputs[0].Script); outputs[0].Amount < kind.Dust() {
 		return nil, ErrDust
@@ -129,11 +131,11 @@ func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve [
 		return nil, ErrRefundFee
 	}
 
-	job, err := f.NewJob(order.Operators, inputs, outputs)
+	job, err := f.NewJob(opts.Operators, inputs, outputs)
 	if err != nil {
 		return nil, err
 	}
-	if order.LeaveCostly && job.isCostly() {
+	if opts.LeaveCostly && job.isCostly() {
 		return nil, ErrCostly
 	}
 	return job, nil

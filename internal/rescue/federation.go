@@ -23,7 +23,7 @@ type Federation struct {
 // A Key is a threshold key.
 type Key struct {
 	Name      string   // a retired key has " (retired)" at its end
-	Public    [33]byte // a key of 32 bytes follows a zero byte, and so do its public shares
+	Public    [33]byte // a key of 32 bytes is padded with a leading zero, as are its public shares
 	ChainCode [32]byte // of the key's ordinary addresses
 
 	// Holders is the committee that holds the key, by participant id. For a retired key, that is the committee that

@@ -83,7 +83,8 @@ func (out *Output) layout(c *codec.Codec) {
 
 // transaction returns a transaction whose signatures are zeros.
 func transaction(inputs []Input, outputs []Output) *wire.MsgTx {
-	tx := wire.NewMsgTx(2)
+	const version = 2
+	tx := wire.NewMsgTx(version)
 	for _, in := range inputs {
 		tx.AddTxIn(in.txIn([64]byte{}))
 	}
@@ -96,5 +97,5 @@ func transaction(inputs []Input, outputs []Output) *wire.MsgTx {
 // Weight returns the exact weight of the signed transaction. The amounts do not matter.
 func Weight(inputs []Input, outputs []Output) bitcoin.Weight {
 	tx := transaction(inputs, outputs)
-	return bitcoin.Weight(3*tx.SerializeSizeStripped() + tx.SerializeSize())
+	return bitcoin.Weight(3*tx.SerializeSizeStripped() + tx.SerializeSize()) // as BIP 141 defines it
 }

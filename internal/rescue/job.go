@@ -175,21 +175,21 @@ func (j *Job) deriveTasks() error {
 	var tasks []*bitcoinTask
 	spent := txscript.NewMultiPrevOutFetcher(nil)
 	for i, in := range j.Plan.Inputs {
-		signing, err := in.derive()
+		outputKey, err := in.derive()
 		if err != nil {
 			return fmt.Errorf("input %d: %w", i, err)
 		}
 
 		t := untweaked[in.Key]
-		for step := range signing.Tweaks {
-			t.tweaked, err = t.tweaked.Apply(signing.Tweaks[step][:], signing.XOnly[step])
+		for step := range outputKey.Tweaks {
+			t.tweaked, err = t.tweaked.Apply(outputKey.Tweaks[step][:], outputKey.XOnly[step])
 			if err != nil {
 				return fmt.Errorf("input %d: %w", i, err)
 			}
 		}
 		tasks = append(tasks, &t)
 
-		prevout := wire.NewTxOut(int64(in.Amount), signing.Script())
+		prevout := wire.NewTxOut(int64(in.Amount), outputKey.Script())
 		spent.AddPrevOut(in.OutPoint, prevout)
 		j.prevouts = append(j.prevouts, prevout)
 	}

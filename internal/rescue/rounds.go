@@ -9,6 +9,10 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
+// This file runs the two rounds of FROST through files, without a coordinator. First each signer writes a nonce file.
+// Once a signer has the nonce files of all signers, it writes its partial signatures to a signature file. Anybody can
+// then aggregate them. Each file is signed by its author, so invalid content identifies the member that has cheated.
+
 // An attempt is one signer's state for one job. It holds the secret nonces, which are never serialized and are used for
 // only one signature.
 type attempt struct {

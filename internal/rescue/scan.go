@@ -176,16 +176,17 @@ func (f *Federation) inputOf(u UTXO) (Input, *Key) {
 	if origin == nil {
 		return Input{}, nil
 	}
-	branch, badBranch := strconv.ParseUint(origin[2], 10, 31)
-	index, badIndex := strconv.ParseUint(origin[3], 10, 31)
-	if badBranch != nil || badIndex != nil {
+	wantFingerprint, branchText, indexText := origin[1], origin[2], origin[3]
+	branch, branchErr := strconv.ParseUint(branchText, 10, 31)
+	index, indexErr := strconv.ParseUint(indexText, 10, 31)
+	if branchErr != nil || indexErr != nil {
 		return Input{}, nil
 	}
 	path := bitcoin.Path{Branch: bitcoin.Branch(branch), Index: uint32(index)}
 
 	// The scan is not trusted, so its descriptor only suggests a key and a path. The derived script must match too.
 	for _, key := range f.Keys {
-		if fingerprint := key.root.Fingerprint(); hex.EncodeToString(fingerprint[:]) != origin[1] {
+		if fingerprint := key.root.Fingerprint(); hex.EncodeToString(fingerprint[:]) != wantFingerprint {
 			continue
 		}
 		if derived, err := key.root.Derive(path); err == nil && bytes.Equal(derived.Script, u.Script) {

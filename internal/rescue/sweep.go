@@ -21,7 +21,7 @@ var (
 	ErrForeign      = errors.New("not at an ordinary address of a key in the recovery file")
 )
 
-// SweepOptions holds the options of a sweep.
+// SweepOptions says where a sweep sends the funds, who signs, and which UTXOs it leaves out.
 type SweepOptions struct {
 	Address string
 	FeeRate bitcoin.SatPerKWU
@@ -58,35 +58,36 @@ type LeftOut struct {
 
 // Sweep plans to send all UTXOs of a scan to one address.
 // The errors are ErrSigners for an unknown name, ErrPlan, and those of [bitcoin.ParseDefinedAddress].
-func (f *Federation) Sweep(scan *Scan, order SweepOptions) (*Sweep, error) {
-	destination, err := f.checkOrder(order)
+func (f *Federation) Sweep(scan *Scan, opts SweepOptions) (*Sweep, error) {
+	destination, err := f.checkOptions(opts)
 	if err != nil {
 		return nil, err
 	}
-	kind, _ := bitcoin.ScriptTypeOf(destination) // checkOrder accepts only the known types
+	kind, _ := bitcoin.ScriptTypeOf(destination) // checkOptions accepts only the known types
 
-	s := new(Sweep)
-	for _, found := range s.choose(f, scan, order) {
+	groups, leftOut, unlisted := f.groupSpendable(scan, opts)
+	s := &Sweep{LeftOut: leftOut, Unlisted: unlisted}
+	for _, group := range groups {
 		// Spend the largest UTXOs first, so that the first transaction rescues the most value.
-		slices.SortStableFunc(found, func(a, b candidate) int { return cmp.Compare(b.utxo.Amount, a.utxo.Amount) })
-		for batch := range slices.Chunk(found, MaxInputs) {
+		slices.SortStableFunc(group, func(a, b candidate) int { return cmp.Compare(b.utxo.Amount, a.utxo.Amount) })
+		for batch := range slices.Chunk(group, MaxInputs) {
 			var inputs []Input
 			outputs := []Output{{Script: destination}}
 			for _, c := range batch {
 				inputs = append(inputs, c.input)
 				outputs[0].Amount += c.input.Amount
 			}
-			outputs[0].Amount -= order.FeeRate.Fee(Weight(inputs, outputs))
+			outputs[0].Amount -= opts.FeeRate.Fee(Weight(inputs, outputs))
 			if outputs[0].Amount < kind.Dust() {
 				s.leaveOut(batch, ErrDust)
 				continue
 			}
 
-			job, err := f.NewJob(order.Operators, inputs, outputs)
+			job, err := f.NewJob(opts.Operators, inputs, outputs)
 			if err != nil {
 				return nil, err
 			}
-			if order.LeaveCostly && job.isCostly() {
+			if opts.LeaveCostly && job.isCostly() {
 				s.leaveOut(batch, ErrCostly)
 				continue
 			}
@@ -102,16 +103,16 @@ func (s *Sweep) leaveOut(batch []candidate, reason error) {
 	}
 }
 
-// checkOrder returns the scriptPubKey of the address of a valid order.
-func (f *Federation) checkOrder(order SweepOptions) ([]byte, error) {
-	if err := f.checkNames(order.Operators); err != nil {
+// checkOptions validates the options, and returns the scriptPubKey of their address.
+func (f *Federation) checkOptions(opts SweepOptions) ([]byte, error) {
+	if err := f.checkNames(opts.Operators); err != nil {
 		return nil, err
 	}
-	if order.FeeRate < bitcoin.LowestFeeRate || order.FeeRate > bitcoin.MaxFeeRate {
+	if opts.FeeRate < bitcoin.LowestFeeRate || opts.FeeRate > bitcoin.MaxFeeRate {
 		return nil, fmt.Errorf("%w: the fee rate is not between %v and %v",
 			ErrPlan, bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
 	}
-	return bitcoin.ParseDefinedAddress(f.File.Network, order.Address)
+	return bitcoin.ParseDefinedAddress(f.File.Network, opts.Address)
 }
 
 // checkMature returns ErrImmature for a coinbase that the next block cannot spend.
@@ -130,37 +131,38 @@ type candidate struct {
 }
 
 // check returns the reason why a sweep must leave out the candidate, or nil.
-func (c candidate) check(scan *Scan, order SweepOptions) error {
-	if order.LeavePool && c.input.Path.Branch == bitcoin.Pool {
+func (c candidate) check(scan *Scan, opts SweepOptions) error {
+	if opts.LeavePool && c.input.Path.Branch == bitcoin.Pool {
 		return ErrLeftToMiners
 	}
-	if c.utxo.Amount <= bitcoin.InputFee(order.FeeRate) {
+	if c.utxo.Amount <= bitcoin.InputFee(opts.FeeRate) {
 		return ErrDust
 	}
 	if err := scan.checkMature(c.utxo); err != nil {
 		return err
 	}
-	_, err := c.key.signersAmong(order.Operators)
+	_, err := c.key.signersAmong(opts.Operators)
 	return err
 }
 
-// choose returns the UTXOs that can be spent, grouped by the committee and threshold of their keys. It records the
-// remaining UTXOs as left out.
-func (s *Sweep) choose(f *Federation, scan *Scan, order SweepOptions) [][]candidate {
-	var groups [][]candidate
+// groupSpendable returns the UTXOs that can be spent, grouped by the committee and threshold of their keys, because one
+// set of signers signs a whole transaction. The other results are described in [Sweep].
+func (f *Federation) groupSpendable(
+	scan *Scan, opts SweepOptions,
+) (groups [][]candidate, leftOut []LeftOut, unlisted int) {
 	for _, utxo := range scan.UTXOs {
 		input, key := f.inputOf(utxo)
 		if key == nil {
-			s.LeftOut = append(s.LeftOut, LeftOut{utxo, ErrForeign})
+			leftOut = append(leftOut, LeftOut{utxo, ErrForeign})
 			continue
 		}
 		if input.Path.Index >= key.listed(input.Path.Branch) {
-			s.Unlisted++
+			unlisted++
 		}
 
 		c := candidate{utxo: utxo, input: input, key: key}
-		if reason := c.check(scan, order); reason != nil {
-			s.LeftOut = append(s.LeftOut, LeftOut{utxo, reason})
+		if reason := c.check(scan, opts); reason != nil {
+			leftOut = append(leftOut, LeftOut{utxo, reason})
 			continue
 		}
 
@@ -171,5 +173,5 @@ func (s *Sweep) choose(f *Federation, scan *Scan, order SweepOptions) [][]candid
 			groups[i] = append(groups[i], c)
 		}
 	}
-	return groups
+	return groups, leftOut, unlisted
 }

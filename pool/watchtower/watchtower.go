@@ -100,9 +100,9 @@ type mirror struct {
 	url *url.URL
 	mu  sync.Mutex
 
-	// named is the last authentic statement that this mirror reported as its newest, or nil. It is cached to avoid
+	// latest is the last authentic statement that this mirror reported as its newest, or nil. It is cached to avoid
 	// fetching it again.
-	named *pool.Verified
+	latest *pool.Verified
 }
 
 // A countingStore counts its writes, so that the watchtower notices a will that has arrived between two blocks.
@@ -224,19 +224,19 @@ func (wt *Watchtower) poll(ctx context.Context, i int) {
 	m := wt.mirrors[i]
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	bounded, cancel := context.WithTimeout(ctx, wt.config.Timeout)
+	pollCtx, cancel := context.WithTimeout(ctx, wt.config.Timeout)
 	defer cancel()
-	from := HTTPMirror(bounded, wt.config.Client, m.url)
+	from := HTTPMirror(pollCtx, wt.config.Client, m.url)
 
 	// Even a mirror with an invalid "latest" file may have other files that the watchtower lacks.
-	refusal := wt.fetchStatement(from, m)
+	statementErr := wt.fetchStatement(from, m)
 	wt.mu.Lock()
 	entries := wt.logic.Entries()
 	wt.mu.Unlock()
 	copyErr := pool.Copy(from, wt.store, entries)
 
 	countErr := wt.countFiles()
-	err := errors.Join(refusal, copyErr, countErr)
+	err := errors.Join(statementErr, copyErr, countErr)
 	if err != nil {
 		err = fmt.Errorf("mirror %s: %w", m.url.Host, err)
 	}
@@ -249,13 +249,13 @@ func (wt *Watchtower) fetchStatement(from pool.Mirror, m *mirror) error {
 	if err != nil {
 		return err
 	}
-	if m.named == nil || m.named.Statement.ID() != id {
-		m.named, err = pool.FetchStatement(from, wt.config.Federation, id)
+	if m.latest == nil || m.latest.Statement.ID() != id {
+		m.latest, err = pool.FetchStatement(from, wt.config.Federation, id)
 		if err != nil {
 			return err
 		}
 	}
-	return wt.adopt(m.named)
+	return wt.adopt(m.latest)
 }
 
 func (wt *Watchtower) adopt(v *pool.Verified) error {
