@@ -33,7 +33,8 @@ type Located struct {
 }
 
 // Locate looks up unspent outputs in the best chain up to the block at, and returns the results in the order of wanted.
-// It returns ErrFork if at is not in the best chain.
+// The outpoints in wanted must be distinct: of a repeated outpoint, only one entry is filled in, and the others look
+// spent. It returns ErrFork if at is not in the best chain.
 //
 // The node is trusted that an output is unspent; value, script and height are read from its block.
 func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Located, error) {
