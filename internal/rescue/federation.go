@@ -190,15 +190,12 @@ func (f *Federation) Operator(seed []byte) (*Operator, error) {
 	}
 	defer recovery.Wipe(shares)
 
-	// Of the member's keys, only the host key is kept. It signs the operator's files.
-	keys, err := memberkey.Derive(seed, 0)
+	host, err := memberkey.DeriveHost(seed) // it signs the operator's files
 	if err != nil {
 		return nil, err
 	}
-	clear(keys.Identity)
-	keys.Bond.Wipe()
 
-	o := &Operator{Name: f.File.MemberName(keys.Host.Public()), host: &keys.Host, shares: make(map[[33]byte][]byte)}
+	o := &Operator{Name: f.File.MemberName(host.Public()), host: &host, shares: make(map[[33]byte][]byte)}
 	for _, share := range shares {
 		o.shares[padded(share.Key.Public)] = slices.Clone(share.Secret)
 	}
