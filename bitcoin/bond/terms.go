@@ -93,8 +93,11 @@ func (t Terms) Repayment(r Refund) bitcoin.Sat {
 
 // Check returns an error that wraps [ErrTerms] if no federation can work under the terms.
 func (t Terms) Check() error {
-	if t.Amount < MinAmount || t.Amount > bitcoin.MaxMoney {
+	if t.Amount < MinAmount {
 		return fmt.Errorf("%w: a bond of %v, and the minimum is %v", ErrTerms, t.Amount, MinAmount)
+	}
+	if t.Amount > bitcoin.MaxMoney {
+		return fmt.Errorf("%w: a bond of %v, and the maximum is %v", ErrTerms, t.Amount, bitcoin.MaxMoney)
 	}
 	if t.EntryFee < 0 || t.EntryFee > bitcoin.MaxMoney-t.Amount {
 		return fmt.Errorf("%w: an entry fee of %v", ErrTerms, t.EntryFee)
