@@ -14,8 +14,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// promptVote is how long [Member.Approve] waits for the policy's vote on a spend. A validator may take days.
-const promptVote = 3 * time.Second
+// ownVoteTimeout is how long [Member.Approve] waits for the policy's vote on a spend. A validator may take days.
+const ownVoteTimeout = 3 * time.Second
 
 // A Change is the content of a proposal. Approvals of equal changes add up.
 type Change struct {
@@ -58,7 +58,7 @@ type Approval struct {
 // The log gathers the approvals of equal changes in one proposal, which no member can withdraw from under the others
 // (R4). So nothing depends on this call, or on this process, once the approval is committed.
 func (m *Member) Approve(ctx context.Context, given Approval) (module.ProposalID, error) {
-	a := &approving{Approval: given, m: m}
+	a := &approvalCall{Approval: given, m: m}
 	var isOver bool
 	var result error
 	err := m.Await(ctx, func(t Turn) (bool, error) {
@@ -89,7 +89,7 @@ func (m *Member) Decide(ctx context.Context, moduleName string, body []byte) err
 
 // awaitOwnVote gives this member's policy a moment to vote on a proposal, so that the operator sees its answer.
 func (m *Member) awaitOwnVote(ctx context.Context, id module.ProposalID) (p Proposal, isAgainst bool) {
-	limit := promptVote
+	limit := ownVoteTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline)/2) // leaves time to report the success
 	}
@@ -111,8 +111,8 @@ func (m *Member) awaitOwnVote(ctx context.Context, id module.ProposalID) (p Prop
 	return p, isAgainst
 }
 
-// An approving is the progress of one call of Approve.
-type approving struct {
+// An approvalCall holds the state of one call of Approve between its turns on the loop.
+type approvalCall struct {
 	Approval
 	m *Member
 
@@ -123,7 +123,7 @@ type approving struct {
 }
 
 // step is one turn of Approve. It first sends the approval, and then watches the log's events for its result.
-func (a *approving) step(t Turn) (done bool, err error) {
+func (a *approvalCall) step(t Turn) (done bool, err error) {
 	if a.ticket == 0 {
 		return a.send(t)
 	}
@@ -146,7 +146,7 @@ func (a *approving) step(t Turn) (done bool, err error) {
 				a.objection = e.Err
 			}
 		case replica.Ended:
-			if a.hasContent(e.Proposal) && outcomeOf(e) == nil {
+			if a.hasContent(e.Proposal) && outcomeError(e) == nil {
 				a.backed = e.ID
 				return true, nil
 			}
@@ -173,7 +173,7 @@ func (a *approving) step(t Turn) (done bool, err error) {
 }
 
 // send hands the approval to the log, unless the members have decided already.
-func (a *approving) send(t Turn) (done bool, err error) {
+func (a *approvalCall) send(t Turn) (done bool, err error) {
 	before := a.ticket
 	switch {
 	case a.Proposal != 0:
@@ -188,7 +188,7 @@ func (a *approving) send(t Turn) (done bool, err error) {
 		a.noteApprover(t)
 	}
 
-	err = t.withClocks(err)
+	err = t.withClockWaits(err)
 	if err == nil || t.Replica.Check(a.Module, a.Body) != nil {
 		return done, err
 	}
@@ -204,7 +204,7 @@ func (a *approving) send(t Turn) (done bool, err error) {
 }
 
 // sendByNumber approves the proposal a.Proposal, or reports how it has ended.
-func (a *approving) sendByNumber(t Turn) (done bool, err error) {
+func (a *approvalCall) sendByNumber(t Turn) (done bool, err error) {
 	p, err := a.m.proposal(a.Proposal)
 	if err != nil {
 		return true, err
@@ -231,7 +231,7 @@ func (a *approving) sendByNumber(t Turn) (done bool, err error) {
 }
 
 // sendChange approves a.Change. The log opens a proposal for it, unless one with the same content is open.
-func (a *approving) sendChange(t Turn) error {
+func (a *approvalCall) sendChange(t Turn) error {
 	if err := a.checkWeaken(t); err != nil {
 		return err
 	}
@@ -251,14 +251,16 @@ func (a *approving) sendChange(t Turn) error {
 
 // checkWeaken refuses a change that weakens the federation, unless the operator has accepted that. It runs in the turn
 // that casts the vote, because the preview that the operator has seen may be outdated.
-func (a *approving) checkWeaken(t Turn) error {
+func (a *approvalCall) checkWeaken(t Turn) error {
 	if p := t.preview(a.Module, a.Proposal, a.Body); p != nil && p.Weakens() && !a.Weaken {
 		return cmp.Or(p.Err, ErrWeakens)
 	}
 	return nil
 }
 
-func (a *approving) support(isSpend bool) replica.Support {
+// support returns how the approval enters the log. For a spend it only records the operator's consent (Back), and
+// leaves the vote to this member's policy. Any other change, and a spend with Override, also gets the vote at once.
+func (a *approvalCall) support(isSpend bool) replica.Support {
 	if isSpend && !a.Override {
 		return replica.Back
 	}
@@ -267,8 +269,8 @@ func (a *approving) support(isSpend bool) replica.Support {
 
 // outcome returns the result of a call whose proposal has ended. A failure is certain only if no other proposal has
 // the same content: a caller that is told of a failed payout may pay it in another way.
-func (a *approving) outcome(t Turn, ended replica.Ended) error {
-	err := outcomeOf(ended)
+func (a *approvalCall) outcome(t Turn, ended replica.Ended) error {
+	err := outcomeError(ended)
 	if err == nil {
 		return nil
 	}
@@ -283,9 +285,11 @@ func (a *approving) outcome(t Turn, ended replica.Ended) error {
 	return err
 }
 
-// giveUp returns the result of a call whose proposal p this member's own policy has refused. It withdraws a proposal
-// that the approval has opened, because the refusal is certain only if the other members have nothing to approve.
-func (a *approving) giveUp(ctx context.Context, p Proposal) error {
+// giveUp returns the error of a call whose proposal p this member's own policy has voted against. The other members
+// could still pass p, so a caller must not be told that its change has failed while p is open. If the caller gave a
+// change rather than a proposal's number, giveUp therefore tries to withdraw the proposal that the approval has opened,
+// and reports an unknown outcome if the change has passed or still can.
+func (a *approvalCall) giveUp(ctx context.Context, p Proposal) error {
 	objection := fmt.Errorf("%w: %s", ErrObjection, cmp.Or(p.Objection, "it has rejected the proposal"))
 	if a.Proposal != 0 {
 		return objection

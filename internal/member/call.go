@@ -27,8 +27,11 @@ type Turn struct {
 // Local returns what the reactor of a module knows.
 func (t Turn) Local(moduleName string) module.Local { return t.Replica.Local(t.Now, moduleName) }
 
-// A call is a function that the loop runs for another goroutine: once at first, and then after each batch, until the
-// function reports that it is done. Its caller gets the result when the effects of all its turns have been written.
+// A call is a function that the loop runs for another goroutine.
+//
+// The core has no locks, so only the event loop may touch it. Other goroutines hand the loop a step function, which
+// must not block. The loop runs it once, and then again after each batch of inputs, until it reports that it is done.
+// Each run is a [Turn]. The caller gets the result only when the effects of all turns have been written.
 type call struct {
 	step   func(t Turn) (done bool, err error)
 	result chan error // has room for the one result
@@ -37,7 +40,7 @@ type call struct {
 	abandoned bool       // set by the caller, after which step never runs
 	done      bool       // only the loop writes done and err
 	err       error
-	wanted    *waitQueue // where the last turn has asked to wait, or nil
+	nextQueue *waitQueue // where the last turn has asked to wait, or nil
 
 	// The queue that holds the call, or nil, and its place there. Only move sets them.
 	queue *waitQueue
@@ -50,14 +53,14 @@ func (c *call) runTurn(t Turn) (isAbandoned bool) {
 	defer c.mu.Unlock()
 
 	t.call = c
-	c.wanted = nil
+	c.nextQueue = nil
 	if !c.abandoned {
 		c.done, c.err = c.step(t)
 		c.done = c.done || c.err != nil
 	}
 
 	if c.done {
-		c.wanted = nil
+		c.nextQueue = nil
 	}
 	c.move()
 	return c.abandoned
@@ -95,7 +98,8 @@ func (m *Member) Await(ctx context.Context, step func(t Turn) (done bool, err er
 	}
 }
 
-// dismiss has the loop take an abandoned call out of its queue, which may not advance for a long time.
+// dismiss sends an abandoned call to the loop once more, so that runTurn removes it from its queue. It would otherwise
+// stay there until it reaches the front, which may take long.
 func (m *Member) dismiss(c *call) {
 	select {
 	case m.calls <- c:

@@ -32,12 +32,13 @@ const (
 // connectTime is how long after its start a process expects further members to connect.
 const connectTime protocols.Time = 60_000
 
-// A clock compares this member's wall clock with those of its peers. It supplies the confirmed date (E5), and names
-// wrong clocks (E6). Peers only decide whether a reading of the local wall clock is accepted, so they cannot choose the
-// date.
+// A clock protects the member from a wall clock that is wrong or jumps, which would otherwise end
+// retention periods early. A reading of the wall clock counts only once other members' clocks agree with it. The
+// confirmed date is the last such reading plus the monotonic time since (E5). Peers only accept or reject local
+// readings, so they cannot choose the date. The same comparison finds the wrong clocks for the status (E6).
 //
-// A wall clock is represented by its origin: its date minus the monotonic time, in milliseconds. The origin changes
-// only when that clock jumps or drifts, so readings of different ages can be compared.
+// A wall clock is represented by its origin: its date minus this process's monotonic time, in milliseconds. The origin
+// changes only when that clock jumps or drifts, so readings of different ages can be compared.
 type clock struct {
 	wall func() int64
 	now  func() protocols.Time
@@ -60,11 +61,11 @@ func (c *clock) confirmedDate() int64 {
 	}
 
 	wall := c.wall()
-	steady := c.confirmed + int64(c.now())
-	if distance(wall, steady) <= maxDrift {
+	extrapolated := c.confirmed + int64(c.now())
+	if distance(wall, extrapolated) <= maxDrift {
 		return wall // callers set their deadlines by it
 	}
-	return steady
+	return extrapolated
 }
 
 // date returns the confirmed date, or the wall clock until there is one.
@@ -137,8 +138,8 @@ func (c *clock) waits(committee module.Committee) []module.Wait {
 	f := committee.MaxFaulty()
 
 	var waits []module.Wait
-	if by := skew(own, origins, f); by != 0 {
-		waits = append(waits, module.Wait{Reason: WaitOwnClock, Until: "this member's " + correction(by)})
+	if offset := skew(own, origins, f); offset != 0 {
+		waits = append(waits, module.Wait{Reason: WaitOwnClock, Until: "this member's " + correction(offset)})
 	} else if c.confirmed == 0 && len(origins) > 1 && c.now() >= connectTime {
 		const until = "a connected member's clock agrees with this one's; too few are connected to tell which is wrong"
 		waits = append(waits, module.Wait{Reason: WaitPeerClock, Until: until})
@@ -146,8 +147,8 @@ func (c *clock) waits(committee module.Committee) []module.Wait {
 
 	for _, id := range committee.Members {
 		origin, ok := c.peers[id]
-		if by := skew(origin, origins, f); ok && by != 0 {
-			until := "another member's " + correction(by)
+		if offset := skew(origin, origins, f); ok && offset != 0 {
+			until := "another member's " + correction(offset)
 			waits = append(waits, module.Wait{Reason: WaitPeerClock, Until: until, Members: []module.MemberID{id}})
 		}
 	}
@@ -156,18 +157,18 @@ func (c *clock) waits(committee module.Committee) []module.Wait {
 
 // correction describes the end of a wait for a clock that is off by some milliseconds. The figure is rounded, so that
 // the status does not change with every reading.
-func correction(by int64) string {
+func correction(offset int64) string {
 	direction := "ahead of"
-	if by < 0 {
-		by = -by
+	if offset < 0 {
+		offset = -offset
 		direction = "behind"
 	}
 
 	unit, name := time.Minute.Milliseconds(), "min"
-	if day := 24 * time.Hour.Milliseconds(); by >= 2*day {
+	if day := 24 * time.Hour.Milliseconds(); offset >= 2*day {
 		unit, name = day, "days"
 	}
-	return fmt.Sprintf("clock is corrected: it is %d %s %s the others", (by+unit/2)/unit, name, direction)
+	return fmt.Sprintf("clock is corrected: it is %d %s %s the others", (offset+unit/2)/unit, name, direction)
 }
 
 // confirmClock tries to confirm the wall clock, and tells the replica if the confirmed date has jumped.
@@ -182,8 +183,8 @@ func (v view) clockWaits() []Wait {
 	return xslices.Map(v.clock.waits(v.newestCommittee()), v.NameWait)
 }
 
-// withClocks adds the wrong clocks to an error that a deadline may have caused, and leaves others unchanged.
-func (v view) withClocks(err error) error {
+// withClockWaits adds the wrong clocks to an error that a deadline may have caused, and leaves others unchanged.
+func (v view) withClockWaits(err error) error {
 	if !errors.Is(err, replica.ErrExpired) && !errors.Is(err, signer.ErrInvalid) {
 		return err
 	}

@@ -26,7 +26,7 @@ func (m *Member) handle(event module.Event) {
 		m.roster.isStale = true
 		return
 	case signer.Validate:
-		m.beginSigning(e)
+		m.startValidation(e)
 		return
 	case signer.ValidationCancelled:
 		m.InterruptValidator(e.Ticket)
@@ -94,7 +94,7 @@ func (m *Member) announce(event module.Event) {
 		return
 	}
 	m.feed.publish(event, notice)
-	if gone, ok := m.view.spareGoneBy(event); ok {
+	if gone, ok := m.view.spareGoneFrom(event); ok {
 		m.announce(gone)
 	}
 }

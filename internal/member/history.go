@@ -29,6 +29,8 @@ import (
 const (
 	historyInterval = time.Second     // between two questions
 	historyTimeout  = 5 * time.Second // for an answer
+
+	historyQuestionSize = 4 // bytes of a committee's number
 )
 
 // history runs that protocol for a member.
@@ -71,7 +73,7 @@ func (h history) learn(ctx context.Context, entries []byte) error {
 
 // answer serves a peer's question. It returns nil if it has no answer.
 func (h history) answer(ctx context.Context, from protocols.NodeID, question []byte) []byte {
-	if len(question) != 4 {
+	if len(question) != historyQuestionSize {
 		return nil
 	}
 	answer, _ := h.entries(ctx, from, binary.BigEndian.Uint32(question), p2p.MaxAnswer) // no answer after an error

@@ -17,7 +17,7 @@ import (
 // WaitOverShare is the reason of the wait for peers that have recently used up their share of the loop's time.
 const WaitOverShare = "over_share"
 
-// The share of one peer (E7).
+// Limits on the loop's time and on the memory that peers may use (E7).
 const (
 	// shareRate is how much of each second the loop may spend on a peer, after shareBurst. It does not shrink with the
 	// number of peers, because one honest proposer can cause most of the work.
@@ -37,12 +37,22 @@ const (
 	// maxInboxBytes bounds all lanes together. It leaves each of them room for several of the largest frames.
 	maxInboxBytes = 64 << 20
 
-	// overShareFor is how long a peer is named after it has overdrawn its budget, in milliseconds.
+	// overShareFor is how long the status names a peer after it has overdrawn its budget, in milliseconds.
 	overShareFor = 10_000
 )
 
-// An inbox holds the events of the network until the loop takes them, and shares the loop's time among the peers (E7).
-// It never blocks the network, whose heartbeats therefore do not depend on the loop. It is safe for concurrent use.
+// An inbox holds the events of the network until the loop takes them. With a single FIFO queue, one peer could flood
+// the loop and delay everybody's votes. So the inbox limits each peer in three ways (E7).
+//
+// Order: each peer has two queues, called lanes. The loop measures how long each event takes, and the lane that has
+// used the least time is served next.
+//
+// Rate: that time is also taken from a token bucket of the event's author, whose lanes wait while it is overdrawn.
+//
+// Memory: when a lane or the inbox is full, the largest queue loses its newest frames, which the sender repeats.
+//
+// The inbox never blocks the network, whose heartbeats therefore do not depend on the loop. It is safe for concurrent
+// use.
 type inbox struct {
 	arrived chan struct{} // receives a value when readyAt may have become earlier
 
@@ -60,7 +70,7 @@ type account struct {
 	own, forwarded lane
 
 	budget    protocols.Bucket // in microseconds; while it is overdrawn, neither lane has a turn
-	overUntil protocols.Time
+	overUntil protocols.Time   // until when the status names the peer as over its share; charge sets it
 }
 
 // A lane holds events of one peer. The lane that has used the least time has the next turn, as in start-time fair
@@ -316,6 +326,8 @@ func (l *lane) flowOf(event p2p.Event) *flow {
 	return l.flows[i]
 }
 
+// isExpendable reports whether an event may be dropped under load. Frames are sent again and faults are only reported,
+// whereas the other events change what the member knows about a peer.
 func isExpendable(event p2p.Event) bool {
 	_, isFrame := event.(p2p.Frame)
 	_, isFault := event.(p2p.PeerFault)

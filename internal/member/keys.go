@@ -32,9 +32,9 @@ const maxListWait = 10 * time.Second
 // DecidedKeys is [Member.Keys], followed by a key without a public key for each key that will be made. After
 // maxListWait it returns an error that says what the member waits for.
 func (m *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
-	brief, cancel := context.WithTimeout(ctx, maxListWait)
+	catchUpCtx, cancel := context.WithTimeout(ctx, maxListWait)
 	defer cancel()
-	if err := m.catchUp(brief); err != nil {
+	if err := m.catchUp(catchUpCtx); err != nil {
 		return nil, err
 	}
 
@@ -102,11 +102,11 @@ func (m *Member) EnsureKey(ctx context.Context, name string, wanted KeySpec) (ke
 		return keys.Key{}, fmt.Errorf("%w: %w", signer.ErrUnknownKey, err)
 	}
 	if errors.Is(err, keys.ErrExists) || errors.Is(err, ErrRefused) { // a different key may have the name
-		refusal := err
+		approveErr := err
 		err = m.do(ctx, func(t Turn) error {
 			order, ok := t.Keys.Decided(name)
 			if !ok {
-				return refusal
+				return approveErr
 			}
 			if wanted != (KeySpec{Suite: order.Suite, Options: order.Options}) {
 				return fmt.Errorf("%w: the name belongs to %s", ErrSuite, order.Describe())

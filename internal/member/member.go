@@ -226,7 +226,7 @@ func restore(cfg LoopConfig) (*Member, error) {
 	}
 	m.cfg.Records = nil
 
-	m.renewPause()
+	m.restorePause()
 	if cfg.Core.Restored {
 		m.voidApprovals()
 	}
@@ -240,13 +240,13 @@ func restore(cfg LoopConfig) (*Member, error) {
 func (m *Member) runOn(network Network) error {
 	m.network = network
 	m.isReplaying = true
-	m.guard("the event loop", m.finishBatch)
+	m.stopOnPanic("the event loop", m.finishBatch)
 	if m.Err() != nil {
 		return m.Err()
 	}
 	m.isReplaying = false
 
-	m.wg.Go(func() { m.guard("the event loop", m.loop) })
+	m.wg.Go(func() { m.stopOnPanic("the event loop", m.loop) })
 	m.wg.Go(func() { m.inbox.fill(m.ctx, network.Events(), m.now) })
 	m.wg.Go(m.watchDisk)
 	m.wg.Go(m.writeApprovals)
@@ -284,8 +284,8 @@ func (m *Member) fail(reason error) {
 	m.stop(reason)
 }
 
-// guard calls f. A panic may leave the core half changed, so it stops the member, but not the program around it.
-func (m *Member) guard(what string, f func()) {
+// stopOnPanic calls f. A panic may leave the core half changed, so it stops the member, but not the program around it.
+func (m *Member) stopOnPanic(what string, f func()) {
 	err := logging.Catch(m.cfg.Log, what, func() error {
 		f()
 		return nil
@@ -338,7 +338,7 @@ func (m *Member) finishBatch() {
 		return
 	}
 
-	events, err := m.settle()
+	events, err := m.commitBatch()
 	if err != nil {
 		m.fail(fmt.Errorf("%w: %w", ErrDisk, err))
 	}
@@ -412,8 +412,8 @@ func (m *Member) run(c *call, t Turn) {
 	}
 }
 
-// settle makes the batch durable, and only then lets it take effect. It returns the events of the batch.
-func (m *Member) settle() ([]module.Event, error) {
+// commitBatch makes the batch durable, and only then lets it take effect. It returns the events of the batch.
+func (m *Member) commitBatch() ([]module.Event, error) {
 	batch := m.batch
 	m.batch = core.Effects{}
 	batch.Persist = append(batch.Persist, m.archive.Observe(m.clock.date(), batch.Out)...)
@@ -474,7 +474,7 @@ func (m *Member) startJob(job protocols.Job) {
 			return
 		}
 		var result any
-		m.guard(fmt.Sprintf("job %q", job.ID), func() { result = job.Run() })
+		m.stopOnPanic(fmt.Sprintf("job %q", job.ID), func() { result = job.Run() })
 		<-workers
 
 		_ = m.do(m.ctx, func(t Turn) error { // fails only if the member has stopped
@@ -495,7 +495,7 @@ func (m *Member) watchDisk() {
 				m.fail(fmt.Errorf("%w: %w", ErrDisk, err))
 				return
 			}
-			m.checkSpace()
+			m.updateDiskFull()
 		case <-m.ctx.Done():
 			return
 		}

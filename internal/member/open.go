@@ -93,14 +93,14 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 		return nil, err
 	}
 	r.Recovery = recoveryfile.NewWriter(string(cfg.Dir), cfg.RecoveryCopy, cfg.Log)
-	lifetime, disconnect := context.WithCancel(context.Background())
+	memberCtx, disconnect := context.WithCancel(context.Background())
 	r.disconnect = disconnect
 	r.releaseOnce = sync.OnceValue(r.release)
 
 	// A panic is turned into an error, because the database would otherwise stay locked.
 	var m *Member
 	err = logging.Catch(cfg.Log, "the start of the modules", func() (err error) {
-		m, err = r.newMember(lifetime, cfg, keys, invitation)
+		m, err = r.newMember(memberCtx, cfg, keys, invitation)
 		return err
 	})
 	if err != nil {
@@ -137,9 +137,9 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	return m, nil
 }
 
-// newMember restores the member from the database. Its calls to the Bitcoin node and the pool node end with lifetime.
+// newMember restores the member from the database. Its calls to the Bitcoin node and the pool node end with memberCtx.
 func (r *resources) newMember(
-	lifetime context.Context, cfg Config, keys *memberkey.Keys, invitation *membership.Invitation,
+	memberCtx context.Context, cfg Config, keys *memberkey.Keys, invitation *membership.Invitation,
 ) (*Member, error) {
 	records, err := r.db.Load()
 	if err != nil {
@@ -176,7 +176,7 @@ func (r *resources) newMember(
 	}
 
 	if cfg.Funds != nil {
-		if r.extension, err = cfg.Funds.Extend(lifetime, cfg, r.Charter); err != nil {
+		if r.extension, err = cfg.Funds.Extend(memberCtx, cfg, r.Charter); err != nil {
 			return nil, err
 		}
 		loop.Extension = r.extension

@@ -14,35 +14,36 @@ import (
 // Pause stops this member from signing, and from voting for spends (G17). It returns when the pause is on this member's
 // disk. An invalid reason gives pause.ErrReason.
 func (m *Member) Pause(ctx context.Context, reason string) error {
-	return m.orderPause(ctx, func(t Turn, local module.Local) (module.Effects, error) {
+	return m.changePause(ctx, func(t Turn, local module.Local) (module.Effects, error) {
 		return t.Pauses.Pause(local, reason)
 	})
 }
 
 // Resume ends this member's pause, and returns when that is on its disk.
 func (m *Member) Resume(ctx context.Context) error {
-	return m.orderPause(ctx, func(t Turn, local module.Local) (module.Effects, error) {
+	return m.changePause(ctx, func(t Turn, local module.Local) (module.Effects, error) {
 		return t.Pauses.Resume(local), nil
 	})
 }
 
-func (m *Member) orderPause(ctx context.Context, order func(Turn, module.Local) (module.Effects, error)) error {
-	var isOrdered bool
+func (m *Member) changePause(ctx context.Context, change func(Turn, module.Local) (module.Effects, error)) error {
+	var isChanged bool
 	err := m.do(ctx, func(t Turn) error {
-		effects, err := t.Call(t.Now, pause.Name, func(l module.Local) (module.Effects, error) { return order(t, l) })
+		effects, err := t.Call(t.Now, pause.Name, func(l module.Local) (module.Effects, error) { return change(t, l) })
 		t.Effects.Append(effects)
-		isOrdered = err == nil
+		isChanged = err == nil
 		return err
 	})
-	if err != nil && isOrdered {
+	if err != nil && isChanged {
 		return unknownOutcome(0, err)
 	}
 	return err
 }
 
-// renewPause orders a marked pause again. It does so even if the database has a pause, because that may be an older one
-// whose end is in the log.
-func (m *Member) renewPause() {
+// restorePause pauses the member at its start if the data folder has the file that marks a pause. It does so even if
+// the database shows a pause already: an old database may hold an earlier pause, which would end as soon as the member
+// catches up with the log.
+func (m *Member) restorePause() {
 	if !m.cfg.PauseMark.Paused {
 		return
 	}
@@ -57,13 +58,13 @@ func (m *Member) renewPause() {
 		if fx, err := m.core.Pauses.Pause(local, reason); err == nil {
 			return fx, nil
 		}
-		return m.core.Pauses.Pause(local, "") // the mark is damaged
+		return m.core.Pauses.Pause(local, "") // The stored reason is invalid, so pause without one.
 	})
 	m.batch.Append(effects)
 }
 
-// savePauseMark keeps the mark equal to the pause. A failure does not stop the batch, because a mark that cannot be
-// written must not keep the operator from pausing.
+// savePauseMark writes or removes the file that marks a pause, if the pause has changed. A failure does not stop the
+// batch, because a file that cannot be written must not keep the operator from pausing.
 func (m *Member) savePauseMark() {
 	var mark datadir.PauseMark
 	mark.Reason, mark.Paused = m.core.Pauses.Of(m.self)

@@ -15,10 +15,12 @@ import (
 
 // Times in milliseconds.
 const (
-	// healthyFor is how long an entry shows that the log makes progress. Any member's entry does, so the members share
-	// their probes. heardFor is how long a command of this member in the log shows that the others hear it.
-	healthyFor protocols.Time = 30_000
-	heardFor   protocols.Time = 600_000
+	// maxEntryAge is how long a new entry counts as proof that the log makes progress. It may come from any member, so
+	// one member's probe saves the others theirs.
+	maxEntryAge protocols.Time = 30_000
+
+	// maxOwnCommandAge is how long a committed command of this member counts as proof that the others hear it.
+	maxOwnCommandAge protocols.Time = 600_000
 
 	// probeTimeout is how long the log may take for a probe before this member counts as unhealthy.
 	probeTimeout protocols.Time = 5_000
@@ -34,7 +36,7 @@ var stallReasons = []string{
 	WaitAdmission, replica.WaitStopped, replica.WaitQuorum, replica.WaitVoting, replica.WaitSnapshot,
 }
 
-// findWait returns the wait for the first of some reasons that has a wait.
+// findWait returns a wait with one of the reasons. Earlier reasons take precedence.
 func findWait(waits []Wait, reasons ...string) (Wait, bool) {
 	for _, reason := range reasons {
 		if i := slices.IndexFunc(waits, func(w Wait) bool { return w.Reason == reason }); i >= 0 {
@@ -83,7 +85,7 @@ func (p *prober) healthWait(t Turn, waits []Wait) module.Wait {
 
 func (p *prober) hasSeenProgress(t Turn) bool {
 	last := t.Local(replica.Name).LastCommand()
-	return last != protocols.Never && t.Now-last < heardFor && t.Now-p.applied < healthyFor
+	return last != protocols.Never && t.Now-last < maxOwnCommandAge && t.Now-p.applied < maxEntryAge
 }
 
 // refreshHealth probes the log if the lack of a recently committed command is the only reason why this member is not
@@ -109,7 +111,7 @@ func (p *prober) refreshHealth(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_ = p.probe(ctx, true) // healthWait reports the result
+	_ = p.probe(ctx, waitForQuorum) // healthWait reports the result
 }
 
 // Probe returns when a no-op that this member submitted after the call began is committed to the log. A commit proves
@@ -117,10 +119,16 @@ func (p *prober) refreshHealth(ctx context.Context) {
 //
 // Concurrent calls share no-ops, and only one no-op is pending at a time, so a stalled log does not make the queue of
 // unsent commands grow.
-func (m *Member) Probe(ctx context.Context) error { return m.prober.probe(ctx, true) }
+func (m *Member) Probe(ctx context.Context) error { return m.prober.probe(ctx, waitForQuorum) }
 
 // ProbeNow is like [Member.Probe], but fails instead of waiting for a quorum, unless this member has just started.
-func (m *Member) ProbeNow(ctx context.Context) error { return m.prober.probe(ctx, false) }
+func (m *Member) ProbeNow(ctx context.Context) error { return m.prober.probe(ctx, failWithoutQuorum) }
+
+// Values of the argument awaitsQuorum of probe.
+const (
+	waitForQuorum     = true
+	failWithoutQuorum = false
+)
 
 // probe implements Probe and ProbeNow.
 func (p *prober) probe(ctx context.Context, awaitsQuorum bool) error {

@@ -13,7 +13,8 @@ import (
 
 // Reject votes against a proposal, which takes back an earlier approval. It returns once the vote is committed.
 func (m *Member) Reject(ctx context.Context, id module.ProposalID) error {
-	vote := func(t Turn) (replica.Ticket, error) { return t.Replica.Vote(t.Now, id, false) }
+	const no = false
+	vote := func(t Turn) (replica.Ticket, error) { return t.Replica.Vote(t.Now, id, no) }
 	a := &act{proposal: id, start: vote}
 	return m.perform(ctx, a, a.step)
 }
@@ -40,7 +41,9 @@ func (m *Member) SubmitUntil(
 	})
 }
 
-// An act is one call of the operator that must enter the log: a vote, a withdrawal or a statement (R6).
+// An act tracks one operation of the operator on its way into the log: a vote, a withdrawal or a statement (R6). The
+// replica returns a ticket when it accepts the operation, and later emits a replica.Confirmed event with that ticket
+// and the result.
 type act struct {
 	start func(t Turn) (replica.Ticket, error)
 
@@ -104,8 +107,8 @@ func endOf(t Turn, id module.ProposalID) (replica.Ended, bool) {
 	return replica.Ended{}, false
 }
 
-// outcomeOf returns nil if a proposal has taken effect, and otherwise the reason why it has not.
-func outcomeOf(e replica.Ended) error {
+// outcomeError returns nil if a proposal has taken effect, and otherwise the reason why it has not.
+func outcomeError(e replica.Ended) error {
 	switch e.Outcome {
 	case replica.Approved:
 		return e.Err

@@ -65,17 +65,17 @@ func (w *waitQueues) forOutcome(id module.Hash) *waitQueue {
 func (t Turn) isNext(q *waitQueue) bool { return q.Len() == 0 || q.first() == t.call }
 
 // waitIn makes the call wait in a queue after this turn. It keeps the place that it has there.
-func (t Turn) waitIn(q *waitQueue) { t.call.wanted = q }
+func (t Turn) waitIn(q *waitQueue) { t.call.nextQueue = q }
 
 // move puts a call into the queue that its last turn has asked for, if any.
 func (c *call) move() {
-	if c.queue == c.wanted {
+	if c.queue == c.nextQueue {
 		return
 	}
 	if c.queue != nil {
 		c.queue.Remove(c.place)
 	}
-	c.queue = c.wanted
+	c.queue = c.nextQueue
 	if c.queue != nil {
 		c.place = c.queue.PushBack(c)
 	}
@@ -113,8 +113,9 @@ func (m *Member) serve(q *waitQueue, t Turn) {
 	}
 }
 
-// startAct calls start when the call is next in a queue. If the call must wait, the ticket is 0 and the error nil, and
-// the call must try again in its next turn.
+// startAct calls start, which submits an operation to the replica, unless earlier calls wait in q. If they do, or the
+// replica is busy, the call joins q. The ticket is then 0 and the error nil, and the call must try again in its next
+// turn.
 func (t Turn) startAct(q *waitQueue, start func() (replica.Ticket, error)) (replica.Ticket, error) {
 	if t.isNext(q) {
 		ticket, err := start()
@@ -129,8 +130,8 @@ func (t Turn) startAct(q *waitQueue, start func() (replica.Ticket, error)) (repl
 // open is [Turn.startAct] for [replica.Replica.Open].
 func (t Turn) open(moduleName string, body []byte, options replica.OpenOptions) (replica.Ticket, error) {
 	open := func() (replica.Ticket, error) { return t.Replica.Open(t.Now, moduleName, body, options) }
-	joins := options.Support != 0 && t.Replica.Find(moduleName, body) != 0
-	if joins || len(body) > replica.MaxOpenBytes { // It needs no quota, or will be refused.
+	joinsOpenProposal := options.Support != 0 && t.Replica.Find(moduleName, body) != 0
+	if joinsOpenProposal || len(body) > replica.MaxOpenBytes { // It needs no quota, or will be refused.
 		return t.startAct(&t.queues.acts, open)
 	}
 

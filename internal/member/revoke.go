@@ -13,8 +13,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// approverPrefix begins the shelved records that name the credential of the newest approval of a change. They are keyed
-// by the change's content, because an approval is sent before its proposal has a number.
+// approverPrefix begins the keys of the records that say which API credential has last approved a change. The log knows
+// only that this member has approved, so Revoke needs these records to find the votes of a revoked token. They are
+// keyed by the change's content, because an approval is sent before its proposal has a number.
 const approverPrefix = protocols.ShelfPrefix + "approver/"
 
 var errVotesPending = errors.New("its votes count until the log shows this member's rejections")
@@ -24,7 +25,7 @@ func (c Change) approverKey() string {
 }
 
 // noteApprover stores the credential of an approval in the batch that sends it.
-func (a *approving) noteApprover(t Turn) {
+func (a *approvalCall) noteApprover(t Turn) {
 	record := protocols.Record{Key: a.approverKey()}
 	if a.Credential != "" {
 		record.Value = []byte(a.Credential)
@@ -49,7 +50,7 @@ func (m *Member) Revoke(ctx context.Context, credential string) error {
 
 	result := make(chan error, 1)
 	go func() { result <- m.rejectApprovedBy(credential) }()
-	ctx, cancel := context.WithTimeout(ctx, promptVote)
+	ctx, cancel := context.WithTimeout(ctx, ownVoteTimeout)
 	defer cancel()
 	select {
 	case err := <-result:

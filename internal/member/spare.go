@@ -20,6 +20,7 @@ func (m *Member) SpareSerial(ctx context.Context, id module.MemberID) (uint64, e
 	return query(ctx, m, func(t Turn) (uint64, error) { return t.Membership.SpareSerial(id), nil })
 }
 
+// passedOver returns the spares that would not be called to a seat, because they are not ready (M12).
 func (t Turn) passedOver() []module.MemberID {
 	return t.MembershipReactor.PassedOver(t.Local(membership.Name))
 }
@@ -55,8 +56,8 @@ func (v view) exposedBySpares() []string {
 	return v.exposedKeys(v.Replica.Committee().Members)
 }
 
-// A spareGone is the event that a spare has taken a seat or was dropped. Nobody may have been watching, so it holds
-// what the preview of a vote would have shown.
+// A spareGone is the event that a spare has taken a seat or was dropped. A spare can be seated without any operator's
+// vote, so the event carries the warning that voters would have read in a preview.
 type spareGone struct {
 	card     *membership.Card
 	isSeated bool
@@ -64,8 +65,8 @@ type spareGone struct {
 	exposure string // the result of ExposureWarning
 }
 
-// spareGoneBy returns the spareGone that follows from an event of the log, if there is one.
-func (v view) spareGoneBy(event module.Event) (spareGone, bool) {
+// spareGoneFrom returns the spareGone that follows from an event of the log, if there is one.
+func (v view) spareGoneFrom(event module.Event) (spareGone, bool) {
 	var gone spareGone
 	if joined, ok := event.(membership.Joined); ok && joined.WasSpare {
 		members := v.Replica.Committee().Members

@@ -41,8 +41,8 @@ const FailedReason = "the validator has failed"
 // FailureFile is the file in the data folder that describes the last failure of that program.
 const FailureFile = "validator.err"
 
-// beginSigning asks the validator about a request to sign, and gives its verdict to the core.
-func (m *Member) beginSigning(v signer.Validate) {
+// startValidation asks the validator about a request to sign, and gives its verdict to the core.
+func (m *Member) startValidation(v signer.Validate) {
 	proposer := m.view.Name(v.Request.Proposer)
 
 	// These values stand if the validator panics.
@@ -50,7 +50,7 @@ func (m *Member) beginSigning(v signer.Validate) {
 	hasFailed := true
 
 	ask := func(ctx context.Context) string {
-		record := lineOf(v, proposer) // first, because the validator may change the payload
+		record := newApprovalLine(v, proposer) // first, because the validator may change the payload
 		verdict = m.validate(ctx, v, proposer)
 		hasFailed = verdict.Reason == FailedReason && ctx.Err() == nil
 
@@ -88,7 +88,7 @@ func (m *Member) RunValidator(
 		defer cancel()
 
 		// These values stand if ask panics. A call that was interrupted counts neither as a failure nor as a success.
-		counts := true
+		isConclusive := true
 		hasFailed := true
 		defer func() {
 			if value := recover(); value != nil {
@@ -98,7 +98,7 @@ func (m *Member) RunValidator(
 
 			_ = m.do(m.ctx, func(t Turn) error { // fails only if the member has stopped
 				delete(m.validations.cancels, ticket)
-				if counts {
+				if isConclusive {
 					m.noteValidation(request, hasFailed)
 				}
 				effects, err := t.Call(t.Now, moduleName, deliver)
@@ -108,7 +108,7 @@ func (m *Member) RunValidator(
 		}()
 
 		hasFailed = ask(ctx) == FailedReason
-		counts = ctx.Err() == nil
+		isConclusive = ctx.Err() == nil
 	}()
 }
 

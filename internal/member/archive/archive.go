@@ -85,8 +85,8 @@ type Archive struct {
 	// quotas holds the ended proposals without a receipt, by author.
 	quotas map[module.MemberID]*quota
 
-	// swept is the confirmed date of the last sweep, or 0.
-	swept int64
+	// lastSweep is the confirmed date of the last sweep, or 0.
+	lastSweep int64
 
 	// writes collects the records of the running call.
 	writes []protocols.Record
@@ -162,7 +162,8 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 	for i, event := range events {
 		switch e := event.(type) {
 		case replica.Applied:
-			a.observeEntry(date, e.Slot, events[i-e.Events:i])
+			entryEvents := events[i-e.Events : i] // Applied follows the events of its entry, and counts them.
+			a.observeEntry(date, e.Slot, entryEvents)
 		case replica.Confirmed:
 			a.confirm(e)
 		case replica.Objected:
@@ -172,12 +173,12 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 		}
 	}
 	if hasGap {
-		a.bridgeGap(date)
+		a.reconcile(date)
 	}
 
 	// A sweep is due once an hour, and after the date has jumped back.
 	now := a.cfg.ConfirmedDate()
-	isSweepDue := a.swept == 0 || now < a.swept || now >= a.swept+hour
+	isSweepDue := a.lastSweep == 0 || now < a.lastSweep || now >= a.lastSweep+hour
 	if now != 0 && isSweepDue {
 		a.sweep(now)
 	}
@@ -271,7 +272,7 @@ func (a *Archive) noteObjection(e replica.Objected) {
 func (a *Archive) end(date int64, p *Proposal, outcome replica.Outcome) {
 	p.Outcome = outcome
 	p.Ended = date
-	p.keptFrom = a.cfg.ConfirmedDate()
+	p.retentionStart = a.cfg.ConfirmedDate()
 	if len(p.Body) > MaxBody {
 		p.Body, p.HasBody = nil, false
 	}
@@ -314,8 +315,10 @@ func (a *Archive) drop(p *Proposal) {
 	a.write(p.key(), nil)
 }
 
-// bridgeGap compares the archive with the state, after a snapshot has skipped entries and their events.
-func (a *Archive) bridgeGap(date int64) {
+// reconcile repairs the archive after it has missed events, as when a snapshot replaces entries. It adds the proposals
+// that are open in the state, ends the others with an unknown outcome, and marks the receipts that have no proposal as
+// lost.
+func (a *Archive) reconcile(date int64) {
 	isOpen := make(map[module.ProposalID]bool)
 	for _, r := range a.cfg.Log.Proposals() {
 		p := a.open(date, r)
@@ -336,20 +339,20 @@ func (a *Archive) bridgeGap(date int64) {
 	}
 }
 
-// sweep drops the proposals and receipts whose retention is over at a confirmed date, and starts the retention of those
-// that have waited for such a date.
+// sweep drops the proposals and receipts whose retention is over. date is a confirmed date, so a wrong clock cannot
+// drop them early. For those that were stored before this process had a confirmed date, the retention starts now.
 func (a *Archive) sweep(date int64) {
-	a.swept = date
+	a.lastSweep = date
 	for _, id := range a.order {
-		if p := a.proposals[id]; p.Outcome != Open && p.keptFrom == 0 {
-			p.keptFrom = date
+		if p := a.proposals[id]; p.Outcome != Open && p.retentionStart == 0 {
+			p.retentionStart = date
 			a.write(p.key(), codec.Write(p.layout))
 		}
 	}
 
 	for _, author := range slices.Sorted(maps.Keys(a.quotas)) {
 		q := a.quotas[author]
-		for len(q.proposals) > 0 && date-q.proposals[0].keptFrom >= Retention {
+		for len(q.proposals) > 0 && date-q.proposals[0].retentionStart >= Retention {
 			a.dropOldest(q)
 		}
 		if len(q.proposals) == 0 {
@@ -360,12 +363,12 @@ func (a *Archive) sweep(date int64) {
 	for _, r := range a.sortedReceipts() {
 		p := a.proposals[r.Proposal]
 		switch {
-		case p == nil && r.keptFrom == 0:
-			r.keptFrom = date
+		case p == nil && r.retentionStart == 0:
+			r.retentionStart = date
 			a.saveReceipt(r)
-		case p == nil && r.Ticket == 0 && date-r.keptFrom >= Retention:
+		case p == nil && r.Ticket == 0 && date-r.retentionStart >= Retention:
 			a.dropReceipt(r)
-		case p != nil && p.Outcome != Open && date-p.keptFrom >= Retention:
+		case p != nil && p.Outcome != Open && date-p.retentionStart >= Retention:
 			a.dropReceipt(r)
 			a.drop(p)
 		}

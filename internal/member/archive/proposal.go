@@ -58,8 +58,8 @@ type Proposal struct {
 	// The dates are in Unix milliseconds, or 0. Created and Ended are when this member saw the event.
 	Created, Ended int64
 
-	// keptFrom is the confirmed date from which Retention counts. end sets it, or sweep if there was none yet.
-	keptFrom int64
+	// retentionStart is the confirmed date from which Retention counts. end sets it, or sweep if there was none yet.
+	retentionStart int64
 }
 
 // A Node keeps a name beside an ID, because the state forgets the cards of former members.
@@ -191,7 +191,7 @@ func (p *Proposal) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &p.Outcome)
 	codec.Bytes(c, 2, &p.Failure)
 	codec.Bytes(c, 2, &p.Objection)
-	codec.Int(c, 8, &p.Created, &p.Ended, &p.keptFrom)
+	codec.Int(c, 8, &p.Created, &p.Ended, &p.retentionStart)
 }
 
 func byEnd(p, q *Proposal) int { return cmp.Or(cmp.Compare(p.Ended, q.Ended), cmp.Compare(p.ID, q.ID)) }

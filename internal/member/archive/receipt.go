@@ -47,9 +47,9 @@ type Receipt struct {
 	// IsLost is true if a snapshot has skipped entries while Proposal was 0. The proposal may have been in them.
 	IsLost bool
 
-	content  module.Hash // of the module's name and the body
-	wasSent  bool        // true for every stored receipt
-	keptFrom int64       // the first confirmed date since the last attempt, or 0
+	content        module.Hash // of the module's name and the body
+	wasSent        bool        // true for every stored receipt
+	retentionStart int64       // the first confirmed date since the last attempt, or 0
 }
 
 // Key returns the key that the proposal carries in the log, by which the archive recognizes it.
@@ -90,7 +90,7 @@ func (a *Archive) Receipts() int { return len(a.receipts) }
 func (a *Archive) Send(r Receipt, ticket replica.Ticket) protocols.Record {
 	r.Ticket = ticket
 	r.wasSent = true
-	r.keptFrom = a.cfg.ConfirmedDate()
+	r.retentionStart = a.cfg.ConfirmedDate()
 
 	a.receipts[r.Key()] = &r
 	a.sending[ticket] = &r
@@ -128,5 +128,5 @@ func (r *Receipt) layout(c *codec.Codec) {
 	codec.Int(c, 8, &r.Proposal)
 	c.Bool(&r.IsLost)
 	c.Fixed(r.content[:])
-	codec.Int(c, 8, &r.keptFrom)
+	codec.Int(c, 8, &r.retentionStart)
 }

@@ -127,7 +127,7 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 		KeepTime:         cfg.Tuning.KeepTime,
 		ProbeModule:      membership.Name,
 		Probe:            membership.ProbeStatement(),
-	}, below(replicaPrefix, records))
+	}, recordsUnder(replicaPrefix, records))
 	if err != nil {
 		return nil, Effects{}, err
 	}
@@ -138,7 +138,7 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 		Identity:      cfg.Keys.Identity,
 		OverlaySecret: cfg.Keys.OverlaySecret,
 		Rand:          cfg.Rand,
-	}, below(peersPrefix, records))
+	}, recordsUnder(peersPrefix, records))
 	if err != nil {
 		return nil, Effects{}, err
 	}
@@ -382,8 +382,8 @@ func persist(prefix string, records []protocols.Record, out *Effects) {
 	}
 }
 
-// below returns the records whose keys begin with a prefix, without that prefix.
-func below(prefix string, records []protocols.Record) []protocols.Record {
+// recordsUnder returns the records whose keys begin with a prefix, without that prefix.
+func recordsUnder(prefix string, records []protocols.Record) []protocols.Record {
 	var found []protocols.Record
 	for _, record := range records {
 		if key, ok := strings.CutPrefix(record.Key, prefix); ok {

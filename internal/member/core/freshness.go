@@ -11,13 +11,18 @@ import (
 // milliseconds.
 const quietTime protocols.Time = 5_000
 
-// A freshness says how far this process can rely on its state being recent (K11). Only updateFreshness changes it.
+// A freshness tracks whether the state is recent enough to sign with (K11).
+//
+// After a start, the stored state may lack decisions that were made meanwhile, such as the retirement of a key. So the
+// member signs nothing until it is current, which means that the log has applied a command of this process, and with it
+// all earlier entries. That needs a quorum, but majority keys must sign without one. So if no entry arrives for
+// quietTime, the member falls back on its stored state. Only updateFreshness writes the fields.
 type freshness struct {
 	slot       uint64         // the number of entries that have been applied
 	quietSince protocols.Time // when slot last changed or a snapshot was on its way, or the start of the process
 
-	// isCurrent is never reset. usesStored is true while a member that is not current acts all the same.
-	isCurrent, usesStored bool
+	isCurrent       bool // never reset
+	usesStoredState bool // whether a member that is not current has stopped waiting for entries
 }
 
 // IsCurrent reports whether the log has applied a command of this process. The state then holds every decision from
@@ -26,7 +31,7 @@ func (c *Core) IsCurrent() bool { return c.freshness.isCurrent }
 
 // IsCatchingUp reports whether this member must neither sign nor hand out a key, because a newer state may be about to
 // arrive. Only certified entries and snapshots prolong that, and no peer can forge one.
-func (c *Core) IsCatchingUp() bool { return !c.freshness.isCurrent && !c.freshness.usesStored }
+func (c *Core) IsCatchingUp() bool { return !c.freshness.isCurrent && !c.freshness.usesStoredState }
 
 func (c *Core) updateFreshness(now protocols.Time) {
 	f := &c.freshness
@@ -43,7 +48,7 @@ func (c *Core) updateFreshness(now protocols.Time) {
 	// A log without a quorum never makes this member current. It then uses its stored state, so that majority keys can
 	// still sign (K11). A restored member does not, because its database is known to be lost or old.
 	quietAt := f.quietSince + quietTime
-	f.usesStored = now >= quietAt && !c.Replica.IsRestored()
+	f.usesStoredState = now >= quietAt && !c.Replica.IsRestored()
 	if now < quietAt {
 		c.deadline = min(c.deadline, quietAt)
 	}

@@ -4,9 +4,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// isHeld reports whether this member's pause forbids a signing task (G17). Every task passes this check before it
-// reaches the key shares.
-func (c *Core) isHeld(r *reactor, task module.SigningTask) bool {
+// isBlockedByPause reports whether this member's pause forbids a signing task (G17). Every task passes this check
+// before it reaches the key shares.
+func (c *Core) isBlockedByPause(r *reactor, task module.SigningTask) bool {
 	if !c.isPaused() {
 		return false
 	}

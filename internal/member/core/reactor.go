@@ -13,8 +13,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// A reactor value connects a module's reactor to messages, records, jobs and signing. The replica drives its other
-// methods.
+// A reactor connects the local, non-replicated part of a module to the network, the database, the workers and the
+// signing sessions. All modules share these, so the module's name is put before its messages, record keys and job IDs,
+// and inputs are routed back by that name. The replica calls the other methods of the module's reactor.
 type reactor struct {
 	name    string
 	module  string // whose state the reactor sees
@@ -58,7 +59,7 @@ func (r *reactor) start(records []protocols.Record) error {
 	if r.service == nil {
 		return nil
 	}
-	if err := r.service.Start(below(r.prefix, records)); err != nil {
+	if err := r.service.Start(recordsUnder(r.prefix, records)); err != nil {
 		return fmt.Errorf("start module %q: %w", r.name, err)
 	}
 	return nil

@@ -28,10 +28,10 @@ const (
 // A message is the committee's number in 4 bytes, followed by a message of package sign. The number alone announces
 // that the sender has reached that committee, and asks the receiver to repeat what the sender has dropped until then.
 type sessions struct {
-	committee module.Committee
-	machine   *sign.Machine
-	share     func(public []byte) (sign.Key, bool)
-	isHeld    func(*reactor, module.SigningTask) bool
+	committee        module.Committee
+	machine          *sign.Machine
+	share            func(public []byte) (sign.Key, bool)
+	isBlockedByPause func(*reactor, module.SigningTask) bool
 
 	keyIDs  map[string][32]byte   // by public key: the keys that were added to machine
 	tasks   map[module.Hash]*task // the signing tasks that reactors listed at the last update
@@ -42,7 +42,8 @@ type sessions struct {
 	resent map[module.MemberID]bool
 }
 
-// A task is a module.SigningTask that a reactor lists.
+// A task is the progress of one module.SigningTask. Reactors do not start or cancel tasks: each lists those that it
+// wants signed at present, and update compares that list with the running tasks.
 type task struct {
 	owner   *reactor
 	listed  uint64 // sessions.updates when the owner last listed it
@@ -52,7 +53,7 @@ type task struct {
 
 type signEffects = protocols.Effects[sign.Event]
 
-// update starts the signing tasks that are new, and cancels the tasks that are no longer listed or are held.
+// update starts the signing tasks that are new, and cancels the tasks that are no longer listed or that a pause blocks.
 func (s *sessions) update(now protocols.Time, signers []*reactor) signEffects {
 	s.updates++
 
@@ -60,7 +61,7 @@ func (s *sessions) update(now protocols.Time, signers []*reactor) signEffects {
 	listed := 0
 	for _, r := range signers {
 		for _, wanted := range r.signer.Signing(r.local(now)) {
-			if s.isHeld(r, wanted) {
+			if s.isBlockedByPause(r, wanted) {
 				continue
 			}
 
@@ -242,13 +243,13 @@ func (c *Core) openSessions(now protocols.Time, committee module.Committee, out 
 	}
 
 	c.sessions = &sessions{
-		committee: committee,
-		machine:   machine,
-		share:     c.keysReactor.Share,
-		isHeld:    c.isHeld,
-		keyIDs:    make(map[string][32]byte),
-		tasks:     make(map[module.Hash]*task),
-		resent:    make(map[module.MemberID]bool),
+		committee:        committee,
+		machine:          machine,
+		share:            c.keysReactor.Share,
+		isBlockedByPause: c.isBlockedByPause,
+		keyIDs:           make(map[string][32]byte),
+		tasks:            make(map[module.Hash]*task),
+		resent:           make(map[module.MemberID]bool),
 	}
 
 	for _, id := range committee.Members {

@@ -9,7 +9,7 @@ import (
 
 // StoredVersions returns the versions that were in force when a member last wrote its records.
 func StoredVersions(charter *membership.Charter, records []protocols.Record) ([]replica.ModuleVersion, error) {
-	stored, err := replica.StoredVersions(below(replicaPrefix, records))
+	stored, err := replica.StoredVersions(recordsUnder(replicaPrefix, records))
 	if stored != nil || err != nil {
 		return stored, err
 	}

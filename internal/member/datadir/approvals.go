@@ -8,7 +8,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/durable"
 )
 
-// ReservedBytes is the disk space that requests to sign leave to the log.
+// ReservedBytes is the free disk space below which the member opens and approves no requests to sign. The rest is kept
+// for the log, because a failed write to the database stops the member.
 const ReservedBytes = 256 << 20
 
 // IsNearlyFull reports whether the folder or its database is known to have less than ReservedBytes of free space.
@@ -21,8 +22,9 @@ func (d Dir) IsNearlyFull() bool {
 	return false
 }
 
-// IsOverShare reports whether a proposer that has added so many bytes to the record of approvals holds more of the disk
-// than it leaves to the others (G19). Lines that the operator has moved away do not count.
+// IsOverShare keeps one proposer from filling the disk with approved requests (G19). added is the number of bytes that
+// its requests have appended to the record of approvals. The result is true if they exceed the space that is still free
+// beyond ReservedBytes. At most the file's present size counts, because the operator may have moved lines away.
 func (d Dir) IsOverShare(added uint64) bool {
 	info, err := os.Stat(d.path(approvalsFile))
 	if err != nil {

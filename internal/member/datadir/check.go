@@ -37,7 +37,7 @@ func (d Dir) checkWritable() error {
 		if err == nil {
 			err = errors.Join(f.Close(), os.Remove(f.Name()))
 		}
-		return notWritable(folder, err)
+		return explainWriteError(folder, err)
 	}
 
 	f, err := os.OpenFile(database, os.O_RDWR, 0)
@@ -45,11 +45,11 @@ func (d Dir) checkWritable() error {
 		err = f.Close()
 	}
 	return hint.Join(
-		filemode.CheckPrivate(database), probe(string(d)), probe(d.path(stateDir)), notWritable(database, err))
+		filemode.CheckPrivate(database), probe(string(d)), probe(d.path(stateDir)), explainWriteError(database, err))
 }
 
-// notWritable explains the error of a write to a path. A path that does not exist yet is no problem.
-func notWritable(path string, err error) error {
+// explainWriteError explains the error of a write to a path. A path that does not exist yet is no problem.
+func explainWriteError(path string, err error) error {
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

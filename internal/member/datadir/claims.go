@@ -22,14 +22,20 @@ const (
 
 	// maxSmallClaims bounds the recorded claims below bond.MinAmount, because anybody can pay a deposit address.
 	maxSmallClaims = 64
+
+	// Offsets in the file of claims, which begins with its checksum.
+	claimsHeightOffset = 4
+	claimsListOffset   = 8
 )
 
 // ErrClaimsDamaged means that the file of claims cannot be used. The state and the recovery file lead to the same
 // outputs.
 var ErrClaimsDamaged = errors.New(claimsFile + " is damaged")
 
-// Claims reads the file of claims: the CRC-32 of the rest and the height of the state's tip in 4 bytes each, and then
-// the result of bond.EncodeUTXOs. The height is 0 if there is no file, or with ErrClaimsDamaged.
+// Claims returns the recorded bonds and deposits that this member can spend alone after their time lock.
+//
+// The file holds the CRC-32 of the rest and the height of the state's tip in 4 bytes each, and then the result of
+// bond.EncodeUTXOs. The height is 0 if there is no file, or with ErrClaimsDamaged.
 func (d Dir) Claims() (bitcoin.Height, []bond.UTXO, error) {
 	raw, err := durable.Read(d.path(claimsFile), maxClaimsSize)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -39,14 +45,14 @@ func (d Dir) Claims() (bitcoin.Height, []bond.UTXO, error) {
 		return 0, nil, err
 	}
 
-	if len(raw) < 8 || binary.BigEndian.Uint32(raw) != crc32.ChecksumIEEE(raw[4:]) {
+	if len(raw) < claimsListOffset || binary.BigEndian.Uint32(raw) != crc32.ChecksumIEEE(raw[claimsHeightOffset:]) {
 		return 0, nil, ErrClaimsDamaged
 	}
-	claims, err := bond.DecodeUTXOs(raw[8:])
+	claims, err := bond.DecodeUTXOs(raw[claimsListOffset:])
 	if err != nil {
 		return 0, nil, fmt.Errorf("%w: %w", ErrClaimsDamaged, err)
 	}
-	return bitcoin.Height(binary.BigEndian.Uint32(raw[4:])), claims, nil
+	return bitcoin.Height(binary.BigEndian.Uint32(raw[claimsHeightOffset:])), claims, nil
 }
 
 // SaveClaims adds claims to the file. It removes none, because a restored database knows less than the file. It sets a

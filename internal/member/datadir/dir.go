@@ -239,28 +239,28 @@ func (d Dir) Card() (*membership.Card, error) {
 	}
 	text, err := d.read(cardFile, ErrNotInitialized)
 	if errors.Is(err, ErrNotInitialized) && keystore.Exists(d.path(keysDir)) {
-		return nil, d.damaged(cardFile, errMissing)
+		return nil, d.withRepairHint(cardFile, errMissing)
 	}
 	if err != nil {
 		return nil, err
 	}
 
 	card, err := membership.ParseCard(string(text))
-	return card, d.damaged(cardFile, err)
+	return card, d.withRepairHint(cardFile, err)
 }
 
 // Charter returns the charter of the member's federation, or ErrNoFederation.
 func (d Dir) Charter() (*membership.Charter, error) {
 	text, err := d.read(charterFile, ErrNoFederation)
 	if errors.Is(err, ErrNoFederation) && d.hasStarted() {
-		return nil, d.damaged(charterFile, errMissing)
+		return nil, d.withRepairHint(charterFile, errMissing)
 	}
 	if err != nil {
 		return nil, err
 	}
 
 	charter, err := membership.ParseCharter(text)
-	return charter, d.damaged(charterFile, err)
+	return charter, d.withRepairHint(charterFile, err)
 }
 
 // Invitation returns the invitation with which the member has last joined or rejoined, or nil.
@@ -268,7 +268,7 @@ func (d Dir) Invitation() (*membership.Invitation, error) {
 	text, err := d.read(invitationFile, errMissing)
 	switch {
 	case errors.Is(err, errMissing) && d.IsRestored(): // without it, the member would trust the founders
-		return nil, d.damaged(invitationFile, errMissing)
+		return nil, d.withRepairHint(invitationFile, errMissing)
 	case errors.Is(err, errMissing):
 		return nil, nil
 	case err != nil:
@@ -276,24 +276,24 @@ func (d Dir) Invitation() (*membership.Invitation, error) {
 	}
 
 	invitation, err := membership.ParseInvitation(string(text))
-	return invitation, d.damaged(invitationFile, err)
+	return invitation, d.withRepairHint(invitationFile, err)
 }
 
 var errMissing = errors.New("the file is missing")
 
-// cures says how to replace the files that a member cannot write again by itself.
-var cures = map[string]string{
+// repairHints says how to replace the files that a member cannot write again by itself.
+var repairHints = map[string]string{
 	cardFile:       "take that file from the backup: see Disk in docs/run/recover.md",
 	charterFile:    "copy that file from another member, and compare the federation ID",
 	invitationFile: "rejoin with a fresh invitation: see step 3 of Restore in docs/run/recover.md",
 }
 
-// damaged adds the path of a file and its cure to an error. It returns nil if err is nil.
-func (d Dir) damaged(name string, err error) error {
+// withRepairHint adds the path of a file and its entry of repairHints to an error. It returns nil if err is nil.
+func (d Dir) withRepairHint(name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return hint.Add(fmt.Errorf("%s: %w", d.path(name), err), "%s", cures[name])
+	return hint.Add(fmt.Errorf("%s: %w", d.path(name), err), "%s", repairHints[name])
 }
 
 // read returns the content of a file, or an error that wraps missing if there is no such file.

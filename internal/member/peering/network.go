@@ -147,7 +147,7 @@ func isNotLoopback(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) }
 // process. It leaves out a wildcard address if the machine lacks that version of IP and another address remains.
 func listenable(addrs []ma.Multiaddr) ([]string, error) {
 	var usable []string
-	var missing error
+	var familyErr error
 	for _, a := range addrs {
 		err := tryListen(a)
 		lacksFamily := errno.IsUnavailable(err)
@@ -155,14 +155,14 @@ func listenable(addrs []ma.Multiaddr) ([]string, error) {
 		case err == nil:
 			usable = append(usable, a.String())
 		case lacksFamily && manet.IsIPUnspecified(a):
-			missing = fmt.Errorf("listen on %s: %w", a, err)
+			familyErr = fmt.Errorf("listen on %s: %w", a, err)
 		default:
 			return nil, fmt.Errorf("listen on %s: %w", a, err)
 		}
 	}
 
 	if len(usable) == 0 {
-		return nil, missing
+		return nil, familyErr
 	}
 	return usable, nil
 }

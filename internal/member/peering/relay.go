@@ -62,20 +62,22 @@ func (c RelayConfig) newHost(db *store.Store) (*p2p.Host, error) {
 		return nil, err
 	}
 
-	pc, err := c.Network.HostConfig(identity)
+	hostConfig, err := c.Network.HostConfig(identity)
 	if err != nil {
 		return nil, err
 	}
 
-	pc.Agent = agent + "-relay"
-	pc.Seed = true
-	pc.Reachability = p2p.ReachPublic
-	pc.Capacity = protocols.MaxMembers
-	pc.AddrBook = AddrBook{DB: db}
-	pc.Logger = logging.Limit(c.Log)
-	pc.Registerer = c.Metrics
-	pc.RelayFor = xslices.Map(c.Members, func(card *membership.Card) peer.ID { return peer.ID(card.NodeID()) })
-	return p2p.New(context.Background(), pc)
+	hostConfig.Agent = agent + "-relay"
+	hostConfig.Seed = true
+	hostConfig.Reachability = p2p.ReachPublic
+	hostConfig.Capacity = protocols.MaxMembers
+	hostConfig.AddrBook = AddrBook{DB: db}
+	hostConfig.Logger = logging.Limit(c.Log)
+	hostConfig.Registerer = c.Metrics
+	hostConfig.RelayFor = xslices.Map(c.Members, func(card *membership.Card) peer.ID {
+		return peer.ID(card.NodeID())
+	})
+	return p2p.New(context.Background(), hostConfig)
 }
 
 // Close stops the relay.

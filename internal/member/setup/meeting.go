@@ -48,6 +48,10 @@ var errOtherRelease = hint.Add(
 
 // A Founder creates a federation together with other founders that know the same code. It carries the messages of
 // package founding over a libp2p host that lives only as long as the founding.
+//
+// One founder calls Start, which hosts a meeting and shows its code. The others call Enter with that code. Each founder
+// then polls the meeting: it hands in its card, gets the charter, has its operator compare the check number with the
+// others, and stores the charter once all have agreed.
 type Founder struct {
 	member.Config
 
@@ -57,6 +61,12 @@ type Founder struct {
 	// Arrived, unless it is nil, is called when the number of founders in the meeting has changed.
 	Arrived func(present, founders int)
 }
+
+// Values of the argument isStarter.
+const (
+	asStarter = true  // the founder that hosts the meeting
+	asDialer  = false // a founder that dials it
+)
 
 // An asker sends one question to the meeting and returns the answer.
 type asker func(ctx context.Context, question []byte) ([]byte, error)
@@ -92,7 +102,7 @@ func (f Founder) Start(ctx context.Context, name, network string, founders int, 
 		return err
 	}
 
-	host, err := f.listen(ctx, identity, true)
+	host, err := f.listen(ctx, identity, asStarter)
 	if err != nil {
 		return err
 	}
@@ -116,9 +126,9 @@ func (f Founder) Start(ctx context.Context, name, network string, founders int, 
 	}
 
 	// The federation is founded. The meeting stays open for founders that do not know this yet.
-	remaining, cancel := context.WithTimeout(ctx, maxSilence)
+	lingerCtx, cancel := context.WithTimeout(ctx, maxSilence)
 	defer cancel()
-	for founder.Stage() < founding.Adopted && repeat.Pause(remaining, pollInterval) {
+	for founder.Stage() < founding.Adopted && repeat.Pause(lingerCtx, pollInterval) {
 		reply := answer(ctx, self, founder.Question())
 		if err := founder.Handle(reply); err != nil {
 			break
@@ -146,9 +156,9 @@ func serveMeeting(host *p2p.Host, meeting *founding.Meeting) p2p.Answer {
 
 // awaitDHT waits until a host can use the DHT, and otherwise returns the reason for which it cannot.
 func awaitDHT(ctx context.Context, host *p2p.Host) error {
-	wait, cancel := context.WithTimeout(ctx, maxSilence)
+	waitCtx, cancel := context.WithTimeout(ctx, maxSilence)
 	defer cancel()
-	err := host.AwaitDHT(wait)
+	err := host.AwaitDHT(waitCtx)
 	return cmp.Or(ctx.Err(), err)
 }
 
@@ -169,7 +179,7 @@ func (f Founder) addressOf(host *p2p.Host) (scheme, address string, err error) {
 	if listening, err = peering.MachineAddrs(listening); err != nil {
 		return "", "", err
 	}
-	announced, err := peering.ParseAddrs(f.meetingNetwork(true).Announce)
+	announced, err := peering.ParseAddrs(f.meetingNetwork(asStarter).Announce)
 
 	// In one private network the founders can dial a private address, so they need no seed node to meet.
 	needsSeeds := len(f.Network.Seeds) > 0 && !f.Network.LAN
@@ -217,7 +227,7 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 		f.Network.LAN = true
 		f.Network.PublicNetwork = false
 	}
-	host, err := f.listen(ctx, keys.Identity, false)
+	host, err := f.listen(ctx, keys.Identity, asDialer)
 	if err != nil {
 		return err
 	}
@@ -232,10 +242,10 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 	// When unknown peers open too many connections, the meeting closes the connections that have not proved knowledge
 	// of the code, so a single attempt may fail.
 	secret := code.Secret()
-	search, cancel := context.WithTimeout(ctx, maxSearch)
+	searchCtx, cancel := context.WithTimeout(ctx, maxSearch)
 	defer cancel()
 	for {
-		founder, ask, err := dialMeeting(search, host, code, secret)
+		founder, ask, err := dialMeeting(searchCtx, host, code, secret)
 		switch {
 		case err == nil:
 			return f.takePart(ctx, founder, card, ask)
@@ -248,7 +258,7 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 		}
 
 		isHopeless := code.address != "" && isWrongAddress(err)
-		if isHopeless || !repeat.Pause(search, pollInterval) {
+		if isHopeless || !repeat.Pause(searchCtx, pollInterval) {
 			return fmt.Errorf("%w: %s", ErrNoMeeting, err.Error()) // a dial's timeout must not look like the caller's
 		}
 	}
@@ -305,10 +315,10 @@ func (f Founder) takePart(ctx context.Context, founder *founding.Founder, card *
 		mustReport = founder.Leave()
 	}
 	if mustReport {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalTimeout)
+		reportCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalTimeout)
 		defer cancel()
 		for range finalAttempts {
-			if _, err := ask(last, founder.Question()); err == nil {
+			if _, err := ask(reportCtx, founder.Question()); err == nil {
 				break
 			}
 		}

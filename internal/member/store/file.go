@@ -30,6 +30,12 @@ type file struct {
 	panicked bool
 }
 
+// Values of the argument readOnly of openFile.
+const (
+	forReading = true
+	forWriting = false
+)
+
 // openFile opens and locks an existing file. Opening for writing walks all pages, so the file must have passed
 // checkPages.
 func openFile(path string, readOnly bool) (*file, error) {

@@ -68,7 +68,7 @@ func open(dir string, owner []byte) (*Store, error) {
 	}
 
 	s := new(Store)
-	if s.file, err = openFile(path, false); err != nil {
+	if s.file, err = openFile(path, forWriting); err != nil {
 		return nil, err
 	}
 
@@ -76,7 +76,7 @@ func open(dir string, owner []byte) (*Store, error) {
 	// both meta pages valid and durable before the caller acts on the content.
 	err = s.file.commit(func(tx *bolt.Tx) error { return apply(tx, nil) })
 	if err == nil {
-		err = mark(dir)
+		err = createMarker(dir)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.file.close())
@@ -122,7 +122,7 @@ func create(path string, owner []byte) error {
 		return err
 	}
 
-	f, err := openFile(tmp.Name(), false)
+	f, err := openFile(tmp.Name(), forWriting)
 	if err != nil {
 		return err
 	}
@@ -151,8 +151,8 @@ func create(path string, owner []byte) error {
 	return errors.Join(durable.SyncDir(dir), durable.SyncDir(filepath.Dir(dir)))
 }
 
-// mark creates markerFile unless it exists.
-func mark(dir string) error {
+// createMarker creates markerFile unless it exists.
+func createMarker(dir string) error {
 	marker := filepath.Join(dir, markerFile)
 	if _, err := os.Lstat(marker); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -173,7 +173,7 @@ func AcceptLoss(dir string) error {
 
 // viewChecked opens a database read-only, checks all of it, and calls read if it is intact.
 func viewChecked(path string, read func(*bolt.Tx) error) error {
-	f, err := openFile(path, true)
+	f, err := openFile(path, forReading)
 	if err != nil {
 		return err
 	}

@@ -30,6 +30,20 @@ const (
 	bucketFlag = 1 // flags of a leaf element
 )
 
+// Positions of the fields above, in bytes from the start of their page or element. The first field of each is at 0.
+const (
+	pageFlagsAt    = 8
+	pageCountAt    = 10
+	pageOverflowAt = 12
+
+	branchKeySizeAt = 4
+	branchChildAt   = 8
+
+	leafOffsetAt    = 4
+	leafKeySizeAt   = 8
+	leafValueSizeAt = 12
+)
+
 var native = binary.NativeEndian
 
 // checkPages returns ErrCorrupt unless the pages below root form a well-formed tree within the first size bytes of
@@ -62,7 +76,7 @@ func (t *tree) checkPage(id uint64) (firstKey []byte, err error) {
 		return nil, badPage(id, "has the ID of another page")
 	}
 
-	if overflow := native.Uint32(page[12:]); overflow > 0 {
+	if overflow := native.Uint32(page[pageOverflowAt:]); overflow > 0 {
 		rest, err := t.read(id+1, uint64(overflow))
 		if err != nil {
 			return nil, err
@@ -92,8 +106,8 @@ func (t *tree) read(id, count uint64) ([]byte, error) {
 }
 
 func (t *tree) checkElements(id uint64, page []byte) (firstKey []byte, err error) {
-	flags := native.Uint16(page[8:])
-	count := int(native.Uint16(page[10:]))
+	flags := native.Uint16(page[pageFlagsAt:])
+	count := int(native.Uint16(page[pageCountAt:]))
 	if flags != leafPage && (flags != branchPage || count == 0) {
 		return nil, badPage(id, "is neither a leaf nor a branch")
 	}
@@ -120,12 +134,12 @@ func (t *tree) checkElements(id uint64, page []byte) (firstKey []byte, err error
 // checkBranchElement checks the element at the start of rest, which extends to the end of the page.
 func (t *tree) checkBranchElement(id uint64, rest []byte) (key []byte, err error) {
 	start := uint64(native.Uint32(rest))
-	end := start + uint64(native.Uint32(rest[4:]))
+	end := start + uint64(native.Uint32(rest[branchKeySizeAt:]))
 	if end > uint64(len(rest)) {
 		return nil, badPage(id, "has an element that ends outside the page")
 	}
 
-	if key, err = t.checkPage(native.Uint64(rest[8:])); err != nil {
+	if key, err = t.checkPage(native.Uint64(rest[branchChildAt:])); err != nil {
 		return nil, err
 	}
 	// A key that merely sorts correctly is not enough: bbolt finds the element to update by the child's first key.
@@ -137,9 +151,9 @@ func (t *tree) checkBranchElement(id uint64, rest []byte) (key []byte, err error
 
 // checkLeafElement checks the element at the start of rest, which extends to the end of the page.
 func (t *tree) checkLeafElement(id uint64, rest []byte) (key []byte, err error) {
-	start := uint64(native.Uint32(rest[4:]))
-	middle := start + uint64(native.Uint32(rest[8:]))
-	end := middle + uint64(native.Uint32(rest[12:]))
+	start := uint64(native.Uint32(rest[leafOffsetAt:]))
+	keyEnd := start + uint64(native.Uint32(rest[leafKeySizeAt:]))
+	end := keyEnd + uint64(native.Uint32(rest[leafValueSizeAt:]))
 	if end > uint64(len(rest)) {
 		return nil, badPage(id, "has an element that ends outside the page")
 	}
@@ -147,13 +161,13 @@ func (t *tree) checkLeafElement(id uint64, rest []byte) (key []byte, err error) 
 		return nil, badPage(id, "has an element of the wrong type")
 	}
 
-	key = rest[start:middle]
+	key = rest[start:keyEnd]
 	if bytes.Compare(key, t.lastKey) <= 0 {
 		return nil, badPage(id, "has keys out of order")
 	}
 	t.lastKey = key
 	if t.leafFlags == bucketFlag {
-		return key, t.checkBucket(id, rest[middle:end])
+		return key, t.checkBucket(id, rest[keyEnd:end])
 	}
 	return key, nil
 }
@@ -171,7 +185,7 @@ func (t *tree) checkBucket(id uint64, value []byte) error {
 	}
 
 	inline := value[bucketHeaderSize:]
-	if len(inline) < pageHeaderSize || native.Uint64(inline) != 0 || native.Uint16(inline[8:]) != leafPage {
+	if len(inline) < pageHeaderSize || native.Uint64(inline) != 0 || native.Uint16(inline[pageFlagsAt:]) != leafPage {
 		return badPage(id, "has a malformed inline bucket")
 	}
 	_, err := bucket.checkElements(id, inline)

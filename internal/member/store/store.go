@@ -83,7 +83,8 @@ func (s *Store) SavePeer(id protocols.NodeID, addrs []byte) error {
 	if len(addrs) == 0 {
 		addrs = nil
 	}
-	return s.write([]entry{newEntry(bucketPeers, string(id), addrs)}, false)
+	const mustSync = false
+	return s.write([]entry{newEntry(bucketPeers, string(id), addrs)}, mustSync)
 }
 
 func (s *Store) write(entries []entry, mustSync bool) error {

@@ -60,9 +60,9 @@ type Writer struct {
 	dir string
 	log *slog.Logger
 
-	wake chan chan struct{} // asks the copier for a pass, after which it closes the channel
+	wake chan chan struct{} // asks keepCopy to update the copy, and then to close the channel that was sent
 	stop chan struct{}
-	done chan struct{} // closed when the copier has ended
+	done chan struct{} // closed when keepCopy has returned
 
 	mu     sync.Mutex
 	text   []byte // the content of the file in the data folder, or nil
@@ -173,15 +173,15 @@ func (w *Writer) replaceForeign(path string, foreign, text []byte) error {
 	return durable.Replace(path, text, 0o600)
 }
 
-// requestCopy has the copier make a pass.
+// requestCopy asks keepCopy to update the copy. If mustWait is true, it waits for that, up to copyTimeout.
 func (w *Writer) requestCopy(mustWait bool) {
-	passed := make(chan struct{})
+	copyDone := make(chan struct{})
 	select {
-	case w.wake <- passed:
+	case w.wake <- copyDone:
 		if mustWait {
-			wait(passed)
+			wait(copyDone)
 		}
-	default: // a pass that has not begun will take the new file
+	default: // An earlier request is still queued, and will copy the new file.
 	}
 }
 
@@ -193,16 +193,16 @@ func (w *Writer) keepCopy(path string) {
 
 	isFailing := false
 	for {
-		passed := make(chan struct{})
+		copyDone := make(chan struct{})
 		select {
-		case passed = <-w.wake:
+		case copyDone = <-w.wake:
 		case <-ticker.C:
 		case <-w.stop:
 			return
 		}
 
 		err := w.copyOnce(path)
-		close(passed)
+		close(copyDone)
 		switch {
 		case err != nil && !isFailing:
 			w.log.Error("the copy of the recovery file is stale", "file", path, "err", err)
@@ -265,7 +265,7 @@ func update(path string, text []byte) (stored []byte, err error) {
 // checkSupersedes returns ErrForeign or ErrNewer unless the recovery file text may take the place of stored.
 func checkSupersedes(text, stored []byte) error {
 	if len(stored) == 0 {
-		return nil // the operator has made the file to give it to the member's user
+		return nil // The operator may have created an empty file, to make the member's user its owner.
 	}
 
 	ours, err := recovery.Summarize(text)
