@@ -58,8 +58,8 @@ func (r roster) payee(p bitcoin.Payee) *pb.Payee {
 	return &pb.Payee{Address: r.address(p.Script), AmountSat: int64(p.Amount)}
 }
 
-// optional returns the text of a hash or an outpoint, and "" for the zero value.
-func optional[T interface {
+// stringOrEmpty returns the text of a hash or an outpoint, and "" for the zero value.
+func stringOrEmpty[T interface {
 	comparable
 	fmt.Stringer
 }](value T) string {
@@ -77,8 +77,8 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-// clamp converts a number that a faulty member may have chosen, so that a huge one does not become negative.
-func clamp[T ~uint32](n T) int32 { return int32(min(n, math.MaxInt32)) }
+// clampInt32 converts a number that a faulty member may have chosen, so that a huge one does not become negative.
+func clampInt32[T ~uint32](n T) int32 { return int32(min(n, math.MaxInt32)) }
 
-// perKVB converts a fee rate to the unit of Bitcoin Core's RPC, in satoshis.
+// perKVB converts a fee rate to satoshis per 1,000 virtual bytes. A virtual byte is four weight units.
 func perKVB(rate bitcoin.SatPerKWU) int64 { return 4 * int64(rate) }

@@ -54,7 +54,7 @@ func newReturn(r bonds.Return) *pb.BondStatus_Return {
 }
 
 func (s *fundsService) ListBonds(ctx context.Context, request *pb.ListBondsRequest) (*pb.ListBondsResponse, error) {
-	p, err := newPage[*pb.Bond](request, "", "member.name", "stage", "former")
+	p, err := newPage[*pb.Bond](request, noScope, "member.name", "stage", "former")
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func newBond(b bonds.Status, deposit bitcoin.Sat) *pb.Bond {
 		BondKey:    b.BondKey[:],
 		Stage:      enumOf[pb.Bond_Stage]("STAGE_", b.Stage.String()),
 		Former:     b.IsFormer,
-		Outpoint:   optional(b.OutPoint),
+		Outpoint:   stringOrEmpty(b.OutPoint),
 		ValueSat:   int64(b.Value),
 		Height:     int32(b.Height),
 		ExitHeight: int32(b.ExitHeight),
@@ -110,7 +110,7 @@ func (s *fundsService) GetTransition(ctx context.Context, request *pb.GetTransit
 func (s *fundsService) ListTransitions(
 	ctx context.Context, request *pb.ListTransitionsRequest,
 ) (*pb.ListTransitionsResponse, error) {
-	p, err := newPage[*pb.Transition](request, "", "txid")
+	p, err := newPage[*pb.Transition](request, noScope, "txid")
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (s *fundsService) ListTransitions(
 	fetch := func(from uint64, limit int) (member.Page[bonds.Transition], error) {
 		return s.funds.Bonds().Transitions(ctx, uint32(from), limit)
 	}
-	err = fill(p, fetch, func(t bonds.Transition) (*pb.Transition, uint64) {
+	err = fillPage(p, fetch, func(t bonds.Transition) (*pb.Transition, uint64) {
 		return newTransition(t), uint64(t.Descriptor.Number) + 1
 	})
 	return &pb.ListTransitionsResponse{Transitions: p.items, NextPageToken: p.next}, err

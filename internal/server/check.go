@@ -23,6 +23,8 @@ const (
 	maxConflictRows = 100
 )
 
+// CheckPayout forecasts an order without proposing it. Approvals add up only if the orders are identical, so it also
+// shows how the order differs from its rivals: the other orders with the same payout ID.
 func (s *fundsService) CheckPayout(
 	ctx context.Context, request *pb.CheckPayoutRequest,
 ) (*pb.CheckPayoutResponse, error) {
@@ -39,7 +41,7 @@ func (s *fundsService) CheckPayout(
 		return nil, err
 	}
 
-	f, err := s.funds.Payouts().Forecast(ctx, body)
+	forecast, err := s.funds.Payouts().Forecast(ctx, body)
 	if err != nil {
 		return nil, err
 	}
@@ -49,22 +51,23 @@ func (s *fundsService) CheckPayout(
 	}
 
 	out := &pb.CheckPayoutResponse{
-		Payees:     xslices.Map(f.Spend.Payees, r.payee),
-		AmountSat:  int64(f.Spend.Leaving() - f.Spend.Fee),
-		FeeSat:     int64(f.Spend.Fee),
-		MissingSat: int64(f.Missing),
-		OwnWait:    r.wait(f.Hold),
+		Payees:     xslices.Map(forecast.Spend.Payees, r.payee),
+		AmountSat:  int64(forecast.Spend.Leaving() - forecast.Spend.Fee),
+		FeeSat:     int64(forecast.Spend.Fee),
+		MissingSat: int64(forecast.Missing),
+		OwnWait:    r.wait(forecast.Hold),
 	}
-	if f.Refusal != nil {
-		class := classOf(f.Refusal)
-		out.Refusal = f.Refusal.Error()
+	if forecast.Refusal != nil {
+		class := classOf(forecast.Refusal)
+		out.Refusal = forecast.Refusal.Error()
 		out.RefusalInfo = &pb.ErrorInfo{Reason: class.reason, Hint: class.hint}
 	}
 
-	if f.Earlier != nil && f.IsDuplicate {
-		out.Accepted = r.payout(*f.Earlier)
-	} else if f.Earlier != nil && !f.Earlier.CancelApproved { // a cancellation is no difference between orders
-		out.Conflicts = append(out.Conflicts, r.conflictWithPayout(own, *f.Earlier))
+	if forecast.Earlier != nil && forecast.IsDuplicate {
+		out.Accepted = r.payout(*forecast.Earlier)
+	} else if forecast.Earlier != nil && !forecast.Earlier.CancelApproved {
+		// A cancelled payout is left out, because a cancellation is no difference between orders.
+		out.Conflicts = append(out.Conflicts, r.conflictWithPayout(own, *forecast.Earlier))
 	}
 
 	rivals := open[own.PayoutID]
@@ -89,9 +92,9 @@ func (s *service) openOrders(ctx context.Context) (map[string][]openOrder, error
 		if p.Module != treasury.Name {
 			continue
 		}
-		r, err := treasury.ParseProposal(p.Body)
-		if err == nil && r.Action == treasury.PayList {
-			orders[r.PayoutID] = append(orders[r.PayoutID], openOrder{p, r})
+		order, err := treasury.ParseProposal(p.Body)
+		if err == nil && order.Action == treasury.PayList {
+			orders[order.PayoutID] = append(orders[order.PayoutID], openOrder{p, order})
 		}
 	}
 	return orders, err

@@ -26,7 +26,7 @@ func (s *service) GetEvidence(ctx context.Context, request *pb.GetEvidenceReques
 }
 
 func (s *service) ListEvidence(ctx context.Context, request *pb.ListEvidenceRequest) (*pb.ListEvidenceResponse, error) {
-	p, err := newPage[*pb.Evidence](request, "", "culprit.name", "offence")
+	p, err := newPage[*pb.Evidence](request, noScope, "culprit.name", "offence")
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (s *service) ListEvidence(ctx context.Context, request *pb.ListEvidenceRequ
 	}
 
 	for _, id := range ids {
-		if _, err := hashID("", id); err != nil || id < p.from {
+		if _, err := hashID(noCollection, id); err != nil || id < p.from {
 			continue
 		}
 		if err := ctx.Err(); err != nil { // verifying a file can be slow

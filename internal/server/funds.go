@@ -22,24 +22,24 @@ type fundsService struct {
 func newFundsHandler(m *member.Member, options ...connect.HandlerOption) (string, http.Handler) {
 	f := funds.Of(m)
 	if f.Err() != nil {
-		options = append(options, connect.WithInterceptors(onlySigns{}))
+		options = append(options, connect.WithInterceptors(noFundsInterceptor{}))
 	}
 	return frostfedv1connect.NewFundsServiceHandler(&fundsService{service{member: m}, f}, options...)
 }
 
-// onlySigns is an interceptor that refuses every call, whatever its arguments are.
-type onlySigns struct{}
+// noFundsInterceptor is an interceptor that refuses every call, whatever its arguments are.
+type noFundsInterceptor struct{}
 
-func (onlySigns) WrapUnary(connect.UnaryFunc) connect.UnaryFunc {
+func (noFundsInterceptor) WrapUnary(connect.UnaryFunc) connect.UnaryFunc {
 	return func(context.Context, connect.AnyRequest) (connect.AnyResponse, error) { return nil, funds.ErrNoFunds }
 }
 
-func (onlySigns) WrapStreamingHandler(connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+func (noFundsInterceptor) WrapStreamingHandler(connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, _ connect.StreamingHandlerConn) error {
 		return toStatus(ctx, funds.ErrNoFunds)
 	}
 }
 
-func (onlySigns) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
+func (noFundsInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
 	return next
 }

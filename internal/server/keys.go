@@ -44,7 +44,7 @@ func (s *service) GetKey(ctx context.Context, request *pb.GetKeyRequest) (*pb.Ke
 }
 
 func (s *service) ListKeys(ctx context.Context, request *pb.ListKeysRequest) (*pb.ListKeysResponse, error) {
-	p, err := newPage[*pb.Key](request, "", "kind", "suite", "state")
+	p, err := newPage[*pb.Key](request, noScope, "kind", "suite", "state")
 	if err != nil {
 		return nil, err
 	}

@@ -15,13 +15,13 @@ import (
 	"github.com/frostfed/frostfed/internal/member/archive"
 )
 
-// ledgerPatience is how long a list waits for rows that the member lacks. A stream waits for ever.
-const ledgerPatience = 3 * time.Second
+// ledgerTimeout is how long a list waits for rows that the member lacks. A stream waits for ever.
+const ledgerTimeout = 3 * time.Second
 
 func (s *fundsService) ListLedgerEntries(
 	ctx context.Context, request *pb.ListLedgerEntriesRequest,
 ) (*pb.ListLedgerEntriesResponse, error) {
-	q := funds.LedgerQuery{Patience: ledgerPatience}
+	q := funds.LedgerQuery{Patience: ledgerTimeout}
 	q.NewestFirst = request.GetNewestFirst()
 	q.HideReversed = request.GetHideReversed()
 	p, err := newPage[*pb.LedgerEntry](request, fmt.Sprint(q.NewestFirst, q.HideReversed),
@@ -37,7 +37,9 @@ func (s *fundsService) ListLedgerEntries(
 		q.After, q.Limit = after, limit
 		return s.funds.Ledger().Rows(ctx, q)
 	}
-	err = fill(p, fetch, func(row funds.LedgerRow) (*pb.LedgerEntry, uint64) { return ledgerEntry(row), row.Number })
+	err = fillPage(p, fetch, func(row funds.LedgerRow) (*pb.LedgerEntry, uint64) {
+		return ledgerEntry(row), row.Number
+	})
 	return &pb.ListLedgerEntriesResponse{LedgerEntries: p.items, NextPageToken: p.next}, err
 }
 
@@ -112,7 +114,7 @@ func ledgerEntry(row funds.LedgerRow) *pb.LedgerEntry {
 		InSat:      sign * int64(row.In),
 		OutSat:     sign * int64(row.Out),
 		FeeSat:     sign * int64(row.Fee),
-		Txid:       optional(row.TxID),
+		Txid:       stringOrEmpty(row.TxID),
 		Height:     int32(row.Height),
 		BlockTime:  timestamp(1000 * row.Time),
 		Address:    row.Address,

@@ -36,18 +36,23 @@ type listRequest interface {
 // A token holds the cursor of the first item that did not fit. The cursor is not an offset, so items that come or go
 // between two calls never make the caller miss or repeat another item. A token also survives a restart.
 type page[T proto.Message] struct {
-	size   int
-	filter filter
-	from   string // the cursor in the request's token; empty for the first page
-	query  string // what all tokens of this listing begin with
+	size        int
+	filter      filter
+	from        string // the cursor in the request's token; empty for the first page
+	tokenPrefix string // what all tokens of this listing begin with
 
 	items []T
 	bytes int
 	next  string // the token of the next page; empty until the page is full
 }
 
-// newPage checks a request, whose filter may use the given fields of T. parent is empty for a top-level collection.
-func newPage[T proto.Message](request listRequest, parent string, fields ...string) (*page[T], error) {
+// noScope is the scope of a listing that has no parameters but its filter.
+const noScope = ""
+
+// newPage checks a request, whose filter may use the given fields of T. scope stands for any other parameters that
+// define the listing, such as its parent resource or its order. A cursor makes sense only within its listing, so each
+// token begins with a hash of the type, the scope and the filter, and other listings refuse it.
+func newPage[T proto.Message](request listRequest, scope string, fields ...string) (*page[T], error) {
 	if request.GetPageSize() < 0 {
 		return nil, invalid("page_size is negative")
 	}
@@ -58,13 +63,13 @@ func newPage[T proto.Message](request listRequest, parent string, fields ...stri
 		return nil, err
 	}
 
-	sum := module.Sum(tagQuery, []byte(string(descriptor.FullName())+"\n"+parent+"\n"+request.GetFilter()))
+	sum := module.Sum(tagQuery, []byte(string(descriptor.FullName())+"\n"+scope+"\n"+request.GetFilter()))
 	size := min(int(cmp.Or(request.GetPageSize(), defaultPageSize)), maxPageSize)
-	p := &page[T]{size: size, filter: f, query: string(sum[:8])}
+	p := &page[T]{size: size, filter: f, tokenPrefix: string(sum[:8])}
 
 	if token := request.GetPageToken(); token != "" {
 		raw, err := base64.RawURLEncoding.DecodeString(token)
-		from, isOurs := strings.CutPrefix(string(raw), p.query)
+		from, isOurs := strings.CutPrefix(string(raw), p.tokenPrefix)
 		if err != nil || !isOurs {
 			return nil, errPageToken
 		}
@@ -98,10 +103,10 @@ func (p *page[T]) add(cursor any, item T) bool {
 	return true
 }
 
-// fill offers the items of a list that the member returns in pages of its own, and whose cursors are numbers. fetch
+// fillPage offers the items of a list that the member returns in pages of its own, and whose cursors are numbers. fetch
 // returns a page from a cursor on. convert returns an element as an item, with the cursor from which fetch continues
 // after that element.
-func fill[S any, T proto.Message](
+func fillPage[S any, T proto.Message](
 	p *page[T], fetch func(from uint64, limit int) (member.Page[S], error), convert func(S) (item T, next uint64),
 ) error {
 	from, err := p.position()
@@ -130,7 +135,7 @@ func fill[S any, T proto.Message](
 
 // continueAt sets the token of the next page.
 func (p *page[T]) continueAt(cursor any) {
-	p.next = base64.RawURLEncoding.EncodeToString(fmt.Append([]byte(p.query), cursor))
+	p.next = base64.RawURLEncoding.EncodeToString(fmt.Append([]byte(p.tokenPrefix), cursor))
 }
 
 // addByName offers a whole collection, whose cursors are the names.

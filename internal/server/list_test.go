@@ -58,7 +58,7 @@ func FuzzPage(f *testing.F) {
 	f.Add(`state = STATE_OPEN AND author.name = "a"`, "AAAA")
 	f.Fuzz(func(t *testing.T, filter, token string) {
 		request := &pb.ListProposalsRequest{Filter: filter, PageToken: token}
-		p, err := newPage[*pb.Proposal](request, "", proposalFields...)
+		p, err := newPage[*pb.Proposal](request, noScope, proposalFields...)
 		if err == nil {
 			p.add(1, new(pb.Proposal))
 		} else if !errors.Is(err, errInvalid) {

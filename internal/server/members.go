@@ -22,7 +22,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A roster is a snapshot of who belongs to the federation, and of what else is needed to convert its resources.
+// A roster converts between the member's types and the API's messages. It holds a snapshot of what that needs: the
+// names of the nodes, the committee, and the Bitcoin network for addresses.
 type roster struct {
 	committee module.Committee
 	names     map[module.MemberID]string
@@ -71,7 +72,7 @@ func (s *service) GetMember(ctx context.Context, request *pb.GetMemberRequest) (
 }
 
 func (s *service) ListMembers(ctx context.Context, request *pb.ListMembersRequest) (*pb.ListMembersResponse, error) {
-	p, err := newPage[*pb.Member](request, "", "display_name", "role", "reachability")
+	p, err := newPage[*pb.Member](request, noScope, "display_name", "role", "reachability")
 	if err != nil {
 		return nil, err
 	}
@@ -181,7 +182,7 @@ func (s *service) Leave(ctx context.Context, request *pb.LeaveRequest) (*pb.Leav
 	}
 
 	if err := s.member.Leave(ctx); err != nil {
-		return nil, explainOutcome(err, "", "")
+		return nil, explainOutcome(err, noCollection, noRequestID)
 	}
 	return new(pb.LeaveResponse), nil
 }
@@ -193,7 +194,7 @@ func (s *service) ForceVoting(
 		return nil, err
 	}
 	err := s.member.ForceVoting(ctx)
-	return new(pb.ForceVotingResponse), explainOutcome(err, "", "")
+	return new(pb.ForceVotingResponse), explainOutcome(err, noCollection, noRequestID)
 }
 
 func (s *service) checkSelf(name string) error {
@@ -206,7 +207,7 @@ func (s *service) checkSelf(name string) error {
 func (s *service) ListCommittees(
 	ctx context.Context, request *pb.ListCommitteesRequest,
 ) (*pb.ListCommitteesResponse, error) {
-	p, err := newPage[*pb.Committee](request, "", "threshold")
+	p, err := newPage[*pb.Committee](request, noScope, "threshold")
 	if err != nil {
 		return nil, err
 	}

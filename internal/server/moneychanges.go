@@ -122,7 +122,7 @@ func (r roster) setMoneyChange(p *pb.Proposal, moduleName string, body []byte) {
 		}
 		if d := parsed.Payday; d != nil {
 			p.Change = &pb.Proposal_Payday_{Payday: &pb.Proposal_Payday{
-				Height:     clamp(d.Height),
+				Height:     clampInt32(d.Height),
 				PayeeCount: int32(d.Payees),
 				AmountSat:  int64(d.Amount),
 			}}
@@ -168,7 +168,7 @@ func newImport(i chainstate.Import) *pb.Proposal_ImportOutputs_Output {
 	return &pb.Proposal_ImportOutputs_Output{
 		Outpoint:    i.OutPoint.String(),
 		TreasuryKey: i.Key[:],
-		Branch:      clamp(i.Path.Branch),
-		Index:       clamp(i.Path.Index),
+		Branch:      clampInt32(i.Path.Branch),
+		Index:       clampInt32(i.Path.Index),
 	}
 }

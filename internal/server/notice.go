@@ -21,7 +21,7 @@ func (r roster) notices(report member.Report) []*pb.Notice {
 func (r roster) notice(n membership.Notice, applicants []member.Peer) *pb.Notice {
 	out := &pb.Notice{Member: r.ref(n.Member.NodeID()), Text: n.Member.Name + " " + n.Problem + ".", Due: n.Due}
 	if !n.Proved {
-		out.Text += " " + looksDead
+		out.Text += " " + warnLooksDead
 	}
 	out.Text += sparesText(applicants)
 

@@ -72,10 +72,10 @@ func TestNoticeSaysWhatTheSparesWillDo(t *testing.T) {
 		applicant       member.Peer
 		ending, command string
 	}{
-		"a newcomer":     {member.Peer{Node: membership.Node{Card: card}}, looksDead, invite},
+		"a newcomer":     {member.Peer{Node: membership.Node{Card: card}}, warnLooksDead, invite},
 		"a ready spare":  {member.Peer{Node: spare}, "member_timeout. Ready spares: erin.", list},
 		"an unfit spare": {member.Peer{Node: spare, PassedOver: true}, "No spare is ready.", invite},
-		"a called spare": {member.Peer{Node: membership.Node{Card: card, SpareSerial: 1}}, looksDead, list},
+		"a called spare": {member.Peer{Node: membership.Node{Card: card, SpareSerial: 1}}, warnLooksDead, list},
 	}
 
 	for name, c := range cases {

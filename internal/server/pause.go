@@ -9,12 +9,12 @@ import (
 
 func (s *service) Pause(ctx context.Context, request *pb.PauseRequest) (*pb.PauseResponse, error) {
 	err := s.member.Pause(ctx, request.GetReason())
-	return new(pb.PauseResponse), explainOutcome(err, "", "")
+	return new(pb.PauseResponse), explainOutcome(err, noCollection, noRequestID)
 }
 
 func (s *service) Resume(ctx context.Context, _ *pb.ResumeRequest) (*pb.ResumeResponse, error) {
 	err := s.member.Resume(ctx)
-	return new(pb.ResumeResponse), explainOutcome(err, "", "")
+	return new(pb.ResumeResponse), explainOutcome(err, noCollection, noRequestID)
 }
 
 func (r roster) pauses(members []member.Peer) []*pb.Status_Pause {

@@ -91,7 +91,7 @@ func (s *fundsService) ListPayouts(
 		q := treasury.Query{After: after, NewestFirst: request.GetNewestFirst(), Selects: p.filter.allowsClass}
 		return s.funds.Payouts().List(ctx, q, limit)
 	}
-	err = fill(p, fetch, func(payout funds.Payout) (*pb.Payout, uint64) {
+	err = fillPage(p, fetch, func(payout funds.Payout) (*pb.Payout, uint64) {
 		payout.List = nil
 		return r.payout(payout), payout.Number
 	})
@@ -176,7 +176,7 @@ func (r roster) payout(p funds.Payout) *pb.Payout {
 			State:      payoutState(part.State),
 			AmountSat:  int64(part.Amount),
 			Payment:    paymentName(part.Payment),
-			Txid:       optional(part.TxID),
+			Txid:       stringOrEmpty(part.TxID),
 			Height:     int32(part.Height),
 			NodeAnswer: nodeAnswer(p.Broadcasts[i]),
 		})
@@ -200,10 +200,10 @@ func nodeAnswer(b wallet.Broadcast) *pb.NodeAnswer {
 		b.Sent = b.Accepted
 		b.Refusal = nil
 	}
-	if optional(b.Sent) == "" {
+	if stringOrEmpty(b.Sent) == "" {
 		return nil
 	}
-	return &pb.NodeAnswer{Txid: b.Sent.String(), Refusal: errorText(b.Refusal), AcceptedTxid: optional(b.Accepted)}
+	return &pb.NodeAnswer{Txid: b.Sent.String(), Refusal: errorText(b.Refusal), AcceptedTxid: stringOrEmpty(b.Accepted)}
 }
 
 func (s *fundsService) GetPayment(ctx context.Context, request *pb.GetPaymentRequest) (*pb.Payment, error) {
@@ -234,7 +234,7 @@ func (s *fundsService) GetPayment(ctx context.Context, request *pb.GetPaymentReq
 func (s *fundsService) ListPayments(
 	ctx context.Context, request *pb.ListPaymentsRequest,
 ) (*pb.ListPaymentsResponse, error) {
-	p, err := newPage[*pb.Payment](request, "", "account", "state")
+	p, err := newPage[*pb.Payment](request, noScope, "account", "state")
 	if err != nil {
 		return nil, err
 	}

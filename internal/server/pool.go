@@ -86,7 +86,7 @@ func (s *fundsService) GetMiner(ctx context.Context, request *pb.GetMinerRequest
 func (s *fundsService) ListPoolUtxos(
 	ctx context.Context, request *pb.ListPoolUtxosRequest,
 ) (*pb.ListPoolUtxosResponse, error) {
-	p, err := newPage[*pb.PoolUtxo](request, "", "state", "reward")
+	p, err := newPage[*pb.PoolUtxo](request, noScope, "state", "reward")
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (s *fundsService) reward(ctx context.Context, name string) (funds.Reward, e
 func (s *fundsService) ListRewards(
 	ctx context.Context, request *pb.ListRewardsRequest,
 ) (*pb.ListRewardsResponse, error) {
-	p, err := newPage[*pb.Reward](request, "", "decided", "block_hash")
+	p, err := newPage[*pb.Reward](request, noScope, "decided", "block_hash")
 	if err != nil {
 		return nil, err
 	}
@@ -163,23 +163,23 @@ var problems = map[hub.Problem]pb.Reward_Problem{
 	hub.ProblemTooLarge: pb.Reward_PROBLEM_TOO_LARGE,
 }
 
-func (r roster) reward(w funds.Reward) *pb.Reward {
+func (r roster) reward(reward funds.Reward) *pb.Reward {
 	return &pb.Reward{
-		Name:      rewardName(w.OutPoint),
-		ValueSat:  int64(w.Value),
-		Height:    int32(w.Height),
-		BlockHash: optional(w.Block),
-		Decided:   optional(w.Table) != "",
-		TableId:   optional(w.Table),
-		Revision:  int32(w.Revision),
-		Reports: xslices.Map(w.Reports, func(report hub.Report) *pb.Reward_Report {
+		Name:      rewardName(reward.OutPoint),
+		ValueSat:  int64(reward.Value),
+		Height:    int32(reward.Height),
+		BlockHash: stringOrEmpty(reward.Block),
+		Decided:   stringOrEmpty(reward.Table) != "",
+		TableId:   stringOrEmpty(reward.Table),
+		Revision:  int32(reward.Revision),
+		Reports: xslices.Map(reward.Reports, func(report hub.Report) *pb.Reward_Report {
 			return &pb.Reward_Report{
 				Member:  r.ref(report.Member),
 				Problem: problems[report.Problem],
-				TableId: optional(report.Table),
+				TableId: stringOrEmpty(report.Table),
 			}
 		}),
-		OwnProblem: errorText(w.Problem),
+		OwnProblem: errorText(reward.Problem),
 	}
 }
 
@@ -239,7 +239,7 @@ func (s *fundsService) table(ctx context.Context, parent string, isMismatched bo
 		if utxoErr == nil && u.OutPoint == asUTXO {
 			return true
 		}
-		return rewardErr == nil && optional(u.Reward) == asReward.String()
+		return rewardErr == nil && stringOrEmpty(u.Reward) == asReward.String()
 	})
 }
 
@@ -276,10 +276,10 @@ func (s *fundsService) CorrectReward(ctx context.Context, request *pb.CorrectRew
 	}
 
 	if err := s.funds.Pool().Correct(ctx, op, table); err != nil {
-		return nil, explainOutcome(err, "", "")
+		return nil, explainOutcome(err, noCollection, noRequestID)
 	}
 	reward, err := s.reward(ctx, request.Name)
-	return r.reward(reward), explainOutcome(afterChange(err, 0), "", "")
+	return r.reward(reward), explainOutcome(asUnknownOutcome(err, 0), noCollection, noRequestID)
 }
 
 func (r roster) parseTable(rows []*pb.TableRow) (pool.Table, error) {
@@ -308,5 +308,5 @@ func (s *fundsService) WithdrawCorrection(
 		return nil, err
 	}
 	err = s.funds.Pool().WithdrawCorrection(ctx, op)
-	return new(pb.WithdrawCorrectionResponse), explainOutcome(err, "", "")
+	return new(pb.WithdrawCorrectionResponse), explainOutcome(err, noCollection, noRequestID)
 }

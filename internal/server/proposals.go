@@ -51,13 +51,13 @@ func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.
 
 	id, err := s.member.Approve(ctx, a)
 	if err != nil {
-		return nil, explainOutcome(err, proposalCollection, "")
+		return nil, explainOutcome(err, proposalCollection, noRequestID)
 	}
 	if id == 0 {
 		return decidedBefore(), nil
 	}
 	out, err := s.proposal(ctx, id)
-	return out, explainOutcome(afterChange(err, id), proposalCollection, "")
+	return out, explainOutcome(asUnknownOutcome(err, id), proposalCollection, noRequestID)
 }
 
 // decidedBefore returns the answer for a change that the state already shows.
@@ -100,7 +100,7 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 		return nil, explainOutcome(err, proposalCollection, o.RequestID)
 	}
 	out, err := s.proposal(ctx, p.ID)
-	return out, explainOutcome(afterChange(err, p.ID), proposalCollection, o.RequestID)
+	return out, explainOutcome(asUnknownOutcome(err, p.ID), proposalCollection, o.RequestID)
 }
 
 func (s *service) GetProposal(ctx context.Context, request *pb.GetProposalRequest) (*pb.Proposal, error) {
@@ -131,7 +131,7 @@ func (s *service) ListProposals(
 		q.After = module.ProposalID(after)
 		return s.member.Proposals(ctx, q, limit)
 	}
-	err = fill(p, fetch, func(proposal member.Proposal) (*pb.Proposal, uint64) {
+	err = fillPage(p, fetch, func(proposal member.Proposal) (*pb.Proposal, uint64) {
 		return r.proposal(proposal, s.self()), uint64(proposal.ID)
 	})
 	if err != nil {
@@ -144,20 +144,22 @@ func (s *service) ListProposals(
 
 func (s *service) RejectProposal(ctx context.Context, request *pb.RejectProposalRequest) (*pb.Proposal, error) {
 	reject := func(id module.ProposalID) error { return s.member.Reject(ctx, id) }
-	return s.answer(ctx, request.GetName(), reject, func(p *pb.Proposal) bool { return p.OwnVote == pb.Vote_VOTE_NO })
+	return s.actOnProposal(ctx, request.GetName(), reject, func(p *pb.Proposal) bool {
+		return p.OwnVote == pb.Vote_VOTE_NO
+	})
 }
 
 func (s *service) WithdrawProposal(ctx context.Context, request *pb.WithdrawProposalRequest) (*pb.Proposal, error) {
 	withdraw := func(id module.ProposalID) error { return s.member.Withdraw(ctx, id) }
-	return s.answer(ctx, request.GetName(), withdraw, func(p *pb.Proposal) bool {
+	return s.actOnProposal(ctx, request.GetName(), withdraw, func(p *pb.Proposal) bool {
 		return p.State == pb.Proposal_STATE_WITHDRAWN && s.isSelf(p.Author)
 	})
 }
 
-// answer carries out a vote or a withdrawal. If the proposal has ended, the call still succeeds if the proposal already
-// records that vote or withdrawal, so that a caller can repeat a call whose outcome was unknown.
-func (s *service) answer(
-	ctx context.Context, name string, act func(module.ProposalID) error, shows func(*pb.Proposal) bool,
+// actOnProposal carries out a vote or a withdrawal. If the proposal has ended, the call still succeeds if the proposal
+// already records that vote or withdrawal, so that a caller can repeat a call whose outcome was unknown.
+func (s *service) actOnProposal(
+	ctx context.Context, name string, act func(module.ProposalID) error, isRecorded func(*pb.Proposal) bool,
 ) (*pb.Proposal, error) {
 	id, err := proposalID(name)
 	if err != nil {
@@ -166,16 +168,16 @@ func (s *service) answer(
 
 	actErr := act(id)
 	if actErr != nil && !errors.Is(actErr, replica.ErrNotOpen) {
-		return nil, explainOutcome(actErr, proposalCollection, "")
+		return nil, explainOutcome(actErr, proposalCollection, noRequestID)
 	}
 
 	p, err := s.proposal(ctx, id)
 	switch {
 	case err != nil && actErr == nil:
-		return nil, explainOutcome(afterChange(err, id), proposalCollection, "")
+		return nil, explainOutcome(asUnknownOutcome(err, id), proposalCollection, noRequestID)
 	case err != nil:
 		return nil, err
-	case actErr != nil && !shows(p):
+	case actErr != nil && !isRecorded(p):
 		return nil, fmt.Errorf("%s is in %v: %w", name, p.State, actErr)
 	default:
 		return p, nil

@@ -15,8 +15,8 @@ import (
 // maxChangeChecks bounds the outputs of a PSBT for which a key is derived. A proposer can claim thousands as change.
 const maxChangeChecks = 32
 
-// ownAddresses is how many addresses of a branch count as the key's own. A rescue finds them by default (X1).
-const ownAddresses = 2000
+// maxOwnAddresses is how many addresses of a branch count as the key's own. A rescue finds them by default (X1).
+const maxOwnAddresses = 2000
 
 // decodedRequest converts a request together with what this member has computed from its payload.
 func (s *service) decodedRequest(ctx context.Context, status signer.Status) (*pb.SigningRequest, error) {
@@ -95,10 +95,16 @@ func (r roster) decodedPayload(payload signer.Payload, d *signer.Decoded) (*pb.D
 	return out, nil
 }
 
-// ownPath returns the path of the descriptor's address that a derivation claims, if that address has the script.
+// ownPath verifies a PSBT's claim that an output is change. The proposer could label any output as change, so the
+// address is derived again and compared with the script. ownPath returns the branch and the index, or nil if the claim
+// is false or lies beyond the addresses that a rescue finds by default.
 func ownPath(root bitcoin.Root, claim *psbt.TaprootBip32Derivation, script []byte) []uint32 {
 	path := claim.Bip32Path[max(0, len(claim.Bip32Path)-2):] // the branch and the index
-	if len(path) != 2 || path[0] > uint32(bitcoin.Change) || path[1] >= ownAddresses {
+	if len(path) != 2 {
+		return nil
+	}
+	branch, index := path[0], path[1]
+	if branch > uint32(bitcoin.Change) || index >= maxOwnAddresses {
 		return nil
 	}
 

@@ -55,12 +55,12 @@ func waitUpTo(
 		}
 	}
 
-	limited, cancel := withMargin(ctx)
+	waitCtx, cancel := withMargin(ctx)
 	defer cancel()
-	limited, cancel = context.WithTimeout(limited, limit)
+	waitCtx, cancel = context.WithTimeout(waitCtx, limit)
 	defer cancel()
 
-	if err := wait(limited); limited.Err() == nil {
+	if err := wait(waitCtx); waitCtx.Err() == nil {
 		return err
 	}
 	return nil

@@ -51,8 +51,8 @@ func (s *fundsService) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatu
 		UsesTruc:         c.RelaysTRUC,
 		Node: &pb.WalletStatus_Node{
 			Failure:          errorText(c.NodeErr),
-			Height:           clamp(c.Node.Height),
-			BlockHash:        optional(c.Node.Hash),
+			Height:           clampInt32(c.Node.Height),
+			BlockHash:        stringOrEmpty(c.Node.Hash),
 			Synced:           c.Node.Synced,
 			Progress:         c.Node.Progress,
 			RelaysTruc:       c.Node.RelaysTRUC,
@@ -69,7 +69,7 @@ func (s *fundsService) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatu
 			}
 		}),
 		AddressQuota:        newQuota(c.Quota),
-		WatchedAddressCount: clamp(c.Watched),
+		WatchedAddressCount: clampInt32(c.Watched),
 		TreasuryKeys: xslices.Map(c.Keys, func(key bitcoin.Key) *pb.WalletStatus_TreasuryKey {
 			public := key.PublicKey()
 			return &pb.WalletStatus_TreasuryKey{
@@ -107,7 +107,7 @@ func holdOf(err error) pb.WalletStatus_Hold {
 }
 
 func newQuota(q treasury.Quota) *pb.AddressQuota {
-	return &pb.AddressQuota{GapLimit: clamp(q.GapLimit), Unpaid: clamp(q.Unpaid)}
+	return &pb.AddressQuota{GapLimit: clampInt32(q.GapLimit), Unpaid: clampInt32(q.Unpaid)}
 }
 
 func (s *fundsService) CreateReceivingAddress(
@@ -141,7 +141,7 @@ func (s *fundsService) CreateReceivingAddress(
 func (s *fundsService) ListReceivingAddresses(
 	ctx context.Context, request *pb.ListReceivingAddressesRequest,
 ) (*pb.ListReceivingAddressesResponse, error) {
-	p, err := newPage[*pb.ReceivingAddress](request, "", "address", "label", "member.name", "request_id", "paid")
+	p, err := newPage[*pb.ReceivingAddress](request, noScope, "address", "label", "member.name", "request_id", "paid")
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func (s *fundsService) ListReceivingAddresses(
 	fetch := func(from uint64, limit int) (member.Page[treasury.Address], error) {
 		return s.funds.Wallet().Addresses(ctx, uint32(from), limit)
 	}
-	err = fill(p, fetch, func(a treasury.Address) (*pb.ReceivingAddress, uint64) {
+	err = fillPage(p, fetch, func(a treasury.Address) (*pb.ReceivingAddress, uint64) {
 		return r.receivingAddress(a), uint64(a.Number) + 1
 	})
 	return &pb.ListReceivingAddressesResponse{ReceivingAddresses: p.items, NextPageToken: p.next}, err
@@ -190,7 +190,7 @@ func (s *fundsService) ListUtxos(ctx context.Context, request *pb.ListUtxosReque
 		return nil, err
 	}
 
-	// This loop is that of fill, with outpoints as cursors.
+	// This loop is that of fillPage, with outpoints as cursors.
 	for limit := p.size + 1; ; limit = member.MaxPage {
 		fetched, err := s.funds.Wallet().UTXOs(ctx, account, after, limit)
 		if err != nil {

@@ -54,7 +54,7 @@ func isAudited(procedure string, request any) bool {
 	if r, ok := request.(interface{ GetPreviewOnly() bool }); ok && r.GetPreviewOnly() {
 		return false
 	}
-	return needOf(procedure) > read && procedure != rpc.AdminServiceListTokensProcedure &&
+	return requiredRight(procedure) > read && procedure != rpc.AdminServiceListTokensProcedure &&
 		procedure != rpc.FundsServiceCheckPayoutProcedure
 }
 
@@ -105,9 +105,9 @@ func (a auditor) finish(e entry, response connect.AnyResponse, err error) {
 		"subjects", strings.Join(e.subjects, " "), "result", result, "peer", e.peer)
 }
 
-// record writes a stream, or a call that lacks its right, only to the member's log. Neither changes anything.
-func (a auditor) record(c caller, procedure string, err error) {
-	if needOf(procedure) > read {
+// logOnly writes a stream, or a call that lacks its right, only to the member's log. Neither changes anything.
+func (a auditor) logOnly(c caller, procedure string, err error) {
+	if requiredRight(procedure) > read {
 		a.finish(newEntry(c, procedure, nil), nil, err)
 	}
 }

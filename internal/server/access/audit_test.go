@@ -52,7 +52,7 @@ caller=voter peer=127.0.0.1 method=Approve name="proposals/7\" a=b???" forwarded
 	if !results.MatchString(f.log.String()) {
 		t.Errorf("the member's log is\n%s\nwant %s", f.log, results)
 	}
-	f.audit.record(caller{&grant{Name: "reader"}, new(http.Request)}, rpc.MemberServiceStreamEventsProcedure, nil)
+	f.audit.logOnly(caller{&grant{Name: "reader"}, new(http.Request)}, rpc.MemberServiceStreamEventsProcedure, nil)
 	if strings.Contains(f.log.String(), "StreamEvents") {
 		t.Errorf("the member's log is\n%s\nwant no line for a reader's stream", f.log)
 	}
@@ -70,7 +70,7 @@ func TestWithoutAnAuditLogOnlyStopsAndTheOperatorMakeChanges(t *testing.T) {
 	exempt := strings.Fields("Pause Stop Reload RevokeToken RejectProposal WithdrawProposal CancelSigningRequest " +
 		"CheckHealth TradeSession")
 	for procedure, m := range methods() {
-		if needOf(procedure) != issue { // no token has that right
+		if requiredRight(procedure) != issue { // no token has that right
 			level := m.Options().(*descriptorpb.MethodOptions).GetIdempotencyLevel()
 			works[call{procedure, `{}`}] = level == descriptorpb.MethodOptions_NO_SIDE_EFFECTS ||
 				slices.Contains(exempt, string(m.Name()))

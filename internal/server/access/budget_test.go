@@ -65,7 +65,7 @@ func startTarget(t *testing.T, page, secure bool) *target {
 	_, token, err := f.tokens.create("reader", read, nil, time.Hour)
 	wantOK(t, "creating a token", err)
 
-	server := f.budgeted("api")
+	server := f.limitedServer("api")
 	if page {
 		server = f.pageServer()
 	}

@@ -43,8 +43,8 @@ const SubjectPrefix = "frostfed "
 // so dates from a wrong clock, or a renewal that such a clock causes, would lock them out.
 var noExpiry = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 
-// selfSigning keeps two listeners from creating their shared certificate at the same time.
-var selfSigning sync.Mutex
+// selfSignMu keeps two listeners from creating their shared certificate at the same time.
+var selfSignMu sync.Mutex
 
 // A certificate is the TLS certificate of a listener. It follows its files, so a renewal needs no restart.
 type certificate struct {
@@ -70,7 +70,7 @@ func (s *Server) newCertificate(listener string) *certificate {
 		c.certFile = s.cfg.path(CertFile)
 		c.keyFile = s.cfg.path(KeyFile)
 		c.isSelfSigned = true
-		c.ips = append(reachedAt(s.cfg.Listen), reachedAt(s.cfg.Page)...) // both listeners use these files
+		c.ips = append(listenerIPs(s.cfg.Listen), listenerIPs(s.cfg.Page)...) // both listeners use these files
 	}
 	return c
 }
@@ -87,8 +87,8 @@ func CheckHost(host string) error {
 		"write it like member.example.org, 192.0.2.1 or 2001:db8::1, in ASCII and without a port")
 }
 
-// reachedAt returns the IP addresses at which callers reach a listener with a configured address, which may be empty.
-func reachedAt(address string) []net.IP {
+// listenerIPs returns the IP addresses at which callers reach a listener with a configured address, which may be empty.
+func listenerIPs(address string) []net.IP {
 	at, err := net.ResolveTCPAddr("tcp", address)
 	if address == "" || err != nil { // listening reports the error
 		return nil
@@ -180,8 +180,8 @@ func (c *certificate) read() (*tls.Certificate, error) {
 		return loadCertificate(c.certFile, c.keyFile, c.hosts)
 	}
 
-	selfSigning.Lock()
-	defer selfSigning.Unlock()
+	selfSignMu.Lock()
+	defer selfSignMu.Unlock()
 	if _, err := os.Stat(c.certFile); !errors.Is(err, fs.ErrNotExist) {
 		return loadCertificate(c.certFile, c.keyFile, c.hosts)
 	}

@@ -111,14 +111,14 @@ func (s *Server) admit(e entrance, r *http.Request) (*grant, error) {
 
 	g, err := e.identify(r)
 	switch {
-	case needOf(r.URL.Path) == anybody:
+	case requiredRight(r.URL.Path) == anybody:
 		g = anonymousGrant
 	case err != nil:
 		return nil, err
 	}
 
 	if err := toStatus(g.checkMethod(r.URL.Path)); err != nil {
-		s.audit.record(caller{g, r}, r.URL.Path, err)
+		s.audit.logOnly(caller{g, r}, r.URL.Path, err)
 		return nil, err
 	}
 
@@ -143,7 +143,7 @@ func (s *Server) enter(e entrance) http.Handler {
 		}
 
 		w.Header().Set("X-Accel-Buffering", "no") // or nginx would hold back the messages of a stream
-		ctx, cancel := g.during(r.Context())
+		ctx, cancel := g.bindContext(r.Context())
 		defer cancel()
 		if isDuplex(r) {
 			// The handler waits for the body and ignores ctx, but the call must end with its token or the server.

@@ -17,12 +17,15 @@ import (
 // content of each call that has come through a listener, and records the call. Calls inside the process pass unchanged.
 func (s *Server) Interceptor() connect.Interceptor { return guard{s} }
 
+// A guard is the interceptor that sees each call after its request is decoded. admit has already checked the right for
+// the method. The guard adds the checks that depend on the request's content, writes the audit log, and removes from
+// the response what the caller may not read.
 type guard struct{ *Server }
 
 func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, request connect.AnyRequest) (response connect.AnyResponse, err error) {
-		c, isOutside := ctx.Value(callerKey{}).(caller)
-		if !isOutside {
+		c, isExternal := ctx.Value(callerKey{}).(caller)
+		if !isExternal {
 			return next(ctx, request)
 		}
 
@@ -33,11 +36,11 @@ func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 
 		// A refused call does not return at once, because its result must still be logged.
 		err = g.restrict(ctx, c, request.Any())
-		if c.approving != nil && mayApprove(request.Any()) {
+		if c.approvalsMu != nil && mayApprove(request.Any()) {
 			// A revocation waits for this call, so that it can take back whatever the call approves.
-			release, ended := c.hold()
+			release, revokedErr := c.beginApproval()
 			defer release()
-			err = cmp.Or(ended, err)
+			err = cmp.Or(revokedErr, err)
 		}
 
 		if procedure := request.Spec().Procedure; isAudited(procedure, request.Any()) {
@@ -56,13 +59,14 @@ func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			response, err = next(ctx, request)
 		}
 		if err != nil {
-			return nil, explainEnd(ctx, toStatus(err))
+			return nil, explainEndedToken(ctx, toStatus(err))
 		}
-		c.conceal(response.Any())
+		c.redact(response.Any())
 		return response, nil
 	}
 }
 
+// mayApprove reports whether a request can give an approval or end a pause, so that a revocation must wait for it.
 func mayApprove(request any) bool {
 	switch request.(type) {
 	case *pb.AnswerSigningRequestRequest, *pb.CreateSigningRequestRequest, *pb.ApproveRequest, *pb.ResumeRequest:
@@ -96,15 +100,15 @@ func (g guard) stopsSomething(ctx context.Context, request any) bool {
 
 func (g guard) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
-		c, isOutside := ctx.Value(callerKey{}).(caller)
-		if !isOutside {
+		c, isExternal := ctx.Value(callerKey{}).(caller)
+		if !isExternal {
 			return next(ctx, conn)
 		}
 
 		err := next(ctx, keyedStream{conn, c.grant})
-		err = explainEnd(ctx, err)
-		if _, isListed := needs[conn.Spec().Procedure]; isListed {
-			g.audit.record(c, conn.Spec().Procedure, err)
+		err = explainEndedToken(ctx, err)
+		if _, isListed := requiredRights[conn.Spec().Procedure]; isListed {
+			g.audit.logOnly(c, conn.Spec().Procedure, err)
 		}
 		return err
 	}
@@ -114,9 +118,9 @@ func (guard) WrapStreamingClient(next connect.StreamingClientFunc) connect.Strea
 	return next
 }
 
-// explainEnd replaces the error of a call whose token expired or was revoked during the call. An error about an unknown
-// outcome is more important to the caller, and is kept.
-func explainEnd(ctx context.Context, err error) error {
+// explainEndedToken replaces the error of a call whose token expired or was revoked during the call. An error about an
+// unknown outcome is more important to the caller, and is kept.
+func explainEndedToken(ctx context.Context, err error) error {
 	var ended *refusal
 	if err != nil && errors.As(context.Cause(ctx), &ended) &&
 		client.ErrorInfo(err).GetReason() != pb.ErrorInfo_REASON_OUTCOME_UNKNOWN {
@@ -125,9 +129,10 @@ func explainEnd(ctx context.Context, err error) error {
 	return err
 }
 
-// restrict holds a request to the caller's right, where the method alone does not decide. It may change the request.
+// restrict returns an error if the content of a request needs a higher right than the caller has. It may also add the
+// caller's prefix to the request_id; see idPrefix.
 func (g guard) restrict(ctx context.Context, c caller, request any) error {
-	if err := g.restrictKeys(ctx, c, request); err != nil {
+	if err := g.checkSigningKeys(ctx, c, request); err != nil {
 		return err
 	}
 	if r, ok := request.(interface{ GetOverridePolicy() bool }); ok && r.GetOverridePolicy() && c.Right < admin {
@@ -137,10 +142,10 @@ func (g guard) restrict(ctx context.Context, c caller, request any) error {
 		return errRight("approving the request", approve)
 	}
 	if r, ok := request.(*pb.ApproveRequest); ok && c.Right < admin {
-		return g.restrictVote(ctx, r)
+		return g.checkVote(ctx, r)
 	}
 	if r, ok := request.(*pb.CreateSigningRequestRequest); ok && (c.Right == propose || len(c.SigningKeys) > 0) {
-		r.RequestId = c.ownID(r.RequestId)
+		r.RequestId = c.prefixedID(r.RequestId)
 	}
 
 	// A caller that only proposes may end only what it has created, and only if the operator has not approved it.
@@ -149,31 +154,31 @@ func (g guard) restrict(ctx context.Context, c caller, request any) error {
 	}
 	switch r := request.(type) {
 	case *pb.CreateProposalRequest:
-		r.RequestId = c.ownID(r.RequestId)
+		r.RequestId = c.prefixedID(r.RequestId)
 	case *pb.WithdrawProposalRequest:
 		p, err := g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name})
 		if err != nil {
-			return forward(err)
+			return forwardError(err)
 		}
 		return c.checkOwner(r.Name, p.GetRequestId(), p.GetOperatorApproved())
 	case *pb.CancelSigningRequestRequest:
 		s, err := g.member.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: r.Name})
 		if err != nil {
-			return forward(err)
+			return forwardError(err)
 		}
 		return c.checkOwner(r.Name, s.GetRequestId(), s.GetOperatorApproved())
 	}
 	return nil
 }
 
-// restrictVote allows only the approval of a spend, which the member's policy bounds, or of a cancellation. Other
+// checkVote allows only the approval of a spend, which the member's policy bounds, or of a cancellation. Other
 // changes, such as a new member, can be used to bypass every limit and pause.
-func (g guard) restrictVote(ctx context.Context, r *pb.ApproveRequest) error {
+func (g guard) checkVote(ctx context.Context, r *pb.ApproveRequest) error {
 	p := r.Proposal
 	if r.Name != "" {
 		var err error
 		if p, err = g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name}); err != nil {
-			return forward(err)
+			return forwardError(err)
 		}
 		if p.State != pb.Proposal_STATE_OPEN {
 			// An ended proposal may have lost its content. It takes no more votes, so the call is harmless, and a
@@ -189,8 +194,9 @@ func (g guard) restrictVote(ctx context.Context, r *pb.ApproveRequest) error {
 	return errRight("approving anything but a spend or a cancellation", admin)
 }
 
-// forward turns the error of a call to the member into an error for the caller, without the headers of the response.
-func forward(err error) error {
+// forwardError turns the error of a call to the member into an error for the caller, without the headers of the
+// response.
+func forwardError(err error) error {
 	var inner *connect.Error
 	if !errors.As(err, &inner) {
 		return err
@@ -206,12 +212,14 @@ func forward(err error) error {
 // the resource, so the prefix records the owner durably. It also keeps the caller from using up others' request_ids.
 func (g *grant) idPrefix() string { return "token/" + g.Name + "/" }
 
-// ownID gives a request_id the caller's prefix. It keeps an existing prefix, so that the caller can repeat a call with
-// the request_id of a response or of an error.
-func (g *grant) ownID(id string) string {
+// prefixedID gives a request_id the caller's prefix. It keeps an existing prefix, so that the caller can repeat a call
+// with the request_id of a response or of an error.
+func (g *grant) prefixedID(id string) string {
 	return g.idPrefix() + strings.TrimPrefix(cmp.Or(id, rand.Text()), g.idPrefix())
 }
 
+// checkOwner returns an error unless this token has created a proposal or a signing request, and the operator has not
+// approved it.
 func (g *grant) checkOwner(resource, requestID string, isApproved bool) error {
 	if isApproved {
 		return errRight("ending "+resource+", which the operator has approved,", approve)

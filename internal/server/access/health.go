@@ -10,51 +10,55 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-// testInterval is the least time between two tests of the log for callers without the right admin. Each test is an
-// entry in the log, so a caller that may only read could otherwise use up this member's budget of commands.
-const testInterval = 5 * time.Second
+// probeInterval is how long the result of a probe is reused.
+const probeInterval = 5 * time.Second
 
-// A logTest is one call of CheckHealth that several callers share.
-type logTest struct {
+// A probe is one call of the member's CheckHealth, whose result several callers share.
+//
+// CheckHealth submits a no-op to the log, and each member may submit commands only at a limited rate. A read-only token
+// could use up that rate by calling it in a loop. So non-admin callers, and tokens that are restricted to keys, share
+// one probe in each probeInterval.
+type probe struct {
 	done chan struct{} // closed when the fields below are set
 
 	ended    time.Time
 	response *pb.CheckHealthResponse // nil after an error
 }
 
-// logTests holds the newest test.
-type logTests struct {
+// A probeCache holds the newest probe, or nil before the first. Only sharedProbe uses it.
+type probeCache struct {
 	mu   sync.Mutex
-	last *logTest
+	last *probe
 }
 
-// currentTest returns the test that is running or has just ended, or else starts a test. The test does not depend on
-// the caller, who could otherwise hang up and begin the next test at once.
-func (s *Server) currentTest() *logTest {
-	s.tests.mu.Lock()
-	defer s.tests.mu.Unlock()
-	if last := s.tests.last; last != nil {
+// sharedProbe returns the probe that is running or has ended within probeInterval, or else starts one. The probe runs
+// under the server's context, so a caller that hangs up does not cancel it for the others.
+func (s *Server) sharedProbe() *probe {
+	s.probes.mu.Lock()
+	defer s.probes.mu.Unlock()
+	if last := s.probes.last; last != nil {
 		select {
 		case <-last.done:
-			if time.Since(last.ended) < testInterval {
+			if time.Since(last.ended) < probeInterval {
 				return last
 			}
-		default:
+		default: // It is still running.
 			return last
 		}
 	}
 
-	test := &logTest{done: make(chan struct{})}
-	s.tests.last = test
+	p := &probe{done: make(chan struct{})}
+	s.probes.last = p
 	s.wg.Go(func() {
-		defer close(test.done)
-		test.response, _ = s.member.CheckHealth(s.ctx, new(pb.CheckHealthRequest)) // checkHealth finds the error again
-		test.ended = time.Now()
+		defer close(p.done)
+		// A failed probe counts as unhealthy. checkHealth reports the cause through its own call of GetStatus.
+		p.response, _ = s.member.CheckHealth(s.ctx, new(pb.CheckHealthRequest))
+		p.ended = time.Now()
 	})
-	return test
+	return p
 }
 
-// checkHealth is CheckHealth with a shared test and a fresh status.
+// checkHealth answers CheckHealth from the shared probe and a fresh status.
 func (s *Server) checkHealth(ctx context.Context, request *pb.CheckHealthRequest) (connect.AnyResponse, error) {
 	var timeout <-chan time.Time
 	if request.Timeout != nil {
@@ -62,19 +66,19 @@ func (s *Server) checkHealth(ctx context.Context, request *pb.CheckHealthRequest
 	}
 
 	response := new(pb.CheckHealthResponse)
-	test := s.currentTest()
+	p := s.sharedProbe()
 	select {
-	case <-test.done:
-		response.Healthy = test.response.GetHealthy()
-		response.Latency = test.response.GetLatency()
+	case <-p.done:
+		response.Healthy = p.response.GetHealthy()
+		response.Latency = p.response.GetLatency()
 	case <-timeout:
 	case <-ctx.Done():
 	}
 
 	var err error
 	if response.Status, err = s.member.GetStatus(ctx, new(pb.GetStatusRequest)); err != nil {
-		return nil, explainEnd(ctx, forward(err))
+		return nil, explainEndedToken(ctx, forwardError(err))
 	}
-	response.Healthy = response.Healthy && response.Status.Healthy // the test may be older than a fault
+	response.Healthy = response.Healthy && response.Status.Healthy // A fault may have occurred since the probe.
 	return connect.NewResponse(response), nil
 }

@@ -29,10 +29,10 @@ import (
 type fakeMember struct {
 	rpc.UnimplementedMemberServiceHandler
 	rpc.UnimplementedFundsServiceHandler
-	logTests  atomic.Int32
-	isStalled atomic.Bool
-	onVote    func()
-	revoked   atomic.Value // the name of the last revoked credential
+	probeCount atomic.Int32
+	isStalled  atomic.Bool
+	onVote     func()
+	revoked    atomic.Value // the name of the last revoked credential
 }
 
 func (m *fakeMember) revoke(_ context.Context, credential string) error {
@@ -45,7 +45,7 @@ func (m *fakeMember) GetStatus(context.Context, *pb.GetStatusRequest) (*pb.Statu
 }
 
 func (m *fakeMember) CheckHealth(context.Context, *pb.CheckHealthRequest) (*pb.CheckHealthResponse, error) {
-	m.logTests.Add(1)
+	m.probeCount.Add(1)
 	return &pb.CheckHealthResponse{Healthy: true}, nil
 }
 

@@ -44,7 +44,7 @@ func (s *Server) servePage() (url string, err error) {
 
 // pageServer serves the page's files to everybody, and the API to callers with a token.
 func (s *Server) pageServer() httpd.Server {
-	server := s.budgeted("page")
+	server := s.limitedServer("page")
 	mux := http.NewServeMux()
 	mux.Handle("/"+rpc.MemberServiceName+"/", server.Handler)
 	mux.Handle("/"+rpc.FundsServiceName+"/", server.Handler)

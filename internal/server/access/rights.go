@@ -34,10 +34,10 @@ func isDuplex(r *http.Request) bool {
 	return r.ProtoMajor == 2 && (r.URL.Path == reflectionV1 || r.URL.Path == reflectionV1Alpha)
 }
 
-// needs is the only table of the right that each method requires. A method that is missing here requires admin, and
-// fails a test. Every method that casts this member's vote requires at least approve. guard.restrict holds the rules
-// about the content of requests.
-var needs = map[string]pb.Right{
+// requiredRights is the only table of the right that each method requires. A method that is missing here requires
+// admin, and fails a test. Every method that casts this member's vote requires at least approve. guard.restrict has the
+// rules about the content of requests.
+var requiredRights = map[string]pb.Right{
 	rpc.AdminServiceTradeSessionProcedure: anybody,
 
 	reflectionV1:      read,
@@ -92,7 +92,7 @@ var needs = map[string]pb.Right{
 	rpc.FundsServiceCheckPayoutProcedure:            propose, // a large order keeps the member busy
 	rpc.FundsServiceCreateReceivingAddressProcedure: propose,
 
-	rpc.MemberServiceApproveProcedure:        approve, // most changes need admin; see guard.restrictVote
+	rpc.MemberServiceApproveProcedure:        approve, // most changes need admin; see guard.checkVote
 	rpc.MemberServicePauseProcedure:          approve,
 	rpc.MemberServiceRejectProposalProcedure: approve,
 
@@ -114,16 +114,16 @@ var needs = map[string]pb.Right{
 	rpc.AdminServiceCreateTokenProcedure:   issue,
 }
 
-// needOf returns the right that a method needs.
-func needOf(procedure string) pb.Right {
-	if need, isListed := needs[procedure]; isListed {
+// requiredRight returns the right that a method needs.
+func requiredRight(procedure string) pb.Right {
+	if need, isListed := requiredRights[procedure]; isListed {
 		return need
 	}
 	return admin
 }
 
-// signingMethods are the only methods above the right read that a token with keys may call. signing.go holds each of
-// them to those keys.
+// signingMethods are the only methods above the right read that a token with keys may call. signing.go restricts
+// each of them to those keys.
 var signingMethods = []string{
 	rpc.MemberServiceAnswerSigningRequestProcedure,
 	rpc.MemberServiceCancelSigningRequestProcedure,
@@ -133,7 +133,7 @@ var signingMethods = []string{
 
 // checkMethod returns an error if the caller may not call a method, whatever the request holds.
 func (g *grant) checkMethod(procedure string) error {
-	need := needOf(procedure)
+	need := requiredRight(procedure)
 	if g.Right < need {
 		return errRight(clip(path.Base(procedure), maxSubject), need)
 	}
@@ -164,7 +164,7 @@ var largeBodies = map[string]int64{
 
 // maxBody returns how much of a request's body is read. That is nothing if the caller may not make the call.
 func maxBody(right pb.Right, procedure string) int64 {
-	need, isListed := needs[procedure]
+	need, isListed := requiredRights[procedure]
 	if !isListed || right < need {
 		return 0
 	}

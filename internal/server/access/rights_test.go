@@ -38,7 +38,7 @@ func methods() map[string]protoreflect.MethodDescriptor {
 
 func TestEveryMethodHasARowAndReadersChangeNothing(t *testing.T) {
 	for procedure, m := range methods() {
-		need, isListed := needs[procedure]
+		need, isListed := requiredRights[procedure]
 		level := m.Options().(*descriptorpb.MethodOptions).GetIdempotencyLevel()
 		switch {
 		case !isListed:
@@ -47,7 +47,7 @@ func TestEveryMethodHasARowAndReadersChangeNothing(t *testing.T) {
 			t.Errorf("%s has side effects, but needs only the right read", procedure)
 		}
 	}
-	if got := needOf("/frostfed.v1.MemberService/Future"); got != admin {
+	if got := requiredRight("/frostfed.v1.MemberService/Future"); got != admin {
 		t.Errorf("a method without a row needs %v, want %v", got, admin)
 	}
 }
@@ -179,8 +179,8 @@ func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
 				want = errNoToken.text
 			case c.right < issue && j.need == issue:
 				want = errIssue.text
-			case c.right < needOf(j.procedure) && c.right < j.need:
-				want = "needs the right " + rightName(needOf(j.procedure))
+			case c.right < requiredRight(j.procedure) && c.right < j.need:
+				want = "needs the right " + rightName(requiredRight(j.procedure))
 			case c.key != "" && j.key == "" && j.need > read:
 				want = "only for signing requests"
 			case c.key != "" && j.key != "" && j.key != "*" && j.key != c.key:
@@ -318,8 +318,8 @@ func TestReadersShareOneHealthCheck(t *testing.T) {
 			t.Fatalf("CheckHealth = %v, %v; want healthy", health, err)
 		}
 	}
-	if got := f.fake.logTests.Load(); got > calls/5 { // a slow machine can outlast testInterval
-		t.Errorf("%d calls made %d entries in the log, want one in %v", calls, got, testInterval)
+	if got := f.fake.probeCount.Load(); got > calls/5 { // a slow machine can outlast probeInterval
+		t.Errorf("%d calls made %d entries in the log, want one in %v", calls, got, probeInterval)
 	}
 }
 

@@ -129,7 +129,7 @@ type Server struct {
 	services           http.Handler
 	apiURL, metricsURL string
 
-	tests logTests
+	probes probeCache
 
 	pageMu   sync.Mutex
 	page     string       // the URL of the page, once it is served
@@ -175,7 +175,7 @@ func (s *Server) Start(h Handlers) error {
 	}
 	if s.cfg.Listen != "" {
 		// Loopback needs TLS too: any local user can take the port during a restart, and tokens outlast a restart.
-		if s.apiURL, err = s.serveTLS(s.budgeted("api"), s.cfg.Listen, s.newCertificate("api")); err != nil {
+		if s.apiURL, err = s.serveTLS(s.limitedServer("api"), s.cfg.Listen, s.newCertificate("api")); err != nil {
 			return err
 		}
 	}
@@ -228,8 +228,8 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// budgeted returns a server of the API whose callers are not trusted.
-func (s *Server) budgeted(name string) httpd.Server {
+// limitedServer returns a server of the API whose callers are not trusted.
+func (s *Server) limitedServer(name string) httpd.Server {
 	e := s.tokenEntrance()
 	return httpd.Server{
 		Name:     name,
@@ -273,16 +273,16 @@ func (s *Server) serveMetrics(handler http.Handler) error {
 	if err != nil {
 		return err
 	}
-	server := httpd.Server{Name: "metrics", Handler: againstRebinding(handler), Log: s.cfg.Log, Metrics: s.limits}
+	server := httpd.Server{Name: "metrics", Handler: rejectDNSRebinding(handler), Log: s.cfg.Log, Metrics: s.limits}
 	s.metricsURL = localURL("http", at)
 	s.cfg.Log.Info("serving metrics", "address", at.String())
 	s.wg.Go(func() { s.serve(s.ctx, server, listener) })
 	return nil
 }
 
-// againstRebinding refuses requests that arrive on a loopback address for the name of another host. On other addresses
-// the operator has chosen to serve the network, under any name.
-func againstRebinding(next http.Handler) http.Handler {
+// rejectDNSRebinding refuses requests that arrive on a loopback address for the name of another host. On other
+// addresses the operator has chosen to serve the network, under any name.
+func rejectDNSRebinding(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 		mayBeOnLoopback := !ok || at.IP.IsLoopback()

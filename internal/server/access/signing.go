@@ -21,8 +21,8 @@ func (g *grant) checkKey(key string) error {
 	return nil
 }
 
-// restrictKeys refuses a change to a signing request if the caller's token is for other keys.
-func (g guard) restrictKeys(ctx context.Context, c caller, request any) error {
+// checkSigningKeys refuses a change to a signing request if the caller's token is for other keys.
+func (g guard) checkSigningKeys(ctx context.Context, c caller, request any) error {
 	if len(c.SigningKeys) == 0 {
 		return nil
 	}
@@ -41,18 +41,18 @@ func (g guard) restrictKeys(ctx context.Context, c caller, request any) error {
 
 	s, err := g.member.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: name})
 	if err != nil {
-		return forward(err)
+		return forwardError(err)
 	}
 	return c.checkKey(s.GetKey())
 }
 
-// conceal removes the content of the signing requests in a response that the caller may not read. A message with its
+// redact removes the content of the signing requests in a response that the caller may not read. A message with its
 // signature can be a credential (G18).
-func (g *grant) conceal(response any) {
+func (g *grant) redact(response any) {
 	switch r := response.(type) {
 	case *pb.ListSigningRequestsResponse:
 		for _, request := range r.SigningRequests {
-			g.conceal(request)
+			g.redact(request)
 		}
 		r.Approvals = slices.DeleteFunc(r.Approvals, func(a *pb.SigningApproval) bool { return !g.mayUse(a.Key) })
 	case *pb.SigningRequest:

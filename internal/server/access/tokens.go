@@ -53,8 +53,8 @@ type grant struct {
 
 	revoked chan struct{} // closed when Revoked is set; nil for callers without a token
 
-	// approving is read-locked by each call that may approve something. It is nil if revoked is.
-	approving *sync.RWMutex
+	// approvalsMu is read-locked by each call that may approve something. It is nil for callers without a token.
+	approvalsMu *sync.RWMutex
 }
 
 // The grants of callers without a token. No token has a space in its name.
@@ -67,13 +67,13 @@ func newGrant(name string, right pb.Right, now time.Time, lifetime time.Duration
 	secret = rand.Text()
 	hash := sha256.Sum256([]byte(secret))
 	return &grant{
-		Name:      name,
-		Hash:      hash[:],
-		Right:     right,
-		Created:   now,
-		Expires:   now.Add(lifetime),
-		revoked:   make(chan struct{}),
-		approving: new(sync.RWMutex),
+		Name:        name,
+		Hash:        hash[:],
+		Right:       right,
+		Created:     now,
+		Expires:     now.Add(lifetime),
+		revoked:     make(chan struct{}),
+		approvalsMu: new(sync.RWMutex),
 	}, secret
 }
 
@@ -96,8 +96,8 @@ func (g *grant) end() {
 	}
 }
 
-// during returns a context that ends with the grant, because a stream can last for months.
-func (g *grant) during(ctx context.Context) (context.Context, context.CancelFunc) {
+// bindContext returns a context that ends with the grant, because a stream can last for months.
+func (g *grant) bindContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	if g.revoked == nil {
 		return ctx, func() {}
 	}
@@ -126,7 +126,9 @@ func find(grants []*grant, secret string) *grant {
 	return found
 }
 
-// tokens holds all credentials. Each list is ordered by age.
+// tokens holds all credentials, of which there are two kinds. A token is for programs, and is saved in a file. A
+// session is for the browser page, and lives only in memory: it begins as a one-time secret in the page's URL, which
+// the page trades for a bearer token. Each list is ordered by age.
 type tokens struct {
 	path string
 	now  func() time.Time
@@ -181,7 +183,7 @@ func parseTokens(file []byte) ([]*grant, error) {
 			return nil, fmt.Errorf("token %d is damaged", i+1)
 		}
 		g.revoked = make(chan struct{})
-		g.approving = new(sync.RWMutex)
+		g.approvalsMu = new(sync.RWMutex)
 	}
 	return saved, nil
 }
@@ -256,16 +258,19 @@ func (t *tokens) revoke(name string) (*pb.Token, error) {
 	return t.describe(all[i]), nil
 }
 
-// hold keeps [tokens.drain] waiting until release is called. It fails if the grant is revoked, and the caller must
-// call release even then.
-func (g *grant) hold() (release func(), err error) {
-	g.approving.RLock()
+// beginApproval registers a call that may approve something, until release is called. Revoking a credential takes back
+// its approvals, and would miss one that a running call adds later. So the revocation first waits for the registered
+// calls; see [tokens.drain].
+//
+// It fails if the grant is already revoked, and the caller must call release even then.
+func (g *grant) beginApproval() (release func(), err error) {
+	g.approvalsMu.RLock()
 	select {
 	case <-g.revoked:
 		err = errRevoked
 	default:
 	}
-	return g.approving.RUnlock, err
+	return g.approvalsMu.RUnlock, err
 }
 
 // drain waits for the aborted calls of a revoked credential, which could otherwise approve after the revocation.
@@ -276,8 +281,8 @@ func (t *tokens) drain(name string) {
 
 	if i := slices.IndexFunc(all, func(g *grant) bool { return g.Name == name }); i >= 0 {
 		// Each such call holds a read lock, so getting the write lock means that they have all returned.
-		all[i].approving.Lock()
-		defer all[i].approving.Unlock()
+		all[i].approvalsMu.Lock()
+		defer all[i].approvalsMu.Unlock()
 	}
 }
 

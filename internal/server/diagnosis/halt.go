@@ -17,7 +17,7 @@ import (
 // or if the remedies of its waits are the better explanation.
 func (r report) diagnoseHalt() (Diagnosis, bool) {
 	if r.Role == member.RoleDeparted {
-		return r.word(levelWarning, "departed", "this node has left the federation, or was removed",
+		return r.render(levelWarning, "departed", "this node has left the federation, or was removed",
 			"you may end its daemon with 'frostfed admin stop'"), true
 	}
 	if r.isHealthy() || r.Log.Stopped != nil {
@@ -32,7 +32,7 @@ func (r report) diagnoseHalt() (Diagnosis, bool) {
 	reason := r.HealthWait.Reason
 	switch {
 	case r.Role == member.RoleOutsider && reason == member.WaitAdmission:
-		return r.word(levelWarning, member.WaitAdmission, "this node is not admitted yet",
+		return r.render(levelWarning, member.WaitAdmission, "this node is not admitted yet",
 			"you must send the output of 'frostfed admin card' to the operators, who run 'frostfed member admit'"), true
 	case r.Role == member.RoleOutsider && reason != replica.WaitVoting:
 		return r.diagnoseIssuer(), true
@@ -41,7 +41,7 @@ func (r report) diagnoseHalt() (Diagnosis, bool) {
 	case reason == replica.WaitVoting:
 		return r.diagnoseAbstention(absent), true
 	case reason == replica.WaitSnapshot:
-		return r.word(levelWarning, replica.WaitSnapshot, "this member is far behind, and needs a snapshot",
+		return r.render(levelWarning, replica.WaitSnapshot, "this member is far behind, and needs a snapshot",
 			"if this lasts, you must ask {operators} whether it was removed", r.HealthWait.Members...), true
 	case reason == replica.WaitCommand && r.Role != member.RoleApplicant && r.Committee.Number > 0:
 		return r.diagnoseStall(absent), true
@@ -50,7 +50,7 @@ func (r report) diagnoseHalt() (Diagnosis, bool) {
 		// step would be nobody's fault, and no rotation could pass. So it refers to the members' status (R10).
 		action := "you must keep the daemon running, " +
 			"and the members' operators must do what 'frostfed status' says there"
-		return r.word(levelWarning, "applicant", "this node's admission is held up", action), true
+		return r.render(levelWarning, "applicant", "this node's admission is held up", action), true
 	}
 	return Diagnosis{}, false
 }
@@ -62,8 +62,8 @@ func (r report) diagnoseFounding(absent []module.MemberID) (Diagnosis, bool) {
 		return Diagnosis{}, false
 	}
 	if len(absent) > 0 {
-		action := steps(r.reconnect(absent), "if it runs, "+compareCharters)
-		return r.word(levelWarning, "founders_missing", "the founding waits for {members}", action, absent...), true
+		action := steps(r.reconnectAdvice(absent), "if it runs, "+compareCharters)
+		return r.render(levelWarning, "founders_missing", "the founding waits for {members}", action, absent...), true
 	}
 
 	unheard := r.unheardFounders()
@@ -77,7 +77,7 @@ func (r report) diagnoseFounding(absent []module.MemberID) (Diagnosis, bool) {
 		"a founder with another charter must start again with 'frostfed init'",
 		"that founder then needs 'frostfed member admit --replace', or a new founding",
 	)
-	return r.word(levelWarning, "charter", cause, action, unheard...), true
+	return r.render(levelWarning, "charter", cause, action, unheard...), true
 }
 
 // diagnoseQuorum explains a log for which too few members are online.
@@ -90,7 +90,7 @@ func (r report) diagnoseQuorum(absent []module.MemberID) Diagnosis {
 	if r.isAlone(absent) {
 		cause = "no other member answers"
 	}
-	return r.word(levelProblem, replica.WaitQuorum, cause, r.reconnect(absent)+ifLost, absent...)
+	return r.render(levelProblem, replica.WaitQuorum, cause, r.reconnectAdvice(absent)+ifLost, absent...)
 }
 
 // isAlone reports whether there are several other members, and all of them are absent.
@@ -98,8 +98,9 @@ func (r report) isAlone(absent []module.MemberID) bool {
 	return len(absent) > 1 && len(absent) == len(r.Members)-1
 }
 
-// reconnect returns the action that brings absent members back. If nobody answers, the fault may be this machine's.
-func (r report) reconnect(absent []module.MemberID) string {
+// reconnectAdvice returns the action that brings absent members back. If nobody answers, the fault may be this
+// machine's.
+func (r report) reconnectAdvice(absent []module.MemberID) string {
 	if r.isAlone(absent) {
 		return "you must check this machine's network, or {operators} must start the daemon"
 	}
@@ -110,9 +111,9 @@ func (r report) reconnect(absent []module.MemberID) string {
 func (r report) diagnoseMajority(absent []module.MemberID) Diagnosis {
 	const cause = "majority keys still sign, but too few members are online to vote"
 	if r.OtherKeys > 0 {
-		return r.word(levelProblem, replica.WaitQuorum, cause+" or to use other keys", startDaemon+ifLost, absent...)
+		return r.render(levelProblem, replica.WaitQuorum, cause+" or to use other keys", startDaemon+ifLost, absent...)
 	}
-	return r.word(levelWarning, replica.WaitQuorum, cause, startDaemon+ifLost, absent...)
+	return r.render(levelWarning, replica.WaitQuorum, cause, startDaemon+ifLost, absent...)
 }
 
 // isCeremonyHeldUp reports whether a key ceremony lacks echoes, or is stuck in one of its steps.
@@ -143,7 +144,7 @@ func (r report) unheardFounders() []module.MemberID {
 // 0, because it may have stored closing entries, which that number omits.
 func (r report) diagnoseIssuer() Diagnosis {
 	if !r.IsRestored && r.Log.Committed == 0 {
-		return r.word(levelWarning, "issuer", "this node waits for the log from any of {members}",
+		return r.render(levelWarning, "issuer", "this node waits for the log from any of {members}",
 			steps(
 				"if this lasts for minutes, the invitation may be old or false, and you must stop your daemon",
 				"then run 'frostfed join' with a new invitation or with --federation",
@@ -162,7 +163,7 @@ func (r report) diagnoseIssuer() Diagnosis {
 		"then stop your daemon, move state/ out of the data folder, and run 'frostfed join --restored'",
 		"if no member has a database, see 'frostfed rescue'",
 	)
-	return r.word(level, "issuer", cause, action, r.HealthWait.Members...)
+	return r.render(level, "issuer", cause, action, r.HealthWait.Members...)
 }
 
 // diagnoseAbstention explains why this member does not vote although t members answer. Forced voting can make a member
@@ -177,12 +178,12 @@ func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 
 	switch {
 	case errors.Is(r.Log.NotVoting, consensus.ErrForked):
-		return r.word(levelProblem, kind, "the log has forked, through forgotten votes or faulty members", steps(
+		return r.render(levelProblem, kind, "the log has forked, through forgotten votes or faulty members", steps(
 			"you must stop the applications, run 'frostfed admin pause', and keep the data folder",
 			"call the other operators, and follow 'If the log has forked' in docs/run/recover.md",
 		))
 	case errors.Is(r.Log.NotVoting, consensus.ErrCopied):
-		return r.word(levelProblem, kind, "a second process has voted as this member", steps(
+		return r.render(levelProblem, kind, "a second process has voted as this member", steps(
 			"you must stop that process for good",
 			"if there is none, the data folder may be old: stop your daemon, and run 'frostfed join --restored'",
 			"then see 'frostfed admin force-voting --help'",
@@ -193,20 +194,20 @@ func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 		if len(absent) > 0 {
 			action = steps(action, "{operators} must start the daemon if possible, which lowers the risk of a fork")
 		}
-		return r.word(levelProblem, kind, cause, action, absent...)
+		return r.render(levelProblem, kind, cause, action, absent...)
 	case isOld && r.IsRestoredSpare:
 		return r.diagnoseSeatedRestoredSpare(absent)
 	case isOld && len(r.Stuck[kind]) > 0:
-		return r.word(levelProblem, "deadlock", "the log stands still, and "+old, r.endDeadlock(absent), absent...)
+		return r.render(levelProblem, "deadlock", "the log stands still, and "+old, r.deadlockAdvice(absent), absent...)
 	case isOld && len(absent) > 0 && isVoteNeeded:
-		action := steps(bringBack, r.weighFork(), refuseOldOrders, "see 'frostfed admin force-voting --help'")
-		return r.word(levelProblem, kind, old, action, absent...)
+		action := steps(bringBack, r.forkRiskStep(), refuseOldOrders, "see 'frostfed admin force-voting --help'")
+		return r.render(levelProblem, kind, old, action, absent...)
 	case isOld:
-		return r.word(levelProblem, kind, old,
+		return r.render(levelProblem, kind, old,
 			"you must look again in two minutes; if the others decide no entry by then, this says what to do")
 	}
 
-	d := r.word(levelProblem, kind, "this member does not vote yet", "if this lasts, you must run 'frostfed doctor'")
+	d := r.render(levelProblem, kind, "this member does not vote yet", "if this lasts, you must run 'frostfed doctor'")
 	d.Detail = detail(r.HealthWait)
 	return d
 }
@@ -219,7 +220,7 @@ func (r report) diagnoseSeatedRestoredSpare(absent []module.MemberID) Diagnosis 
 		advice = append(advice, startDaemon)
 	}
 	advice = append(advice, "if too few other members can ever vote again, see docs/run/recover.md")
-	return r.word(levelProblem, replica.WaitVoting, cause, steps(advice...), absent...)
+	return r.render(levelProblem, replica.WaitVoting, cause, steps(advice...), absent...)
 }
 
 // These steps come before forced voting.
@@ -228,15 +229,15 @@ const (
 	refuseOldOrders = "all must stop the applications, and make validators refuse orders that may have been signed"
 )
 
-// weighFork is the step that says when forced voting can fork the log (A11).
-func (r report) weighFork() string {
+// forkRiskStep is the step that says when forced voting can fork the log (A11).
+func (r report) forkRiskStep() string {
 	const format = "weigh the risk: forcing can fork the log if %d members are restored, absent, slow or dishonest"
 	return fmt.Sprintf(format, r.Committee.Threshold())
 }
 
-// endDeadlock advises a restored member whose log stands still. The operators must compare their logs, because this
+// deadlockAdvice advises a restored member whose log stands still. The operators must compare their logs, because this
 // member alone cannot tell a halted log from a censored or a false one.
-func (r report) endDeadlock(absent []module.MemberID) string {
+func (r report) deadlockAdvice(absent []module.MemberID) string {
 	var advice []string
 	if len(absent) > 0 {
 		advice = append(advice, bringBack)
@@ -244,7 +245,7 @@ func (r report) endDeadlock(absent []module.MemberID) string {
 	advice = append(advice,
 		fmt.Sprintf("you must ask all who have not restored whether their logs stand still at %d entries", r.Log.Slot),
 		"if not, or if all have restored, stop here and see 'Force voting' in docs/run/recover.md",
-		r.weighFork(),
+		r.forkRiskStep(),
 		refuseOldOrders,
 		"one restored operator must run 'frostfed admin force-voting'",
 		"the next does so only if that member's votes do not move the log",
@@ -256,7 +257,7 @@ func (r report) endDeadlock(absent []module.MemberID) string {
 func (r report) diagnoseStall(absent []module.MemberID) Diagnosis {
 	const kind = "stalled"
 	if _, isLimited := r.wait(replica.WaitBudget); isLimited {
-		return r.word(levelWarning, replica.WaitBudget, "this member has reached its rate limit for the log",
+		return r.render(levelWarning, replica.WaitBudget, "this member has reached its rate limit for the log",
 			"if this lasts, you must send it fewer requests")
 	}
 
@@ -268,7 +269,7 @@ func (r report) diagnoseStall(absent []module.MemberID) Diagnosis {
 		action = "{operators} must do what 'frostfed status' says there"
 	}
 
-	d := r.word(levelProblem, kind, cause, action, idle...)
+	d := r.render(levelProblem, kind, cause, action, idle...)
 	if len(absent) > 0 {
 		d.Action += ", or " + r.operators(absent) + " must start the daemon"
 	}

@@ -32,14 +32,14 @@ func procedureOf(t *testing.T, r remedy) string {
 }
 
 func TestRemediesNameRealSections(t *testing.T) {
-	for _, r := range slices.Concat(thefts, remedies) {
+	for _, r := range slices.Concat(theftRemedies, remedies) {
 		procedureOf(t, r)
 	}
 }
 
 // TestEachTheftLeadsToTheRescue checks rule W10.
 func TestEachTheftLeadsToTheRescue(t *testing.T) {
-	for _, theft := range thefts {
+	for _, theft := range theftRemedies {
 		procedure := procedureOf(t, theft)
 		isRescue := strings.HasPrefix(procedure, "If the keys are stolen")
 		if !isRescue && !strings.Contains(procedure, "rescue.md#if-the-keys-are-stolen") {

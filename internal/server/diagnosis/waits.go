@@ -34,7 +34,7 @@ func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID
 
 		f = r.adapt(f)
 		slices.Sort(f.members)
-		d := r.word(f.level, f.kind(), f.cause, f.action, slices.Compact(f.members)...)
+		d := r.render(f.level, f.kind(), f.cause, f.action, slices.Compact(f.members)...)
 		d.Detail = strings.Join(f.details, "; ")
 		all = append(all, d)
 	}

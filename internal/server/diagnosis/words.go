@@ -13,8 +13,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// word makes a diagnosis, in which {members} stands for the names of the members, and {operators} for who runs them.
-func (r report) word(level pb.Diagnosis_Level, kind, cause, action string, members ...module.MemberID) Diagnosis {
+// render makes a diagnosis from templates of its cause and its action. In both, {members} is replaced by the names of
+// the members, and {operators} by a phrase such as "the operator of bob" or "you".
+func (r report) render(level pb.Diagnosis_Level, kind, cause, action string, members ...module.MemberID) Diagnosis {
 	fill := strings.NewReplacer("{members}", r.list(members), "{operators}", r.operators(members)).Replace
 	texts := xslices.Map(strings.Split(action, stepSeparator), fill)
 
@@ -27,7 +28,7 @@ func (r report) word(level pb.Diagnosis_Level, kind, cause, action string, membe
 
 const stepSeparator = "\n"
 
-// steps makes an action of several steps for [report.word]. Each step must fit on a line of a terminal.
+// steps makes an action of several steps for [report.render]. Each step must fit on a line of a terminal.
 func steps(texts ...string) string { return strings.Join(texts, stepSeparator) }
 
 // operators names the people who run some members, as the subject of a sentence.

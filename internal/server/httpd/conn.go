@@ -12,23 +12,24 @@ import (
 
 type connKey struct{}
 
-// A conn is an accepted connection, below TLS.
+// A conn is an accepted connection, below TLS. It begins as anonymous, with a short lifetime and throttled reads. The
+// first request with a valid credential lifts both limits; see authenticate.
 type conn struct {
 	net.Conn
 	listener *listener
 	client   string // see clientKey
-	class    *class
+	quota    *quota
 
-	// anonymous ends when the connection is authenticated or closed.
-	anonymous    context.Context
-	endAnonymous context.CancelFunc
-	lifetime     *time.Timer // closes the connection while it is anonymous
-	detach       func() bool // after a call, stopping the server no longer closes the connection
+	// anonymousCtx ends when the connection is authenticated or closed.
+	anonymousCtx      context.Context
+	endAnonymous      context.CancelFunc
+	expiryTimer       *time.Timer // closes the connection while it is anonymous
+	cancelCloseOnStop func() bool // after a call, stopping the server no longer closes the connection
 
-	credit  int          // bytes that Read may return before it calls pay again; only the reader uses it
-	charged atomic.Int64 // nanoseconds charged to class.queue
-	written atomic.Bool  // something was sent, so drop must not send a response
-	streams atomic.Int32 // anonymous or refused requests in progress
+	readCredit int          // bytes that Read may return before it calls throttle again; only the reader uses it
+	charged    atomic.Int64 // nanoseconds charged to quota.queue
+	written    atomic.Bool  // something was sent, so drop must not send a response
+	streams    atomic.Int32 // anonymous or refused requests in progress
 
 	mu          sync.Mutex
 	closed      bool
@@ -52,28 +53,30 @@ func (c *conn) context(parent context.Context) context.Context {
 // Read makes an anonymous client wait for a turn after each readPortion bytes. That bounds the work for HTTP/2 frames
 // and TLS records, which no handler sees.
 func (c *conn) Read(p []byte) (int, error) {
-	if c.credit == 0 {
-		c.pay()
-		c.credit = readPortion
+	if c.readCredit == 0 {
+		c.throttle()
+		c.readCredit = readPortion
 	}
-	if c.anonymous.Err() != nil {
+	if c.anonymousCtx.Err() != nil {
 		return c.Conn.Read(p)
 	}
-	n, err := c.Conn.Read(p[:min(len(p), c.credit)])
-	c.credit -= n
+	n, err := c.Conn.Read(p[:min(len(p), c.readCredit)])
+	c.readCredit -= n
 	return n, err
 }
 
-// pay waits for a turn and charges FlatCost. It returns early if the connection is authenticated or closed.
-func (c *conn) pay() {
-	if c.anonymous.Err() != nil {
+// throttle delays an anonymous connection until its client may use more processor time. The work itself happens inside
+// net/http and crypto/tls and is not measured, so FlatCost is charged in advance. throttle returns early if the
+// connection is authenticated or closed.
+func (c *conn) throttle() {
+	if c.anonymousCtx.Err() != nil {
 		return
 	}
-	if err := c.class.queue.acquire(c.anonymous, c.client); err != nil {
+	if err := c.quota.queue.acquire(c.anonymousCtx, c.client); err != nil {
 		return
 	}
 	c.charged.Add(int64(FlatCost))
-	c.class.queue.release(c.client, FlatCost)
+	c.quota.queue.release(c.client, FlatCost)
 }
 
 func (c *conn) Write(p []byte) (int, error) {
@@ -92,8 +95,8 @@ func (c *conn) CloseWrite() error {
 func (c *conn) Close() error {
 	c.mu.Lock()
 	c.closed = true
-	c.lifetime.Stop()
-	c.detach()
+	c.expiryTimer.Stop()
+	c.cancelCloseOnStop()
 	c.release()
 	if c.endRequests != nil {
 		c.endRequests()
@@ -132,27 +135,27 @@ func (c *conn) join(p *pool, owner string) {
 // authenticate frees the connection from the limits for anonymous clients. Only the first call has an effect.
 func (c *conn) authenticate(caller string) {
 	c.mu.Lock()
-	first := c.anonymous.Err() == nil
+	first := c.anonymousCtx.Err() == nil
 	c.endAnonymous()
-	c.lifetime.Stop()
-	c.detach()
+	c.expiryTimer.Stop()
+	c.cancelCloseOnStop()
 	c.mu.Unlock()
 
 	if first {
-		c.class.queue.refund(c.client, time.Duration(c.charged.Swap(0)))
+		c.quota.queue.refund(c.client, time.Duration(c.charged.Swap(0)))
 		c.listener.remember(c.client)
-		c.join(c.listener.authenticated, caller)
+		c.join(c.listener.authenticatedConns, caller)
 	}
 }
 
 // suspendLifetime keeps an anonymous connection open until resume is called, and for anonymousTimeout after that.
 func (c *conn) suspendLifetime() (resume func()) {
-	c.lifetime.Stop()
+	c.expiryTimer.Stop()
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if !c.closed && c.anonymous.Err() == nil {
-			c.lifetime.Reset(anonymousTimeout)
+		if !c.closed && c.anonymousCtx.Err() == nil {
+			c.expiryTimer.Reset(anonymousTimeout)
 		}
 	}
 }

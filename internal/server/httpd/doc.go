@@ -5,8 +5,8 @@
 // connections, the client address with the most connections loses its oldest connection. Anonymous clients therefore
 // cannot keep a place by being slow, and a reverse proxy needs no exemption.
 //
-// There are three separate allowances of connections: for unknown addresses, for addresses from which a valid
-// credential came before, and for authenticated connections. Filling one allowance takes nothing from the others.
+// There are three separate quotas of connections: for unknown addresses, for addresses from which a valid
+// credential came before, and for authenticated connections. Filling one quota takes nothing from the others.
 //
 // Costly work for anonymous clients (TLS handshakes, HTTP/2 frames, and handlers wrapped by [Paced]) runs for one
 // client at a time, round robin, and for at most a fixed fraction of the time.

@@ -9,40 +9,47 @@ import (
 	"github.com/frostfed/frostfed/internal/base/repeat"
 )
 
-// A listener is a running Server: it accepts connections and holds all that they share.
+// A listener enforces the limits of a running Server. As a net.Listener it limits connections, and as an http.Handler
+// it limits requests (request.go). In this package a client is an address (see clientKey), and a caller is the name of
+// a valid credential.
 type listener struct {
 	net.Listener
 	Server
-	stopping context.Context // its end closes the anonymous connections, so that they do not delay the shutdown
 
-	unknown, known class
-	authenticated  *pool // connections, by caller
-	unread         *pool // bytes of responses, by caller
+	// serverCtx ends when the server stops. Anonymous connections are then closed, so they cannot delay the shutdown.
+	serverCtx context.Context
 
-	mu         sync.Mutex
-	knownSince map[string]time.Time // by client: when it last authenticated a connection
-	usage      map[string]usage     // by caller; no entry is zero
-	logged     map[string]time.Time // by name of a limit: when it was last logged
+	knownQuota         quota // for anonymous connections from the addresses in lastAuthenticated
+	unknownQuota       quota // for all other anonymous connections
+	authenticatedConns *pool // limits the authenticated connections; the owners are callers
+	responseQuota      *pool // limits the bytes of responses that wait to be read; the owners are callers
+
+	mu                sync.Mutex
+	lastAuthenticated map[string]time.Time // by client: when it last authenticated a connection
+	usage             map[string]usage     // by caller; no entry is zero
+	lastLogged        map[string]time.Time // by name of a limit: when it was last logged
 }
 
-// A class is the allowance of the anonymous connections from one kind of address.
-type class struct {
+// A quota limits the number of anonymous connections, and the processor time spent on them. Every connection begins as
+// anonymous, even that of a caller with a valid credential. Addresses that have authenticated before therefore get a
+// separate quota, so that a flood from strangers cannot evict them.
+type quota struct {
 	conns *pool
 	queue queue // for TLS handshakes and reading
 }
 
 func newListener(ctx context.Context, l net.Listener, s Server) *listener {
 	return &listener{
-		Listener:      l,
-		Server:        s,
-		stopping:      ctx,
-		unknown:       class{conns: newPool(MaxAnonymous)},
-		known:         class{conns: newPool(MaxAnonymous)},
-		authenticated: newPool(MaxAuthenticated),
-		unread:        newPool(MaxUnread),
-		knownSince:    make(map[string]time.Time),
-		usage:         make(map[string]usage),
-		logged:        make(map[string]time.Time),
+		Listener:           l,
+		Server:             s,
+		serverCtx:          ctx,
+		unknownQuota:       quota{conns: newPool(MaxAnonymous)},
+		knownQuota:         quota{conns: newPool(MaxAnonymous)},
+		authenticatedConns: newPool(MaxAuthenticated),
+		responseQuota:      newPool(MaxUnread),
+		lastAuthenticated:  make(map[string]time.Time),
+		usage:              make(map[string]usage),
+		lastLogged:         make(map[string]time.Time),
 	}
 }
 
@@ -58,46 +65,64 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 
 	client := clientKey(parsePeer(raw.RemoteAddr().String()))
-	c := &conn{Conn: raw, listener: l, client: client, class: l.classOf(client)}
-	c.credit = readPortion
-	c.release = func() {}
-	if since, full := c.class.conns.fullSince(); full {
-		repeat.Pause(l.stopping, time.Until(since.Add(minTurnover)))
+	quota := l.quotaOf(client)
+	if oldest, isFull := quota.conns.oldestIfFull(); isFull {
+		// Joining a full pool evicts a connection. In a burst, that could hit one whose goroutine has not run yet.
+		repeat.Pause(l.serverCtx, time.Until(oldest.Add(minTurnover)))
 	}
 
-	c.anonymous, c.endAnonymous = context.WithCancel(context.Background())
-	c.mu.Lock()
-	c.lifetime = time.AfterFunc(anonymousTimeout, func() { c.drop(limitSlowRequest) })
-	c.detach = context.AfterFunc(l.stopping, func() { _ = c.Close() }) // it may be closed already
-	c.mu.Unlock()
-
-	c.join(c.class.conns, client)
+	c := l.newConn(raw, client, quota)
+	c.join(quota.conns, client)
 	return c, nil
 }
 
-func (l *listener) classOf(client string) *class {
+// newConn wraps an accepted connection. Unless the connection authenticates first, it is closed after anonymousTimeout
+// or when the server stops.
+func (l *listener) newConn(raw net.Conn, client string, quota *quota) *conn {
+	anonymousCtx, endAnonymous := context.WithCancel(context.Background())
+	c := &conn{
+		Conn:         raw,
+		listener:     l,
+		client:       client,
+		quota:        quota,
+		anonymousCtx: anonymousCtx,
+		endAnonymous: endAnonymous,
+		readCredit:   readPortion,
+		release:      func() {}, // The connection is in no pool yet.
+	}
+
+	// Both callbacks call Close, which uses both fields. The lock makes an early callback wait until they are set.
+	c.mu.Lock()
+	c.expiryTimer = time.AfterFunc(anonymousTimeout, func() { c.drop(limitSlowRequest) })
+	c.cancelCloseOnStop = context.AfterFunc(l.serverCtx, func() { _ = c.Close() }) // it may be closed already
+	c.mu.Unlock()
+	return c
+}
+
+// quotaOf returns the quota that a new connection from a client address counts against.
+func (l *listener) quotaOf(client string) *quota {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, ok := l.knownSince[client]; ok {
-		return &l.known
+	if _, ok := l.lastAuthenticated[client]; ok {
+		return &l.knownQuota
 	}
-	return &l.unknown
+	return &l.unknownQuota
 }
 
 // remember records that a valid credential came from the client. Beyond maxKnown it forgets the least recent client.
 func (l *listener) remember(client string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.knownSince[client] = time.Now()
-	if len(l.knownSince) <= maxKnown {
+	l.lastAuthenticated[client] = time.Now()
+	if len(l.lastAuthenticated) <= maxKnown {
 		return
 	}
 
 	oldest := client
-	for other, since := range l.knownSince {
-		if since.Before(l.knownSince[oldest]) {
+	for other, at := range l.lastAuthenticated {
+		if at.Before(l.lastAuthenticated[oldest]) {
 			oldest = other
 		}
 	}
-	delete(l.knownSince, oldest)
+	delete(l.lastAuthenticated, oldest)
 }

@@ -19,14 +19,14 @@ import (
 //
 // The response of h is buffered, so that a slow client does not keep the turn. Outside a [Server], Paced only calls h.
 func Paced(maxCost time.Duration, h http.Handler) http.Handler {
-	return &paced{handler: h, maxCost: maxCost, queue: queue{bounded: true}, unread: newPool(MaxUnread)}
+	return &paced{handler: h, maxCost: maxCost, queue: queue{bounded: true}, responseQuota: newPool(MaxUnread)}
 }
 
 type paced struct {
-	handler http.Handler
-	maxCost time.Duration
-	queue   queue
-	unread  *pool
+	handler       http.Handler
+	maxCost       time.Duration
+	queue         queue
+	responseQuota *pool
 }
 
 func (p *paced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -50,7 +50,7 @@ func (p *paced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
-	release := p.unread.add(client, response.body.Cap(), func() { c.drop(limitUnread) })
+	release := p.responseQuota.add(client, response.body.Cap(), func() { c.drop(limitUnread) })
 	defer release()
 	maps.Copy(w.Header(), response.header)
 	w.Header().Set("Content-Length", strconv.Itoa(response.body.Len()))
@@ -60,9 +60,9 @@ func (p *paced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // run waits for the client's turn and runs the handler.
 func (p *paced) run(r *http.Request, client string) (*bufferedResponse, error) {
-	wait, endWait := context.WithTimeoutCause(r.Context(), turnTimeout, limitBusy)
+	waitCtx, endWait := context.WithTimeoutCause(r.Context(), turnTimeout, limitBusy)
 	defer endWait()
-	if err := p.queue.acquire(wait, client); err != nil {
+	if err := p.queue.acquire(waitCtx, client); err != nil {
 		return nil, err
 	}
 

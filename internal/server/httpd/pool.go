@@ -17,6 +17,7 @@ type pool struct {
 	used   int            // sum of all sizes
 }
 
+// A claim is the part of a pool that one connection or one response occupies.
 type claim struct {
 	owner string
 	size  int
@@ -69,8 +70,8 @@ func (p *pool) remove(c *claim) {
 	}
 }
 
-// fullSince returns the time of the oldest claim, and whether the pool is full.
-func (p *pool) fullSince() (time.Time, bool) {
+// oldestIfFull returns the time of the oldest claim, and whether the pool is full.
+func (p *pool) oldestIfFull() (time.Time, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.used < p.capacity {

@@ -34,9 +34,9 @@ func (l *listener) report(limit *Limit, client string) {
 	}
 
 	l.mu.Lock()
-	due := time.Since(l.logged[limit.Name]) >= logInterval
+	due := time.Since(l.lastLogged[limit.Name]) >= logInterval
 	if due {
-		l.logged[limit.Name] = time.Now()
+		l.lastLogged[limit.Name] = time.Now()
 	}
 	l.mu.Unlock()
 	if due {

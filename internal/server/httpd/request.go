@@ -14,7 +14,7 @@ type usage struct {
 	upload int64 // bytes of their bodies
 }
 
-// ServeHTTP holds a request to the limits of its caller, and passes it to the handler.
+// ServeHTTP enforces the caller's limits, and passes the request to the handler.
 func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := r.Context().Value(connKey{}).(*conn)
 	var caller Caller
@@ -31,6 +31,8 @@ func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// serve reserves a call and the bytes of its body from the caller's limits, and runs the handler. A refusal holds no
+// such reservation, so it is sent under the limits for anonymous requests.
 func (l *listener) serve(out *response, r *http.Request, caller Caller) {
 	if caller.Name == "" {
 		l.serveAnonymous(out, r, func() {
@@ -84,7 +86,7 @@ func (l *listener) serveAnonymous(w *response, r *http.Request, serve func()) {
 	streams := c.streams.Add(1)
 	defer c.streams.Add(-1)
 	if streams > maxAnonymousStreams {
-		if c.anonymous.Err() == nil {
+		if c.anonymousCtx.Err() == nil {
 			c.drop(limitStreams)
 		} else {
 			l.report(limitStreams, c.client)
@@ -185,5 +187,5 @@ func (l *listener) reserve(caller string, more usage) *Limit {
 }
 
 func (l *listener) free(caller string, less usage) {
-	_ = l.reserve(caller, usage{-less.calls, -less.upload}) // less usage exceeds no limit
+	_ = l.reserve(caller, usage{calls: -less.calls, upload: -less.upload}) // less usage exceeds no limit
 }

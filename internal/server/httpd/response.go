@@ -23,7 +23,7 @@ type response struct {
 func (w *response) Write(p []byte) (written int, err error) {
 	w.wroteBody = true
 	if w.caller != "" && len(p) > 0 {
-		release := w.conn.listener.unread.add(w.caller, cap(p), func() { w.conn.drop(limitUnread) })
+		release := w.conn.listener.responseQuota.add(w.caller, cap(p), func() { w.conn.drop(limitUnread) })
 		defer release()
 	}
 
@@ -57,7 +57,8 @@ func (w *response) finishWrite(err error) {
 }
 
 // ignoreBody prepares the response to a request whose body will not be read. If that body may be large, an HTTP/1
-// response ends with its connection, see linger.
+// client may still be sending it, and closing the connection at once could reset it before the client has read the
+// response. So the response is marked for linger, which closes the connection a little later.
 func (w *response) ignoreBody(r *http.Request) {
 	if r.ProtoMajor == 1 && (r.ContentLength < 0 || r.ContentLength > readPortion) {
 		w.lingers = true

@@ -56,10 +56,10 @@ func (s Server) Serve(ctx context.Context, l net.Listener) error {
 		s.Log = slog.New(slog.DiscardHandler)
 	}
 
-	requests, endRequests := context.WithCancelCause(context.WithoutCancel(ctx))
+	requestsCtx, endRequests := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer endRequests(nil)
 	server := s.httpServer()
-	server.BaseContext = func(net.Listener) context.Context { return requests }
+	server.BaseContext = func(net.Listener) context.Context { return requestsCtx }
 	if !s.Trusted {
 		limited := newListener(ctx, l, s)
 		l = limited
@@ -69,7 +69,7 @@ func (s Server) Serve(ctx context.Context, l net.Listener) error {
 	served := make(chan error, 1)
 	go func() {
 		if s.TLS != nil {
-			served <- server.ServeTLS(l, "", "")
+			served <- server.ServeTLS(l, "", "") // No files are named, because TLSConfig has the certificate.
 			return
 		}
 		served <- server.Serve(l)
@@ -81,9 +81,9 @@ func (s Server) Serve(ctx context.Context, l net.Listener) error {
 	}
 
 	endRequests(s.Stopped)
-	timeout, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
+	shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
-	if err := server.Shutdown(timeout); err != nil {
+	if err := server.Shutdown(shutdownCtx); err != nil {
 		// Any client can cause this by not reading, so it must not change the exit code of the process.
 		_ = server.Close()
 	}
@@ -131,11 +131,11 @@ func (s Server) httpServer() *http.Server {
 		// This runs after the ClientHello has arrived, and before any costly cryptography.
 		server.TLSConfig.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			c := hello.Conn.(*conn)
-			c.pay()
-			if c.anonymous.Err() != nil {
+			c.throttle()
+			if c.anonymousCtx.Err() != nil {
 				return nil, net.ErrClosed
 			}
-			c.credit = readPortion
+			c.readCredit = readPortion
 			return nil, nil
 		}
 	}

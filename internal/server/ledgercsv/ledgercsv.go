@@ -35,16 +35,16 @@ func Write(w io.Writer, entries []*pb.LedgerEntry) error {
 			strconv.FormatInt(e.Number, 10),
 			blockTime,
 			strconv.Itoa(int(e.Height)),
-			text(e.Account),
+			escapeCell(e.Account),
 			Kind(e),
 			btc(e.InSat),
 			btc(e.OutSat),
 			btc(e.FeeSat),
-			text(e.Reference),
-			text(e.Label),
+			escapeCell(e.Reference),
+			escapeCell(e.Label),
 			e.Address,
 			e.Txid,
-			text(strings.Join(approvers, " ")),
+			escapeCell(strings.Join(approvers, " ")),
 			strconv.FormatBool(e.Reversal),
 		})
 	}
@@ -58,9 +58,9 @@ func Kind(e *pb.LedgerEntry) string {
 	return strings.ToLower(strings.TrimPrefix(e.Kind.String(), "KIND_"))
 }
 
-// text defuses a cell that another member has chosen. Spreadsheets run a cell that begins with one of "=+-@" as a
+// escapeCell defuses a cell that another member has chosen. Spreadsheets run a cell that begins with one of "=+-@" as a
 // formula, and depending on the locale they also begin a new cell after a semicolon. An apostrophe makes it text.
-func text(cell string) string {
+func escapeCell(cell string) string {
 	var b strings.Builder
 	atStart := true
 	for _, r := range cell {

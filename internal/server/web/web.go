@@ -48,8 +48,8 @@ func compress(content []byte) []byte {
 	return buffer.Bytes()
 }
 
-// loaded returns the files by name. Anybody can request them, so a request must not have to copy or hash a file.
-var loaded = sync.OnceValue(func() map[string]file {
+// filesByName returns the files by name. Anybody can request them, so a request must not have to copy or hash a file.
+var filesByName = sync.OnceValue(func() map[string]file {
 	all := make(map[string]file)
 	// Embedded files can always be read, so an error means that the name is a folder.
 	_ = fs.WalkDir(files, ".", func(name string, _ fs.DirEntry, _ error) error {
@@ -76,7 +76,7 @@ func serve(page string) http.Handler {
 		if name == "" {
 			name = page
 		}
-		f, ok := loaded()[name]
+		f, ok := filesByName()[name]
 		if !ok {
 			http.NotFound(w, r)
 			return
