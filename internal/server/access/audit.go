@@ -22,7 +22,7 @@ import (
 var subjectFields = []protoreflect.Name{
 	"address", "answer", "daily_sat", "fee_sat", "key", "key_id", "label", "member", "module", "name",
 	"override_policy", "payee_sat", "payment", "payout", "payout_id", "reason", "replaces", "request_id", "right",
-	"spend_sat", "txid",
+	"spend_sat", "target", "txid",
 }
 
 // wrapperFields are the messages that are searched for subjects, in addition to the case of a oneof.

@@ -58,6 +58,19 @@ caller=voter peer=127.0.0.1 method=Approve name="proposals/7\" a=b???" forwarded
 	}
 }
 
+func TestAuditLogSaysWhatACancellationCancels(t *testing.T) {
+	f := start(t)
+	cancellation := &pb.Proposal{Change: &pb.Proposal_Cancel_{Cancel: &pb.Proposal_Cancel{Target: "payouts/rent"}}}
+
+	_, err := f.operator.Approve(t.Context(), &pb.ApproveRequest{Proposal: cancellation})
+	wantOK(t, "approving the cancellation", err)
+
+	const want = "method=Approve change=cancel target=payouts/rent\n"
+	if got := f.auditLog(); !strings.HasSuffix(got, want) {
+		t.Errorf("the audit log is %q, want it to end with %q", got, want)
+	}
+}
+
 func TestWithoutAnAuditLogOnlyStopsAndTheOperatorMakeChanges(t *testing.T) {
 	type call struct{ procedure, body string }
 	const vote, answer = rpc.MemberServiceApproveProcedure, rpc.MemberServiceAnswerSigningRequestProcedure
