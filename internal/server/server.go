@@ -11,7 +11,6 @@ import (
 	"context"
 	"math"
 	"net/http"
-	"time"
 
 	"connectrpc.com/connect"
 	"connectrpc.com/grpcreflect"
@@ -31,9 +30,6 @@ const (
 
 	// maxReflectionSize bounds a question of gRPC reflection in bytes. It holds only a name.
 	maxReflectionSize = 4 << 10
-
-	// maxMargin is the longest time by which a handler gives up before its caller does; see withMargin.
-	maxMargin = time.Second
 )
 
 // A Server is the API of one member.
@@ -97,7 +93,7 @@ func (s *Server) Client() *client.Client {
 // intercept does what all unary calls have in common.
 func intercept(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {
-		ctx, cancel := withMargin(ctx)
+		ctx, cancel := access.WithMargin(ctx)
 		defer cancel()
 		response, err := next(ctx, request)
 		if err != nil {
@@ -106,15 +102,4 @@ func intercept(next connect.UnaryFunc) connect.UnaryFunc {
 		makePrintable(response.Any().(proto.Message).ProtoReflect())
 		return response, nil
 	}
-}
-
-// withMargin returns a context that ends shortly before ctx. A caller whose deadline expires then still gets the
-// member's response, which reports whether the call has changed anything.
-func withMargin(ctx context.Context) (context.Context, context.CancelFunc) {
-	deadline, ok := ctx.Deadline()
-	if !ok {
-		return context.WithCancel(ctx)
-	}
-	margin := min(time.Until(deadline)/4, maxMargin)
-	return context.WithDeadline(ctx, deadline.Add(-margin))
 }

@@ -8,6 +8,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -55,7 +56,7 @@ func waitUpTo(
 		}
 	}
 
-	waitCtx, cancel := withMargin(ctx)
+	waitCtx, cancel := access.WithMargin(ctx)
 	defer cancel()
 	waitCtx, cancel = context.WithTimeout(waitCtx, limit)
 	defer cancel()

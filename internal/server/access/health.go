@@ -62,8 +62,16 @@ func (s *Server) sharedProbe() *probe {
 func (s *Server) checkHealth(ctx context.Context, request *pb.CheckHealthRequest) (connect.AnyResponse, error) {
 	var timeout <-chan time.Time
 	if request.Timeout != nil {
-		timeout = time.After(request.Timeout.AsDuration())
+		limit := request.Timeout.AsDuration()
+		if request.Timeout.CheckValid() != nil || limit < 0 {
+			return nil, toStatus(invalid("timeout is negative or out of range"))
+		}
+		timeout = time.After(limit)
 	}
+
+	// The wait ends before the call's deadline, so that there is time left to get the status.
+	waitCtx, cancel := WithMargin(ctx)
+	defer cancel()
 
 	response := new(pb.CheckHealthResponse)
 	p := s.sharedProbe()
@@ -72,7 +80,7 @@ func (s *Server) checkHealth(ctx context.Context, request *pb.CheckHealthRequest
 		response.Healthy = p.response.GetHealthy()
 		response.Latency = p.response.GetLatency()
 	case <-timeout:
-	case <-ctx.Done():
+	case <-waitCtx.Done():
 	}
 
 	var err error
