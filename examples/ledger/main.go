@@ -33,8 +33,11 @@ func main() {
 	// The stream ends when the member stops, so the program connects again, at most once a second.
 	retry := time.Tick(time.Second)
 	for {
-		err := follow(context.Background(), *dir, *file)
-		log.Print(err)
+		if err := follow(context.Background(), *dir, *file); err != nil {
+			log.Print(err)
+		} else {
+			log.Print("the member has ended the stream")
+		}
 		<-retry
 	}
 }
@@ -83,14 +86,24 @@ func load(file string) (books, error) {
 	return b, err
 }
 
-// save replaces the file atomically.
+// save replaces the file atomically. It syncs the new file before the rename, because a power failure could otherwise
+// leave empty books. Losing the rename itself is harmless: the old books hold the old position, so the program reads
+// the missing entries again.
 func save(file string, b books) error {
 	text, err := json.Marshal(b)
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(file+".new", text, 0o600); err != nil {
+
+	f, err := os.OpenFile(file+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
 		return err
 	}
-	return os.Rename(file+".new", file)
+	_, writeErr := f.Write(text)
+	syncErr := f.Sync()
+	closeErr := f.Close()
+	if err := errors.Join(writeErr, syncErr, closeErr); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), file)
 }
