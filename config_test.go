@@ -15,7 +15,7 @@ func TestEveryFieldOfPeeringReachesTheMember(t *testing.T) {
 		for field, value := range reflect.ValueOf(want).Fields() {
 			reflect.ValueOf(&cfg).Elem().FieldByName(field.Name).Set(value)
 		}
-		if got := cfg.member().Network.Peering; !reflect.DeepEqual(got, want) {
+		if got := cfg.memberConfig().Network.Peering; !reflect.DeepEqual(got, want) {
 			t.Errorf("the member gets %+v, want %+v", got, want)
 		}
 	}

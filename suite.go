@@ -29,7 +29,8 @@ func (s Suite) String() string {
 
 // MarshalText returns the text of [Suite.String]. For a value that is no suite, the error wraps [ErrSuite].
 func (s Suite) MarshalText() ([]byte, error) {
-	if s != Bitcoin && !rfc9591.Suite(s).Valid() {
+	isSupported := s == Bitcoin || rfc9591.Suite(s).Valid()
+	if !isSupported {
 		return nil, fmt.Errorf("%w: no suite has the number %d", ErrSuite, s)
 	}
 	return []byte(s.String()), nil

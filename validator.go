@@ -33,8 +33,8 @@ type Request struct {
 	Kind Kind
 
 	// Reference is what the proposer gave to [WithReference]. It is set exactly if the key signs once. Derive all of it
-	// from an order in your own books. Otherwise an order can be signed again under a new reference, and huge numbers
-	// can close the key's series for ever.
+	// from an order in your own books. Otherwise an order can be signed again under a new reference, and a proposer
+	// can fill the key's series with huge numbers, after which every real order gives [ErrOvertaken].
 	Reference string
 
 	// Message is what is signed, for KindRaw and KindMessage.
@@ -66,7 +66,7 @@ const (
 	KindPSBT    Kind = "psbt"    // Key.SignPSBT
 )
 
-// adapt returns the validator in the terms of package member.
+// adapt wraps the validator in the callback type of package member, which returns a verdict instead of an error.
 func (validate Validator) adapt() member.Validator {
 	if validate == nil {
 		return nil
