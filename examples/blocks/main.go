@@ -32,8 +32,9 @@ import (
 
 // newParty makes one party's secret keys, and the host that your program would already have.
 func newParty() (*memberkey.Keys, host.Host, error) {
+	const hostKeyEpoch = 0
 	seed := random()
-	keys, err := memberkey.Derive(seed[:], 0)
+	keys, err := memberkey.Derive(seed[:], hostKeyEpoch)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -73,21 +73,21 @@ func newNode(ctx context.Context, g group, secrets *memberkey.Keys, h host.Host)
 	}
 
 	self := protocols.NodeID(h.ID())
-	network := p2p.Config{
+	networkConfig := p2p.Config{
 		Host:          h,
 		Identity:      h.Peerstore().PrivKey(h.ID()),
 		MemberAddrs:   map[peer.ID][]string{},
 		AllowLoopback: true,
 	}
-	links := acked.Config{Self: self, Incarnation: mathrand.Uint64() | 1} // an incarnation must not be 0
+	linksConfig := acked.Config{Self: self, Incarnation: mathrand.Uint64() | 1} // an incarnation must not be 0
 	for _, c := range g.cards {
 		id := protocols.NodeID(c.id)
 		n.parties = append(n.parties, id)
 		n.params.Participants = append(n.params.Participants, dkg.Member{ID: id, HostKey: c.hostKey})
-		network.Members = append(network.Members, c.id)
-		network.MemberAddrs[c.id] = []string{c.addr}
+		networkConfig.Members = append(networkConfig.Members, c.id)
+		networkConfig.MemberAddrs[c.id] = []string{c.addr}
 		if id != self {
-			links.Peers = append(links.Peers, id)
+			linksConfig.Peers = append(linksConfig.Peers, id)
 		}
 	}
 
@@ -136,11 +136,11 @@ func newNode(ctx context.Context, g group, secrets *memberkey.Keys, h host.Host)
 		return nil, err
 	}
 
-	n.links, err = acked.New(links)
+	n.links, err = acked.New(linksConfig)
 	if err != nil {
 		return nil, err
 	}
-	n.network, err = p2p.New(ctx, network)
+	n.network, err = p2p.New(ctx, networkConfig)
 	if err != nil {
 		return nil, err
 	}
@@ -164,8 +164,9 @@ func (n *node) run(ctx context.Context) error {
 			n.onNetwork(event)
 		case hash := <-n.approved:
 			// The hash is also the request's ID. No coordinator is named, so that ID decides who coordinates.
+			const noCoordinator = ""
 			items := []sign.Item{{Message: hash[:]}}
-			n.onSigner(n.signer.Approve(n.now(), hash, n.params.Ceremony, items, ""))
+			n.onSigner(n.signer.Approve(n.now(), hash, n.params.Ceremony, items, noCoordinator))
 		case <-time.After(time.Duration(deadline-n.now()) * time.Millisecond):
 		case <-ctx.Done():
 			n.err = ctx.Err()
@@ -174,6 +175,8 @@ func (n *node) run(ctx context.Context) error {
 	return errors.Join(n.err, n.network.Close())
 }
 
+// onNetwork passes an event of the network to the machines. Each of the following methods carries out the effects of
+// one machine: its messages go to the layer below it, and its results to the layer above.
 func (n *node) onNetwork(event p2p.Event) {
 	switch event := event.(type) {
 	case p2p.Frame:

@@ -30,9 +30,13 @@ var errExited = errors.New("bitcoind has exited")
 // startBitcoind starts the bitcoind on PATH. It tries several ports, because bitcoind cannot choose a free port itself.
 // They lie below the range that the system gives to outgoing connections.
 func startBitcoind(ctx context.Context) (*bitcoind, error) {
-	const maxAttempts = 5
+	const (
+		maxAttempts = 5
+		firstPort   = 5000
+		portCount   = 3000
+	)
 	for attempt := 1; ; attempt++ {
-		node, err := startOnPort(ctx, 5000+mathrand.IntN(3000))
+		node, err := startOnPort(ctx, firstPort+mathrand.IntN(portCount))
 		if !errors.Is(err, errExited) || attempt == maxAttempts {
 			return node, err
 		}
@@ -115,8 +119,9 @@ func (b *bitcoind) mine(ctx context.Context, blocks int, script []byte) (string,
 		return "", nil, err
 	}
 
+	const verbosityHex = 0
 	var text string
-	if err := b.call(ctx, &text, "getblock", hashes[0], 0); err != nil {
+	if err := b.call(ctx, &text, "getblock", hashes[0], verbosityHex); err != nil {
 		return "", nil, err
 	}
 	var block wire.MsgBlock

@@ -30,7 +30,7 @@ func (h *hub) validate(_ context.Context, r frostfed.Request) error {
 
 	orders, err := os.ReadFile(h.path("orders"))
 	if err != nil {
-		log.Print(err) // The other hubs read a refusal, so it should not name local files.
+		log.Print(err) // The returned error is sent to the proposer, so it should not name local files.
 		return errors.New("this hub cannot read its orders")
 	}
 	known := strings.Split(string(orders), "\n")

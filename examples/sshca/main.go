@@ -62,7 +62,7 @@ func (d directory) validate(_ context.Context, r frostfed.Request) error {
 		return errors.New("the certificate's ID is not the name of the user")
 	}
 
-	if cert.ValidBefore > unix(lifetime+skew) {
+	if cert.ValidBefore > unixAfter(lifetime+skew) {
 		return errors.New("the certificate lasts too long")
 	}
 	if !maps.Equal(cert.Extensions, extensions) || len(cert.CriticalOptions) > 0 {
@@ -93,7 +93,7 @@ func parseUnsigned(message []byte) (*ssh.Certificate, error) {
 	return cert, nil
 }
 
-func unix(fromNow time.Duration) uint64 { return uint64(time.Now().Add(fromNow).Unix()) }
+func unixAfter(fromNow time.Duration) uint64 { return uint64(time.Now().Add(fromNow).Unix()) }
 
 func newCertificate(user string, key ssh.PublicKey) *ssh.Certificate {
 	return &ssh.Certificate{
@@ -101,8 +101,8 @@ func newCertificate(user string, key ssh.PublicKey) *ssh.Certificate {
 		CertType:        ssh.UserCert,
 		KeyId:           user,
 		ValidPrincipals: []string{user},
-		ValidAfter:      unix(-skew),
-		ValidBefore:     unix(lifetime),
+		ValidAfter:      unixAfter(-skew),
+		ValidBefore:     unixAfter(lifetime),
 		Permissions:     ssh.Permissions{Extensions: extensions},
 	}
 }
