@@ -24,6 +24,7 @@ import (
 // patience limits the calls that must succeed.
 const patience = 2 * time.Minute
 
+// testContext returns a context that ends with the test, or after patience.
 func testContext(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
@@ -158,6 +159,7 @@ func signAndVerify(t *testing.T, key *frostfed.Key, public []byte, text string, 
 	return signature
 }
 
+// await returns the member's first status that meets the condition. what describes the condition for a failure.
 func await(t *testing.T, m *frostfed.Member, what string, condition func(frostfed.Status) bool) frostfed.Status {
 	t.Helper()
 	status, err := m.Await(testContext(t), condition)
@@ -187,6 +189,7 @@ func awaitProposals(t *testing.T, c *frostfedtest.Cluster, name, text string, co
 	return proposals
 }
 
+// vote casts the named member's vote on a proposal through its API, as an operator would.
 func vote(t *testing.T, c *frostfedtest.Cluster, name string, p *pb.Proposal, vote pb.Vote) {
 	t.Helper()
 	var err error

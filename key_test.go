@@ -7,6 +7,7 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/big"
@@ -16,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
@@ -58,8 +60,12 @@ func TestKeys(t *testing.T) {
 			return nil
 		}
 	}))
-	last := func(kind frostfed.Kind) frostfed.Request {
-		r, _ := seen.Load(kind)
+	lastRequest := func(t *testing.T, kind frostfed.Kind) frostfed.Request {
+		t.Helper()
+		r, ok := seen.Load(kind)
+		if !ok {
+			t.Fatalf("the validator of member2 has seen no request of kind %q", kind)
+		}
 		return r.(frostfed.Request)
 	}
 
@@ -73,7 +79,7 @@ func TestKeys(t *testing.T) {
 		order := frostfed.WithContextData([]byte("7"))
 		signAndVerify(t, key, key.PublicKey(), "raw", order, frostfed.WithDeadline(deadline))
 
-		r := last(frostfed.KindRaw)
+		r := lastRequest(t, frostfed.KindRaw)
 		wantEqual(t, "Proposer", r.Proposer, "member1")
 		wantEqual(t, "Key", r.Key, "bridge")
 		wantEqual(t, "Context", string(r.Context), "7")
@@ -102,7 +108,7 @@ func TestKeys(t *testing.T) {
 		if packet.Inputs[0].TaprootKeySpendSig != nil {
 			t.Error("SignPSBT has changed its argument, want a copy")
 		}
-		r := last(frostfed.KindPSBT)
+		r := lastRequest(t, frostfed.KindPSBT)
 		wantEqual(t, "the transaction that the validator saw", r.PSBT.UnsignedTx.TxHash(), tx.TxHash())
 		wantEqual(t, "the number of its slots", len(r.Slots), 1)
 	})
@@ -156,7 +162,8 @@ func TestKeys(t *testing.T) {
 	})
 
 	t.Run("bad input is refused", func(t *testing.T) {
-		foreign, _ := newSpend(t, hash("another key 3"))
+		_, foreignKey := btcec.PrivKeyFromBytes(hash("another key"))
+		foreign, _ := newSpend(t, schnorr.SerializePubKey(foreignKey))
 		broken, _ := newSpend(t, key.PublicKey())
 		broken.UnsignedTx.TxOut[0] = nil
 		large := frostfed.WithContextData(make([]byte, 1<<20))
@@ -225,15 +232,35 @@ func TestKeys(t *testing.T) {
 		}
 
 		keys, err := m.Keys(ctx)
-		if err != nil || len(keys) != 1 || keys[0].Name() != "ca" {
-			t.Errorf("Keys = %v, %v; want only ca", keys, err)
+		must.Succeed(t, "Keys", err)
+		if len(keys) != 1 || keys[0].Name() != "ca" {
+			t.Errorf("Keys = %v, want only ca", keys)
 		}
 	})
 }
 
+// A reaction is what a validator of TestValidators does with a request.
+type reaction int
+
+const (
+	approves reaction = iota
+	refuses
+	postpones // returns Later once, and then approves
+	hangs     // reports the request's ID, and blocks until the test ends
+	panics
+	reportsAndPanics // reports the request's ID first, so that the test can count the calls
+)
+
+// reactions tells the validators what to do, by the names of their members. All others approve.
+type reactions map[string]reaction
+
+// with sends the reactions to the validators, as the context data of a request.
+func with(r reactions) frostfed.SignOption {
+	return frostfed.WithContextData(must.Get(json.Marshal(r)))
+}
+
 func TestValidators(t *testing.T) {
 	t.Parallel()
-	// The context of a request tells the validators what to do.
 	var postponed atomic.Int32
 	release := make(chan struct{})
 	hanging := make(chan string, 16)
@@ -241,19 +268,25 @@ func TestValidators(t *testing.T) {
 	defer close(release)
 	c := frostfedtest.NewCluster(t, 4, validators(func(name string) frostfed.Validator {
 		return func(_ context.Context, r frostfed.Request) error {
-			order := string(r.Context)
-			switch {
-			case strings.Contains(order, name+" hangs"):
+			var planned reactions
+			if err := json.Unmarshal(r.Context, &planned); err != nil {
+				return err
+			}
+
+			switch planned[name] {
+			case approves:
+				return nil
+			case hangs:
 				hanging <- r.ID
 				<-release // it ignores its context
-			case strings.Contains(order, name+" panics loudly"):
+			case reportsAndPanics:
 				panicking <- r.ID
 				panic("a bug")
-			case strings.Contains(order, name+" panics"):
+			case panics:
 				panic("a bug")
-			case strings.Contains(order, name+" refuses"):
+			case refuses:
 				return fmt.Errorf("%s dislikes it", name)
-			case strings.Contains(order, name+" postpones"):
+			case postpones:
 				calls := postponed.Add(1)
 				if calls == 1 {
 					return fmt.Errorf("database: %w", frostfed.Later("not seen yet"))
@@ -263,16 +296,15 @@ func TestValidators(t *testing.T) {
 		}
 	}))
 	key := c.EnsureKey("orders")
-	order := func(text string) frostfed.SignOption { return frostfed.WithContextData([]byte(text)) }
 
 	t.Run("one member cannot stop a signature", func(t *testing.T) {
-		for _, text := range []string{"member2 refuses", "member2 panics", "member1 refuses"} {
-			signAndVerify(t, key, key.PublicKey(), text, order(text))
-		}
+		signAndVerify(t, key, key.PublicKey(), "a refusal", with(reactions{"member2": refuses}))
+		signAndVerify(t, key, key.PublicKey(), "a panic", with(reactions{"member2": panics}))
+		signAndVerify(t, key, key.PublicKey(), "its own refusal", with(reactions{"member1": refuses}))
 	})
 
 	t.Run("two refusals end the request with their reasons", func(t *testing.T) {
-		_, err := key.Sign(testContext(t), hash("x"), order("member2 refuses, member3 refuses"))
+		_, err := key.Sign(testContext(t), hash("x"), with(reactions{"member2": refuses, "member3": refuses}))
 		wantError(t, "Sign", err, frostfed.ErrRefused)
 		if text := fmt.Sprint(err); !strings.Contains(text, "member3: member3 dislikes it") {
 			t.Errorf("error = %v, want the reason of member3", err)
@@ -280,7 +312,7 @@ func TestValidators(t *testing.T) {
 	})
 
 	t.Run("a validator that returns Later is asked again", func(t *testing.T) {
-		signAndVerify(t, key, key.PublicKey(), "later", order("member2 refuses, member3 postpones"))
+		signAndVerify(t, key, key.PublicKey(), "later", with(reactions{"member2": refuses, "member3": postpones}))
 		if got := postponed.Load(); got != 2 {
 			t.Errorf("member3 was asked %d times, want 2", got)
 		}
@@ -295,7 +327,7 @@ func TestValidators(t *testing.T) {
 			cancel()
 		}()
 
-		_, err := key.Sign(ctx, hash("x"), order("member1 panics loudly, member3 panics loudly"))
+		_, err := key.Sign(ctx, hash("x"), with(reactions{"member1": reportsAndPanics, "member3": reportsAndPanics}))
 		wantUnknown(t, "Sign", err, context.Canceled)
 	})
 
@@ -308,18 +340,18 @@ func TestValidators(t *testing.T) {
 			cancel()
 		}()
 
-		_, err := key.Sign(ctx, hash("x"), order("member2 hangs, member3 hangs"))
+		_, err := key.Sign(ctx, hash("x"), with(reactions{"member2": hangs, "member3": hangs}))
 		if got := wantUnknown(t, "Sign", err, context.Canceled); got != id {
 			t.Errorf("the error names request %q, want %q", got, id)
 		}
 	})
 
 	t.Run("validators that hang block neither other requests nor Close", func(t *testing.T) {
-		signAndVerify(t, key, key.PublicKey(), "beside", order("member4 refuses"))
+		signAndVerify(t, key, key.PublicKey(), "beside", with(reactions{"member4": refuses}))
 
 		result := make(chan error)
 		go func() {
-			_, err := key.Sign(testContext(t), hash("x"), order("member1 hangs, member2 hangs"))
+			_, err := key.Sign(testContext(t), hash("x"), with(reactions{"member1": hangs, "member2": hangs}))
 			result <- err
 		}()
 		<-hanging

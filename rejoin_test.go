@@ -20,15 +20,17 @@ func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 2)
 	fresh, err := c.Member("member2").Invite(testContext(t))
 	must.Succeed(t, "Invite", err)
-	genuine, err := fresh.Fingerprint()
+	genuineFingerprint, err := fresh.Fingerprint()
 	must.Succeed(t, "Fingerprint", err)
 	parsed, err := membership.ParseInvitation(string(fresh))
 	must.Succeed(t, "ParseInvitation", err)
 
+	// The real committee has the number 1. One forgery names an older committee, and the other a different
+	// committee with the same number.
 	forge := func(number uint32, members ...*membership.Card) frostfed.Invitation {
 		v, err := membership.NewInvitation(parsed.Charter, number, members, members[0].NodeID(), nil)
 		must.Succeed(t, "NewInvitation", err)
-		if v.Fingerprint() == genuine {
+		if v.Fingerprint() == genuineFingerprint {
 			t.Errorf("a false committee %d has the genuine fingerprint", number)
 		}
 		return frostfed.Invitation(v.String())
@@ -36,6 +38,7 @@ func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 	older := forge(0, parsed.Members...)
 	other := forge(1, parsed.Members[1], parsed.Members[0])
 
+	// The member loses its database, but its recovery file still shows the real committee.
 	cfg := c.Config("member1")
 	c.Stop("member1")
 	must.Succeed(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
@@ -47,21 +50,28 @@ func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 	}
 	wantRefusals("the recovery file")
 
+	// The copy of the recovery file is enough too. A refused Rejoin does not let the member start.
 	cfg.RecoveryCopy = filepath.Join(t.TempDir(), "copy.json")
 	must.Succeed(t, "move the recovery file", os.Rename(filepath.Join(cfg.Dir, "recovery.json"), cfg.RecoveryCopy))
 	wantRefusals("its copy")
 	_, err = frostfed.Open(t.Context(), cfg)
 	wantError(t, "Open after the refusals", err, frostfed.ErrDatabaseLost)
 
+	// A genuine invitation is accepted. Rejoin deletes the API tokens, which may have been revoked since the
+	// backup.
 	cfg.RecoveryCopy = ""
 	tokens := filepath.Join(cfg.Dir, access.TokenFile)
 	must.Succeed(t, "put back old tokens", os.WriteFile(tokens, []byte("[]"), 0o600))
 	must.Succeed(t, "Rejoin", frostfed.Rejoin(cfg, fresh))
 	_, err = os.Stat(tokens)
 	wantError(t, "the tokens after Rejoin", err, os.ErrNotExist)
+
+	// Without any recovery file, the invitation that is now stored still rules out an older one.
 	wantError(t, "Join with an older invitation", frostfed.Join(cfg, older), frostfed.ErrStaleInvitation)
 	wantError(t, "Rejoin with an older invitation", frostfed.Rejoin(cfg, older), frostfed.ErrStaleInvitation)
 
+	// No file contradicts a forged higher number, so it is stored. It then blocks the genuine invitation until
+	// the operator replaces the stored one by hand.
 	must.Succeed(t, "Rejoin with a false number", frostfed.Rejoin(cfg, forge(99, parsed.Members...)))
 	wantError(t, "Rejoin after a false number", frostfed.Rejoin(cfg, fresh), frostfed.ErrStaleInvitation)
 	must.Succeed(t, "follow the advice", os.WriteFile(filepath.Join(cfg.Dir, "invitation.txt"), []byte(fresh), 0o600))
@@ -79,6 +89,7 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 		c.Stop(name)
 	}
 
+	// One member runs just long enough to issue the invitation with which all members rejoin.
 	invitation, err := c.Start("member1").Invite(testContext(t))
 	must.Succeed(t, "Invite", err)
 	c.Stop("member1")
@@ -87,6 +98,7 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 		c.Start(name)
 	}
 
+	// Restored members abstain, so the log stands still until three of the four are forced to vote.
 	for _, name := range c.Names()[:3] {
 		must.Succeed(t, "ForceVoting", c.Member(name).ForceVoting(testContext(t)))
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed"
-
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -16,7 +15,7 @@ func TestMemberTimeoutCannotBeSwitchedOff(t *testing.T) {
 	founding := frostfed.ByCards{Name: "test", Cards: cards}
 	must.Succeed(t, "Found", frostfed.Found(testContext(t), alice, founding))
 
-	for _, timeout := range []time.Duration{-1, 3, 31 * 24 * time.Hour} {
+	for _, timeout := range []time.Duration{-time.Nanosecond, 3 * time.Nanosecond, 31 * 24 * time.Hour} {
 		alice.MemberTimeout = timeout
 		bob.MemberTimeout = timeout
 		_, err := frostfed.Open(testContext(t), alice)
