@@ -38,11 +38,12 @@ type advised struct {
 	// firstProposal is the index in World.proposals from which on the proposals are theirs. followAdvice sets it.
 	firstProposal int
 
-	// steps holds the kinds of the diagnoses on which they have acted, in order.
+	// steps holds the kinds of the diagnoses on which they have acted, in order. If a diagnosis sends them to
+	// the rescue, "rescue" comes before its kind.
 	steps []string
 
-	// slandered holds the honest nodes that a stuck ceremony was blamed on, although they had done their part.
-	slandered []*Node
+	// wronglyBlamed holds the honest nodes that a stuck ceremony was blamed on, although they had done their part.
+	wronglyBlamed []*Node
 }
 
 // A screen is what 'frostfed status' shows.
@@ -58,6 +59,7 @@ func (s screen) shows(kind string) bool {
 	})
 }
 
+// advise gives a world operators who follow the advice of their status. It replaces w.OnEvent.
 func advise(w *World) *advised {
 	a := &advised{World: w, monitors: make(map[*process]*member.Monitor)}
 	w.OnEvent = func(n *Node, event module.Event) {
@@ -68,8 +70,8 @@ func advise(w *World) *advised {
 	return a
 }
 
-// bringBack follows the advice until the world is back, and reports whether it is. It returns false if a status has
-// sent the operators to the rescue, and fails the test if that was needless or the advice leads nowhere.
+// bringBack follows the advice until the federation works, and reports whether it does. It returns false if a status
+// has sent the operators to the rescue, and fails the test if that was needless or the advice leads nowhere.
 func (a *advised) bringBack() bool {
 	if !slices.ContainsFunc(a.Members(), func(n *Node) bool { return !n.isGone }) {
 		return false // No member is left to show a status.
@@ -140,7 +142,7 @@ func (a *advised) look() {
 			a.screens[n] = screen{report, diagnosis.Of(report)}
 			for _, blamed := range a.nodes(report.Stuck[keys.WaitGeneration]) {
 				if n.IsHonest() && blamed.IsHonest() && blamed.isCaughtUp() {
-					a.slandered = append(a.slandered, blamed)
+					a.wronglyBlamed = append(a.wronglyBlamed, blamed)
 				}
 			}
 		}
@@ -230,6 +232,7 @@ func startAll(nodes []*Node) bool {
 	return len(off) > 0
 }
 
+// rescue records that the operators give up on the log and turn to their backups. That always counts as acting.
 func (a *advised) rescue() bool {
 	a.steps = append(a.steps, "rescue")
 	return true

@@ -24,7 +24,8 @@ func TestSpikeAboveFeeMaxCostsNothing(t *testing.T) {
 	}
 }
 
-// TestLimitsAndACancellationOnlyDelayMiners checks rules P9 and P21.
+// TestLimitsAndACancellationOnlyDelayMiners checks rules P9 and P21: a miner is still paid if the members have a
+// spending limit and cancel the first payday.
 func TestLimitsAndACancellationOnlyDelayMiners(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{Pool: true, Limits: policy.Limits{Spend: BTC}})

@@ -28,6 +28,8 @@ type ambush struct {
 	isActive      bool           // while false, the faulty member follows the protocol
 }
 
+// newAmbush prepares the attack. The faulty member shows an entry to two members, collects their precommits and
+// withholds its own, so that only it knows of the decision. One of the two then loses its database.
 func newAmbush(w *World) *ambush {
 	m := w.Members()
 	x := &ambush{World: w, faulty: m[0], victim: m[1], locked: m[2], other: m[3], precommits: make(map[*Node]vote)}
@@ -63,6 +65,7 @@ func (x *ambush) withhold(_ *agent, m *message) {
 	}
 }
 
+// receive collects the precommits for the hidden entry, and joins each round change.
 func (x *ambush) receive(_ *agent, m channels.Received) {
 	l, ok := parseLog(m.Protocol, m.Body, logAgreement)
 	if !ok || !x.isActive || x.isDecided() {
@@ -95,8 +98,7 @@ func (x *ambush) isDecided() bool { return x.Entries() > int(x.at.slot) }
 
 // reveal sends the hidden decision to the locked member.
 func (x *ambush) reveal() {
-	proof := make([]byte, noCertificate-1)
-	proof[4] = signedBy(0, 1, 2)
+	proof := certificateHeader(0, 1, 2)
 	for _, n := range []*Node{x.faulty, x.victim, x.locked} {
 		v := x.precommits[n]
 		proof = append(proof, v.signature[:]...)
@@ -106,7 +108,8 @@ func (x *ambush) reveal() {
 		c.Const(kindDecision)
 		codec.Number(c, &x.at.slot)
 	})
-	x.tell(x.agreement(slices.Concat(head, proof, []byte{0}, x.hidden)), x.locked)
+	const wholeEntry = 0 // the entry itself follows, not its outline
+	x.tell(x.agreement(slices.Concat(head, proof, []byte{wholeEntry}, x.hidden)), x.locked)
 }
 
 // entry returns a valid entry for the contested slot, with one command of the faulty member.
@@ -116,6 +119,7 @@ func (x *ambush) entry(ops ...replica.Op) []byte {
 	return entry{prevState: x.ledger.outcomes[x.at.slot-1].state, commands: []command{cmd}}.encode()
 }
 
+// vote returns the faulty member's signed vote for an entry, in a round of the contested slot.
 func (x *ambush) vote(kind uint8, number uint32, entry []byte) vote {
 	v := vote{kind: kind, round: round{committee: x.at.committee, slot: x.at.slot, number: number}}.proposing(entry)
 	if kind == precommit {
@@ -125,10 +129,12 @@ func (x *ambush) vote(kind uint8, number uint32, entry []byte) vote {
 	return v
 }
 
+// agreement wraps a consensus message in a message of the log protocol.
 func (x *ambush) agreement(body []byte) []byte {
 	return logMessage{kind: logAgreement, number: x.at.committee, body: body}.encode()
 }
 
+// tell sends a message of the log protocol from the faulty member.
 func (x *ambush) tell(body []byte, to ...*Node) {
 	for _, n := range to {
 		x.faulty.agent.transmit(message{to: n, protocol: protocols.Log, body: body})
@@ -161,7 +167,7 @@ func TestAdviceAfterARestoreDoesNotForkTheLog(t *testing.T) {
 	}
 }
 
-// forkTolerant lets a world go on after a violation of S1.
+// forkTolerant lets a world go on after a fork of the log, which violates S1.
 type forkTolerant struct{ testing.TB }
 
 func (t forkTolerant) Fatalf(format string, args ...any) {
@@ -185,6 +191,7 @@ func TestWaysBackFromAFork(t *testing.T) {
 			x.victim.forceVoting()
 			w.Until("the rival is decided", 5*Minute, x.isDecided)
 
+			// The locked member returns and learns the hidden decision, so the log now has two branches.
 			w.t = forkTolerant{t}
 			w.Partition([]*Node{x.faulty, x.locked}, 3*decisionTime)
 			x.locked.Start()
@@ -206,6 +213,7 @@ func TestWaysBackFromAFork(t *testing.T) {
 				w.failf("the other member has stopped: %t, want %t", got, !goesOn)
 			}
 
+			// The operators recover: each member that has stopped discards its database and rejoins.
 			w.t = t
 			x.isActive = false
 			loseDatabase(x.locked, x.other)

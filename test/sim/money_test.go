@@ -452,7 +452,8 @@ func TestFaultyAndLaggingBitcoinNodesMoveNoMoney(t *testing.T) {
 	w.Settle()
 }
 
-// TestThreeVotesCloseAFederation checks rules B14 and P8.
+// TestThreeVotesCloseAFederation checks rules B14 and P8: a federation with bonds and a pool can pay out its funds and
+// close.
 func TestThreeVotesCloseAFederation(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})

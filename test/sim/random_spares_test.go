@@ -80,6 +80,7 @@ func (s *spareScenario) play() {
 	s.finish()
 }
 
+// stock returns the spares that have neither left nor been switched off for good.
 func (s *spareScenario) stock() []*Node {
 	return filter(s.Nodes, func(n *Node) bool { return n.isSpare && !n.isGone && !s.ledger.hasLeft(n) })
 }

@@ -116,6 +116,8 @@ func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 	w := found(t, Config{Founders: 4})
 	witness, late, victim, faulty := w.Nodes[0], w.Nodes[1], w.Nodes[2], w.Nodes[3]
 	backup := victim.Backup()
+
+	// The faulty member withholds its regular dealing, which the test keeps as a template.
 	var dealing broadcast
 	w.Corrupt(faulty, Tactic{Name: "deal by hand", send: func(_ *agent, m *message) {
 		b, ok := parseBroadcast(m.protocol, m.body)
@@ -129,6 +131,8 @@ func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 	}})
 	faulty.isReplaced = true
 
+	// deal sends a valid dealing of the faulty member, with its ECHO and READY. Each variant is a different
+	// dealing.
 	a := faulty.agent
 	deal := func(variant byte, receivers ...*Node) {
 		hostKeys := xslices.Map(w.Members(), func(n *Node) []byte { return n.Card.Host[:] })
@@ -157,6 +161,7 @@ func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 	w.Rotate()
 	w.Run(Minute)
 
+	// The victim gets one dealing before its restore, and another after it has forgotten the first.
 	late.Stop()
 	deal(1, witness, victim) // The victim signs the first sum.
 	victim.Restore(backup, true)

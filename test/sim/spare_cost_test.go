@@ -9,6 +9,7 @@ import (
 // idleCost is what a whole federation spends while nothing happens.
 type idleCost struct{ entries, frames, bytes int }
 
+// measureIdle lets the world come to rest, and returns the entries and traffic of the following span.
 func measureIdle(w *World, span Time) idleCost {
 	w.Run(10 * Minute)
 	entries := w.Entries()
