@@ -16,15 +16,18 @@ var (
 	verify = drivetest.Verify
 )
 
+// signedBy returns the hash of a payload, with the sender's signature.
 func signedBy(sender protocols.NodeID, topic, payload string) signed {
 	h := HashPayload([]byte(payload))
 	return signed{h, [SignatureSize]byte(sign(sender, preimage(ceremony, sender, topic, h)))}
 }
 
+// proofOf returns the proof that a sender has signed both payloads a and b for one topic.
 func proofOf(sender protocols.NodeID, topic, a, b string) []byte {
 	return encodeProof(sender, topic, signedBy(sender, topic, a), signedBy(sender, topic, b))
 }
 
+// sendOf returns the encoded SEND with which a sender begins a broadcast.
 func sendOf(sender protocols.NodeID, topic, payload string) []byte {
 	return message{
 		kind:    kindSend,
@@ -34,6 +37,7 @@ func sendOf(sender protocols.NodeID, topic, payload string) []byte {
 	}.encode()
 }
 
+// voteOf returns an encoded ECHO or READY. sender is the author of the broadcast, not the voter.
 func voteOf(kind byte, sender protocols.NodeID, topic, payload string) []byte {
 	s := signedBy(sender, topic, payload)
 	return message{kind: kind, sender: sender, topic: topic, hash: s.hash, sig: s.sig}.encode()
@@ -129,6 +133,7 @@ func (c *cluster) broadcast(i int, topic, payload string) {
 	c.Do(i, e)
 }
 
+// step hands a message directly to member i, and carries out the effects.
 func (c *cluster) step(i int, from protocols.NodeID, body []byte) {
 	c.Do(i, c.machines[i].Step(c.Now, from, bytes.Clone(body)))
 }

@@ -120,6 +120,7 @@ func TestForgottenOwnBroadcast(t *testing.T) {
 	c.run()
 	c.wantDelivered("before", alice, bob, carol, dave)
 
+	// If the votes show two forgotten payloads, the member refuses to repeat even the first.
 	c = newCluster(t, 4)
 	c.step(alice, "bob", voteOf(kindEcho, "alice", "topic", "one"))
 	c.step(alice, "carol", voteOf(kindEcho, "alice", "topic", "two"))
@@ -133,7 +134,7 @@ func TestFaults(t *testing.T) {
 		from protocols.NodeID
 		body []byte
 	}
-	other := message{
+	badlySigned := message{
 		kind:   kindEcho,
 		sender: "alice",
 		topic:  "t",
@@ -168,7 +169,7 @@ func TestFaults(t *testing.T) {
 		},
 		{
 			name:    "vote without signature",
-			inputs:  []in{{"carol", other}},
+			inputs:  []in{{"carol", badlySigned}},
 			culprit: "carol",
 			want:    []string{FaultBadSignature},
 		},
@@ -188,8 +189,8 @@ func TestFaults(t *testing.T) {
 			name: "bad signature, live instance, repeated",
 			inputs: []in{
 				{"alice", sendOf("alice", "t", "a")},
-				{"carol", other},
-				{"carol", other},
+				{"carol", badlySigned},
+				{"carol", badlySigned},
 			},
 			culprit: "carol",
 			want:    []string{FaultBadSignature},
@@ -216,7 +217,7 @@ func TestFaults(t *testing.T) {
 			name: "second vote with a forged signature",
 			inputs: []in{
 				{"carol", voteOf(kindEcho, "alice", "t", "a")},
-				{"carol", other},
+				{"carol", badlySigned},
 			},
 			culprit: "carol",
 			want:    []string{FaultConflict},
@@ -294,8 +295,15 @@ func TestConflictingVotes(t *testing.T) {
 		if got := c.kinds(); !slices.Equal(got, []string{FaultConflict, FaultEquivocation}) {
 			t.Fatalf("kinds of faults = %v, want FaultConflict and FaultEquivocation", got)
 		}
-		if c.faults[0].Culprit != "carol" || c.faults[0].Proof != nil || c.faults[1].Culprit != "alice" {
-			t.Fatalf("faults = %+v, want carol's without a proof, then alice's", c.faults)
+		conflict, equivocation := c.faults[0], c.faults[1]
+		if conflict.Culprit != "carol" {
+			t.Fatalf("the conflict is blamed on %s, want carol", conflict.Culprit)
+		}
+		if conflict.Proof != nil {
+			t.Fatalf("the conflict has the proof %x, want none", conflict.Proof)
+		}
+		if equivocation.Culprit != "alice" {
+			t.Fatalf("the equivocation is blamed on %s, want alice", equivocation.Culprit)
 		}
 
 		in := c.machines[bob].instances[key{"alice", "t"}]

@@ -19,11 +19,17 @@ type world struct {
 	*cluster
 	honest int
 
-	plan      []planned           // the honest broadcasts
-	began     map[planned]bool    // those that have begun
-	votes     map[string]Hash     // the votes of honest members, by member, kind and instance
-	result    map[string][]string // what honest members delivered, by instance and member
+	plan      []planned          // the honest broadcasts
+	began     map[planned]bool   // those that have begun
+	votes     map[string]Hash    // the votes of honest members, by member, kind and instance
+	result    map[key][]delivery // what honest members delivered, by instance
 	adversary *adversary
+}
+
+// A delivery records that an honest member has delivered a payload.
+type delivery struct {
+	member  protocols.NodeID
+	payload string
 }
 
 // planned is a broadcast that an honest member makes at a random time.
@@ -38,7 +44,7 @@ func newWorld(t *testing.T, seed uint64, n, honest int, guests ...protocols.Node
 		honest:  honest,
 		began:   map[planned]bool{},
 		votes:   map[string]Hash{},
-		result:  map[string][]string{},
+		result:  map[key][]delivery{},
 	}
 	w.Rand = rand.New(rand.NewPCG(seed, 1))
 	w.adversary = &adversary{w: w, known: map[key][]signed{}}
@@ -52,15 +58,15 @@ func newWorld(t *testing.T, seed uint64, n, honest int, guests ...protocols.Node
 	w.Repeat = 1.0 / 8
 	w.Crash = func(_ int, e Effects) int {
 		if w.Rand.IntN(60) > 0 {
-			return -1
+			return -1 // no crash
 		}
 		return w.Rand.IntN(len(e.Send) + 2)
 	}
 
 	w.Send = w.transmit
 	w.Out = func(i int, d Delivered) {
-		k := fmt.Sprintf("%s/%s", d.Sender, d.Topic)
-		w.result[k] = append(w.result[k], fmt.Sprintf("%d:%s", i, d.Payload))
+		k := key{d.Sender, d.Topic}
+		w.result[k] = append(w.result[k], delivery{names[i], string(d.Payload)})
 	}
 	w.Fault = func(i int, f protocols.Fault) {
 		if slices.Index(names, f.Culprit) < w.honest {
@@ -214,24 +220,25 @@ func (w *world) settle() {
 	if !w.Quiet() {
 		w.Fatal("the traffic does not stop")
 	}
-	w.verdict()
+	w.checkDeliveries()
 	w.checkVotesArrived()
 }
 
-// verdict checks validity, agreement and totality.
-func (w *world) verdict() {
+// checkDeliveries checks that each honest broadcast is delivered (validity), that honest members deliver the same
+// payload (agreement), and that all of them deliver if one does (totality).
+func (w *world) checkDeliveries() {
 	for _, b := range w.plan {
-		if len(w.result[fmt.Sprintf("%s/%s", names[b.member], b.topic)]) == 0 {
+		if len(w.result[key{names[b.member], b.topic}]) == 0 {
 			w.Fatalf("validity: nobody delivered %v", b)
 		}
 	}
 
 	for k, got := range w.result {
-		payload := got[0][2:] // each result is the member's digit, a colon and the payload
-		who := map[byte]bool{}
+		payload := got[0].payload
+		who := map[protocols.NodeID]bool{}
 		for _, g := range got {
-			who[g[0]] = true
-			if g[2:] != payload {
+			who[g.member] = true
+			if g.payload != payload {
 				w.Fatalf("agreement: %s: %q", k, got)
 			}
 		}
@@ -285,6 +292,7 @@ type adversary struct {
 
 var forgeries = []string{"forged", "also forged", "payload of 0topic"}
 
+// learn remembers the signed hash in an honest member's vote, so that the adversary can replay it.
 func (a *adversary) learn(body []byte) {
 	m, err := decode(body)
 	if err != nil || (m.kind != kindEcho && m.kind != kindReady) {

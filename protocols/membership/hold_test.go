@@ -40,7 +40,8 @@ func TestHoldRefusesOnlyNewAutomaticChanges(t *testing.T) {
 	}
 }
 
-// TestHeldSelectionSaysWhyItWaits checks rules M10 and R10.
+// TestHeldSelectionSaysWhyItWaits checks rules M10 and R10: a hold on changes appears as a wait, but only while it
+// delays a selection.
 func TestHeldSelectionSaysWhyItWaits(t *testing.T) {
 	o := newObserver(newBench(t, 4))
 	o.m.SetHold(stuckFunds)
@@ -54,7 +55,7 @@ func TestHeldSelectionSaysWhyItWaits(t *testing.T) {
 	}
 }
 
-// TestPausedMemberSelectsNobody checks rule M10.
+// TestPausedMemberSelectsNobody checks rule M10: a member votes for its application's list only while it is not paused.
 func TestPausedMemberSelectsNobody(t *testing.T) {
 	o := newObserver(newBench(t, 4))
 	o.reactor.Select(1, firstCards(5), nil)

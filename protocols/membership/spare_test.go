@@ -19,6 +19,7 @@ func (b *bench) admitSpare(node int) module.Motion {
 	return proposal(SpareProposal(b.committee.Number, cardOf(node), b.m.SpareSerial(idOf(node))))
 }
 
+// call returns the observation that gives a spare the seat of a member.
 func (b *bench) call(spare, seat int) module.Motion {
 	call := message{op: opCall, node: idOf(spare), admission: b.m.findActive(idOf(spare)).Admission, seat: idOf(seat)}
 	return module.Motion{Kind: module.Observation, Body: call.encode()}
@@ -35,7 +36,8 @@ func newBenchWithSpares(t *testing.T) (*bench, *fakeEscrow) {
 
 func (b *bench) holdChanges() { b.m.SetHold(func() error { return errors.New("a sweep waits") }) }
 
-// TestSpareEntersOnlyWhenItIsCalled checks rule M12.
+// TestSpareEntersOnlyWhenItIsCalled checks rule M12: a spare stays out of every target until the members decide to give
+// it a seat.
 func TestSpareEntersOnlyWhenItIsCalled(t *testing.T) {
 	b, escrow := newBenchWithSpares(t)
 	b.wantTarget()
@@ -165,7 +167,8 @@ func TestOperatorsCallAndRedirectSpares(t *testing.T) {
 	}
 }
 
-// TestSparesAndSelectionsExcludeEachOther checks rules M8, M10 and M12.
+// TestSparesAndSelectionsExcludeEachOther checks rules M8, M10 and M12: admitting a spare cancels a selection, as its
+// preview warns, and no selection is decided while a spare waits.
 func TestSparesAndSelectionsExcludeEachOther(t *testing.T) {
 	b := newBench(t, 4)
 	b.decide(b.choose(0, 1, 2, 4))
@@ -254,7 +257,8 @@ func TestLastSpareGoesToTheWaitingMemberThatBlocks(t *testing.T) {
 	}
 }
 
-// TestMemberCallsOnlyAReadySpare checks rules M12 and R10.
+// TestMemberCallsOnlyAReadySpare checks rules M12 and R10: a member votes to seat a spare only if the spare is
+// reachable, has paid, and has recently reported that it follows the log. Otherwise a wait gives the reason.
 func TestMemberCallsOnlyAReadySpare(t *testing.T) {
 	const entries = 1000
 	disconnect := func(o *observer) { o.reactor.Handle(o, module.PeerDown{Peer: idOf(erin)}) }
@@ -353,7 +357,8 @@ type asErin struct{ *observer }
 
 func (asErin) Self() module.MemberID { return idOf(erin) }
 
-// TestSpareReportsOnlyWhileItCouldServe checks rules M12 and R10.
+// TestSpareReportsOnlyWhileItCouldServe checks rules M12 and R10: a spare that could not take a seat stops telling the
+// members that it is ready, and shows a wait instead.
 func TestSpareReportsOnlyWhileItCouldServe(t *testing.T) {
 	cases := map[string]struct {
 		condition Condition
