@@ -69,7 +69,7 @@ func raceForReferences(w *World) {
 		}
 	})
 	race(func() {
-		restored.Restore(backup, true)
+		restored.Restore(backup, Declared)
 		restored.Start()
 		ask(restored, 1, rival())
 	})

@@ -22,7 +22,7 @@ func TestRestoredMemberCompletesAKeyGeneration(t *testing.T) {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			w := found(t, Config{Founders: size, Jobs: Range{3 * Second, 3 * Second}})
 			n := w.Nodes[0]
-			n.Restore(n.Backup(), true)
+			n.Restore(n.Backup(), Declared)
 			w.Rotate()
 			w.Run(Minute)
 
@@ -164,7 +164,7 @@ func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 	// The victim gets one dealing before its restore, and another after it has forgotten the first.
 	late.Stop()
 	deal(1, witness, victim) // The victim signs the first sum.
-	victim.Restore(backup, true)
+	victim.Restore(backup, Declared)
 	witness.Stop()
 	late.Start()
 	victim.Start()

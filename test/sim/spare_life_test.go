@@ -32,11 +32,11 @@ func TestSparesStillServeAfterALongWait(t *testing.T) {
 			backup := spare.Backup()
 			u.Rotate()
 			u.Run(6 * shortHour)
-			spare.Restore(backup, false)
+			spare.Restore(backup, Undeclared)
 			spare.Start()
 		}},
 		"a member was restored": {nil, func(u *unattended, _ *Node) {
-			u.founders[1].Restore(u.founders[1].Backup(), true)
+			u.founders[1].Restore(u.founders[1].Backup(), Declared)
 			u.founders[1].Start()
 		}},
 		"all crash every day": {nil, func(u *unattended, _ *Node) {

@@ -213,7 +213,7 @@ func TestSparesThatAreNotReadyArePassedOver(t *testing.T) {
 		"paused":          {new(Money), func(u *unattended, spare *Node) { u.Pause(spare, long) }},
 		"no Bitcoin node": {new(Money), func(u *unattended, spare *Node) { u.FailBitcoinNode(spare, long) }},
 		"restored": {nil, func(u *unattended, spare *Node) {
-			spare.Restore(spare.Backup(), true)
+			spare.Restore(spare.Backup(), Declared)
 			spare.Start()
 			u.Run(shortDay)
 			u.restart(spare)
