@@ -148,3 +148,23 @@ func TestFastMaliciousServerDoesNotEndAPublicSearch(t *testing.T) {
 		}
 	})
 }
+
+func TestLookupPutsTheAddressOfMostServersFirst(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		ipfs := ipfsNetwork(t, 3)
+		alice := start(t, atHome(t, 0, 1, ipfs[0].seed))
+		eventually(t, "all servers are known", func() bool { return alice.finder.Servers() == 3 })
+
+		sought := numbered(t, 100)
+		honest := ma.StringCast("/ip4/52.2.0.1/tcp/9470")
+		sortsFirst := ma.StringCast("/ip4/52.1.0.1/tcp/1")
+		answerProviders(ipfs[0], 0, sought, sortsFirst)
+		answerProviders(ipfs[1], 0, sought, honest)
+		answerProviders(ipfs[2], 0, sought, honest)
+
+		found, err := alice.finder.Lookup(t.Context(), sought)
+		if err != nil || !found[0].Equal(honest) {
+			t.Errorf("Lookup = %v, %v; want %s first", found, err, honest)
+		}
+	})
+}

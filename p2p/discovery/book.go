@@ -147,8 +147,19 @@ func (f *Finder) Addrs(id peer.ID) []ma.Multiaddr {
 	b := &f.book
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return ma.Unique(slices.Concat(b.learned[id], b.signed[id].addrs, b.gossiped[id], f.cfg.Known[id], b.cardAddrs[id],
-		b.servers[id]))
+	return mergeAddrs(b.learned[id], b.signed[id].addrs, b.gossiped[id], f.cfg.Known[id], b.cardAddrs[id],
+		b.servers[id])
+}
+
+// mergeAddrs concatenates short lists without duplicates. It keeps their order, whereas ma.Unique sorts.
+func mergeAddrs(lists ...[]ma.Multiaddr) []ma.Multiaddr {
+	var merged []ma.Multiaddr
+	for _, a := range slices.Concat(lists...) {
+		if !ma.Contains(merged, a) {
+			merged = append(merged, a)
+		}
+	}
+	return merged
 }
 
 // Relays returns the relays in a member's newest address record, each once.

@@ -182,8 +182,8 @@ func (f *Finder) keepBootstrapped(ctx context.Context) {
 }
 
 // Lookup searches the DHT for the addresses of a member, both by its peer ID and among the provider records of the
-// federation. It returns at most 16 addresses. They come from untrusted servers, so they are good for one dial and are
-// not added to the address book.
+// federation. It returns at most 16 addresses, best first. They come from untrusted servers, so they are good for one
+// dial and are not added to the address book.
 func (f *Finder) Lookup(ctx context.Context, id peer.ID) ([]ma.Multiaddr, error) {
 	select {
 	case f.lookups <- struct{}{}:
@@ -204,7 +204,7 @@ func (f *Finder) Lookup(ctx context.Context, id peer.ID) ([]ma.Multiaddr, error)
 	info, err := f.dht.FindPeer(ctx, id)
 	wg.Wait()
 
-	found := ma.Unique(append(announced, info.Addrs...))
+	found := mergeAddrs(announced, info.Addrs)
 	f.cfg.Metrics.Lookups.WithLabelValues(outcome(len(found) > 0)).Observe(time.Since(start).Seconds())
 	if len(found) > 0 {
 		return found[:min(len(found), 2*maxAddrsPerPeer)], nil // room for the results of both searches

@@ -238,3 +238,17 @@ func FuzzGossipAddrs(f *testing.F) {
 		}
 	})
 }
+
+func TestAddrsListsEachAddressOnceAndTheBestFirst(t *testing.T) {
+	alice, bob := newPeerID(t), newPeerID(t)
+	reached := ma.StringCast("/ip4/52.2.0.1/tcp/9470")
+	outdated := ma.StringCast("/ip4/52.1.0.1/tcp/9470")
+	f := newOfflineFinder(t, nil, alice, bob)
+	f.book.learned[bob] = []ma.Multiaddr{reached}
+	f.SetMembers(map[peer.ID][]ma.Multiaddr{bob: {outdated, reached}})
+
+	want := []ma.Multiaddr{reached, outdated}
+	if got := f.Addrs(bob); !slices.EqualFunc(got, want, ma.Multiaddr.Equal) {
+		t.Errorf("Addrs = %v, want %v", got, want)
+	}
+}
