@@ -50,10 +50,11 @@ const (
 	// These bound the messages that wait for a session. Package acked resends the messages that are dropped.
 	maxWaiting      = 32
 	maxWaitingBytes = 256 << 10
-	// These bound the partly received messages. Package acked has 256 KiB in flight on each of a few streams, and their
-	// pieces arrive interleaved. The worst case is 1 MiB per peer, or 127 MiB for 127 peers.
+	// These bound the partly received messages of one session. Package acked has 256 KiB in flight on each of up to 8
+	// streams, and their pieces arrive interleaved. A faulty peer can fill its current session and maxEstablished
+	// others, which makes 10 MiB.
 	maxPartial      = 64
-	maxPartialBytes = 1 << 20
+	maxPartialBytes = 2 << 20
 
 	// windowSize is the number of later packets that may overtake a packet. It exceeds the packets in flight to a peer
 	// over all routes.

@@ -714,6 +714,33 @@ func TestBounds(t *testing.T) {
 	})
 }
 
+func TestInterleavedPiecesStayWithinTheBound(t *testing.T) {
+	data := make([]byte, maxPiece)
+
+	// interleave delivers the first piece of each message, then the second piece of each, and so on.
+	interleave := func(messages int) (completed int) {
+		var s session
+		for position := range maxPieces {
+			for i := range messages {
+				pc := piece{position: uint8(position), count: maxPieces, data: data}
+				if s.collect(uint64(i*maxPieces+position), pc) != nil {
+					completed++
+				}
+				if s.partialBytes > maxPartialBytes {
+					t.Fatalf("the session holds %d bytes, want at most %d", s.partialBytes, maxPartialBytes)
+				}
+			}
+		}
+		return completed
+	}
+
+	const fitting = maxPartialBytes / (MaxMessage - maxPiece) // a last piece needs no room
+	if got := interleave(fitting); got != fitting {
+		t.Errorf("%d messages were completed, want all %d", got, fitting)
+	}
+	interleave(maxPartial)
+}
+
 func TestFaults(t *testing.T) {
 	w := open(t)
 	kinds := func(e Effects) (out []string) {

@@ -83,9 +83,8 @@ func (s *session) collect(counter uint64, pc piece) []byte {
 	first := counter - uint64(pc.position)
 	at := slices.IndexFunc(s.partial, func(m partial) bool { return m.first == first })
 	if at < 0 {
-		// The oldest unfinished messages make room for the new one.
-		for len(s.partial) == maxPartial || (len(s.partial) > 0 && s.partialBytes+len(pc.data) > maxPartialBytes) {
-			s.drop(0)
+		if len(s.partial) == maxPartial {
+			s.drop(0) // the oldest unfinished message makes room
 		}
 		s.partial = append(s.partial, partial{first: first, count: pc.count})
 		at = len(s.partial) - 1
@@ -101,6 +100,9 @@ func (s *session) collect(counter uint64, pc piece) []byte {
 	m.bytes += len(pc.data)
 	s.partialBytes += len(pc.data)
 	if m.held < m.count {
+		for s.partialBytes > maxPartialBytes {
+			s.drop(0)
+		}
 		return nil
 	}
 
