@@ -67,8 +67,13 @@ func Join(c member.Config, invitation *membership.Invitation) error {
 		}
 	}
 
+	// A crash can leave the invitation without the charter, which is written last.
+	hasCharter, err := c.Dir.HasCharter(invitation.Charter)
+	if err != nil {
+		return err
+	}
 	old, _ := c.Dir.Invitation() // A damaged invitation is replaced.
-	if old != nil && old.String() == invitation.String() {
+	if hasCharter && old != nil && old.String() == invitation.String() {
 		return nil
 	}
 
