@@ -104,6 +104,9 @@ func (d Dir) Init(
 	if err := d.CheckWriters(); err != nil {
 		return nil, err
 	}
+	if err := keystore.CheckNewPassphrase(passphrase); err != nil {
+		return nil, err
+	}
 
 	// The seed comes last, because a folder with a seed counts as a member.
 	if err := durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"runtime/debug"
+	"unicode/utf8"
 
 	"filippo.io/age"
 	"filippo.io/age/armor"
@@ -15,12 +16,24 @@ import (
 	"github.com/frostfed/frostfed/internal/base/process"
 )
 
+// CheckNewPassphrase returns an error if a newly chosen passphrase has too few characters in Unicode's normal form C.
+func CheckNewPassphrase(passphrase []byte) error {
+	if characters := utf8.RuneCount(norm.NFC.Bytes(passphrase)); characters < minPhrase {
+		return tooShort(characters)
+	}
+	return nil
+}
+
+func tooShort(characters int) error {
+	return hint.Add(fmt.Errorf("the passphrase has only %d characters", characters), "use at least %d", minPhrase)
+}
+
 // Encrypt returns an armored age file that the passphrase opens, at the scrypt cost 2^workFactor. It uses the
 // passphrase in Unicode's normal form C, because systems encode the same accented letter in different ways.
 func Encrypt(plain, passphrase []byte, workFactor int) ([]byte, error) {
+	// This counts bytes, unlike CheckNewPassphrase, so that every existing seed can be backed up and restored.
 	if len(passphrase) < minPhrase {
-		return nil, hint.Add(fmt.Errorf("the passphrase has only %d characters", len(passphrase)),
-			"use at least %d", minPhrase)
+		return nil, tooShort(utf8.RuneCount(passphrase))
 	}
 
 	recipient, err := age.NewScryptRecipient(norm.NFC.String(string(passphrase)))
