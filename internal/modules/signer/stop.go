@@ -73,7 +73,8 @@ func (r *Reactor) isStopped(local module.Local, e *entry) bool {
 // stopOutcome returns what a pause, a refusal or a cancellation has achieved for a request, which may have ended (G20).
 func (r *Reactor) stopOutcome(local module.Local, e *entry) StopOutcome {
 	b, isBound := r.cfg.Module.bindings.get(e.Key, e.Reference)
-	if isBound && (b.request == e.ID || b.isOvertaken()) {
+	hasSamePayload := b.request == e.ID || (e.subject().hasDigest() && b.digest == e.digest)
+	if isBound && (hasSamePayload || b.isOvertaken()) {
 		return TooLate
 	}
 

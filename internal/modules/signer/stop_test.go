@@ -357,3 +357,24 @@ func TestEveryStopHolds(t *testing.T) {
 		}
 	}
 }
+
+// TestCancellationIsTooLateOnceAnEqualRequestIsBound checks rule G20 for a request that has ended before the binding.
+func TestCancellationIsTooLateOnceAnEqualRequestIsBound(t *testing.T) {
+	outcomes := map[string]StopOutcome{"same": TooLate, "other": Pending}
+	for payload, want := range outcomes {
+		c := newOnceCluster(t, 4)
+		alice, bob := c.nodes[0], c.nodes[1]
+		cancelled := alice.propose(order("7", "same"))
+		_, fx, err := alice.reactor.Cancel(alice, cancelled)
+		must.Do(t, err)
+		alice.do(fx)
+
+		bob.propose(order("7", payload))
+		c.run(minute)
+		c.decide(bob.motion(), c.nodes...)
+
+		if got := must.Get(alice.reactor.Get(alice, cancelled)).StopOutcome; got != want {
+			t.Errorf("with the %s payload bound, the outcome is %v, want %v", payload, got, want)
+		}
+	}
+}
