@@ -36,7 +36,9 @@ func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byt
 	}
 
 	d := r.dealings[accused]
-	if d.shareValid(id, params.ecdhPad(secp.ECDH(h, d.nonce), d.msg.nonce, id)) {
+	pad := params.ecdhPad(secp.ECDH(h, d.nonce), d.msg.nonce, id)
+	defer pad.Wipe()
+	if d.shareValid(id, pad) {
 		return nil, ErrShareValid
 	}
 	b, err := complaint.Make(h, d.session, id, accused, d.nonce, [32]byte(auxRand))

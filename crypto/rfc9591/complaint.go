@@ -28,7 +28,9 @@ func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byt
 	}
 
 	d := r.dealings[accused]
-	if d.shareValid(id, p.pad(secp.ECDH(h, d.point), d.session, d.nonce, id)) {
+	pad := p.pad(secp.ECDH(h, d.point), d.session, d.nonce, id)
+	defer pad.Zero()
+	if d.shareValid(id, pad) {
 		return nil, chilldkg.ErrShareValid
 	}
 	b, err := complaint.Make(h, d.session, id, accused, d.point, [32]byte(auxRand))

@@ -40,7 +40,11 @@ func newAttempt(j *Job, o *Operator) (*attempt, error) {
 
 	var err error
 	a.file, err = nonceFile.seal(j.id, o.host, a.public)
-	return a, err
+	if err != nil {
+		a.wipe()
+		return nil, err
+	}
+	return a, nil
 }
 
 func (a *attempt) wipe() {
