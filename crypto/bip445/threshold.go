@@ -57,7 +57,10 @@ func NewGroup(ti ThresholdInfo) (*Group, error) {
 	}
 
 	g := &Group{t: ti.T, threshPK: ti.ThreshPK, key: key, shares: shares}
-	return g, g.checkPolynomial(shareCheckSeed(ti.T, ti.ThreshPK[:], ti.PubShares))
+	if err := g.checkPolynomial(shareCheckSeed(ti.T, ti.ThreshPK[:], ti.PubShares)); err != nil {
+		return nil, err
+	}
+	return g, nil
 }
 
 // parseShares decodes public shares. With allowAbsent, a nil entry stands for an unknown share.

@@ -50,6 +50,19 @@ func TestSignerSetRules(t *testing.T) {
 	}
 }
 
+func TestInconsistentSharesGiveNoGroup(t *testing.T) {
+	info := deal(t, 2, 4, 1).info
+	info.PubShares[0] = info.PubShares[1]
+
+	group, err := NewGroup(info)
+	if !errors.Is(err, ErrPrecondition) {
+		t.Errorf("NewGroup: error %v, want ErrPrecondition", err)
+	}
+	if group != nil {
+		t.Error("NewGroup returned a group, want nil")
+	}
+}
+
 func TestParameterLimits(t *testing.T) {
 	d := deal(t, 1, 1, 1)
 	for _, c := range []struct {
