@@ -234,6 +234,7 @@ func (f *File) verifyKeys() error {
 	}
 
 	seen := make(map[string]bool)
+	names := make(map[string]bool)
 	var treasuryKeys uint32
 	for i := range f.Keys {
 		key := &f.Keys[i]
@@ -248,6 +249,10 @@ func (f *File) verifyKeys() error {
 		if seen[string(key.Public)] {
 			return fmt.Errorf("key %q is listed twice", key.Name)
 		}
+		if names[key.Name] {
+			// A rescue chooses a key by its name. A federation never reuses one, even after retiring the key.
+			return fmt.Errorf("two keys have the name %q", key.Name)
+		}
 		if !key.Retired && !slices.Equal(record.hostKeys, committee) {
 			return fmt.Errorf("the record of key %q belongs to other members than those of committee %d",
 				key.Name, f.Committee)
@@ -260,6 +265,7 @@ func (f *File) verifyKeys() error {
 			treasuryKeys++
 		}
 		seen[string(key.Public)] = true
+		names[key.Name] = true
 		key.Suite = record.suite
 		key.Sharing = Sharing{
 			Threshold:    record.threshold,

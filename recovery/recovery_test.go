@@ -157,6 +157,7 @@ func TestDamagedMixedAndForgedFilesAreRefusedWithTheReason(t *testing.T) {
 		{"missing record", forged(func(j *fileJSON) { j.Records = j.Records[:1] }), "is missing"},
 		{"missing key", forged(func(j *fileJSON) { j.Keys = j.Keys[1:] }), "1 treasury keys"},
 		{"repeated key", forged(func(j *fileJSON) { j.Keys[0] = j.Keys[1] }), "twice"},
+		{"repeated name", forged(func(j *fileJSON) { j.Keys[2].Name = j.Keys[3].Name }), "two keys have the name"},
 		{"network", forged(func(j *fileJSON) { j.Network = "mainnet" }), derived},
 		{"chain code", forged(func(j *fileJSON) { flipLast(j.Keys[0].ChainCode) }), derived},
 		{"descriptor", forged(func(j *fileJSON) { j.Keys[0].Branches = foreign.Keys[0].Branches }), derived},
