@@ -11,6 +11,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 func wantVerdicts(t *testing.T, what string, checks []Check, want ...Verdict) {
@@ -110,4 +111,13 @@ func TestMissingMembersAreAProblemOnlyAfterTheFounding(t *testing.T) {
 	silent := []*target{{name: "bob", err: errors.New("connection refused")}}
 	wantVerdicts(t, "nobody answers a new member", rateDials(silent, false), Warning, Warning)
 	wantVerdicts(t, "nobody answers a member that has run", rateDials(silent, true), Warning, Problem)
+}
+
+func TestUnreadableTermsCountAsMoney(t *testing.T) {
+	e := exam{charter: &membership.Charter{Network: "mainnet"}}
+	e.Dir = t.TempDir()
+	wantVerdicts(t, "no backup, and no terms", e.checkBackup(t.Context()), Warning)
+
+	e.charter.Modules = []membership.ModuleSpec{{Name: "chain", Version: 1, Params: []byte("?")}}
+	wantVerdicts(t, "no backup, and unreadable terms", e.checkBackup(t.Context()), Problem)
 }
