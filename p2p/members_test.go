@@ -68,7 +68,10 @@ func TestMembersComeAndGo(t *testing.T) {
 				t.Fatal("carol cannot send")
 			}
 			n.awaitEvent(Frame{From: carol.ID(), Protocol: protocols.Echo, Body: []byte("hello")})
-			if n.downs(n) > 0 || alice.downs(bob) > 0 || bob.downs(alice) > 0 {
+			if n.downs(carol) > 0 {
+				t.Error("the new member was reported down")
+			}
+			if alice.downs(bob) > 0 || bob.downs(alice) > 0 {
 				t.Error("a remaining member was reported down")
 			}
 		}
@@ -142,8 +145,7 @@ func TestSetMembersRefuses(t *testing.T) {
 	})
 }
 
-// TestMembersChangeUnderLoad changes the members during traffic, also from the goroutine that reads events. It is meant
-// for the race detector.
+// TestMembersChangeUnderLoad changes the members during traffic. It is meant for the race detector.
 func TestMembersChangeUnderLoad(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
@@ -169,7 +170,14 @@ func TestAddKeyRefuses(t *testing.T) {
 	}
 
 	s := fmt.Sprintf("%v %+v %#v", w.keys[0], w.keys[0], w.keys[0])
-	if bytes.Contains([]byte(s), []byte(fmt.Sprint(foreign[:4]))) || len(s) > 1000 {
+	secret := w.keys[0].Share.(BitcoinShare).SecShare
+	for _, verb := range []string{"%v", "%x", "%#v"} {
+		digits := strings.TrimPrefix(fmt.Sprintf(verb, secret), "[]byte") // a field prints its type as []uint8
+		if strings.Contains(s, digits) {
+			t.Errorf("a key prints its secret share in the format %s: %s", verb, s)
+		}
+	}
+	if len(s) > 1000 {
 		t.Errorf("a key prints as %s", s)
 	}
 }
