@@ -19,8 +19,8 @@ import (
 // ErrClosed is the error for an admission or a second closing after the operators have closed the federation.
 var ErrClosed = errors.New("the operators have closed the federation")
 
-// CloseProposal encodes this module's only proposal: to refund all bonds, and to send the fee reserve to an address
-// (B14). The proposal is that address's scriptPubKey. The errors are those of [bitcoin.ParseDefinedAddress].
+// CloseProposal encodes this module's only proposal: to refund all bonds, and to send the fee reserve to an address.
+// The proposal is that address's scriptPubKey. The errors are those of [bitcoin.ParseDefinedAddress].
 func CloseProposal(network bitcoin.Network, reserveTo string) ([]byte, error) {
 	return bitcoin.ParseDefinedAddress(network, reserveTo)
 }
@@ -33,7 +33,7 @@ func ParseProposal(network bitcoin.Network, body []byte) (reserveTo string, err 
 	return bitcoin.EncodeAddress(network, body)
 }
 
-// checkClose checks a proposal to close the federation (B14).
+// checkClose checks a proposal to close the federation.
 func (m *Module) checkClose(p module.Motion) error {
 	reserveTo, err := ParseProposal(m.federation.Network, p.Body)
 	if err != nil {
@@ -78,7 +78,7 @@ func (m *Module) close(p module.Motion) error {
 // isClosing reports whether the operators have decided to close the federation.
 func (s *state) isClosing() bool { return s.reserveTo != "" }
 
-// isClosingTransitionDue reports whether the next transition is the last one, which refunds all bonds (B14).
+// isClosingTransitionDue reports whether the next transition is the last one, which refunds all bonds.
 func (m *Module) isClosingTransitionDue() bool {
 	if !m.isClosing() {
 		return false
@@ -135,8 +135,8 @@ func (m *Module) hasEnded() bool {
 }
 
 // Closing returns the address that receives the fee reserve, or "" unless the operators have closed the federation.
-// isDone is true once blocks hold the last transition and the returns that are worth waiting for, and the treasury and
-// the pool are paid out (B14).
+// isDone is true once the last transition and the repayments to members are confirmed (except tiny ones, see
+// delaysClosing), and the treasury and the pool are paid out.
 func (m *Module) Closing() (reserveTo string, isDone bool) {
 	if !m.hasEnded() {
 		return m.reserveTo, false
@@ -148,7 +148,7 @@ func (m *Module) Closing() (reserveTo string, isDone bool) {
 }
 
 // delaysClosing reports whether the members must keep running for a return. Apart from refunds, a small return counts
-// only if it is worth its fee. Otherwise anybody could delay the closing for ever by a tiny payment (B14).
+// only if it is worth its fee. Otherwise anybody could delay the closing for ever by a tiny payment.
 func (m *Module) delaysClosing(r Return) bool {
 	script, isPayable := m.payee(r)
 	rate := m.wallet.CalmRate()

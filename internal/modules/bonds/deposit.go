@@ -130,7 +130,7 @@ func (m *Module) considerSurplus(a *account, output chainstate.Output) {
 	}
 
 	value := func(at wire.OutPoint) bitcoin.Sat {
-		output, _ := m.chain.Output(at)
+		output, _ := m.chain.Output(at) // The current scan has just read it from the chain state.
 		return output.Value
 	}
 	a.surplus = append(a.surplus, output.OutPoint)
@@ -140,7 +140,7 @@ func (m *Module) considerSurplus(a *account, output chainstate.Output) {
 
 // considerDonation keeps the largest donations that are worth their fee. It reports whether a smaller one can matter.
 func (m *Module) considerDonation(output chainstate.Output) bool {
-	rate, _ := m.chain.FeeRate()
+	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 	isFull := len(m.donations) == bond.MaxDonations
 	if output.Value <= bitcoin.InputFee(rate) || (isFull && output.Value <= m.donations[bond.MaxDonations-1].Value) {
 		return false

@@ -11,6 +11,8 @@
 // attempt of a transition confirms, or how often a reorganisation replaces it. Transitions are payments of package
 // wallet, which signs and broadcasts them and bumps their fees.
 //
-// The module's one proposal closes the federation. Its one observation says that the next transition is due, and its
-// one statement is a founder's endorsement of the first descriptor.
+// The module takes three inputs from the replicated log; package [github.com/frostfed/frostfed/protocols/module]
+// defines their kinds. Operators vote on a proposal to close the federation. Members vote automatically on an
+// observation that the next transition is due. A founder endorses the first descriptor in a statement, which needs only
+// its own signature.
 package bonds

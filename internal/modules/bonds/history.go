@@ -35,7 +35,7 @@ func (m *Module) record(number int) *record {
 	if number < 0 {
 		return nil
 	}
-	r, _ := m.history.Get(recordKey(number))
+	r, _ := m.history.Get(recordKey(number)) // An unknown number yields nil.
 	return r
 }
 

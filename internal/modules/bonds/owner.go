@@ -204,7 +204,7 @@ func (m owner) Ended(_ module.Env, p wallet.Payment) {
 func (m *Module) openAttempts() []wallet.Attempt {
 	var attempts []wallet.Attempt
 	for _, id := range m.payments {
-		p, _ := m.wallet.Payment(id)
+		p, _ := m.wallet.Payment(id) // An ID leaves m.payments when its payment ends.
 		attempts = append(attempts, p.Attempts...)
 	}
 	return attempts

@@ -263,7 +263,7 @@ func (m *Module) reserveAmounts() Reserve {
 	}
 
 	if last := m.last(); last != nil && !last.Descriptor.IsLast() {
-		rate, _ := m.chain.FeeRate()
+		rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 		renewal := bond.Transition{Previous: &last.State, Descriptor: &bond.Descriptor{Bonds: last.Descriptor.Bonds}}
 		_, weight := m.federation.Measure(renewal)
 		r.Value = last.Reserve

@@ -33,7 +33,7 @@ func (m *Module) divert(tx *Tx) {
 		for i, output := range tx.Creates {
 			if isOwned(output) && !slices.Contains(claimed, output.OutPoint) {
 				key := outputKey(output.OutPoint)
-				r, _ := m.outputs.Get(key)
+				r, _ := m.outputs.Get(key) // tx.Creates lists only tracked outputs.
 				m.dropOutput(key)
 				r.Owner = findBranch(m.branches, bitcoin.Receive).owner
 				m.putOutput(key, r)

@@ -21,8 +21,8 @@ const maxRewards = 4
 // of the pool or a will keeps for them (P1).
 func (m *Module) claims(tx chainstate.Tx) []wire.OutPoint {
 	if len(tx.Spends) == 1 && tx.Spends[0].Owner == Name && !m.isAttempt(tx) {
-		r, _ := m.record(tx.Spends[0].OutPoint)
-		m.recogniseWill(r, tx.ID) // The outputs of a will get their records only now.
+		r, _ := m.record(tx.Spends[0].OutPoint) // An unknown output has no table, so no will matches.
+		m.recogniseWill(r, tx.ID)               // The outputs of a will get their records only now.
 	}
 
 	outputs := slices.DeleteFunc(slices.Clone(tx.Creates), func(o chainstate.Output) bool { return o.Owner != Name })
@@ -41,7 +41,7 @@ func (m *Module) claims(tx chainstate.Tx) []wire.OutPoint {
 
 // isAttempt reports whether tx belongs to the payment that has reserved its first input.
 func (m *Module) isAttempt(tx chainstate.Tx) bool {
-	p, _ := m.wallet.ReservedBy(tx.Spends[0].OutPoint)
+	p, _ := m.wallet.ReservedBy(tx.Spends[0].OutPoint) // Without such a payment there are no attempts to match.
 	return slices.ContainsFunc(p.Attempts, func(a wallet.Attempt) bool { return a.TxID == tx.ID })
 }
 
@@ -84,7 +84,7 @@ func (m owner) Spent(env module.Env, _ *chainstate.Block, tx chainstate.Tx) (wal
 		return wallet.Explanation{}, false
 	}
 	op := tx.Spends[0].OutPoint
-	r, _ := m.record(op)
+	r, _ := m.record(op) // An unknown output has no table, so no will matches.
 	spend, ok := m.recogniseWill(r, tx.ID)
 	if !ok {
 		return wallet.Explanation{}, false

@@ -64,8 +64,8 @@ type state struct {
 	draft      module.ProposalID
 	nextPayday bitcoin.Height
 
-	// hasObjection is true while drafts need the operators, because a payday was refused or cancelled (V4).
-	hasObjection bool
+	// needsApproval is true while drafts need the operators, because a payday was refused or cancelled (V4).
+	needsApproval bool
 
 	// skipped is why the last try to draft a payday has left miners unpaid, if it has.
 	skipped skipReason
@@ -97,7 +97,7 @@ func (s *state) layout(c *codec.Codec) {
 	codec.List(c, 1, &s.endorsements, func(e *pool.Endorsement) { c.Fixed(e.Identity[:], e.Signature[:]) })
 	codec.Int(c, 8, &s.draft)
 	codec.Int(c, 4, &s.nextPayday, &s.oldAddressPaidAt)
-	c.Bool(&s.hasObjection)
+	c.Bool(&s.needsApproval)
 	codec.Int(c, 1, &s.skipped)
 	codec.List(c, 1, &s.limits, func(l *memberLimit) { l.layout(c) })
 	c.Bool(&s.draftFailed)
@@ -177,7 +177,7 @@ func (m *Module) Check(_ module.View, p module.Motion) error {
 	case *credit:
 		_, err = m.checkCredit(body)
 	case *renewal:
-		_, err = m.checkRenewal(body.utxo)
+		_, err = m.planRenewal(body.utxo)
 	case *paydayDraft:
 		_, _, err = m.checkPayday(p)
 	case *closeProposal:

@@ -77,7 +77,7 @@ func (m *Module) closeDraft(env module.Env, now bitcoin.Height) {
 	// If the proposal was closed although the payday was still possible, the members have objected to it. Later drafts
 	// then need the operators' approval, because they would pay the same balances (V4).
 	if isClosed && !m.isWalletBlocked && !inputsChanged {
-		m.hasObjection = true
+		m.needsApproval = true
 	}
 
 	switch {
@@ -167,7 +167,7 @@ func (m *Module) paydayInputs() []record {
 
 	var inputs []record
 	for _, utxo := range utxos {
-		r, _ := m.record(utxo.OutPoint)
+		r, _ := m.record(utxo.OutPoint) // Without a record the UTXO has no state, and is left out.
 		if awaitsPayday(r.state) && len(inputs) < pool.MaxPaydayInputs {
 			inputs = append(inputs, r)
 		}
@@ -179,7 +179,7 @@ func (m *Module) paydayInputs() []record {
 func (m *Module) checkInputs(p payday) error {
 	for i, op := range p.inputs {
 		utxo, exists := m.chain.Output(op)
-		r, _ := m.record(op)
+		r, _ := m.record(op) // A record is missing only if its output is, which fails below.
 		isSpendable := exists && m.wallet.IsFree(utxo) && !m.chain.IsRetired(utxo.Key)
 		if !isSpendable || r.table != p.tables[i] {
 			return fmt.Errorf("%w: input %v of the payday has changed", ErrStale, op)
@@ -238,7 +238,7 @@ func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 
 	// This must precede begin, which adds the payday's own carry to the listing. omitsDisputedInput would take that
 	// carry for an output that the payday has left out.
-	hasObjection := m.hasObjection && m.omitsDisputedInput(p)
+	needsApproval := m.needsApproval && m.omitsDisputedInput(p)
 	p.payment, err = m.begin(env, first)
 	if err != nil {
 		return err
@@ -250,7 +250,7 @@ func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 		m.makeFinal(op)
 	}
 
-	m.hasObjection = hasObjection
+	m.needsApproval = needsApproval
 	m.draft = 0
 	m.nextPayday = m.chain.MaxHeight() + bitcoin.Height(m.params.PaydayEvery)
 	m.relaxBackoff()
@@ -281,7 +281,7 @@ func (m *Module) payBatches(env module.Env) {
 	unconfirmed := make(map[module.ProposalID]bool)
 	for _, payment := range m.wallet.Unconfirmed(Name) {
 		if n := noteOf(payment.Attempts[0]); n.kind == fanOut {
-			p, _ := m.payday(n.payday)
+			p, _ := m.payday(n.payday) // A payday is kept while its payment is open.
 			m.queued += p.amount
 			unconfirmed[n.payday] = true
 		}

@@ -70,7 +70,7 @@ func outPointsOf(inputs []wallet.Input) []wire.OutPoint {
 // plan returns the payment with these inputs, before its fee is chosen. script receives the funds that stay in the
 // pool.
 func (m *Module) plan(n note, inputs []wire.OutPoint, script []byte) (*pool.Payment, error) {
-	r, _ := m.record(inputs[0])
+	r, _ := m.record(inputs[0]) // Tracked or reserved outputs keep their records (see isNeeded).
 	switch n.kind {
 	case batch:
 		return pool.PayBatch(r.withTable(m.tables.get(r.table)))
@@ -79,7 +79,7 @@ func (m *Module) plan(n note, inputs []wire.OutPoint, script []byte) (*pool.Paym
 	case fanOut: // below
 	}
 
-	p, _ := m.payday(n.payday)
+	p, _ := m.payday(n.payday) // A payday is kept while it is the draft or its payment is open.
 	split, err := m.split(p, inputs)
 	if err != nil {
 		return nil, err
@@ -111,7 +111,7 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 
 	a := wallet.Attempt{Tx: tx.Tx, Note: codec.Write(n.layout), Cancels: n.kind == cancel}
 	for _, op := range inputs {
-		utxo, _ := m.chain.Output(op)
+		utxo, _ := m.chain.Output(op) // A missing output has no key, so Input returns an error.
 		in, err := m.wallet.Input(utxo)
 		if err != nil {
 			return wallet.Attempt{}, err
@@ -160,7 +160,7 @@ func (m *Module) begin(env module.Env, first wallet.Attempt) (wallet.PaymentID, 
 		return 0, err
 	}
 
-	p, _ := m.wallet.Payment(id)
+	p, _ := m.wallet.Payment(id) // Begin has just stored it.
 	m.recordAttempt(p)
 	return id, nil
 }
@@ -227,7 +227,7 @@ func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 	}
 
 	if n.payday != 0 {
-		decided, _ := m.payday(n.payday)
+		decided, _ := m.payday(n.payday) // A payday is kept while its payment is open or a record names it.
 		memo.Reference = reference(n.payday)
 		memo.Proposal = n.payday
 		memo.Approvers = slices.Clone(decided.approvers)

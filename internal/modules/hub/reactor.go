@@ -214,7 +214,7 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 			if len(observations) == maxRenewalObservations {
 				break
 			}
-			if _, err := r.state.checkRenewal(op); err == nil {
+			if _, err := r.state.planRenewal(op); err == nil {
 				observations = append(observations, encode(&renewal{op}))
 			}
 		}
@@ -251,7 +251,7 @@ func (r *Reactor) spendOfDraft(proposal module.Motion) (policy.Spend, bool) {
 			r.spend.Payees = append(r.spend.Payees, bitcoin.Payee{Script: a.ID.Script(), Amount: a.Amount})
 		}
 	}
-	r.spend.FollowsObjection = r.state.hasObjection
+	r.spend.FollowsObjection = r.state.needsApproval
 	return r.spend, true
 }
 

@@ -25,9 +25,16 @@ func (m *Module) isRenewalDue(r record, hasWill bool) bool {
 		return false
 	}
 
-	// These cases do not wait for the output to age: the will of a replaced table is still valid, a late table has no
-	// will until the output moves, and no funds should stay at a retired key.
-	if len(r.replaced) > 0 || r.isLate || m.chain.IsRetired(r.key) {
+	// Three cases do not wait for the output to age.
+	switch {
+	case len(r.replaced) > 0:
+		// The payout table was corrected. A will signed for the old table stays valid until the output is spent.
+		return true
+	case r.isLate:
+		// The table came too late for this output to get a will. The renewal's output will get one.
+		return true
+	case m.chain.IsRetired(r.key):
+		// Former members hold enough shares of this key to spend the output.
 		return true
 	}
 
@@ -40,9 +47,11 @@ func (m *Module) isOld(utxo chainstate.Output) bool {
 	return m.chain.MaxHeight() >= utxo.Height+bitcoin.Height(m.params.RenewAfter)
 }
 
-// checkRenewal returns the first attempt of a renewal. It assumes that every output with a table has a last will,
-// because only the modules' reactors compute wills.
-func (m *Module) checkRenewal(op wire.OutPoint) (wallet.Attempt, error) {
+// planRenewal builds the first transaction of a renewal, or returns why none can begin.
+//
+// It assumes that every output with a payout table has a last will, although some are too small for one. The replicated
+// state, which is all that it may read, stores no wills: each member computes them in background jobs.
+func (m *Module) planRenewal(op wire.OutPoint) (wallet.Attempt, error) {
 	r, known := m.record(op)
 	if !known || !m.isRenewalDue(r, r.table != noTable) {
 		return wallet.Attempt{}, fmt.Errorf("%w: %v", ErrNotDue, op)
@@ -61,7 +70,7 @@ func (m *Module) checkRenewal(op wire.OutPoint) (wallet.Attempt, error) {
 }
 
 func (m *Module) decideRenewal(env module.Env, op wire.OutPoint) error {
-	first, err := m.checkRenewal(op)
+	first, err := m.planRenewal(op)
 	if err != nil {
 		return err
 	}
@@ -76,7 +85,7 @@ func (m *Module) decideRenewal(env module.Env, op wire.OutPoint) error {
 
 // recordRenewal gives the output of a renewal the state and the owners of its input, less the fee.
 func (m *Module) recordRenewal(a wallet.Attempt) {
-	old, _ := m.record(a.Inputs[0].OutPoint)
+	old, _ := m.record(a.Inputs[0].OutPoint) // The inputs of an open payment keep their records (see isNeeded).
 	r := record{
 		outPoint: wire.OutPoint{Hash: a.TxID},
 		value:    old.value - a.Fee(),
@@ -92,11 +101,11 @@ func (m *Module) recordRenewal(a wallet.Attempt) {
 	if old.table != noTable {
 		r.table = m.tables.put(afterRenewal(m.tables.get(old.table), a.Fee()))
 	}
-	if w, ok := m.reward(old.reward); ok {
+	if held, ok := m.reward(old.reward); ok {
 		r.reward = old.reward
 		r.fees = append(slices.Clip(old.fees), a.Fee())
-		w.outputs = append(slices.Clip(w.outputs), r.outPoint)
-		m.putReward(w)
+		held.outputs = append(slices.Clip(held.outputs), r.outPoint)
+		m.putReward(held)
 	}
 	m.putRecord(r)
 }

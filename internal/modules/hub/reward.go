@@ -150,7 +150,7 @@ func (m *Module) receive(output chainstate.Output, block chainhash.Hash) {
 // isOpen reports whether the money of a reward is in a UTXO whose table no payday has made final.
 func (m *Module) isOpen(w reward) bool {
 	return slices.ContainsFunc(w.outputs, func(op wire.OutPoint) bool {
-		r, _ := m.record(op)
+		r, _ := m.record(op) // leaveReward removes deleted records from this list.
 		_, exists := m.unspent(op)
 		return exists && r.state != pool.Carry
 	})
@@ -280,7 +280,7 @@ func (m *Module) setTable(w reward, table module.Hash) {
 
 // replaceTable gives an output the table of its reward, less the fees of the renewals in between (P6).
 func (m *Module) replaceTable(op wire.OutPoint, w reward) {
-	r, _ := m.record(op)
+	r, _ := m.record(op) // A reward lists only outputs that have records (see leaveReward).
 	if r.table != noTable {
 		r.replaced = append(slices.Clip(r.replaced), r.table)
 	}
@@ -303,14 +303,14 @@ func (m *Module) replaceTable(op wire.OutPoint, w reward) {
 
 // makeFinal ends the corrections of the reward, if any, that an input of a payday holds (P6).
 func (m *Module) makeFinal(input wire.OutPoint) {
-	r, _ := m.record(input)
+	r, _ := m.record(input) // The payday's inputs are UTXOs of the pool, which all have records.
 	w, ok := m.reward(r.reward)
 	if !ok {
 		return
 	}
 
 	for _, output := range w.outputs {
-		r, _ := m.record(output)
+		r, _ := m.record(output) // leaveReward removes deleted records from this list.
 		r.state = pool.Carry
 		m.putRecord(r)
 	}

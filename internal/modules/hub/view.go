@@ -55,7 +55,7 @@ func (m *Module) UTXOs() []UTXO {
 
 // Table returns a copy of the table of an output of the pool. It is empty if the output is undecided or unknown.
 func (m *Module) Table(op wire.OutPoint) pool.Table {
-	r, _ := m.record(op)
+	r, _ := m.record(op) // An unknown output yields the empty table.
 	return m.tables.get(r.table)
 }
 
@@ -171,7 +171,7 @@ func (m *Module) Draft() (Payday, bool) {
 
 // Payees returns a copy of the rows of the draft or of a recent payday: each payee with its balance before fees.
 func (m *Module) Payees(proposal module.ProposalID) pool.Table {
-	p, _ := m.payday(proposal)
+	p, _ := m.payday(proposal) // An unknown payday yields the empty table.
 	return m.tables.get(p.payees)
 }
 

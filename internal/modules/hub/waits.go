@@ -136,7 +136,7 @@ func without(members, excluded []module.MemberID) []module.MemberID {
 // outputWaits adds the UTXOs that have a table or are due for a renewal, and that no payment spends.
 func (r *Reactor) outputWaits(l *waitList) {
 	m := r.state
-	draft, _ := m.payday(m.draft)
+	draft, _ := m.payday(m.draft) // Without a draft, the zero payday has no inputs.
 	for _, u := range m.listing() {
 		utxo, exists := m.unspent(u.outPoint)
 		p, isReserved := m.wallet.ReservedBy(u.outPoint)
@@ -145,7 +145,7 @@ func (r *Reactor) outputWaits(l *waitList) {
 		}
 
 		if slices.Contains(r.renewals, u.outPoint) {
-			if _, err := m.checkRenewal(u.outPoint); err != nil && !errors.Is(err, ErrNotDue) {
+			if _, err := m.planRenewal(u.outPoint); err != nil && !errors.Is(err, ErrNotDue) {
 				l.addf(refusalReason(err), nil, "%v can be renewed: %v", u.outPoint, err)
 			}
 		}

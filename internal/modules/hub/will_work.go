@@ -147,6 +147,7 @@ func (r *Reactor) checkWillsPublished(local module.Local, p wallet.Payment) erro
 	}
 
 	for i := range a.Tx.TxOut {
+		// A payee's output has no record, hence no table, and is skipped.
 		output, _ := r.state.record(wire.OutPoint{Hash: a.TxID, Index: uint32(i)})
 		if output.table == noTable {
 			continue // An undecided output has no will.

@@ -105,7 +105,7 @@ func (m *Module) Reservation(requestID, label string) (Address, bool) {
 		return Address{}, false
 	}
 
-	address, _ := m.Address(number)
+	address, _ := m.Address(number) // Reserved addresses are never deleted.
 	keys := m.chain.TreasuryKeys()
 	newerKeys := len(keys) - 1 - slices.Index(keys, address.Key)
 

@@ -74,7 +74,7 @@ func (b *book) find(id string) *payout {
 }
 
 func (b *book) list(number uint64) bitcoin.PayoutList {
-	list, _ := b.lists.Get(numberKey(number))
+	list, _ := b.lists.Get(numberKey(number)) // A list that has been deleted reads as empty.
 	return list
 }
 

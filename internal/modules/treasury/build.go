@@ -164,10 +164,10 @@ func (b *builder) dropInputs(conflict wire.OutPoint, isOptional func(wallet.Inpu
 // worth their fee.
 func (m *Module) droppedInputs(p wallet.Payment) []chainstate.Output {
 	var utxos []chainstate.Output
-	rate, _ := m.chain.FeeRate()
+	rate, _ := m.chain.FeeRate() // There is a rate, or p could not have begun.
 	for _, in := range m.wallet.Remaining(p.Attempts[0]) {
 		if !p.Newest().Spends(in.OutPoint) && in.Value > bitcoin.InputFee(rate) {
-			utxo, _ := m.chain.Output(in.OutPoint)
+			utxo, _ := m.chain.Output(in.OutPoint) // Remaining returns only outputs that the chain state has.
 			utxos = append(utxos, utxo)
 		}
 	}

@@ -122,7 +122,7 @@ func (o owner) Purpose(p wallet.Payment) string {
 }
 
 // Cancelled makes later sweeps need the operators' approval, so that the cancelled sweep is not simply repeated (T11).
-func (o owner) Cancelled(wallet.Payment) { o.m.sweep.hasObjection = true }
+func (o owner) Cancelled(wallet.Payment) { o.m.sweep.needsApproval = true }
 
 // Cancel returns an attempt that moves only the conflict input of a sweep, and as many of its other inputs as the fee
 // needs (T11).
@@ -143,7 +143,7 @@ func (o owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, err
 			b.inputs = append(b.inputs, in)
 			continue
 		}
-		utxo, _ := o.m.chain.Output(in.OutPoint)
+		utxo, _ := o.m.chain.Output(in.OutPoint) // Remaining returns only outputs that the chain state has.
 		others = append(others, utxo)
 	}
 	return b.build(func() []chainstate.Output { return largestFirst(others) })

@@ -23,7 +23,7 @@ const (
 
 // chooseSweep returns the UTXOs of the most urgent sweep that is worth its fee, or nil.
 func (m *Module) chooseSweep(ps *pass) []chainstate.Output {
-	rate, _ := m.chain.FeeRate()
+	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 	var candidates [][]chainstate.Output
 
 	// In a spike, a payout may need UTXOs that are not worth their fee at present, and that a sweep would leave out.
@@ -63,7 +63,7 @@ func (m *Module) atOlderKeys() [][]chainstate.Output {
 // worthMoving returns the largest free UTXOs at a key that are worth sweeping and fit into one sweep.
 func (m *Module) worthMoving(key [33]byte) []chainstate.Output {
 	var utxos []chainstate.Output
-	rate, _ := m.chain.FeeRate()
+	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 	for utxo := range m.wallet.Free(Name, key, SweepFactor*bitcoin.InputFee(rate)) {
 		utxos = append(utxos, utxo)
 		if len(utxos) == MaxInputs {
@@ -124,7 +124,7 @@ func (m *Module) isUnreliableSweep(p wallet.Payment) bool {
 		}
 	}
 
-	rate, _ := m.chain.FeeRate()
+	rate, _ := m.chain.FeeRate() // There is a rate, or p could not have begun.
 	weight := a.Weight()
 	if a.Fee() >= rate.Fee(weight) {
 		return false

@@ -36,7 +36,7 @@ type funds struct {
 }
 
 func (m *Module) funds() *funds {
-	rate, _ := m.chain.FeeRate()
+	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 	return m.fundsAt(rate, maxListed)
 }
 
@@ -207,7 +207,7 @@ func (m *Module) restFunds(f *funds) *funds {
 // Estimate returns the fee that list would bid now (W13), and the amount that the treasury would lack for list after
 // paying all queued rows. The fee assumes a single transaction with change.
 func (m *Module) Estimate(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
-	rate, _ := m.chain.FeeRate()
+	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 	f := m.fundsAt(rate, math.MaxInt)
 	amount, weight := measure(list.Payees)
 	feeWith := func(inputs int) bitcoin.Sat { return f.rate.Fee(txWeight(max(1, inputs), weight+changeWeight)) }

@@ -89,11 +89,11 @@ func (m *Module) spend(r *decodedProposal) (policy.Spend, bool) {
 		spend.Rest = r.List.Rest
 		return spend, true
 	case Sweep:
-		rate, _ := m.chain.FeeRate()
+		rate, _ := m.chain.FeeRate()     // Until members have reported a rate, fees count as 0 here.
 		utxos, _ := m.sweepable(r.UTXOs) // If the sweep is not possible, Check refuses the proposal.
 		spend.Kind = KindSweep
 		spend.Fee = sweepFee(utxos, rate)
-		spend.FollowsObjection = m.sweep.hasObjection
+		spend.FollowsObjection = m.sweep.needsApproval
 		return spend, true
 	case Cancel, Watch:
 	}

@@ -213,6 +213,7 @@ func (m *Module) movePaidAt(b *chainstate.Block, from, to bitcoin.Height) {
 			if utxo.Owner != Name || utxo.Path.Branch != bitcoin.Receive || utxo.Path.Index >= uint32(len(numbers)) {
 				continue
 			}
+			// byKey lists reserved addresses, which are never deleted.
 			address, _ := m.Address(numbers[utxo.Path.Index])
 			if address.PaidAt != from {
 				continue

@@ -31,7 +31,7 @@ func (m *Module) retiredScripts() map[string]bool {
 	m.retired = retiredCache{len(retired), make(map[string]bool)}
 	for _, public := range retired {
 		for _, number := range m.byKey[public] {
-			address, _ := m.Address(number)
+			address, _ := m.Address(number) // byKey lists reserved addresses, which are never deleted.
 			m.retired.scripts[address.script] = true
 		}
 		key, _ := m.chain.Key(public) // every treasury key has a root

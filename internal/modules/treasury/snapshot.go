@@ -30,7 +30,7 @@ func (s *snapshot) layout(c *codec.Codec) {
 	codec.Int(c, 8, &s.sweep.draft)
 	codec.List(c, 1, &s.sweep.utxos, func(utxo *wire.OutPoint) { bitcoin.LayoutOutPoint(c, utxo) })
 	c.Bool(&s.sweep.isNeeded)
-	c.Bool(&s.sweep.hasObjection)
+	c.Bool(&s.sweep.needsApproval)
 	for _, hashes := range []*[]module.Hash{&s.payouts, &s.lists, &s.volumes, &s.addresses} {
 		codec.List(c, 4, hashes, func(hash *module.Hash) { c.Fixed(hash[:]) })
 	}

@@ -39,8 +39,8 @@ type sweepState struct {
 	// isNeeded is true if the draft was opened for a payout that needs too many inputs.
 	isNeeded bool
 
-	// hasObjection is true while drafts need the operators, because a sweep was refused or cancelled (V4).
-	hasObjection bool
+	// needsApproval is true while drafts need the operators, because a sweep was refused or cancelled (V4).
+	needsApproval bool
 }
 
 func (s *sweepState) forgetDraft() {
@@ -63,7 +63,7 @@ func (m *Module) CheckSweeps() error {
 	}
 
 	// A payout that waits for change delays the draft that replaces a refused or expired one.
-	if m.sweep.hasObjection && m.hasOlderKeyToSweep() {
+	if m.sweep.needsApproval && m.hasOlderKeyToSweep() {
 		return errors.New("a sweep was refused, and the next one waits for unconfirmed payments")
 	}
 
@@ -85,7 +85,7 @@ func (m *Module) CheckSweeps() error {
 // That covers every cause of a delay, such as a sweep that is decided but never signed. An outsider can cause it only
 // by doubling the treasury. Retired keys do not count, because former members could take such a payment back.
 func (m *Module) isMostlyAtOlderKeys() bool {
-	rate, _ := m.chain.FeeRate()
+	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 	current := m.conditions().key
 
 	var behind bitcoin.Sat
@@ -105,7 +105,7 @@ func (m *Module) isMostlyAtOlderKeys() bool {
 
 // hasOlderKeyToSweep reports whether the free UTXOs of an older key are worth a sweep, even if none can be drafted now.
 func (m *Module) hasOlderKeyToSweep() bool {
-	rate, _ := m.chain.FeeRate()
+	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 	current := m.conditions().key
 	return slices.ContainsFunc(m.chain.TreasuryKeys(), func(key [33]byte) bool {
 		return key != current && isWorthSweeping(m.worthMoving(key), rate)
@@ -137,7 +137,7 @@ func (m *Module) prepareSweep(p module.Motion, named []wire.OutPoint) (effect, e
 		}
 
 		m.sweep.forgetDraft()
-		m.sweep.hasObjection = m.sweep.hasObjection && m.hasMoreToSweep()
+		m.sweep.needsApproval = m.sweep.needsApproval && m.hasMoreToSweep()
 		return nil
 	}, nil
 }
@@ -160,7 +160,7 @@ func (m *Module) sweepable(named []wire.OutPoint) ([]chainstate.Output, error) {
 	}
 
 	var utxos []chainstate.Output
-	rate, _ := m.chain.FeeRate()
+	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 	for _, outpoint := range named {
 		utxo, ok := m.chain.Output(outpoint)
 		if ok && m.wallet.IsFree(utxo) && utxo.Value > bitcoin.InputFee(rate) {
@@ -207,7 +207,7 @@ func (m *Module) noteRefusedSweep(view module.View) {
 		return
 	}
 	if _, err := m.sweepable(m.sweep.utxos); err == nil {
-		m.sweep.hasObjection = true
+		m.sweep.needsApproval = true
 		m.entry.replan = true
 	}
 	m.sweep.forgetDraft()

@@ -135,7 +135,7 @@ func (m *Module) AddAttempt(env module.Env, owner string, id PaymentID, next Att
 	if err := m.CheckAddAttempt(owner, id, next); err != nil {
 		return err
 	}
-	p, _ := m.Payment(id)
+	p, _ := m.Payment(id) // CheckAddAttempt has found it.
 	m.add(env, p.withOutbidFee(), next)
 	return nil
 }

@@ -108,7 +108,7 @@ func (m *Module) concernsPayment(tx chainstate.Tx, output wire.OutPoint) bool {
 		return false
 	}
 	return slices.ContainsFunc(m.reserved[tx.Spends[0].OutPoint], func(id PaymentID) bool {
-		p, _ := m.Payment(id)
+		p, _ := m.Payment(id) // A payment's reservations are deleted with it (see end).
 		return slices.ContainsFunc(p.Attempts, func(a Attempt) bool { return a.TxID == tx.ID })
 	})
 }
@@ -138,6 +138,7 @@ func (m *Module) confirm(env module.Env, p Payment, height bitcoin.Height) spend
 // finalize ends the payments of the block that has become FinalDepth deep (W7, W8).
 func (m *Module) finalize(env module.Env, height bitcoin.Height) {
 	for _, id := range slices.Clone(m.inBlock[height]) {
+		// A payment leaves inBlock before it is deleted (see end).
 		if p, _ := m.Payment(id); p.State == Confirmed {
 			m.end(env, p, Settled)
 		} else {
@@ -168,7 +169,7 @@ func (m *Module) end(env module.Env, p Payment, result State) {
 // Disconnected undoes Connected, except that an unknown spend is not forgotten: its signatures still exist (W10).
 func (m observer) Disconnected(env module.Env, b *chainstate.Block) {
 	for _, id := range slices.Backward(slices.Clone(m.inBlock[b.Height])) {
-		was, _ := m.Payment(id)
+		was, _ := m.Payment(id) // A payment leaves inBlock before it is deleted (see end).
 		p := was
 		p.State, p.Height = m.assess(p)
 		p.MinedIndex = 0

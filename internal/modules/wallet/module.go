@@ -143,6 +143,7 @@ func (m *Module) AllUnconfirmed() []Payment { return m.Unconfirmed(allOwners) }
 func (m *Module) Unconfirmed(owner string) []Payment {
 	var list []Payment
 	for _, id := range m.unconfirmed {
+		// A payment leaves this index before it is deleted (see end).
 		if p, _ := m.Payment(id); owner == allOwners || p.Owner == owner {
 			list = append(list, p)
 		}

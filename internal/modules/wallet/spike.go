@@ -55,6 +55,6 @@ func (m *Module) spikeRate() bitcoin.SatPerKWU { return max(spikeFactor*m.CalmRa
 
 // isAtRetiredKey reports whether former members can spend an output first.
 func (m *Module) isAtRetiredKey(outpoint wire.OutPoint) bool {
-	utxo, _ := m.chain.Output(outpoint)
+	utxo, _ := m.chain.Output(outpoint) // A missing output has the zero key, which is not retired.
 	return m.chain.IsRetired(utxo.Key)
 }

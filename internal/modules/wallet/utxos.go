@@ -25,7 +25,7 @@ const (
 // with the result, so call it only when there is something to pay and [Module.Revision] has changed.
 func (m *Module) Spendable(owner string) []chainstate.Output {
 	var utxos []chainstate.Output
-	rate, _ := m.chain.FeeRate()
+	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 	for _, key := range m.chain.TreasuryKeys() {
 		if !m.chain.IsRetired(key) {
 			utxos = slices.AppendSeq(utxos, m.Free(owner, key, bitcoin.InputFee(rate)+1))
@@ -116,7 +116,7 @@ func (m *Module) IsFree(utxo chainstate.Output) bool {
 
 func (m *Module) isReserved(utxo chainstate.Output) bool {
 	return slices.ContainsFunc(m.reserved[utxo.OutPoint], func(id PaymentID) bool {
-		p, _ := m.Payment(id)
+		p, _ := m.Payment(id) // A payment's reservations are deleted with it (see end).
 		return !m.releasesEarly(p, utxo)
 	})
 }
