@@ -126,7 +126,7 @@ func (l *lobby) admit(id peer.ID) bool {
 // must close, or nil. If the address connects too often, the new connection itself is returned.
 func (l *lobby) enter(conn manet.Conn, scope *connScope) (evicted io.Closer) {
 	from := conn.RemoteMultiaddr()
-	allowed := l.addressRate.Allow(peers.Customer(from).Addr())
+	allowed := l.addressRate.Allow(peers.CustomerSubnet(from).Addr())
 	if !allowed {
 		allowed = l.sharedRate.Allow()
 	}

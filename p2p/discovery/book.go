@@ -223,7 +223,7 @@ func (f *Finder) IsKnownSubnet(remote ma.Multiaddr) bool {
 	if b.subnets == nil {
 		b.subnets = b.collectSubnets(f.cfg.Known)
 	}
-	return b.subnets[peers.Customer(remote)]
+	return b.subnets[peers.CustomerSubnet(remote)]
 }
 
 // collectSubnets returns the subnets of the configured addresses and of the members in the book. The caller holds b.mu.
@@ -231,7 +231,7 @@ func (b *book) collectSubnets(configured map[peer.ID][]ma.Multiaddr) map[netip.P
 	subnets := make(map[netip.Prefix]bool)
 	add := func(addrs []ma.Multiaddr) {
 		for _, a := range addrs {
-			subnets[peers.Customer(a)] = true
+			subnets[peers.CustomerSubnet(a)] = true
 		}
 	}
 
@@ -288,7 +288,7 @@ func (f *Finder) handleIdentify(e event.EvtPeerIdentificationCompleted) {
 	b := &f.book
 	b.mu.Lock()
 	same := slices.EqualFunc(addrs, b.learned[e.Peer], ma.Multiaddr.Equal)
-	from := peers.Customer(e.Conn.RemoteMultiaddr())
+	from := peers.CustomerSubnet(e.Conn.RemoteMultiaddr())
 	moved := e.Conn.Stat().Direction == network.DirInbound && from != b.inboundSubnet[e.Peer]
 	if moved {
 		b.inboundSubnet[e.Peer] = from

@@ -7,9 +7,10 @@ import (
 )
 
 // This file has the voting rules of one round, which are Tendermint's. The leader proposes an entry, and each member
-// prevotes it unless it is invalid or the member is locked on another entry. A member that sees a quorum of prevotes
-// precommits the entry, which locks it, and a quorum of precommits decides the slot. Incoming votes are only recorded
-// (votes.go); each Tick calls act to apply the rules to them.
+// prevotes it unless it is invalid or the member is locked on another entry. A lock yields to a proposal with a prevote
+// certificate from the round of the lock or a later one (A3). A member that sees a quorum of prevotes precommits the
+// entry, which locks it, and a quorum of precommits decides the slot. Incoming votes are only recorded (votes.go); each
+// Tick calls act to apply the rules to them.
 
 // leader returns the member that proposes in a round.
 func (m *Machine) leader(slot uint64, round uint32) int {
@@ -102,9 +103,9 @@ func (m *Machine) propose() *entry {
 		return m.prepared
 	}
 
-	// A leader proposes the same entry in all rounds of a slot that it leads, so that the parts which its peers have
-	// fetched stay useful. Otherwise a faulty member could give each leader a new part in each round, too large to be
-	// passed on before the round times out (A15).
+	// Without a prevote certificate, a member proposes the same entry in every round that it leads in this slot, so
+	// that the parts which its peers have fetched stay useful. Otherwise a faulty member could give each leader a new
+	// part in each round, too large to be passed on before the round times out (A15).
 	data := m.proposed
 	if data == nil {
 		data = m.cfg.Host.Propose(m.now)

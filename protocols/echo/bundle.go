@@ -114,7 +114,7 @@ func (m *Machine) bundle(r *round, kind byte) (message, bool) {
 // sendBundle sends this member's votes of one kind to the peers that accept bundles. At least one vote must be cast.
 func (m *Machine) sendBundle(r *round, kind byte, e *Effects) {
 	r.sendAt[kind] = protocols.Never
-	b, _ := m.bundle(r, kind)
+	b, _ := m.bundle(r, kind) // the bundle is not empty, because a vote was cast
 	for i, p := range r.peers {
 		if i != m.self && !p.wantsSingly {
 			m.sendTo(e, i, b)

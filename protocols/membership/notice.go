@@ -26,7 +26,8 @@ type Notice struct {
 	// there is no address for its deposit.
 	Irreplaceable bool
 
-	// HasSpare is true if it would help to call or redirect a spare to this seat (M12).
+	// HasSpare is true if it would help to assign this seat to a spare, by calling an idle one or redirecting one from
+	// another seat (M12).
 	HasSpare bool
 
 	// RemoveAfter is the member whose removal should be decided first. It is nil in the most urgent notice, and only

@@ -11,7 +11,7 @@ import (
 
 // A ceremony needs every node of the next committee, so calling a spare that is offline or far behind would stall the
 // change. A spare therefore sends each member a regular report for as long as it could do a member's work, and members
-// vote to call only spares with a recent report.
+// vote to call a spare, that is, to give it a seat, only if it has reported recently.
 
 // FaultBadReport is the kind of fault of a node that sends this module a message which is not a spare's report.
 const FaultBadReport = "bad_spare_report"

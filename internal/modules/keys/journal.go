@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A journal is an in-memory copy of the records that the module's reactor has persisted. These are the records of
+// A journal is an in-memory copy of the records that the reactor has persisted. These are the records of
 // package echo, under the key "<ceremony>/<echo's key>". They keep a node from contradicting its own votes after a
 // restart, and hold no secret.
 type journal map[uint64]map[string][]byte

@@ -79,7 +79,7 @@ func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) 
 	return module.Effects{}
 }
 
-// Signatures returns a new key's signature on its challenge, or nil. The module's reactor keeps the signature only
+// Signatures returns a new key's signature on its challenge, or nil. The reactor keeps the signature only
 // until the log contains it.
 func (r *Reactor) Signatures(task module.Hash) [][]byte {
 	if signature := r.proofs[task]; signature != nil {

@@ -148,7 +148,7 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 	return out
 }
 
-// Advance brings the module's reactor in line with the state: it computes missing shares, and does its part in the
+// Advance brings the reactor in line with the state: it computes missing shares, and does its part in the
 // ceremony.
 func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool, deadline protocols.Time) {
 	isRestored := r.cfg.IsRestored != nil && r.cfg.IsRestored()

@@ -12,8 +12,8 @@ import (
 )
 
 // This file keeps the operator's answers to requests. An ordinary approval covers one request, and ends with it. A
-// standing approval is given when the operator opens a request, and covers all equal requests until its deadline,
-// whoever proposes them. Refusals that cover all equal requests are in refusals.go.
+// standing approval is given when the operator opens and approves a request in one API call (G21). It covers all equal
+// requests until its deadline, whoever proposes them. Refusals that cover all equal requests are in refusals.go.
 
 // answerPrefix begins the key of the record of an element of Reactor.answers.
 const answerPrefix = "answer/"

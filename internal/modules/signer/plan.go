@@ -133,10 +133,10 @@ func (p *plan) addPSBT(root bitcoin.Root, data []byte) error {
 	// up a reference for a result that nobody can decode, so try it with placeholders first (G12).
 	placeholder := bytes.Repeat([]byte{1}, 64)
 	result, err := p.result(slices.Repeat([][]byte{placeholder}, len(p.slots)))
-	if err == nil {
-		_, err = bitcoin.DecodePSBT(result)
-	}
 	if err != nil {
+		return fmt.Errorf("with its signatures: %w", err)
+	}
+	if _, err := bitcoin.DecodePSBT(result); err != nil {
 		return fmt.Errorf("with its signatures: %w", err)
 	}
 	return nil

@@ -10,8 +10,9 @@ import (
 )
 
 // Operators who mean to sign the same file may submit different bytes, and then each waits for the others' approval.
-// Such payloads with the same context are called rivals. To reveal the mismatch, a member names the rivals that its
-// operator has approved in the verdict that it sends to the proposer (G21).
+// Such payloads are called rivals if their requests have the same key, reference and non-empty context. To reveal the
+// mismatch, a member names the rivals that its operator has approved in the verdict that it sends to the proposer
+// (G21).
 
 // A reason has at most MaxReason bytes, so it names few rivals, and each by the start of its digest.
 const (

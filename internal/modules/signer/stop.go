@@ -45,7 +45,7 @@ func (r *Reactor) isPaused(local module.Local) bool {
 	return r.freeze(local).isPaused
 }
 
-// voidApprovals takes back all approvals after an order to pause or to resume (G17). It goes by the order's serial,
+// voidApprovals takes back all approvals after this member was paused or resumed (G17). It goes by Config.PauseSerial,
 // because a whole pause can pass without a call of Advance.
 func (r *Reactor) voidApprovals(local *frozenLocal, fx *module.Effects) {
 	if !local.hasStaleApprovals {

@@ -54,7 +54,7 @@ const (
 	// Refuse keeps this member from signing. The validator is not asked again by this process.
 	Refuse
 
-	// Later makes the module's reactor ask the validator again, after a delay that doubles from 250 ms to 30 s.
+	// Later makes the reactor ask the validator again, after a delay that doubles from 250 ms to 30 s.
 	Later
 )
 

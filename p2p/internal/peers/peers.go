@@ -60,10 +60,10 @@ func Subnet(a ma.Multiaddr, ip4, ip6 int) netip.Prefix {
 	return net
 }
 
-// Customer returns the subnet that one customer of an ISP typically controls: an IPv4 address, or an IPv6 /56.
-func Customer(a ma.Multiaddr) netip.Prefix { return Subnet(a, 32, 56) }
+// CustomerSubnet returns the subnet that one customer of an ISP typically controls: an IPv4 address, or an IPv6 /56.
+func CustomerSubnet(a ma.Multiaddr) netip.Prefix { return Subnet(a, 32, 56) }
 
-// Rate returns a limiter that applies the limit each to every subnet that Customer returns.
+// Rate returns a limiter that applies the limit each to every subnet that CustomerSubnet returns.
 func Rate(each rate.Limit) rate.SubnetLimiter {
 	return rate.SubnetLimiter{
 		IPv4SubnetLimits: []rate.SubnetLimit{{PrefixLength: 32, Limit: each}},

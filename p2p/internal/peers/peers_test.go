@@ -15,7 +15,7 @@ func TestCustomer(t *testing.T) {
 	}
 
 	for addr, want := range subnets {
-		if got := Customer(ma.StringCast(addr)); got.String() != want {
+		if got := CustomerSubnet(ma.StringCast(addr)); got.String() != want {
 			t.Errorf("%s: %s, want %s", addr, got, want)
 		}
 	}

@@ -7,7 +7,7 @@
 //  2. When all have joined, the charter is fixed. Each founder receives all cards and commitments, and only then
 //     reveals its nonce.
 //  3. Each founder computes an eight-digit check from the charter and all nonces. The operators compare it over a
-//     channel that they trust, such as a call.
+//     channel that they trust, such as a phone call.
 //  4. When all operators have confirmed the check, each founder adopts the charter.
 //
 // The code keeps outsiders out. The check is a short authentication string, as in ZRTP (RFC 6189). It protects the
