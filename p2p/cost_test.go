@@ -24,8 +24,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
-// TestWorkOfNonMembers measures the CPU time of each action that non-members can perform, including their own end.
-// It then adds up the time of as many actions as the limits allow.
+// TestWorkOfNonMembers measures the CPU time of each action that non-members can perform, including the client's CPU
+// time. It then adds up the time of as many actions as the limits allow.
 func TestWorkOfNonMembers(t *testing.T) {
 	level.Need(t, level.Long)
 	const n = 5
@@ -43,19 +43,19 @@ func TestWorkOfNonMembers(t *testing.T) {
 		return c
 	}
 
-	check := checkTime(t)
+	sigVerifyTime := measureSigVerify(t)
 	total := 0.0
-	measure := func(what string, inSecond, count int, do func()) {
+	measure := func(what string, maxPerSecond, count int, do func()) {
 		least := time.Duration(math.MaxInt64) // the minimum of three runs filters out other load
 		for range 3 {
 			began := cputime.Used()
 			do()
 			least = min(least, cputime.Used()-began)
 		}
-		each := float64(least) / float64(count) / float64(check)
-		t.Logf("%6d %-19s in a second, each as much work as %6.3f signature checks: %5.0f", inSecond, what, each,
-			each*float64(inSecond))
-		total += each * float64(inSecond)
+		each := float64(least) / float64(count) / float64(sigVerifyTime)
+		t.Logf("%6d %-19s in a second, each as much work as %6.3f signature checks: %5.0f", maxPerSecond, what, each,
+			each*float64(maxPerSecond))
+		total += each * float64(maxPerSecond)
 	}
 
 	measure("handshakes", nonMembersHandshakes, 50, func() {
@@ -68,7 +68,7 @@ func TestWorkOfNonMembers(t *testing.T) {
 		}
 	})
 
-	conns := 2 * (2*n + 32)
+	conns := 2 * maxConnsPerIP(n)
 	measure("streams", nonMembersHandshakes*nonMemberStreamBurst+conns*nonMemberStreamRate, 10*100, func() {
 		for range 10 {
 			c := dial()
@@ -88,7 +88,7 @@ func TestWorkOfNonMembers(t *testing.T) {
 
 	c := dial()
 	defer c.Close()
-	measure("tiny frames", nonMembersBytes/(2*readCost), MaxQuestion, func() { // of each, header and body are read
+	measure("tiny frames", nonMembersBytes/(2*readCost), MaxQuestion, func() { // two reads per frame
 		s, err := c.Open(t.Context(), wireID(HistoryProtocol))
 		must.Do(t, err)
 		question := append(binary.BigEndian.AppendUint32(nil, MaxQuestion), make([]byte, MaxQuestion)...)
@@ -118,15 +118,15 @@ func TestWorkOfNonMembers(t *testing.T) {
 		}
 	})
 
-	t.Logf("together %.0f checks, of %v each", total, check)
+	t.Logf("together %.0f checks, of %v each", total, sigVerifyTime)
 	if total > bounds.NonMembersWork {
 		t.Errorf("non-members can cost as much as %.0f signature checks a second, want at most %d", total,
 			bounds.NonMembersWork)
 	}
 }
 
-// checkTime returns how long this machine needs to verify a signature by an identity key.
-func checkTime(t testing.TB) time.Duration {
+// measureSigVerify returns how long this machine needs to verify a signature by an identity key.
+func measureSigVerify(t testing.TB) time.Duration {
 	t.Helper()
 	const count = 500
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
@@ -201,9 +201,9 @@ func TestMemoryOfOneMember(t *testing.T) {
 
 		held := heap() - before
 		const unread = maxMemberMemory + maxInbox*MaxFrame + bounds.MemberInbox
-		t.Logf("%d MiB wait and take %d, and %d MiB are not read", sent>>20, held>>20, unread>>20)
+		t.Logf("queued %d MiB, heap grew %d MiB, up to %d MiB more may be unread", sent>>20, held>>20, unread>>20)
 		if held < len(Channels())*maxQueueBytes/2 {
-			t.Errorf("only %d bytes wait for a member that does not read", held)
+			t.Errorf("the heap grew only %d bytes for a member that does not read", held)
 		}
 		held += unread
 		if held > bounds.MemberConnection {

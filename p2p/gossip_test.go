@@ -22,7 +22,7 @@ import (
 // testRecords are address records of a format for tests: "record ID ISSUED ADDR...".
 type testRecords struct{ self peer.ID }
 
-// clock makes each address record newer than all before.
+// recordClock makes each address record newer than all before.
 var recordClock atomic.Uint64
 
 func (r testRecords) Own(addrs []string, after uint64) (string, uint64, error) {

@@ -9,23 +9,23 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 func channel(id protocol.ID) protocols.Protocol {
 	return protocols.Protocol(strings.TrimPrefix(string(id), Prefix))
 }
 
-func TestWireForm(t *testing.T) {
+func TestWireFormat(t *testing.T) {
 	t.Run("heartbeat", func(t *testing.T) {
 		ping := encodePing([instanceSize]byte{1}, 2)
 		pong := encodePong([pingSize]byte(ping), statusCloned, time.UnixMilli(1_700_000_000_123))
-		wireform.Hold(t, [][]byte{ping, pong}, channel(heartbeatID))
+		wireformat.CheckGolden(t, [][]byte{ping, pong}, channel(heartbeatID))
 	})
 }
 
 // Every protocol that a member supports has a stored example of its wire format.
-func TestWireFormsAreComplete(t *testing.T) {
+func TestWireFormatsAreComplete(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		cfg := config(t, "alice", ids)
@@ -40,6 +40,6 @@ func TestWireFormsAreComplete(t *testing.T) {
 			}
 		}
 		t.Logf("%v", supported)
-		wireform.Known(t, "..", supported...)
+		wireformat.Known(t, "..", supported...)
 	})
 }

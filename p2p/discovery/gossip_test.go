@@ -88,6 +88,7 @@ func wantAddrs(t *testing.T, f *Finder, member peer.ID, want ...string) {
 func TestOnlyNewerAddressRecordsCount(t *testing.T) {
 	alice, bob, carol, nonMember := newPeerID(t), newPeerID(t), newPeerID(t), newPeerID(t)
 	const issued = 10
+	const muchLater = 99 // would block Carol's next record if it were counted as hers
 	const unknownKind = 77
 	oldAddr, newAddr := addrAt(1), addrAt(2)
 	var many []string
@@ -104,8 +105,8 @@ func TestOnlyNewerAddressRecordsCount(t *testing.T) {
 		{"a newer record", recordItem(carol, issued+1, newAddr), []string{newAddr}},
 		{"a newer record with too many addresses", recordItem(carol, issued+1, many...), many[:maxLearned]},
 		{"a newer record with a bad address", recordItem(carol, issued+1, "nowhere", newAddr), []string{newAddr}},
-		{"a non-member's record", recordItem(nonMember, issued+1, newAddr), []string{oldAddr}},
-		{"Alice's own record", recordItem(alice, issued+1, newAddr), []string{oldAddr}},
+		{"a non-member's record", recordItem(nonMember, muchLater, newAddr), []string{oldAddr}},
+		{"Alice's own record", recordItem(alice, muchLater, newAddr), []string{oldAddr}},
 		{"a record that does not verify", encodeRecord("hello"), []string{oldAddr}},
 		{"an item of a later version", []byte{unknownKind, 1, 2, 3}, []string{oldAddr}},
 	}
@@ -122,6 +123,17 @@ func TestOnlyNewerAddressRecordsCount(t *testing.T) {
 				t.Error("HandleItem = false, want true")
 			}
 			wantAddrs(t, f, carol, test.want...)
+
+			// The item has neither let stale records in nor locked later ones out.
+			if !f.HandleItem(bob, recordItem(carol, issued, addrAt(3))) {
+				t.Error("HandleItem of a stale record = false, want true")
+			}
+			wantAddrs(t, f, carol, test.want...)
+
+			if !f.HandleItem(bob, recordItem(carol, issued+2, addrAt(4))) {
+				t.Error("HandleItem of a later record = false, want true")
+			}
+			wantAddrs(t, f, carol, addrAt(4))
 		})
 	}
 }
@@ -151,6 +163,12 @@ func TestMalformedGossipIsRefused(t *testing.T) {
 			wantAddrs(t, f, carol, addrAt(1))
 		})
 	}
+
+	// The sender's valid records still count afterwards.
+	if !f.HandleItem(bob, recordItem(carol, 2, addrAt(2))) {
+		t.Error("HandleItem of a valid record = false, want true")
+	}
+	wantAddrs(t, f, carol, addrAt(2))
 }
 
 // Verifying signatures is expensive, so the records that a member sends beyond recordBurst are dropped unread.

@@ -13,8 +13,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// One node can have records under 16 keys, one network can have 32 records under a key, and the total is bounded. Early
-// records cannot lock out later providers.
+// Records are limited per provider, per network under a key, and in total. Early records cannot lock out later
+// providers.
 func TestProvidersAreBounded(t *testing.T) {
 	h := must.Get(barehost.New(barehost.Config{}))
 	defer h.Close()
@@ -70,10 +70,28 @@ func TestProvidersAreBounded(t *testing.T) {
 			t.Error("the answer lacks the honest provider, which is alone in its network")
 		}
 
-		// A record expires unless it is refreshed.
+		networks := make(map[netip.Prefix]bool)
+		for _, p := range store.keys["federation"] {
+			if slices.ContainsFunc(answer, func(i peer.AddrInfo) bool { return i.ID == p.info.ID }) {
+				networks[p.net] = true
+			}
+		}
+		wantCount(t, "networks in an answer", len(networks), len(store.perNetwork))
+
+		// Records expire after providerValidity.
 		store.add("federation", record("late", subnet(8), providerValidity+time.Minute))
 		wantCount(t, "records after the expiry", store.total, 1)
 		wantCount(t, "providers after the expiry", len(store.keys["federation"]), 1)
+	})
+
+	t.Run("a refreshed record does not expire", func(t *testing.T) {
+		store := newRecords(h, addrFilter{}, nil)
+		store.add("federation", honest)
+		store.add("federation", record("honest", honest.net, providerValidity/2))
+
+		store.add("federation", record("late", subnet(8), providerValidity+time.Minute))
+
+		wantCount(t, "records of the refreshed provider", store.perProvider["honest"], 1)
 	})
 
 	t.Run("records in total", func(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 	"github.com/libp2p/go-msgio/pbio"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/frostfed/frostfed/test/testutil/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
-func TestWireForm(t *testing.T) {
+func TestWireFormat(t *testing.T) {
 	addr := ma.StringCast("/ip4/192.0.2.1/tcp/9470")
 
 	t.Run("addresses", func(t *testing.T) {
@@ -26,7 +26,7 @@ func TestWireForm(t *testing.T) {
 		for _, item := range items {
 			frames = append(frames, append(binary.BigEndian.AppendUint32(nil, uint32(len(item))), item...))
 		}
-		wireform.Hold(t, frames, "addresses/1")
+		wireformat.CheckGolden(t, frames, "addresses/1")
 	})
 
 	t.Run("kad", func(t *testing.T) { // libp2p's messages under a name of ours
@@ -43,14 +43,14 @@ func TestWireForm(t *testing.T) {
 			}
 			encodings = append(encodings, b.Bytes())
 		}
-		wireform.Hold(t, encodings, "kad/1.0.0")
+		wireformat.CheckGolden(t, encodings, "kad/1.0.0")
 	})
 
 	t.Run("meeting", func(t *testing.T) { // where members are found
-		wireform.Hold(t, [][]byte{meetingPoint([32]byte{1}).Bytes()}, meetingTag)
+		wireformat.CheckGolden(t, [][]byte{meetingPoint([32]byte{1}).Bytes()}, meetingTag)
 	})
 
 	t.Run("fingerprint", func(t *testing.T) { // where the host of a founding is found
-		wireform.Hold(t, [][]byte{fingerprintKey([8]byte{1}).Bytes()}, fingerprintTag)
+		wireformat.CheckGolden(t, [][]byte{fingerprintKey([8]byte{1}).Bytes()}, fingerprintTag)
 	})
 }

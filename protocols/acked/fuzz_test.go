@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/alloc"
 	_ "github.com/frostfed/frostfed/test/testutil/fixed"
-	"github.com/frostfed/frostfed/test/testutil/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 // seeds are one valid frame of each shape, and near misses.
@@ -161,8 +161,8 @@ func FuzzStep(f *testing.F) {
 
 // This package's frames carry all channels, so a change of their format needs a new version of every channel. Quiet
 // frames carry only votes.
-func TestWireForm(t *testing.T) {
-	wireform.Hold(t, seeds()[:4], protocols.Acknowledged()...)
-	t.Run("quiet", func(t *testing.T) { wireform.Hold(t, seeds()[4:5], protocols.Log) })
-	t.Run("poll", func(t *testing.T) { wireform.Hold(t, seeds()[5:7], protocols.Acknowledged()...) })
+func TestWireFormat(t *testing.T) {
+	wireformat.CheckGolden(t, seeds()[:4], protocols.Acknowledged()...)
+	t.Run("quiet", func(t *testing.T) { wireformat.CheckGolden(t, seeds()[4:5], protocols.Log) })
+	t.Run("poll", func(t *testing.T) { wireformat.CheckGolden(t, seeds()[5:7], protocols.Acknowledged()...) })
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 // A sample is a message with its encoding in hex. Spaces in the encoding separate the fields.
@@ -114,6 +114,6 @@ func TestLargestProofDecodes(t *testing.T) {
 	}
 }
 
-func TestWireForm(t *testing.T) {
-	wireform.Hold(t, xslices.Map(samples(), func(s sample) []byte { return s.msg.encode() }), protocols.Log)
+func TestWireFormat(t *testing.T) {
+	wireformat.CheckGolden(t, xslices.Map(samples(), func(s sample) []byte { return s.msg.encode() }), protocols.Log)
 }

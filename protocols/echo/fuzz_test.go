@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/alloc"
 	_ "github.com/frostfed/frostfed/test/testutil/fixed"
 	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 // samples are one valid message of each kind, signed by alice for "topic".
@@ -161,10 +161,10 @@ func TestMaxPayload(t *testing.T) {
 	}
 }
 
-func TestWireForm(t *testing.T) {
+func TestWireFormat(t *testing.T) {
 	var encodings [][]byte
 	for _, m := range samples() {
 		encodings = append(encodings, m.encode())
 	}
-	wireform.Hold(t, encodings, protocols.Echo)
+	wireformat.CheckGolden(t, encodings, protocols.Echo)
 }

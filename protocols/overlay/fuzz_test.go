@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/alloc"
-	"github.com/frostfed/frostfed/test/testutil/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 func seeds(w *world) [][]byte {
@@ -219,7 +219,7 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-func TestWireForm(t *testing.T) {
+func TestWireFormat(t *testing.T) {
 	all := seeds(newWorld(t, 1, 4))
-	wireform.Hold(t, [][]byte{all[0], all[3], all[5]}, protocols.Overlay)
+	wireformat.CheckGolden(t, [][]byte{all[0], all[3], all[5]}, protocols.Overlay)
 }

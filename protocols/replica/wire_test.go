@@ -6,14 +6,14 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
-func TestWireFormChangesOnlyWithItsChannel(t *testing.T) {
+func TestWireFormatChangesOnlyWithItsChannel(t *testing.T) {
 	cmd := Command{Author: 1, Seq: 2, Nonce: 3, Observations: []module.Hash{{4}}, Ops: []Op{{Kind: OpYes, Body: "5"}}}
 	entry := Entry{PrevState: module.Hash{6}, Commands: []Command{cmd}}
 	request := blobRequest(hashList{{7}})
-	wireform.Hold(t, [][]byte{
+	wireformat.CheckGolden(t, [][]byte{
 		cmd.preimage(module.Hash{8}),
 		codec.Write(entry.layout),
 		codec.Write(request.layout),

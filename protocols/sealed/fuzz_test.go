@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/alloc"
 	_ "github.com/frostfed/frostfed/test/testutil/fixed"
-	"github.com/frostfed/frostfed/test/testutil/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 func seeds() [][]byte {
@@ -185,7 +185,7 @@ func FuzzStep(f *testing.F) {
 }
 
 // This package's packets are the bodies of the frames of package overlay.
-func TestWireForm(t *testing.T) {
+func TestWireFormat(t *testing.T) {
 	all := seeds()
-	wireform.Hold(t, [][]byte{all[0], all[1], all[2], all[6], all[7]}, protocols.Overlay)
+	wireformat.CheckGolden(t, [][]byte{all[0], all[1], all[2], all[6], all[7]}, protocols.Overlay)
 }

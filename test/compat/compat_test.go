@@ -102,7 +102,7 @@ func TestBackupsAndRecoveryFilesOfEveryReleaseOpenTheShares(t *testing.T) {
 	})
 }
 
-// The codecs are private, so each package compares its own codec with a file of encodings (see package wireform).
+// The codecs are private, so each package compares its own codec with a file of encodings (see package wireformat).
 // This test requires that the files of every release are still among those files. A release that changes a message
 // must therefore keep the old encoding beside the new one.
 func TestWireMessagesOfEveryReleaseAreStillSupported(t *testing.T) {

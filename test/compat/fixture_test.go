@@ -71,7 +71,7 @@ func ledger(ctx context.Context, t *testing.T, m *frostfed.Member) (rows []row) 
 	return rows
 }
 
-// wireEncodings returns the encoded messages of this tree (see package wireform), by their package and file name. It
+// wireEncodings returns the encoded messages of this tree (see package wireformat), by their package and file name. It
 // leaves out the founders' messages, because founders may be required to run the same release.
 func wireEncodings(t *testing.T) map[string]string {
 	encodings := make(map[string]string)

@@ -7,10 +7,10 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
-func TestWireFormChangesOnlyWithItsChannel(t *testing.T) {
+func TestWireFormatChangesOnlyWithItsChannel(t *testing.T) {
 	id := module.Hash{1}
 	payload := Payload{Kind: BIP340, Data: make([]byte, 32), Path: []uint32{0, 7}, Taproot: true}
 	messages := []message{
@@ -20,5 +20,6 @@ func TestWireFormChangesOnlyWithItsChannel(t *testing.T) {
 		{typ: msgVerdict, id: id, verdict: Verdict{Vote: Refuse, Reason: "no"}},
 		{typ: msgSignatures, id: id, signatures: [][]byte{make([]byte, 64)}},
 	}
-	wireform.Hold(t, xslices.Map(messages, func(m message) []byte { return codec.Write(m.layout) }), protocols.Module)
+	wireformat.CheckGolden(t, xslices.Map(messages, func(m message) []byte { return codec.Write(m.layout) }),
+		protocols.Module)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/alloc"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 // samples returns at least one message of each kind.
@@ -178,10 +178,10 @@ func (w *world) patched(id requestID, kind, v byte) *message {
 	return msg
 }
 
-func TestWireForm(t *testing.T) {
+func TestWireFormat(t *testing.T) {
 	var encodings [][]byte
 	for _, m := range samples() {
 		encodings = append(encodings, m.encode())
 	}
-	wireform.Hold(t, encodings, protocols.Sign)
+	wireformat.CheckGolden(t, encodings, protocols.Sign)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/alloc"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/wireform"
+	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 func newCard(t testing.TB, seed int, name string, addrs ...string) *membership.Card {
@@ -436,7 +436,7 @@ func transcript(t testing.TB) [][]byte {
 func TestWireFormatIsStable(t *testing.T) {
 	refused := answer{plan: planFor(2), refusal: refusal{ErrTaken, "bob"}}
 	toBob := route{isAnswer: true, from: "host", to: "bob"}
-	wireform.Hold(t, append(transcript(t), Secret{}.seal(toBob, refused.layout)), "found/2")
+	wireformat.CheckGolden(t, append(transcript(t), Secret{}.seal(toBob, refused.layout)), "found/2")
 }
 
 // FuzzMeeting sends arbitrary messages with a valid MAC, at every point of a founding.

@@ -1,6 +1,6 @@
-// Package wireform checks that the wire formats of messages do not change by accident. Members of different
+// Package wireformat checks that the wire formats of messages do not change by accident. Members of different
 // releases share their channels, and would treat each other as faulty if a format differed.
-package wireform
+package wireformat
 
 import (
 	"encoding/hex"
@@ -17,9 +17,9 @@ import (
 
 var write = flag.Bool("update", false, "write testdata/wire.txt for new messages or channels")
 
-// Hold compares encoded messages, one of each type, with the package's testdata/wire.txt, or with wire-NAME.txt in a
-// subtest NAME. The encodings may change only if the names of all channels that carry them change too.
-func Hold(t *testing.T, messages [][]byte, channels ...protocols.Protocol) {
+// CheckGolden compares encoded messages, one of each type, with the package's testdata/wire.txt, or with wire-NAME.txt
+// in a subtest NAME. The encodings may change only if the names of all channels that carry them change too.
+func CheckGolden(t *testing.T, messages [][]byte, channels ...protocols.Protocol) {
 	t.Helper()
 	var names, encodings strings.Builder
 	for _, c := range channels {
@@ -79,7 +79,7 @@ func Known(t *testing.T, root string, channels ...protocols.Protocol) {
 	for _, c := range channels {
 		if !slices.Contains(known, string(c)) {
 			t.Errorf("no encodings of the messages of %s are stored: "+
-				"call wireform.Hold in a test of the package that encodes them", c)
+				"call wireformat.CheckGolden in a test of the package that encodes them", c)
 		}
 	}
 }
