@@ -68,7 +68,6 @@ func (s adminService) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest)
 	if err != nil {
 		return nil, err
 	}
-	s.tokens.drain(r.Name)
 
 	// A token may revoke itself, which has just ended ctx.
 	if err := s.revoke(context.WithoutCancel(ctx), r.Name); err != nil {

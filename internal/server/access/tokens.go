@@ -233,15 +233,26 @@ func (t *tokens) create(
 	return t.describe(g), secret, nil
 }
 
-// revoke ends a token or a session. It returns nil if none has the name.
+// revoke ends a token or a session, and waits for its running approvals. It returns nil if none has the name.
 func (t *tokens) revoke(name string) (*pb.Token, error) {
+	g, token, err := t.markRevoked(name)
+	if err != nil || g == nil {
+		return nil, err
+	}
+	g.drain()
+	return token, nil
+}
+
+// markRevoked ends the named grant, if any. It returns the grant itself, because once the lock is released a new token
+// may take its name or its place in the list.
+func (t *tokens) markRevoked(name string) (*grant, *pb.Token, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	all := slices.Concat(t.saved, t.sessions, t.pending)
 	i := slices.IndexFunc(all, func(g *grant) bool { return g.Name == name })
 	if i < 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
 
 	// A token, unlike a session, is in the file. A revoked copy is written first, so a failed write changes nothing.
@@ -251,16 +262,16 @@ func (t *tokens) revoke(name string) (*pb.Token, error) {
 		saved := slices.Clone(t.saved)
 		saved[i] = &revoked
 		if err := t.write(saved); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	all[i].end()
-	return t.describe(all[i]), nil
+	return all[i], t.describe(all[i]), nil
 }
 
 // beginApproval registers a call that may approve something, until release is called. Revoking a credential takes back
 // its approvals, and would miss one that a running call adds later. So the revocation first waits for the registered
-// calls; see [tokens.drain].
+// calls; see [grant.drain].
 //
 // It fails if the grant is already revoked, and the caller must call release even then.
 func (g *grant) beginApproval() (release func(), err error) {
@@ -273,17 +284,10 @@ func (g *grant) beginApproval() (release func(), err error) {
 	return g.approvalsMu.RUnlock, err
 }
 
-// drain waits for the aborted calls of a revoked credential, which could otherwise approve after the revocation.
-func (t *tokens) drain(name string) {
-	t.mu.Lock()
-	all := slices.Concat(t.saved, t.sessions)
-	t.mu.Unlock()
-
-	if i := slices.IndexFunc(all, func(g *grant) bool { return g.Name == name }); i >= 0 {
-		// Each such call holds a read lock, so getting the write lock means that they have all returned.
-		all[i].approvalsMu.Lock()
-		defer all[i].approvalsMu.Unlock()
-	}
+// drain waits until every call that [grant.beginApproval] has registered has released its read lock.
+func (g *grant) drain() {
+	g.approvalsMu.Lock()
+	defer g.approvalsMu.Unlock()
 }
 
 // openSession returns the name of a new session, and the one-time secret that [tokens.trade] accepts.
