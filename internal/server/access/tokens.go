@@ -152,14 +152,22 @@ func (t *tokens) load() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if err == nil {
-		t.saved, err = parseTokens(file)
-	}
 	if err != nil {
-		return hint.Add(fmt.Errorf("read %s: %w", t.path, err), "delete the file, and create the tokens again")
+		return hint.Add(fmt.Errorf("read %s: %w", t.path, err), "check the file's type, size, owner and permissions")
+	}
+
+	t.saved, err = parseTokens(file)
+	if err != nil {
+		advice := "delete the file, and create the tokens again"
+		if errors.Is(err, errLaterRelease) {
+			advice = "run the release that wrote the file, or move it aside and create the tokens again"
+		}
+		return hint.Add(fmt.Errorf("read %s: %w", t.path, err), "%s", advice)
 	}
 	return nil
 }
+
+var errLaterRelease = errors.New("a later release may have written it")
 
 // A tokenFile has a checksum, because one flipped bit could otherwise undo a revocation or widen a right.
 type tokenFile struct {
@@ -176,7 +184,7 @@ func parseTokens(file []byte) ([]*grant, error) {
 	// A field of a later release may restrict a token, so it must not be skipped.
 	var saved []*grant
 	if err := strictjson.Object(file, map[string]any{"crc32": &f.Checksum, "tokens": &saved}); err != nil {
-		return nil, fmt.Errorf("a later release may have written it: %w", err)
+		return nil, fmt.Errorf("%w: %w", errLaterRelease, err)
 	}
 	for i, g := range saved {
 		if g == nil || !tokenName.MatchString(g.Name) || g.Right < read || g.Right > admin {
