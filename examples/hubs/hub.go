@@ -69,22 +69,41 @@ func (h *hub) watch(ctx context.Context, name string, job func(text string) erro
 		if ctx.Err() != nil {
 			return
 		}
-		text, err := os.ReadFile(h.path(name))
-		isUnfinished := err == nil && !strings.HasSuffix(string(text), "\n")
-		if errors.Is(err, fs.ErrNotExist) || isUnfinished {
-			continue
-		}
-
-		if err == nil {
-			err = os.Remove(h.path(name))
-		}
-		if err == nil {
-			err = job(strings.TrimSpace(string(text)))
-		}
-		if err != nil {
+		if err := runJob(h.path(name), job); err != nil {
 			fmt.Printf("%s has failed: %v\n", h.path(name), err)
 		}
 	}
+}
+
+// runJob consumes the file at path and runs the job. It does nothing until the file exists and ends with a newline.
+func runJob(path string, job func(text string) error) error {
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if !strings.HasSuffix(string(text), "\n") {
+		return nil
+	}
+
+	// Rename the file and read it again, so that a job written in the meantime is not deleted unread.
+	taken := path + ".taken"
+	if err := os.Rename(path, taken); err != nil {
+		return err
+	}
+	text, err = os.ReadFile(taken)
+	if err != nil {
+		return err
+	}
+	if err := os.Remove(taken); err != nil {
+		return err
+	}
+	if !strings.HasSuffix(string(text), "\n") {
+		return errors.New("the file was being rewritten; write it again")
+	}
+	return job(strings.TrimSpace(string(text)))
 }
 
 func sign(ctx context.Context, key *frostfed.Key, order string) error {
