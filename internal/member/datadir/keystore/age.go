@@ -18,7 +18,9 @@ import (
 
 // CheckNewPassphrase returns an error if a newly chosen passphrase has too few characters in Unicode's normal form C.
 func CheckNewPassphrase(passphrase []byte) error {
-	if characters := utf8.RuneCount(norm.NFC.Bytes(passphrase)); characters < minPhrase {
+	normal := norm.NFC.Append(nil, passphrase...) // always a copy, unlike the result of Bytes, so it can be cleared
+	defer clear(normal)
+	if characters := utf8.RuneCount(normal); characters < minPhrase {
 		return tooShort(characters)
 	}
 	return nil
