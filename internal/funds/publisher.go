@@ -38,10 +38,10 @@ const (
 // config returns the settings in the core's terms. The requests to the pool node end with ctx.
 func (p PoolConfig) config(ctx context.Context, dir datadir.Dir, log *slog.Logger) (wiring.PoolConfig, error) {
 	folder, err := filepath.Abs(cmp.Or(p.Folder, dir.PublicPath())) // the working directory may change later
-	if err == nil {
-		err = os.MkdirAll(folder, 0o755)
-	}
 	if err != nil {
+		return wiring.PoolConfig{}, fmt.Errorf("make the pool's public folder: %w", err)
+	}
+	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return wiring.PoolConfig{}, fmt.Errorf("make the pool's public folder: %w", err)
 	}
 

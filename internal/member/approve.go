@@ -286,9 +286,9 @@ func (a *approvalCall) outcome(t Turn, ended replica.Ended) error {
 }
 
 // giveUp returns the error of a call whose proposal p this member's own policy has voted against. The other members
-// could still pass p, so a caller must not be told that its change has failed while p is open. If the caller gave a
-// change rather than a proposal's number, giveUp therefore tries to withdraw the proposal that the approval has opened,
-// and reports an unknown outcome if the change has passed or still can.
+// could still pass p. A caller that gave the proposal's number gets ErrObjection even while p is open. A caller that
+// gave a change would take that to mean that the change has failed. For it, giveUp tries to withdraw the proposal that
+// the approval has opened, and reports an unknown outcome if the change has passed or still can.
 func (a *approvalCall) giveUp(ctx context.Context, p Proposal) error {
 	objection := fmt.Errorf("%w: %s", ErrObjection, cmp.Or(p.Objection, "it has rejected the proposal"))
 	if a.Proposal != 0 {

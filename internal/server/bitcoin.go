@@ -69,7 +69,6 @@ func stringOrEmpty[T interface {
 	return value.String()
 }
 
-// errorText returns the text of an error, and "" for nil.
 func errorText(err error) string {
 	if err == nil {
 		return ""

@@ -30,9 +30,10 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 			return wallet.Name, wallet.CancelProposal(wallet.PaymentID(id)), err
 		}
 		id, err := payoutID(target)
-		if err == nil {
-			body, err = treasury.CancelProposal(id)
+		if err != nil {
+			return treasury.Name, nil, err
 		}
+		body, err = treasury.CancelProposal(id)
 		return treasury.Name, body, err
 
 	case *pb.Proposal_CloseFederation_:

@@ -109,9 +109,10 @@ func ownPath(root bitcoin.Root, claim *psbt.TaprootBip32Derivation, script []byt
 	}
 
 	key, err := root.Derive(path)
-	if err == nil {
-		key, err = key.Taproot(nil)
+	if err != nil {
+		return nil
 	}
+	key, err = key.Taproot(nil)
 	if err != nil || !bytes.Equal(key.Script(), script) {
 		return nil
 	}

@@ -251,11 +251,11 @@ func (p params) tx() (*wire.MsgTx, error) {
 	}
 
 	raw, err := hex.DecodeString(text)
-	tx := new(wire.MsgTx)
-	if err == nil {
-		err = tx.Deserialize(bytes.NewReader(raw))
-	}
 	if err != nil {
+		return nil, &rpcError{codeDecodeFailed, "TX decode failed"}
+	}
+	tx := new(wire.MsgTx)
+	if err := tx.Deserialize(bytes.NewReader(raw)); err != nil {
 		return nil, &rpcError{codeDecodeFailed, "TX decode failed"}
 	}
 	return tx, nil

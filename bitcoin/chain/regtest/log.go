@@ -49,6 +49,10 @@ type blockLog struct {
 // openLog opens or creates the log at path, calls replay for each record, and returns the log ready for appending. It
 // truncates an incomplete last record, because that write was never acknowledged. A corrupt record that is followed by
 // more data is an error, because truncating there would silently lose acknowledged blocks.
+//
+// The header has no checksum of its own, so two cases are misjudged. A corrupt length of at most maxRecord that reaches
+// the end of the file looks like an incomplete last record, and all records from there on are lost. A tail that a crash
+// has filled with zeros looks like corruption, and the log does not open.
 func openLog(path string, replay func(recordKind, []byte) error) (*blockLog, error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {

@@ -37,9 +37,10 @@ func sendDatagram(socket, text string) error {
 	}
 
 	err = conn.SetDeadline(time.Now().Add(time.Second))
-	if err == nil {
-		_, err = conn.Write([]byte(text))
+	if err != nil {
+		return errors.Join(err, conn.Close())
 	}
+	_, err = conn.Write([]byte(text))
 	return errors.Join(err, conn.Close())
 }
 

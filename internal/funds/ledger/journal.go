@@ -192,10 +192,10 @@ func (j *Journal) write(r run) error {
 		return nil
 	}
 	_, err := j.file.WriteAt(r.data, int64(r.start.Size))
-	if err == nil {
-		err = j.file.Sync()
-	}
 	if err != nil {
+		return fmt.Errorf("write the ledger: %w", err)
+	}
+	if err := j.file.Sync(); err != nil {
 		return fmt.Errorf("write the ledger: %w", err)
 	}
 	return nil

@@ -16,7 +16,8 @@ const quietTime protocols.Time = 5_000
 // After a start, the stored state may lack decisions that were made meanwhile, such as the retirement of a key. So the
 // member signs nothing until it is current, which means that the log has applied a command of this process, and with it
 // all earlier entries. That needs a quorum, but majority keys must sign without one. So if no entry arrives for
-// quietTime, the member falls back on its stored state. Only updateFreshness writes the fields.
+// quietTime, the member falls back on its stored state. A restored member never does, because its database is known to
+// be lost or old. Only updateFreshness writes the fields.
 type freshness struct {
 	slot       uint64         // the number of entries that have been applied
 	quietSince protocols.Time // when slot last changed or a snapshot was on its way, or the start of the process

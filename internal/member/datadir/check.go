@@ -34,9 +34,10 @@ func (d Dir) checkWritable() error {
 	database := filepath.Join(d.path(stateDir), store.File)
 	probe := func(folder string) error {
 		f, err := os.CreateTemp(folder, durable.Unfinished)
-		if err == nil {
-			err = errors.Join(f.Close(), os.Remove(f.Name()))
+		if err != nil {
+			return explainWriteError(folder, err)
 		}
+		err = errors.Join(f.Close(), os.Remove(f.Name()))
 		return explainWriteError(folder, err)
 	}
 

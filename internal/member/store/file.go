@@ -70,9 +70,10 @@ func openFile(path string, readOnly bool) (*file, error) {
 	}
 
 	f.info, err = f.os.Stat()
-	if err == nil {
-		f.txID, err = f.newestTx()
+	if err != nil {
+		return nil, errors.Join(err, f.close())
 	}
+	f.txID, err = f.newestTx()
 	if err != nil {
 		return nil, errors.Join(err, f.close())
 	}

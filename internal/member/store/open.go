@@ -75,10 +75,10 @@ func open(dir string, owner []byte) (*Store, error) {
 	// The last process may have died in the middle of a commit, or one meta page may be damaged. This commit makes
 	// both meta pages valid and durable before the caller acts on the content.
 	err = s.file.commit(func(tx *bolt.Tx) error { return apply(tx, nil) })
-	if err == nil {
-		err = createMarker(dir)
-	}
 	if err != nil {
+		return nil, errors.Join(err, s.file.close())
+	}
+	if err := createMarker(dir); err != nil {
 		return nil, errors.Join(err, s.file.close())
 	}
 	return s, nil

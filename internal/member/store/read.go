@@ -105,10 +105,10 @@ func Read(dir string) (Contents, error) {
 	path := filepath.Join(dir, File)
 	var c Contents
 	err := checkExists(path)
-	if err == nil {
-		err = viewChecked(path, c.read)
-	}
 	if err != nil {
+		return Contents{}, fmt.Errorf("read database %s: %w", path, err)
+	}
+	if err := viewChecked(path, c.read); err != nil {
 		return Contents{}, fmt.Errorf("read database %s: %w", path, err)
 	}
 	return c, nil

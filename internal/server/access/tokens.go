@@ -51,7 +51,7 @@ type grant struct {
 	Expires     time.Time `json:"expires"`
 	Revoked     bool      `json:"revoked,omitempty"`
 
-	revoked chan struct{} // closed when Revoked is set; nil for callers without a token
+	revokedCh chan struct{} // closed when Revoked is set; nil for callers without a token
 
 	// approvalsMu is read-locked by each call that may approve something. It is nil for callers without a token.
 	approvalsMu *sync.RWMutex
@@ -72,7 +72,7 @@ func newGrant(name string, right pb.Right, now time.Time, lifetime time.Duration
 		Right:       right,
 		Created:     now,
 		Expires:     now.Add(lifetime),
-		revoked:     make(chan struct{}),
+		revokedCh:   make(chan struct{}),
 		approvalsMu: new(sync.RWMutex),
 	}, secret
 }
@@ -92,19 +92,19 @@ func (g *grant) check(now time.Time) error {
 func (g *grant) end() {
 	if !g.Revoked {
 		g.Revoked = true
-		close(g.revoked)
+		close(g.revokedCh)
 	}
 }
 
 // bindContext returns a context that ends with the grant, because a stream can last for months.
 func (g *grant) bindContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	if g.revoked == nil {
+	if g.revokedCh == nil {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
 		select {
-		case <-g.revoked:
+		case <-g.revokedCh:
 			cancel(errRevoked)
 		case <-time.After(time.Until(g.Expires)):
 			cancel(errExpired)
@@ -190,7 +190,7 @@ func parseTokens(file []byte) ([]*grant, error) {
 		if g == nil || !tokenName.MatchString(g.Name) || g.Right < read || g.Right > admin {
 			return nil, fmt.Errorf("token %d is damaged", i+1)
 		}
-		g.revoked = make(chan struct{})
+		g.revokedCh = make(chan struct{})
 		g.approvalsMu = new(sync.RWMutex)
 	}
 	return saved, nil
@@ -198,13 +198,14 @@ func parseTokens(file []byte) ([]*grant, error) {
 
 func (t *tokens) write(saved []*grant) error {
 	file, err := json.Marshal(saved)
-	if err == nil {
-		file, err = json.Marshal(tokenFile{crc32.ChecksumIEEE(file), file})
-	}
-	if err == nil {
-		err = durable.Replace(t.path, append(file, '\n'), 0o600)
-	}
 	if err != nil {
+		return fmt.Errorf("write the tokens: %w", err)
+	}
+	file, err = json.Marshal(tokenFile{crc32.ChecksumIEEE(file), file})
+	if err != nil {
+		return fmt.Errorf("write the tokens: %w", err)
+	}
+	if err := durable.Replace(t.path, append(file, '\n'), 0o600); err != nil {
 		return fmt.Errorf("write the tokens: %w", err)
 	}
 	return nil
@@ -281,15 +282,16 @@ func (t *tokens) markRevoked(name string) (*grant, *pb.Token, error) {
 // its approvals, and would miss one that a running call adds later. So the revocation first waits for the registered
 // calls; see [grant.drain].
 //
-// It fails if the grant is already revoked, and the caller must call release even then.
+// It fails if the grant is already revoked. It then holds no lock, and release does nothing.
 func (g *grant) beginApproval() (release func(), err error) {
 	g.approvalsMu.RLock()
 	select {
-	case <-g.revoked:
-		err = errRevoked
+	case <-g.revokedCh:
+		g.approvalsMu.RUnlock()
+		return func() {}, errRevoked
 	default:
+		return g.approvalsMu.RUnlock, nil
 	}
-	return g.approvalsMu.RUnlock, err
 }
 
 // drain waits until every call that [grant.beginApproval] has registered has released its read lock.
@@ -323,7 +325,8 @@ func (t *tokens) trade(secret string) (session *pb.Token, token string, err erro
 	return t.describe(g), token, nil
 }
 
-// push appends a session. If the list is full it ends the oldest session, which could no longer be revoked.
+// push appends a session. If the list is full it ends the oldest session, because once off the list it could not be
+// revoked.
 func push(sessions []*grant, g *grant) []*grant {
 	if len(sessions) == maxSessions {
 		sessions[0].end()

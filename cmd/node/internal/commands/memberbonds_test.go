@@ -48,7 +48,7 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 	execute(t, t.TempDir(), "", "verify", "federation", folder, "--federation", strings.Repeat("0", 64)).
 		want(t, cli.ExitError, "another federation")
 
-		// The federation stops. A member can withdraw its bond alone, but only after the delay.
+	// The federation stops. A member can withdraw its bond alone, but only after the delay.
 	c.Stop("member1")
 	c.Stop("member2")
 	phrase := filepath.Join(t.TempDir(), "passphrase")

@@ -94,7 +94,7 @@ func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 	outside("", "evidence", file, "--charter", charter, "--peer", outsiderID).
 		want(t, cli.ExitError, "and not "+outsiderID)
 
-		// An outsider also verifies the signatures of a message and of a hash.
+	// An outsider also verifies the signatures of a message and of a hash.
 	key := c.EnsureKey("reserves")
 	address, err := key.Address(0)
 	must.Do(t, err)

@@ -114,10 +114,11 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 
 	clearHalt(o.Dir)
 	stopPool, err := PublishPool(ctx, d.member, o, d.Log)
-	if err == nil {
-		err = d.supervise(ctx)
-		stopPool()
+	if err != nil {
+		return hint.Join(err, d.member.Close())
 	}
+	err = d.supervise(ctx)
+	stopPool()
 	return hint.Join(err, d.member.Close())
 }
 

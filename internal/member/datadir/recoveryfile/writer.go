@@ -293,9 +293,10 @@ func checkOutside(dir, path string) error {
 		return err
 	}
 	parent, err := filepath.Abs(filepath.Dir(path))
-	if err == nil {
-		parent, err = filepath.EvalSymlinks(parent)
+	if err != nil {
+		return err
 	}
+	parent, err = filepath.EvalSymlinks(parent)
 	if err != nil {
 		return err
 	}

@@ -83,5 +83,6 @@ type conn struct {
 
 func (c conn) RemoteAddr() net.Addr { return c.from }
 
-// Address returns the i-th of 65,536 different public IPv4 addresses.
+// Address returns the i-th of 65,536 IPv4 addresses that are neither private nor loopback. They are from the range
+// reserved for benchmarks (RFC 2544).
 func Address(i int) string { return netip.AddrFrom4([4]byte{198, 18, byte(i >> 8), byte(i)}).String() }
