@@ -128,7 +128,7 @@ func refuseNotFound[Q, R any](t *testing.T, method func(context.Context, Q) (R, 
 // catchUp returns when a member has applied all that any member had applied before the call.
 func (f federation) catchUp(t *testing.T, name string) {
 	t.Helper()
-	// After a start or a switch a member abstains until other members have answered, and is not healthy meanwhile.
+	// After a start or a handover a member abstains until other members have answered, and is not healthy meanwhile.
 	// Each call waits for an entry of the log, so this loop does not spin.
 	for ctx := testContext(t); ; {
 		health := call(t, f.client(name).CheckHealth, &pb.CheckHealthRequest{Timeout: durationpb.New(time.Minute)})

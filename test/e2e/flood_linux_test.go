@@ -72,7 +72,6 @@ func BenchmarkPayoutUnderFlood(b *testing.B) {
 		{"forged", slices.Concat([]byte{2, 1}, make([]byte, 22), wrongSignature), true}, // a command in committee 1
 	}
 	for _, c := range cases {
-
 		b.Run(c.name, func(b *testing.B) {
 			f.T = b
 			flood(b, flooder, addrs, c.message)

@@ -342,7 +342,7 @@ func TestWatchtowerPaysTheMinersWheneverAllMembersDie(t *testing.T) {
 	if level.AtLeast(level.Long) {
 		steps["before the payday"] = func(*World) bool { return true }
 		steps["payday decided"] = func(w *World) bool { return w.economy.pool.lastPayday > 0 }
-		steps["page paid"] = func(w *World) bool { return w.economy.received(market.Script("bob")) > 0 }
+		steps["batch paid"] = func(w *World) bool { return w.economy.received(market.Script("bob")) > 0 }
 	}
 
 	for name, isReached := range steps {

@@ -13,7 +13,7 @@ func TestSparesStillServeAfterALongWait(t *testing.T) {
 		money *Money
 		play  func(u *unattended, spare *Node)
 	}{
-		"it has missed two switches": {nil, func(u *unattended, spare *Node) {
+		"it has missed two handovers": {nil, func(u *unattended, spare *Node) {
 			spare.Stop()
 			for range 2 {
 				u.Rotate()
