@@ -144,10 +144,10 @@ func (p *listParser) add(line int, addr string, amount Sat, label string) {
 		p.lines[string(script)] = line
 	}
 
-	switch amount {
-	case invalidAmount:
+	if amount == invalidAmount {
 		return
-	case restAmount:
+	}
+	if amount == restAmount {
 		if p.rest != nil {
 			p.fail(line, fmt.Errorf("%w: line %d has it too", ErrRest, p.lines[string(p.rest)]))
 		}
