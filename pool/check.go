@@ -72,7 +72,7 @@ type Report struct {
 	UTXOs []UTXOReport
 
 	// Provisional, Credited and InFlight add up the account's verified amounts in rewards, carries and batch outputs.
-	// They leave out expected UTXOs, and UTXOs that the node contradicts.
+	// They leave out unconfirmed outputs, and UTXOs that the node lacks or has with another value or script.
 	Provisional, Credited, InFlight bitcoin.Sat
 
 	// Uncovered is the part of those three sums for which no will was verified.
@@ -156,7 +156,8 @@ func (r *Report) Err() error {
 func (r *Report) add(u UTXOReport) {
 	r.UTXOs = append(r.UTXOs, u)
 
-	// The money of an expected UTXO is still in the entries that its transaction spends, and must not count twice.
+	// An entry without a height is an output of an unconfirmed transaction. The statement also lists that transaction's
+	// inputs, so adding the entry would count the same money twice.
 	if u.Entry.Height == 0 || u.Unspent == Failed {
 		return
 	}

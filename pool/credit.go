@@ -115,7 +115,8 @@ func (r Reward) Credit(shares Shares) (Table, error) {
 		return nil, err
 	}
 
-	// The logins without an address get a share here, so that the other shares still match the coinbase's payments.
+	// Logins without an address cannot be paid, but their weight counts here. Leaving it out would raise all other
+	// shares, which would then no longer match what the coinbase pays those miners directly.
 	due := apportion(coinbase.total-coinbase.fees, append(weights, noAddressWeight))
 	stillDue := make([]uint64, len(ids))
 	for i, id := range ids {

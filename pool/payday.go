@@ -45,12 +45,13 @@ func (l Limit) Allows(p *Payday) bool {
 
 // PlanPayday chooses the payees among the owners of 1 to [MaxPaydayInputs] UTXOs.
 //
-// An account is paid if it is payable and its own output costs at most 1 % of its balance at the fee rate, or 10 % if
-// it has had no credit for terms.IdleAfter blocks at this height. The largest of these accounts are paid, up to
+// An account is paid if it is [Account.Payable] and its own output costs at most 1 % of its balance at the fee rate, or
+// 10 % if it has had no credit for terms.IdleAfter blocks at this height. The largest of these accounts are paid, up to
 // [MaxPaydayPayees] and [MaxPaydayOutputSize]. An error wraps [ErrNoPayees], [ErrOverhead] or [ErrTable].
 //
-// To stay within the limit, it cuts the largest balances down to one amount, and leaves their rest in the carry. No
-// payee is cut below its [Threshold] to make room for a smaller payee.
+// If their balances exceed l.Total, all payees get the same cap, so that a few large miners cannot use up the limit.
+// What exceeds the cap stays in the carry. If the cap is too small to be worth an output's fee, payees get up to their
+// [Threshold] instead, largest balance first, and those for whom nothing is left wait for a later payday.
 func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, terms Terms, l Limit) (*Payday, error) {
 	isWorthPaying := func(a Account) bool {
 		maxFee := percent(1, a.Amount)
@@ -169,8 +170,9 @@ func newPayday(inputs []UTXO, choose func(balances Table) []Account) (*Payday, e
 	payees := withinPaydayLimits(choose(balances))
 	carry := without(balances, payees)
 	if rest := carry.Sum(); rest > 0 && rest < poolDust && len(payees) > 0 {
-		// Raise the carry to the dust limit from the largest payee's balance. If a whole payee were postponed instead,
-		// a carry of one satoshi could postpone that payee for ever.
+		// The unpaid balances need a change output, the carry, but nodes would not relay one this small. So withhold
+		// enough from the largest payee to reach the dust limit; that payee still owns the amount. If a whole payee
+		// were postponed instead, a carry of one satoshi could postpone that payee for ever.
 		withheld := payees[0]
 		withheld.Amount = poolDust - rest
 		payees[0].Amount -= withheld.Amount
@@ -180,7 +182,8 @@ func newPayday(inputs []UTXO, choose func(balances Table) []Account) (*Payday, e
 		carry = Join(carry, Table{withheld})
 	}
 
-	// The batch outputs must follow from the final amounts alone, because RebuildPayday knows nothing else.
+	// Sort again, because caps and withholding may have changed the order. RebuildPayday is given only the final
+	// amounts, and must group the payees into the same batch outputs.
 	payees = largestFirst(payees, Account.Payable)
 	return &Payday{Inputs: inputs, Batches: cutIntoBatches(payees), Carry: carry}, nil
 }
@@ -265,8 +268,8 @@ func (p *Payday) paid() bitcoin.Sat {
 // batch outputs, and then the carry output, to a script of the pool. The payees share the fee in proportion to their
 // amounts, and the carry pays no fee. The fee budget is 5 % of the payees' sum.
 //
-// A rebuilt payday without batch outputs has no payees to pay that fee, so its fan-out transaction renews all its
-// inputs.
+// A payday that has lost an input may have no payees left; see [RebuildPayday]. Its transaction then merges the inputs
+// into one output of the pool, and all owners share the fee, as in [Renew].
 func (p *Payday) FanOut(script []byte) *Payment {
 	payment := &Payment{inputs: p.Inputs, script: script, budget: percent(fanOutBudget, p.paid())}
 	if len(p.Batches) == 0 {

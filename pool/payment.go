@@ -144,7 +144,8 @@ func PayBatch(batch UTXO) (*Payment, error) {
 
 	p := &Payment{inputs: []UTXO{batch}, budget: percent(batchBudget, batch.Value)}
 	for i, a := range batch.Table {
-		// At worst a payee pays 1 % for its output, the budget's share of its amount, and one satoshi of rounding.
+		// No fee within the budget may turn a payee's output into dust. At worst the payee loses 1 % of its amount for
+		// its own output, batchBudget per cent as its part of the remaining fee, and one satoshi by rounding.
 		atWorst := a.Amount - percent(batchBudget+1, a.Amount) - 1
 		if dust := a.ID.dustLimit(); dust == 0 || atWorst < dust {
 			return nil, fmt.Errorf("%w: row %d of the batch output has too small an amount", ErrTable, i+1)
@@ -166,8 +167,9 @@ func Renew(u UTXO, script []byte) (*Payment, error) {
 	return &Payment{inputs: []UTXO{u}, budget: renewalLimit(u.Value), outputs: outputs, script: script}, nil
 }
 
-// Replace is [Renew] for a renewal that must outbid a transaction with the fee outbid. That fee is added to the budget,
-// unless the sum would exceed half of the UTXO or leave only dust.
+// Replace is [Renew] for a transaction that replaces another spend of the UTXO by RBF. outbid is the fee of that spend.
+// Nodes require a replacement to pay that whole fee again, however small the replacement is, so outbid is added to the
+// budget. The budget stays that of Renew if the sum would exceed half of the UTXO or leave only dust.
 func Replace(u UTXO, script []byte, outbid bitcoin.Sat) (*Payment, error) {
 	p, err := Renew(u, script)
 	if err != nil {

@@ -92,8 +92,9 @@ type Entry struct {
 	// Index is the hash that [TableFiles] returns. It is zero exactly if the UTXO is undecided.
 	Index Hash
 
-	// Will is the [Will.ID]. It is zero if the UTXO has no will, because it is undecided or too small. The will's files
-	// do not exist until it is signed, so readers must verify those files before they rely on the will.
+	// Will is the [Will.ID]. It is zero if the UTXO has no will: it is undecided, is too small, or was already due for
+	// a renewal when it got its table. The will's files do not exist until it is signed, so readers must verify those
+	// files before they rely on the will.
 	Will Hash
 }
 

@@ -36,8 +36,10 @@ type Terms struct {
 // DefaultTerms returns the terms for mainnet: four weeks, one week and half a year.
 func DefaultTerms() Terms { return Terms{WillDelay: 4032, RungDelay: 1008, IdleAfter: 26_280} }
 
-// Closing returns the terms for the paydays of a pool whose balances will not grow. Every account is idle, and the
-// overhead may be 5 % of the total paid. No charter can have these terms.
+// Closing returns the terms for the paydays of a pool that has stopped mining, whose small balances gain nothing by
+// waiting. Every account is paid if its own output costs at most 10 % of its balance, and the remaining fees may be 5 %
+// of the total paid instead of 1 %. These terms are marked by an IdleAfter of 0, which [Terms.Validate] refuses, so no
+// pool can begin with them.
 func (t Terms) Closing() Terms {
 	t.IdleAfter = 0
 	return t

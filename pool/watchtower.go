@@ -283,8 +283,9 @@ func (e Entry) continues(earlier Entry) bool {
 func (wt *Watchtower) Due(node Node, tip bitcoin.Height, rate bitcoin.SatPerKWU) ([]*wire.MsgTx, error) {
 	var due []*wire.MsgTx
 	var failures []error
-	// If a correction leaves the value of each batch output unchanged, both wills have the same trunk transaction. Its
-	// outputs are then paid according to the newest will.
+	// A will's first transaction names no miner, so the wills from before and after a correction share it if their
+	// batch outputs have the same values. Both wills then spend the same outpoints. kept lists the newest will first,
+	// and handled keeps the older one from double-spending its payments.
 	handled := make(map[wire.OutPoint]bool)
 	for _, e := range wt.state.kept {
 		err := wt.eachUnspent(node, tip, e, func(ref partRef, p *part, out *Unspent) {
@@ -329,8 +330,10 @@ func (wt *Watchtower) eachUnspent(
 		return err // Copy reports a will that is missing.
 	}
 
-	// Nearly every UTXO is spent by a payday long before its will's time lock ends. The will's other outputs then need
-	// not be looked up. earliest is a lower bound for the height at which that lock began, even after a reorganisation.
+	// If the UTXO is spent, its will may have begun, and the will's own outputs must be looked up. But nearly every
+	// UTXO is spent by a payday long before the will's time lock ends, and until then these lookups can be skipped. The
+	// lock counts from the UTXO's confirmation, which a reorganisation can move to an earlier block. So earliest allows
+	// for the deepest possible one.
 	earliest := int64(cmp.Or(e.Height, e.listedAt)) - finalDepth
 	var walk func(ref partRef) error
 	walk = func(ref partRef) error {

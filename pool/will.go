@@ -71,7 +71,8 @@ type WillTx struct {
 type willNode struct {
 	payment *Payment
 
-	// forfeited holds the unpayable accounts of a trunk transaction if their sum is dust. That sum is added to the fee.
+	// forfeited holds the accounts that are too small to be paid, if even their sum is below the dust limit. The trunk
+	// can then have no carry output for them, so that sum is added to its fee.
 	forfeited Table
 
 	// first and count locate the node's transactions in Will.Txs.
@@ -152,8 +153,8 @@ func (w *Will) addTrunk(u UTXO, batches []Table, rest Table, lock uint16, terms 
 	}
 	p.outputs = append(p.outputs, Output{Kind: OutputAnchor})
 
-	// The fee is at most 1 % of what is passed on after the fee and the anchor. That is 1/101 of the amount before the
-	// fee.
+	// The fee may be 1 % of what the payees keep. If they have x after paying for the anchor, that means fee <=
+	// (x-fee)/100, which is fee <= x/101.
 	maxFee := (u.Value - rest.Sum() - AnchorValue) / 101
 	weight := p.Weight()
 	fee := min(bitcoin.PerVByte(trunkRate).Fee(weight), maxFee)

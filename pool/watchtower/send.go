@@ -108,7 +108,7 @@ func (wt *Watchtower) submit(ctx context.Context, txs []*wire.MsgTx) error {
 	failures := 0
 	for _, tx := range txs {
 		err := wt.config.Backend.Submit(ctx, tx)
-		rejected, _ := errors.AsType[*chain.RejectedError](err)
+		rejected, _ := errors.AsType[*chain.RejectedError](err) // nil unless the node has rejected tx
 		switch {
 		case err == nil:
 			wt.config.Log.Info("sent a transaction of a will", "txid", tx.TxHash())

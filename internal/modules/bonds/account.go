@@ -89,13 +89,15 @@ type escrow struct{ *Module }
 
 var _ membership.Escrow = escrow{}
 
-// MayEnter reports whether the bond of a member or an applicant is locked (B4).
+// MayEnter reports whether the bond of a member or an applicant is locked. The membership module gives an applicant no
+// key shares before that, so a newcomer has money at stake before it can sign (B4).
 func (m escrow) MayEnter(id module.MemberID) bool {
 	a := m.active(id)
 	return a != nil && m.isLocked(a)
 }
 
-// isLocked reports whether a node's bond is unspent, and came from a transition that is deep enough.
+// isLocked reports whether a node's bond is unspent, and appears in a transition with at least bond.Confirmations
+// confirmations.
 func (m *Module) isLocked(a *account) bool {
 	deep := m.newestDeep()
 	return deep != nil && slices.ContainsFunc(deep.Descriptor.Bonds, a.owns) && m.hasBond(a)
@@ -109,7 +111,8 @@ func (m escrow) CheckApplicant(card *membership.Card) error {
 	return CheckCard(m.federation.Network, card)
 }
 
-// Called notes whom a spare replaces, because the first transition does not wait for that member (B3).
+// Called notes which member a standby node (a spare) has been chosen to replace. Once the spare has paid its deposit,
+// the first transition no longer waits for that member's; see awaitedMembers (B3).
 func (m escrow) Called(n membership.Node) { m.active(n.ID).replaces = n.Replaces }
 
 // Admitted opens an account.

@@ -90,9 +90,10 @@ func (m *Module) isClosingTransitionDue() bool {
 // awaitedPayment reports whether a payment of another module delays the last transition. until completes the sentence
 // "The last transition waits until".
 //
-// The bonds are the members' incentive to go on signing, so they are refunded after the other payments. Sweeps do not
-// count, because anybody can cause one. Nor do renewals of a pool's UTXO, whose budget may never reach the market's
-// fee.
+// The bonds are the members' incentive to go on signing, so they are refunded after the other payments. Transactions
+// that only move funds to another address of the federation do not count, because they could delay the refunds for
+// ever. Anybody can cause a sweep by paying the treasury, and the renewal of a pool's small UTXO may never afford the
+// market's fee.
 func (m *Module) awaitedPayment() (until string, isWaiting bool) {
 	for _, p := range m.wallet.AllUnconfirmed() {
 		if p.Owner != Name && !paysNobody(p.Attempts[0]) {
@@ -147,8 +148,9 @@ func (m *Module) Closing() (reserveTo string, isDone bool) {
 	return m.reserveTo, !slices.ContainsFunc(m.dueReturns(), m.delaysClosing)
 }
 
-// delaysClosing reports whether the members must keep running for a return. Apart from refunds, a small return counts
-// only if it is worth its fee. Otherwise anybody could delay the closing for ever by a tiny payment.
+// delaysClosing reports whether the members must keep running until a UTXO has been sent back to its owner. Anybody
+// could pay a deposit or donation address too little to cover the fee of that return, and so delay the closing for
+// ever. So a small UTXO counts only if it is the refund of a bond, or is worth its fee outside a fee spike.
 func (m *Module) delaysClosing(r Return) bool {
 	script, isPayable := m.payee(r)
 	rate := m.wallet.CalmRate()

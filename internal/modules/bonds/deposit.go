@@ -112,7 +112,9 @@ func (m *Module) considerDeposit(a *account, output chainstate.Output) {
 	}
 }
 
-// isUsable reports whether a deposit can become a bond. It does not expire while a transition is spending it.
+// isUsable reports whether a deposit can become a bond. It must be large enough, and safe from a double-spend: by its
+// owner, whose time lock must be far from its end, and by former members, who may hold a retired key. If a payment
+// already spends the deposit, it stays usable if that is a transition, and unusable if that is a return.
 func (m *Module) isUsable(output chainstate.Output) bool {
 	if output.Value < m.params.Deposit() {
 		return false
@@ -145,6 +147,8 @@ func (m *Module) considerDonation(output chainstate.Output) bool {
 	if output.Value <= bitcoin.InputFee(rate) || (isFull && output.Value <= m.donations[bond.MaxDonations-1].Value) {
 		return false
 	}
+	// A transition cannot spend a donation that is immature or reserved. After the last transition, this list instead
+	// tells Closing which donations have yet to be paid out, so it must include those.
 	if !m.wallet.IsFree(output) && !m.hasEnded() {
 		return true
 	}

@@ -6,6 +6,10 @@
 // each member withdraws its bond alone. Package bitcoin/bond has the scripts and transactions, and all that an outsider
 // needs to verify them. The rules B1 to B14 are in docs/spec/bonds.md, and W13 is in docs/spec/wallet.md.
 //
+// Each transition spends output 0 of the previous one. That is the state output, whose value is the reserve from which
+// transitions pay their fees. A transition's scripts commit to its descriptor, which lists its bonds and refunds, and
+// is unrelated to the output descriptors of BIP 380. The RBF versions of a transition are called attempts.
+//
 // The [Module] remembers only what the chain cannot tell: which nodes there are, and what they have done wrong. The
 // next transition follows from these facts and from the newest transition in the chain. So it does not matter which
 // attempt of a transition confirms, or how often a reorganisation replaces it. Transitions are payments of package

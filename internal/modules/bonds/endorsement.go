@@ -10,7 +10,8 @@ import (
 )
 
 // An endorsement is this module's only statement. It is a founder's signature on the descriptor of the first
-// transition.
+// transition. The charter is older than any treasury key, so it cannot name one. Without endorsements, anybody could
+// begin a chain of transitions under a key of their own, and present it as this federation's history (B7).
 type endorsement struct {
 	descriptor module.Hash
 	signature  [64]byte

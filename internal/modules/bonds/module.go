@@ -84,8 +84,9 @@ type state struct {
 	// a return.
 	payments []wallet.PaymentID
 
-	// openRefunds holds the numbers of the transitions with a refund whose return is not final, in ascending order. The
-	// wallet's call of Confirmed adds to it, and EndEntry deletes from it.
+	// openRefunds holds, in ascending order, the numbers of the transitions that have a refund output still to be
+	// watched. A second transaction, the return, forwards that output to its owner, and a reorganisation can undo it
+	// until it is 100 blocks deep. The wallet's call of Confirmed adds to the list, and EndEntry deletes from it.
 	openRefunds []uint32
 
 	// reserveTo is the address that receives the fee reserve. It is empty until the operators close the federation, and

@@ -44,8 +44,9 @@ func stateOf(a wallet.Attempt) bond.State {
 	return bond.State{Descriptor: noteOf(a).descriptor, TxID: a.TxID, Reserve: bitcoin.Sat(a.Tx.TxOut[0].Value)}
 }
 
-// withExitDeadline makes a quote urgent as the bonds' time lock nears its end. A transition must confirm before then,
-// because afterwards each owner can withdraw its bond alone (W13).
+// withExitDeadline marks a quote as urgent when the bonds' time lock nears its end, so that the transition no longer
+// waits for fees to fall. It must confirm before then, because afterwards each owner can withdraw its bond alone, and
+// escape any fine (W13).
 func (m *Module) withExitDeadline(quote wallet.Quote) wallet.Quote {
 	if last := m.last(); last != nil {
 		return quote.WithLock(last.Height, m.params.Delay)
@@ -99,13 +100,15 @@ func (s *state) isTransition(p wallet.Payment) bool { return slices.Contains(s.p
 // owner adapts the module to wallet.Owner.
 type owner struct{ *Module }
 
-// Bump is the same as Rebuild, because all inputs of a pending payment are unspent.
+// Bump returns a replacement with a higher fee. The wallet bumps only a payment whose inputs are all unspent, so
+// Rebuild drops none of them, and at most adds donations.
 func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	return m.Rebuild(p, quote)
 }
 
-// Rebuild returns the newest attempt without the bonds, deposits and donations that are no longer unspent (B6). It adds
-// new donations, so a donation can rescue a transition whose fee has used up the fee reserve.
+// Rebuild builds a payment's newest transaction again, at the fee of a quote. It drops the inputs of a transition that
+// their owners have withdrawn or a reorganisation has removed, with the bonds and refunds that these funded (B6). It
+// adds new donations as inputs, so a donation can rescue a transition whose fee has used up the fee reserve.
 func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	if !m.isTransition(p) {
 		a := p.Newest()
@@ -150,7 +153,8 @@ func (m owner) Attempted(env module.Env, p wallet.Payment) {
 	env.Emit(TransitionBuilt{State: state, Payment: p.ID})
 }
 
-// Confirmed extends the history by the attempt that is in the block, whichever that is.
+// Confirmed extends the history by the RBF version of the transition that was mined. That need not be the newest
+// version, and its descriptor can list other bonds than the newest does.
 func (m owner) Confirmed(env module.Env, p wallet.Payment) {
 	if !m.isTransition(p) {
 		return
@@ -230,9 +234,10 @@ func (m owner) Depositor(script []byte) string {
 	return ""
 }
 
-// Spent accepts a transaction that spends bonds and deposits whose time locks have ended, because their owners may
-// withdraw them. Only the treasury key can have signed any other spend, so Spent rejects it, and the wallet pauses all
-// members (B6).
+// Spent is called when a transaction that the wallet did not build spends outputs of this module. If all of them are
+// bonds, refunds or deposits whose time locks have ended, it assumes that their owners have withdrawn them by the
+// script path. It cannot check that, because the state holds no witnesses. Any other spend must have used the treasury
+// key, so Spent returns false, and the wallet treats it as a possible theft (B6).
 func (m owner) Spent(env module.Env, block *chainstate.Block, tx chainstate.Tx) (wallet.Explanation, bool) {
 	delays := map[bitcoin.Path]uint16{bond.BondPath: m.params.Delay, bond.DepositPath: m.params.DepositDelay}
 	spends := slices.DeleteFunc(slices.Clone(tx.Spends), func(o chainstate.Output) bool { return o.Owner != Name })

@@ -64,8 +64,9 @@ func (m *Module) nextPayment(committee module.Committee) (wallet.Terms, wallet.A
 		return wallet.Terms{}, wallet.Attempt{}, err
 	}
 
-	// A reserve that cannot pay the quoted rate is reported as such, unless the wallet lets the transition begin with
-	// a lower fee, because the exits are about to open (B9).
+	// If the fee reserve cannot pay the market's rate, wait, and tell the operators how much to donate. The exception
+	// is when the bonds' time lock is about to end: CheckMarket then passes, and the transition begins with the fee
+	// that the reserve can afford (B9).
 	reserve, weight := m.federation.Measure(t)
 	first, err := m.attempt(t, quote)
 	missing := quote.Rate.Fee(weight) - budget(reserve)
@@ -76,6 +77,8 @@ func (m *Module) nextPayment(committee module.Committee) (wallet.Terms, wallet.A
 		return wallet.Terms{}, wallet.Attempt{}, err
 	}
 
+	// Members sign a transition even while they have paused spending, because the bonds' time lock keeps running. All
+	// its RBF versions spend the previous state output, so at most one of them confirms.
 	terms := wallet.Terms{Owner: Name, Exempt: true}
 	if t.Previous != nil {
 		terms.Conflict = t.Previous.OutPoint()
@@ -128,8 +131,9 @@ func (m *Module) plan(committee module.Committee) (bond.Transition, error) {
 	return t, nil
 }
 
-// checkIdle returns an error unless the state output is free to be spent. Before the first transition there is no state
-// output, so two candidates for the first transition need not conflict. Only one such payment may therefore be open.
+// checkIdle returns an error unless the state output of the last transition is unspent, and no payment is spending it.
+// The first transition has no state output to spend, so two candidates for it might share no input. Both could then
+// confirm and start two histories, so only one such payment may be open.
 func (m *Module) checkIdle(last *record) error {
 	if last == nil {
 		if len(m.payments) > 0 {
@@ -170,14 +174,15 @@ func (m *Module) listBonds(d *bond.Descriptor, last *record, refundAll bool) {
 	}
 }
 
-// isRefundDue reports whether a node has departed, or asked to leave more than the leave time-out ago (B5).
+// isRefundDue reports whether a node has departed, or asked to leave at least LeaveTimeout blocks ago. The time-out
+// frees the bond of a member that cannot depart, for example because too few members would remain (B5).
 func (m *Module) isRefundDue(a *account) bool {
 	return a.isFormer || (a.hasLeft && m.chain.MaxHeight()-a.leftAt >= bitcoin.Height(m.params.LeaveTimeout))
 }
 
 // awaitedMembers returns the members for whose deposits the first transition waits. It omits a member that is being
-// removed. It also omits a member whose replacement has paid a deposit, because that replacement cannot join until a
-// transition has confirmed.
+// removed. It also omits a member whose replacement has a usable deposit. That replacement cannot take over until a
+// transition has locked its bond, so each would otherwise wait for the other.
 func (m *Module) awaitedMembers(committee module.Committee) []module.MemberID {
 	isReady := func(a *account) bool {
 		_, ok := m.newBond(a)

@@ -25,8 +25,9 @@ const (
 	// reserveName is the Return.Owner of the fee reserve. It cannot be the name of a node, because it has a space.
 	reserveName = "fee reserve"
 
-	// No return begins while the module has this many unconfirmed payments. Anybody can cause small returns, so they
-	// leave room for returns of at least bond.MinAmount, which leave room for transitions.
+	// The wallet limits the module's unconfirmed payments, and returns must not use up the slots that transitions need.
+	// So no return begins while there are maxReturns such payments. Anybody can cheaply cause returns below
+	// bond.MinAmount by paying a deposit address, so those already stop at maxSmallReturns.
 	maxSmallReturns = wallet.MaxUnconfirmed / 2
 	maxReturns      = wallet.MaxUnconfirmed - 16
 )
@@ -46,6 +47,9 @@ func CheckCard(network bitcoin.Network, card *membership.Card) error {
 }
 
 // A Return is a UTXO that the federation owes to somebody. One payment sends it to Address, less the fee (B13).
+//
+// A refunded bond takes this extra step too. If the transition paid the owner's address directly, the owner could spend
+// that output while it is unconfirmed, and so pin the transaction that renews everybody else's bonds.
 type Return struct {
 	bond.UTXO
 
@@ -102,13 +106,15 @@ func (m *Module) dueReturns() []Return {
 		if m.hasEnded() {
 			add(u, reserveName, m.reserveTo, "closing")
 		} else if m.chain.IsRetired(d.Key) {
-			// Former members may hold that key, and could break a transition by double-spending the donation (B9).
+			// Former members may hold that key, and could invalidate a transition by double-spending the donation. So a
+			// separate transaction first moves it to the current key (B9).
 			add(u, reserveName, m.donationAddress(), "donation to a retired key")
 		}
 	}
 
 	for _, a := range m.accounts {
 		for _, at := range a.surplus {
+			// The output exists, because EndEntry rebuilds a.surplus from the UTXOs whenever the chain has changed.
 			output, _ := m.chain.Output(at)
 			lock := m.federation.DepositLock(output.Key, a.holder.BondKey)
 			u := bond.UTXO{OutPoint: at, Value: output.Value, Lock: lock}
@@ -133,8 +139,9 @@ func (m *Module) surplusReason(a *account, output chainstate.Output) string {
 	return "second deposit"
 }
 
-// beginReturns begins a payment for each return that need not wait. It needs no vote, because the members have approved
-// the address with the card or with the closing, and the state has decided the rest.
+// beginReturns begins a payment for each return that need not wait. It needs no vote, because nothing is left to
+// choose. The members approved the address when they admitted the node or closed the federation, or it is their own
+// donation address. The input and the fee follow from the replicated state.
 func (m *Module) beginReturns(env module.Env) {
 	for _, r := range m.dueReturns() {
 		if _, isReserved := m.wallet.ReservedBy(r.OutPoint); isReserved {
@@ -155,8 +162,9 @@ func (m *Module) planReturn(r Return) (first wallet.Attempt, until string, canBe
 		return wallet.Attempt{}, "its owner exits, because the address is invalid or is a deposit address", false
 	}
 
-	// If a reorganisation put a transition back into the mempool, the payee of a return that descends from it could
-	// pin it. So a return spends only an output that is deep in the chain (B13).
+	// If a reorganisation put a transition and its return back into the mempool, the payee could attach a large child
+	// to the return. A fee bump of the transition would have to outbid that child too (pinning). So a return spends
+	// only an output that is deep in the chain (B13).
 	output, _ := m.chain.Output(r.OutPoint) // dueReturns lists only unspent outputs
 	if !m.wallet.IsMature(output) || m.chain.Depth(output.Height) < bond.Confirmations {
 		return wallet.Attempt{}, "it has enough confirmations", false
@@ -254,8 +262,8 @@ func (m *Module) refunds() []refund {
 	return list
 }
 
-// forgetRefunds deletes the transitions from m.openRefunds that have left the chain, or whose refunds no reorganisation
-// can bring back.
+// forgetRefunds deletes a transition from m.openRefunds if a reorganisation has removed it, or if both it and the
+// spends of all its refund outputs are too deep to be reorganised.
 func (m *Module) forgetRefunds() {
 	var open []uint32
 	for _, r := range m.refunds() {

@@ -227,8 +227,8 @@ type Reserve struct {
 	isEnding bool
 }
 
-// IsLow reports whether the reserve pays for fewer than four renewals, or not for the last transition if no renewal
-// precedes it. The operators should then donate.
+// IsLow reports whether the reserve pays for fewer than four renewals at the present fee rate. If the next transition
+// closes the federation, it need only pay for that one. The operators should donate to a low reserve.
 func (r Reserve) IsLow() bool { return r.RenewalFee > 0 && budget(r.Value+r.Donations) < r.needed() }
 
 // needed returns the fees that the reserve should cover. The last transition costs about as much as a renewal.

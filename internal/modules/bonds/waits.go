@@ -99,6 +99,7 @@ func (m *Module) unusableDeposits() string {
 	var remarks strings.Builder
 	for _, a := range m.accounts {
 		if len(a.surplus) > 0 && m.owesDeposit(a) {
+			// The output exists, because EndEntry rebuilds a.surplus from the UTXOs whenever the chain has changed.
 			output, _ := m.chain.Output(a.surplus[0])
 			fmt.Fprintf(&remarks, "; %s gets back the %s", a.holder.Name, m.surplusReason(a, output))
 		}

@@ -17,8 +17,10 @@ import (
 // entries to the statement, and make the members repeat as many queries with every block.
 const maxRewards = 4
 
-// claims returns the outputs of tx that belong to the miners: the rewards in a coinbase, and the outputs that a payment
-// of the pool or a will keeps for them (P1).
+// claims chooses which of the outputs that tx pays to the pool's addresses belong to the miners. These are the largest
+// maxRewards such outputs of a coinbase, and the change of the pool's own transactions and last wills, whose owners are
+// on record. Nobody knows which miners any other payment would be for, so the chain module gives it to the treasury
+// (P1).
 func (m *Module) claims(tx chainstate.Tx) []wire.OutPoint {
 	if len(tx.Spends) == 1 && tx.Spends[0].Owner == Name && !m.isAttempt(tx) {
 		r, _ := m.record(tx.Spends[0].OutPoint) // An unknown output has no table, so no will matches.
@@ -39,7 +41,8 @@ func (m *Module) claims(tx chainstate.Tx) []wire.OutPoint {
 	return claimed
 }
 
-// isAttempt reports whether tx belongs to the payment that has reserved its first input.
+// isAttempt reports whether the federation's wallet has built tx: whether it is one of the RBF versions (attempts) of
+// the payment that has reserved its first input.
 func (m *Module) isAttempt(tx chainstate.Tx) bool {
 	p, _ := m.wallet.ReservedBy(tx.Spends[0].OutPoint) // Without such a payment there are no attempts to match.
 	return slices.ContainsFunc(p.Attempts, func(a wallet.Attempt) bool { return a.TxID == tx.ID })
@@ -72,13 +75,15 @@ func (m observer) Disconnected(_ module.Env, b *chainstate.Block) {
 	m.changed = true
 }
 
-// Imported records a reward from an earlier block. Only operators can give it a table, because the state lacks the
-// block's hash.
+// Imported records a coinbase output that the state had missed, and that the operators have imported. Pool nodes are
+// asked for the miners' weights by block hash, which an import lacks. So only operators can give this reward a table.
 func (m observer) Imported(_ module.Env, output chainstate.Output) {
 	m.receive(output, chainhash.Hash{})
 }
 
-// Spent recognises the transactions of wills (P16).
+// Spent is called when a transaction that the wallet did not build spends a UTXO of the pool. It accepts a transaction
+// of a last will, which anybody may broadcast once its time lock has ended. For any other it returns false, and the
+// wallet treats the spend as a possible theft (P16, W10).
 func (m owner) Spent(env module.Env, _ *chainstate.Block, tx chainstate.Tx) (wallet.Explanation, bool) {
 	if len(tx.Spends) != 1 {
 		return wallet.Explanation{}, false
@@ -94,13 +99,14 @@ func (m owner) Spent(env module.Env, _ *chainstate.Block, tx chainstate.Tx) (wal
 	return wallet.Explanation{Memo: wallet.Memo{Kind: KindWill, Reference: op.String()}, Fee: spend.fee}, true
 }
 
-// recogniseWill looks for txid among the transactions of the last wills that spend the output of r. The state stores no
-// wills, because nearly all of them become invalid within a day. It recomputes them in the rare case that a transaction
-// other than a payment has spent the output.
+// recogniseWill looks for txid among the transactions of the last wills that spend the output of r, and records the
+// outputs of each will that matches. The state stores no wills, because nearly all of them become invalid within a day.
+// It recomputes them in the rare case that a transaction other than the wallet's has spent the output.
 //
-// The first transaction of a will does not depend on the owners, so the wills of several tables can share it. The later
-// transactions of all these wills can then confirm. The resulting batch outputs are assigned the owners of the newest
-// table.
+// An output whose table was corrected can have a signed will for each of its tables. A will's first transaction only
+// splits the UTXO into batch outputs at the pool's own address, and names no miner. So wills that split it into the
+// same amounts begin with the same txid, and the later transactions of any of them can confirm. All of these are
+// recorded as expected spends, but the batch outputs get the owners from the newest matching table.
 func (m *Module) recogniseWill(r record, txid chainhash.Hash) (willSpend, bool) {
 	if i := slices.IndexFunc(r.willSpends, func(s willSpend) bool { return s.txid == txid }); i >= 0 {
 		return r.willSpends[i], true
@@ -140,6 +146,8 @@ func (m *Module) recordWill(will *pool.Will, key [33]byte) {
 	}
 
 	for i, tx := range will.Txs {
+		// The record exists. will.Txs lists parents before children, so tx spends either the UTXO from whose record the
+		// will was computed, or an output that an earlier round of this loop has recorded.
 		r, _ := m.record(tx.Spends)
 		r.willSpends = append(slices.Clip(r.willSpends), willSpend{tx.ID, tx.Fee})
 		m.putRecord(r)

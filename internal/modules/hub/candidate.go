@@ -220,8 +220,11 @@ func (r *Reactor) newTableQuery(w reward) tableQuery {
 	return tableQuery{cfg: r.cfg, reward: w, terms: terms}
 }
 
-// openAccounts returns a function that reports whether an account has a row in any table that the state holds now (P7).
-// A job may call it. Members that ask at different entries can disagree, and all ask again after the next block.
+// openAccounts returns a function that reports whether an account has a row in the table of any recorded output. Such
+// an account is credited even with amounts below Params.MinCredit (P7). A job may call the function.
+//
+// The answer depends on how far this member has applied the log, so members can compute different tables for one
+// reward. If none of these reaches the threshold, all members compute theirs again after the next block.
 func (m *Module) openAccounts() func(pool.AccountID) bool {
 	var rowsByChunk []pool.Table
 	for _, r := range m.records.All() {
@@ -353,9 +356,9 @@ func (r *Reactor) Problem(reward wire.OutPoint) error {
 	return r.candidates[i].answer.err
 }
 
-// credits returns the observation for the next chunk of each table that this member votes for. Votes for chunks are
-// expensive to store, so the member votes only once the members' reports show that the table can reach the threshold
-// (P5).
+// credits returns this member's votes (observations) for the next chunk of each of its tables. Such a vote contains the
+// chunk, which has up to 384 KiB, and is wasted if too few members have the same table. So the member votes only once a
+// threshold of members have reported that table's hash (P5).
 func (r *Reactor) credits(threshold int) [][]byte {
 	var observations [][]byte
 	for _, c := range r.candidates {

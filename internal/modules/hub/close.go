@@ -7,7 +7,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A closeProposal declares that no balance will grow any more, so that paydays stop waiting for that (P8).
+// A closeProposal declares that the pool has stopped mining. A payday normally postpones a small balance until it has
+// grown enough for its fee to be at most 1 % of it. Now no balance will grow, so paydays accept higher fees (P8).
 type closeProposal struct{}
 
 func (*closeProposal) layout(c *codec.Codec) { c.Const(opClose) }
@@ -21,8 +22,11 @@ func (m *Module) IsClosing() bool { return m.closing }
 // isTooSmall reports whether the last payday was skipped because it was not worth its fees.
 func (s *state) isTooSmall() bool { return s.skipped == skipNoPayees || s.skipped == skipOverhead }
 
-// Owed returns the value of the pool's UTXOs. Once the pool is closed and its last payday was too small to pay, Owed
-// leaves out each free carry, because its balances may never be worth their fees (B14).
+// Owed returns the value of the pool's UTXOs. The members of a closing federation keep running until nearly all of it
+// is paid (B14).
+//
+// If the pool is closed and its last payday was still not worth its fees, the leftover balances may never be payable,
+// and the members would wait for ever. Owed then leaves out the spendable UTXOs that hold them (state pool.Carry).
 func (m *Module) Owed() bitcoin.Sat {
 	var sum bitcoin.Sat
 	isExhausted := m.closing && m.isTooSmall()
@@ -67,7 +71,8 @@ func (m *Module) paydayTerms() pool.Terms {
 	return m.params.Terms
 }
 
-// isPayableWhenCalm reports whether a draft would be worth its fees at the calm rate (P8).
+// isPayableWhenCalm reports whether a payday would be worth its fees once a fee spike has passed. It uses the wallet's
+// calm rate: the median fee rate of the last 72 blocks, or the present rate if that is lower (P8).
 func (m *Module) isPayableWhenCalm(p payday) bool {
 	_, err := pool.PlanPayday(m.draftedUTXOs(p, p.inputs), m.wallet.CalmRate(), p.height, m.paydayTerms(), pool.Limit{})
 	return err == nil

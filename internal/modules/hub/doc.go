@@ -19,6 +19,10 @@
 //
 // Package pool has all arithmetic and the file formats, and the wallet signs, sends and bumps the transactions.
 //
+// In the wallet's terms, a payment is a group of transactions that replace each other by RBF, and each of them is an
+// attempt. A draft is a proposal for a payday, which the module itself opens and the members vote on. The pool's
+// statement is its signed, public list of UTXOs; a member's statement is an input to the log that needs no vote.
+//
 // The rules P1 to P21 are in docs/spec/hub.md. The labels B, V and W refer to bonds.md, policy.md and wallet.md in the
 // same folder.
 //

@@ -71,6 +71,7 @@ func (m *Module) numCertified() int {
 
 // hasEndorsed reports whether the state has the endorsement of a founder.
 func (m *Module) hasEndorsed(founder module.MemberID) bool {
+	// A founder's ID is derived from the identity key on its card, so it always contains that key.
 	identity, _ := founder.Identity()
 	return slices.ContainsFunc(m.endorsements, func(e pool.Endorsement) bool {
 		return string(e.Identity[:]) == string(identity)
@@ -123,8 +124,8 @@ func (m *Module) announceAddress(env module.Env) {
 func (m *Module) federation() [32]byte { return m.founders.Federation }
 
 // Address returns the address that the pool's blocks should pay, which is the newest address that [Module.KeyChain]
-// proves. It returns false until the founders have endorsed the first address, and while that newest address is at a
-// retired key. Older addresses keep working.
+// proves. It returns false until the founders have endorsed the first address. It also returns false while that newest
+// address is at a retired key, from which former members may be able to spend. Older addresses keep working.
 func (m *Module) Address() (string, bool) {
 	n := m.numCertified()
 	if n == 0 || m.chain.IsRetired(m.keys[n-1].treasury) {

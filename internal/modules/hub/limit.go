@@ -51,9 +51,11 @@ func (s *state) setLimit(member module.MemberID, limit limitStatement) {
 	}
 }
 
-// paydayLimit returns the highest total and the highest amount for one payee that t members allow. It takes each by
-// itself, so that f faulty members can push neither below the limits of all honest members. The backoff lowers
-// them further, but not below what every member allows.
+// paydayLimit returns the most that the next payday may pay in total, and to one payee. A payday needs the votes of t
+// members (the threshold), so each bound is the t-th highest that members have announced. The two bounds are chosen
+// independently. At least t members are honest, so the faulty ones can push neither below the lowest honest limit.
+//
+// The backoff lowers the bounds further, but not below the lowest announced limit, which already suits every member.
 func (s *state) paydayLimit(committee module.Committee) pool.Limit {
 	var totals, payees []bitcoin.Sat
 	for _, member := range committee.Members {
@@ -72,14 +74,19 @@ func (s *state) paydayLimit(committee module.Committee) pool.Limit {
 	return pool.Limit{Total: choose(totals, s.backoff.Total), Payee: choose(payees, s.backoff.Payee)}
 }
 
-// backOff halves the next draft after p has lacked votes, because a member may state a high limit and never vote. It
-// cuts no payee below the amount that is worth its fee.
+// backOff limits the next draft to half the amounts of p, which was refused or has expired. A faulty member may
+// announce a high limit and never vote. Drafts are then sized for a threshold that includes this member, and pass only
+// once they have shrunk to suit a member with a lower limit.
+//
+// The bound for one payee stays high enough for each payee's output to be worth its fee. Otherwise that payee would be
+// left out, instead of being paid in part.
 func (m *Module) backOff(p payday) {
 	if !m.draftFailed { // The first failure is excused, because a pause or an outage can cause it.
 		m.draftFailed = true
 		return
 	}
 
+	// There is a fee rate: p could not have been drafted without one, and the state never loses it.
 	rate, _ := m.chain.FeeRate()
 	m.backoff = pool.Limit{Total: p.amount / 2}
 	for _, a := range m.tables.get(p.payees) {
@@ -88,7 +95,8 @@ func (m *Module) backOff(p payday) {
 	}
 }
 
-// relaxBackoff lets paydays grow again after each decision, because the missing member may have returned.
+// relaxBackoff doubles the bounds of backOff after a payday has been approved, because the member whose vote was
+// missing may have returned. It lifts them if that payday held nothing back.
 func (s *state) relaxBackoff() {
 	if s.skipped != skipLimit { // The payday pays all that is due.
 		s.draftFailed = false

@@ -73,8 +73,8 @@ type state struct {
 	// limits holds the last limitStatement of each member of the committee that has made one.
 	limits []memberLimit
 
-	// draftFailed is true if a draft was refused or has expired since the last payday that paid all that was due.
-	// Each further such draft sets backoff, which bounds the next draft, to half of its amounts.
+	// draftFailed is true if a draft was refused or has expired since the last payday that paid all that was due. Each
+	// further failure sets backoff to half the failed draft's amounts. backoff bounds the next draft; see backOff.
 	draftFailed bool
 	backoff     pool.Limit
 

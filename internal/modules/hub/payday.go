@@ -74,8 +74,9 @@ func (m *Module) closeDraft(env module.Env, now bitcoin.Height) {
 	isExpired := now >= m.nextPayday
 	inputsChanged := m.checkInputs(p) != nil
 
-	// If the proposal was closed although the payday was still possible, the members have objected to it. Later drafts
-	// then need the operators' approval, because they would pay the same balances (V4).
+	// A proposal also closes if it was approved but its payment could not begin. If the wallet accepts payments and the
+	// inputs are unchanged, take it that the members have voted it down. The next draft would pay the same disputed
+	// balances, so members must not vote for it automatically, but wait for their operators (V4).
 	if isClosed && !m.isWalletBlocked && !inputsChanged {
 		m.needsApproval = true
 	}
@@ -116,11 +117,12 @@ func (m *Module) draftPayday(env module.Env) {
 	}
 
 	m.nextPayday = now + bitcoin.Height(m.params.PaydayEvery)
+	// There is a fee rate: without one the wallet refuses all payments, and isWalletBlocked was checked above.
 	rate, _ := m.chain.FeeRate()
 	plan, err := pool.PlanPayday(m.draftedUTXOs(p, p.inputs), rate, now, m.paydayTerms(), pool.Limit{})
 	if err != nil && m.closing && m.isPayableWhenCalm(p) {
-		// Only the present fee rate is in the way, so try again with the next block. After a skipped payday, Owed would
-		// no longer count a closed pool's carry.
+		// Only a fee spike is in the way, so try again with the next block. Do not mark the payday as skipped: Owed
+		// would then write off the remaining balances, and the members could shut down without paying them.
 		m.nextPayday = now + 1
 		return
 	}
@@ -192,6 +194,8 @@ func (m *Module) checkInputs(p payday) error {
 func (m *Module) draftedUTXOs(p payday, inputs []wire.OutPoint) []pool.UTXO {
 	utxos := make([]pool.UTXO, len(inputs))
 	for i, op := range inputs {
+		// The record exists. Callers pass only inputs that are unspent or that the payday's payment has reserved, and
+		// both kinds keep their records (see isNeeded).
 		r, _ := m.record(op)
 		table := p.tables[slices.Index(p.inputs, op)]
 		utxos[i] = r.withTable(m.tables.get(table))
@@ -215,7 +219,8 @@ func (m *Module) split(p payday, inputs []wire.OutPoint) (*pool.Payday, error) {
 	return plan, nil
 }
 
-// checkPayday returns the requested payday and the first attempt of its fan-out transaction.
+// checkPayday returns the payday that a motion proposes, and its fan-out transaction at the present fee rate. The
+// motion must be the module's own open draft, which has no author: no member may choose a payday's payees.
 func (m *Module) checkPayday(motion module.Motion) (payday, wallet.Attempt, error) {
 	p, ok := m.payday(m.draft)
 	if !ok || motion.Author != "" || motion.ID != m.draft {
@@ -229,7 +234,8 @@ func (m *Module) checkPayday(motion module.Motion) (payday, wallet.Attempt, erro
 	return p, first, err
 }
 
-// decidePayday makes the inputs' tables final, and begins the fan-out (P6, P10).
+// decidePayday hands the fan-out transaction of an approved payday to the wallet, which gets it signed and confirmed.
+// Its outputs are computed from the inputs' tables, so operators can no longer correct those (P6, P10).
 func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 	p, first, err := m.checkPayday(motion)
 	if err != nil {
@@ -258,8 +264,11 @@ func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 	return nil
 }
 
-// payBatches begins a payment for each confirmed batch output, which pays up to 200 miners. It also sums up in m.queued
-// the decided amounts for which no such payment has begun (P10).
+// payBatches runs the second stage of paydays: for each confirmed batch output, it begins the transaction that pays
+// that output's miners, of which there are up to 200 (P10).
+//
+// It also sums up in m.queued the approved amounts that have not reached this stage. A fan-out pays only the pool's own
+// address, so the wallet does not count them as spent yet, but members must count them against their daily limits.
 func (m *Module) payBatches(env module.Env) {
 	m.queued = 0
 	for _, r := range m.records.All() {

@@ -34,7 +34,8 @@ const (
 	cancel // a renewal that replaces a fan-out
 )
 
-// A note is what the wallet keeps for this module with each attempt.
+// A note is what the wallet keeps for this module with each attempt, which is one RBF version of a payment. It tells
+// the module how to build the transaction again at another fee.
 type note struct {
 	kind      paymentKind
 	payday    module.ProposalID // 0 for a renewal and for the batch output of a will
@@ -53,8 +54,12 @@ func noteOf(a wallet.Attempt) note {
 	return n
 }
 
-// terms returns the wallet's terms for the payment. A renewal keeps the funds in the pool, so it is exempt from pauses
-// (P13). The conflict input is the first and largest input, because it alone pays for a cancellation (P21).
+// terms returns the wallet's terms for the payment. A renewal keeps the funds in the pool, so members sign it even
+// while they have paused spending (P13).
+//
+// Every RBF version of a payment must spend its conflict input, so that at most one confirms. A cancellation
+// double-spends that input alone, and must pay from it a higher fee than the whole fan-out. So it is the first input,
+// which is the largest (P21).
 func (n note) terms(inputs []wire.OutPoint) wallet.Terms {
 	return wallet.Terms{Owner: Name, Conflict: inputs[0], Exempt: n.kind == renew}
 }
@@ -124,10 +129,16 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 	return a, nil
 }
 
-// withWillDeadline returns the quote for a payment that must confirm before the last will of one of its inputs opens
-// (W13).
+// withWillDeadline marks a quote as urgent if the time lock of an input's last will is about to end. After that,
+// anybody could broadcast the will and double-spend the payment. An urgent payment bids as much of the market's fee as
+// its budget allows, instead of waiting for fees to fall (W13).
+//
+// An input may have a will if it has a table or ever had one, because a correction cannot revoke a signed will.
 func (m *Module) withWillDeadline(quote wallet.Quote, inputs []wire.OutPoint) wallet.Quote {
 	for _, op := range inputs {
+		// Transactions are built only from unspent inputs, so the output and its record exist. A missing output would
+		// count as height 0 and so as urgent, but that fee would never be paid: attempt fails for such an input, and
+		// planRenewal has called attempt before.
 		utxo, _ := m.chain.Output(op)
 		if r, _ := m.record(op); r.table != noTable || len(r.replaced) > 0 {
 			quote = quote.WithLock(utxo.Height, m.params.Terms.WillDelay)
@@ -200,8 +211,9 @@ func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error
 	return m.attempt(noteOf(p.Newest()), outPointsOf(p.Newest().Inputs), quote)
 }
 
-// Rebuild returns a fan-out transaction that spends the payday's remaining inputs (P12). The pool's other payments have
-// a single input, and are never rebuilt.
+// Rebuild is called when a reorganisation has removed an input of a fan-out, or a last will has spent it. It returns a
+// fan-out that spends the remaining inputs, and pays only the balances in those (P12). The pool's other payments have a
+// single input, and are never rebuilt.
 func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	return m.attempt(noteOf(p.Newest()), outPointsOf(m.wallet.Remaining(p.Attempts[0])), quote)
 }
@@ -237,7 +249,8 @@ func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 
 func reference(payday module.ProposalID) string { return fmt.Sprintf("payday/%d", payday) }
 
-// afterRenewal returns table after deducting the fee that a renewal of its UTXO has paid.
+// afterRenewal returns table after deducting the fee that a renewal of its UTXO has paid. It builds a dummy renewal
+// with that fee, so that package pool divides the fee among the owners.
 func afterRenewal(table pool.Table, fee bitcoin.Sat) pool.Table {
 	utxo := pool.UTXO{Value: table.Sum(), Table: table}
 	budget := must(pool.Renew(utxo, nil)).Budget()

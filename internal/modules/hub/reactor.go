@@ -190,8 +190,8 @@ func (r *Reactor) readState(now protocols.Time) {
 	r.updateWills()
 }
 
-// findRenewals collects the UTXOs that are due for a renewal. It skips a UTXO until this member has computed whether
-// the UTXO has a last will.
+// findRenewals collects the UTXOs that are due for a renewal. A UTXO counts as having no last will until this member's
+// job has computed one, so a renewal that only serves to invalidate that will waits for the job.
 func (r *Reactor) findRenewals() {
 	r.renewals = nil
 	for _, l := range r.listing {

@@ -28,21 +28,23 @@ type record struct {
 	// pool.Undecided.
 	table module.Hash
 
-	// replaced holds the tables that corrections have replaced. Their wills can still confirm.
+	// replaced holds the output's earlier tables, which a correction or a cancellation has replaced. A last will that
+	// was signed for one of them stays valid while the output is unspent, and recogniseWill needs the table to identify
+	// it.
 	replaced []module.Hash
 
-	// isLate is true if the table was decided when the output was already old enough for a renewal. Members sign no
-	// last will for that table, because the will's relative time lock has been running since the output confirmed
-	// (P14).
+	// isLate is true if the table was decided when the output was already old enough for a renewal. A last will's
+	// relative time lock counts from the output's confirmation, so a will signed now could become valid before a
+	// renewal confirms. Members therefore sign none, and renew the output instead (P14).
 	isLate bool
 
-	// reward is the original payment to the pool from which this output descends by renewals, and fees holds the fee of
+	// reward is the coinbase output from which this output descends by zero or more renewals, and fees holds the fee of
 	// each of those renewals. Both are zero for the outputs of fan-outs and wills.
 	reward wire.OutPoint
 	fees   []bitcoin.Sat
 
-	// parent is an input of the output's transaction that decides whether that transaction can still confirm. It is
-	// zero for a payment to the pool.
+	// parent is an outpoint that the output's transaction spends, or zero for a coinbase. While the parent has a
+	// record, no spend of it is final, so this transaction may still confirm and this record is kept too.
 	parent wire.OutPoint
 
 	// keepUntil is set when a reorganisation removes the output. It is the height up to which another reorganisation

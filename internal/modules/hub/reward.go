@@ -18,8 +18,8 @@ import (
 // MaxRevisions is the number of tables that can be decided for one reward.
 const MaxRevisions = 255
 
-// A reward is a coinbase output with its table of owners. It exists until the spend of its funds is final.
-// It is identified by the outpoint of the original payment, even after renewals.
+// A reward is a coinbase output with its table of owners. It exists until the spend of its funds is final. It is
+// identified by the coinbase's outpoint, even after renewals have moved the funds to other outputs.
 type reward struct {
 	outPoint wire.OutPoint
 	value    bitcoin.Sat
@@ -113,7 +113,8 @@ func (w *reward) layout(c *codec.Codec) {
 	})
 }
 
-// isAutomatic reports whether the next table comes from the members' pool nodes (P1, P6).
+// isAutomatic reports whether members compute the next table from their pool nodes' weights. They do so only for a
+// reward's first table, and need the block's hash to ask for the weights. Operators supply all other tables (P1, P6).
 func (w reward) isAutomatic() bool { return w.revision == 0 && w.block != chainhash.Hash{} }
 
 func (m *Module) reward(op wire.OutPoint) (reward, bool) { return m.rewards.Get(keyOf(op)) }
@@ -266,7 +267,8 @@ func (m *Module) decideCredit(env module.Env, obs *credit) error {
 	return nil
 }
 
-// setTable stores the next revision of a reward, and gives its table to all outputs of the reward.
+// setTable stores the next revision of a reward, and gives its table to all outputs of the reward. That includes those
+// that renewals have spent: a reorganisation can make one unspent again, and must not bring the old table back.
 func (m *Module) setTable(w reward, table module.Hash) {
 	w.revision++
 	w.table = table
@@ -301,7 +303,8 @@ func (m *Module) replaceTable(op wire.OutPoint, w reward) {
 	m.putRecord(r)
 }
 
-// makeFinal ends the corrections of the reward, if any, that an input of a payday holds (P6).
+// makeFinal stops operators from correcting the table of the reward, if any, that an input of an approved payday holds.
+// It moves all outputs of that reward to the state pool.Carry, for which isOpen reports false (P6).
 func (m *Module) makeFinal(input wire.OutPoint) {
 	r, _ := m.record(input) // The payday's inputs are UTXOs of the pool, which all have records.
 	w, ok := m.reward(r.reward)

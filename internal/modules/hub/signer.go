@@ -85,7 +85,7 @@ func (r *Reactor) listTasks() {
 }
 
 // Signing returns the signing tasks for the last wills, the pool's statement and the next key certificate, as far as
-// they are not signed yet. Pauses do not apply to these tasks (P14).
+// they are not signed yet. A member signs these even while it has paused spending (P14).
 func (r *Reactor) Signing(module.Local) []module.SigningTask {
 	var tasks []module.SigningTask
 	for _, task := range r.signer.wanted {

@@ -76,11 +76,13 @@ func (m *Module) updateHeader() {
 
 	h := m.header
 	tip, block := m.chain.Tip()
+	// Header knows neither blocks that are too deep to be reorganised nor heights above the tip. Only the second case
+	// means that the block was removed, and the depth tells the two apart.
 	hash, _, isRecent := m.chain.Header(h.height)
 	isRemoved := hash != h.block && (isRecent || m.chain.Depth(h.height) < chainstate.FinalDepth)
 	isDayOld := tip >= h.height+bitcoin.Height(m.params.PaydayEvery)
 	if digest != h.digest || isRemoved || isDayOld {
-		_, time, _ := m.chain.Header(tip)
+		_, time, _ := m.chain.Header(tip) // The state always has the header of its tip.
 		m.header = header{number: h.number + 1, height: tip, block: block, time: time, digest: digest}
 	}
 }

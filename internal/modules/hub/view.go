@@ -20,8 +20,8 @@ type UTXO struct {
 	Height   bitcoin.Height
 	State    pool.State
 
-	// Reward identifies the original payment of an undecided or provisional UTXO, for [Reactor.Correct]. It differs
-	// from OutPoint after a renewal, and is zero once the owners are final.
+	// Reward is the coinbase output from which an undecided or provisional UTXO descends, for [Reactor.Correct]. It
+	// differs from OutPoint after a renewal, and is zero once the owners are final.
 	Reward wire.OutPoint
 
 	// Payment is the open payment that spends the UTXO, or 0.
@@ -61,7 +61,7 @@ func (m *Module) Table(op wire.OutPoint) pool.Table {
 
 // A Reward is a coinbase output whose table of owners can still be decided, replaced or removed.
 type Reward struct {
-	// OutPoint, Value and Height are those of the payment, even if its money has been renewed since.
+	// OutPoint, Value and Height are those of the coinbase output, even if a renewal has spent it since.
 	OutPoint wire.OutPoint
 	Value    bitcoin.Sat
 	Height   bitcoin.Height

@@ -147,7 +147,8 @@ func (r *Reactor) checkWillsPublished(local module.Local, p wallet.Payment) erro
 	}
 
 	for i := range a.Tx.TxOut {
-		// A payee's output has no record, hence no table, and is skipped.
+		// The record exists: all outputs of a fan-out or a renewal stay in the pool, and recordAttempt has recorded
+		// them.
 		output, _ := r.state.record(wire.OutPoint{Hash: a.TxID, Index: uint32(i)})
 		if output.table == noTable {
 			continue // An undecided output has no will.
