@@ -140,7 +140,9 @@ func (m *Module) connect(env module.Env, filtered *filteredBlock) *Block {
 	}
 
 	if ignored.Count > 0 {
-		m.changeFilter() // members have filtered later blocks as if the ignored outputs were tracked
+		// Members have filtered the later blocks as if these outputs were tracked, and so have included their spends. A
+		// member that starts from the new state would not, and its votes would differ. So all must filter again.
+		m.changeFilter()
 		env.Emit(ignored)
 	}
 	return block

@@ -9,7 +9,14 @@
 //
 //	node --> filter (in a job) --> observation --> t votes --> outputs --> observers
 //
-// So all members have the same UTXO set, and a new member receives it with the snapshot. Nobody ever rescans.
+// So all members have the same UTXO set, and a new member receives it with the snapshot. Nobody ever rescans. In this
+// package, "node" always means a Bitcoin node, and "the state" means what the members have agreed on. An observation is
+// a fact for which members vote automatically. It takes effect with t votes, which is two thirds of the members; up to
+// f members, fewer than a third, may be faulty.
+//
+// A treasury key is a threshold key from which the federation derives its addresses by BIP 32. The newest is the
+// current key. Former members keep their shares of older keys, so enough of them together could spend from those.
+// Operators retire a key that they no longer trust. It is still watched, because payers keep old addresses.
 //
 // The rules C1 to C12 are in docs/spec/chain.md.
 //

@@ -62,7 +62,8 @@ func (m *Module) MarketRate() bitcoin.SatPerKWU { return m.fees.rate }
 // FeeMax returns the highest fee rate that a threshold of members allow. It is 0 while FeeRate returns false.
 func (m *Module) FeeMax() bitcoin.SatPerKWU { return m.fees.feeMax }
 
-// RelaysTRUC reports whether more than f members have a node that relays transactions of version 3 (C7).
+// RelaysTRUC reports whether at least one honest member can broadcast transactions of version 3 (BIP 431). That is
+// certain once more members say so than can be faulty (C7).
 func (m *Module) RelaysTRUC() bool { return m.fees.relaysTRUC }
 
 // Apply stores a member's report about fees.
@@ -109,7 +110,8 @@ func (s *state) setFees(committee module.Committee) {
 		}
 	}
 
-	// Faulty members would control the median of fewer than t values.
+	// A node may have no estimate, for example on regtest. Among fewer than t estimates, those of faulty members could
+	// be the majority, and set any median. So the list is filled up with 1 sat/vB.
 	for len(rates) < t {
 		rates = append(rates, bitcoin.MinFeeRate)
 	}

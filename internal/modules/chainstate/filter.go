@@ -102,7 +102,9 @@ func (f *filter) deriveAddresses() error {
 	return nil
 }
 
-// match returns the Watch that covers script. A watched branch takes precedence over WatchScript (C3).
+// match returns the Watch that covers script. A watched branch takes precedence over WatchScript, because a script
+// given to WatchScript may come from a third party, who could otherwise move another module's deposits to a different
+// owner by naming its address (C3).
 func (f *filter) match(script []byte) (Watch, bool) {
 	if a, ok := f.book.addresses[string(script)]; ok {
 		// The book is a cache that survives the restoring of a snapshot, so it may hold addresses that the state does

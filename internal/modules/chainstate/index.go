@@ -56,6 +56,7 @@ func addressKey(o Output) string { return string(chainhash.HashB(o.Script)) }
 func indexKeys(o Output) (byOutPoint, byValue, byMaturity, byAddress string) {
 	owner := ownerPrefix(o.Owner)
 	outPoint := outputKey(o.OutPoint)
+	// The output's own block is its first confirmation, so it has d confirmations at the height o.Height+d-1.
 	matureAt := o.Height + SafeDepth - 1
 	if o.Coinbase {
 		matureAt = o.Height + FinalDepth - 1

@@ -87,8 +87,9 @@ func (m *Module) CacheAddress(public [33]byte, index uint32, script []byte) {
 	}
 }
 
-// IsRetired reports whether operators have retired a treasury key. Former members may spend its UTXOs at any time, so a
-// new payment must not combine them with the UTXOs of another key (C10).
+// IsRetired reports whether operators have retired a treasury key (C10). Former members may spend its UTXOs at any
+// time, so a new payment must not combine them with the UTXOs of another key: a double spend could end the payment,
+// whose other inputs would then stay reserved for 100 blocks.
 func (m *Module) IsRetired(public [33]byte) bool {
 	key := m.watchedKey(public)
 	return key != nil && key.isRetired

@@ -10,8 +10,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The status names a payment to a retired key for a week. On its first day no smaller payment takes its place, so dust
-// cannot hide it. Both periods are measured in blocks.
+// The status warns of one payment to a retired key, for a week. A later payment replaces it, but on the first day only
+// one that is at least as large, so that nobody can hide a large payment by sending dust after it. Both periods are
+// measured in blocks.
 const (
 	blocksPerWeek = 1008
 	blocksPerDay  = 144
@@ -31,7 +32,8 @@ func (p *retiredKeyPayment) layout(c *codec.Codec) {
 	codec.Int(c, 4, &p.height)
 }
 
-// reportRetired emits RetiredKeyPaid if a third party pays a retired key in block (C10).
+// reportRetired emits RetiredKeyPaid if a third party pays a retired key in block (C10). A transaction counts as a
+// third party's if it spends no tracked output.
 func (m *Module) reportRetired(env module.Env, block *Block) {
 	var paid RetiredKeyPaid
 	for _, tx := range block.Txs {

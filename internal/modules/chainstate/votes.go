@@ -96,6 +96,8 @@ func (r *Reactor) nextBlocks() []observation {
 		return []observation{single}
 	}
 
+	// Votes count together only if they name the same blocks. So the member votes for a batch only once it is full or
+	// reaches the node's tip, and not for however many blocks it happens to have filtered so far.
 	blocks, _ := r.ahead.batch()
 	if len(blocks) == 1 || r.needsBlocks() {
 		return []observation{single}

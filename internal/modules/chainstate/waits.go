@@ -35,7 +35,7 @@ func (r *Reactor) Ready() error {
 	if r.isNodeUsable() && r.fork() == nil && r.node.Height <= r.state.tip().height+maxLead {
 		return nil
 	}
-	wait, _ := r.nodeWait()
+	wait, _ := r.nodeWait() // nodeWait has a case for each way in which the condition above can fail.
 	return fmt.Errorf("%w: waiting until %s", ErrNotReady, wait.Until)
 }
 

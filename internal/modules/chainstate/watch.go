@@ -68,9 +68,10 @@ func (m *Module) GapLimit() uint32 { return m.params.GapLimit }
 // and of each future key. Older keys keep their ranges, and a range never shrinks. A branch belongs to the first owner
 // that watches it (C3).
 //
-// Widening a range invalidates the members' votes for the next block. So call this method only in a constructor, in an
-// [Observer] or after a decision. If one member's statement could cause a call, that member could stall the chain. The
-// same holds for ExtendBranch, WatchScript and UnwatchScript.
+// Members vote for a block as filtered by the watched scripts, so widening a range invalidates their votes for the next
+// block. Call this method only in a constructor, in an [Observer] or after a vote of the members. If one member could
+// cause a call by itself, it could do so again and again, and no block would ever be connected. The same holds for
+// ExtendBranch, WatchScript and UnwatchScript.
 func (m *Module) WatchBranch(owner string, number bitcoin.Branch, count uint32) {
 	m.branches = widened(m.branches, branch{number: number, owner: owner, count: count})
 	m.ExtendBranch(number, count)
