@@ -23,7 +23,8 @@ func (r *Reactor) Used() bitcoin.Sat {
 }
 
 // Allowance returns the most that a module's next draft can pay in total and to one payee, with 0 for no limit. own
-// returns that module's part of Used. That part and open votes are left out, because a draft can wait for their end.
+// returns that module's part of Used. Neither that part nor this member's votes for open proposals reduce the result,
+// because the draft can wait until they no longer count against the daily limit.
 func (r *Reactor) Allowance(own func() bitcoin.Sat) (total, payee bitcoin.Sat) {
 	l := r.cfg.Limits
 	if l.Daily == 0 {
@@ -76,9 +77,10 @@ func (r *Reactor) priorityCorrection(rev *review) (correction bitcoin.Sat) {
 	return correction
 }
 
-// Retractions implements [module.Retractor]. It takes back the newest votes until the oldest spend that waits for them
-// fits. Otherwise members that approve two spends in different orders would use up their limits for different spends,
-// and neither spend might get enough votes (V3).
+// Retractions implements [module.Retractor]. If a spend would fit into the daily limit but for this member's yes votes
+// for newer spends, it takes back those votes, newest first, until there is room. Suppose that the limit allows only
+// one of two spends, and that half of the members have voted for each. Neither would get enough votes, unless all
+// members move to the same one, which is the older (V3).
 func (r *Reactor) Retractions() []module.ProposalID {
 	i := slices.IndexFunc(r.reviews, func(rev *review) bool { return rev.requested > 0 })
 	if i < 0 || r.cfg.Limits.Daily == 0 {

@@ -1,5 +1,7 @@
-// Package policy holds one member's rules for spending the federation's funds. It serves all modules, so payouts,
-// sweeps and paydays share one set of [Limits] and pass the same validator.
+// Package policy holds one member's rules for spending the federation's funds. It serves all modules, so these spends
+// share one set of [Limits]: payouts to a list of payees, sweeps of UTXOs to the federation's current key, and paydays,
+// on which a mining pool pays its miners. They also pass the same validator, which is the application's own check of a
+// spend. A member proposes a payout. Sweeps and paydays are drafts: proposals that a module opens by itself.
 //
 // The reactor of a module that spends UTXOs describes each proposal as a [Spend], and makes two calls:
 //

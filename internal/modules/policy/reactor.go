@@ -19,16 +19,18 @@ const (
 	WaitOperator   = "operator"      // this member has no validator, so its operator must approve
 )
 
-// WaitPaydayLimit means that a payday exceeds this member's limits. The member does not vote no, or faulty members
-// could complete a refusal, after which paydays would wait for the operators instead of shrinking (P9).
+// WaitPaydayLimit means that a payday exceeds this member's limits. The member abstains, and waits for the pool to
+// draft a smaller payday. If it voted no, faulty members could add enough no votes to reject the payday, and later
+// paydays would then need the operators' approval (P9).
 const WaitPaydayLimit = "payday_limit"
 
-// WaitSweepLimit means that the fee of a sweep exceeds this member's limits. The member does not vote no, because that
-// fee depends on the market and on what strangers have paid to the treasury (V2).
+// WaitSweepLimit means that the fee of a sweep exceeds this member's limits. The member abstains, because the fee may
+// fall again. It also grows with the number of inputs, so with a no vote, strangers could get sweeps rejected by
+// sending many small payments to the treasury (V2).
 const WaitSweepLimit = "sweep_limit"
 
-// WaitRefused is the reason with which a module waits after the members have refused its draft. Nobody has asked for a
-// draft, so nobody else would learn of the refusal (V2).
+// WaitRefused is the reason with which a module waits after the members have refused its draft. A draft has no proposer
+// to whom the refusal could be returned, so the status reports it (V2).
 const WaitRefused = "draft_refused"
 
 // A Wallet reports how much the federation has spent recently. *wallet.Module is a Wallet.
@@ -70,7 +72,8 @@ type Reactor struct {
 	// reviews holds the spends that this member has seen, in ascending order of ID, until they have ended.
 	reviews []*review
 
-	// operatorApproved holds the open proposals that this member backs, as CountVotes last saw them in the log.
+	// operatorApproved says for each open proposal whether this member's operator has approved it, as CountVotes last
+	// saw in the log. An approval is not a vote: the member votes yes only once its limits allow the spend too.
 	operatorApproved map[module.ProposalID]bool
 
 	// reserved is the sum of review.reserved.
@@ -171,6 +174,8 @@ func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Motion) (Sp
 func (r *Reactor) noteVote(rev *review, yes, no bool) {
 	switch {
 	case yes && !rev.isYes: // A yes vote has reached the log.
+		// If the policy was waiting or would refuse, the operator must have forced this vote. !rev.approved alone does
+		// not show that, because the policy forgets its own approvals in a restart.
 		rev.isOverride = !rev.approved && (rev.wait.Reason != "" || rev.refusal != nil || r.Check(rev.spend) != nil)
 	case !yes && rev.isYes: // The yes vote was taken back.
 		rev.approved = false
@@ -295,7 +300,8 @@ func (r *Reactor) NeedsOperator(id module.ProposalID, author module.MemberID) bo
 		return true
 	}
 
-	// Members have objected to an earlier draft, and an automatic vote for the next one would undo that decision.
+	// If the members have refused or cancelled an earlier draft, this one may be the same spend again. Voting for it
+	// automatically would undo their decision.
 	rev := r.find(id)
 	return rev != nil && rev.spend.FollowsObjection
 }
@@ -325,7 +331,7 @@ func (r *Reactor) find(id module.ProposalID) *review {
 
 func (r *Reactor) add(proposal module.Motion, spend Spend) *review {
 	rev := &review{id: proposal.ID, author: proposal.Author, spend: spend}
-	i, _ := r.position(rev.id)
+	i, _ := r.position(rev.id) // It is never found, because both callers have tried find first.
 	r.reviews = slices.Insert(r.reviews, i, rev)
 	return rev
 }
