@@ -18,11 +18,13 @@ type Canceller interface {
 	// Purpose describes a payment in a few words. It returns "" if payments of that kind cannot be cancelled.
 	Purpose(p Payment) string
 
-	// Cancel returns an attempt with Attempt.Cancels. The wallet reports it to Attempted. Bump and Rebuild must then
-	// return such attempts too. It changes no state.
+	// Cancel returns an attempt that double-spends p.Conflict back to the owner, with Attempt.Cancels set. It changes
+	// no state; the wallet calls Attempted once it has added the attempt. From then on, Bump and Rebuild must return
+	// cancellations too.
 	Cancel(p Payment, quote Quote) (Attempt, error)
 
-	// Cancelled reports the operators' decision, before the attempt is added. An orphaned payment may never get one.
+	// Cancelled reports the operators' decision, before the result of Cancel is added. If a reorganisation has removed
+	// p.Conflict, there is nothing to double-spend, so that attempt is added only if the input confirms again.
 	Cancelled(p Payment)
 }
 
@@ -35,7 +37,7 @@ const (
 	NotCancelled          Cancellation = ""
 	CancellationPending   Cancellation = "pending"   // the original transaction can still confirm
 	CancellationSucceeded Cancellation = "succeeded" // the replacement is in a block, or none was needed
-	CancellationFailed    Cancellation = "failed"    // the original, or a last will, has confirmed first
+	CancellationFailed    Cancellation = "failed"    // the original, or another spend, has confirmed first
 	CancellationPartial   Cancellation = "partial"   // some rows of a payout are in a block, and the others are not
 )
 
@@ -49,7 +51,8 @@ func (p Payment) Cancellation() Cancellation {
 	case (p.State == Confirmed || p.State == Settled) && p.Mined().Cancels:
 		return CancellationSucceeded
 	case p.State == Conflicted && len(p.ancestry) > 0:
-		// A reorganisation has removed the conflict input, and an ancestor of it has been double-spent since.
+		// A reorganisation has removed the conflict input, and an ancestor of it has been double-spent since. So the
+		// original cannot confirm, although no cancellation is in a block.
 		return CancellationSucceeded
 	}
 	return CancellationFailed

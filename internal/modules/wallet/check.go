@@ -154,7 +154,8 @@ func (m *Module) checkInput(p Payment, in Input) error {
 		return nil // An earlier attempt of p has reserved it.
 	}
 
-	// Other payments may release an input at a retired key, but only to the first attempt of a new payment.
+	// An input at a retired key can be free although an older payment still lists it (see releasesEarly). Only the
+	// first attempt of a new payment may take such an input, and no fee bump or other replacement.
 	if m.isReserved(utxo) || (len(holders) > 0 && len(p.Attempts) > 0) {
 		return fmt.Errorf("%w: %v is an input of payment %d", ErrReserved, in.OutPoint, holders[len(holders)-1])
 	}
@@ -225,6 +226,9 @@ func (m *Module) checkFee(p Payment, a Attempt) error {
 	if least := bitcoin.LowestFeeRate.Fee(weight); fee < least {
 		return fmt.Errorf("%w: the minimum relay fee is %v, but the transaction pays %v", ErrFee, least, fee)
 	}
+	// The fee may exceed fee_max for two reasons. A cancellation must also cover the whole fee of the transaction that
+	// it replaces (BIP 125). And if change would be dust, the owner leaves that output out, so both its value and the
+	// fee that was meant for its weight go to the miner.
 	if fee > p.outbidFee+plusDustChange(feeMax.Fee(weight+changeWeight)) {
 		return fmt.Errorf("%w: %v for %d vB exceeds the fee_max of %v", ErrFee, fee, weight.VBytes(), feeMax)
 	}

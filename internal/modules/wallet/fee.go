@@ -11,9 +11,10 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
-// This file chooses fees. An attempt normally pays the market's rate, and each bump aims to raise the fee by at least
-// half. Three limits apply: the budget is what the payment's owner can spare, fee_max is the highest rate that the
-// members allow, and the ceiling keeps repeated bumps near the market's rate.
+// This file chooses fees. An attempt normally pays the market's rate, which is the median of the members' estimates,
+// and each bump aims to raise the fee by at least half. Three limits apply: the budget is what the payment's owner can
+// spare, fee_max is the highest rate that the members allow, and the ceiling stops repeated bumps at twice the market's
+// fee plus the fee for 1,000 vB.
 //
 // During a fee spike (see spike.go), a payment bids low and waits. It does not wait if the operators have chosen its
 // rate (W13), or if another transaction could spend its inputs first: when a time lock is about to end, when an input
@@ -81,9 +82,11 @@ func (q Quote) WithoutRace() Quote {
 	return q
 }
 
-// WithLock returns the quote for a payment that must confirm before a last will or an exit opens, which is delay
-// blocks after the height of its input. In the last 1,008 of these blocks, or the last quarter if that is less, the
-// payment bids as much as its limits allow, even if the market asks for more.
+// WithLock returns the quote for a payment whose input was confirmed at height, and can be spent in another way after a
+// relative time lock of delay blocks. Examples are a pool's pre-signed payments to its miners (its last will), and a
+// member's withdrawal of its bond. The payment must confirm before then. So in the last 1,008 of these blocks, or the
+// last quarter if that is less, it no longer waits for lower fees, and pays as much of the market's rate as its limits
+// allow.
 func (q Quote) WithLock(height bitcoin.Height, delay uint16) Quote {
 	urgentFrom := height + bitcoin.Height(delay-min(urgentBlocks, delay/4))
 	q.isUrgent = q.isUrgent || q.height >= urgentFrom
@@ -97,8 +100,8 @@ func (q Quote) CheckMarket(weight bitcoin.Weight, budget bitcoin.Sat) error {
 		return nil
 	}
 
-	// The allowance for an outbid fee only pays for the replacement. It must not let the attempt follow a market that
-	// is above fee_max.
+	// limit lets a cancellation exceed fee_max by the fee of the transaction that it replaces, because RBF requires
+	// that. Counted here, that extra amount would let a small cancellation pay a market rate far above fee_max.
 	q.outbidFee = 0
 	if limit, name := q.limit(weight, budget); limit < q.Rate.Fee(weight) {
 		return fmt.Errorf("%w: %s allows %v, but the market asks for %v at %v",
@@ -128,7 +131,8 @@ func (m *Module) Quote(inputs ...wire.OutPoint) (Quote, error) {
 	}, nil
 }
 
-// quoteAgain is Quote for a payment that has begun. Once its payees have changed, it races its earlier attempts.
+// quoteAgain is Quote for a payment that has begun. If an attempt has changed the payees (outbidFee is then set), it
+// matters which attempt confirms, so the new one does not wait for a spike to end.
 func (m *Module) quoteAgain(p Payment) (Quote, error) {
 	quote, err := m.Quote(xslices.Map(p.Newest().Inputs, func(in Input) wire.OutPoint { return in.OutPoint })...)
 	quote.racesOriginal = p.outbidFee != 0
@@ -157,10 +161,13 @@ func (m *Module) quoteRBF(p Payment) (Quote, error) {
 // Fee returns the fee of an attempt with this weight. budget is the largest fee that the owner will pay, such as the
 // inputs minus the payees' amounts. Pass bitcoin.MaxMoney to get the fee at the market rate.
 //
-// A bid below the market's rate buys nothing while the rate is high, and is paid in full once it has fallen. So if
-// CheckMarket fails, a fee bump gets that error, and any other attempt bids only 1 sat/vB, to be bumped later.
-// But a node's estimate outlasts a spike by many hours. So if only a spike is in the way, both bid the highest rate
-// that does not count as a spike, provided that this raises the fee as much as a bump would.
+// If CheckMarket fails, paying as much as the limits allow would waste money: the transaction would not confirm while
+// the market's rate is higher, and would overpay once it has fallen. So a fee bump gets CheckMarket's error, and any
+// other attempt aims for only 1 sat/vB, to be bumped later.
+//
+// It is different if the limits allow the market's rate, and the payment merely waits for a spike to end. A node's
+// estimate stays high for many hours after blocks have become cheap again. To confirm in those hours, the attempt pays
+// the highest rate that does not count as a spike, provided that this raises the fee as much as a bump would.
 //
 // If nodes would not relay the attempt at any fee within the limits, the error wraps ErrAtLimit and names the limit.
 //
@@ -221,8 +228,9 @@ func (q Quote) limit(weight bitcoin.Weight, budget bitcoin.Sat) (limit bitcoin.S
 		limit, name = most, "fee_max"
 	}
 
-	// The ceiling is high enough to outbid the largest child with which a payee can pin the attempt, and it keeps
-	// repeated bumps from raising the fee without limit (W13).
+	// Each bump adds half to the fee, so a stuck payment needs a ceiling that is tied to the market. But a payee can
+	// pin the attempt by spending its output in an unconfirmed child, whose fee a replacement must cover too. So the
+	// ceiling is twice the market's fee for the attempt, plus that for the largest child that TRUC allows (W13).
 	if ceiling := q.outbidFee + q.Rate.Fee(2*weight+maxPinWeight); q.isBump && ceiling < limit {
 		limit, name = ceiling, "the ceiling"
 	}

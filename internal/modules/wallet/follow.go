@@ -166,7 +166,8 @@ func (m *Module) end(env module.Env, p Payment, result State) {
 	m.owners[p.Owner].Ended(env, p)
 }
 
-// Disconnected undoes Connected, except that an unknown spend is not forgotten: its signatures still exist (W10).
+// Disconnected undoes Connected, except that the pause after an unknown spend continues. That transaction is still
+// validly signed, so it can confirm again, and whoever signed it may sign others (W10).
 func (m observer) Disconnected(env module.Env, b *chainstate.Block) {
 	for _, id := range slices.Backward(slices.Clone(m.inBlock[b.Height])) {
 		was, _ := m.Payment(id) // A payment leaves inBlock before it is deleted (see end).
@@ -227,7 +228,8 @@ func (m *Module) traceAncestry(p Payment, b *chainstate.Block) {
 func (m observer) Imported(env module.Env, utxo chainstate.Output) {
 	if m.owners[utxo.Owner] != nil {
 		entry := m.deposit(utxo, 0)
-		// If the transaction has stored entries, unbook takes back only those, so this entry must join them.
+		// In a reorganisation, unbook reverses a transaction's stored entries if it has any, and otherwise recomputes
+		// its deposits. In the first case it would miss this deposit, unless that is stored too.
 		if n := m.countStored(utxo); n > 0 {
 			m.booked.Set(entryKey(utxo.Height, entry.TxID, n), entry)
 		}

@@ -39,7 +39,7 @@ type Row struct {
 	Entry
 	IsReversal bool
 
-	// Names holds the names of Entry.Approvers, because the state forgets the cards of former members. A name is empty
+	// Names holds the names of Entry.Approvers, because the state forgets the names of former members. A name is empty
 	// if that has happened before the row was added.
 	Names []string
 }

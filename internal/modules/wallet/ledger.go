@@ -122,7 +122,9 @@ func (m *Module) book(env module.Env, b *chainstate.Block, tx chainstate.Tx, spe
 		net[utxo.Owner] += utxo.Value
 	}
 
-	// unbook can recompute plain deposits, but it cannot tell whether a key was retired before their block.
+	// A reorganisation must reverse exactly these entries, so they are stored unless unbook can recompute them from the
+	// outputs. It cannot for a spend, nor for a deposit at a retired key, whose kind depends on whether the key was
+	// already retired at this block.
 	mustStore := len(spends) > 0
 	var deposits, entries []Entry
 	for _, utxo := range tx.Creates {

@@ -68,8 +68,8 @@ type state struct {
 
 // An index finds payments in constant time. It follows from the open payments, so Load computes it anew.
 type index struct {
-	// reserved maps each of the federation's inputs in any attempt to the payments that reserve it, sorted.
-	// There are several only if a newer payment has taken it from a retired key (W2).
+	// reserved maps each input of any attempt to the open payments that use it, sorted. That is normally one payment.
+	// There are several only if the input is at a retired key, and was released early (see releasesEarly, W2).
 	reserved map[wire.OutPoint][]PaymentID
 
 	// unconfirmed is sorted, and unconfirmedOf counts its elements by owner.
@@ -213,11 +213,14 @@ func (x *index) release(id PaymentID, a Attempt) {
 	}
 }
 
+// withID inserts id into a sorted list that does not contain it.
 func withID(sorted []PaymentID, id PaymentID) []PaymentID {
 	i, _ := slices.BinarySearch(sorted, id)
 	return slices.Insert(sorted, i, id)
 }
 
+// withoutID deletes id from a sorted list, which must contain it. That holds for unlist, whose argument has the state
+// and the height with which the payment was listed.
 func withoutID(sorted []PaymentID, id PaymentID) []PaymentID {
 	i, _ := slices.BinarySearch(sorted, id)
 	return slices.Delete(sorted, i, i+1)
@@ -226,6 +229,7 @@ func withoutID(sorted []PaymentID, id PaymentID) []PaymentID {
 // EndEntry tries to build new attempts for the payments that have lost an input (state Broken), or were cancelled while
 // they were orphaned. It does so only if the wallet has changed since the last try.
 func (m *Module) EndEntry(env module.Env) {
+	// The rate is 0 until members have reported one, so the first rate counts as a change too.
 	if rate, _ := m.chain.FeeRate(); rate != m.rate || m.chain.FeeMax() != m.feeMax {
 		m.rate = rate
 		m.feeMax = m.chain.FeeMax()

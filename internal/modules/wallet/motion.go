@@ -21,8 +21,10 @@ var (
 type Action uint8
 
 const (
-	// Abandon declares an orphaned payment dead, so that its owner can begin a new payment. If the conflict input ever
-	// returns, both payments can confirm (W9).
+	// Abandon declares an orphaned payment dead, so that its owner can begin a new payment. It is needed if the
+	// conflict input was a deposit that its sender has double-spent after a reorganisation. The state does not track
+	// the sender's UTXOs, so it would wait for the deposit for ever. If the deposit does confirm again, both payments
+	// can confirm (W9).
 	Abandon Action = iota + 1
 
 	// Resume ends the pause that unknown spends have caused (W10).

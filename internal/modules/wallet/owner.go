@@ -43,10 +43,10 @@ type Owner interface {
 	// called before Confirmed.
 	Describe(p Payment) []Memo
 
-	// Spent reports a transaction that spends UTXOs of the owner and is not an attempt, such as a last will or a
-	// member's withdrawal of its bond. If the owner does not expect the transaction, it returns false, and all members
-	// pause spending. If the owner records the spend, it must undo that record in its own chainstate.Observer after a
-	// reorganisation.
+	// Spent reports a transaction that spends UTXOs of the owner and is not an attempt, such as a pool's pre-signed
+	// payment to its miners or a member's withdrawal of its bond. If the owner does not expect the transaction, it
+	// returns false, and all members pause spending. If the owner records the spend, it must undo that record in its
+	// own chainstate.Observer after a reorganisation.
 	Spent(env module.Env, block *chainstate.Block, tx chainstate.Tx) (Explanation, bool)
 }
 

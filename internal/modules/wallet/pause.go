@@ -23,7 +23,9 @@ var (
 	ErrUnknownSpend = errors.New("an unknown transaction has spent UTXOs")
 )
 
-// An UnknownSpend is a transaction that spent UTXOs although neither the wallet nor their owner expected it (W10).
+// An UnknownSpend is a transaction that spent UTXOs although neither the wallet nor their owner expected it. A key may
+// be stolen, or the log may have lost the record of a payment, whose payees would then be paid again. So all members
+// stop spending until the operators have looked into it (W10).
 type UnknownSpend struct {
 	TxID   chainhash.Hash
 	Height bitcoin.Height
@@ -111,8 +113,10 @@ func (r *Reactor) checkSigning(local module.Local, p Payment) error {
 	return r.CheckSpending(local)
 }
 
-// IgnoresPauses reports whether this member signs the newest attempt of p during a pause (G17). A replacement that
-// still has payees qualifies only if it releases no money that the pause could have held back (W16).
+// IgnoresPauses reports whether this member signs the newest attempt of p during a pause (G17). A pause is meant to
+// keep money from leaving, so it stops neither a payment that protects the funds (Terms.Exempt) nor a cancellation,
+// which pays nobody. A replacement that drops only some payees is signed if the others could get their money anyway
+// (W16).
 func (r *Reactor) IgnoresPauses(p Payment) bool {
 	if p.Exempt || p.Newest().Cancels {
 		return true

@@ -76,12 +76,14 @@ type Payment struct {
 	// newest attempt was added, or after a reorganisation unconfirmed an attempt, whichever was later.
 	NextBump bitcoin.Height
 
-	// outbidFee is the fee of the attempt that was last replaced by one with other payees (W16), or 0. A small
-	// replacement must pay more than the whole fee of a large attempt, so fee_max and the ceiling apply only to what
-	// later attempts pay beyond it.
+	// outbidFee is the fee of the attempt that was last replaced by one with other payees (W16), or 0. Under BIP 125, a
+	// replacement must pay more than the whole fee of the original. A cancellation can be far smaller than the
+	// original, so that alone can take its fee rate above every limit. fee_max and the ceiling (see fee.go) therefore
+	// apply only to what later attempts pay beyond outbidFee.
 	outbidFee bitcoin.Sat
 
-	// isCancelled is true once the operators have decided Cancel. An orphaned payment gets the attempt for it later.
+	// isCancelled is true once the operators have decided Cancel. The newest attempt need not be a cancellation yet,
+	// because none can be built while a reorganisation has removed the conflict input.
 	isCancelled bool
 
 	// ancestry holds the inputs of the disconnected transactions from which a missing conflict input descends. It is
@@ -111,8 +113,8 @@ type Attempt struct {
 	// Note is the owner's own record of the attempt, with at most MaxNoteSize bytes.
 	Note []byte
 
-	// Cancels marks an attempt that only rules out the earlier attempts. It has no payees, so members sign it even
-	// during a pause.
+	// Cancels marks an attempt that double-spends the earlier attempts back to the owner. It has no payees, so members
+	// sign it even during a pause.
 	Cancels bool
 
 	// TxID is set by the wallet.

@@ -45,8 +45,8 @@ func (m *Module) requestedBump(p Payment, rate bitcoin.SatPerKWU) (Attempt, erro
 	return m.bumpTo(p, rate)
 }
 
-// maxRate returns the highest rate that operators can request. For a cancellation, fee_max applies only beyond the fee
-// that it has outbid (W16).
+// maxRate returns the highest rate that operators can request. That is fee_max, plus for a cancellation the rate that
+// it needs just to cover the fee of the transaction that it replaced (see Payment.outbidFee, W16).
 func (m *Module) maxRate(p Payment) bitcoin.SatPerKWU {
 	return min(m.chain.FeeMax()+rateOf(p.outbidFee, p.Newest().Weight()), bitcoin.MaxFeeRate)
 }

@@ -109,8 +109,9 @@ func (r *Reactor) wait(local module.Local, p Payment) module.Wait {
 	return module.Wait{Reason: WaitReorganised, Until: until}
 }
 
-// mayBeHeldByPause reports whether a replacement that keeps payees, or its bump, waits while any member is paused.
-// It does not use IgnoresPauses, whose answer depends on the signatures that each member happens to hold (W16).
+// mayBeHeldByPause reports whether a replacement that drops only some payees waits for signatures or a fee bump while
+// any member is paused. A paused member signs it only if it holds the signatures of an earlier attempt (see
+// IgnoresPauses). No member knows which signatures the others hold, so any pause may be the cause (W16).
 func (r *Reactor) mayBeHeldByPause(local module.Local, p Payment) bool {
 	isPaused := func(id module.MemberID) bool {
 		_, ok := r.cfg.Pauses.Of(id)
@@ -177,8 +178,9 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	return module.Wait{Reason: WaitUnconfirmed, Until: until}
 }
 
-// bumpAdvice advises a bump to four times the present rate, because the operators have time for few tries. The rate
-// follows from the state, so they all vote for the same proposal.
+// bumpAdvice tells the operators which fee rate to propose after the node has rejected a cancellation. The original can
+// confirm in the next block, which leaves no time for small steps, so it aims for four times the present rate. It
+// computes the rate from the replicated state alone, so that all operators vote for the same proposal.
 func (r *Reactor) bumpAdvice(local module.Local, p Payment, refusal error) module.Wait {
 	present := rateOf(p.Newest().Fee(), p.Newest().Weight())
 	rate := min(max(4*present, r.module.chain.MarketRate()), r.module.maxRate(p))

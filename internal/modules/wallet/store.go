@@ -73,6 +73,7 @@ func (s *signatureStore) add(r signatureRecord, tip bitcoin.Height) []protocols.
 	return []protocols.Record{{Key: recordKey(r.task), Value: codec.Write(r.layout), Deferred: true}}
 }
 
+// remind inserts r at its place in s.reminders. Its payment must have no reminder at present.
 func (s *signatureStore) remind(r reminder) {
 	i, _ := slices.BinarySearchFunc(s.reminders, r, func(a, b reminder) int {
 		return cmp.Or(cmp.Compare(a.height, b.height), cmp.Compare(a.payment, b.payment))

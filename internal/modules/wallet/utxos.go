@@ -121,8 +121,11 @@ func (m *Module) isReserved(utxo chainstate.Output) bool {
 	})
 }
 
-// releasesEarly reports whether p lets a new payment take one of its unspent inputs. A confirmed or conflicted payment
-// normally keeps its inputs for 100 blocks, but former members could steal a UTXO at a retired key in that time (W2).
+// releasesEarly reports whether p lets a new payment take one of its unspent inputs. Inputs are left over if the
+// transaction that has confirmed does not spend all that p's attempts did. They normally stay reserved for 100 blocks,
+// in case a reorganisation revives such an attempt. But former members could steal a UTXO at a retired key in that
+// time, so it is released at once. After a reorganisation, two payments may then compete for it. Each still has its own
+// conflict input, so nobody is paid twice (W2).
 func (m *Module) releasesEarly(p Payment, utxo chainstate.Output) bool {
 	return !p.State.IsUnconfirmed() && !p.Exempt && m.chain.IsRetired(utxo.Key)
 }
