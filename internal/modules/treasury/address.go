@@ -97,8 +97,8 @@ func ReserveStatement(requestID, label string) ([]byte, error) {
 }
 
 // Reservation returns the address for a request ID and a label. It returns false if there is none, or if its key is
-// retired or too old: a label alone ends with the next key, and a request ID with the key after that. The same
-// statement then reserves a new address (T9).
+// retired or too old. A reservation without a request ID expires when there is one newer treasury key, and one with a
+// request ID when there are two. Submitting the same reservation again then yields a new address (T9).
 func (m *Module) Reservation(requestID, label string) (Address, bool) {
 	number, ok := m.byReservation[reservation{requestID, label}]
 	if !ok {

@@ -78,8 +78,8 @@ func (b *book) list(number uint64) bitcoin.PayoutList {
 	return list
 }
 
-// queue returns the payouts with queued rows in the order in which they are paid. Payouts that have begun come first,
-// because a payout begins only when the funds cover all its rows.
+// queue returns the payouts with queued rows in the order in which they are paid. A payout begins only when the funds
+// cover all its rows. It then comes first, so that no other payout spends those funds and leaves it half paid.
 func (b *book) queue() []uint64 { return slices.Concat(b.begun, b.waiting) }
 
 // put adds the record with the next number, or replaces a record that has not ended.
@@ -117,7 +117,7 @@ func (b *book) unindex(p *payout) {
 	}
 }
 
-// withNumber inserts a number into a sorted list.
+// withNumber inserts a number into a sorted list that does not contain it.
 func withNumber(list []uint64, number uint64) []uint64 {
 	i, _ := slices.BinarySearch(list, number)
 	return slices.Insert(list, i, number)

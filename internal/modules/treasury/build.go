@@ -102,8 +102,10 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	n := noteOf(p.Newest())
 	n.portions = slices.DeleteFunc(n.portions, m.isCancelled)
 
-	// A cancellation works only if it confirms before the original. Paying for that race, even in a fee spike, is
-	// worthwhile if it cancels all rows, or saves more than the original's fee at the market's rate (T8).
+	// A cancellation works only if it confirms before the original. To win that race, it pays the market's rate even in
+	// a fee spike, and extra to evict a child with which a payee speeds up the original (CPFP). That is not worthwhile
+	// if other rows remain, and the cancelled amount is at most the original's fee at the market's rate: its payee
+	// would then gain nothing by paying to confirm the original (T8).
 	cancelsAll := !n.isSweep && len(n.portions) == 0
 	races := cancelsAll || m.cancelledAmount(p) > quote.Rate.Fee(p.Attempts[0].Weight())
 	if !races {
@@ -119,8 +121,11 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 		return b.withChange(min(cheapFee, b.surplus()-bitcoin.P2TR.Dust()))
 	}
 
-	// A dropped input stays reserved for 100 blocks, so a cancellation keeps its inputs while they are cheap to move.
-	// It also keeps those at a retired key, because they would otherwise need a sweep, which a pause holds back.
+	// A cancellation pays fewer payees, so it could save fees by dropping inputs. But the original spends them too, so
+	// they would stay reserved until the payment is 100 blocks deep, whereas change can be spent after one block. So
+	// unneeded inputs are dropped only if fees are high, and have more than doubled since the first attempt. Those at a
+	// retired key stay even then: former members could steal them, and moving them later takes a sweep, which paused
+	// members do not sign.
 	rate := m.chain.MarketRate()
 	first := p.Attempts[0]
 	wantsFewestInputs := races && rate > wallet.CheapRate && rate.Fee(first.Weight()) > 2*first.Fee()
@@ -142,7 +147,8 @@ func (b *builder) dropInputs(conflict wire.OutPoint, isOptional func(wallet.Inpu
 			continue
 		}
 
-		// A replacement must outbid the whole earlier fee, so below some size a smaller one saves nothing.
+		// An input's cost is not simply its weight times the rate. A replacement must exceed the whole fee of the
+		// original (BIP 125), so below some size, dropping an input saves almost nothing. Hence the two quotes.
 		with, errWith := b.quote.Fee(weight, bitcoin.MaxMoney)
 		without, errWithout := b.quote.Fee(weight-inputWeight, bitcoin.MaxMoney)
 		if errWith != nil || errWithout != nil {
@@ -174,7 +180,8 @@ func (m *Module) droppedInputs(p wallet.Payment) []chainstate.Output {
 	return utxos
 }
 
-// canWait reports whether a sweep has begun as a cheap consolidation at the current key, and delays no payout (T11).
+// canWait reports whether a sweep is in no hurry, so that its fee bumps stop at consolidationRate. That is so if it
+// began at no more than that rate, takes no funds away from an older key, and delays no payout (T11).
 func (m *Module) canWait(sweep wallet.Payment) bool {
 	first := sweep.Attempts[0]
 	current := m.conditions().key
@@ -182,8 +189,9 @@ func (m *Module) canWait(sweep wallet.Payment) bool {
 		!slices.ContainsFunc(first.Inputs, func(in wallet.Input) bool { return in.Key != current })
 }
 
-// delaysPayout reports whether a payout waits for a sweep. While other payouts have pending change, that change may be
-// all that it needs.
+// delaysPayout reports whether a queued payout waits for the output of a sweep. m.blocker shows only that a payout
+// waits for some unconfirmed output. If another payout's transaction has unconfirmed change, that may be enough, so the
+// sweep does not count as the cause.
 func (m *Module) delaysPayout(sweep wallet.Payment) bool {
 	returnsChange := func(p wallet.Payment) bool {
 		return p.State == wallet.Pending && !isSweep(p) && len(p.Newest().Change) > 0
@@ -248,8 +256,9 @@ func (b *builder) build(moreUTXOs func() []chainstate.Output) (wallet.Attempt, e
 	return b.atBudget()
 }
 
-// chooseUTXO returns the index of the smallest UTXO that covers the payees and twice the fee, or else of the largest
-// UTXO. An added UTXO stays reserved until the payment ends, even if an earlier attempt confirms.
+// chooseUTXO returns the index of the smallest UTXO with which the inputs cover the payees and twice the fee, or else
+// of the largest UTXO. A small one ties up less money: if an earlier attempt confirms instead, the added UTXO is
+// unspent, but stays reserved for 100 blocks.
 func (b *builder) chooseUTXO(largestFirst []chainstate.Output) int {
 	fee, _ := b.fee(oneChange, bitcoin.MaxMoney) // atQuote has just computed this fee without an error
 	needed := 2*fee + bitcoin.P2TR.Dust() - b.surplus()
@@ -285,7 +294,9 @@ func (b *builder) atQuote() (wallet.Attempt, error) {
 	return b.attempt(), nil
 }
 
-// atBudget returns the attempt with the highest fee that its inputs can pay, if that fee can confirm (W13).
+// atBudget is the fallback if the inputs cannot pay the full fee of the quote, and none can be added. It limits the fee
+// to what the payees leave over. If that is below the market's fee, a bump fails, and any other attempt gets a low fee;
+// see [wallet.Quote.Fee] (W13).
 func (b *builder) atBudget() (wallet.Attempt, error) {
 	surplus := b.surplus()
 	if surplus < 0 {

@@ -95,6 +95,7 @@ func (m *Module) cancellation(p Payout) wallet.Cancellation {
 		if part.State == Confirmed || part.State == Paid {
 			paid += part.To - part.From
 		}
+		// The wallet forgets a payment that has ended. The zero state then rightly does not count as unconfirmed.
 		if payment, _ := m.wallet.Payment(part.Payment); payment.State.IsUnconfirmed() {
 			return wallet.CancellationPending
 		}
@@ -124,10 +125,11 @@ func (o owner) Purpose(p wallet.Payment) string {
 // Cancelled makes later sweeps need the operators' approval, so that the cancelled sweep is not simply repeated (T11).
 func (o owner) Cancelled(wallet.Payment) { o.m.sweep.needsApproval = true }
 
-// Cancel returns an attempt that moves only the conflict input of a sweep, and as many of its other inputs as the fee
-// needs (T11).
+// Cancel double-spends one input of a sweep back to the treasury. Every version of the sweep spends p.Conflict, so none
+// can confirm once this transaction has. It adds further inputs of the sweep only to pay the fee (T11).
 func (o owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
-	// Above the rate at which the sweep would exceed its budget, the sweep cannot confirm, so there is no race to win.
+	// A sweep pays at most a quarter of its inputs as its fee. While the market asks for a higher rate than that
+	// allows, the sweep will not confirm, so the cancellation need not follow the market either.
 	sweep := p.Attempts[0]
 	budget := (bitcoin.Sat(sweep.Tx.TxOut[0].Value) + sweep.Fee()) / sweepBudgetDivisor
 	quote.Max = min(quote.Max, bitcoin.SatPerKWU(budget)*1000/bitcoin.SatPerKWU(sweep.Weight()))

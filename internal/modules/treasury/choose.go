@@ -17,7 +17,8 @@ const (
 	consolidationRate bitcoin.SatPerKWU = 500
 
 	// manySweeps is the number of unconfirmed sweeps from which a further sweep must move more than all of them
-	// together. Stuck sweeps therefore cannot use up wallet.MaxUnconfirmed.
+	// together. Each further sweep then doubles the total, so stuck sweeps cannot reach wallet.MaxUnconfirmed and block
+	// payouts, while a valuable sweep can still begin.
 	manySweeps = 32
 )
 
@@ -26,8 +27,9 @@ func (m *Module) chooseSweep(ps *pass) []chainstate.Output {
 	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 	var candidates [][]chainstate.Output
 
-	// In a spike, a payout may need UTXOs that are not worth their fee at present, and that a sweep would leave out.
-	// So a sweep for a payout is considered only if the spendable UTXOs alone are too many for one transaction.
+	// wantsSweep means that a payout needs more inputs than fit into one transaction. But in a fee spike, a payout of
+	// the whole balance also counts small UTXOs that are worth spending only afterwards (see restFunds). A sweep would
+	// leave those out, and pay a high fee without helping. So the UTXOs that are worth spending now must be too many.
 	if ps.wantsSweep && ps.funds.count > MaxInputs {
 		candidates = append(candidates, ps.funds.largestFirst())
 	}
@@ -47,7 +49,8 @@ func (m *Module) chooseSweep(ps *pass) []chainstate.Output {
 	return nil
 }
 
-// atOlderKeys returns a set of UTXOs for each older key that no waiting payout needs, the most valuable set first.
+// atOlderKeys returns the UTXOs to sweep from each older key, the most valuable set first. While a payout waits for
+// change, it may need those UTXOs too, so only retired keys are included, from which new payouts never spend.
 func (m *Module) atOlderKeys() [][]chainstate.Output {
 	var sets [][]chainstate.Output
 	current := m.conditions().key
@@ -101,15 +104,17 @@ func (m *Module) hasRoomForSweep(moved bitcoin.Sat) bool {
 	return sweeps.payments < manySweeps || moved > sweeps.value
 }
 
-// mixesRetiredKey reports whether utxos combine a retired key with another key. Former members could then tie up the
-// other key's UTXOs for 100 blocks, by spending the conflict input.
+// mixesRetiredKey reports whether utxos combine a retired key with another key. The input that all attempts of the
+// sweep share could then be at the retired key. If former members double-spent it, no attempt could confirm, and the
+// other key's UTXOs would stay reserved until that spend is 100 blocks deep.
 func (m *Module) mixesRetiredKey(utxos []chainstate.Output) bool {
 	return slices.ContainsFunc(utxos, func(utxo chainstate.Output) bool { return m.chain.IsRetired(utxo.Key) }) &&
 		slices.ContainsFunc(utxos, func(utxo chainstate.Output) bool { return utxo.Key != utxos[0].Key })
 }
 
-// isUnreliableSweep reports whether p is a sweep that may never confirm, so that no payout waits for it: former members
-// can replace it, or it pays less than the market's rate and is cancelled or no longer worth sweeping.
+// isUnreliableSweep reports whether p is a sweep that may never confirm, so that payouts must not wait for its output.
+// A sweep from a retired key is one, because former members can double-spend it. So is a sweep that pays less than the
+// market's rate and may not be bumped to it, because it is cancelled or the fee would exceed a quarter of its inputs.
 func (m *Module) isUnreliableSweep(p wallet.Payment) bool {
 	if !noteOf(p.Attempts[0]).isSweep {
 		return false

@@ -16,8 +16,8 @@ const WaitGapLimit = "gap_limit_low"
 // largePayment is the least payment that raises that warning, so that dust cannot keep the operators busy.
 const largePayment bitcoin.Sat = 100_000
 
-// A paidAddress is a place on the receiving branch of a key. The record outlasts a spend and a reorganisation, because
-// the address has been given out all the same.
+// A paidAddress identifies a receiving address that has been paid. It is kept even if that output is spent or removed
+// by a reorganisation, because the payment has still shown how far the external wallet has got in its addresses.
 type paidAddress struct {
 	key   [33]byte
 	index uint32

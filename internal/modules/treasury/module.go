@@ -67,8 +67,8 @@ type state struct {
 	// payments. While the conditions are unchanged, only new payouts need to be examined.
 	plannedFor conditions
 
-	// blocker is the number of the payout at which the last examination of the queue stopped, or 0. Later payouts are
-	// not paid before this payout (T3).
+	// blocker is the number of the first queued payout that waits for an earlier payment to confirm, or 0. The payouts
+	// behind it wait too, or they could keep taking the UTXOs that it needs (T3).
 	blocker uint64
 
 	sweep sweepState

@@ -98,7 +98,9 @@ func standaloneWeight(outputs bitcoin.Weight) bitcoin.Weight {
 	return txWeight(1, outputs+changeWeight)
 }
 
-// isDue reports whether p is paid even if no other payout shares its transaction and its fee.
+// isDue reports whether p gets a transaction even if no other payout shares the fee. A payout whose fee would exceed
+// half of its amount does not, unless part of it is already being paid. For a row that receives the remaining balance,
+// admitRest checks the fee instead.
 func (f *funds) isDue(p *payout) bool {
 	return p.begun || p.hasRest || isWorthFee(p.queuedAmount, f.rate.Fee(standaloneWeight(p.queuedWeight)))
 }
@@ -171,9 +173,9 @@ func (f *funds) restMissing() bitcoin.Sat { return f.missing(bitcoin.P2PKH.Dust(
 // restInputs returns the UTXOs that a row for the remaining balance spends.
 func (f *funds) restInputs() []chainstate.Output { return firstInputs(f.largestFirst()) }
 
-// restNeedsSweep reports whether the UTXOs that do not fit into one transaction are worth waiting for. Anybody can add
-// such UTXOs in every block. They must therefore hold more than a thousandth of the balance, so that cheap payments
-// cannot delay the row for ever.
+// restNeedsSweep reports whether a row for the remaining balance must wait for a consolidation, because the UTXOs do
+// not fit into one transaction. Anybody could delay that row for ever by sending new small UTXOs in every block. So the
+// UTXOs that do not fit are left behind, unless they are worth a sweep and hold over a thousandth of the balance.
 func (f *funds) restNeedsSweep() bool {
 	const negligible = 1000 // as a divisor of the balance
 	left := f.largestFirst()[len(f.restInputs()):]
@@ -195,8 +197,9 @@ func (f *funds) admitRest() obstacle {
 	return noObstacle
 }
 
-// restFunds returns the funds of a row for the remaining balance. Its payment waits out a spike, so it also spends the
-// UTXOs that are worth their fee only afterwards (T3).
+// restFunds returns the funds of a row for the remaining balance. In a fee spike, f omits small UTXOs that cost more to
+// spend than they hold. But the payment will not pay the spike's rate; it waits for fees to fall. So the UTXOs are
+// judged by the usual rate instead, and are not left behind needlessly (T3).
 func (m *Module) restFunds(f *funds) *funds {
 	if m.wallet.IsSpike() && f.admitRest() == noObstacle {
 		return m.fundsAt(min(f.rate, m.wallet.CalmRate()), maxListed)

@@ -107,7 +107,7 @@ func (r *Reactor) Describe(proposal []byte) string {
 		return "malformed proposal to the treasury"
 	}
 
-	spend, _ := r.m.spend(decoded)
+	spend, _ := r.m.spend(decoded) // Cancel and Watch are not spends, and their cases below do not use it.
 	amount, _ := measure(spend.Payees)
 	payees := fmt.Sprintf("%v to %s", amount, r.describePayees(spend.Payees))
 	switch decoded.Action {

@@ -170,8 +170,9 @@ func (m *Module) prepareWatch(quota Quota) (effect, error) {
 // watchAddresses keeps the watched range ahead of the reserved addresses. It runs only after a block or a decision,
 // because a change of the watched scripts invalidates the members' votes for the next block (R7).
 //
-// The range grows in large steps, because each change also interrupts a batch of blocks. With small steps, a member
-// that reserves one address in each entry could force a federation that is catching up to read one block at a time.
+// The range grows in large steps. A federation that is catching up votes on many blocks at once, and after a change of
+// the range, it must filter the rest of them and vote again. With small steps, a member that keeps reserving addresses
+// could force it to read one block at a time.
 func (m *Module) watchAddresses() {
 	step := max(1, m.quota.GapLimit/2)
 	steps := (uint32(len(m.byKey[m.conditions().key])) + step - 1) / step

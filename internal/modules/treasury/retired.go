@@ -6,8 +6,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// A retiredCache holds the scripts that were offered at the retired keys. The number of these keys identifies it,
-// because a key stays retired and gets no more addresses.
+// A retiredCache holds the result of retiredScripts. It is valid while the number of retired keys is the same, because
+// a key stays retired and gets no more addresses.
 type retiredCache struct {
 	keys    int
 	scripts map[string]bool
@@ -17,7 +17,8 @@ func (m *Module) retiredKeys() [][33]byte {
 	return slices.DeleteFunc(m.chain.TreasuryKeys(), func(key [33]byte) bool { return !m.chain.IsRetired(key) })
 }
 
-// IsRetired reports whether a scriptPubKey is an address that a retired key has offered.
+// IsRetired reports whether a scriptPubKey is an address that the federation has given out at a key that is now
+// retired.
 func (m *Module) IsRetired(script []byte) bool { return m.retiredScripts()[string(script)] }
 
 // retiredScripts returns the reserved addresses of the retired keys, and the first address of each of their branches,

@@ -184,6 +184,7 @@ func (m *Module) status(p *payout) Payout {
 
 // openPart returns part with the current state, txid and amount of its payment in the wallet.
 func (m *Module) openPart(number uint64, part Part) Part {
+	// The payment exists: the part is stored as Paying, and owner.Ended changes that when the wallet drops the payment.
 	payment, _ := m.wallet.Payment(part.Payment)
 	if payment.State == wallet.Confirmed {
 		if portion, ok := findPortion(payment.Mined(), number, part); ok {

@@ -49,25 +49,28 @@ func (s *sweepState) forgetDraft() {
 	s.isNeeded = false
 }
 
-// CheckSweeps returns why funds would now stay behind at an old key, or nil. Automatic changes of members wait while it
-// returns an error (M10). It reads only replicated state.
+// CheckSweeps returns an error if funds are not moving from older keys to the current key. Automatic changes of members
+// wait while it does (M10): each member that leaves keeps its shares of the older keys, so after enough changes, former
+// members could spend what is still there. It reads only replicated state.
 func (m *Module) CheckSweeps() error {
 	if len(m.wallet.UnknownSpends()) > 0 {
 		return wallet.ErrUnknownSpend
 	}
 
-	// A draft counts before it has expired. Each member measures the expiry from when it first saw the draft, so a
-	// draft would never expire if the members changed fast enough.
+	// An open sweep proposal counts at once, and not only when it expires. Each member measures the expiry from when it
+	// first saw the proposal, so if the members changed fast enough, it would stay open without ever expiring.
 	if m.sweep.draft != 0 {
 		return fmt.Errorf("the sweep in proposal %d lacks votes", m.sweep.draft)
 	}
 
-	// A payout that waits for change delays the draft that replaces a refused or expired one.
+	// A refused or expired proposal is normally replaced at once, and the check above catches the new one. But none may
+	// be opened while a payout waits for change (see atOlderKeys), although the funds have not moved.
 	if m.sweep.needsApproval && m.hasOlderKeyToSweep() {
 		return errors.New("a sweep was refused, and the next one waits for unconfirmed payments")
 	}
 
-	// No draft can name the inputs of a cancelled sweep until its payment has ended.
+	// A cancellation leaves most inputs of a sweep where they were. They stay reserved until it is 100 blocks deep, so
+	// no new sweep is proposed for them, and the checks above miss them.
 	for p := range m.wallet.Payments() {
 		if isCancelledSweep(p) && p.Cancellation() != wallet.CancellationFailed {
 			return fmt.Errorf("the cancellation of the sweep in payment %d has fewer than %d confirmations",
@@ -81,9 +84,10 @@ func (m *Module) CheckSweeps() error {
 	return nil
 }
 
-// isMostlyAtOlderKeys reports whether older keys hold more that is worth a sweep than the current key holds in all.
-// That covers every cause of a delay, such as a sweep that is decided but never signed. An outsider can cause it only
-// by doubling the treasury. Retired keys do not count, because former members could take such a payment back.
+// isMostlyAtOlderKeys reports whether the UTXOs worth sweeping at older keys hold more than the current key does.
+// Comparing balances catches any cause of a delay, such as a sweep that is approved but never signed. To block changes
+// of members this way, an outsider would have to give an old address more than the current key holds. Retired keys do
+// not count, because former members could do that for free, by taking the payment back afterwards.
 func (m *Module) isMostlyAtOlderKeys() bool {
 	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 	current := m.conditions().key
@@ -200,8 +204,9 @@ func isWithinSweepBudget(moved, fee bitcoin.Sat) bool {
 	return fee <= moved/sweepBudgetDivisor && moved-fee >= bitcoin.P2TR.Dust()
 }
 
-// noteRefusedSweep leaves later sweeps to the operators if the sweep proposal has ended without a payment. A draft
-// that could no longer be carried out does not count, because former members can cause that by spending its UTXOs.
+// noteRefusedSweep makes later sweeps need the operators' approval if the sweep proposal was rejected or has expired.
+// Otherwise the module would propose the same sweep again, and members would approve it automatically. A proposal that
+// had become impossible does not count, or former members could stop automatic sweeps by spending its UTXOs.
 func (m *Module) noteRefusedSweep(view module.View) {
 	if m.sweep.draft == 0 || view.IsOpen(m.sweep.draft) {
 		return
@@ -241,9 +246,9 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 	m.sweep.isNeeded = s.wantsSweep
 }
 
-// isOutweighed reports whether a sweep of more than twice the value of the drafted UTXOs is due. A draft of dust can
-// wait for votes without end, and must not hold that sweep up. Withdrawing a draft discards its votes, and the factor
-// of two keeps outsiders from causing that with small payments.
+// isOutweighed reports whether a sweep of more than twice the value of the drafted UTXOs is due. Only one sweep
+// proposal is open at a time, so one for dust that nobody approves must make way for it. But withdrawing a proposal
+// discards its votes. Without the factor of two, outsiders could restart the vote with each small payment.
 func (m *Module) isOutweighed(drafted []chainstate.Output, s *pass) bool {
 	return s != nil && value(m.chooseSweep(s)) > 2*value(drafted)
 }

@@ -96,6 +96,7 @@ func (r *Reactor) PayoutWaits(local module.Local, id string) []module.Wait {
 }
 
 func (r *Reactor) partWait(local module.Local, p *payout, part Part) module.Wait {
+	// The payment exists, because a part is Paying only until its payment ends (see owner.Ended).
 	payment, _ := r.cfg.Wallet.Status(local, part.Payment)
 	if payment.State == wallet.Confirmed {
 		return waitUntil(WaitReplaced, "block %d makes %v final, which does not pay these rows",
