@@ -22,6 +22,22 @@ BASE58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
 SCAN_BEYOND = 1000  # addresses after a branch's count
 RENEWALS = 128  # of the bonds, after the file was written
 
+# The positions of fields in an extended key (BIP 32), and its versions.
+XPUB_VERSION = slice(0, 4)
+XPUB_ORIGIN = slice(4, 13)  # the depth, the parent's fingerprint and the child number
+XPUB_CHAIN_CODE = slice(13, 45)
+XPUB_KEY = slice(45, 78)
+MAINNET_XPUB = bytes.fromhex("0488b21e")
+MAINNET_XPRV = bytes.fromhex("0488ade4")
+TESTNET_XPRV = bytes.fromhex("04358394")
+
+# The positions of fields in a transition of the bonds. The hash of the previous transition follows the header. The
+# lists of members, bonds and refunds follow the committee's number.
+TRANSITION_HEADER = slice(0, 33)  # the format's version and the federation's ID
+TRANSITION_KEY = slice(65, 98)
+TRANSITION_NUMBER = slice(98, 102)
+TRANSITION_COMMITTEE = slice(102, 106)
+
 
 # Notation
 
@@ -68,11 +84,16 @@ def multiply(scalar, compressed):
     y = pow(x**3 + 7, (P + 1) // 4, P)
     if (y * y - x**3 - 7) % P:
         sys.exit("a record holds a point that is not on the curve")
-    power, product = (x, y if y % 2 == compressed[0] % 2 else P - y), None
+    if y % 2 != compressed[0] % 2:  # The first byte gives the parity of y.
+        y = P - y
+
+    power = (x, y)
+    product = None
     while scalar:
         if scalar & 1:
             product = add(product, power)
-        power, scalar = add(power, power), scalar >> 1
+        power = add(power, power)
+        scalar >>= 1
     return bytes([2 + product[1] % 2]) + u256(product[0])
 
 
@@ -88,7 +109,7 @@ def lagrange(i, indexes):
     return result
 
 
-# Step 2
+# Step 2: derive each member's keys
 
 
 def host_key(seed_file):
@@ -96,28 +117,36 @@ def host_key(seed_file):
         header, seed = file.read().splitlines()
     if header != "frostfed seed 1":
         sys.exit(f"{seed_file} is not a seed file")
+
+    # HKDF-SHA256 (RFC 5869) without a salt, and with one block of output.
     extracted = hmac.digest(bytes(32), bytes.fromhex(seed), "sha256")
     return number(hmac.digest(extracted, b"frostfed/v1/seed/host/0/0\x01", "sha256"))
 
 
-# Step 3. Both functions return the threshold, and the shares of the given host keys by index.
+# Step 3: decrypt the shares
 
 
 def take(stream, count, size):
+    """Read count items of size bytes each."""
     return [stream.read(size) for _ in range(count)]
 
 
 def holders(secrets, hosts):
+    """Return the index and the secret of each given host key that is among a record's public host keys."""
     publics = [(multiply(h, G), h) for h in secrets]
     return [(hosts.index(public), h) for public, h in publics if public in hosts]
 
 
 def chilldkg_shares(data, _public_key, secrets):
+    """Return the threshold of a ChillDKG record, and the shares of the given host keys by index."""
     stream = io.BytesIO(data)
     t = number(stream.read(4))
-    n = (len(data) - 4 - 33 * t) // 162
-    commitments, hosts, nonces = take(stream, t, 33), take(stream, n, 33), take(stream, n, 33)
+    n = (len(data) - 4 - 33 * t) // (33 + 33 + 32 + 64)  # Each member has a host key, nonce, share and signature.
+    commitments = take(stream, t, 33)
+    hosts = take(stream, n, 33)
+    nonces = take(stream, n, 33)
     encrypted = take(stream, n, 32)
+
     shares = {}
     for j, h in holders(secrets, hosts):
         context = u32(j) + u32(t) + b"".join(hosts)
@@ -131,23 +160,27 @@ def chilldkg_shares(data, _public_key, secrets):
 
 
 def resharing_shares(data, public_key, secrets):
+    """Return the threshold of a resharing record, and the given host keys' shares of one key by index."""
     stream = io.BytesIO(data)
-    stream.read(6 + 32 + 4)
+    stream.read(6 + 32 + 4)  # the format, the federation's ID and the ceremony's number
     d, t, n, key_count = map(number, take(stream, 4, 4))
-    hosts, session = take(stream, n, 33), stream.read(32)
+    hosts = take(stream, n, 33)
+    session = stream.read(32)
     dealers = {number(dealer[:4]): dealer[4:] for dealer in take(stream, d, 4 + 33)}
     blocks = [(take(stream, t, 33), take(stream, n, 32)) for _ in range(key_count)]
     k = [points[0] for points, _ in blocks].index(public_key)
+    _, encrypted = blocks[k]
+
     shares = {}
     for j, h in holders(secrets, hosts):
-        shares[j] = number(blocks[k][1][j])
+        shares[j] = number(encrypted[j])
         for i, nonce in dealers.items():
             pad = tagged_hash("frostfed/v1/reshare pad", ecdh(h, nonce) + session + nonce + u32(i) + u32(j) + u32(k))
             shares[j] -= lagrange(i, dealers) * pad
     return t, shares
 
 
-# Step 4
+# Step 4: combine the shares
 
 
 def secret_key(key, record, secrets):
@@ -158,6 +191,7 @@ def secret_key(key, record, secrets):
     if len(shares) < t:
         print(f"{key['name']}: NOT recovered; it needs {t} seeds, and {len(shares)} fit", file=sys.stderr)
         return None
+
     x = sum(lagrange(j, shares) * share for j, share in shares.items()) % ORDER
     if x == 0 or multiply(x, G) != public_key:
         sys.exit(f"{key['name']}: the shares do not give the key, so the recovery file is damaged")
@@ -165,12 +199,14 @@ def secret_key(key, record, secrets):
     return x
 
 
-# Step 5
+# Step 5: write the descriptors
 
 
 def base58check(payload):
     """Encode a payload that does not begin with a zero byte."""
-    value, text = number(payload + sha256(sha256(payload))[:4]), ""
+    checksum = sha256(sha256(payload))[:4]
+    value = number(payload + checksum)
+    text = ""
     while value:
         value, digit = divmod(value, 58)
         text = BASE58[digit] + text
@@ -178,10 +214,21 @@ def base58check(payload):
 
 
 def decode_xpub(text):
+    """Return the 78 bytes of an extended key, without its checksum."""
     value = 0
     for digit in text:
         value = value * 58 + BASE58.index(digit)
     return value.to_bytes(82, "big")[:78]
+
+
+def to_xprv(raw, secret):
+    """Return the xprv for a decoded xpub and its secret key."""
+    version = MAINNET_XPRV if raw[XPUB_VERSION] == MAINNET_XPUB else TESTNET_XPRV
+    return base58check(version + raw[XPUB_ORIGIN] + raw[XPUB_CHAIN_CODE] + b"\x00" + u256(secret))
+
+
+def without_checksum(descriptor):
+    return descriptor.split("#")[0]
 
 
 def with_checksum(descriptor):
@@ -192,12 +239,17 @@ def with_checksum(descriptor):
         positions = [charset.index(c) for c in descriptor[start : start + 3]]
         symbols += [position & 31 for position in positions]
         symbols.append(sum((position >> 5) * 3**i for i, position in enumerate(reversed(positions))))
+
     check = 1
     for symbol in symbols + [0] * 8:
-        top, check = check >> 35, (check & 0x7FFFFFFFF) << 5 ^ symbol
+        top = check >> 35
+        check = ((check & 0x7FFFFFFFF) << 5) ^ symbol
         for bit, generator in enumerate([0xF5DEE51989, 0xA9FDCA3312, 0x1BAB10E32D, 0x3706B1677A, 0x644D626FFD]):
-            check ^= generator * (top >> bit & 1)
-    digits = [(check ^ 1) >> 5 * (7 - i) & 31 for i in range(8)]
+            if (top >> bit) & 1:
+                check ^= generator
+    check ^= 1
+
+    digits = [(check >> (5 * (7 - i))) & 31 for i in range(8)]
     return descriptor + "#" + "".join("qpzry9x8gf2tvdw0s3jn54khce6mua7l"[digit] for digit in digits)
 
 
@@ -207,34 +259,53 @@ def public_descriptors(recovery):
     for key in recovery["keys"]:
         for branch in key.get("branches", []):
             yield branch["descriptor"], branch["count"]
-        for holder in bonds["holders"] if key["treasury"] else []:
+        if not key["treasury"]:
+            continue
+        for holder in bonds["holders"]:  # A deposit can be under any treasury key.
             xpub = find_xpub(key["branches"][0]["descriptor"])
             yield f"tr({xpub}/3/0,and_v(v:pk({holder['bond_key']}),older({bonds['deposit_delay']})))", None
-    numbers = [number(bytes.fromhex(state["transition"])[98:102]) for state in bonds["states"]]
-    for state, transition_number in zip(bonds["states"], numbers):
+
+    for descriptor in bond_descriptors(bonds["states"]):
+        yield descriptor, None
+
+
+def bond_descriptors(states):
+    """Yield the descriptors of the outputs of all transitions, and of the renewals that can follow the newest."""
+    numbers = [number(bytes.fromhex(state["transition"])[TRANSITION_NUMBER]) for state in states]
+    for state, transition_number in zip(states, numbers):
         for output in state["outputs"]:
-            yield output["descriptor"].split("#")[0], None
+            yield without_checksum(output["descriptor"])
         if transition_number < max(numbers):  # the file has its successor
             continue
+
+        # A renewal has the same outputs under another chain code, except that it pays no refunds.
         xpub = find_xpub(state["outputs"][0]["descriptor"])
         raw = decode_xpub(xpub)
         for chain_code in renewals(bytes.fromhex(state["transition"])):
-            renewed = base58check(raw[:13] + chain_code + raw[45:])
+            renewed = base58check(raw[XPUB_VERSION] + raw[XPUB_ORIGIN] + chain_code + raw[XPUB_KEY])
             for output in state["outputs"]:
                 if output["kind"] != "refund":
-                    yield output["descriptor"].split("#")[0].replace(xpub, renewed), None
+                    yield without_checksum(output["descriptor"]).replace(xpub, renewed)
 
 
 def renewals(transition):
     """Yield the chain codes of the renewals that can follow a transition."""
-    key, first, end = transition[65:98], number(transition[98:102]), 106
-    for size in (64, 149):  # skip the members and the bonds; each is a name and this many bytes
-        count, end = transition[end], end + 1
+    key = transition[TRANSITION_KEY]
+    first = number(transition[TRANSITION_NUMBER])
+
+    # A renewal keeps the committee's number, the members and the bonds, so find where these end.
+    end = TRANSITION_COMMITTEE.stop
+    for size in (64, 149):  # the bytes after the name, in a member and in a bond
+        count = transition[end]
+        end += 1
         for _ in range(count):
-            end += 1 + transition[end] + size
+            name_size = transition[end]
+            end += 1 + name_size + size
+    kept = transition[TRANSITION_COMMITTEE.start : end]
+
     digest = tagged_bytes("frostfed/v1/bond/descriptor", transition)
     for i in range(1, RENEWALS + 1):
-        renewal = transition[:33] + digest + key + u32(first + i) + transition[102:end] + b"\x00"  # no refunds
+        renewal = transition[TRANSITION_HEADER] + digest + key + u32(first + i) + kept + b"\x00"  # no refunds
         digest = tagged_bytes("frostfed/v1/bond/descriptor", renewal)
         yield tagged_bytes("frostfed/v1/bond/chain code", key + digest)
 
@@ -252,18 +323,23 @@ def main(recovery_file, *seed_files):
         for key in recovery["keys"]
         if key["suite"] == "bitcoin"
     }
+
     requests = []
     if not recovery["network"]:  # Such a file has no descriptors.
         requests = [{"public_key": public, "secret_key": u256(x).hex()} for public, x in keys.items() if x is not None]
     for descriptor, count in dict(public_descriptors(recovery)).items():
         xpub = find_xpub(descriptor)
         raw = decode_xpub(xpub)
-        x = keys[raw[45:].hex()]
-        if x is not None:
-            version = bytes.fromhex("0488ade4" if raw[:4].hex() == "0488b21e" else "04358394")
-            xprv = base58check(version + raw[4:45] + b"\x00" + u256(x))
-            request = {"desc": with_checksum(descriptor.split("#")[0].replace(xpub, xprv)), "timestamp": 0}
-            requests.append(request if count is None else {**request, "range": count + SCAN_BEYOND})
+        x = keys[raw[XPUB_KEY].hex()]
+        if x is None:
+            continue
+
+        secret_descriptor = without_checksum(descriptor).replace(xpub, to_xprv(raw, x))
+        request = {"desc": with_checksum(secret_descriptor), "timestamp": 0}
+        if count is not None:
+            request["range"] = count + SCAN_BEYOND
+        requests.append(request)
+
     if not requests:
         sys.exit("no key was recovered")
     print(json.dumps(requests))
