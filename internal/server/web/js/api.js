@@ -1,19 +1,37 @@
 // The API of the member that serves this page: Connect's JSON protocol over fetch.
 
-const MEMBER = 'frostfed.v1.MemberService/', FUNDS = 'frostfed.v1.FundsService/', ADMIN = 'frostfed.v1.AdminService/';
+const MEMBER = 'frostfed.v1.MemberService/';
+const FUNDS = 'frostfed.v1.FundsService/';
+const ADMIN = 'frostfed.v1.AdminService/';
+
+/** In ascending order: each right includes those before it. */
 const RIGHTS = ['RIGHT_READ', 'RIGHT_PROPOSE', 'RIGHT_APPROVE', 'RIGHT_ADMIN'];
+
+const TIMEOUT_SECONDS = 20;
+
+/** The most elements that one call of a List method returns. */
+export const MAX_PAGE_SIZE = 500;
+
+// In a stream, each message has a prefix: one byte of flags, and its length in four bytes.
+const PREFIX_SIZE = 5;
+const END_OF_STREAM = 2; // a flag
 
 function headers(type) {
   const token = sessionStorage.getItem('token');
-  return { 'Content-Type': type, 'Connect-Protocol-Version': '1', ...(token && { Authorization: `Bearer ${token}` }) };
+  const fields = { 'Content-Type': type, 'Connect-Protocol-Version': '1' };
+  if (token) fields.Authorization = `Bearer ${token}`;
+  return fields;
 }
 
 /** An error of a call. Its code is undefined if the member has not answered, and its reason is that of ErrorInfo. */
 export class CallError extends Error {
   constructor(status = {}) {
     const info = status.details?.find(d => d.type === 'frostfed.v1.ErrorInfo')?.debug ?? {};
-    super((status.message || 'the member has not answered').replace(`; ${info.hint}`, ''));
-    Object.assign(this, { code: status.code, reason: info.reason, hint: info.hint });
+    const message = status.message || 'the member has not answered';
+    super(message.replace(`; ${info.hint}`, '')); // The dialogs show the hint as a sentence of its own.
+    this.code = status.code;
+    this.reason = info.reason;
+    this.hint = info.hint;
   }
 
   /** Whether the call may have taken effect. Only the member's own typed error proves that nothing has changed. */
@@ -24,37 +42,41 @@ export class CallError extends Error {
 }
 
 async function post(path, message, seconds) {
-  let response, answer;
+  let response;
+  let answer;
   try {
     response = await fetch(path, {
       method: 'POST',
       headers: { ...headers('application/json'), 'Connect-Timeout-Ms': seconds * 1000 },
       body: JSON.stringify(message),
-      signal: AbortSignal.timeout((seconds + 2) * 1000), // later than the member, whose error is more informative
+      // The browser waits longer than the member, because the member's error for a timeout is more informative.
+      signal: AbortSignal.timeout((seconds + 2) * 1000),
     });
     answer = await response.json();
   } catch {
     throw new CallError();
   }
+
   if (!response.ok) throw new CallError(answer);
   return answer;
 }
 
 function service(prefix) {
   /** Calls a method. It throws a CallError. */
-  const call = (method, message = {}, seconds = 20) => post(prefix + method, message, seconds);
+  const call = (method, message = {}, seconds = TIMEOUT_SECONDS) => post(prefix + method, message, seconds);
 
   /** Calls a List method until its last page, and returns the elements of one field. */
   async function listAll(method, field, message = {}) {
     const all = [];
     let pageToken = '';
     do {
-      const page = await call(method, { ...message, pageSize: 500, pageToken });
+      const page = await call(method, { ...message, pageSize: MAX_PAGE_SIZE, pageToken });
       all.push(...(page[field] ?? []));
       pageToken = page.nextPageToken;
     } while (pageToken);
     return all;
   }
+
   return { call, listAll };
 }
 
@@ -67,7 +89,8 @@ export async function logIn() {
   if (!secret) return;
   history.replaceState(null, '', location.pathname);
   sessionStorage.clear();
-  const { token, session } = await post(ADMIN + 'TradeSession', { secret }, 20);
+
+  const { token, session } = await post(ADMIN + 'TradeSession', { secret }, TIMEOUT_SECONDS);
   sessionStorage.setItem('token', token);
   sessionStorage.setItem('right', session.right);
 }
@@ -75,25 +98,38 @@ export async function logIn() {
 /** Reports whether the session has a right, such as "RIGHT_APPROVE". It only hides buttons: the member checks. */
 export const may = right => RIGHTS.indexOf(sessionStorage.getItem('right')) >= RIGHTS.indexOf(right);
 
-/** Yields events until the stream ends. Each message follows one byte of flags and four bytes of length. */
+function concat(first, second) {
+  const joined = new Uint8Array(first.length + second.length);
+  joined.set(first);
+  joined.set(second, first.length);
+  return joined;
+}
+
+/** Yields the member's events until the stream ends. */
 export async function* events() {
-  const body = new Uint8Array([0, 0, 0, 0, 2, ...new TextEncoder().encode('{}')]);
-  const response = await fetch(MEMBER + 'StreamEvents',
-    { method: 'POST', headers: headers('application/connect+json'), body });
+  const body = new Uint8Array([0, 0, 0, 0, 2, ...new TextEncoder().encode('{}')]); // an empty request with its prefix
+  const response = await fetch(MEMBER + 'StreamEvents', {
+    method: 'POST',
+    headers: headers('application/connect+json'),
+    body,
+  });
   if (!response.ok) throw new CallError(await response.json());
-  const reader = response.body.getReader(), utf8 = new TextDecoder();
+
+  const reader = response.body.getReader();
+  const utf8 = new TextDecoder();
   let rest = new Uint8Array();
   for (;;) {
     const { value, done } = await reader.read();
     if (done) return;
-    const joined = new Uint8Array(rest.length + value.length);
-    joined.set(rest);
-    joined.set(value, rest.length);
-    rest = joined;
-    while (rest.length >= 5) {
-      const end = 5 + new DataView(rest.buffer, rest.byteOffset).getUint32(1);
+    rest = concat(rest, value);
+
+    // A chunk can hold several messages, and can end in the middle of one.
+    while (rest.length >= PREFIX_SIZE) {
+      const end = PREFIX_SIZE + new DataView(rest.buffer, rest.byteOffset).getUint32(1);
       if (rest.length < end) break;
-      const message = JSON.parse(utf8.decode(rest.subarray(5, end))), isLast = rest[0] & 2;
+
+      const message = JSON.parse(utf8.decode(rest.subarray(PREFIX_SIZE, end)));
+      const isLast = rest[0] & END_OF_STREAM;
       if (isLast && message.error) throw new CallError(message.error);
       if (isLast) return;
       yield message;

@@ -13,27 +13,38 @@ export const dateTime = time => new Date(time).toLocaleString('en-GB', { dateSty
 
 /** Shows satoshis as BTC in the groups 0.00 000 000. A Number holds 21 million BTC exactly. */
 export function btc(sat, unit = true) {
-  const digits = Math.abs(Number(sat)).toString().padStart(9, '0'), decimals = digits.slice(-8);
+  const digits = Math.abs(Number(sat)).toString().padStart(9, '0');
+  const decimals = digits.slice(-8);
   const first = `${sat < 0 ? '−' : ''}${int(digits.slice(0, -8))}.${decimals.slice(0, 2)}`;
   const suffix = unit ? html` <small>BTC</small>` : '';
   return html`<span class="amt">${first}<i>${decimals.slice(2, 5)}</i><i>${decimals.slice(5)}</i>${suffix}</span>`;
 }
 
-/** Shortens a hash. Never shorten an address that somebody must check. */
+/** Shortens a hash. Never shorten an address that somebody must check, because an attacker can match its ends. */
 export const short = (text, head = 10, tail = 6) =>
   html`<span class="mono" title=${text}>${text.slice(0, head)}…${text.slice(-tail)}</span>`;
 
-/** Draws a mark for each of n members, and a line after the t-th mark. The text beside it must say the same. */
+const MAX_PIPS = 12; // a larger committee is drawn as one bar
+
+/**
+ * Draws a mark for each of n members, and a line after the t-th mark. Screen readers skip the drawing, so the text
+ * beside it must say the same.
+ */
 export function pips(yes, no, n, t) {
-  if (n > 12) {
+  if (n > MAX_PIPS) {
     const part = (kind, from, count) =>
       svg`<rect class=${kind} x=${from / n * 96} y="5" width=${count / n * 96} height="5"></rect>`;
     return html`<svg class="pips" viewBox="0 0 96 15" aria-hidden="true">
       ${part('', 0, n)}${part('yes', 0, yes)}${part('no', n - no, no)}
       <rect class="mark" x=${t / n * 96 - .75} width="1.5" height="15"></rect></svg>`;
   }
+
+  const voteAt = i => {
+    if (i < yes) return 'yes';
+    return i >= n - no ? 'no' : '';
+  };
   const pip = (_, i) => html`${i === t ? html`<span class="mark"></span>` : ''}
-    <span class=${i < yes ? 'yes' : i >= n - no ? 'no' : ''}></span>`;
+    <span class=${voteAt(i)}></span>`;
   return html`<span class="pips" aria-hidden="true">${Array.from({ length: n }, pip)}</span>`;
 }
 

@@ -19,32 +19,45 @@ const denied = () => alone('This page has no session.', html`
   <p>Run <code>frostfed open</code> on the member’s machine to start a session. Its link works once, and the session
     ends after 12 hours or when the member stops.</p>`);
 
+/** Says what waits for the operator. */
+function inboxSummary() {
+  const count = inbox().length + state.requestCount;
+  const noun = state.requestCount ? 'request' : 'proposal';
+  if (count) return html`<span class="act">${plural(count, noun + ' waits', noun + 's wait')} for you.</span>`;
+  if (notices().length) return html`<span class="act">A notice waits for you.</span>`;
+  return html`<span class="soft">No proposal waits for you.</span>`;
+}
+
 function headline() {
   if (isStale()) {
     return html`<h1 aria-live="polite"><span class="bad">The member does not answer.</span>
         <span class="soft">This page is out of date.</span></h1>
       <p class="lead">The last answer came on ${dateTime(state.loaded)}. ${staleAdvice()}</p>`;
   }
-  const { tone, text, why } = verdict(), count = inbox().length + state.requestCount;
-  const noun = state.requestCount ? 'request' : 'proposal';
-  const yours = count ? html`<span class="act">${plural(count, noun + ' waits', noun + 's wait')} for you.</span>`
-    : notices().length ? html`<span class="act">A notice waits for you.</span>`
-      : html`<span class="soft">No proposal waits for you.</span>`;
+
+  const { tone, text, why } = verdict();
+  const yours = inboxSummary();
   return html`<h1 aria-live="polite"><span class=${tone}>${text}</span></h1>
     <div class="lead">${why}</div>${isMember() ? html`<p class="due" aria-live="polite">${yours}</p>` : ''}`;
+}
+
+/** Says what a session without the right admin can do. */
+function abilities() {
+  if (may('RIGHT_APPROVE')) return 'approve only spends, cancellations and requests to sign, and cannot end a pause';
+  if (may('RIGHT_PROPOSE')) return 'only read and propose';
+  return 'only read';
 }
 
 /** Explains why buttons are missing. */
 function rights() {
   if (may('RIGHT_ADMIN')) return '';
-  const can = may('RIGHT_APPROVE') ? 'approve only spends, cancellations and requests to sign, and cannot end a pause'
-    : may('RIGHT_PROPOSE') ? 'only read and propose' : 'only read';
-  return html`<p class="soft">This session can ${can}. For more, run
+  return html`<p class="soft">This session can ${abilities()}. For more, run
     <code>frostfed open --right admin</code> on the member’s machine.</p>`;
 }
 
 function overview() {
-  const { federationDisplayName, self, network } = state.status, stale = isStale();
+  const { federationDisplayName, self, network } = state.status;
+  const stale = isStale();
   return html`
     <a class="skip" href="#inbox">Skip to the proposals</a>
     <header class="top">
@@ -65,16 +78,21 @@ function overview() {
 function view() {
   if (state.denied) return denied();
   if (state.status) return overview();
-  return isStale() ? alone(html`<span class="bad">The member does not answer.</span>`, html`<p>${staleAdvice()}</p>`)
-    : alone(html`<span class="soft">Connecting…</span>`);
+  if (isStale()) {
+    return alone(html`<span class="bad">The member does not answer.</span>`, html`<p>${staleAdvice()}</p>`);
+  }
+  return alone(html`<span class="soft">Connecting…</span>`);
 }
 
 function title() {
   if (state.denied) return 'No session · frostfed';
   if (isStale()) return 'No answer · frostfed';
   if (!state.status) return 'frostfed';
+
   const count = inbox().length + state.requestCount + notices().length;
-  return `${count ? `(${count}) ` : ''}${verdict().text.slice(0, -1)} · ${state.status.self.displayName}`;
+  const prefix = count ? `(${count}) ` : '';
+  const health = verdict().text.slice(0, -1); // without the full stop
+  return `${prefix}${health} · ${state.status.self.displayName}`;
 }
 
 function draw() {
@@ -83,7 +101,9 @@ function draw() {
 }
 
 // A new link for a tab that is open already changes only the fragment, which does not load the page again.
-addEventListener('hashchange', () => location.hash.startsWith('#t=') && location.reload());
+addEventListener('hashchange', () => {
+  if (location.hash.startsWith('#t=')) location.reload();
+});
 
 draw();
 try {

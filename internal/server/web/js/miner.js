@@ -3,8 +3,8 @@ import { html, render } from '../third_party/lit-html/lit-html.js';
 import { btc, int, plural, short, tick } from './format.js';
 import { Invalid, accountOf, checkAccount, threshold, verifyStatement } from './poolfiles.js';
 
-/** An older statement gets a warning; in seconds. Members sign a new statement at least every 144 blocks. */
-const STALE = 2 * 86400;
+/** An older statement gets a warning. Members sign a new statement at least every 144 blocks. */
+const STALE_SECONDS = 2 * 86400;
 
 /**
  * The link's fragment holds the federation's ID, the pool's address and the miner. Browsers do not send it to the
@@ -16,18 +16,23 @@ const link = () => new URLSearchParams(location.hash.slice(1));
 let wasNamed;
 
 /** The state of the present check: miner, and then statement or error, account, progress and report. */
-let s;
+let current;
+
 const draw = () => render(view(), document.getElementById('page'));
 
+/** Checks a miner's balance. The reader can start another check meanwhile, so each one writes only to its own state. */
 async function check(miner) {
-  const mine = s = { miner: miner.trim() };
+  const mine = { miner: miner.trim() };
+  current = mine;
   draw();
+
   try {
     mine.statement = await verifyStatement(link().get('federation'), link().get('pool'));
   } catch (error) {
     mine.error = error;
   }
-  if (s === mine && mine.statement) {
+
+  if (current === mine && mine.statement) {
     const { federation, address: pool, network } = mine.statement;
     history.replaceState(null, '', '#' + new URLSearchParams({ federation, pool, miner: mine.miner }));
     if (mine.miner) {
@@ -35,7 +40,7 @@ async function check(miner) {
       mine.report = await checkAccount(mine.statement, mine.account, (done, all) => {
         mine.progress = `${int(done)} of ${plural(all, 'UTXO')}`;
         draw();
-        return s === mine;
+        return current === mine;
       });
     }
   }
@@ -48,7 +53,10 @@ function age(statement) {
   const minutes = Math.floor(ageOf(statement) / 60);
   if (minutes < 0) return 'dated in the future by your clock';
   if (minutes < 120) return `${plural(minutes, 'minute')} old`;
-  return `${minutes < 2880 ? plural(Math.floor(minutes / 60), 'hour') : plural(Math.floor(minutes / 1440), 'day')} old`;
+
+  const hours = Math.floor(minutes / 60);
+  if (hours < 48) return `${plural(hours, 'hour')} old`;
+  return `${plural(Math.floor(hours / 24), 'day')} old`;
 }
 
 const total = r => r.provisional + r.credited + r.inFlight;
@@ -57,9 +65,10 @@ const box = (kind, title, ...lines) =>
   html`<div class="box ${kind}"><h2>${title}</h2>${lines.map(line => html`<p>${line}</p>`)}</div>`;
 
 function view() {
-  const { statement, report } = s;
-  if (s.error) return html`<main>${failure(s.error)}</main>`;
+  const { statement, report } = current;
+  if (current.error) return html`<main>${failure(current.error)}</main>`;
   if (!statement) return html`<main><section><h1 class="title">Checking the pool’s statement…</h1></section></main>`;
+
   const failed = report?.utxos.find(hasFailed);
   return html`
     <header>
@@ -72,13 +81,13 @@ function view() {
       <div aria-live="polite">
         ${failed ? box('alarm', 'A check has failed', html`<span class="mono">${failed.problem}</span>`,
           'Try another mirror. If the result is the same, contact the pool’s operators.') : ''}
-        ${ageOf(statement) > STALE ? box('notice', `This statement is ${age(statement)}`,
+        ${ageOf(statement) > STALE_SECONDS ? box('notice', `This statement is ${age(statement)}`,
           `Members sign a new statement about once a day. Try another mirror. If no mirror has a newer statement, the
           federation may have stopped, and watchtowers will broadcast the last wills.`) : ''}
-        ${report ? balance(report, failed) : s.miner ? '' : overview(statement)}
+        ${report ? balance(report, failed) : current.miner ? '' : overview(statement)}
       </div>
-      ${s.miner && !report ? html`<section><p class="soft">Checked ${s.progress}…</p></section>` : ''}
-      ${report && s.account ? thresholds(s.account) : ''}
+      ${current.miner && !report ? html`<section><p class="soft">Checked ${current.progress}…</p></section>` : ''}
+      ${report && current.account ? thresholds(current.account) : ''}
       ${checks(report)}
       ${notChecked(statement)}
       ${report ? utxos(report) : ''}
@@ -87,13 +96,16 @@ function view() {
       other. All balances are public.</footer>`;
 }
 
-const failure = error => error instanceof Invalid
-  ? html`<section><h1 class="title">Do not rely on this mirror</h1></section>
-    ${box('alarm', 'The pool’s statement is not valid', html`<span class="mono">${error.message}</span>`,
-      'Check your link, and try another mirror. If the result is the same, contact the pool’s operators.')}`
-  : html`<section><h1 class="title">Nothing could be checked</h1></section>
+function failure(error) {
+  if (error instanceof Invalid) {
+    return html`<section><h1 class="title">Do not rely on this mirror</h1></section>
+      ${box('alarm', 'The pool’s statement is not valid', html`<span class="mono">${error.message}</span>`,
+        'Check your link, and try another mirror. If the result is the same, contact the pool’s operators.')}`;
+  }
+  return html`<section><h1 class="title">Nothing could be checked</h1></section>
     ${box('notice', 'This server did not send the pool’s statement', html`<span class="mono">${error.message}</span>`,
       'Try again in a minute, or at another mirror. Your balance does not depend on this page.')}`;
+}
 
 function form() {
   const submit = event => {
@@ -101,12 +113,12 @@ function form() {
     check(new FormData(event.target).get('miner'));
   };
   return html`<form role="search" @submit=${submit}>
-    ${s.report ? '' : html`<h1 class="title">Check your balance</h1>`}
+    ${current.report ? '' : html`<h1 class="title">Check your balance</h1>`}
     <label for="miner">The address or login under which you mine</label>
     <div class="field">
-      <input id="miner" name="miner" .value=${s.miner} placeholder="bc1q…" autocomplete="off" autocapitalize="off"
-        spellcheck="false" ?autofocus=${!s.miner}>
-      <button class=${s.report ? '' : 'main'}>Check</button>
+      <input id="miner" name="miner" .value=${current.miner} placeholder="bc1q…" autocomplete="off" autocapitalize="off"
+        spellcheck="false" ?autofocus=${!current.miner}>
+      <button class=${current.report ? '' : 'main'}>Check</button>
     </div>
   </form>`;
 }
@@ -120,14 +132,16 @@ const sums = ({ provisional, credited, inFlight }) => html`
   ${row('In flight', 'A payday is paying it', inFlight)}`;
 
 function overview({ entries }) {
-  const of = state => entries.reduce((sat, e) => e.height && e.state === state ? sat + e.value : sat, 0);
+  // An entry with height 0 is only expected, and its money is still listed in other entries.
+  const confirmed = entries.filter(e => e.height > 0);
+  const sumOf = state => confirmed.filter(e => e.state === state).reduce((sat, e) => sat + e.value, 0);
   return html`<section><h2>All miners together</h2><dl class="sums">
-    ${row('Undecided', 'Rewards that have no owners yet', of('undecided'))}
-    ${sums({ provisional: of('provisional'), credited: of('carry'), inFlight: of('batch') })}</dl></section>`;
+    ${row('Undecided', 'Rewards that have no owners yet', sumOf('undecided'))}
+    ${sums({ provisional: sumOf('provisional'), credited: sumOf('carry'), inFlight: sumOf('batch') })}</dl></section>`;
 }
 
 const balance = (r, failed) => html`<section class="owed">
-  <h1>${r.unverified ? 'The verified part of your balance' : 'Your balance'} at block ${int(s.statement.height)}
+  <h1>${r.unverified ? 'The verified part of your balance' : 'Your balance'} at block ${int(current.statement.height)}
     <strong class=${failed || r.unverified ? 'void' : ''}>${btc(total(r))}</strong></h1>
   ${failed ? '' : html`<p>${outlook(r)}</p>`}
   ${r.undecided ? box('notice', html`${btc(r.undecided)} of rewards is undecided`,
@@ -139,9 +153,10 @@ const balance = (r, failed) => html`<section class="owed">
 
 /** Says whether the balance qualifies for a payday. It names no time, because the files promise none. */
 function outlook(r) {
-  const script = s.account, waiting = r.provisional + r.credited;
+  const script = current.account;
+  const waiting = r.provisional + r.credited;
   if (!script) {
-    return `This login does not begin with a ${s.statement.network} address, so it earns nothing: its part of each
+    return `This login does not begin with a ${current.statement.network} address, so it earns nothing: its part of each
       reward goes to the other miners. Correct the login in your mining device.`;
   }
   if (r.unverified) return html`The owners of ${btc(r.unverified)} were not verified, so your balance may be higher.`;
@@ -154,9 +169,10 @@ function outlook(r) {
     return html`The waiting balance is below the payout threshold, which is ${btc(threshold(script, 1))} at 1 sat/vB.
       It stays in the pool until it reaches the threshold.`;
   }
+
   const highestRate = Math.floor(waiting / threshold(script, 1));
-  return `The waiting balance reaches the payout threshold ${highestRate >= 1000 ? 'at any usual fee rate'
-    : `while fees are at most ${highestRate} sat/vB`}. A reward counts when it is 100 blocks deep.`;
+  const when = highestRate >= 1000 ? 'at any usual fee rate' : `while fees are at most ${highestRate} sat/vB`;
+  return `The waiting balance reaches the payout threshold ${when}. A reward counts when it is 100 blocks deep.`;
 }
 
 const thresholds = script => html`<section><h2>Payout threshold</h2>
@@ -164,8 +180,8 @@ const thresholds = script => html`<section><h2>Payout threshold</h2>
   <dl class="rates">${[1, 5, 20, 100].map(rate =>
     html`<div><dt>At ${rate} sat/vB</dt><dd>${btc(threshold(script, rate))}</dd></div>`)}</dl>
   <p class="soft">After a long time without new credit, by default half a year, the cost may be 10 %.</p>
-  ${s.statement.minCredit ? html`<p class="soft">Your account opens with the first block that earns you
-    ${btc(s.statement.minCredit)}. Until then, your part goes to the other miners.</p>` : ''}
+  ${current.statement.minCredit ? html`<p class="soft">Your account opens with the first block that earns you
+    ${btc(current.statement.minCredit)}. Until then, your part goes to the other miners.</p>` : ''}
 </section>`;
 
 /** One check. Its mark is 'good', 'bad', or 'open' for something that has neither passed nor failed. */
@@ -186,28 +202,34 @@ function tableCheck({ utxos }) {
   if (count('not checked')) {
     return item('open', 'A table could not be fetched', 'Try again in a minute, or at another mirror.');
   }
-  return count('passed') ? item('good', 'The tables match the statement',
-    `${plural(count('passed'), 'table')} checked: each adds up to its UTXO, and shows whether you own a part.`) : '';
+  if (!count('passed')) return '';
+  return item('good', 'The tables match the statement',
+    `${plural(count('passed'), 'table')} checked: each adds up to its UTXO, and shows whether you own a part.`);
 }
 
 function willCheck(r) {
-  const mine = r.utxos.filter(u => u.amount), covered = mine.filter(u => u.will === 'passed');
+  const mine = r.utxos.filter(u => u.amount);
+  const covered = mine.filter(u => u.will === 'passed');
   const has = verdict => mine.some(u => u.will === verdict);
   if (!mine.length) return '';
   if (has('failed')) return item('bad', 'A last will is not valid', html`No valid will covers ${btc(r.uncovered)}.`);
+
   const paid = pick => btc(covered.reduce((sat, u) => sat + pick(...u.rungs), 0));
+  const allOpenAt = covered.reduce((height, u) => Math.max(height, u.opens), 0);
   const pays = covered.length ? html`If the members disappear, signed transactions pay you between ${paid(Math.min)} and
     ${paid(Math.max)}, depending on fees. All of these wills are valid from block
-    ${int(covered.reduce((height, u) => Math.max(height, u.opens), 0))}. ` : '';
+    ${int(allOpenAt)}. ` : '';
   const scope = r.unverified ? 'the verified part' : 'your balance';
   if (!r.uncovered) return item('good', `Last wills cover ${scope}`, pays);
+
   const reason = has('not checked') ? 'This server lacks a will. Try again later, or at another server.'
     : 'An amount that is too small for its fees gets no will.';
   return item('open', html`No verified last will covers ${btc(r.uncovered)}`, html`${pays}${reason}`);
 }
 
 function notChecked(statement) {
-  const miner = /^[\w.]+$/.test(s.miner) ? s.miner : 'MINER'; // Text from a link must not become a shell command.
+  // The login can come from somebody else's link, so it must not bring shell syntax into the command below.
+  const miner = /^[\w.]+$/.test(current.miner) ? current.miner : 'MINER';
   return html`<section><h2>Not checked</h2><ul class="notes soft">
     <li>That this federation is your pool’s. Its ID is <code>${statement.federation}</code></li>
     <li>That the UTXOs exist and are unspent, and that this statement is the newest.</li>
@@ -221,17 +243,19 @@ function notChecked(statement) {
 
 function utxos(r) {
   const shown = r.utxos.filter(u => u.amount || u.table !== 'passed');
-  return shown.length ? html`<details><summary>${plural(shown.length, 'UTXO')} in detail</summary>
+  if (!shown.length) return '';
+  return html`<details><summary>${plural(shown.length, 'UTXO')} in detail</summary>
     <ul class="utxos">${shown.map(u => html`<li>
       <p class="line">${short(u.entry.outpoint, 10, 8)}${u.table === 'passed' ? btc(u.amount) : 'share unknown'}</p>
       <p class="soft">Block ${int(u.entry.height)}, ${u.entry.state}. Table: ${u.table}. Will: ${u.will}.</p>
       ${u.problem ? html`<p class="mono ${hasFailed(u) ? 'bad' : 'warn'}">${u.problem}</p>` : ''}</li>`)}
-    </ul></details>` : '';
+    </ul></details>`;
 }
 
 function start() {
   wasNamed = Boolean(link().get('federation'));
   check(link().get('miner') ?? '');
 }
+
 addEventListener('hashchange', start);
 start();

@@ -16,12 +16,31 @@ const u8 = (...values) => Uint8Array.of(...values);
 const same = (a, b) => hex(a) === hex(b);
 const isZero = bytes => bytes.every(b => b === 0);
 const sum = numbers => numbers.reduce((a, b) => a + b, 0);
-const MAX_MONEY = 21e14, NO_ROUTE = 255;
 
+const MAX_MONEY = 21e14;
+const NO_ROUTE = 255; // both steps of a row's route, if no will pays its account
+
+// The largest size of each kind of file, in bytes.
+const MAX_LATEST_SIZE = 128;
+const MAX_STATEMENT_SIZE = 256 + 200_000 * 148; // 200,000 entries
+const MAX_CHAIN_SIZE = 1 << 20;
+const MAX_INDEX_SIZE = 11_267;
+const MAX_SHARD_SIZE = 2 ** 29;
+const MAX_PART_SIZE = 64 << 10;
+
+// The limits of a will, and of its transactions.
+const MAX_LEVEL = 2;
+const MAX_RUNGS = 5;
+const MAX_OUTPUTS = 202;
+const MAX_SCRIPT_SIZE = 34;
+const MAX_RELATIVE_LOCK = 0xffff; // in blocks (BIP 68)
+
+/** The tagged hash of BIP 340. */
 function tagged(tag, ...parts) {
   const prefix = sha256(utf8(tag));
   return sha256(concat(prefix, prefix, ...parts));
 }
+
 const poolHash = (name, ...parts) => tagged('frostfed/v1/pool/' + name, ...parts);
 const bigEndian = (n, size) => hexToBytes(n.toString(16).padStart(2 * size, '0'));
 const littleEndian = (n, size) => bigEndian(n, size).reverse();
@@ -33,24 +52,73 @@ function must(condition, problem) {
   if (!condition) throw new Invalid(problem);
 }
 
+/** Reads the fields of a file in order, and throws Invalid if the file is too short. All sizes are in bytes. */
 class Reader {
-  constructor(data) { this.data = data; this.at = 0; }
-  get done() { return this.at === this.data.length; }
+  constructor(data) {
+    this.data = data;
+    this.at = 0;
+  }
+
+  get done() {
+    return this.at === this.data.length;
+  }
+
   bytes(n) {
     must(n <= this.data.length - this.at, 'it ends too early');
-    return this.data.subarray(this.at, this.at += n);
+    const start = this.at;
+    this.at += n;
+    return this.since(start);
   }
-  int(size) { return this.bytes(size).reduce((n, b) => 256 * n + b, 0); }
-  little(size) { return this.bytes(size).reduceRight((n, b) => 256 * n + b, 0); }
-  prefixed(size) { return this.bytes(this.int(size)); }
-  expect(...values) { must(same(this.bytes(values.length), u8(...values)), 'it has an unknown format'); }
+
+  /** Reads a big-endian integer. */
+  int(size) {
+    return this.bytes(size).reduce((n, b) => 256 * n + b, 0);
+  }
+
+  /** Reads a little-endian integer. */
+  little(size) {
+    return this.bytes(size).reduceRight((n, b) => 256 * n + b, 0);
+  }
+
+  /** Reads a length of the given size, and then that many bytes. */
+  prefixed(size) {
+    return this.bytes(this.int(size));
+  }
+
+  /** Reads bytes that must have the given values. */
+  expect(...values) {
+    const actual = this.bytes(values.length);
+    must(same(actual, u8(...values)), 'it has an unknown format');
+  }
+
+  /** Reads a count of the given size, and returns the results of that many calls of item. */
   list(size, item) {
     const items = [];
     for (let n = this.int(size); n > 0; n--) items.push(item());
     return items;
   }
+
   /** Returns the bytes that were read since a position. */
-  since(start) { return this.data.subarray(start, this.at); }
+  since(start) {
+    return this.data.subarray(start, this.at);
+  }
+}
+
+/** Returns the body of a response. A mirror is not trusted, so the download stops once it exceeds limit bytes. */
+async function readBody(response, limit) {
+  const stream = response.body.getReader();
+  const chunks = [];
+  let size = 0;
+  for (;;) {
+    const { value, done } = await stream.read();
+    if (done) break;
+
+    size += value.length;
+    if (size > limit) await stream.cancel();
+    must(size <= limit, 'it is too large');
+    chunks.push(value);
+  }
+  return new Uint8Array(await new Blob(chunks).arrayBuffer());
 }
 
 /** Fetches a file of at most limit bytes from beside the page, and lets decode read all of it. */
@@ -58,53 +126,73 @@ async function load(name, limit, decode) {
   try {
     const response = await fetch(name, { signal: AbortSignal.timeout(60_000) });
     if (!response.ok) throw new Error(`the server answers with status ${response.status}`);
-    const stream = response.body.getReader(), chunks = [];
-    for (let size = 0, next; !(next = await stream.read()).done; chunks.push(next.value)) {
-      if ((size += next.value.length) > limit) await stream.cancel();
-      must(size <= limit, 'it is too large');
-    }
-    const r = new Reader(new Uint8Array(await new Blob(chunks).arrayBuffer())), value = decode(r);
+    const data = await readBody(response, limit);
+
+    const r = new Reader(data);
+    const value = decode(r);
     must(r.done, 'it has extra bytes');
     return value;
   } catch (e) {
-    throw new (e instanceof Invalid ? Invalid : Error)(`${name}: ${e.message}`);
+    const message = `${name}: ${e.message}`;
+    throw e instanceof Invalid ? new Invalid(message) : new Error(message);
   }
 }
 
 /** Returns whether a library's check succeeds. The libraries throw for some malformed values. */
 function holds(check) {
-  try { return Boolean(check()); } catch { return false; }
+  try {
+    return Boolean(check());
+  } catch {
+    return false;
+  }
 }
+
 const signs = (key, message, signature) => holds(() => secp.schnorr.verify(signature, message, key));
 
 // Addresses and accounts
 
 const networks = new Map([
-  ['mainnet', { prefix: 'bc', p2pkh: 0, p2sh: 5 }], ['testnet4', { prefix: 'tb', p2pkh: 111, p2sh: 196 }],
-  ['signet', { prefix: 'tb', p2pkh: 111, p2sh: 196 }], ['regtest', { prefix: 'bcrt', p2pkh: 111, p2sh: 196 }],
+  ['mainnet', { prefix: 'bc', p2pkh: 0, p2sh: 5 }],
+  ['testnet4', { prefix: 'tb', p2pkh: 111, p2sh: 196 }],
+  ['signet', { prefix: 'tb', p2pkh: 111, p2sh: 196 }],
+  ['regtest', { prefix: 'bcrt', p2pkh: 111, p2sh: 196 }],
 ]);
 
 /** The payable output scripts, each with its dust limit. */
-const forms = [
-  [/^76a914.{40}88ac$/, 546], [/^a914.{40}87$/, 540], [/^0014.{40}$/, 294], [/^(00|51)20.{64}$/, 330],
+const scriptTypes = [
+  { pattern: /^76a914.{40}88ac$/, dust: 546 }, // P2PKH
+  { pattern: /^a914.{40}87$/, dust: 540 }, // P2SH
+  { pattern: /^0014.{40}$/, dust: 294 }, // P2WPKH
+  { pattern: /^(00|51)20.{64}$/, dust: 330 }, // P2WSH and P2TR
 ];
-const dustLimit = script => forms.find(([pattern]) => pattern.test(hex(script)))?.[1];
+const dustLimit = script => scriptTypes.find(({ pattern }) => pattern.test(hex(script)))?.dust;
+const isPayable = script => dustLimit(script) !== undefined;
 const isTaproot = script => /^5120.{64}$/.test(hex(script));
 
 /** Returns the script of a payable address of the network, or undefined. */
 function scriptOf(network, address) {
   const { prefix, p2pkh, p2sh } = networks.get(network);
-  for (const [version, code] of [bech32, bech32m].entries()) {
+
+  // Witness version 0 is encoded in Bech32, and version 1 in Bech32m (BIP 350).
+  for (const [version, code] of [[0, bech32], [1, bech32m]]) {
     const decoded = code.decodeUnsafe(address);
-    const program = decoded?.prefix === prefix && decoded.words[0] === version &&
-      code.fromWordsUnsafe(decoded.words.slice(1));
+    if (decoded?.prefix !== prefix || decoded.words[0] !== version) continue;
+    const program = code.fromWordsUnsafe(decoded.words.slice(1));
     if (!program) continue;
-    const script = concat(u8(version && 0x51, program.length), program);
-    const isOnCurve = !version || holds(() => secp.Point.fromBytes(concat(u8(2), program)));
-    return dustLimit(script) && isOnCurve ? script : undefined;
+
+    const opcode = version === 0 ? 0x00 : 0x51; // OP_0 or OP_1
+    const script = concat(u8(opcode, program.length), program);
+    const isOnCurve = version === 0 || holds(() => secp.Point.fromBytes(concat(u8(2), program)));
+    return isPayable(script) && isOnCurve ? script : undefined;
   }
-  let payload;
-  if (!holds(() => (payload = createBase58check(sha256).decode(address)).length === 21)) return undefined;
+
+  let payload; // a version byte and a hash of 20 bytes
+  try {
+    payload = createBase58check(sha256).decode(address);
+  } catch {
+    return undefined;
+  }
+  if (payload.length !== 21) return undefined;
   if (payload[0] === p2pkh) return concat(u8(0x76, 0xa9, 20), payload.subarray(1), u8(0x88, 0xac));
   if (payload[0] === p2sh) return concat(u8(0xa9, 20), payload.subarray(1), u8(0x87));
   return undefined;
@@ -114,8 +202,11 @@ function scriptOf(network, address) {
 export const accountOf = (network, login) => scriptOf(network, /[0-9A-Za-z]+/.exec(login)?.[0] ?? '');
 
 /** Returns the smallest balance that a payday pays to a script, at a fee rate in sat/vB. */
-export const threshold = (script, rate) =>
-  Math.max(100 * Math.ceil(rate * (9 + script.length)), Math.ceil(1.5 * dustLimit(script)));
+export function threshold(script, rate) {
+  const outputSize = 9 + script.length; // with the amount and the script's length
+  const fee = Math.ceil(rate * outputSize);
+  return Math.max(100 * fee, Math.ceil(1.5 * dustLimit(script))); // The fee may take 1 % of the balance.
+}
 
 // Statement and key chain
 
@@ -125,61 +216,102 @@ export const threshold = (script, rate) =>
  * missing, and then nothing shows whose statement it is.
  */
 export async function verifyStatement(federation, knownAddress) {
-  const id = await load('latest', 128, r => {
+  const id = await load('latest', MAX_LATEST_SIZE, r => {
     const pointer = text(r.bytes(r.data.length)).trim().toLowerCase();
     must(/^[0-9a-f]{64}$/.test(pointer), 'it holds no hash');
     return pointer;
   });
-  const statement = await load('statements/' + id, 256 + 200_000 * 148, r => readStatement(r, id));
+  const statement = await load('statements/' + id, MAX_STATEMENT_SIZE, r => readStatement(r, id));
   must(!federation || hex(statement.federation) === federation.toLowerCase(),
     'the files belong to another federation than your link names');
-  const { name, network, keys } = await load('keys/' + hex(statement.signer), 1 << 20, r => readChain(r, statement));
-  const known = knownAddress && scriptOf(network, knownAddress);
-  must(!knownAddress || known && isTaproot(known) && keys.some(key => same(key, known.subarray(2))),
-    'the statement’s key does not descend from the pool address in your link, so the statement is old or forged');
+
+  const chainFile = 'keys/' + hex(statement.signer);
+  const { name, network, keys } = await load(chainFile, MAX_CHAIN_SIZE, r => readChain(r, statement));
+
+  // A threshold of former members can still sign with the key of their time, and so certify a false successor. The
+  // chain must therefore contain the key that the reader has seen before.
+  if (knownAddress) {
+    const known = scriptOf(network, knownAddress);
+    const isInChain = known && isTaproot(known) && keys.some(key => same(key, known.subarray(2)));
+    must(isInChain,
+      'the statement’s key does not descend from the pool address in your link, so the statement is old or forged');
+  }
+
   const address = bech32m.encode(networks.get(network).prefix, [1, ...bech32m.toWords(statement.signer)]);
   return { ...statement, federation: hex(statement.federation), name, network, address };
 }
 
 function readStatement(r, id) {
   r.expect(1);
-  const federation = r.bytes(32), signer = r.bytes(32);
+  const federation = r.bytes(32);
+  const signer = r.bytes(32);
   r.bytes(8); // the number
-  const height = r.int(4), block = hex(r.bytes(32).toReversed()), time = r.int(8), minCredit = r.int(8);
+  const height = r.int(4);
+  const block = hex(r.bytes(32).toReversed());
+  const time = r.int(8);
+  const minCredit = r.int(8);
   const entries = r.list(4, () => readEntry(r));
+
   const hash = poolHash('statement of UTXOs', r.since(0));
-  must(hex(hash) === id && signs(signer, hash, r.bytes(64)), 'its hash or its signature is wrong');
+  const problem = 'its hash or its signature is wrong';
+  must(hex(hash) === id, problem);
+  const signature = r.bytes(64);
+  must(signs(signer, hash, signature), problem);
+
   must(entries.every((e, i) => i === 0 || entries[i - 1].order < e.order), 'a UTXO is repeated or out of order');
-  must(sum(entries.map(e => e.height && e.value)) <= MAX_MONEY, 'its amounts are impossible');
+  // An entry with height 0 is only expected, and its money is still listed in other entries.
+  const confirmed = entries.filter(e => e.height > 0);
+  must(sum(confirmed.map(e => e.value)) <= MAX_MONEY, 'its amounts are impossible');
   return { federation, signer, height, block, time, minCredit, entries };
 }
 
+const STATES = { 1: 'undecided', 2: 'provisional', 3: 'carry', 4: 'batch' };
+
 function readEntry(r) {
-  const txid = r.bytes(32), output = r.int(4), value = r.int(8), script = r.prefixed(1), height = r.int(4);
-  const state = [undefined, 'undecided', 'provisional', 'carry', 'batch'][r.int(1)];
-  const index = r.bytes(32), will = r.bytes(32), isUndecided = state === 'undecided';
+  const txid = r.bytes(32);
+  const output = r.int(4);
+  const value = r.int(8);
+  const script = r.prefixed(1);
+  const height = r.int(4);
+  const state = STATES[r.int(1)];
+  const index = r.bytes(32);
+  const will = r.bytes(32);
+
   must(state && value <= MAX_MONEY && isTaproot(script), 'an entry is impossible');
-  must(isUndecided === isZero(index) && (!isUndecided || isZero(will)), 'an entry contradicts its state');
-  const order = hex(txid) + hex(bigEndian(output, 4)), outpoint = `${hex(txid.toReversed())}:${output}`;
+  // An undecided UTXO has neither a table nor a will. Every other UTXO has a table.
+  const fitsState = state === 'undecided' ? isZero(index) && isZero(will) : !isZero(index);
+  must(fitsState, 'an entry contradicts its state');
+
+  const order = hex(txid) + hex(bigEndian(output, 4));
+  const outpoint = `${hex(txid.toReversed())}:${output}`;
   return { txid, output, order, outpoint, value, script, height, state, index, will };
 }
 
+/** Reads a key chain, and verifies that it leads from the federation's charter to the signer of a statement. */
 function readChain(r, { federation, signer }) {
   r.expect(1);
   const charter = r.prefixed(4);
   must(same(tagged('frostfed/v1/charter/7', charter), federation), 'its charter is not that of the federation');
   const { name, network, founders } = readCharter(new Reader(charter));
   const message = (generation, key) => poolHash('key', federation, bigEndian(generation, 4), key);
-  const keys = [r.bytes(32)], unused = new Set(founders);
+
+  // Two thirds of the founders must endorse the first key, and each founder counts only once.
+  const keys = [r.bytes(32)];
+  const unused = new Set(founders);
   const endorsements = r.list(1, () => {
-    const identity = r.bytes(32), signature = r.bytes(64);
+    const identity = r.bytes(32);
+    const signature = r.bytes(64);
     const isValid = holds(() => ed.verify(signature, message(0, keys[0]), identity, { zip215: false }));
-    must(unused.delete(hex(identity)) && isValid, 'an endorsement is repeated, wrong, or not a founder’s');
+    const isNewFounder = unused.delete(hex(identity));
+    must(isNewFounder && isValid, 'an endorsement is repeated, wrong, or not a founder’s');
   });
   must(3 * endorsements.length >= 2 * founders.length, 'too few founders endorse the first key');
+
+  // Each key certifies its successor.
   r.list(2, () => {
     const key = r.bytes(32);
-    must(signs(keys.at(-1), message(keys.length, key), r.bytes(64)), 'a certificate has a wrong signature');
+    const signature = r.bytes(64);
+    must(signs(keys.at(-1), message(keys.length, key), signature), 'a certificate has a wrong signature');
     keys.push(key);
   });
   must(same(keys.at(-1), signer), 'it does not end with the statement’s signer');
@@ -188,45 +320,65 @@ function readChain(r, { federation, signer }) {
 
 function readCharter(r) {
   r.expect(7);
-  const name = text(r.prefixed(1)), network = text(r.prefixed(1));
-  const founders = r.list(1, () => {
-    if (r.int(1) === 2) { // the card has a signed refund address
-      r.prefixed(1);
-      r.bytes(64);
-    }
-    r.prefixed(1); // its name
-    const identity = r.bytes(32);
-    r.bytes(105); // other keys and the date
-    r.list(1, () => r.prefixed(1)); // addresses
-    r.bytes(192); // signatures
-    return hex(identity);
-  });
+  const name = text(r.prefixed(1));
+  const network = text(r.prefixed(1));
+  const founders = r.list(1, () => readCard(r));
   must(networks.has(network) && founders.length > 0, 'its charter is impossible');
   return { name, network, founders };
 }
 
+/** Reads a founder's card, and returns its identity key in hexadecimal. */
+function readCard(r) {
+  const hasRefundAddress = r.int(1) === 2;
+  if (hasRefundAddress) {
+    r.prefixed(1); // the address
+    r.bytes(64); // its signature
+  }
+
+  r.prefixed(1); // the name
+  const identity = r.bytes(32);
+  r.bytes(105); // other keys and the date
+  r.list(1, () => r.prefixed(1)); // addresses
+  r.bytes(192); // signatures
+  return hex(identity);
+}
+
 // Tables
+
+/** Verifies the index of an entry's table, and returns the hash, the sum and the size of each shard. */
+function readIndex(r, entry) {
+  must(same(poolHash('index', r.data), entry.index), 'it is not the index that the statement names');
+  r.expect(1);
+  const shards = r.list(2, () => ({ hash: r.bytes(32), sum: r.int(8), size: r.int(4) }));
+
+  const isWellFormed = s => s.size <= MAX_SHARD_SIZE && (s.size === 0) === (s.sum === 0);
+  must([1, 256].includes(shards.length) && shards.every(isWellFormed), 'it is malformed');
+  must(sum(shards.map(s => s.sum)) === entry.value, 'its shards do not add up to the UTXO’s value');
+  return shards;
+}
 
 /** Returns the account's row in an entry's table, or undefined if the table proves that there is none. */
 async function findRow(entry, account = u8()) {
   const folder = 'tables/' + hex(entry.index);
-  const shards = await load(folder + '/index', 11_267, r => {
-    must(same(poolHash('index', r.data), entry.index), 'it is not the index that the statement names');
-    r.expect(1);
-    const list = r.list(2, () => ({ hash: r.bytes(32), sum: r.int(8), size: r.int(4) }));
-    must([1, 256].includes(list.length) && list.every(s => s.size <= 2 ** 29 && !s.size === !s.sum), 'it is malformed');
-    must(sum(list.map(s => s.sum)) === entry.value, 'its shards do not add up to the UTXO’s value');
-    return list;
-  });
+  const shards = await load(folder + '/index', MAX_INDEX_SIZE, r => readIndex(r, entry));
+
   const shardOf = id => shards.length === 1 ? 0 : poolHash('account', id)[0];
-  const number = shardOf(account), shard = shards[number];
-  if (!shard.size) return undefined;
+  const number = shardOf(account);
+  const shard = shards[number];
+  if (!shard.size) return undefined; // An empty shard has no file.
+
   return load(`${folder}/${hex(u8(number))}`, shard.size, r => {
     must(same(poolHash('shard', r.data), shard.hash), 'it is not the shard that the index names');
-    let found, total = 0;
-    for (let previous = ''; !r.done;) {
-      const id = r.prefixed(1), row = { amount: r.int(8), credited: r.int(4), route: r.bytes(2) };
-      must(dustLimit(id) && row.amount > 0 && hex(id) > previous && shardOf(id) === number, 'a row is malformed');
+
+    let found;
+    let total = 0;
+    let previous = '';
+    while (!r.done) {
+      const id = r.prefixed(1);
+      const row = { amount: r.int(8), credited: r.int(4), route: r.bytes(2) };
+      const isInPlace = hex(id) > previous && shardOf(id) === number;
+      must(isPayable(id) && row.amount > 0 && isInPlace, 'a row is malformed');
+
       if (same(id, account)) found = row;
       previous = hex(id);
       total += row.amount;
@@ -238,38 +390,64 @@ async function findRow(entry, account = u8()) {
 
 // Wills
 
-/** Reads a transaction of a will, and verifies that it validly spends an output that comes from outside the file. */
+/**
+ * Reads a transaction of a will, and verifies that it validly spends the output spent. The caller takes that output
+ * from the statement or from the parent part, because the file's own claims are not trusted.
+ */
 function readTransaction(r, spent) {
-  const version = u8(3, 0, 0, 0), lockTime = u8(0, 0, 0, 0);
+  const version = u8(3, 0, 0, 0);
+  const lockTime = u8(0, 0, 0, 0);
   r.expect(...version, 0, 1); // with the marker and flag of BIP 144
   const start = r.at;
-  r.expect(1);
+  r.expect(1); // one input
   const outpoint = r.bytes(36);
-  r.expect(0);
-  const lock = r.little(4), outputsStart = r.at + 1;
+  r.expect(0); // its script is empty
+  const lock = r.little(4); // its sequence
+  const outputsStart = r.at + 1; // after their count
   const outputs = r.list(1, () => ({ value: r.little(8), script: r.prefixed(1) }));
-  const body = r.since(start), outputBytes = r.since(outputsStart);
-  r.expect(1, 64);
+  const body = r.since(start);
+  const outputBytes = r.since(outputsStart);
+  r.expect(1, 64); // a witness with one item of 64 bytes
   const signature = r.bytes(64);
   r.expect(...lockTime);
-  must(lock <= 0xffff && outputs.length > 0 && outputs.length <= 202 && outputs.every(o => o.script.length <= 34),
-    'a transaction is malformed');
+
+  const countFits = outputs.length > 0 && outputs.length <= MAX_OUTPUTS;
+  const scriptsFit = outputs.every(o => o.script.length <= MAX_SCRIPT_SIZE);
+  must(lock <= MAX_RELATIVE_LOCK && countFits && scriptsFit, 'a transaction is malformed');
   must(same(outpoint, concat(spent.txid, littleEndian(spent.output, 4))), 'it spends another output');
   must(sum(outputs.map(o => o.value)) <= spent.value, 'it pays more than its input holds');
-  const committed = [ // BIP 341, SIGHASH_DEFAULT
-    outpoint, littleEndian(spent.value, 8), concat(u8(spent.script.length), spent.script), littleEndian(lock, 4),
+
+  // The signature hash of BIP 341, for a key-path spend with SIGHASH_DEFAULT.
+  const epochAndHashType = u8(0, 0);
+  const committed = [
+    outpoint,
+    littleEndian(spent.value, 8),
+    concat(u8(spent.script.length), spent.script),
+    littleEndian(lock, 4),
     outputBytes,
   ].map(part => sha256(part));
-  const sighash = tagged('TapSighash', u8(0, 0), version, lockTime, ...committed, u8(0, 0, 0, 0, 0));
+  const spendTypeAndInputIndex = u8(0, 0, 0, 0, 0);
+  const sighash = tagged('TapSighash', epochAndHashType, version, lockTime, ...committed, spendTypeAndInputIndex);
   must(isTaproot(spent.script) && signs(spent.script.subarray(2), sighash, signature), 'its signature is wrong');
+
   return { txid: sha256(sha256(concat(version, body, lockTime))), lock, outputs };
 }
 
-const loadPart = (name, id, spent, maxLevel) => load(name, 64 << 10, r => {
+/** Fetches a part of a will, and verifies that it has the given ID and spends the output spent. */
+const loadPart = (name, id, spent, maxLevel) => load(name, MAX_PART_SIZE, r => {
   r.expect(1);
-  const level = r.int(1), txs = r.list(1, () => readTransaction(r, spent)), children = r.list(1, () => r.bytes(32));
-  must(level === 0 ? txs.length >= 1 && txs.length <= 5 && !children.length
-    : txs.length === 1 && children.length > 0 && children.length <= txs[0].outputs.length, 'it is malformed');
+  const level = r.int(1);
+  const txs = r.list(1, () => readTransaction(r, spent));
+  const children = r.list(1, () => r.bytes(32));
+
+  if (level === 0) {
+    // A ladder holds the rungs of one batch output.
+    must(txs.length >= 1 && txs.length <= MAX_RUNGS && !children.length, 'it is malformed');
+  } else {
+    // A trunk or a branch holds one transaction, and child i spends its output i.
+    must(txs.length === 1 && children.length > 0 && children.length <= txs[0].outputs.length, 'it is malformed');
+  }
+
   const hash = poolHash('will part', u8(level, txs.length), ...txs.map(t => t.txid), u8(children.length), ...children);
   must(same(hash, id) && level <= maxLevel, 'it does not belong to the will that the statement names');
   return { level, txs, children };
@@ -277,14 +455,19 @@ const loadPart = (name, id, spent, maxLevel) => load(name, 64 << 10, r => {
 
 /** Follows a row's route through the will. Returns what each rung pays the account, and when the will opens. */
 async function findRungs(entry, account, route) {
-  let name = `wills/${hex(entry.will)}/root`, part = await loadPart(name, entry.will, entry, 2);
+  let name = `wills/${hex(entry.will)}/root`;
+  let part = await loadPart(name, entry.will, entry, MAX_LEVEL);
   const opens = entry.height + part.txs[0].lock;
+
   for (let step = 0; part.level > 0; step++) {
-    const output = route[step], [{ txid, outputs }] = part.txs;
+    const output = route[step];
+    const [{ txid, outputs }] = part.txs;
     must(output < part.children.length, 'the will lacks the batch output that the table names');
     name += `-${output}`;
-    part = await loadPart(name, part.children[output], { txid, output, ...outputs[output] }, part.level - 1);
+    const spent = { txid, output, ...outputs[output] };
+    part = await loadPart(name, part.children[output], spent, part.level - 1);
   }
+
   const rungs = part.txs.map(tx => tx.outputs.find(o => same(o.script, account)));
   must(rungs.every(Boolean), `${name} does not pay the account, although the table names that batch output`);
   return { opens, rungs: rungs.map(o => o.value) };
@@ -292,17 +475,32 @@ async function findRungs(entry, account, route) {
 
 // One miner
 
-/** The verdicts table and will are 'passed', 'failed', 'absent' or 'not checked'. */
+/**
+ * Returns an account's amount in one UTXO, and the verdicts on its table and its will. A verdict is 'passed', 'failed',
+ * 'absent' or 'not checked'.
+ */
 async function checkEntry(entry, account) {
   if (entry.state === 'undecided') return { entry, amount: 0, table: 'absent', will: 'absent' };
+
   const result = { entry, amount: 0, table: 'not checked', will: 'not checked' };
   try {
     const row = await findRow(entry, account);
-    Object.assign(result, { table: 'passed', amount: row?.amount ?? 0 });
-    if (!row || row.route.every(step => step === NO_ROUTE) || isZero(entry.will)) return { ...result, will: 'absent' };
-    return { ...result, ...await findRungs(entry, account, row.route), will: 'passed' };
+    result.table = 'passed';
+    result.amount = row?.amount ?? 0;
+
+    const hasRoute = row && row.route.some(step => step !== NO_ROUTE);
+    if (!hasRoute || isZero(entry.will)) return { ...result, will: 'absent' };
+    const { opens, rungs } = await findRungs(entry, account, row.route);
+    return { ...result, opens, rungs, will: 'passed' };
   } catch (e) {
-    if (e instanceof Invalid) result[result.table === 'passed' ? 'will' : 'table'] = 'failed';
+    if (e instanceof Invalid) {
+      // The will is checked only after the table has passed.
+      if (result.table === 'passed') {
+        result.will = 'failed';
+      } else {
+        result.table = 'failed';
+      }
+    }
     return { ...result, problem: e.message };
   }
 }
@@ -313,8 +511,12 @@ async function checkEntry(entry, account) {
  * check by returning false.
  */
 export async function checkAccount(statement, account, progress = () => true) {
-  const entries = statement.entries.filter(e => e.height > 0), utxos = [];
-  let next = 0, done = 0;
+  const entries = statement.entries.filter(e => e.height > 0);
+  const utxos = [];
+
+  // Four workers share the entries, so that their downloads overlap.
+  let next = 0;
+  let done = 0;
   const work = async () => {
     while (next < entries.length && progress(done, entries.length)) {
       const i = next++;
@@ -323,6 +525,7 @@ export async function checkAccount(statement, account, progress = () => true) {
     }
   };
   await Promise.all([work(), work(), work(), work()]);
+
   const owned = match => sum(utxos.filter(match).map(u => u.amount));
   const whole = match => sum(utxos.filter(match).map(u => u.entry.value));
   return {

@@ -9,7 +9,8 @@ import { SUITES } from './federation.js';
 /** Shows bytes as text if they are printable UTF-8, and otherwise in hexadecimal. */
 function bytes(base64) {
   const text = new TextDecoder().decode(Uint8Array.from(atob(base64), c => c.charCodeAt(0)));
-  const shown = /[\p{C}\ufffd]/u.test(text.replaceAll('\n', '')) ? mono(hex(base64)) : quoted(text);
+  const isBinary = /[\p{C}\ufffd]/u.test(text.replaceAll('\n', ''));
+  const shown = isBinary ? mono(hex(base64)) : quoted(text);
   return text.length > 400 ? scrolling('Attached data', shown) : shown;
 }
 
@@ -18,12 +19,13 @@ function member(name) {
   return foreign(known?.displayName ?? idOf(name));
 }
 
+const LOOKUP_INTERVAL_MS = 60000;
 const lookups = new Map(); // by the name of a proposal: the view of its look-up, and when that began
 
 /** Shows the result of a further call for a proposal. The call is repeated each minute, as the chain moves. */
 function lookUp(proposal, view) {
   const entry = lookups.get(proposal.name) ?? { view: html`<span class="soft">Looking it up…</span>`, began: 0 };
-  if (Date.now() - entry.began > 60000) {
+  if (Date.now() - entry.began > LOOKUP_INTERVAL_MS) {
     entry.began = Date.now();
     lookups.set(proposal.name, entry);
     view().catch(e => html`<span class="bad">Not verified: ${e.message}.</span>`).then(result => {
@@ -36,26 +38,37 @@ function lookUp(proposal, view) {
 
 const list = (label, items) => scrolling(label, html`<ul>${items.map(item => html`<li>${mono(item)}</li>`)}</ul>`);
 
+/** Gives the same text for payout IDs that a reader could confuse, such as "Week-10" and "week lO". */
 const normalise = text => text.toLowerCase().replace(/[^a-z0-9]/g, '').replace(/o/g, '0').replace(/[il]/g, '1');
-const proposed = p => sum(p.createPayout.order?.payees?.map(x => x.amountSat) ?? []);
+
+const proposedAmount = p => sum(p.createPayout.order?.payees?.map(x => x.amountSat) ?? []);
 
 /** Warns of other payout IDs that look alike or have the same amount, because a faulty member can copy a list. */
 function lookAlikes(own, total) {
   const approved = [...state.openPayouts, ...state.payouts.payouts ?? []]
     .filter(p => p.state !== 'STATE_CANCELLED');
   const others = [
-    ...state.proposals.filter(p => p.createPayout).map(p => [p.createPayout.payoutId, proposed(p)]),
+    ...state.proposals.filter(p => p.createPayout).map(p => [p.createPayout.payoutId, proposedAmount(p)]),
     ...approved.map(p => [idOf(p.name), Number(p.amountSat)]),
-  ].filter(([id, amount]) => id !== own && (normalise(id) === normalise(own) || total > 0 && amount === total));
-  const ids = [...new Set(others.map(([id]) => id))];
-  return ids.length > 0 && ['Looks like', html`<b class="warn">${ids.map(id => html`${quoted(id)} `)}</b><br>
+  ].filter(([id]) => id !== own);
+
+  const alike = others.filter(([id, amount]) => {
+    const hasSimilarId = normalise(id) === normalise(own);
+    const hasSameAmount = total > 0 && amount === total;
+    return hasSimilarId || hasSameAmount;
+  });
+  const ids = [...new Set(alike.map(([id]) => id))];
+  if (!ids.length) return null;
+  return ['Looks like', html`<b class="warn">${ids.map(id => html`${quoted(id)} `)}</b><br>
     The amount is the same, or the payout ID is similar. Both can be paid.`];
 }
 
 function payout({ payoutId, order = {} }, p) {
-  const payees = order.payees ?? [], total = sum(payees.map(x => x.amountSat));
+  const payees = order.payees ?? [];
+  const total = sum(payees.map(x => x.amountSat));
   return {
-    title: html`Pay ${quoted(payoutId)}`, isSpend: true,
+    title: html`Pay ${quoted(payoutId)}`,
+    isSpend: true,
     effect: 'A payment cannot be taken back once it is signed.',
     body: facts(
       order.context && ['Context', bytes(order.context)], // first, so that it cannot push the amount out of view
@@ -67,12 +80,16 @@ function payout({ payoutId, order = {} }, p) {
   };
 }
 
-/** By the field of Proposal.change. rows is a long table, which the dialog shows and the card does not. */
+function admissionTitle({ replaces, spare }) {
+  if (replaces) return html`Replace ${member(replaces)} with a new member`;
+  return spare ? 'Admit a spare' : 'Admit a new member';
+}
+
+/** For each field of Proposal.change, a function of its value c and the proposal p. See describe for the result. */
 const CHANGES = {
   createPayout: payout,
   admitMember: (c, p) => ({
-    title: c.replaces ? html`Replace ${member(c.replaces)} with a new member`
-      : c.spare ? 'Admit a spare' : 'Admit a new member',
+    title: admissionTitle(c),
     effect: c.spare ? 'When a member fails, the spare gets its vote and a share of every key.'
       : 'The newcomer gets a share of every key, and a vote.',
     body: html`<p><b>${foreign(capital(p.description))}</b></p>
@@ -124,6 +141,7 @@ const CHANGES = {
         body: facts(['Purpose', state.payments.find(p => p.name === c.target)?.purpose ?? 'no longer unconfirmed']),
       };
     }
+
     const target = state.openPayouts.find(p => p.name === c.target);
     return {
       title: html`Cancel the payout ${quoted(idOf(c.target))}`,
@@ -145,7 +163,8 @@ const CHANGES = {
     title: `Bump the fee of payment ${idOf(c.payment)}`,
     effect: 'The fee rises by half or more, within the members’ limits.',
     body: facts(['New rate', `${c.feeRateSatPerKvb / 1000} sat/vB`], ['Present fee', lookUp(p, async () => {
-      const { feeSat, weight } = (await fundsService.call('GetPayment', { name: c.payment })).attempts.at(-1);
+      const payment = await fundsService.call('GetPayment', { name: c.payment });
+      const { feeSat, weight } = payment.attempts.at(-1);
       return html`${btc(feeSat)}, or ${(feeSat * 4 / weight).toFixed(1)} sat/vB`;
     })]),
   }),
@@ -161,12 +180,14 @@ const CHANGES = {
       ['Unpaid per member', `${int(c.unpaid)}, now ${int(state.wallet.addressQuota.unpaid)}`]),
   }),
   sweep: c => ({
-    title: `Sweep ${plural(c.outpoints.length, 'UTXO')} to the current key`, isSpend: true,
+    title: `Sweep ${plural(c.outpoints.length, 'UTXO')} to the current key`,
+    isSpend: true,
     body: facts(['Leaves the treasury', html`only the fee, about ${btc(c.feeSat)} if the present fee rate lasts`]),
     rows: list('UTXOs', c.outpoints),
   }),
   payday: (c, p) => ({
-    title: `Pay ${plural(c.payeeCount, 'miner')}`, isSpend: true,
+    title: `Pay ${plural(c.payeeCount, 'miner')}`,
+    isSpend: true,
     body: facts(['Amount', html`<b>${btc(c.amountSat)}</b>, including all fees`],
       ['Drafted at', `block ${int(c.height)}`]),
     rows: lookUp(p, async () => {
@@ -176,13 +197,28 @@ const CHANGES = {
   }),
 };
 
-/** Returns the title, body, rows, effect, isSpend and isUnreadable of a proposal. Only the title is always set. */
+function forgetEndedLookups() {
+  for (const name of lookups.keys()) {
+    if (!state.proposals.some(p => p.name === name)) lookups.delete(name);
+  }
+}
+
+/**
+ * Returns the description of a proposal. Only its title is always set. The other fields are:
+ * - body: the details, which both the card and the dialog show.
+ * - rows: a long table, which the dialog shows and the card keeps folded.
+ * - effect: a sentence about the consequences, which only the dialog shows.
+ * - isSpend: the proposal is a payout, a sweep or a payday.
+ * - isUnreadable: the page does not know this kind of proposal, and so does not offer to approve it.
+ */
 export function describe(proposal) {
-  for (const name of lookups.keys()) if (!state.proposals.some(p => p.name === name)) lookups.delete(name);
+  forgetEndedLookups();
+
   const kind = Object.keys(CHANGES).find(field => proposal[field]);
   if (kind) return CHANGES[kind](proposal[kind], proposal);
   return {
-    title: html`A proposal to the module ${quoted(proposal.module)}`, isUnreadable: true,
+    title: html`A proposal to the module ${quoted(proposal.module)}`,
+    isUnreadable: true,
     body: html`<p>${foreign(proposal.description ?? '')}</p>
       <p class="warn">The page cannot show this proposal. See
         <code>frostfed proposal show ${idOf(proposal.name)}</code>.</p>`,

@@ -5,10 +5,16 @@ const HEADER = ['number', 'time', 'height', 'account', 'kind', 'in_btc', 'out_bt
 
 /** Defuses a cell that another member has chosen, so that no spreadsheet runs a part of it as a formula. */
 function text(cell) {
-  let out = '', atStart = true;
+  let out = '';
+  let atStart = true;
   for (const c of cell.replace(/[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/gu, '\ufffd')) {
-    out += atStart && '=+-@＝＋－＠'.includes(c) ? `'${c}` : c;
-    atStart = ';,'.includes(c) || atStart && ' "'.includes(c);
+    const startsFormula = atStart && '=+-@＝＋－＠'.includes(c);
+    out += startsFormula ? `'${c}` : c;
+
+    // A spreadsheet may begin a new cell at either separator, and may skip spaces and quotes at the start of a cell.
+    const isSeparator = ';,'.includes(c);
+    const isSkipped = atStart && ' "'.includes(c);
+    atStart = isSeparator || isSkipped;
   }
   return out;
 }
@@ -21,12 +27,26 @@ function btc(sat) {
 const kind = e => e.kind.replace('KIND_', '').toLowerCase();
 
 const cells = e => [
-  e.number, e.blockTime?.replace(/\.\d+/, '') ?? '', String(e.height), text(e.account), text(kind(e)),
-  btc(e.inSat), btc(e.outSat), btc(e.feeSat), text(e.reference), text(e.label), e.address,
-  e.txid, text(e.approvers.map(m => m.displayName).join(' ')), String(e.reversal),
+  e.number,
+  e.blockTime?.replace(/\.\d+/, '') ?? '', // in whole seconds
+  String(e.height),
+  text(e.account),
+  text(kind(e)),
+  btc(e.inSat),
+  btc(e.outSat),
+  btc(e.feeSat),
+  text(e.reference),
+  text(e.label),
+  e.address,
+  e.txid,
+  text(e.approvers.map(m => m.displayName).join(' ')),
+  String(e.reversal),
 ];
 
 /** Quotes the same cells as Go's encoding/csv. */
 const quote = cell => /[,"]|^ |^\\\.$/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
 
-export const ledgerCSV = entries => [HEADER, ...entries.map(cells)].map(r => r.map(quote).join(',') + '\n').join('');
+export function ledgerCSV(entries) {
+  const rows = [HEADER, ...entries.map(cells)];
+  return rows.map(row => row.map(quote).join(',') + '\n').join('');
+}

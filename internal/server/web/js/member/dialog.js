@@ -1,4 +1,5 @@
-// The one modal dialog. Every change takes a second step in it, which says what will happen and starts on "Close".
+// The page's only modal dialog. The operator confirms every change in it, after reading what will happen. A
+// confirmation opens with the focus on "Close", so that a stray key press changes nothing.
 import { html, render } from '../../third_party/lit-html/lit-html.js';
 import { sentence } from '../format.js';
 import { CallError } from '../api.js';
@@ -13,6 +14,7 @@ export function show(title, view) {
   const redraw = () => {
     if (current === view) render(html`<h2 id="dialog-title">${title}</h2>${view(redraw)}`, dialog);
   };
+
   render(null, dialog); // so that no field keeps the input of an earlier dialog
   redraw();
   if (!dialog.open) dialog.showModal();
@@ -34,6 +36,7 @@ export class Attempt {
       this.error = new CallError({ message: 'the member does not answer, so this dialog may be out of date' });
       return redraw();
     }
+
     this.busy = true;
     this.error = null;
     redraw();
@@ -50,20 +53,21 @@ export class Attempt {
     }
   }
 
-  /** advice says what to do after an unknown outcome. */
+  /** Shows the last failure, if any. advice says what to do after an unknown outcome. */
   view(advice = 'Look at the page, or try again: repeating it is safe.') {
     if (!this.error) return '';
     return html`<div class="note ${this.uncertain ? 'warn-box' : 'bad-box'}" role="alert">
       <h3>${this.uncertain ? 'The outcome is unknown' : 'Nothing has changed'}</h3>
       <p>${sentence(this.error.message)} ${this.uncertain ? html`The call may have taken effect, or still may.
         ${advice}`
-        : this.error.hint ? sentence(this.error.hint) : ''}</p></div>`;
+        : sentence(this.error.hint)}</p></div>`;
   }
 
-  // aria-disabled, because a disabled button would lose the focus.
+  /** The button that makes the call. It uses aria-disabled, because a disabled button would lose the focus. */
   button(verb, onClick, style = 'main') {
+    const label = this.uncertain ? 'Try again' : verb;
     return html`<button class=${style} aria-disabled=${this.busy} @click=${onClick}>
-      ${this.busy ? 'Waiting for the member…' : this.uncertain ? 'Try again' : verb}</button>`;
+      ${this.busy ? 'Waiting for the member…' : label}</button>`;
   }
 }
 
@@ -74,11 +78,13 @@ export function confirm({ title, body, verb, style, change }) {
   const attempt = new Attempt();
   const view = redraw => html`${body}${attempt.view()}
     <div class="row">${closeButton()}${attempt.button(verb, () => attempt.run(redraw, run), style)}</div>`;
+
   async function run() {
     await change();
-    if (current !== view) return;
+    if (current !== view) return; // Another view has replaced this one, and must stay open.
     close();
     document.getElementById('inbox')?.focus(); // the button that had the focus is about to go
   }
+
   show(title, view);
 }

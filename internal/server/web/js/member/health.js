@@ -7,7 +7,10 @@ import { enumText, foreign, mono, quoted } from './parts.js';
 const TONES = { LEVEL_OK: 'good', LEVEL_WARNING: 'warn', LEVEL_PROBLEM: 'bad' };
 
 /** Shows a sentence, with the quoted commands as code. */
-const withCode = text => sentence(text).split(/'(frostfed [^']+)'/).map((s, i) => i % 2 ? html`<code>${s}</code>` : s);
+function withCode(text) {
+  const parts = sentence(text).split(/'(frostfed [^']+)'/); // The captured commands are at the odd indexes.
+  return parts.map((part, i) => i % 2 ? html`<code>${part}</code>` : part);
+}
 
 /** Shows who must do what: one sentence, or a numbered list of steps. */
 function action(d) {
@@ -17,7 +20,9 @@ function action(d) {
 
 /** Returns the first line of the page: its tone, its text, and the explanation below it. */
 export function verdict() {
-  const [d] = state.status.diagnoses, tone = TONES[d.level], cause = sentence(d.cause);
+  const [d] = state.status.diagnoses;
+  const tone = TONES[d.level];
+  const cause = sentence(d.cause);
   if (!d.action) return { tone, text: 'Healthy.', why: cause };
   return { tone, text: cause, why: action(d) };
 }
@@ -37,28 +42,42 @@ const problem = d => note(TONES[d.level], foreign(sentence(d.cause)), html`<div>
 const limit = usage => note('warn', `A limit is reached: ${enumText(usage.bound)}`,
   html`<p>${int(usage.used)} of ${int(usage.limit)} are in use.</p>`);
 
+const isAtLimit = usage => Number(usage.limit) > 0 && Number(usage.used) >= Number(usage.limit);
+
+/** Lists all that is wrong, except for the first diagnosis, which is the page's headline. */
 export function problems() {
-  const { diagnoses, usage = [], pauses = [] } = state.status, { unknownSpends: spends = [] } = state.wallet ?? {};
+  const { diagnoses, usage = [], pauses = [] } = state.status;
+  const { unknownSpends: spends = [] } = state.wallet ?? {};
   const notes = [
     ...(spends.length ? [unknownSpends(spends)] : []),
     ...diagnoses.slice(1).filter(d => d.level !== 'LEVEL_OK').map(problem),
     ...pauses.map(pause),
-    ...usage.filter(u => isMember() && Number(u.limit) > 0 && Number(u.used) >= Number(u.limit)).map(limit),
+    ...usage.filter(u => isMember() && isAtLimit(u)).map(limit),
   ];
   return notes.length ? html`<ul class="notes">${notes}</ul>` : '';
 }
 
-const BRIEF_MS = 2000; // most steps are brief; showing them would move buttons under the pointer
-let firstSeen; // by the kind of a present diagnosis; what the first drawing finds is shown at once
+/** Work is shown only when it has lasted this long. Most steps are brief, and would move buttons under the pointer. */
+const BRIEF_MS = 2000;
+
+/** When each kind of the present diagnoses appeared. It is undefined until waits first writes it. */
+let firstSeen;
+
+function firstSeenAt(kind) {
+  if (!firstSeen) return 0; // Work that is under way when the page opens counts as old, so it is shown at once.
+  return firstSeen.get(kind) ?? state.loaded;
+}
 
 /** Lists the work in progress. */
 export function waits() {
   const all = state.status.diagnoses.slice(1).filter(d => d.level === 'LEVEL_OK');
-  firstSeen = new Map(all.map(d => [d.kind, firstSeen ? firstSeen.get(d.kind) ?? state.loaded : 0]));
-  const rest = all.filter(d => state.loaded - firstSeen.get(d.kind) >= BRIEF_MS);
-  return !rest.length ? '' : html`<section class="waits" aria-labelledby="waits-title">
+  firstSeen = new Map(all.map(d => [d.kind, firstSeenAt(d.kind)]));
+
+  const lasting = all.filter(d => state.loaded - firstSeen.get(d.kind) >= BRIEF_MS);
+  if (!lasting.length) return '';
+  return html`<section class="waits" aria-labelledby="waits-title">
     <h2 id="waits-title">In progress</h2>
-    <ul>${rest.map(d => html`<li><b>${foreign(sentence(d.cause))}</b>
+    <ul>${lasting.map(d => html`<li><b>${foreign(sentence(d.cause))}</b>
       <span class="soft">${action(d)}</span></li>`)}</ul></section>`;
 }
 

@@ -14,11 +14,15 @@ export const notices = () => state.status.notices.filter(n => n.due);
 /** Shows the rows in which another order with the same payout ID differs. */
 export function conflict(c) {
   const other = c.other.startsWith('payouts/') ? 'the accepted payout' : `proposal ${idOf(c.other)}`;
-  const cell = (amount, rest) => rest ? 'the rest' : Number(amount) ? btc(amount, false) : 'nothing';
+  const cell = (amount, isRest) => {
+    if (isRest) return 'the rest';
+    return Number(amount) ? btc(amount, false) : 'nothing';
+  };
   const rows = c.rows;
   const row = r => html`<tr><th scope="row">${mono(r.address)}</th>
     <td data-column="This list"><b>${cell(r.amountSat, r.rest)}</b></td>
     <td data-column="The other list">${cell(r.otherAmountSat, r.otherRest)}</td></tr>`;
+
   return html`<div class="note warn-box">
     <h3>Differs from ${other}${c.otherAuthor ? html` by ${who([c.otherAuthor])}` : ''}</h3>
     <p>${foreign(sentence(c.description))} A payout ID is paid at most once.</p>
@@ -39,68 +43,96 @@ const preview = p => !p.preview ? '' : html`<div class="note ${p.preview.warning
   ${p.preview.warnings.map(text => html`<p><b>${foreign(text)}</b></p>`)}</div>`;
 
 function tally(p) {
-  const { threshold, members } = state.status.committee, yes = p.yesVoters, no = p.noVoters;
+  const { threshold, members } = state.status.committee;
+  const yes = p.yesVoters;
+  const no = p.noVoters;
+  const isDecisive = p.ownVote !== 'VOTE_YES' && yes.length + 1 === threshold;
   return html`<p>${pips(yes.length, no.length, members.length, threshold)}
     ${yes.length} of ${threshold} approvals${yes.length ? html`: ${who(yes)}` : ''}.
     ${no.length ? html`Rejected by ${who(no)}.` : ''}
-    ${p.ownVote !== 'VOTE_YES' && yes.length + 1 === threshold ? html`<b>Your approval decides it.</b>` : ''}</p>`;
+    ${isDecisive ? html`<b>Your approval decides it.</b>` : ''}</p>`;
 }
+
+/** Whether this member's vote waits for something other than the operator. */
+const waitsForMember = p => p.ownWait && p.ownWait.reason !== 'REASON_OPERATOR';
+
+// From here on, p is a proposal, and d is its description; see describe in changes.js.
 
 // The dialog holds the proposal as it was at the click. A proposal's content never changes, so the vote is for
 // exactly what the operator has read, however the cards move meanwhile.
 function approve(p, d, overridePolicy) {
-  const held = d.isSpend && !overridePolicy && p.ownWait && p.ownWait.reason !== 'REASON_OPERATOR';
-  const risk = overridePolicy ? 'Override' : p.preview?.weakens && 'Weaken';
+  const held = d.isSpend && !overridePolicy && waitsForMember(p);
+  const weaken = !overridePolicy && Boolean(p.preview?.weakens);
+
+  let verb = 'Approve';
+  if (overridePolicy) verb = 'Override and approve';
+  if (weaken) verb = 'Weaken and approve';
+
   confirm({
-    title: html`Approve: ${d.title}`, verb: risk ? `${risk} and approve` : 'Approve', style: risk ? 'danger' : 'main',
+    title: html`Approve: ${d.title}`,
+    verb,
+    style: overridePolicy || weaken ? 'danger' : 'main',
     body: html`${origin(p)}${d.body}${preview(p)}${d.rows}${p.conflicts.map(conflict)}${tally(p)}
       ${d.effect ? html`<p class="soft">${d.effect}</p>` : ''}
       ${held ? html`<p class="warn">This member cannot vote at once. ${until(p.ownWait)}</p>` : ''}
       ${overridePolicy ? html`<p class="warn">This vote bypasses your limits, pause and validator.</p>` : ''}
       <p>Approve proposal ${idOf(p.name)} (${d.title}) from ${author(p)}?</p>`,
-    change: () => call('Approve', { name: p.name, overridePolicy, weaken: risk === 'Weaken' }),
+    change: () => call('Approve', { name: p.name, overridePolicy, weaken }),
   });
 }
 
 const reject = (p, d) => confirm({
-  title: html`Reject: ${d.title}`, verb: 'Reject', style: 'danger',
+  title: html`Reject: ${d.title}`,
+  verb: 'Reject',
+  style: 'danger',
   body: html`<p class="soft">The other members can still approve proposal ${idOf(p.name)} if
     ${state.status.committee.threshold} of them agree.</p>`,
   change: () => call('RejectProposal', { name: p.name }),
 });
 
 const withdraw = (p, d) => confirm({
-  title: html`Withdraw: ${d.title}`, verb: 'Withdraw', style: 'danger',
+  title: html`Withdraw: ${d.title}`,
+  verb: 'Withdraw',
+  style: 'danger',
   body: html`<p class="soft">This ends proposal ${idOf(p.name)}, unless another operator has approved it.</p>`,
   change: () => call('WithdrawProposal', { name: p.name }),
 });
 
 function actions(p, d) {
   if (!isMember() || !may('RIGHT_APPROVE')) return '';
+
   const override = Boolean(d.isSpend) && (p.ownVote === 'VOTE_NO' || p.ownObjection !== '');
   const isDue = p.ownVote !== 'VOTE_YES' && !d.isUnreadable;
-  const mayApprove = may('RIGHT_ADMIN') || (d.isSpend || p.cancel) && !override;
+  const needsAdmin = override || !(d.isSpend || p.cancel);
+  const mayApprove = may('RIGHT_ADMIN') || !needsAdmin;
+
+  const approveLabel = override ? 'Approve anyway' : 'Review and approve';
+  const approveStyle = p.awaitsOperator ? 'main' : '';
   const button = (text, act, style = '') => html`<button class=${style} @click=${act}>${text}…</button>`;
   return html`<div class="row">
-    ${!isDue || !mayApprove ? ''
-      : button(override ? 'Approve anyway' : 'Review and approve', () => approve(p, d, override),
-        p.awaitsOperator ? 'main' : '')}
+    ${isDue && mayApprove ? button(approveLabel, () => approve(p, d, override), approveStyle) : ''}
     ${p.ownVote === 'VOTE_NO' ? '' : button('Reject', () => reject(p, d))}
     ${p.author?.name === state.status.self.name ? button('Withdraw', () => withdraw(p, d)) : ''}</div>
     ${isDue && !mayApprove ? html`<p class="soft">Approving this needs a session with the right admin.</p>` : ''}`;
 }
 
+function voteBadge(vote) {
+  if (vote === 'VOTE_YES') return badge('you approved', 'good');
+  if (vote === 'VOTE_NO') return badge('you rejected', 'warn');
+  return '';
+}
+
 function card(p) {
-  const d = describe(p), waitsForMember = p.ownWait && p.ownWait.reason !== 'REASON_OPERATOR';
+  const d = describe(p);
   return html`<article class="card ${p.awaitsOperator ? 'yours' : ''}" id="proposal-${idOf(p.name)}">
     <header><div class="head"><h2>${d.title}</h2>
-      ${{ VOTE_YES: badge('you approved', 'good'), VOTE_NO: badge('you rejected', 'warn') }[p.ownVote]}</div>
+      ${voteBadge(p.ownVote)}</div>
       ${origin(p)}</header>
     ${d.body}${preview(p)}
     ${d.rows ? html`<details><summary>All rows</summary>${d.rows}</details>` : ''}
     ${p.conflicts.map(conflict)}
     ${p.ownObjection ? html`<p class="warn">This member voted no automatically: ${foreign(p.ownObjection)}.</p>` : ''}
-    ${waitsForMember ? html`<p class="soft">This member has not voted. ${until(p.ownWait)}</p>` : ''}
+    ${waitsForMember(p) ? html`<p class="soft">This member has not voted. ${until(p.ownWait)}</p>` : ''}
     ${tally(p)}${actions(p, d)}</article>`;
 }
 

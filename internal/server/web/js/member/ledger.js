@@ -1,4 +1,5 @@
-// The ledger. The page only shows the member's entries and never derives a movement itself, so change is not income.
+// The ledger. The page shows the member's entries as they are. It derives no movement of funds itself, so it cannot
+// mistake a change output for income.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital, dateTime, int, short } from '../format.js';
 import { fundsService } from '../api.js';
@@ -9,10 +10,12 @@ import { ACCOUNTS } from './wallet.js';
 import { ledgerCSV } from './csv.js';
 
 function row(e) {
-  const kind = enumText(e.kind), name = e.reference || e.label;
+  const kind = enumText(e.kind);
+  const name = e.reference || e.label;
   const cell = (column, amount, tone = '') => Number(amount)
     ? html`<td data-column=${column} class=${e.reversal ? '' : tone}>${btc(amount, false)}</td>`
     : html`<td data-column=${column} class="empty"></td>`;
+
   return html`<tr class=${Number(e.reversedBy) ? 'reversed' : ''}>
     <th scope="row"><b class=${e.kind === 'KIND_UNKNOWN_SPEND' ? 'bad' : ''}>${capital(kind)}</b>
       ${name ? quoted(name) : ''}
@@ -29,12 +32,28 @@ async function download() {
   try {
     const entries = await fundsService.listAll('ListLedgerEntries', 'ledgerEntries', { hideReversed: true });
     const href = URL.createObjectURL(new Blob([ledgerCSV(entries)], { type: 'text/csv' }));
-    Object.assign(document.createElement('a'), { href, download: 'ledger.csv' }).click();
+
+    const link = document.createElement('a');
+    link.href = href;
+    link.download = 'ledger.csv';
+    link.click();
     setTimeout(() => URL.revokeObjectURL(href), 60000);
   } catch (e) {
     show('The ledger was not downloaded', () => html`<p role="alert">${capital(e.message)}.</p>
       <div class="row">${closeButton()}</div>`);
   }
+}
+
+function noEntries() {
+  if (state.ledger.isIncomplete) {
+    return html`<p class="none">This member is fetching the ledger from the other members.</p>`;
+  }
+  return html`<p class="none">No payment to or from the federation has confirmed yet.</p>`;
+}
+
+function showRows(count) {
+  state.ledgerRows = count;
+  refresh();
 }
 
 export function ledger() {
@@ -47,10 +66,6 @@ export function ledger() {
       <thead><tr><th scope="col">Newest first, amounts in BTC</th>
         <th scope="col">In</th><th scope="col">Out</th><th scope="col">Fee</th></tr></thead>
       <tbody>${entries.map(row)}</tbody></table>`
-    : state.ledger.isIncomplete ? html`<p class="none">This member is fetching the ledger from the other members.</p>`
-    : html`<p class="none">No payment to or from the federation has confirmed yet.</p>`}
-    ${state.ledger.nextPageToken ? moreButton(state.ledgerRows, 'wallet history', rows => {
-      state.ledgerRows = rows;
-      refresh();
-    }) : ''}</section>`;
+    : noEntries()}
+    ${state.ledger.nextPageToken ? moreButton(state.ledgerRows, 'wallet history', showRows) : ''}</section>`;
 }

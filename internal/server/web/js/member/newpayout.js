@@ -12,12 +12,20 @@ const EXAMPLE = 'id,week 47\naddress,btc\nbc1q…,0.25';
 
 /** Asks for a list. draft keeps the input while the operator goes back and forth. */
 export function newPayout(draft = { payoutId: '', text: '' }) {
-  let problems = [], busy = false;
+  let problems = [];
+  let busy = false;
 
-  async function read({ target: { files: [file] } }) {
+  async function read(event) {
+    const [file] = event.target.files;
     if (!file) return;
-    problems = file.size > MAX_FILE ? [{ description: 'the file is too large for a payout list' }] : [];
-    draft.text = problems.length ? '' : await file.text();
+
+    if (file.size > MAX_FILE) {
+      problems = [{ description: 'the file is too large for a payout list' }];
+      draft.text = '';
+    } else {
+      problems = [];
+      draft.text = await file.text();
+    }
     document.getElementById('list-text').value = draft.text;
     redraw();
   }
@@ -26,22 +34,29 @@ export function newPayout(draft = { payoutId: '', text: '' }) {
     if (busy) return;
     busy = true;
     redraw();
+
     try {
       const { order, payoutId: inFile, problems: found = [] } =
         await fundsService.call('ParsePayoutList', { text: draft.text });
-      const typed = draft.payoutId.trim(), payoutId = typed || inFile;
+      const typed = draft.payoutId.trim();
+      const payoutId = typed || inFile;
+
       problems = found;
       if (order && !payoutId) problems = [{ description: 'the payout needs an ID' }];
       if (typed && inFile && typed !== inFile) {
         problems = [{ description: `the list has the payout ID “${inFile}”, and the form has “${typed}”` }];
       }
+
       if (!problems.length) {
         const checked = await fundsService.call('CheckPayout', { payoutId, order });
-        if (document.getElementById('list-text')?.checkVisibility()) review(draft, { payoutId, order }, checked);
+        // The operator may have closed the form during the calls.
+        const isStillOpen = document.getElementById('list-text')?.checkVisibility();
+        if (isStillOpen) review(draft, { payoutId, order }, checked);
       }
     } catch (e) {
       problems = [{ description: e.message }];
     }
+
     busy = false;
     redraw();
   }
@@ -69,9 +84,10 @@ function obstacle(checked) {
       <p>Its state is “${enumText(checked.accepted.state)}”. It is not paid again.</p></div>`;
   }
   if (checked.refusal) {
+    const isProposed = checked.proposal || checked.conflicts.some(c => c.other.startsWith('proposals/'));
     return html`<div class="note bad-box" role="alert"><h3>This member refuses the list</h3>
       <p>${foreign(sentence(checked.refusal))}</p>
-      ${checked.proposal || checked.conflicts.some(c => c.other.startsWith('proposals/')) ? html`<p>The other members
+      ${isProposed ? html`<p>The other members
         can still pay this payout ID. Do not pay it in another way while a proposal has it.</p>` : ''}</div>`;
   }
   if (open?.ownVote === 'VOTE_YES') {
@@ -80,14 +96,22 @@ function obstacle(checked) {
   }
 }
 
+/** Shows the list as the member has read it, and offers to send it. checked is the answer of CheckPayout. */
 function review(draft, createPayout, checked) {
-  const { payoutId, order } = createPayout, payees = checked.payees ?? order.payees ?? [];
-  const attempt = new Attempt(), requestId = newRequestId(), blocked = obstacle(checked), votes = may('RIGHT_APPROVE');
-  const verb = checked.proposal ? 'Approve' : votes ? 'Propose and approve' : 'Propose';
+  const { payoutId, order } = createPayout;
+  const payees = checked.payees ?? order.payees ?? [];
+  const attempt = new Attempt();
+  const requestId = newRequestId();
+  const blocked = obstacle(checked);
+  const votes = may('RIGHT_APPROVE');
+  const canSend = !blocked && (votes || !checked.proposal);
+  const proposeVerb = votes ? 'Propose and approve' : 'Propose';
+  const verb = checked.proposal ? 'Approve' : proposeVerb;
 
   async function send() {
     const proposal = votes ? await call('Approve', { proposal: { createPayout } })
       : await call('CreateProposal', { proposal: { createPayout }, requestId, reuse: true });
+
     const outcome = proposal.state === 'STATE_OPEN'
       ? `is open, and is paid once ${state.status.committee.threshold} members have approved it`
       : `has ended as “${enumText(proposal.state)}”`;
@@ -115,5 +139,5 @@ function review(draft, createPayout, checked) {
     <div class="row">
       ${attempt.busy || attempt.uncertain ? '' : html`<button @click=${() => newPayout(draft)}>Back</button>`}
       ${closeButton()}
-      ${blocked || checked.proposal && !votes ? '' : attempt.button(verb, () => attempt.run(redraw, send))}</div>`);
+      ${canSend ? attempt.button(verb, () => attempt.run(redraw, send)) : ''}</div>`);
 }

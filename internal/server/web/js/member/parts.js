@@ -2,6 +2,7 @@
 // that it can neither become markup nor reorder the words around it.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital } from '../format.js';
+import { MAX_PAGE_SIZE } from '../api.js';
 
 /** "payouts/week 47" gives "week 47". */
 export const idOf = name => name.slice(name.indexOf('/') + 1);
@@ -17,13 +18,19 @@ const visible = text => String(text ?? '').replaceAll('\n', '↵')
   .replace(/[\p{C}\p{Zl}\p{Zp}\p{DI}\u2800\ufffc\u{13441}\u{13442}\u{1d159}]|(?<=^|\p{Zs}|\p{M}{3})\p{M}/gu, '\ufffd')
   .replace(/(?<=\p{Zs})\p{Zs}/gu, '␣');
 
+/** Shows text that somebody else has chosen, and that may therefore be hostile. */
 export const foreign = text => html`<bdi>${visible(text)}</bdi>`;
 export const quoted = text => html`“${foreign(text)}”`;
 export const mono = text => html`<span class="mono break">${text}</span>`;
 
 /** "erin, dave and bob", from references to members. */
-export const who = members => members.map((m, i) =>
-  html`${i === 0 ? '' : i === members.length - 1 ? ' and ' : ', '}${foreign(m.displayName)}`);
+export function who(members) {
+  const separatorBefore = i => {
+    if (i === 0) return '';
+    return i === members.length - 1 ? ' and ' : ', ';
+  };
+  return members.map((m, i) => html`${separatorBefore(i)}${foreign(m.displayName)}`);
+}
 
 /** A description list of [term, value] pairs. Falsy pairs are left out. */
 export const facts = (...pairs) => html`<dl class="facts">${pairs.filter(Boolean).map(([term, value]) =>
@@ -31,11 +38,12 @@ export const facts = (...pairs) => html`<dl class="facts">${pairs.filter(Boolean
 
 /** What waits, the event that ends the wait, and the members that must act. */
 export function until({ subject, endingEvent, members }) {
-  return html`Waiting ${subject ? html`for ${foreign(subject)} ` : ''}until ${foreign(endingEvent)}${members.length
-    ? html` (${who(members)})` : ''}.`;
+  const forWhat = subject ? html`for ${foreign(subject)} ` : '';
+  const actors = members.length ? html` (${who(members)})` : '';
+  return html`Waiting ${forWhat}until ${foreign(endingEvent)}${actors}.`;
 }
 
-/** A table that scrolls if it is long. A keyboard must be able to reach it for that. */
+/** A table that scrolls if it is long. It can take the focus, so that a keyboard can scroll it too. */
 export const scrolling = (label, table) =>
   html`<div class="rows" tabindex="0" role="group" aria-label=${label}>${table}</div>`;
 
@@ -47,19 +55,23 @@ export const payeeTable = (label, payees, restAddress) => scrolling(label, html`
   </tbody></table>`);
 
 /** A button that shows more rows of a list, up to the API's largest page. command lists all of them. */
-export const moreButton = (shown, command, raise) => shown >= 500
+export const moreButton = (shown, command, raise) => shown >= MAX_PAGE_SIZE
   ? html`<p class="foot">Older rows: <code>frostfed ${command}</code></p>`
-  : html`<button class="link more" @click=${() => raise(Math.min(500, shown * 4))}>Show more</button>`;
+  : html`<button class="link more" @click=${() => raise(Math.min(MAX_PAGE_SIZE, shown * 4))}>Show more</button>`;
 
 export const badge = (text, tone = '') => html`<span class="badge ${tone}">${capital(text)}</span>`;
 
 /** Copies a text. Where the browser offers no clipboard, the button says so. */
-export const copyButton = (label, text) => html`<button @click=${async ({ currentTarget: button }) => {
-  try {
-    await navigator.clipboard.writeText(text);
-    button.dataset.result = 'copied';
-  } catch {
-    button.dataset.result = 'not possible here';
+export function copyButton(label, text) {
+  async function copy({ currentTarget: button }) {
+    try {
+      await navigator.clipboard.writeText(text);
+      button.dataset.result = 'copied';
+    } catch {
+      button.dataset.result = 'not possible here';
+    }
+    setTimeout(() => delete button.dataset.result, 2000);
   }
-  setTimeout(() => delete button.dataset.result, 2000);
-}}>${label}</button>`;
+
+  return html`<button @click=${copy}>${label}</button>`;
+}

@@ -19,28 +19,38 @@ const CANCELLATIONS = {
 const cancellation = p => (p.cancellation in CANCELLATIONS ? badge(...CANCELLATIONS[p.cancellation]) : '');
 const isUnderWay = p => ['STATE_QUEUED', 'STATE_PAYING'].includes(p.state);
 
-/** A payout is as far as its slowest part. It is broadcast only if this member's node has accepted each part. */
-function steps(p) {
+/** Returns the step of a payout's slowest part. A part counts as broadcast once this member's node has accepted it. */
+function currentStep(p) {
+  if (p.state === 'STATE_QUEUED' || Number(p.queuedSat)) return 'Transaction';
   const paying = p.parts.filter(part => part.state === 'STATE_PAYING');
-  const doing = p.state === 'STATE_QUEUED' || Number(p.queuedSat) ? 1
-    : paying.every(part => part.nodeAnswer?.acceptedTxid) ? 3 : 2;
+  return paying.every(part => part.nodeAnswer?.acceptedTxid) ? 'Confirmation' : 'Broadcast';
+}
+
+function steps(p) {
+  const doing = STEPS.indexOf(currentStep(p));
+  const classOf = i => {
+    if (i < doing) return 'done';
+    return i === doing ? 'doing' : '';
+  };
   return html`<ol class="steps" aria-label="Progress">${STEPS.map((text, i) => html`
-    <li class=${i < doing ? 'done' : i === doing ? 'doing' : ''} aria-current=${i === doing ? 'step' : nothing}>
+    <li class=${classOf(i)} aria-current=${i === doing ? 'step' : nothing}>
       ${text}</li>`)}</ol>`;
 }
 
 function part(x) {
   if (!x.txid || x.state === 'STATE_CANCELLED') return '';
   const depth = state.balance.height - x.height + 1;
-  return html`<p>${plural(x.rowCount, 'row')} in ${short(x.txid)}${x.height
-    ? `, block ${int(x.height)}, ${plural(Math.max(1, depth), 'confirmation')}` : ', unconfirmed'}
+  const where = x.height ? `, block ${int(x.height)}, ${plural(Math.max(1, depth), 'confirmation')}` : ', unconfirmed';
+  return html`<p>${plural(x.rowCount, 'row')} in ${short(x.txid)}${where}
     ${x.nodeAnswer?.refusal ? html`<span class="warn">Your node refuses it: ${foreign(x.nodeAnswer.refusal)}</span>`
       : ''}</p>`;
 }
 
 function cancel(p) {
   confirm({
-    title: html`Cancel ${p.purpose || quoted(idOf(p.name))}?`, verb: 'Propose to cancel', style: 'danger',
+    title: html`Cancel ${p.purpose || quoted(idOf(p.name))}?`,
+    verb: 'Propose to cancel',
+    style: 'danger',
     body: html`<p class="soft">${state.status.committee.threshold} members must approve. Payees that are already in a
       transaction may still be paid, so do not pay them again before the cancellation is final.</p>`,
     change: () => call('Approve', { proposal: { cancel: { target: p.name } } }),
@@ -48,9 +58,10 @@ function cancel(p) {
 }
 
 function cancelButton(p) {
-  const mayCancel = !cancellation(p) && may('RIGHT_APPROVE') && isMember()
-    && !state.proposals.some(open => open.cancel?.target === p.name);
-  return mayCancel ? html`<p><button class="link" @click=${() => cancel(p)}>Cancel…</button></p>` : '';
+  if (cancellation(p) || !may('RIGHT_APPROVE') || !isMember()) return '';
+  const isProposed = state.proposals.some(open => open.cancel?.target === p.name);
+  if (isProposed) return '';
+  return html`<p><button class="link" @click=${() => cancel(p)}>Cancel…</button></p>`;
 }
 
 function payment(p) {
@@ -62,8 +73,10 @@ function payment(p) {
 function payout(p) {
   const paid = sum(p.parts.filter(x => x.state !== 'STATE_CANCELLED').map(x => x.amountSat));
   const unpaid = p.state === 'STATE_CANCELLED';
-  // Only the parts know the amount of a rest.
-  const amount = unpaid ? p.amountSat : paid + (p.ended ? 0 : Number(p.queuedSat));
+  const queued = p.ended ? 0 : Number(p.queuedSat);
+  // A payout can include all the rest of the treasury. Only its parts show how much that is, so they are added up.
+  const amount = unpaid ? p.amountSat : paid + queued;
+
   return html`<li class="payout">
     <div class="title"><span class="grow"><b>${foreign(idOf(p.name))}</b>
       ${badge(enumText(p.state), TONES[p.state] ?? '')}
@@ -74,18 +87,23 @@ function payout(p) {
     ${isUnderWay(p) ? cancelButton(p) : ''}</li>`;
 }
 
+function showRows(count) {
+  state.payoutRows = count;
+  refresh();
+}
+
 export function payouts() {
   if (!state.balance) return '';
+
   const underWay = state.openPayouts.filter(isUnderWay).reverse();
-  const all = [...underWay, ...state.payouts.payouts.filter(p => !underWay.some(u => u.name === p.name))];
+  const finished = state.payouts.payouts.filter(p => !underWay.some(u => u.name === p.name));
+  const all = [...underWay, ...finished];
   const items = [...state.payments.filter(p => p.purpose).map(payment), ...all.map(payout)];
+
   return html`<section id="payouts" aria-labelledby="payouts-title">
     <div class="head"><h2 id="payouts-title">Payouts</h2>
       ${may('RIGHT_PROPOSE') && isMember()
         ? html`<button @click=${() => newPayout()}>New payout…</button>` : ''}</div>
     ${items.length ? html`<ul>${items}</ul>` : html`<p class="none">No payout has been approved yet.</p>`}
-    ${state.payouts.nextPageToken ? moreButton(state.payoutRows, 'payout list', rows => {
-      state.payoutRows = rows;
-      refresh();
-    }) : ''}</section>`;
+    ${state.payouts.nextPageToken ? moreButton(state.payoutRows, 'payout list', showRows) : ''}</section>`;
 }

@@ -5,37 +5,69 @@ import { enumText } from './parts.js';
 
 export const isSelf = m => m.name === state.status.self.name;
 export const answers = m => ['self', 'direct', 'forwarded'].includes(enumText(m.reachability));
-export const holdsUpLog = m => state.status.diagnoses.some(d => ['not_voting', 'deadlock'].includes(d.kind) ? isSelf(m)
-  : d.kind === 'stalled' && d.members.some(({ name }) => name === m.name));
-export const mark = m => m.role === 'ROLE_DEPARTED' ? '' : !answers(m) ? 'off'
-  : holdsUpLog(m) || isPaused(m) ? 'idle' : 'on';
+
+/** Whether a diagnosis says that a member does not vote in the log. */
+export const holdsUpLog = m => state.status.diagnoses.some(d => {
+  if (['not_voting', 'deadlock'].includes(d.kind)) return isSelf(m);
+  return d.kind === 'stalled' && d.members.some(({ name }) => name === m.name);
+});
+
+/** Returns the CSS class of a member's dot. */
+export function mark(m) {
+  if (m.role === 'ROLE_DEPARTED') return '';
+  if (!answers(m)) return 'off';
+  if (holdsUpLog(m) || isPaused(m)) return 'idle';
+  return 'on';
+}
 
 export const PATHS = { direct: 'direct', relayed: 'by a relay', forwarded: 'through members' };
-export const pathOf = m => m.reachability === 'REACHABILITY_FORWARDED' ? 'forwarded'
-  : m.connection?.path === 'PATH_RELAYED' ? 'relayed' : 'direct';
+
+/** Returns a key of PATHS, which is also a CSS class. */
+export function pathOf(m) {
+  if (m.reachability === 'REACHABILITY_FORWARDED') return 'forwarded';
+  if (m.connection?.path === 'PATH_RELAYED') return 'relayed';
+  return 'direct';
+}
 
 const MAX_NAMED = 10; // more names would overlap
 
-/** Draws the members on an ellipse, with this member at the left. The list beside it must say the same. */
+const ELLIPSE = { x: 170, y: 72, radiusX: 125, radiusY: 46 };
+
+/**
+ * Draws the members on an ellipse, with this member at the left. Screen readers skip the drawing, so the list beside it
+ * must say the same.
+ */
 export function drawing(members) {
   const nodes = members.filter(m => m.role !== 'ROLE_DEPARTED').toSorted((a, b) => isSelf(b) - isSelf(a));
   if (nodes.length < 2 || !isSelf(nodes[0])) return '';
+
   const places = new Map(nodes.map((m, i) => {
     const angle = 2 * Math.PI * i / nodes.length;
-    return [m.name, [170 - 125 * Math.cos(angle), 72 - 46 * Math.sin(angle)]];
+    const x = ELLIPSE.x - ELLIPSE.radiusX * Math.cos(angle);
+    const y = ELLIPSE.y - ELLIPSE.radiusY * Math.sin(angle);
+    return [m.name, [x, y]];
   }));
-  const reached = nodes.slice(1).filter(answers), isNamed = nodes.length <= MAX_NAMED;
-  // The first forwarder has its own line to this member.
-  const line = m => svg`<polyline class=${pathOf(m)} points=${[...m.forwarders.length ? m.forwarders : [nodes[0]], m]
-    .flatMap(({ name }) => places.get(name) ?? []).join(' ')}></polyline>`;
-  const node = m => {
-    const [x, y] = places.get(m.name), name = m.displayName.replace(/^(.{9}).{2,}$/s, '$1…');
-    return svg`<circle class=${mark(m)} cx=${x} cy=${y} r=${isNamed ? 6 : 3}></circle>
-      <text x=${x} y=${y < 71 ? y - 12 : y + 21}>${isNamed ? name : ''}</text>`;
+  const reached = nodes.slice(1).filter(answers);
+  const isNamed = nodes.length <= MAX_NAMED;
+  const usedPaths = Object.keys(PATHS).filter(path => reached.some(m => pathOf(m) === path));
+
+  const line = m => {
+    // A forwarded route is drawn from its first forwarder, because that one has its own line to this member.
+    const before = m.forwarders.length ? m.forwarders : [nodes[0]];
+    const points = [...before, m].flatMap(({ name }) => places.get(name) ?? []);
+    return svg`<polyline class=${pathOf(m)} points=${points.join(' ')}></polyline>`;
   };
-  const key = path => html`<span><svg viewBox="0 0 22 8"><polyline class=${path} points="1 4 21 4"></polyline></svg>
+  const node = m => {
+    const [x, y] = places.get(m.name);
+    const name = m.displayName.replace(/^(.{9}).{2,}$/s, '$1…'); // at most ten characters
+    const isInUpperHalf = y < ELLIPSE.y - 1;
+    return svg`<circle class=${mark(m)} cx=${x} cy=${y} r=${isNamed ? 6 : 3}></circle>
+      <text x=${x} y=${isInUpperHalf ? y - 12 : y + 21}>${isNamed ? name : ''}</text>`;
+  };
+  const legend = path => html`<span><svg viewBox="0 0 22 8"><polyline class=${path} points="1 4 21 4"></polyline></svg>
     ${PATHS[path]}</span>`;
+
   return html`<div class="routes" aria-hidden="true">
     <svg viewBox="0 0 340 144">${reached.map(line)}${nodes.map(node)}</svg>
-    <p class="foot">${Object.keys(PATHS).filter(path => reached.some(m => pathOf(m) === path)).map(key)}</p></div>`;
+    <p class="foot">${usedPaths.map(legend)}</p></div>`;
 }

@@ -6,9 +6,15 @@ import { readsAlike, state } from './state.js';
 import { badge, facts, foreign, hex, idOf, mono, quoted, scrolling, who } from './parts.js';
 import { closeButton, confirm, show } from './dialog.js';
 
+function kind(r) {
+  if (r.psbt) return 'a transaction';
+  if (r.bip340) return 'a raw hash';
+  if (r.bip322 || r.rfc9591) return 'a message';
+  return '';
+}
+
 const namespaces = new Map([['file', 'a file'], ['git', 'a git tag or commit']]);
 const subject = r => namespaces.get(r.decoded?.sshsig?.namespace) ?? kind(r);
-const kind = r => r.psbt ? 'a transaction' : r.bip340 ? 'a raw hash' : r.bip322 || r.rfc9591 ? 'a message' : '';
 const title = r => html`Sign ${subject(r)} with the key ${quoted(idOf(r.key))}`;
 
 const origin = r => html`<p class="soft">Request ${idOf(r.name).slice(0, 12)} by ${who([r.proposer])}, open until
@@ -17,7 +23,9 @@ const origin = r => html`<p class="soft">Request ${idOf(r.name).slice(0, 12)} by
 const distinct = (list, keyOf) => list.filter((a, i) => list.findIndex(b => keyOf(a) === keyOf(b)) === i);
 const proposers = group => who(distinct(group.map(r => r.proposer), m => m.name));
 const isFile = ([r]) => r.decoded?.sshsig?.namespace === 'file';
-const waits = ([r]) => r.awaitsOperator; // such requests come first in their group
+
+/** Whether any request of a group awaits the operator. Such requests come first in their group. */
+const waits = ([r]) => r.awaitsOperator;
 
 const warnings = group => [...new Set(group.flatMap(r => r.preview?.warnings ?? []))].map(text =>
   html`<div class="note warn-box"><p><b>${foreign(text)}</b></p></div>`);
@@ -26,36 +34,44 @@ const content = ({ preview }) => !preview ? html`<p class="soft">This session ma
   : facts(...preview.facts.map(f => [capital(f.label), foreign(f.text)]));
 
 // The name is a hash of the whole request, so the answer is for exactly what the operator has read.
-const answer = (r, verdict) => () => call('AnswerSigningRequest', { name: r.name, answer: verdict });
+const answer = (r, verdict) => call('AnswerSigningRequest', { name: r.name, answer: verdict });
 
 // The dialog opens at its buttons, so the warnings and the question come last, where long content cannot hide them.
 // An approval is for one request, so it goes to each proposer's copy of what the dialog shows.
 function approve(group) {
-  const [r] = group, alike = group.filter(other => other.awaitsOperator && readsAlike(r, other));
+  const [r] = group;
+  const alike = group.filter(other => other.awaitsOperator && readsAlike(r, other));
   const copies = distinct(alike, other => other.proposer.name);
+
   confirm({
-    title: html`Approve: ${title(r)}`, verb: 'Approve', style: warnings(group).length ? 'danger' : 'main',
+    title: html`Approve: ${title(r)}`,
+    verb: 'Approve',
+    style: warnings(group).length ? 'danger' : 'main',
     body: html`${copies.map(origin)}${content(r)}${warnings(group)}
       <p>It may be signed at once. Approve this request from ${proposers(copies)} for the key
       ${quoted(idOf(r.key))}?</p>`,
-    change: () => Promise.all(copies.map(copy => answer(copy, 'ANSWER_APPROVE')())),
+    change: () => Promise.all(copies.map(copy => answer(copy, 'ANSWER_APPROVE'))),
   });
 }
 
+/** The heading and the text for each stop outcome with which a rejection is not in force. */
 const shortfalls = {
   STOP_OUTCOME_PENDING: ['Your rejection is pending', 'This member signs no further, but the others may not know yet.'],
   STOP_OUTCOME_TOO_LATE: ['Your rejection is too late', 'The payload is signed, or has won its reference for good.'],
 };
 
 const reject = r => confirm({
-  title: html`Reject: ${title(r)}`, verb: 'Reject', style: 'danger',
+  title: html`Reject: ${title(r)}`,
+  verb: 'Reject',
+  style: 'danger',
   body: html`${origin(r)}${isFile([r]) ? content(r) : ''}
     <p class="soft">This also rejects every request for the same signature. The other members
     can still sign if enough of them agree.</p>
     <p class="soft">A hostile proposer can ask again in another form, such as a transaction input by input. Pause this
     member to stop that too.</p>`,
   async change() {
-    const [heading, text] = shortfalls[(await answer(r, 'ANSWER_REFUSE')()).stopOutcome] ?? [];
+    const { stopOutcome } = await answer(r, 'ANSWER_REFUSE');
+    const [heading, text] = shortfalls[stopOutcome] ?? [];
     if (heading) show(heading, () => html`<p>${text}</p><div class="row">${closeButton()}</div>`);
   },
 });
@@ -63,19 +79,26 @@ const reject = r => confirm({
 /** A request can have thousands of outputs, which must not bury the rest of the inbox. */
 const isLong = r => JSON.stringify(r.preview ?? '').length > 2000;
 
-/** Members send their verdicts only to the proposer, and a request does not show that its proposer has approved. */
+/**
+ * Shows the approvals that this member knows of. There may be more, because members send their verdicts only to the
+ * proposer, and a request does not show that its proposer has approved.
+ */
 function approvals(group) {
   const verdicts = group.flatMap(r => r.verdicts).filter(v => v.answer === 'ANSWER_APPROVE');
   const members = distinct(verdicts.map(v => v.member), m => m.name);
   return members.length ? html`${plural(members.length, 'known approval')}: ${who(members)}` : 'No known approval';
 }
 
-const actions = (group, label, style = '') => !group[0].preview || !may('RIGHT_APPROVE') ? '' : html`<div class="row">
-  ${waits(group) ? html`<button class=${style} @click=${() => approve(group)}>${label}…</button>` : ''}
-  <button @click=${() => reject(group[0])}>Reject…</button></div>`;
+function actions(group, label, style = '') {
+  if (!group[0].preview || !may('RIGHT_APPROVE')) return '';
+  return html`<div class="row">
+    ${waits(group) ? html`<button class=${style} @click=${() => approve(group)}>${label}…</button>` : ''}
+    <button @click=${() => reject(group[0])}>Reject…</button></div>`;
+}
 
 function card(group) {
-  const [r] = group, others = group.filter(other => other.proposer.name !== r.proposer.name);
+  const [r] = group;
+  const others = group.filter(other => other.proposer.name !== r.proposer.name);
   return html`<article class="card ${waits(group) ? 'yours' : ''}">
     <header><div class="head"><h2>${title(r)}</h2>${waits(group) ? '' : badge('you approved', 'good')}</div>
       ${origin(r)}</header>
@@ -85,8 +108,10 @@ function card(group) {
 }
 
 /** The name that a proposer claims for a file. It is escaped, so that it cannot pass for another member's claim. */
-const claimedName = r => JSON.stringify(
-  new TextDecoder().decode(Uint8Array.from(atob(r.context).slice(0, 255), c => c.charCodeAt(0))));
+function claimedName(r) {
+  const bytes = Uint8Array.from(atob(r.context).slice(0, 255), c => c.charCodeAt(0));
+  return JSON.stringify(new TextDecoder().decode(bytes));
+}
 
 function fileRow(group) {
   const [{ key, reference, decoded: { sshsig } }] = group;
@@ -106,6 +131,8 @@ const fileCard = groups => !groups.length ? '' : html`<article class="card ${gro
 
 export function signingRequests() {
   const more = state.requestCount - state.requests.filter(waits).length;
-  return html`${state.requests.filter(group => !isFile(group)).map(card)}${fileCard(state.requests.filter(isFile))}
+  const files = state.requests.filter(isFile);
+  const others = state.requests.filter(group => !isFile(group));
+  return html`${others.map(card)}${fileCard(files)}
     ${more ? html`<p class="foot">And ${plural(more, 'more request')}: <code>frostfed proposal list</code></p>` : ''}`;
 }

@@ -11,16 +11,18 @@ export const ACCOUNTS = { treasury: 'Treasury', bonds: 'Bonds and their fee rese
 function bar(parts) {
   const total = sum(parts.map(p => p.amount));
   let x = 0;
-  return html`<svg class="bar" viewBox="0 0 100 8" preserveAspectRatio="none" aria-hidden="true">${parts.map(p => {
+  const rects = parts.map(p => {
     const width = p.amount / total * 100;
     x += width;
     return svg`<rect class=${p.key} x=${x - width} width=${width} height="8"></rect>`;
-  })}</svg>`;
+  });
+  return html`<svg class="bar" viewBox="0 0 100 8" preserveAspectRatio="none" aria-hidden="true">${rects}</svg>`;
 }
 
 export function balance() {
   const b = state.balance;
   if (!b) return '';
+
   const change = Number(b.changeSat);
   const parts = [
     { key: 'spendable', label: 'Spendable', amount: Number(b.spendableSat) },
@@ -29,6 +31,7 @@ export function balance() {
     { key: 'leaving', label: 'Leaving', note: 'in unconfirmed payments', amount: Number(b.reservedSat) - change },
   ].filter(p => p.amount > 0);
   const others = b.accounts.filter(a => a.account !== 'treasury' && Number(a.valueSat));
+
   return html`<section class="balance" aria-labelledby="balance-title">
     <div class="head"><h2 id="balance-title">Balance</h2></div>
     <p class="total">${btc(sum(parts.map(p => p.amount)))}</p>
@@ -44,27 +47,36 @@ export function balance() {
 }
 
 function newAddress() {
-  const attempt = new Attempt(), requestId = ADDRESS_PREFIX + newRequestId();
-  let label = '', reserved;
+  const attempt = new Attempt();
+  const requestId = ADDRESS_PREFIX + newRequestId();
+  let label = '';
+  let reserved;
   const reserve = async () => {
     reserved = await fundsService.call('CreateReceivingAddress', { receivingAddress: { label }, requestId });
   };
-  show('New address', redraw => reserved ? html`
+
+  const result = () => html`
     <p class="address" role="status">${mono(reserved.address)}</p>
     <p class="soft">Before a large payment, have another member confirm that its own
       <code>frostfed wallet address --list</code> lists this address.</p>
-    <div class="row">${copyButton('Copy', reserved.address)}${closeButton()}</div>` : html`
+    <div class="row">${copyButton('Copy', reserved.address)}${closeButton()}</div>`;
+  const form = redraw => html`
     <label>Label <small>Optional. All members can read it, and the ledger shows it with each payment.</small>
       <input autofocus maxlength="128" ?readonly=${attempt.busy || attempt.uncertain}
         @input=${e => label = e.target.value}></label>
     ${attempt.view('Trying again returns the same address.')}
     <div class="row">${closeButton(false)}
-      ${attempt.button('Reserve the address', () => attempt.run(redraw, reserve))}</div>`);
+      ${attempt.button('Reserve the address', () => attempt.run(redraw, reserve))}</div>`;
+
+  show('New address', redraw => reserved ? result() : form(redraw));
 }
 
 export function receive() {
-  const a = state.address, mayReserve = may('RIGHT_PROPOSE') && isMember();
-  if (!state.balance || !a && !mayReserve) return '';
+  const a = state.address;
+  const mayReserve = may('RIGHT_PROPOSE') && isMember();
+  if (!state.balance) return '';
+  if (!a && !mayReserve) return '';
+
   return html`<section class="receive" aria-labelledby="receive-title">
     <div class="head"><h2 id="receive-title">Receive</h2></div>
     ${a ? html`<p class="address">${mono(a.address)}</p>
@@ -77,7 +89,9 @@ export function receive() {
 function pause() {
   let reason = '';
   confirm({
-    title: 'Pause signing?', verb: 'Pause', change: () => call('Pause', { reason }),
+    title: 'Pause signing?',
+    verb: 'Pause',
+    change: () => call('Pause', { reason }),
     body: html`<p class="soft">This member then signs no payment and no request, and votes for no spend, also after a
         restart. The other members can still sign if enough of them agree. Signed transactions can still confirm.</p>
       <label>Reason <small>Optional. All members can read it.</small>
@@ -86,30 +100,45 @@ function pause() {
 }
 
 const resume = () => confirm({
-  title: 'Resume signing?', verb: 'Resume', change: () => call('Resume'),
+  title: 'Resume signing?',
+  verb: 'Resume',
+  change: () => call('Resume'),
   body: html`<p class="soft">This member then signs and votes again, also for the spends and requests that were
     proposed during the pause.</p>`,
 });
 
+/** Returns the button that begins or ends a pause, or null if the session lacks the right for that. */
+function pauseButton(paused) {
+  if (paused) return may('RIGHT_ADMIN') ? html`<button @click=${resume}>Resume signing…</button>` : null;
+  return may('RIGHT_APPROVE') ? html`<button @click=${pause}>Pause signing…</button>` : null;
+}
+
+function nodeStatus(node) {
+  if (node?.failure) return html`<span class="bad">fails</span>`;
+  if (node?.synced) return `block ${int(node.height)}`;
+  return foreign(node?.progress || 'syncing');
+}
+
 export function signing() {
-  const w = state.wallet;
   if (!isMember()) return '';
-  const paused = isPaused(), rate = Number(w?.feeRateSatPerKvb) / 1000;
+
+  const w = state.wallet;
+  const paused = isPaused();
+  const rate = Number(w?.feeRateSatPerKvb) / 1000;
   const missing = state.status.missingPauseCount;
-  const hold = paused ? 'paused' : w && w.hold !== 'HOLD_NONE' && 'holds back spends';
-  const button = paused ? may('RIGHT_ADMIN') && html`<button @click=${resume}>Resume signing…</button>`
-    : may('RIGHT_APPROVE') && html`<button @click=${pause}>Pause signing…</button>`;
+  const isHeld = paused || (w && w.hold !== 'HOLD_NONE');
+  const button = pauseButton(paused);
+
   return html`<section class="spending" aria-labelledby="spending-title">
     <div class="head"><h2 id="spending-title">Signing</h2></div>
     <dl class="sums">
       <dt>This member</dt>
-      <dd>${hold ? html`<span class="warn">${hold}</span>` : 'signs'}</dd>
+      <dd>${isHeld ? html`<span class="warn">${paused ? 'paused' : 'holds back spends'}</span>` : 'signs'}</dd>
       ${!paused ? '' : html`<dt>Stop of all keys</dt>
       <dd>${missing ? html`<span class="warn">pending: ${missing} more must pause</span>` : 'in force'}</dd>`}
       ${!w ? '' : html`<dt>Fee rate</dt><dd>${rate ? `${rate} sat/vB` : 'not agreed yet'}</dd>
       <dt>Bitcoin node</dt>
-      <dd>${w.node?.failure ? html`<span class="bad">fails</span>`
-        : w.node?.synced ? `block ${int(w.node.height)}` : foreign(w.node?.progress || 'syncing')}</dd>`}
+      <dd>${nodeStatus(w.node)}</dd>`}
     </dl>
     ${button ? html`<div class="row">${button}</div>` : ''}</section>`;
 }
