@@ -234,7 +234,7 @@ longer get t yes votes. Until then, the other members can still approve it. To c
 your vote on a spend afterwards, you need 'frostfed proposal approve --override'.
 
 With the ID of a request to sign in place of the number, the command refuses that request.
-That replaces your approval or your validator's, and is final.
+That replaces your approval or your validator's, and lasts until you approve with --override.
 
 JSON: Proposal of the API; for a request to sign, effect.`,
 		Example: "  frostfed proposal reject 7",
