@@ -7,24 +7,18 @@ import (
 
 	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestCardWithAnOutdatedRefundAddressIsNoticed checks rule B13.
 func TestCardWithAnOutdatedRefundAddressIsNoticed(t *testing.T) {
-	must := func(card *membership.Card, err error) *membership.Card {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return card
-	}
 	const phrase = "a passphrase for a test"
 	var network peering.Network
 	network.Listen = []string{"/ip4/127.0.0.1/tcp/9470"}
 	d := Dir(t.TempDir())
-	other := must(Dir(t.TempDir()).Init("alice", "hers", network, []byte(phrase), 10))
-	sent := must(d.Init("bob", "wrong", network, []byte(phrase), 10))
-	own := must(d.RenewCard("right", network, func() ([]byte, error) { return []byte(phrase), nil }))
+	other := must.Get(Dir(t.TempDir()).Init("alice", "hers", network, []byte(phrase), 10))
+	sent := must.Get(d.Init("bob", "wrong", network, []byte(phrase), 10))
+	own := must.Get(d.RenewCard("right", network, func() ([]byte, error) { return []byte(phrase), nil }))
 	if sent.Fingerprint() == own.Fingerprint() {
 		t.Errorf("both cards have the fingerprint %s", own.Fingerprint())
 	}
