@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
-
-	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // All quorum sizes and thresholds are computed in this file, with integer arithmetic.
@@ -88,7 +86,11 @@ func Index(members []NodeID, self NodeID) (index map[NodeID]int, at int, err err
 
 // EncodeSet encodes the indices of members or participants, as one byte each.
 func EncodeSet(places []int) []byte {
-	return xslices.Map(places, func(place int) byte { return byte(place) })
+	raw := make([]byte, len(places))
+	for i, place := range places {
+		raw[i] = byte(place)
+	}
+	return raw
 }
 
 // DecodeSet decodes the result of EncodeSet. It returns false unless the indices are strictly ascending and below n.
