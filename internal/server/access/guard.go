@@ -36,11 +36,11 @@ func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 
 		// A refused call does not return at once, because its result must still be logged.
 		err = g.restrict(ctx, c, request.Any())
-		if c.approvalsMu != nil && mayApprove(request.Any()) {
+		if c.hasToken() && mayApprove(request.Any()) {
 			// A revocation waits for this call, so that it can take back whatever the call approves.
-			release, revokedErr := c.beginApproval()
+			release, endedErr := g.tokens.beginApproval(c.grant)
 			defer release()
-			err = cmp.Or(revokedErr, err)
+			err = cmp.Or(endedErr, err)
 		}
 
 		if procedure := request.Spec().Procedure; isAudited(procedure, request.Any()) {

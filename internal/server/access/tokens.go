@@ -52,9 +52,6 @@ type grant struct {
 	Revoked     bool      `json:"revoked,omitempty"`
 
 	revokedCh chan struct{} // closed when Revoked is set; nil for callers without a token
-
-	// approvalsMu is read-locked by each call that may approve something. It is nil for callers without a token.
-	approvalsMu *sync.RWMutex
 }
 
 // The grants of callers without a token. No token has a space in its name.
@@ -67,15 +64,17 @@ func newGrant(name string, right pb.Right, now time.Time, lifetime time.Duration
 	secret = rand.Text()
 	hash := sha256.Sum256([]byte(secret))
 	return &grant{
-		Name:        name,
-		Hash:        hash[:],
-		Right:       right,
-		Created:     now,
-		Expires:     now.Add(lifetime),
-		revokedCh:   make(chan struct{}),
-		approvalsMu: new(sync.RWMutex),
+		Name:      name,
+		Hash:      hash[:],
+		Right:     right,
+		Created:   now,
+		Expires:   now.Add(lifetime),
+		revokedCh: make(chan struct{}),
 	}, secret
 }
+
+// hasToken reports whether the grant belongs to a token or a session, and can therefore end.
+func (g *grant) hasToken() bool { return g.revokedCh != nil }
 
 // check returns why the grant has ended, or nil.
 func (g *grant) check(now time.Time) error {
@@ -98,7 +97,7 @@ func (g *grant) end() {
 
 // bindContext returns a context that ends with the grant, because a stream can last for months.
 func (g *grant) bindContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	if g.revokedCh == nil {
+	if !g.hasToken() {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -137,6 +136,16 @@ type tokens struct {
 	saved    []*grant // the tokens, as in the file
 	pending  []*grant // sessions whose secret has not been traded
 	sessions []*grant
+
+	// approvals holds the running calls that may approve something. A call stays here even if its grant leaves the
+	// lists above.
+	approvals []runningApproval
+}
+
+// A runningApproval is a call that [tokens.beginApproval] has registered.
+type runningApproval struct {
+	name string        // of the call's token or session
+	done chan struct{} // closed when the call has returned
 }
 
 // openTokens reads the file of tokens, if it exists.
@@ -191,7 +200,6 @@ func parseTokens(file []byte) ([]*grant, error) {
 			return nil, fmt.Errorf("token %d is damaged", i+1)
 		}
 		g.revokedCh = make(chan struct{})
-		g.approvalsMu = new(sync.RWMutex)
 	}
 	return saved, nil
 }
@@ -242,26 +250,31 @@ func (t *tokens) create(
 	return t.describe(g), secret, nil
 }
 
-// revoke ends a token or a session, and waits for its running approvals. It returns nil if none has the name.
+// revoke ends a token or a session, and waits for the running approvals under its name. It returns nil if none has the
+// name. It waits even then, because a call can outlast its grant.
 func (t *tokens) revoke(name string) (*pb.Token, error) {
-	g, token, err := t.markRevoked(name)
-	if err != nil || g == nil {
+	t.mu.Lock()
+	token, err := t.markRevoked(name)
+	running := slices.Clone(t.approvals)
+	t.mu.Unlock()
+	if err != nil {
 		return nil, err
 	}
-	g.drain()
+
+	for _, approval := range running {
+		if approval.name == name {
+			<-approval.done
+		}
+	}
 	return token, nil
 }
 
-// markRevoked ends the named grant, if any. It returns the grant itself, because once the lock is released a new token
-// may take its name or its place in the list.
-func (t *tokens) markRevoked(name string) (*grant, *pb.Token, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-
+// markRevoked ends the named grant, if any. The caller holds t.mu.
+func (t *tokens) markRevoked(name string) (*pb.Token, error) {
 	all := slices.Concat(t.saved, t.sessions, t.pending)
 	i := slices.IndexFunc(all, func(g *grant) bool { return g.Name == name })
 	if i < 0 {
-		return nil, nil, nil
+		return nil, nil
 	}
 
 	// A token, unlike a session, is in the file. A revoked copy is written first, so a failed write changes nothing.
@@ -271,33 +284,35 @@ func (t *tokens) markRevoked(name string) (*grant, *pb.Token, error) {
 		saved := slices.Clone(t.saved)
 		saved[i] = &revoked
 		if err := t.write(saved); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	all[i].end()
-	return all[i], t.describe(all[i]), nil
+	return t.describe(all[i]), nil
 }
 
 // beginApproval registers a call that may approve something, until release is called. Revoking a credential takes back
 // its approvals, and would miss one that a running call adds later. So the revocation first waits for the registered
-// calls; see [grant.drain].
+// calls; see [tokens.revoke].
 //
-// It fails if the grant is already revoked. It then holds no lock, and release does nothing.
-func (g *grant) beginApproval() (release func(), err error) {
-	g.approvalsMu.RLock()
-	select {
-	case <-g.revokedCh:
-		g.approvalsMu.RUnlock()
-		return func() {}, errRevoked
-	default:
-		return g.approvalsMu.RUnlock, nil
+// It fails if the grant has already ended, and release then does nothing.
+func (t *tokens) beginApproval(g *grant) (release func(), err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err := g.check(t.now()); err != nil {
+		return func() {}, err
 	}
+
+	approval := runningApproval{name: g.Name, done: make(chan struct{})}
+	t.approvals = append(t.approvals, approval)
+	return func() { t.endApproval(approval) }, nil
 }
 
-// drain waits until every call that [grant.beginApproval] has registered has released its read lock.
-func (g *grant) drain() {
-	g.approvalsMu.Lock()
-	defer g.approvalsMu.Unlock()
+func (t *tokens) endApproval(approval runningApproval) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.approvals = slices.DeleteFunc(t.approvals, func(a runningApproval) bool { return a == approval })
+	close(approval.done)
 }
 
 // openSession returns the name of a new session, and the one-time secret that [tokens.trade] accepts.
