@@ -103,6 +103,35 @@ func TestPayoutsInRecordedMarkets(t *testing.T) {
 	}
 }
 
+func TestEstimateCountsEveryOutputOfChange(t *testing.T) {
+	const amount = btc / 10
+	tests := []struct {
+		name  string
+		utxos []bitcoin.Sat
+	}{
+		{"one UTXO, so change is split", repeat(btc, 1)},
+		{"three UTXOs, so change is split", repeat(btc, 3)},
+		{"four UTXOs", repeat(btc, 4)},
+		{"just enough change to split", repeat(amount+201_000, 1)},
+		{"too little change after the fee", repeat(amount+200_000, 1)},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			w := newWorld(t, options{founders: 2})
+			w.setRate(2)
+			w.fund(test.utxos...)
+			payout := list("a", amount)
+
+			estimate, _ := w.node().treasury.Estimate(payout)
+			w.pay(payout)
+
+			if fee := w.payment("a").Newest().Fee(); fee > estimate || fee < estimate*95/100 {
+				t.Errorf("the payout bids %v, want about the estimate of %v", fee, estimate)
+			}
+		})
+	}
+}
+
 // TestForecastsComeTrue checks rules W13 and W20: while the estimate stays the same, a payout pays the estimated fee,
 // and is bumped exactly if its status has said so.
 func TestForecastsComeTrue(t *testing.T) {

@@ -79,6 +79,9 @@ func (f *funds) largestFirst() []chainstate.Output {
 	return f.sorted
 }
 
+// hasFewUTXOs reports whether the next payment should split its change; see fewUTXOs.
+func (f *funds) hasFewUTXOs() bool { return f.count+f.pending.outputs < fewUTXOs }
+
 // An obstacle is why queued rows are not paid now.
 type obstacle uint8
 
@@ -223,7 +226,13 @@ func (m *Module) Estimate(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
 
 	// The fee stays 0 while there is no fee rate. Fee itself cannot fail for a first attempt with an unlimited budget.
 	if quote, err := m.wallet.Quote(); err == nil {
-		fee, _ = quote.Fee(txWeight(max(1, inputs), weight+changeWeight), bitcoin.MaxMoney)
+		unsplit := txWeight(max(1, inputs), weight+changeWeight)
+		fee, _ = quote.Fee(unsplit, bitcoin.MaxMoney)
+
+		splitFee, _ := quote.Fee(unsplit+changeWeight, bitcoin.MaxMoney)
+		if list.Rest == nil && f.hasFewUTXOs() && sum-amount-splitFee >= splitChange*minSplit {
+			fee = splitFee
+		}
 	}
 	return fee, max(0, f.missing(m.book.queuedAmount+amount, weight))
 }

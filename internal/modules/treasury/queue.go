@@ -152,7 +152,7 @@ func (ps *pass) begin(portions []portion, utxos []chainstate.Output) bool {
 	if m.checkCanBegin() != nil {
 		return false
 	}
-	attempt, err := m.firstAttempt(note{portions: portions, split: f.count+f.pending.outputs < fewUTXOs}, utxos)
+	attempt, err := m.firstAttempt(note{portions: portions, split: f.hasFewUTXOs()}, utxos)
 	if err != nil {
 		return false
 	}
