@@ -114,8 +114,12 @@ func TestUnresponsiveFalseAddressesDoNotCrowdOutTheTrueAddress(t *testing.T) {
 	})
 }
 
-// answerProviders makes a server of the public DHT return a provider for every key, after a delay.
-func answerProviders(server *ipfsNode, delay time.Duration, id peer.ID, addr ma.Multiaddr) {
+func providerAt(id peer.ID, addrs ...ma.Multiaddr) peer.AddrInfo {
+	return peer.AddrInfo{ID: id, Addrs: addrs}
+}
+
+// answerProviders makes a server of the public DHT return the providers for every key, after a delay.
+func answerProviders(server *ipfsNode, delay time.Duration, providers ...peer.AddrInfo) {
 	server.SetStreamHandler(discovery.PublicProtocol, func(s network.Stream) {
 		defer s.Close()
 		var m kadpb.Message
@@ -124,7 +128,7 @@ func answerProviders(server *ipfsNode, delay time.Duration, id peer.ID, addr ma.
 		}
 		if m.GetType() == kadpb.Message_GET_PROVIDERS {
 			pass(delay)
-			m.ProviderPeers = []*kadpb.Message_Peer{{Id: []byte(id), Addrs: [][]byte{addr.Bytes()}}}
+			m.ProviderPeers = kadpb.RawPeerInfosToPBPeers(providers)
 		}
 		_ = pbio.NewDelimitedWriter(s).WriteMsg(&m) // the asker may have gone
 	})
@@ -138,8 +142,8 @@ func TestFastMaliciousServerDoesNotEndAPublicSearch(t *testing.T) {
 
 		sought := numbered(t, 100)
 		honest := ma.StringCast("/ip4/52.1.0.1/tcp/9470")
-		answerProviders(ipfs[0], 0, sought, ma.StringCast("/ip4/52.2.0.1/tcp/1"))
-		answerProviders(ipfs[1], 1500*time.Millisecond, sought, honest)
+		answerProviders(ipfs[0], 0, providerAt(sought, ma.StringCast("/ip4/52.2.0.1/tcp/1")))
+		answerProviders(ipfs[1], 1500*time.Millisecond, providerAt(sought, honest))
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -150,21 +154,32 @@ func TestFastMaliciousServerDoesNotEndAPublicSearch(t *testing.T) {
 }
 
 func TestLookupPutsTheAddressOfMostServersFirst(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		ipfs := ipfsNetwork(t, 3)
-		alice := start(t, atHome(t, 0, 1, ipfs[0].seed))
-		eventually(t, "all servers are known", func() bool { return alice.finder.Servers() == 3 })
+	sought := numbered(t, 100)
+	honest := ma.StringCast("/ip4/52.2.0.1/tcp/9470")
+	sortsFirst := ma.StringCast("/ip4/52.1.0.1/tcp/1")
+	lie := providerAt(sought, sortsFirst)
 
-		sought := numbered(t, 100)
-		honest := ma.StringCast("/ip4/52.2.0.1/tcp/9470")
-		sortsFirst := ma.StringCast("/ip4/52.1.0.1/tcp/1")
-		answerProviders(ipfs[0], 0, sought, sortsFirst)
-		answerProviders(ipfs[1], 0, sought, honest)
-		answerProviders(ipfs[2], 0, sought, honest)
+	maliciousAnswers := map[string][]peer.AddrInfo{
+		"a false address":     {lie},
+		"a repeated address":  {providerAt(sought, sortsFirst, sortsFirst, sortsFirst)},
+		"a repeated provider": {lie, lie, lie},
+	}
+	for name, answer := range maliciousAnswers {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				ipfs := ipfsNetwork(t, 3)
+				alice := start(t, atHome(t, 0, 1, ipfs[0].seed))
+				eventually(t, "all servers are known", func() bool { return alice.finder.Servers() == 3 })
 
-		found, err := alice.finder.Lookup(t.Context(), sought)
-		if err != nil || !found[0].Equal(honest) {
-			t.Errorf("Lookup = %v, %v; want %s first", found, err, honest)
-		}
-	})
+				answerProviders(ipfs[0], 0, answer...)
+				answerProviders(ipfs[1], 0, providerAt(sought, honest))
+				answerProviders(ipfs[2], 0, providerAt(sought, honest))
+
+				found, err := alice.finder.Lookup(t.Context(), sought)
+				if err != nil || !found[0].Equal(honest) {
+					t.Errorf("Lookup = %v, %v; want %s first", found, err, honest)
+				}
+			})
+		})
+	}
 }

@@ -39,6 +39,28 @@ type sighting struct {
 	addrs   map[string]int // number of servers that returned each address, by its binary form
 }
 
+// countAnswer adds the answer of one server to sightings. Each peer and each of its addresses counts only once, because
+// a malicious server could otherwise outvote the honest ones by repeating itself.
+func countAnswer(sightings map[peer.ID]*sighting, providers []peer.AddrInfo) {
+	counted := make(map[peer.ID]bool)
+	for _, info := range providers {
+		if counted[info.ID] {
+			continue
+		}
+		counted[info.ID] = true
+
+		seen := sightings[info.ID]
+		if seen == nil {
+			seen = &sighting{id: info.ID, addrs: make(map[string]int)}
+			sightings[info.ID] = seen
+		}
+		seen.servers++
+		for _, a := range mergeAddrs(info.Addrs) {
+			seen.addrs[string(a.Bytes())]++
+		}
+	}
+}
+
 // randomAddrs is the number of addresses that sighting.best picks at random.
 const randomAddrs = 2
 
@@ -96,18 +118,7 @@ func (f *Finder) search(ctx context.Context, key cid.Cid, grace time.Duration) [
 		if len(answered) == 1 {
 			time.AfterFunc(time.Since(begin)+grace, cancel)
 		}
-
-		for _, info := range providers {
-			seen := sightings[info.ID]
-			if seen == nil {
-				seen = &sighting{id: info.ID, addrs: make(map[string]int)}
-				sightings[info.ID] = seen
-			}
-			seen.servers++
-			for _, a := range info.Addrs {
-				seen.addrs[string(a.Bytes())]++
-			}
-		}
+		countAnswer(sightings, providers)
 	}
 	onAnswer(f.cfg.Self, f.records.sample(key.Hash()))
 
