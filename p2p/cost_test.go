@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"encoding/binary"
+	"io"
 	"math"
 	"net/netip"
 	"runtime"
@@ -46,13 +47,7 @@ func TestWorkOfNonMembers(t *testing.T) {
 	sigVerifyTime := measureSigVerify(t)
 	total := 0.0
 	measure := func(what string, maxPerSecond, count int, do func()) {
-		least := time.Duration(math.MaxInt64) // the minimum of three runs filters out other load
-		for range 3 {
-			began := cputime.Used()
-			do()
-			least = min(least, cputime.Used()-began)
-		}
-		each := float64(least) / float64(count) / float64(sigVerifyTime)
+		each := float64(leastCPUTime(do)) / float64(count) / float64(sigVerifyTime)
 		t.Logf("%6d %-19s in a second, each as much work as %6.3f signature checks: %5.0f", maxPerSecond, what, each,
 			each*float64(maxPerSecond))
 		total += each * float64(maxPerSecond)
@@ -97,6 +92,8 @@ func TestWorkOfNonMembers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		// Alice resets the stream once she has read the whole question. The error therefore marks the end of her work.
+		_, _ = io.Copy(io.Discard, s)
 		s.Close()
 	})
 
@@ -134,13 +131,25 @@ func measureSigVerify(t testing.TB) time.Duration {
 	signer := protocols.IDOf(key.Public().(ed25519.PublicKey))
 	sig := ed25519.Sign(key, message)
 
-	began := cputime.Used()
-	for range count {
-		if !protocols.VerifyIdentity(signer, message, sig) {
-			t.Fatal("a signature does not verify")
+	total := leastCPUTime(func() {
+		for range count {
+			if !protocols.VerifyIdentity(signer, message, sig) {
+				t.Fatal("a signature does not verify")
+			}
 		}
+	})
+	return total / count
+}
+
+// leastCPUTime returns the CPU time of the fastest of three calls of do, which filters out other load.
+func leastCPUTime(do func()) time.Duration {
+	least := time.Duration(math.MaxInt64)
+	for range 3 {
+		began := cputime.Used()
+		do()
+		least = min(least, cputime.Used()-began)
 	}
-	return (cputime.Used() - began) / count
+	return least
 }
 
 // In TestMemoryOfNonMembers, peers from many addresses open all the connections and streams that they can. libp2p
