@@ -52,7 +52,7 @@ const (
 	maxWaitingBytes = 256 << 10
 	// These bound the partly received messages of one session. Package acked has 256 KiB in flight on each of up to 8
 	// streams, and their pieces arrive interleaved. A faulty peer can fill its current session and maxEstablished
-	// others, which makes 10 MiB.
+	// others, which makes 10 MiB plus padding.
 	maxPartial      = 64
 	maxPartialBytes = 2 << 20
 

@@ -1,7 +1,7 @@
-"""Checks that recorded histories of protocols/consensus are runs of voting_rules.py. Exits with 1 at the first that is not.
+"""Checks that recorded histories of protocols/consensus are runs of voting_rules.py. Exits with 1 if one is not.
 
-Each line of the standard input is a history: a trace of protocols/consensus/replay_test.go, in JSON. The unchanged model is
-evaluated on concrete values, so no solver is needed. One input of the code may take several steps of the model.
+Each line of the standard input is a history: a trace of protocols/consensus/replay_test.go, in JSON. The unchanged
+model is evaluated on concrete values, so no solver is needed. One input of the code may take several steps of it.
 """
 import json
 import operator

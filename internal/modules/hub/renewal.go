@@ -34,7 +34,7 @@ func (m *Module) isRenewalDue(r record, hasWill bool) bool {
 		// The table came too late for this output to get a will. The renewal's output will get one.
 		return true
 	case m.chain.IsRetired(r.key):
-		// Former members hold enough shares of this key to spend the output.
+		// Former members may hold enough shares of this key to spend the output.
 		return true
 	}
 
