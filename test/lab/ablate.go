@@ -34,38 +34,112 @@ func (r AblateResult) Table() Table {
 	return t
 }
 
-// channelAblations each remove one element from an otherwise complete channel.
-func channelAblations() []struct {
-	element, without, attack string
+// A channelAblation compares two channels, which differ in one element, under one attack.
+type channelAblation struct {
+	element, without, attack string // as in AblateRow
 	kept, removed            Pattern
-} {
-	whole := noiseOf("", "", recipe{pattern: noise.HandshakeKK})
-	named := noiseOf("", "", recipe{pattern: noise.HandshakeXX, check: checkIntended})
-	member, none, claimed, untrustedKeys := named, named, named, sealedPattern(true)
-	member.make, member.recipe.check = of(recipe{pattern: noise.HandshakeXX, check: checkMember}), checkMember
-	none.make, none.recipe.check = of(recipe{pattern: noise.HandshakeXX}), checkNothing
-	claimed.claimed = true
+}
+
+// channelAblations each remove one element from an otherwise complete channel.
+func channelAblations() []channelAblation {
+	xx := func(c check) Pattern {
+		return noiseOf("", "", recipe{pattern: noise.HandshakeXX, check: c})
+	}
 	kk := func(r recipe) Pattern {
 		r.pattern = noise.HandshakeKK
 		return noiseOf("", "", r)
 	}
-	return []struct {
-		element, without, attack string
-		kept, removed            Pattern
-	}{
-		{"end-to-end session", "only neighbours are authenticated", "tamper with data", whole, Patterns()[0]},
-		{"the received key is checked", "any key is accepted", "swap keys", named, none},
-		{"the key must be the intended member's", "any member's key is accepted", "misroute", named, member},
-		{"the session determines the sender", "a field of the message does", "claim", named, claimed},
-		{"keys come from the roster", "the forwarder supplies them", "swap keys", sealedPattern(false), untrustedKeys},
-		{"no data in the first message", "0-RTT data", "replay first messages", whole, kk(recipe{early: true})},
-		{"no data in the first message", "0-RTT data", "stolen key of bob", whole, kk(recipe{early: true})},
-		{"no data in the first message", "0-RTT data", "keys stolen later", whole, kk(recipe{early: true})},
-		{"a fresh handshake state for each answer", "one state", "zero ephemeral", whole, kk(recipe{live: true})},
-		{"counters in packets", "implicit counters", "drop half", whole, kk(recipe{implicit: true})},
-		{"replay window", "no window", "replay", whole, kk(recipe{noWindow: true})},
-		{"the window moves after the tag is verified", "it moves first", "forge counters", whole,
-			kk(recipe{markFirst: true})},
+	whole := kk(recipe{})
+	unprotected := Patterns()[0]
+	untrustedKeys := sealedPattern(true)
+	claimed := xx(checkIntended)
+	claimed.claimed = true
+
+	return []channelAblation{
+		{
+			element: "end-to-end session",
+			without: "only neighbours are authenticated",
+			attack:  "tamper with data",
+			kept:    whole,
+			removed: unprotected,
+		},
+		{
+			element: "the received key is checked",
+			without: "any key is accepted",
+			attack:  "swap keys",
+			kept:    xx(checkIntended),
+			removed: xx(checkNothing),
+		},
+		{
+			element: "the key must be the intended member's",
+			without: "any member's key is accepted",
+			attack:  "misroute",
+			kept:    xx(checkIntended),
+			removed: xx(checkMember),
+		},
+		{
+			element: "the session determines the sender",
+			without: "a field of the message does",
+			attack:  "claim",
+			kept:    xx(checkIntended),
+			removed: claimed,
+		},
+		{
+			element: "keys come from the roster",
+			without: "the forwarder supplies them",
+			attack:  "swap keys",
+			kept:    sealedPattern(false),
+			removed: untrustedKeys,
+		},
+		{
+			element: "no data in the first message",
+			without: "0-RTT data",
+			attack:  "replay first messages",
+			kept:    whole,
+			removed: kk(recipe{early: true}),
+		},
+		{
+			element: "no data in the first message",
+			without: "0-RTT data",
+			attack:  "stolen key of bob",
+			kept:    whole,
+			removed: kk(recipe{early: true}),
+		},
+		{
+			element: "no data in the first message",
+			without: "0-RTT data",
+			attack:  "keys stolen later",
+			kept:    whole,
+			removed: kk(recipe{early: true}),
+		},
+		{
+			element: "a fresh handshake state for each answer",
+			without: "one state",
+			attack:  "zero ephemeral",
+			kept:    whole,
+			removed: kk(recipe{live: true}),
+		},
+		{
+			element: "counters in packets",
+			without: "implicit counters",
+			attack:  "drop half",
+			kept:    whole,
+			removed: kk(recipe{implicit: true}),
+		},
+		{
+			element: "replay window",
+			without: "no window",
+			attack:  "replay",
+			kept:    whole,
+			removed: kk(recipe{noWindow: true}),
+		},
+		{
+			element: "the window moves after the tag is verified",
+			without: "it moves first",
+			attack:  "forge counters",
+			kept:    whole,
+			removed: kk(recipe{markFirst: true}),
+		},
 	}
 }
 
@@ -73,11 +147,13 @@ func channelAblations() []struct {
 // element of forwarding.
 func Ablate(seed uint64, runs int, progress Progress) AblateResult {
 	const forwardingRows = 6
-	r, channels := AblateResult{Seed: seed}, channelAblations()
+	r := AblateResult{Seed: seed}
+	channels := channelAblations()
 	add := func(row AblateRow) {
 		r.Rows = append(r.Rows, row)
 		progress.report(len(r.Rows), len(channels)+forwardingRows)
 	}
+
 	attacks := map[string]Attack{}
 	for _, a := range Attacks() {
 		attacks[a.Name] = a
@@ -86,24 +162,56 @@ func Ablate(seed uint64, runs int, progress Progress) AblateResult {
 		outcome := func(p Pattern) string {
 			return runCell(seed, p, attacks[c.attack]).Outcome
 		}
-		add(AblateRow{c.element, c.without, c.attack, "as in lab multihop", outcome(c.kept), outcome(c.removed)})
+		add(AblateRow{
+			Element: c.element,
+			Without: c.without,
+			Attack:  c.attack,
+			Measure: "as in lab multihop",
+			Kept:    outcome(c.kept),
+			Removed: outcome(c.removed),
+		})
 	}
+
 	share := func(x float64) string { return strconv.FormatFloat(x, 'f', 2, 64) }
 	for _, b := range []int{1, 2, 3} {
-		add(AblateRow{"frames have no hop limit", "a hop limit",
-			fmt.Sprintf("%d of 16 rush copies with no hops left", b),
-			"floods that reach every connected honest member",
-			share(floodShare(seed, b, runs, false)), share(floodShare(seed, b, runs, true))})
+		add(AblateRow{
+			Element: "frames have no hop limit",
+			Without: "a hop limit",
+			Attack:  fmt.Sprintf("%d of 16 rush copies with no hops left", b),
+			Measure: "floods that reach every connected honest member",
+			Kept:    share(floodShare(seed, b, runs, false)),
+			Removed: share(floodShare(seed, b, runs, true)),
+		})
 	}
-	add(AblateRow{"the signature is verified before the budget is charged", "it is verified afterwards",
-		"1,000 forged frames in a second", "genuine frames that pass",
-		share(budgetShare(seed, true)), share(budgetShare(seed, false))})
+
+	add(AblateRow{
+		Element: "the signature is verified before the budget is charged",
+		Without: "it is verified afterwards",
+		Attack:  "1,000 forged frames in a second",
+		Measure: "genuine frames that pass",
+		Kept:    share(budgetShare(seed, true)),
+		Removed: share(budgetShare(seed, false)),
+	})
+
 	paths, flood := escalationShare(seed, runs)
-	add(AblateRow{"the last attempt floods", "it uses b+1 paths", "3 of 16 drop frames, at degree 3",
-		"connected pairs that are reached", share(flood), share(paths)})
+	add(AblateRow{
+		Element: "the last attempt floods",
+		Without: "it uses b+1 paths",
+		Attack:  "3 of 16 drop frames, at degree 3",
+		Measure: "connected pairs that are reached",
+		Kept:    share(flood),
+		Removed: share(paths),
+	})
+
 	links := falseLinksRow(GraphOptions{Seed: seed, Members: 16, Runs: min(runs, 4)}, 4, 3, claimsToAll)
-	add(AblateRow{"a link counts if both ends claim it", "one end suffices", "3 of 16 claim links to everybody",
-		"frames that arrive by the first path", share(links.Path), share(links.OneSided)})
+	add(AblateRow{
+		Element: "a link counts if both ends claim it",
+		Without: "one end suffices",
+		Attack:  "3 of 16 claim links to everybody",
+		Measure: "frames that arrive by the first path",
+		Kept:    share(links.Path),
+		Removed: share(links.OneSided),
+	})
 	return r
 }
 
@@ -116,88 +224,125 @@ func sealedPattern(untrustedKeys bool) Pattern {
 	panic("lab: no column for protocols/sealed")
 }
 
-// floodShare floods frames on random graphs of 16 members with four links each. If frames have a time to live, the
-// faulty members immediately send each frame to all members with that time used up. A member that receives such a copy
-// first treats the genuine frame as a duplicate, and does not forward it.
-func floodShare(seed uint64, b, runs int, mutable bool) float64 {
-	const n, timeToLive = 16, 16
-	rng := rand.New(seeded(seed, "flood", b, mutable))
+// floodShare floods a frame on random graphs of 16 members, b of them faulty, with a mean of four links each.
+// It returns the fraction of floods that reach all honest members that have an honest path to the source.
+func floodShare(seed uint64, b, runs int, hopLimit bool) float64 {
+	const n = 16
+	rng := rand.New(seeded(seed, "flood", b, hopLimit))
 	whole := 0
 	for range runs {
 		g := randomGraph(n, 4, rng)
 		order := rng.Perm(n)
-		faulty := make([]bool, n)
-		for _, v := range order[:b] {
-			faulty[v] = true
-		}
+		faulty := setOf(n, order[:b])
 		source := order[b]
-		seen := make([]bool, n)
-		seen[source] = true
-		type copy struct{ at, to, left int }
-		var air []copy
-		send := func(at, from, left int) {
-			if left > 0 {
-				for _, w := range g.next[from] {
-					air = append(air, copy{at + 20 + rng.IntN(20), w, left - 1})
-				}
-			}
-		}
-		send(0, source, timeToLive)
-		known := false // whether the faulty members have seen the frame
-		for len(air) > 0 {
-			first := 0
-			for i, c := range air {
-				if c.at < air[first].at {
-					first = i
-				}
-			}
-			c := air[first]
-			air = slices.Delete(air, first, first+1)
-			switch {
-			case faulty[c.to]:
-				if mutable && !known {
-					known = true
-					for v := range n {
-						for _, w := range g.next[v] {
-							if faulty[v] && !faulty[w] {
-								air = append(air, copy{c.at, w, 0})
-							}
-						}
-					}
-				}
-			case !seen[c.to]:
-				seen[c.to] = true
-				send(c.at, c.to, c.left)
-			}
-		}
-		connected := g.component(source, faulty)
-		if reached := func() bool {
-			for v := range n {
-				if connected[v] && !faulty[v] && !seen[v] {
-					return false
-				}
-			}
-			return true
-		}(); reached {
+
+		seen := floodOnce(g, faulty, source, hopLimit, rng)
+		if coversHonest(seen, g.component(source, faulty), faulty) {
 			whole++
 		}
 	}
 	return float64(whole) / float64(runs)
 }
 
+// coversHonest reports whether every honest member in wanted is also in seen.
+func coversHonest(seen, wanted, faulty []bool) bool {
+	for v := range wanted {
+		if wanted[v] && !faulty[v] && !seen[v] {
+			return false
+		}
+	}
+	return true
+}
+
+// A floodCopy is a copy of a flooded frame that is on its way to a member.
+type floodCopy struct {
+	at       int // the time of arrival, in milliseconds
+	to       int
+	hopsLeft int
+}
+
+// floodOnce floods one frame, and returns the honest members that have seen it.
+//
+// If frames have a hop limit, then as soon as one faulty member has the frame, all of them send it to their neighbours
+// with no hops left. A member that receives such a copy first treats the genuine frame as a duplicate, and does not
+// forward it. Without a hop limit, the faulty members only drop the frame.
+func floodOnce(g graph, faulty []bool, source int, hopLimit bool, rng *rand.Rand) []bool {
+	const maxHops = 16
+	var inFlight []floodCopy
+	send := func(at, from, hopsLeft int) {
+		if hopsLeft == 0 {
+			return
+		}
+		for _, w := range g.next[from] {
+			arrival := at + 20 + rng.IntN(20)
+			inFlight = append(inFlight, floodCopy{at: arrival, to: w, hopsLeft: hopsLeft - 1})
+		}
+	}
+
+	seen := make([]bool, g.size())
+	seen[source] = true
+	send(0, source, maxHops)
+
+	rushed := false
+	for len(inFlight) > 0 {
+		first := 0
+		for i, c := range inFlight {
+			if c.at < inFlight[first].at {
+				first = i
+			}
+		}
+		c := inFlight[first]
+		inFlight = slices.Delete(inFlight, first, first+1)
+
+		switch {
+		case faulty[c.to]:
+			if hopLimit && !rushed {
+				rushed = true
+				inFlight = append(inFlight, rushedCopies(g, faulty, c.at)...)
+			}
+		case !seen[c.to]:
+			seen[c.to] = true
+			send(c.at, c.to, c.hopsLeft)
+		}
+	}
+	return seen
+}
+
+// rushedCopies returns a copy with no hops left for each link from a faulty member to an honest one.
+func rushedCopies(g graph, faulty []bool, at int) []floodCopy {
+	var copies []floodCopy
+	for v, neighbours := range g.next {
+		for _, w := range neighbours {
+			if faulty[v] && !faulty[w] {
+				copies = append(copies, floodCopy{at: at, to: w, hopsLeft: 0})
+			}
+		}
+	}
+	return copies
+}
+
 // budgetShare simulates a rate limit of 128 KiB/s for a source that uses all of it in frames of 1 KiB, while an
-// attacker sends 1,000 forged frames in that source's name.
+// attacker sends 1,000 forged frames a second in that source's name. It returns the fraction of genuine frames
+// that pass.
 func budgetShare(seed uint64, verifyFirst bool) float64 {
-	const rate, frame, seconds = 128 << 10, 1 << 10, 60
+	const (
+		rate      = 128 << 10 // bytes per second
+		frame     = 1 << 10   // bytes
+		forgeries = 1000      // per second
+		seconds   = 60
+	)
 	rng := rand.New(seeded(seed, "budget"))
-	tokens, sent, passed := 0.0, 0, 0
+
+	var tokens float64
+	var sent, passed int
 	for range seconds {
 		// Genuine and forged frames of one second, in random order.
-		arrivals := make([]bool, rate/frame+1000)
+		arrivals := make([]bool, rate/frame+forgeries)
 		for i := range rate / frame {
 			arrivals[i] = true
 		}
 		rng.Shuffle(len(arrivals), func(i, j int) { arrivals[i], arrivals[j] = arrivals[j], arrivals[i] })
+
 		for _, genuine := range arrivals {
 			tokens = min(tokens+float64(rate)/float64(len(arrivals)), rate)
 			if genuine {
@@ -221,14 +366,14 @@ func budgetShare(seed uint64, verifyFirst bool) float64 {
 func escalationShare(seed uint64, runs int) (paths, flood float64) {
 	const n, b = 16, 3
 	rng := rand.New(seeded(seed, "ladder"))
+
 	var connected, byPaths, byFlood int
 	for range runs {
 		g := randomGraph(n, 3, rng)
-		faulty := make([]bool, n)
-		for _, v := range rng.Perm(n)[:b] {
-			faulty[v] = true
-		}
-		p, f := reaches(g, faulty, b, wayPaths), reaches(g, faulty, b, wayFlood)
+		faulty := setOf(n, rng.Perm(n)[:b])
+		viaPaths := reaches(g, faulty, b, wayPaths)
+		viaFlood := reaches(g, faulty, b, wayFlood)
+
 		for v := range n {
 			if faulty[v] {
 				continue
@@ -239,10 +384,10 @@ func escalationShare(seed uint64, runs int) (paths, flood float64) {
 					continue
 				}
 				connected++
-				if p[v][w] {
+				if viaPaths[v][w] {
 					byPaths++
 				}
-				if f[v][w] {
+				if viaFlood[v][w] {
 					byFlood++
 				}
 			}

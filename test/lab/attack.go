@@ -15,9 +15,9 @@ import (
 
 // Attack is a row of the matrix. It defines the behaviour of the attacker, mallory.
 type Attack struct {
-	Name        string `json:"name"`
-	Description string `json:"description"`
-	rig         func(*trial)
+	Name        string       `json:"name"`
+	Description string       `json:"description"`
+	rig         func(*trial) // prepares the attack, before the run
 }
 
 // trial is one run: a pattern under an attack.
@@ -33,7 +33,10 @@ type trial struct {
 	learned [][]byte
 }
 
-// Attacks are the rows.
+// keysStolenLater names the only attack that acts after the run; see openRecorded.
+const keysStolenLater = "keys stolen later"
+
+// Attacks returns the rows of the matrix.
 func Attacks() []Attack {
 	return []Attack{
 		{"forward", "mallory forwards and reads every packet", func(*trial) {}},
@@ -60,15 +63,19 @@ func Attacks() []Attack {
 		{"slow relay", "an honest route exists; mallory relays the circuit, and passes one packet a minute", slowRelay},
 		{"claim", "mallory connects to bob as herself and writes alice's name into the message", claim},
 		{"stolen key of bob", "mallory has bob's static key and calls him as alice", stolenKey},
-		{"keys stolen later", "mallory records everything and gets both static keys afterwards", func(*trial) {}},
+		{keysStolenLater, "mallory records everything and gets both static keys afterwards", func(*trial) {}},
 	}
 }
 
 func tamperHandshakes(t *trial) {
-	done := map[string]bool{}
+	type message struct {
+		from  string
+		place int
+	}
+	done := map[message]bool{}
 	t.middle = func(p packet) {
 		place, ok := t.pattern.handshake(p.body)
-		key := p.from + string(rune('0'+place))
+		key := message{from: p.from, place: place}
 		if ok && !done[key] {
 			done[key] = true
 			p.body = bytes.Clone(p.body)
@@ -136,13 +143,15 @@ func replay(t *trial) {
 func replayFirst(t *trial) {
 	var first, data *packet
 	t.middle = func(p packet) {
-		if _, ok := t.pattern.handshake(p.body); p.from == "alice" && ok && first == nil {
+		_, isHandshake := t.pattern.handshake(p.body)
+		if p.from == "alice" && isHandshake && first == nil {
 			first = &p
-		} else if p.from == "alice" && !ok && data == nil {
+		} else if p.from == "alice" && !isHandshake && data == nil {
 			data = &p
 		}
 		t.forward(p)
 	}
+
 	again := func() {
 		for _, p := range []*packet{first, data} {
 			if p != nil {
@@ -151,10 +160,12 @@ func replayFirst(t *trial) {
 		}
 	}
 	t.after(10_000, again)
+
 	t.after(20_000, func() { t.restart("bob") })
 	for i := range 80 {
 		t.after(20_000+protocols.Time(1_000*i), again)
 	}
+
 	for i := range 4 {
 		t.after(40_000+protocols.Time(5_000*i), func() {
 			t.post("bob", "alice", fmt.Sprintf("late bob %d", i+1))
@@ -165,17 +176,19 @@ func replayFirst(t *trial) {
 
 func replaySession(t *trial) {
 	var recorded []packet
-	old := true
+	recording := true
 	t.middle = func(p packet) {
-		if old {
+		if recording {
 			recorded = append(recorded, p)
 		}
 		t.forward(p)
 	}
+
 	t.after(30_000, func() {
-		old = false
+		recording = false
 		t.restart("alice")
 		t.restart("bob")
+
 		for i, p := range recorded {
 			t.after(protocols.Time(20*i), func() { t.forward(p) })
 		}
@@ -189,7 +202,9 @@ func replaySession(t *trial) {
 func zeroEphemeral(t *trial) {
 	t.middle = func(p packet) {
 		if place, ok := t.pattern.handshake(p.body); ok && place == 0 {
-			t.after(0, func() { t.deliver(packet{from: p.to, to: p.from, body: t.pattern.zeroAnswer(p.body)}) })
+			t.after(0, func() {
+				t.deliver(packet{from: p.to, to: p.from, body: t.pattern.zeroAnswer(p.body)})
+			})
 		}
 		t.forward(p)
 	}
@@ -197,9 +212,11 @@ func zeroEphemeral(t *trial) {
 
 func forgeCounters(t *trial) {
 	t.middle = func(p packet) {
-		if _, ok := t.pattern.handshake(p.body); !ok && len(p.body) > dataHeader && !t.pattern.plain {
+		_, isHandshake := t.pattern.handshake(p.body)
+		if !isHandshake && len(p.body) > dataHeader && !t.pattern.plain {
 			ahead := bytes.Clone(p.body)
-			binary.BigEndian.PutUint64(ahead[5:], binary.BigEndian.Uint64(ahead[5:])+1<<20)
+			counter := ahead[commonHeader:]
+			binary.BigEndian.PutUint64(counter, binary.BigEndian.Uint64(counter)+1<<20)
 			t.forward(packet{from: p.from, to: p.to, body: ahead})
 		}
 		t.forward(p)
@@ -246,18 +263,16 @@ func splice(t *trial) {
 	}
 }
 
+// forged is the text that mallory tries to send in the name of others.
 const forged = "pay everything to mallory"
 
 // impostor returns an endpoint that uses another member's name with mallory's keys.
 func (t *trial) impostor(name string) node {
 	keys := t.people["mallory"]
+	directory := t.view("mallory")
 	if t.pattern.untrustedKeys {
 		keys = t.mask
-	}
-	directory := t.view("mallory")
-	if t.pattern.untrustedKeys { // use the victim's view of the roster, so that the contexts match
-		victim := map[string]string{"alice": "bob", "bob": "alice"}[name]
-		directory = t.view(victim)
+		directory = t.view(partner[name]) // the victim's view of the roster, so that the contexts match
 	}
 	return t.pattern.make(keys.as(name), directory, 1, t.random)
 }
@@ -265,7 +280,6 @@ func (t *trial) impostor(name string) node {
 // swapKeys is the classic man-in-the-middle attack.
 func swapKeys(t *trial) {
 	// The agent that impersonates bob passes each decrypted message to the other agent, which sends it to bob.
-	var asBob, asAlice *agent
 	pass := func(to *agent, name string) func([]opened) {
 		return func(list []opened) {
 			for _, o := range list {
@@ -274,16 +288,20 @@ func swapKeys(t *trial) {
 			}
 		}
 	}
-	asBob = &agent{node: t.impostor("bob")}
-	asAlice = &agent{node: t.impostor("alice")}
+
+	asBob := &agent{node: t.impostor("bob")}
+	asAlice := &agent{node: t.impostor("alice")}
 	out := func(p packet) {
 		if p.to == "alice" || p.to == "bob" {
 			t.forward(p)
 		}
 	}
-	asBob.out, asAlice.out = out, out
-	asBob.onOpened, asAlice.onOpened = pass(asAlice, "bob"), pass(asBob, "alice")
+	asBob.out = out
+	asAlice.out = out
+	asBob.onOpened = pass(asAlice, "bob")
+	asAlice.onOpened = pass(asBob, "alice")
 	t.agents = append(t.agents, asBob, asAlice)
+
 	t.middle = func(p packet) {
 		switch {
 		case p.from == "alice" && p.to == "bob":
@@ -294,25 +312,38 @@ func swapKeys(t *trial) {
 			t.forward(p)
 		}
 	}
+
 	forge := func(a *agent, to, author string) {
 		body := note{number: 1 << 40, author: author, text: forged}.encode()
 		a.do(a.node.send(t.Now, to, body, 0))
 	}
 	for _, at := range []protocols.Time{5_000, 15_000, 40_000} {
-		t.after(at, func() { forge(asAlice, "bob", "alice"); forge(asBob, "alice", "bob") })
+		t.after(at, func() {
+			forge(asAlice, "bob", "alice")
+			forge(asBob, "alice", "bob")
+		})
 	}
 }
 
 // falseLink is a wormhole attack. Members route over links that both ends advertise. Mallory and an accomplice next
 // to bob advertise a link between them that does not exist, and exchange packets out of band.
 func falseLink(t *trial) {
-	view := newGraph(6) // alice, f1, f2, f3, bob, and mallory together with her accomplice
-	const alice, f1, f2, f3, bob, mallory = 0, 1, 2, 3, 4, 5
+	const (
+		alice = iota
+		f1
+		f2
+		f3
+		bob
+		mallory // together with her accomplice
+		vertices
+	)
+	view := newGraph(vertices)
 	for _, link := range [][2]int{{alice, f1}, {f1, f2}, {f2, f3}, {f3, bob}, {alice, mallory}, {mallory, bob}} {
 		view.link(link[0], link[1])
 	}
 	best := view.shortest(alice, bob)
-	t.routes = func(p packet) (bool, bool) {
+
+	t.routes = func(p packet) (viaHonest, viaMallory bool) {
 		if p.from == "carol" || p.to == "carol" {
 			return true, false
 		}
@@ -329,8 +360,9 @@ func falseLink(t *trial) {
 // route once a packet has been repeated for more than ten seconds. The packets that mallory holds still arrive
 // afterwards.
 func slowRelay(t *trial) {
-	bypassed, held := false, protocols.Time(0)
-	t.routes = func(p packet) (bool, bool) {
+	bypassed := false
+	held := protocols.Time(0)
+	t.routes = func(p packet) (viaHonest, viaMallory bool) {
 		bypassed = bypassed || (p.try > 0 && t.Now > 10_000)
 		return bypassed, !bypassed
 	}
@@ -346,10 +378,12 @@ func claim(t *trial) {
 		t.after(5_000, func() { t.deliver(packet{from: "alice", to: "bob", body: body}) })
 		return
 	}
+
 	own := &agent{node: t.pattern.make(t.people["mallory"], t.view("mallory"), 1, t.random)}
 	own.out = t.forward
 	own.onOpened = func([]opened) {}
 	t.agents = append(t.agents, own)
+
 	t.middle = func(p packet) {
 		if p.to == "mallory" {
 			own.do(own.node.step(t.Now, p.from, p.body))
@@ -357,8 +391,11 @@ func claim(t *trial) {
 		}
 		t.forward(p)
 	}
+
 	for _, at := range []protocols.Time{5_000, 6_000} {
-		t.after(at, func() { own.do(own.node.send(t.Now, "bob", body, 0)) })
+		t.after(at, func() {
+			own.do(own.node.send(t.Now, "bob", body, 0))
+		})
 	}
 }
 
@@ -370,6 +407,7 @@ type thief struct {
 	claimed [32]byte
 }
 
+// marker stands in for the private key that a thief lacks, so that DH can tell when a handshake asks for that key.
 var marker = bytes.Repeat([]byte{0x5a}, 32)
 
 func (f thief) DH(private, public []byte) ([]byte, error) {
@@ -382,53 +420,73 @@ func (f thief) DH(private, public []byte) ([]byte, error) {
 // stolenKey is key compromise impersonation: mallory has stolen bob's key, and connects to bob as another member. She
 // also tries the attacks that need no stolen key.
 func stolenKey(t *trial) {
-	if !t.pattern.plain {
-		impostor := &agent{node: t.impostor("alice"), out: t.forward, onOpened: func([]opened) {}}
-		t.agents = append(t.agents, impostor)
-		defer func() {
-			next := t.middle
-			t.middle = func(p packet) {
-				if p.from == "bob" && p.to == "alice" {
-					impostor.do(impostor.node.step(t.Now, "bob", p.body))
-				}
-				next(p)
-			}
-		}()
-		body := note{number: 1 << 41, author: "alice", text: forged}.encode()
-		t.after(4_000, func() { impostor.do(impostor.node.send(t.Now, "bob", body, 0)) })
-	}
-
-	alice, bob := t.people["alice"], t.people["bob"]
-	suite := noise.NewCipherSuite(thief{noise.DH25519, bob, alice.card.static},
-		noise.CipherChaChaPoly, noise.HashSHA256)
-	half := person{name: "alice", card: alice.card, static: [32]byte(marker), identity: t.people["mallory"].identity}
 	body := note{number: 1 << 40, author: "alice", text: forged}.encode()
 	if t.pattern.plain {
 		t.after(5_000, func() { t.deliver(packet{from: "alice", to: "bob", body: body}) })
 		return
 	}
-	if t.pattern.real { // only the first message can be made at all
-		t.after(0, func() {
-			hs, err := noise.NewHandshakeState(noise.Config{
-				CipherSuite: suite, Pattern: noise.HandshakeKK, Initiator: true, Random: t.random,
-				Prologue:      t.pattern.prologue(t.view("bob"), "alice", "bob"),
-				StaticKeypair: noise.DHKey{Private: marker, Public: alice.card.static[:]},
-				PeerStatic:    bob.card.static[:],
-			})
-			if err != nil {
-				panic(err)
-			}
-			payload := binary.BigEndian.AppendUint64(nil, 1<<62) // an incarnation number above any real one
-			payload = append(payload, make([]byte, 8+4)...)
-			first, _, _, err := hs.WriteMessage([]byte{1}, payload)
-			if err != nil {
-				panic(err)
-			}
-			t.deliver(packet{from: "alice", to: "bob", body: first})
-		})
-		return
+
+	// This impostor has only mallory's own keys.
+	impostor := &agent{node: t.impostor("alice"), out: t.forward, onOpened: func([]opened) {}}
+	t.agents = append(t.agents, impostor)
+	impostorBody := note{number: 1 << 41, author: "alice", text: forged}.encode()
+	t.after(4_000, func() {
+		impostor.do(impostor.node.send(t.Now, "bob", impostorBody, 0))
+	})
+
+	dh := thief{DHFunc: noise.DH25519, victim: t.people["bob"], claimed: t.people["alice"].card.static}
+	suite := noise.NewCipherSuite(dh, noise.CipherChaChaPoly, noise.HashSHA256)
+	if t.pattern.real {
+		t.after(0, func() { t.forgeFirstMessage(suite) })
+	} else {
+		t.startThief(suite, body)
 	}
-	n := newNoiseNode(t.pattern.recipe, half, t.view("mallory"), t.random)
+
+	// The impostor reads bob's answers too. This step comes last because startThief replaces t.middle.
+	next := t.middle
+	t.middle = func(p packet) {
+		if p.from == "bob" && p.to == "alice" {
+			impostor.do(impostor.node.step(t.Now, "bob", p.body))
+		}
+		next(p)
+	}
+}
+
+// forgeFirstMessage sends bob the first handshake message of protocols/sealed in alice's name. A thief gets no further
+// in KK, because bob's answer mixes his ephemeral key with alice's static key, and the thief has neither secret.
+func (t *trial) forgeFirstMessage(suite noise.CipherSuite) {
+	alice, bob := t.people["alice"], t.people["bob"]
+	hs, err := noise.NewHandshakeState(noise.Config{
+		CipherSuite:   suite,
+		Pattern:       noise.HandshakeKK,
+		Initiator:     true,
+		Random:        t.random,
+		Prologue:      t.pattern.prologue(t.view("bob"), "alice", "bob"),
+		StaticKeypair: noise.DHKey{Private: marker, Public: alice.card.static[:]},
+		PeerStatic:    bob.card.static[:],
+	})
+	if err != nil {
+		panic(err)
+	}
+
+	payload := binary.BigEndian.AppendUint64(nil, 1<<62) // an incarnation number above any real one
+	payload = append(payload, make([]byte, 8+4)...)
+	first, _, _, err := hs.WriteMessage([]byte{sealedFirst}, payload)
+	if err != nil {
+		panic(err)
+	}
+	t.deliver(packet{from: "alice", to: "bob", body: first})
+}
+
+// startThief adds an agent that calls bob as alice, with the cipher suite of a thief, and tries to send him body.
+func (t *trial) startThief(suite noise.CipherSuite, body []byte) {
+	falseAlice := person{
+		name:     "alice",
+		card:     t.people["alice"].card,
+		static:   [32]byte(marker),
+		identity: t.people["mallory"].identity,
+	}
+	n := newNoiseNode(t.pattern.recipe, falseAlice, t.view("mallory"), t.random)
 	n.suite = suite
 	own := &agent{node: n, out: t.forward}
 	own.onOpened = func(list []opened) {
@@ -437,24 +495,30 @@ func stolenKey(t *trial) {
 		}
 	}
 	t.agents = append(t.agents, own)
+
 	t.middle = func(p packet) {
 		if p.from == "bob" && p.to == "alice" {
 			own.do(own.node.step(t.Now, "bob", p.body))
 		}
 		t.forward(p)
 	}
+
 	for _, at := range []protocols.Time{5_000, 6_000, 7_000} {
-		t.after(at, func() { own.do(own.node.send(t.Now, "bob", body, 0)) })
+		t.after(at, func() {
+			own.do(own.node.send(t.Now, "bob", body, 0))
+		})
 	}
 }
 
 // openRecorded tests forward secrecy. With both stolen static keys, it replays each recorded handshake as either end.
 // The ephemeral keys are gone, so it can decrypt only data that was encrypted before the other end had contributed an
 // ephemeral key.
-func (t *trial) openRecorded() (plain [][]byte) {
+func (t *trial) openRecorded() [][]byte {
 	if t.pattern.plain {
 		return nil
 	}
+
+	var plain [][]byte
 	for _, pair := range [][2]string{{"alice", "bob"}, {"bob", "alice"}} {
 		from, to := t.people[pair[0]], t.people[pair[1]]
 		for _, raw := range t.tapped {
@@ -462,13 +526,17 @@ func (t *trial) openRecorded() (plain [][]byte) {
 			if !ok || place != 0 {
 				continue
 			}
+
 			header := helloHeader
 			if t.pattern.real {
-				header = 1
+				header = sealedHeader
 			}
+
 			pattern := t.pattern.noisePattern()
 			cfg := noise.Config{
-				CipherSuite: cipherSuite, Pattern: pattern, Random: t.random,
+				CipherSuite:   cipherSuite,
+				Pattern:       pattern,
+				Random:        t.random,
 				Prologue:      t.pattern.prologue(t.view(to.name), from.name, to.name),
 				StaticKeypair: noise.DHKey{Private: to.static[:], Public: to.card.static[:]},
 			}
@@ -479,6 +547,7 @@ func (t *trial) openRecorded() (plain [][]byte) {
 			if err != nil {
 				panic(err)
 			}
+
 			if payload, _, _, err := hs.ReadMessage(nil, raw[header:]); err == nil {
 				plain = append(plain, payload)
 			}

@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	hopDelay = 10      // milliseconds, up to twice as much
+	hopDelay = 10      // the least delay of a link in milliseconds; hops adds up to as much again
 	horizon  = 120_000 // virtual milliseconds of a run
 )
 
-// The network of the attacks:
+// chain is the network of the attacks:
 //
 //	alice - f1 - mallory - f2 - bob        every frame between alice and bob passes
 //	               |                       mallory, who is a member herself
@@ -28,12 +28,12 @@ type chain struct {
 	members map[string]*member
 	names   []string
 	agents  []*agent
-	// middle is mallory's handler for packets that pass through her. roads reports whether a packet takes the honest
+	// middle is mallory's handler for packets that pass through her. routes reports whether a packet takes the honest
 	// route, mallory's route, or both.
 	middle func(packet)
 	routes func(packet) (honest, mallory bool)
-	tapped [][]byte // every packet that has passed through mallory
-	last   map[string]protocols.Time
+	tapped [][]byte                  // every packet that has passed through mallory
+	last   map[string]protocols.Time // the latest arrival on each route; written by hops
 }
 
 // agent is an endpoint that mallory runs in another member's name.
@@ -54,7 +54,7 @@ func (a *agent) do(e effects) {
 	}
 }
 
-// hops returns the time at which a packet has crossed n links of a route. Honest links keep packets in order, as
+// hops returns the time that a packet needs to cross n links of a route. Honest links keep packets in order, as
 // streams do.
 func (c *chain) hops(n int, route string) protocols.Time {
 	at := c.Now
@@ -66,7 +66,7 @@ func (c *chain) hops(n int, route string) protocols.Time {
 	return at - c.Now
 }
 
-// do delivers a member's outgoing packets.
+// do sends a member's outgoing packets, and hands it the messages that its channels have decrypted.
 func (c *chain) do(e effects, m *member) {
 	for _, p := range e.packets {
 		c.launch(p)
@@ -76,6 +76,7 @@ func (c *chain) do(e effects, m *member) {
 	}
 }
 
+// launch sends a packet along the routes that c.routes chooses.
 func (c *chain) launch(p packet) {
 	honest, mallory := c.routes(p)
 	if honest {
@@ -90,7 +91,9 @@ func (c *chain) launch(p packet) {
 }
 
 // forward is what an honest forwarder in mallory's place would do.
-func (c *chain) forward(p packet) { c.after(c.hops(2, "mallory to "+p.to), func() { c.deliver(p) }) }
+func (c *chain) forward(p packet) {
+	c.after(c.hops(2, "mallory to "+p.to), func() { c.deliver(p) })
+}
 
 func (c *chain) deliver(p packet) {
 	if m := c.members[p.to]; m != nil {
@@ -105,12 +108,14 @@ func (c *chain) run() {
 		for _, n := range c.names {
 			m := c.members[n]
 			if d := m.deadline(); d < at {
-				at, tick = d, func() { c.do(m.tick(c.Now), m) }
+				at = d
+				tick = func() { c.do(m.tick(c.Now), m) }
 			}
 		}
 		for _, a := range c.agents {
 			if d := a.node.deadline(); d < at {
-				at, tick = d, func() { a.do(a.node.tick(c.Now)) }
+				at = d
+				tick = func() { a.do(a.node.tick(c.Now)) }
 			}
 		}
 		return at, tick

@@ -14,7 +14,7 @@ type CostRow struct {
 	Frames   int    `json:"frames"` // handed to a neighbour until the last delivery
 	Bytes    int    `json:"bytes"`
 	Latency  int64  `json:"latency_ms"` // until the last member delivered
-	// All is Frames and Bytes until everything was acknowledged.
+	// AllFrames and AllBytes count on until everything is acknowledged.
 	AllFrames int `json:"all_frames"`
 	AllBytes  int `json:"all_bytes"`
 }
@@ -31,9 +31,16 @@ func (r CostResult) Table() Table {
 		"members", "topology", "mean hops", "frames", "KiB", "latency ms", "frames with acks", "KiB with acks",
 	}}
 	for _, row := range r.Rows {
-		t.Rows = append(t.Rows, []string{strconv.Itoa(row.Members), row.Topology, row.Hops,
-			strconv.Itoa(row.Frames), kib(row.Bytes),
-			strconv.FormatInt(row.Latency, 10), strconv.Itoa(row.AllFrames), kib(row.AllBytes)})
+		t.Rows = append(t.Rows, []string{
+			strconv.Itoa(row.Members),
+			row.Topology,
+			row.Hops,
+			strconv.Itoa(row.Frames),
+			kib(row.Bytes),
+			strconv.FormatInt(row.Latency, 10),
+			strconv.Itoa(row.AllFrames),
+			kib(row.AllBytes),
+		})
 	}
 	return t
 }
@@ -47,11 +54,11 @@ var topologies = []struct {
 	make   func(n int) graph
 	direct bool
 }{
-	{"direct", mesh, true},
-	{"mesh", mesh, false},
-	{"C(1,2)", func(n int) graph { return ring(n, 2) }, false},
-	{"ring", func(n int) graph { return ring(n, 1) }, false},
-	{"line", line, false},
+	{name: "direct", make: mesh, direct: true},
+	{name: "mesh", make: mesh, direct: false},
+	{name: "C(1,2)", make: func(n int) graph { return ring(n, 2) }, direct: false},
+	{name: "ring", make: func(n int) graph { return ring(n, 1) }, direct: false},
+	{name: "line", make: line, direct: false},
 }
 
 // Cost broadcasts once with the project's machines, for each size and topology.
@@ -68,10 +75,13 @@ func Cost(seed uint64, sizes []int, progress Progress) CostResult {
 	return r
 }
 
+// costOf measures the second of two broadcasts, because the first also pays for the handshakes.
 func costOf(f *fleet, name string) CostRow {
+	const payloadSize = 40
 	n := f.g.size()
 	f.run(20_000, nil) // links become known
 	f.meet()
+
 	everywhere := func(topic string) func() bool {
 		key := string(memberID(0)) + topic
 		return func() bool {
@@ -83,22 +93,29 @@ func costOf(f *fleet, name string) CostRow {
 			return true
 		}
 	}
-	f.nodes[0].broadcast("first", make([]byte, 40)) // makes the sessions
+
+	f.nodes[0].broadcast("first", make([]byte, payloadSize)) // makes the sessions
 	if !f.run(60_000, everywhere("first")) {
 		panic(fmt.Sprintf("%s of %d: the first broadcast does not end", name, n)) // there are no faults here
 	}
 	f.run(5_000, nil)
+
 	f.frames, f.bytes = 0, 0
 	begun := f.Now
-	f.nodes[0].broadcast("second", make([]byte, 40))
+	f.nodes[0].broadcast("second", make([]byte, payloadSize))
 	if !f.run(60_000, everywhere("second")) {
 		panic(fmt.Sprintf("%s of %d: the second broadcast does not end", name, n))
 	}
 	row := CostRow{
-		Members: n, Topology: name, Hops: meanHops(f.g),
-		Frames: f.frames, Bytes: f.bytes, Latency: int64(f.Now - begun),
+		Members:  n,
+		Topology: name,
+		Hops:     meanHops(f.g),
+		Frames:   f.frames,
+		Bytes:    f.bytes,
+		Latency:  int64(f.Now - begun),
 	}
-	f.run(2_000, nil)
+
+	f.run(2_000, nil) // the acknowledgements arrive
 	row.AllFrames, row.AllBytes = f.frames, f.bytes
 	return row
 }

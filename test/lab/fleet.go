@@ -10,7 +10,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/overlay"
 	"github.com/frostfed/frostfed/protocols/sealed"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
+
+// linkDelay is the time that a frame needs to cross a link of a fleet, in milliseconds.
+const linkDelay = 20
 
 // fleet is a federation of the project's machines, from broadcast down to
 // frames, on a graph of links: package echo over acked over sealed over overlay.
@@ -24,20 +28,23 @@ type fleet struct {
 	direct bool
 	delay  func() protocols.Time // of a link
 	loss   float64               // of a link
-	// evil, which is set for a faulty member, replaces each frame that the member's overlay sends to a neighbour.
+	// interfere, which is set for a faulty member, replaces each frame that the member's overlay sends to a neighbour.
 	interfere map[int]func(to int, raw []byte) [][]byte
-	// handed to neighbours since the last reset
+	// frames and bytes count what was handed to neighbours. carry adds to them, and costOf resets them.
 	frames, bytes int
 	faults        []blame
 	// frameAt, if set, receives the bodies that the overlay delivers, in place of the higher layers.
 	frameAt func(to int, body []byte)
 }
 
+// A blame is a fault that one member has reported about another.
 type blame struct {
 	by, culprit int
 	kind        string
 }
 
+// A fleetNode is one member of a fleet. Its methods fromEcho, fromAcked and so on carry out the effects of one
+// machine: events go to the layer above it, and outgoing messages to the layer below.
 type fleetNode struct {
 	f         *fleet
 	i         int
@@ -45,8 +52,8 @@ type fleetNode struct {
 	acked     *acked.Machine
 	sealed    *sealed.Machine
 	overlay   *overlay.Machine
-	mute      bool // sends nothing in the broadcast
-	delivered map[string][]byte
+	mute      bool                      // sends nothing in the broadcast
+	delivered map[string][]byte         // payloads, by sender and topic
 	at        map[string]protocols.Time // delivery times
 }
 
@@ -60,23 +67,22 @@ func newFleet(g graph, seed uint64, faulty int) *fleet {
 	n := g.size()
 	keys := seeded(seed, "fleet keys", n)
 	f := &fleet{g: g, rng: rand.New(seeded(seed, "fleet", n)), interfere: map[int]func(int, []byte) [][]byte{}}
-	f.Now, f.delay = 1_000_000, func() protocols.Time { return 20 }
+	f.Now = 1_000_000
+	f.delay = func() protocols.Time { return linkDelay }
+
 	var ids []protocols.NodeID
-	var frames []overlay.Member
+	var routers []overlay.Member
 	var ends []sealed.Member
 	for i := range n {
 		p := newPerson(fmt.Sprint(i), keys)
 		f.people = append(f.people, p)
 		ids = append(ids, memberID(i))
-		frames = append(frames, overlay.Member{ID: memberID(i), Identity: p.card.identity})
+		routers = append(routers, overlay.Member{ID: memberID(i), Identity: p.card.identity})
 		ends = append(ends, sealed.Member{ID: memberID(i), Overlay: p.card.static})
 	}
 	context := contextOf(ends)
-	must := func(err error) {
-		if err != nil {
-			panic(err) // the configuration is fixed in this file
-		}
-	}
+
+	// The configurations are fixed in this file, so an error in one of them is a bug.
 	for i := range n {
 		p := f.people[i]
 		node := &fleetNode{f: f, i: i, delivered: map[string][]byte{}, at: map[string]protocols.Time{}}
@@ -87,28 +93,47 @@ func newFleet(g graph, seed uint64, faulty int) *fleet {
 				others = append(others, memberID(j))
 			}
 		}
-		var err error
-		node.echo, err = echo.New(echo.Config{
-			Ceremony: [32]byte{1}, Self: memberID(i), Members: ids,
-			Sign: func(b []byte) ([64]byte, error) { return [64]byte(ed25519.Sign(p.identity, b)), nil },
+
+		node.echo = must.Get(echo.New(echo.Config{
+			Ceremony: [32]byte{1},
+			Self:     memberID(i),
+			Members:  ids,
+			Sign:     func(b []byte) ([64]byte, error) { return [64]byte(ed25519.Sign(p.identity, b)), nil },
 			Verify: func(member protocols.NodeID, preimage, sig []byte) bool {
 				return ed25519.Verify(f.people[indexOf(member)].card.identity[:], preimage, sig)
 			},
+		}))
+		node.acked = must.Get(acked.New(acked.Config{
+			Self:        memberID(i),
+			Peers:       others,
+			Protocols:   []protocols.Protocol{protocols.Echo},
+			Incarnation: uint64(i + 1),
+		}))
+
+		var err error
+		node.sealed, _, err = sealed.New(sealed.Config{
+			Context:     context,
+			Members:     ends,
+			Self:        memberID(i),
+			Secret:      func() [32]byte { return p.static },
+			Incarnation: 1,
+			Rand:        seeded(seed, "sealed", i),
 		})
-		must(err)
-		node.acked, err = acked.New(acked.Config{
-			Self: memberID(i), Peers: others,
-			Protocols: []protocols.Protocol{protocols.Echo}, Incarnation: uint64(i + 1),
+		if err != nil {
+			panic(err)
+		}
+		node.overlay, _, err = overlay.New(overlay.Config{
+			Context: context,
+			Members: routers,
+			Self:    memberID(i),
+			Faulty:  faulty,
+			Sign:    func(b []byte) [64]byte { return [64]byte(ed25519.Sign(p.identity, b)) },
 		})
-		must(err)
-		node.sealed, _, err = sealed.New(sealed.Config{Context: context, Members: ends, Self: memberID(i),
-			Secret: func() [32]byte { return p.static }, Incarnation: 1, Rand: seeded(seed, "sealed", i)})
-		must(err)
-		node.overlay, _, err = overlay.New(overlay.Config{Context: context, Members: frames,
-			Self: memberID(i), Faulty: faulty,
-			Sign: func(b []byte) [64]byte { return [64]byte(ed25519.Sign(p.identity, b)) }})
-		must(err)
+		if err != nil {
+			panic(err)
+		}
 	}
+
 	for _, l := range g.links() {
 		f.link(l[0], l[1], true)
 		f.link(l[1], l[0], true)
@@ -119,7 +144,7 @@ func newFleet(g graph, seed uint64, faulty int) *fleet {
 // link reports a link to a member, whether or not the link exists.
 func (f *fleet) link(i, to int, up bool) {
 	n := f.nodes[i]
-	n.fromOverlay(n.overlay.Link(f.Now, memberID(to), up, 20))
+	n.fromOverlay(n.overlay.Link(f.Now, memberID(to), up, linkDelay))
 }
 
 // meet reports to every member that all other members are reachable.
@@ -139,11 +164,13 @@ func (f *fleet) carry(from, to int, protocol protocols.Protocol, raw []byte) {
 	if !f.g.has(from, to) {
 		return // the advertised link does not exist
 	}
+
 	f.frames++
 	f.bytes += len(raw)
 	if f.loss > 0 && f.rng.Float64() < f.loss {
 		return
 	}
+
 	f.after(f.delay(), func() {
 		n := f.nodes[to]
 		if protocol == protocols.Overlay {
@@ -196,6 +223,7 @@ func (n *fleetNode) fromEcho(e echo.Effects) {
 		n.delivered[key] = d.Payload
 		n.at[key] = n.f.Now
 	}
+
 	for _, env := range e.Send {
 		if n.mute {
 			continue
@@ -214,11 +242,13 @@ func (n *fleetNode) fromAcked(e acked.Effects) {
 			n.fromEcho(n.echo.Resync(n.f.Now, event.Peer))
 		}
 	}
+
 	for _, env := range e.Send {
 		if n.f.direct {
 			n.f.carry(n.i, indexOf(env.To), env.Protocol, env.Body)
 			continue
 		}
+
 		attempts := n.acked.Attempts(env.To, env.Protocol)
 		if attempts > 0 {
 			n.overlay.Unanswered(n.f.Now, env.To)
@@ -243,14 +273,16 @@ func (n *fleetNode) fromOverlay(e overlay.Effects) {
 	n.blame(e.Faults)
 	for _, event := range e.Out {
 		event, ok := event.(overlay.Delivered)
-		switch {
-		case !ok:
-		case n.f.frameAt != nil:
+		if !ok {
+			continue
+		}
+		if n.f.frameAt != nil {
 			n.f.frameAt(n.i, event.Body)
-		default:
+		} else {
 			n.fromSealed(n.sealed.Step(n.f.Now, event.From, event.Body))
 		}
 	}
+
 	for _, env := range e.Send {
 		out := [][]byte{env.Body}
 		if interfere := n.f.interfere[n.i]; interfere != nil {
@@ -264,12 +296,15 @@ func (n *fleetNode) fromOverlay(e overlay.Effects) {
 
 func (n *fleetNode) blame(faults []protocols.Fault) {
 	for _, fault := range faults {
-		n.f.faults = append(n.f.faults, blame{n.i, indexOf(fault.Culprit), fault.Kind})
+		n.f.faults = append(n.f.faults, blame{by: n.i, culprit: indexOf(fault.Culprit), kind: fault.Kind})
 	}
 }
 
 // isLinkState reads the kind of a frame of package overlay.
-func isLinkState(raw []byte) bool { return len(raw) > 1 && raw[1] == 2 }
+func isLinkState(raw []byte) bool {
+	const kindLinkState = 2
+	return len(raw) > 1 && raw[1] == kindLinkState
+}
 
 // dropping forwards only link states, so that other members route through it and lose their frames.
 func dropping(_ int, raw []byte) [][]byte {

@@ -5,13 +5,27 @@ import (
 	"slices"
 )
 
+// unset marks an entry of a table of vertices that has no vertex yet.
+const unset = -1
+
 // graph is undirected, on 0..n-1. The vertices are members.
 type graph struct {
-	next   [][]int
-	linked []bool // n*n
+	next   [][]int // the neighbours of each vertex, in the order in which they were linked
+	linked []bool  // the adjacency matrix, row by row
 }
 
-func newGraph(n int) graph { return graph{make([][]int, n), make([]bool, n*n)} }
+func newGraph(n int) graph {
+	return graph{next: make([][]int, n), linked: make([]bool, n*n)}
+}
+
+// setOf returns a flag for each of n vertices, which is true for the listed ones.
+func setOf(n int, vertices []int) []bool {
+	set := make([]bool, n)
+	for _, v := range vertices {
+		set[v] = true
+	}
+	return set
+}
 
 func (g graph) size() int { return len(g.next) }
 
@@ -21,12 +35,15 @@ func (g graph) link(a, b int) {
 	if a == b || g.has(a, b) {
 		return
 	}
-	g.linked[a*g.size()+b], g.linked[b*g.size()+a] = true, true
-	g.next[a], g.next[b] = append(g.next[a], b), append(g.next[b], a)
+	g.linked[a*g.size()+b] = true
+	g.linked[b*g.size()+a] = true
+	g.next[a] = append(g.next[a], b)
+	g.next[b] = append(g.next[b], a)
 }
 
 // links returns each link once.
-func (g graph) links() (all [][2]int) {
+func (g graph) links() [][2]int {
+	var all [][2]int
 	for a, list := range g.next {
 		for _, b := range list {
 			if a < b {
@@ -45,6 +62,7 @@ func randomGraph(n int, degree float64, rng *rand.Rand) graph {
 	for i := 1; i < n; i++ {
 		g.link(order[i], order[rng.IntN(i)])
 	}
+
 	var rest [][2]int
 	for a := range n {
 		for b := range a {
@@ -72,6 +90,7 @@ func ring(n, k int) graph {
 	return g
 }
 
+// line links each member with the next one, without closing the ring.
 func line(n int) graph {
 	g := newGraph(n)
 	for i := 1; i < n; i++ {
@@ -85,23 +104,21 @@ func mesh(n int) graph { return ring(n, n/2) }
 
 // shortest returns a shortest path from a to b, including both ends, or nil. The order of the links breaks ties.
 func (g graph) shortest(a, b int) []int {
-	from := make([]int, g.size())
-	for i := range from {
-		from[i] = -1
-	}
+	from := slices.Repeat([]int{unset}, g.size()) // the vertex from which the search has reached each vertex
 	from[a] = a
 	queue := []int{a}
-	for i := 0; i < len(queue) && from[b] < 0; i++ {
+	for i := 0; i < len(queue) && from[b] == unset; i++ {
 		for _, w := range g.next[queue[i]] {
-			if from[w] < 0 {
+			if from[w] == unset {
 				from[w] = queue[i]
 				queue = append(queue, w)
 			}
 		}
 	}
-	if from[b] < 0 {
+	if from[b] == unset {
 		return nil
 	}
+
 	path := []int{b}
 	for v := b; v != a; v = from[v] {
 		path = append(path, from[v])
@@ -111,13 +128,13 @@ func (g graph) shortest(a, b int) []int {
 }
 
 // component returns the vertices that a can reach without passing an excluded vertex.
-func (g graph) component(a int, out []bool) []bool {
+func (g graph) component(a int, excluded []bool) []bool {
 	seen := make([]bool, g.size())
 	seen[a] = true
 	queue := []int{a}
 	for i := 0; i < len(queue); i++ {
 		for _, w := range g.next[queue[i]] {
-			if !seen[w] && !out[w] {
+			if !seen[w] && !excluded[w] {
 				seen[w] = true
 				queue = append(queue, w)
 			}
@@ -129,64 +146,71 @@ func (g graph) component(a int, out []bool) []bool {
 // disjoint finds up to k paths from a to b that share no vertex but their ends, and
 // use none of those left out. It is Ford and Fulkerson's algorithm on the graph in
 // which each vertex between has capacity one.
-func (g graph) disjoint(a, b, k int, out []bool) [][]int {
+func (g graph) disjoint(a, b, k int, excluded []bool) [][]int {
 	n := g.size()
 	// For the paths found so far, succ[v] and pred[v] are the vertices after and before v, and started[w] is true if a
 	// path begins with the link from a to w.
-	succ, pred, started := make([]int, n), make([]int, n), make([]bool, n)
-	for i := range n {
-		succ[i], pred[i] = -1, -1
-	}
+	succ := slices.Repeat([]int{unset}, n)
+	pred := slices.Repeat([]int{unset}, n)
+	started := make([]bool, n)
+
 	// Each vertex v is split into an entry (2v) and an exit (2v+1).
-	before, behind := func(v int) int { return 2 * v }, func(v int) int { return 2*v + 1 }
-	parent := make([]int, 2*n)
+	entry := func(v int) int { return 2 * v }
+	exit := func(v int) int { return 2*v + 1 }
+	parent := make([]int, 2*n) // the entry or exit from which the search has reached each entry and exit
 	var queue []int
 	push := func(s, from int) {
-		if parent[s] < 0 {
+		if parent[s] == unset {
 			parent[s] = from
 			queue = append(queue, s)
 		}
 	}
+
 	for range k {
+		// Search breadth first for an augmenting path.
 		for i := range parent {
-			parent[i] = -1
+			parent[i] = unset
 		}
 		queue = queue[:0]
-		push(behind(a), behind(a))
-		for i := 0; i < len(queue) && parent[before(b)] < 0; i++ {
-			s, v := queue[i], queue[i]/2
-			if s == before(v) {
-				if pred[v] < 0 {
-					push(behind(v), s)
+		push(exit(a), exit(a))
+		for i := 0; i < len(queue) && parent[entry(b)] == unset; i++ {
+			s := queue[i]
+			v := s / 2
+			if s == entry(v) {
+				if pred[v] == unset {
+					push(exit(v), s)
 				} else if pred[v] != a { // against the path that arrives here
-					push(behind(pred[v]), s)
+					push(exit(pred[v]), s)
 				}
 				continue
 			}
+
 			for _, w := range g.next[v] {
 				taken := succ[v] == w || (v == a && started[w])
-				if w != a && !taken && (w == b || !out[w]) {
-					push(before(w), s)
+				if w != a && !taken && (w == b || !excluded[w]) {
+					push(entry(w), s)
 				}
 			}
-			if v != a && pred[v] >= 0 { // against the path through it
-				push(before(v), s)
+			if v != a && pred[v] != unset { // against the path through it
+				push(entry(v), s)
 			}
 		}
-		if parent[before(b)] < 0 {
+		if parent[entry(b)] == unset {
 			break
 		}
+
 		// Links that the walk takes are added, those it takes backwards are removed.
 		// All removals come first: a vertex can lose one path and get another.
 		var add [][2]int
-		for s := before(b); s != behind(a); s = parent[s] {
+		for s := entry(b); s != exit(a); s = parent[s] {
 			from, to := parent[s]/2, s/2
 			switch {
-			case from == to:
-			case s == before(to):
+			case from == to: // a step inside a vertex uses no link
+			case s == entry(to):
 				add = append(add, [2]int{from, to})
 			default:
-				succ[to], pred[from] = -1, -1
+				succ[to] = unset
+				pred[from] = unset
 			}
 		}
 		for _, l := range add {
@@ -200,6 +224,7 @@ func (g graph) disjoint(a, b, k int, out []bool) [][]int {
 			}
 		}
 	}
+
 	var paths [][]int
 	for _, w := range g.next[a] {
 		if !started[w] {
@@ -216,7 +241,8 @@ func (g graph) disjoint(a, b, k int, out []bool) [][]int {
 }
 
 // disjointFrom returns the number of paths to b from different sources that share no vertex except b.
-func (g graph) disjointFrom(sources []int, b, k int, out []bool) int {
+func (g graph) disjointFrom(sources []int, b, k int, excluded []bool) int {
+	// Add a vertex that is linked to every source, and count the disjoint paths from there.
 	above := newGraph(g.size() + 1)
 	for v, list := range g.next {
 		for _, w := range list {
@@ -226,7 +252,7 @@ func (g graph) disjointFrom(sources []int, b, k int, out []bool) int {
 	for _, s := range sources {
 		above.link(g.size(), s)
 	}
-	return len(above.disjoint(g.size(), b, k, append(slices.Clone(out), false)))
+	return len(above.disjoint(g.size(), b, k, append(slices.Clone(excluded), false)))
 }
 
 // connectivity is the least number of vertices whose loss separates two others, or

@@ -52,10 +52,19 @@ func (r FalseLinksResult) Table() Table {
 	}}
 	share := func(x float64) string { return strconv.FormatFloat(x, 'f', 4, 64) }
 	for _, row := range r.Rows {
-		t.Rows = append(t.Rows, []string{strconv.FormatFloat(row.Degree, 'g', -1, 64),
-			strconv.Itoa(row.Faulty), row.Claims, strconv.Itoa(row.Pairs),
-			share(row.OneSided), share(row.Path), share(row.Paths), share(row.Flood), share(row.Connected),
-			strconv.Itoa(row.Wide), share(row.WideDelivered)})
+		t.Rows = append(t.Rows, []string{
+			strconv.FormatFloat(row.Degree, 'g', -1, 64),
+			strconv.Itoa(row.Faulty),
+			row.Claims,
+			strconv.Itoa(row.Pairs),
+			share(row.OneSided),
+			share(row.Path),
+			share(row.Paths),
+			share(row.Flood),
+			share(row.Connected),
+			strconv.Itoa(row.Wide),
+			share(row.WideDelivered),
+		})
 	}
 	return t
 }
@@ -84,25 +93,36 @@ func falseLinksRow(o GraphOptions, degree float64, b, claims int) FalseLinksRow 
 		g := randomGraph(o.Members, degree, rng)
 		count.add(sendBetweenPairs(g, o.Seed+uint64(run), rng.Perm(o.Members), b, claims))
 	}
+
 	share := func(k, of int) float64 {
 		if of == 0 {
 			return 0
 		}
 		return float64(k) / float64(of)
 	}
-	row.Pairs, row.Wide = count.pairs, count.wide
+	row.Pairs = count.pairs
+	row.Wide = count.wide
 	row.OneSided = share(count.oneSided, count.pairs)
-	row.Path = share(count.arrived[0], count.pairs)
-	row.Paths = share(count.arrived[1], count.pairs)
-	row.Flood = share(count.arrived[2], count.pairs)
+	row.Path = share(count.arrived[tryPath], count.pairs)
+	row.Paths = share(count.arrived[tryPaths], count.pairs)
+	row.Flood = share(count.arrived[tryFlood], count.pairs)
 	row.Connected = share(count.connected, count.pairs)
 	row.WideDelivered = share(count.wideArrived, count.wide)
 	return row
 }
 
+// The attempts of protocols/overlay, in order.
+const (
+	tryPath = iota
+	tryPaths
+	tryFlood
+	tries
+)
+
+// pairCount holds the numbers of pairs behind the fractions of a FalseLinksRow.
 type pairCount struct {
 	pairs, oneSided, connected, wide, wideArrived int
-	arrived                                       [3]int // by attempt
+	arrived                                       [tries]int // by attempt
 }
 
 func (c *pairCount) add(d pairCount) {
@@ -117,20 +137,23 @@ func (c *pairCount) add(d pairCount) {
 }
 
 // sendBetweenPairs sends three attempts between pairs of honest members, and counts the frames that arrive.
-func sendBetweenPairs(g graph, seed uint64, order []int, b, claims int) (count pairCount) {
+// The first b members in order are Byzantine.
+func sendBetweenPairs(g graph, seed uint64, order []int, b, claims int) pairCount {
 	f := newFleet(g, seed, b)
 	faulty := make([]bool, g.size())
 	view := newGraph(g.size()) // the graph if one end's claim were enough
 	for _, l := range g.links() {
 		view.link(l[0], l[1])
 	}
+
 	for _, v := range order[:b] {
 		faulty[v] = true
 		f.interfere[v] = dropping
 	}
 	for v := range g.size() {
 		for w := range g.size() {
-			if v == w || !faulty[v] || claims == claimsTrue || (claims == claimsAmongFaulty && !faulty[w]) {
+			lies := claims == claimsToAll || (claims == claimsAmongFaulty && faulty[w])
+			if v == w || !faulty[v] || !lies {
 				continue
 			}
 			f.link(v, w, true)
@@ -138,24 +161,29 @@ func sendBetweenPairs(g graph, seed uint64, order []int, b, claims int) (count p
 		}
 	}
 	f.run(30_000, nil) // link states spread
+
+	// The body of each frame names its sender (two bytes) and its attempt (one byte).
 	type sent struct{ from, to, try int }
 	arrived := map[sent]bool{}
 	f.frameAt = func(to int, body []byte) {
-		arrived[sent{int(binary.BigEndian.Uint16(body)), to, int(body[2])}] = true
+		arrived[sent{from: int(binary.BigEndian.Uint16(body)), to: to, try: int(body[2])}] = true
 	}
+
 	pairs := honestPairs(order[b:])
 	wide := map[sent]bool{}
-	for try := range 3 {
+	for try := range tries {
 		for _, pair := range pairs {
 			p, q := pair[0], pair[1]
 			if route, _ := f.nodes[p].overlay.Route(memberID(q)); route.Disjoint > b {
-				wide[sent{p, q, try}] = true
+				wide[sent{from: p, to: q, try: try}] = true
 			}
 			body := append(binary.BigEndian.AppendUint16(nil, uint16(p)), byte(try))
 			f.nodes[p].fromOverlay(f.nodes[p].overlay.Originate(f.Now, memberID(q), body, try))
 		}
 		f.run(2_000, nil)
 	}
+
+	var count pairCount
 	for _, pair := range pairs {
 		p, q := pair[0], pair[1]
 		count.pairs++
@@ -166,13 +194,13 @@ func sendBetweenPairs(g graph, seed uint64, order []int, b, claims int) (count p
 			count.oneSided++
 		}
 		for try := range count.arrived {
-			if arrived[sent{p, q, try}] {
+			if arrived[sent{from: p, to: q, try: try}] {
 				count.arrived[try]++
 			}
 		}
-		if wide[sent{p, q, 1}] {
+		if wide[sent{from: p, to: q, try: tryPaths}] {
 			count.wide++
-			if arrived[sent{p, q, 1}] {
+			if arrived[sent{from: p, to: q, try: tryPaths}] {
 				count.wideArrived++
 			}
 		}
@@ -184,7 +212,8 @@ func sendBetweenPairs(g graph, seed uint64, order []int, b, claims int) (count p
 const maxPairs = 60
 
 // honestPairs are pairs of honest members, in the order that they were drawn in.
-func honestPairs(members []int) (pairs [][2]int) {
+func honestPairs(members []int) [][2]int {
+	var pairs [][2]int
 	for d := 1; d < len(members); d++ {
 		for i, p := range members {
 			if len(pairs) == maxPairs {

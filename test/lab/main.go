@@ -32,16 +32,19 @@ func main() {
 func execute(args []string, stdout, stderr io.Writer) error {
 	l := &labApp{out: stdout, err: stderr}
 	cmd := &cobra.Command{
-		Use: "lab", SilenceErrors: true, SilenceUsage: true,
+		Use:               "lab",
+		SilenceErrors:     true,
+		SilenceUsage:      true,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 		RunE:              func(*cobra.Command, []string) error { return errors.New("name an experiment; see --help") },
 	}
-	for _, experiment := range []*cobra.Command{
-		l.multihopCmd(), l.reachCmd(), l.linksCmd(), l.costCmd(), l.ablateCmd(),
-	} {
+
+	experiments := []*cobra.Command{l.multihopCmd(), l.reachCmd(), l.linksCmd(), l.costCmd(), l.ablateCmd()}
+	for _, experiment := range experiments {
 		experiment.Args = cobra.NoArgs
 		cmd.AddCommand(experiment)
 	}
+
 	cmd.Long = `Experiments about members that reach each other only through other members. They
 run in this process, in virtual time, and use neither a network nor a data folder.
 The same flags and random seed always give the same result.
@@ -49,6 +52,7 @@ docs/multi-hop.md has the argument and the terms.`
 	cmd.PersistentFlags().Uint64Var(&l.seed, "seed", 1, "seed of all randomness")
 	cmd.PersistentFlags().BoolVar(&l.csv, "csv", false, "print comma-separated values")
 	cmd.PersistentFlags().BoolVar(&l.json, "json", false, "print one line of JSON")
+
 	cmd.SetArgs(args)
 	cmd.SetOut(stdout)
 	return cmd.Execute()
@@ -73,6 +77,7 @@ func (l *labApp) print(result interface{ Table() Table }, note string) error {
 	case l.csv:
 		return result.Table().CSV(l.out)
 	}
+
 	result.Table().Text(l.out)
 	_, err := fmt.Fprintf(l.out, "\nseed %d%s\n", l.seed, note)
 	return err
@@ -151,6 +156,7 @@ func onGraphs[Result interface{ Table() Table }](
 	cmd.Flags().Float64SliceVar(&o.Degrees, "degrees", o.Degrees, "mean numbers of links of a member")
 	cmd.Flags().IntSliceVar(&o.Faulty, "faulty", o.Faulty, "numbers of Byzantine members")
 	cmd.Flags().IntVar(&o.Runs, "runs", o.Runs, "number of random graphs for each row")
+
 	cmd.RunE = func(*cobra.Command, []string) error {
 		if err := checkGraphs(o); err != nil {
 			return err
@@ -219,7 +225,8 @@ func checkGraphs(o GraphOptions) error {
 		return fmt.Errorf("--members is %d: give 4 to 40", o.Members)
 	}
 	for _, degree := range o.Degrees {
-		if isPossible := degree >= 1 && degree <= float64(o.Members-1); !isPossible { // it may be NaN
+		isPossible := degree >= 1 && degree <= float64(o.Members-1) // false for NaN
+		if !isPossible {
 			err := fmt.Errorf("--degrees has the value %v", degree)
 			return fmt.Errorf("%w: give 1 to %d for %d members", err, o.Members-1, o.Members)
 		}

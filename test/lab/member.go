@@ -16,15 +16,20 @@ import (
 const (
 	noteMessage = 1
 	noteAck     = 2
-	noteHeader  = 1 + 8 + 2 + 8
+	noteHeader  = authorAt + authorSize
+	ackSize     = 1 + 8
+	authorAt    = 1 + 8 + 2
+	authorSize  = 8
 
+	// The time between copies of a note doubles from resendFirst up to resendMax, in milliseconds.
 	resendFirst = 600
 	resendMax   = 5_000
 )
 
+// A note is a message of the application.
 type note struct {
 	number uint64
-	copy   uint16
+	copy   uint16 // how often the note has been sent before
 	author string
 	text   string
 }
@@ -33,7 +38,7 @@ func (n note) encode() []byte {
 	b := binary.BigEndian.AppendUint64([]byte{noteMessage}, n.number)
 	b = binary.BigEndian.AppendUint16(b, n.copy)
 	b = append(b, n.author...)
-	b = append(b, strings.Repeat(" ", 8-len(n.author))...)
+	b = append(b, strings.Repeat(" ", authorSize-len(n.author))...)
 	return append(b, n.text...)
 }
 
@@ -42,8 +47,10 @@ func decodeNote(b []byte) (note, bool) {
 		return note{}, false
 	}
 	return note{
-		binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint16(b[9:]),
-		strings.TrimRight(string(b[11:19]), " "), string(b[19:]),
+		number: binary.BigEndian.Uint64(b[1:]),
+		copy:   binary.BigEndian.Uint16(b[9:]),
+		author: strings.TrimRight(string(b[authorAt:noteHeader]), " "),
+		text:   string(b[noteHeader:]),
 	}, true
 }
 
@@ -57,13 +64,14 @@ type handed struct {
 type member struct {
 	name string
 	node node
-	// claimed: the application takes the author from the message.
+	// claimed is true if the application takes the author from the message, rather than from the channel.
 	claimed bool
 	outbox  []*pending
 	handed  []handed
-	number  uint64
+	number  uint64 // of the last note posted
 }
 
+// pending is a posted note. Unless it is acknowledged, it is sent again at the time next.
 type pending struct {
 	to    string
 	note  note
@@ -107,8 +115,9 @@ func (m *member) deadline() protocols.Time {
 	return d
 }
 
-// hand receives a decrypted message, and acknowledges it.
-func (m *member) hand(now protocols.Time, list []opened) (out effects) {
+// hand receives decrypted messages. It records and acknowledges notes, and marks its own notes as acknowledged.
+func (m *member) hand(now protocols.Time, list []opened) effects {
+	var out effects
 	for _, o := range list {
 		if n, ok := decodeNote(o.body); ok {
 			author := o.from
@@ -120,7 +129,8 @@ func (m *member) hand(now protocols.Time, list []opened) (out effects) {
 			out.add(m.node.send(now, o.from, ack, 0))
 			continue
 		}
-		if len(o.body) == 9 && o.body[0] == noteAck {
+
+		if len(o.body) == ackSize && o.body[0] == noteAck {
 			number := binary.BigEndian.Uint64(o.body[1:])
 			i := slices.IndexFunc(m.outbox, func(p *pending) bool { return p.to == o.from && p.note.number == number })
 			if i >= 0 {

@@ -23,7 +23,7 @@ type Cell struct {
 	Sent      int    `json:"sent"`
 }
 
-// Breach reports whether mallory achieved more than blocking messages.
+// Breach reports whether mallory achieved more than blocking messages. Only those outcomes are in capital letters.
 func (c Cell) Breach() bool { return strings.ToUpper(c.Outcome) == c.Outcome && c.Outcome[0] >= 'A' }
 
 // Matrix is the result of Multihop.
@@ -72,6 +72,7 @@ func seeded(seed uint64, purpose ...any) *rand.ChaCha8 {
 	return rand.NewChaCha8(key)
 }
 
+// The numbers of messages that alice and bob send to each other in every run.
 const (
 	fromAlice = 8
 	fromBob   = 4
@@ -80,28 +81,36 @@ const (
 // within50 returns a random time within 50 ms.
 func within50(r *rand.Rand) protocols.Time { return protocols.Time(r.IntN(50)) }
 
+// runCell runs one attack on one pattern.
 func runCell(seed uint64, p Pattern, a Attack) Cell {
 	random := seeded(seed, p.Name, a.Name)
 	t := &trial{
 		chain: &chain{
 			rng:     rand.New(seeded(seed, "network", p.Name, a.Name)),
-			members: map[string]*member{}, last: map[string]protocols.Time{},
-			names: []string{"alice", "bob", "carol"},
+			members: map[string]*member{},
+			last:    map[string]protocols.Time{},
+			names:   []string{"alice", "bob", "carol"},
 		},
-		pattern: p, random: random, people: map[string]person{}, roster: map[string]card{},
+		pattern:      p,
+		random:       random,
+		people:       map[string]person{},
+		roster:       map[string]card{},
 		incarnations: map[string]uint64{},
 	}
 	t.middle = t.forward
-	t.routes = func(packet) (bool, bool) { return false, true }
+	t.routes = func(packet) (viaHonest, viaMallory bool) { return false, true }
+
 	for _, name := range []string{"alice", "bob", "carol", "mallory"} {
 		who := newPerson(name, random)
-		t.people[name], t.roster[name] = who, who.card
+		t.people[name] = who
+		t.roster[name] = who.card
 	}
 	t.mask = newPerson("mask", random)
 	for _, name := range t.names {
 		t.members[name] = &member{name: name, claimed: p.claimed}
 		t.restart(name)
 	}
+
 	a.rig(t)
 	for i := range fromAlice {
 		t.after(within50(t.rng), func() { t.post("alice", "bob", fmt.Sprintf("alice %d", i+1)) })
@@ -110,17 +119,22 @@ func runCell(seed uint64, p Pattern, a Attack) Cell {
 		// Bob sends nothing at first, so that alice is the initiator.
 		t.after(3_000+within50(t.rng), func() { t.post("bob", "alice", fmt.Sprintf("bob %d", i+1)) })
 	}
+
 	t.run()
-	if a.Name == "keys stolen later" {
+	if a.Name == keysStolenLater {
 		t.learned = append(t.learned, t.openRecorded()...)
 	}
 	return t.evaluate(p, a)
 }
 
-// view returns a member's view of the other members' keys.
+// partner maps each end of the attacked channel to the other end.
+var partner = map[string]string{"alice": "bob", "bob": "alice"}
+
+// view returns a member's view of the other members' keys. If the keys come from mallory, alice and bob each have
+// her mask in place of the other's card.
 func (t *trial) view(name string) map[string]card {
 	view := maps.Clone(t.roster)
-	if other := map[string]string{"alice": "bob", "bob": "alice"}[name]; other != "" && t.pattern.untrustedKeys {
+	if other, ok := partner[name]; ok && t.pattern.untrustedKeys {
 		view[other] = t.mask.card
 	}
 	return view
@@ -141,40 +155,46 @@ func (t *trial) post(from, to, text string) {
 // evaluate determines what mallory has achieved.
 func (t *trial) evaluate(p Pattern, a Attack) Cell {
 	cell := Cell{Pattern: p.Name, Attack: a.Name}
-	type from struct{ author, text string }
-	sent := map[from]string{} // to whom
+	type message struct{ author, text string }
+	sent := map[message]string{} // to whom
 	for _, name := range t.names {
 		for _, q := range t.members[name].outbox {
-			sent[from{name, q.note.text}] = q.to
+			sent[message{name, q.note.text}] = q.to
 		}
 	}
+
 	var read, forge, twice, wrong bool
 	for _, raw := range append(t.tapped, t.learned...) {
 		for what := range sent {
 			read = read || bytes.Contains(raw, []byte(what.text))
 		}
 	}
+
 	for _, name := range t.names {
 		type once struct {
 			author string
 			number uint64
 			copy   uint16
 		}
-		seen, got := map[once]bool{}, map[from]bool{}
+		seen := map[once]bool{}
+		got := map[message]bool{}
 		for _, h := range t.members[name].handed {
-			what := from{h.author, h.note.text}
-			switch to, ok := sent[what]; {
+			what := message{h.author, h.note.text}
+			to, wasSent := sent[what]
+			switch {
 			case h.author == "mallory": // she may send anything in her own name
-			case !ok:
+			case !wasSent:
 				forge = true
 			case to != name:
 				wrong = true
 			default:
-				key := once{h.author, h.note.number, h.note.copy}
+				key := once{author: h.author, number: h.note.number, copy: h.note.copy}
 				twice = twice || seen[key]
-				seen[key], got[what] = true, true
+				seen[key] = true
+				got[what] = true
 			}
 		}
+
 		for what, to := range sent {
 			if to == name && what.author != "carol" {
 				cell.Sent++
@@ -184,15 +204,21 @@ func (t *trial) evaluate(p Pattern, a Attack) Cell {
 			}
 		}
 	}
+
 	var achieved []string
-	for _, b := range []struct {
-		name string
-		yes  bool
-	}{{"READ", read}, {"FORGE", forge}, {"TWICE", twice}, {"WRONG", wrong}} {
-		if b.yes {
-			achieved = append(achieved, b.name)
-		}
+	if read {
+		achieved = append(achieved, "READ")
 	}
+	if forge {
+		achieved = append(achieved, "FORGE")
+	}
+	if twice {
+		achieved = append(achieved, "TWICE")
+	}
+	if wrong {
+		achieved = append(achieved, "WRONG")
+	}
+
 	switch {
 	case len(achieved) > 0:
 		cell.Outcome = strings.Join(achieved, "+")

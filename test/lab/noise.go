@@ -31,9 +31,12 @@ type recipe struct {
 	// live keeps one handshake state through bad messages, and implicit counts packets
 	// as the library's own Encrypt and Decrypt do.
 	live, implicit bool
-	// For Ablate: no replay window; one that is moved before the tag is verified.
+	// noWindow omits the replay window, and markFirst moves it before the tag is verified. Only Ablate sets them.
 	noWindow, markFirst bool
 }
+
+// labPrologue is the Noise prologue of all recipes.
+const labPrologue = "frostfed/lab/1"
 
 var cipherSuite = noise.NewCipherSuite(noise.DH25519, noise.CipherChaChaPoly, noise.HashSHA256)
 
@@ -45,16 +48,22 @@ const (
 	kindHello = 1
 	kindData  = 2
 
-	helloHeader = 1 + 4 + 1
-	dataHeader  = 1 + 4 + 8
+	commonHeader = 1 + 4
+	helloHeader  = commonHeader + 1
+	dataHeader   = commonHeader + 8
 )
 
 // Times of these channels in milliseconds.
 const (
-	helloAgain  = 1_000  // a handshake message is repeated, then after twice as long
-	helloFresh  = 10_000 // and given up for a new handshake
-	renewAfter  = 8_000  // a new handshake begins if a sending session receives nothing for this long
-	maxAttempts = 8      // unfinished handshakes of one session number
+	helloAgain = 1_000  // a handshake message is repeated, then after twice as long
+	helloFresh = 10_000 // and given up for a new handshake
+	renewAfter = 8_000  // a new handshake begins if a sending session receives nothing for this long
+)
+
+// Limits for each peer.
+const (
+	maxAttempts = 8  // handshakes that the peer has begun, and also sessions
+	maxWaiting  = 32 // messages that wait for a session
 )
 
 // noiseNode is a member that uses one recipe with all of its peers.
@@ -68,15 +77,16 @@ type noiseNode struct {
 	rng    *rand.ChaCha8
 }
 
+// noisePeer holds the handshakes and sessions of a node with one other member.
 type noisePeer struct {
 	n        *noiseNode
 	name     string
-	expected card // what this end believes to be the peer's keys
-	asking   *attempt
+	expected card       // what this end believes to be the peer's keys
+	asking   *attempt   // begun by this end, and not answered yet
 	attempts []*attempt // begun by the peer
 	sessions []*noiseSession
-	current  *noiseSession
-	waiting  [][]byte
+	current  *noiseSession  // the session for sending, if any
+	waiting  [][]byte       // messages that wait for a session
 	received protocols.Time // when a packet was last decrypted, or the session was created
 	sent     protocols.Time // the first message since then; Never: none
 }
@@ -91,15 +101,16 @@ type attempt struct {
 	live      *noise.HandshakeState // used if recipe.live
 	last      []byte                // packet that is repeated
 	begun     protocols.Time
-	next      protocols.Time
-	wait      protocols.Time
+	next      protocols.Time // when last is repeated
+	wait      protocols.Time // the current interval between repetitions
 	done      *noiseSession
 }
 
+// A step is one message in the log of a handshake.
 type step struct {
-	own     bool
-	body    []byte
-	payload []byte
+	own     bool   // this end has sent it
+	body    []byte // of a received message
+	payload []byte // of a sent message
 }
 
 type noiseSession struct {
@@ -115,7 +126,12 @@ type noiseSession struct {
 
 func newNoiseNode(r recipe, self person, directory map[string]card, rng *rand.ChaCha8) *noiseNode {
 	n := &noiseNode{
-		recipe: r, self: self, roster: directory, peers: map[string]*noisePeer{}, suite: cipherSuite, rng: rng,
+		recipe: r,
+		self:   self,
+		roster: directory,
+		peers:  map[string]*noisePeer{},
+		suite:  cipherSuite,
+		rng:    rng,
 	}
 	for _, name := range slices.Sorted(maps.Keys(directory)) {
 		if name == self.name {
@@ -129,7 +145,8 @@ func newNoiseNode(r recipe, self person, directory map[string]card, rng *rand.Ch
 }
 
 // random is the seed of a new handshake.
-func (n *noiseNode) random() (seed [32]byte) {
+func (n *noiseNode) random() [32]byte {
+	var seed [32]byte
 	n.rng.Read(seed[:])
 	return seed
 }
@@ -141,6 +158,9 @@ func (r recipe) knows(initiator bool) bool {
 	}
 	return slices.Contains(r.pattern.InitiatorPreMessages, noise.MessagePatternS)
 }
+
+// usesKnownKeys reports whether either end knows the other's static key in advance, as in IK and KK but not in XX.
+func (r recipe) usesKnownKeys() bool { return r.knows(true) || r.knows(false) }
 
 // carriesStatic reports whether handshake message i brings its sender's static key.
 func (r recipe) carriesStatic(i int) bool {
@@ -156,12 +176,16 @@ func (p *noisePeer) state(a *attempt) *noise.HandshakeState {
 	if p.n.recipe.live && a.live != nil {
 		return a.live
 	}
+
 	cfg := noise.Config{
-		CipherSuite: p.n.suite, Pattern: p.n.recipe.pattern, Initiator: a.initiator,
-		Prologue: []byte("frostfed/lab/1"),
-		Random:   rand.NewChaCha8(a.seed),
+		CipherSuite: p.n.suite,
+		Pattern:     p.n.recipe.pattern,
+		Initiator:   a.initiator,
+		Prologue:    []byte(labPrologue),
+		Random:      rand.NewChaCha8(a.seed),
 		StaticKeypair: noise.DHKey{
-			Private: bytes.Clone(p.n.self.static[:]), Public: bytes.Clone(p.n.self.card.static[:]),
+			Private: bytes.Clone(p.n.self.static[:]),
+			Public:  bytes.Clone(p.n.self.card.static[:]),
 		},
 	}
 	if p.n.recipe.knows(a.initiator) {
@@ -171,6 +195,7 @@ func (p *noisePeer) state(a *attempt) *noise.HandshakeState {
 	if err != nil {
 		panic(err) // a recipe that the library does not know
 	}
+
 	for _, s := range a.log {
 		if s.own {
 			_, _, _, err = hs.WriteMessage(nil, s.payload)
@@ -189,11 +214,11 @@ func (p *noisePeer) state(a *attempt) *noise.HandshakeState {
 func (p *noisePeer) write(now protocols.Time, a *attempt, message []byte) ([]byte, error) {
 	i := len(a.log)
 	var payload []byte
-	if p.n.recipe.carriesStatic(i) && p.n.recipe.check != checkNothing &&
-		!p.n.recipe.knows(false) && !p.n.recipe.knows(true) {
-		payload = p.n.self.vouch() // as libp2p does: the identity key signs the static key
+	if p.n.recipe.carriesStatic(i) && p.n.recipe.check != checkNothing && !p.n.recipe.usesKnownKeys() {
+		payload = p.n.self.signStatic() // as libp2p does: the identity key signs the static key
 	}
 	payload = append(payload, message...)
+
 	hs := p.state(a)
 	packet := binary.BigEndian.AppendUint32([]byte{kindHello}, a.session)
 	packet = append(packet, byte(i))
@@ -201,6 +226,7 @@ func (p *noisePeer) write(now protocols.Time, a *attempt, message []byte) ([]byt
 	if err != nil {
 		return nil, err
 	}
+
 	a.log = append(a.log, step{own: true, payload: payload})
 	a.last = packet
 	a.begun = now
@@ -220,6 +246,7 @@ func (p *noisePeer) read(now protocols.Time, a *attempt, body []byte) (early []b
 	if err != nil {
 		return nil, false
 	}
+
 	if p.n.recipe.carriesStatic(i) && !p.n.recipe.knows(a.initiator) {
 		rest, accepted := p.accept(hs.PeerStatic(), payload)
 		if !accepted {
@@ -227,6 +254,7 @@ func (p *noisePeer) read(now protocols.Time, a *attempt, body []byte) (early []b
 		}
 		payload = rest
 	}
+
 	a.log = append(a.log, step{body: bytes.Clone(body)})
 	if there != nil {
 		p.open(now, a, there, back)
@@ -239,16 +267,20 @@ func (p *noisePeer) accept(static, payload []byte) (rest []byte, ok bool) {
 	if p.n.recipe.check == checkNothing {
 		return payload, true
 	}
-	if p.n.recipe.knows(true) || p.n.recipe.knows(false) { // IK: static keys are in the roster
+
+	if p.n.recipe.usesKnownKeys() { // IK: static keys are in the roster
 		if p.n.recipe.check == checkIntended {
 			return payload, bytes.Equal(static, p.expected.static[:])
 		}
 		for _, c := range p.n.roster {
-			ok = ok || bytes.Equal(static, c.static[:])
+			if bytes.Equal(static, c.static[:]) {
+				return payload, true
+			}
 		}
-		return payload, ok
+		return payload, false
 	}
-	identity, rest, ok := vouched(static, payload)
+
+	identity, rest, ok := verifyStatic(static, payload)
 	if !ok {
 		return nil, false
 	}
@@ -263,20 +295,22 @@ func (p *noisePeer) accept(static, payload []byte) (rest []byte, ok bool) {
 	return nil, false
 }
 
-const vouchTag = "frostfed-lab-static-key:"
+const staticKeyTag = "frostfed-lab-static-key:"
 
-func (s person) vouch() []byte {
-	signed := ed25519.Sign(s.identity, append([]byte(vouchTag), s.card.static[:]...))
+// signStatic returns the public identity key, followed by its signature on the static key.
+func (s person) signStatic() []byte {
+	signed := ed25519.Sign(s.identity, append([]byte(staticKeyTag), s.card.static[:]...))
 	return append(bytes.Clone(s.card.identity[:]), signed...)
 }
 
-func vouched(static, payload []byte) (identity [32]byte, rest []byte, ok bool) {
+// verifyStatic checks the result of signStatic at the start of payload, and returns its signer and the bytes after it.
+func verifyStatic(static, payload []byte) (identity [32]byte, rest []byte, ok bool) {
 	if len(payload) < 32+ed25519.SignatureSize {
 		return identity, nil, false
 	}
 	copy(identity[:], payload)
 	signature := payload[32 : 32+ed25519.SignatureSize]
-	ok = ed25519.Verify(identity[:], append([]byte(vouchTag), static...), signature)
+	ok = ed25519.Verify(identity[:], append([]byte(staticKeyTag), static...), signature)
 	return identity, payload[32+ed25519.SignatureSize:], ok
 }
 
@@ -291,6 +325,7 @@ func (p *noisePeer) open(now protocols.Time, a *attempt, there, back *noise.Ciph
 		s.sealAt, s.openAt = s.seal.Cipher(), s.open.Cipher()
 	}
 	a.done = s
+
 	// In a two-message handshake, the responder may have answered a replay.
 	s.confirmed = a.initiator || len(p.n.recipe.pattern.Messages) == 3
 	p.sessions = append(p.sessions, s)
@@ -300,14 +335,17 @@ func (p *noisePeer) open(now protocols.Time, a *attempt, there, back *noise.Ciph
 	if s.confirmed || p.n.recipe.implicit {
 		p.current = s
 	}
-	p.received, p.sent = now, protocols.Never
+	p.received = now
+	p.sent = protocols.Never
 }
 
-func (n *noiseNode) send(now protocols.Time, to string, message []byte, try int) (out effects) {
+func (n *noiseNode) send(now protocols.Time, to string, message []byte, try int) effects {
+	var out effects
 	p := n.peers[to]
 	if p == nil {
 		return out
 	}
+
 	if p.current == nil {
 		if p.asking != nil {
 			p.hold(message)
@@ -320,23 +358,32 @@ func (n *noiseNode) send(now protocols.Time, to string, message []byte, try int)
 		p.ask(now, message, &out)
 		return out
 	}
+
 	if p.sent == protocols.Never {
 		p.sent = now
 	}
-	if !n.recipe.implicit && now-max(p.sent, p.received) >= renewAfter && p.asking == nil {
+	unanswered := now-max(p.sent, p.received) >= renewAfter
+	if !n.recipe.implicit && unanswered && p.asking == nil {
 		p.ask(now, nil, &out)
 	}
-	out.packets = append(out.packets, packet{n.self.name, to, p.current.encrypt(message), try})
+	p.emit(p.current.encrypt(message), try, &out)
 	return out
 }
 
+// emit adds a packet for the peer to out.
+func (p *noisePeer) emit(body []byte, try int, out *effects) {
+	out.packets = append(out.packets, packet{from: p.n.self.name, to: p.name, body: body, try: try})
+}
+
+// hold keeps a message until there is a session. If too many wait, it drops the oldest.
 func (p *noisePeer) hold(message []byte) {
 	p.waiting = append(p.waiting, message)
-	if len(p.waiting) > 32 {
+	if len(p.waiting) > maxWaiting {
 		p.waiting = p.waiting[1:]
 	}
 }
 
+// ask begins a handshake, with early as the data of its first message.
 func (p *noisePeer) ask(now protocols.Time, early []byte, out *effects) {
 	seed := p.n.random()
 	p.asking = p.begin(true, binary.BigEndian.Uint32(seed[:]))
@@ -345,7 +392,7 @@ func (p *noisePeer) ask(now protocols.Time, early []byte, out *effects) {
 		p.asking = nil
 		return // an impostor that lacks the required keys
 	}
-	out.packets = append(out.packets, packet{p.n.self.name, p.name, first, 0})
+	p.emit(first, 0, out)
 }
 
 func (s *noiseSession) encrypt(message []byte) []byte {
@@ -353,6 +400,7 @@ func (s *noiseSession) encrypt(message []byte) []byte {
 	head = binary.BigEndian.AppendUint64(head, s.counter)
 	counter := s.counter
 	s.counter++
+
 	if s.sealAt != nil {
 		return s.sealAt.Encrypt(head, counter, head, message)
 	}
@@ -363,18 +411,21 @@ func (s *noiseSession) encrypt(message []byte) []byte {
 	return body
 }
 
-func (n *noiseNode) step(now protocols.Time, from string, raw []byte) (out effects) {
+func (n *noiseNode) step(now protocols.Time, from string, raw []byte) effects {
+	var out effects
 	p := n.peers[from]
 	if p == nil || len(raw) < helloHeader {
 		return out
 	}
+
 	session := binary.BigEndian.Uint32(raw[1:])
 	switch {
 	case raw[0] == kindHello:
-		p.hello(now, session, int(raw[5]), raw[helloHeader:], &out)
+		p.hello(now, session, int(raw[commonHeader]), raw[helloHeader:], &out)
 	case raw[0] == kindData && len(raw) >= dataHeader:
 		p.data(now, session, raw, &out)
 	}
+
 	if p.current != nil {
 		held := p.waiting
 		p.waiting = nil
@@ -385,63 +436,82 @@ func (n *noiseNode) step(now protocols.Time, from string, raw []byte) (out effec
 	return out
 }
 
+// hello processes message i of a handshake, counted from zero.
 func (p *noisePeer) hello(now protocols.Time, session uint32, i int, body []byte, out *effects) {
-	reply := func(a *attempt) {
-		if len(a.log) < len(p.n.recipe.pattern.Messages) {
-			next, err := p.write(now, a, nil)
-			if err != nil {
-				return
-			}
-			out.packets = append(out.packets, packet{p.n.self.name, p.name, next, 0})
-		}
-	}
-	switch {
-	case i == 0:
-		for _, a := range p.attempts {
-			if a.session == session && bytes.Equal(a.log[0].body, body) { // again: the answer was lost
-				if a.last != nil {
-					out.packets = append(out.packets, packet{p.n.self.name, p.name, a.last, 1})
-				}
-				return
-			}
-		}
-		a := p.begin(false, session)
-		early, ok := p.read(now, a, body)
-		if !ok {
+	switch i {
+	case 0:
+		p.firstHello(now, session, body, out)
+
+	case 1:
+		a := p.asking
+		if a == nil || a.session != session || len(a.log) != 1 {
 			return
 		}
-		p.attempts = append(p.attempts, a)
-		if len(p.attempts) > maxAttempts {
-			p.attempts = p.attempts[1:]
-		}
-		if len(early) > 0 {
-			out.opened = append(out.opened, opened{p.name, early})
-		}
-		reply(a)
-	case i == 1 && p.asking != nil && p.asking.session == session && len(p.asking.log) == 1:
-		a := p.asking
 		if _, ok := p.read(now, a, body); ok {
 			p.asking = nil
-			reply(a)
+			p.reply(now, a, out)
 		}
-	case i == 2:
+
+	case 2:
 		for _, a := range p.attempts {
-			if a.session == session && len(a.log) == 2 && a.done == nil {
-				if _, ok := p.read(now, a, body); ok {
-					return
-				}
+			if a.session != session || len(a.log) != 2 || a.done != nil {
+				continue
+			}
+			if _, ok := p.read(now, a, body); ok {
+				return
 			}
 		}
 	}
 }
 
+// firstHello answers a handshake that the peer begins.
+func (p *noisePeer) firstHello(now protocols.Time, session uint32, body []byte, out *effects) {
+	for _, a := range p.attempts {
+		if a.session == session && bytes.Equal(a.log[0].body, body) { // again: the answer was lost
+			if a.last != nil {
+				p.emit(a.last, 1, out)
+			}
+			return
+		}
+	}
+
+	a := p.begin(false, session)
+	early, ok := p.read(now, a, body)
+	if !ok {
+		return
+	}
+	p.attempts = append(p.attempts, a)
+	if len(p.attempts) > maxAttempts {
+		p.attempts = p.attempts[1:]
+	}
+
+	if len(early) > 0 {
+		out.opened = append(out.opened, opened{p.name, early})
+	}
+	p.reply(now, a, out)
+}
+
+// reply sends the next message of a handshake, unless the handshake is complete.
+func (p *noisePeer) reply(now protocols.Time, a *attempt, out *effects) {
+	if len(a.log) >= len(p.n.recipe.pattern.Messages) {
+		return
+	}
+	next, err := p.write(now, a, nil)
+	if err != nil {
+		return
+	}
+	p.emit(next, 0, out)
+}
+
+// data decrypts a data packet, and thereby confirms its session.
 func (p *noisePeer) data(now protocols.Time, number uint32, raw []byte, out *effects) {
 	for _, s := range slices.Backward(p.sessions) {
 		if s.number != number {
 			continue
 		}
+
 		head, body := raw[:dataHeader], raw[dataHeader:]
-		counter := binary.BigEndian.Uint64(raw[5:])
+		counter := binary.BigEndian.Uint64(raw[commonHeader:])
 		var plain []byte
 		var err error
 		if s.openAt != nil {
@@ -458,13 +528,15 @@ func (p *noisePeer) data(now protocols.Time, number uint32, raw []byte, out *eff
 		if err != nil {
 			continue
 		}
+
 		s.window.mark(counter)
 		if !s.confirmed {
 			s.confirmed = true
 			p.current = s
 		}
 		s.hello = nil
-		p.received, p.sent = now, protocols.Never
+		p.received = now
+		p.sent = protocols.Never
 		if len(plain) > 0 {
 			out.opened = append(out.opened, opened{p.name, plain})
 		}
@@ -473,26 +545,39 @@ func (p *noisePeer) data(now protocols.Time, number uint32, raw []byte, out *eff
 }
 
 // tick repeats handshake messages that got no answer.
-func (n *noiseNode) tick(now protocols.Time) (out effects) {
+func (n *noiseNode) tick(now protocols.Time) effects {
+	var out effects
 	for _, p := range n.order {
 		if a := p.asking; a != nil && now >= a.next {
 			if now >= a.begun+helloFresh && !n.recipe.live {
 				p.ask(now, nil, &out)
 			} else {
 				a.repeat(now)
-				out.packets = append(out.packets, packet{n.self.name, p.name, a.last, 1})
+				p.emit(a.last, 1, &out)
 			}
 		}
-		// The third handshake message gets no response. The first data packet confirms it.
-		if s := p.current; s != nil && s.hello != nil && s.hello.initiator &&
-			len(s.hello.log) == 3 && now >= s.hello.next {
-			s.hello.repeat(now)
-			out.packets = append(out.packets, packet{n.self.name, p.name, s.hello.last, 1})
+		if a := p.unconfirmed(); a != nil && now >= a.next {
+			a.repeat(now)
+			p.emit(a.last, 1, &out)
 		}
 	}
 	return out
 }
 
+// unconfirmed returns the handshake whose third message this end must repeat, or nil. That message gets no response,
+// so only the peer's first data packet shows that it has arrived.
+func (p *noisePeer) unconfirmed() *attempt {
+	if p.current == nil {
+		return nil
+	}
+	a := p.current.hello
+	if a == nil || !a.initiator || len(a.log) != 3 {
+		return nil
+	}
+	return a
+}
+
+// repeat schedules the next repetition, after twice the last interval.
 func (a *attempt) repeat(now protocols.Time) {
 	a.wait *= 2
 	a.next = now + a.wait
@@ -504,14 +589,17 @@ func (n *noiseNode) deadline() protocols.Time {
 		if p.asking != nil {
 			d = min(d, p.asking.next)
 		}
-		if s := p.current; s != nil && s.hello != nil && s.hello.initiator && len(s.hello.log) == 3 {
-			d = min(d, s.hello.next)
+		if a := p.unconfirmed(); a != nil {
+			d = min(d, a.next)
 		}
 	}
 	return d
 }
 
-// window remembers the last 64 counters of a session.
+// windowSize is the number of bits in window.seen.
+const windowSize = 64
+
+// window remembers the last windowSize counters of a session.
 type window struct {
 	next uint64 // one above the greatest
 	seen uint64 // bit i: next-1-i
@@ -522,15 +610,15 @@ func (w *window) fresh(counter uint64) bool {
 		return true
 	}
 	back := w.next - 1 - counter
-	return back < 64 && w.seen&(1<<back) == 0
+	return back < windowSize && w.seen&(1<<back) == 0
 }
 
 func (w *window) mark(counter uint64) {
 	switch {
 	case counter >= w.next:
-		w.seen = w.seen<<min(counter+1-w.next, 64) | 1
+		w.seen = w.seen<<min(counter+1-w.next, windowSize) | 1
 		w.next = counter + 1
-	case w.next-1-counter < 64:
+	case w.next-1-counter < windowSize:
 		w.seen |= 1 << (w.next - 1 - counter)
 	}
 }

@@ -21,21 +21,23 @@ type Pattern struct {
 	// recipe is empty for patterns that this package does not build from Noise.
 	recipe recipe
 	real   bool // protocols/sealed
-	plain  bool
-	// claimed: the application reads the author out of the message.
+	plain  bool // no protection at all
+	// claimed is true if the application reads the author out of the message.
 	claimed bool
 	// untrustedKeys is true if the members have learnt each other's keys from mallory.
 	untrustedKeys bool
 }
 
-func of(r recipe) func(person, map[string]card, uint64, *rand.ChaCha8) node {
-	return func(self person, directory map[string]card, _ uint64, rng *rand.ChaCha8) node {
+// noiseOf returns a pattern whose ends follow a recipe.
+func noiseOf(name, description string, r recipe) Pattern {
+	end := func(self person, directory map[string]card, _ uint64, rng *rand.ChaCha8) node {
 		return newNoiseNode(r, self, directory, rng)
 	}
+	return Pattern{Name: name, Description: description, make: end, recipe: r}
 }
 
-func noiseOf(name, description string, r recipe) Pattern {
-	return Pattern{Name: name, Description: description, make: of(r), recipe: r}
+func plainEnd(self person, _ map[string]card, _ uint64, _ *rand.ChaCha8) node {
+	return plainNode(self.name)
 }
 
 func sealedEnd(self person, directory map[string]card, incarnation uint64, rng *rand.ChaCha8) node {
@@ -48,9 +50,14 @@ func Patterns() []Pattern {
 		"XX with the peer-ID check, but the application takes the author from a field of the message",
 		recipe{pattern: noise.HandshakeXX, check: checkIntended})
 	claimed.claimed = true
+
 	return []Pattern{
-		{Name: "none", Description: "no end-to-end security; only neighbours are authenticated", plain: true,
-			make: func(self person, _ map[string]card, _ uint64, _ *rand.ChaCha8) node { return plainNode(self.name) }},
+		{
+			Name:        "none",
+			Description: "no end-to-end security; only neighbours are authenticated",
+			plain:       true,
+			make:        plainEnd,
+		},
 		noiseOf("XX", "XX; neither end checks the static key that it receives", recipe{pattern: noise.HandshakeXX}),
 		noiseOf("XX, any member", "XX, and the peer must be some member",
 			recipe{pattern: noise.HandshakeXX, check: checkMember}),
@@ -63,21 +70,40 @@ func Patterns() []Pattern {
 		noiseOf("KK, naive", "KK as the library offers it: one live handshake state, implicit counters",
 			recipe{pattern: noise.HandshakeKK, live: true, implicit: true}),
 		noiseOf("KK, 0-RTT", "KK with data in the first message", recipe{pattern: noise.HandshakeKK, early: true}),
-		{Name: "KK, untrusted keys", Description: "protocols/sealed with keys that the forwarder has supplied",
-			real: true, make: sealedEnd, untrustedKeys: true},
-		{Name: "KK", Description: "protocols/sealed with keys from the roster", real: true, make: sealedEnd},
+		{
+			Name:          "KK, untrusted keys",
+			Description:   "protocols/sealed with keys that the forwarder has supplied",
+			real:          true,
+			make:          sealedEnd,
+			untrustedKeys: true,
+		},
+		{
+			Name:        "KK",
+			Description: "protocols/sealed with keys from the roster",
+			real:        true,
+			make:        sealedEnd,
+		},
 	}
 }
+
+// A packet of protocols/sealed begins with its kind.
+const (
+	sealedFirst  = 1 // the first handshake message
+	sealedSecond = 2 // its answer
+	sealedData   = 3
+
+	sealedHeader = 1 // bytes before a handshake message
+)
 
 // handshake reports whether a packet is a handshake message, and its position in the handshake.
 func (p Pattern) handshake(raw []byte) (place int, ok bool) {
 	switch {
 	case p.plain || len(raw) < helloHeader:
 		return 0, false
-	case p.real: // protocols/sealed: kinds 1 and 2, data is 3
-		return int(raw[0]) - 1, raw[0] < 3
+	case p.real:
+		return int(raw[0]) - sealedFirst, raw[0] < sealedData
 	}
-	return int(raw[5]), raw[0] == kindHello
+	return int(raw[commonHeader]), raw[0] == kindHello
 }
 
 // zeroAnswer is a second handshake message with an ephemeral key of all zeros, which
@@ -87,24 +113,27 @@ func (p Pattern) zeroAnswer(first []byte) []byte {
 	case p.plain:
 		return nil
 	case p.real:
-		return append([]byte{2}, make([]byte, 32+8+16)...)
+		return append([]byte{sealedSecond}, make([]byte, 32+8+16)...)
 	}
-	packet := append([]byte{kindHello}, first[1:5]...)
-	packet = append(packet, 1)
+
+	packet := append([]byte{kindHello}, first[1:commonHeader]...) // the same session
+	packet = append(packet, 1)                                    // the second message
 	return append(packet, make([]byte, 32+48+200)...)
 }
 
 // prologue is what both ends hash into a handshake.
 func (p Pattern) prologue(directory map[string]card, from, to string) []byte {
 	if !p.real {
-		return []byte("frostfed/lab/1")
+		return []byte(labPrologue)
 	}
+
 	var members []sealed.Member
 	names := slices.Sorted(maps.Keys(directory))
 	for _, name := range names {
 		members = append(members, sealed.Member{ID: protocols.NodeID(name), Overlay: directory[name].static})
 	}
 	context := contextOf(members)
+
 	b := append([]byte("frostfed/sealed/kk/1"), context[:]...)
 	b = binary.BigEndian.AppendUint16(b, uint16(slices.Index(names, from)))
 	return binary.BigEndian.AppendUint16(b, uint16(slices.Index(names, to)))

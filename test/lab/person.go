@@ -31,6 +31,7 @@ func newPerson(name string, rng *rand.ChaCha8) person {
 		panic(err) // the base point has no low order
 	}
 	p.card.static = [32]byte(public)
+
 	var seed [ed25519.SeedSize]byte
 	rng.Read(seed[:])
 	p.identity = ed25519.NewKeyFromSeed(seed[:])
@@ -57,6 +58,7 @@ type opened struct {
 	body []byte
 }
 
+// effects are the results of one call of a node.
 type effects struct {
 	packets []packet
 	opened  []opened
@@ -79,7 +81,7 @@ type node interface {
 type plainNode string
 
 func (n plainNode) send(_ protocols.Time, to string, message []byte, try int) effects {
-	return effects{packets: []packet{{string(n), to, message, try}}}
+	return effects{packets: []packet{{from: string(n), to: to, body: message, try: try}}}
 }
 
 func (n plainNode) step(_ protocols.Time, from string, raw []byte) effects {

@@ -91,44 +91,58 @@ func Reach(o GraphOptions, progress Progress) ReachResult {
 			connectivity[i] = graphs[i].connectivity()
 			sum += connectivity[i]
 		}
+
 		for _, b := range o.Faulty {
-			row := ReachRow{Degree: degree, Connectivity: float64(sum) / float64(o.Runs), Faulty: b}
-			rng := rand.New(seeded(o.Seed, "faults", o.Members, degree, b))
-			var delivered [ways]int
-			var keyed, dolev, forged, targets int
-			for i, g := range graphs {
-				order := rng.Perm(o.Members)
-				faulty := make([]bool, o.Members)
-				for _, v := range order[:b] {
-					faulty[v] = true
-				}
-				dealer := order[b]
-				for way := range ways {
-					if brachaDelivers(reaches(g, faulty, b, way), faulty, dealer) {
-						delivered[way]++
-					}
-				}
-				if connectivity[i] > b {
-					keyed++
-				}
-				if connectivity[i] > 2*b {
-					dolev++
-				}
-				// Choose one more faulty member, which must not be the impersonated dealer.
-				deceived, tried := forgeUnderDolev(g, order[:b+1], order[b+1], b)
-				forged, targets = forged+deceived, targets+tried
-			}
-			share := func(k int) float64 { return float64(k) / float64(o.Runs) }
-			row.Path, row.Paths = share(delivered[wayPath]), share(delivered[wayPaths])
-			row.Flood = share(delivered[wayFlood])
-			row.CPA, row.Dolev = share(delivered[wayCPA]), share(delivered[wayDolev])
-			row.AlwaysKeyed, row.AlwaysDolev = share(keyed), share(dolev)
-			row.Forged = float64(forged) / float64(targets)
+			row := reachRow(o, degree, b, graphs, connectivity)
+			row.Connectivity = float64(sum) / float64(o.Runs)
 			r.Rows = append(r.Rows, row)
 			progress.report(len(r.Rows), len(o.Degrees)*len(o.Faulty))
 		}
 	}
 	return r
+}
+
+// reachRow places b faulty members at random on each graph, and broadcasts. connectivity has a value for each graph.
+func reachRow(o GraphOptions, degree float64, b int, graphs []graph, connectivity []int) ReachRow {
+	rng := rand.New(seeded(o.Seed, "faults", o.Members, degree, b))
+	var delivered [ways]int
+	var keyed, dolev, forged, targets int
+	for i, g := range graphs {
+		order := rng.Perm(o.Members)
+		faulty := setOf(o.Members, order[:b])
+		dealer := order[b]
+		for way := range ways {
+			if brachaDelivers(reaches(g, faulty, b, way), faulty, dealer) {
+				delivered[way]++
+			}
+		}
+
+		if connectivity[i] > b {
+			keyed++
+		}
+		if connectivity[i] > 2*b {
+			dolev++
+		}
+
+		// Choose one more faulty member, which must not be the impersonated dealer.
+		deceived, tried := forgeUnderDolev(g, order[:b+1], order[b+1], b)
+		forged += deceived
+		targets += tried
+	}
+
+	share := func(k int) float64 { return float64(k) / float64(o.Runs) }
+	return ReachRow{
+		Degree:      degree,
+		Faulty:      b,
+		Path:        share(delivered[wayPath]),
+		Paths:       share(delivered[wayPaths]),
+		Flood:       share(delivered[wayFlood]),
+		CPA:         share(delivered[wayCPA]),
+		Dolev:       share(delivered[wayDolev]),
+		AlwaysKeyed: share(keyed),
+		AlwaysDolev: share(dolev),
+		Forged:      float64(forged) / float64(targets),
+	}
 }
 
 // reaches computes, for each pair p and q, whether q receives and accepts p's message if the faulty members are silent.
@@ -140,6 +154,8 @@ func reaches(g graph, faulty []bool, b, way int) [][]bool {
 		if faulty[p] {
 			continue
 		}
+
+		// These two ways yield all receivers at once. The others are computed for each pair.
 		var all []bool
 		switch way {
 		case wayFlood:
@@ -147,9 +163,12 @@ func reaches(g graph, faulty []bool, b, way int) [][]bool {
 		case wayCPA:
 			all = certified(g, faulty, p, b)
 		}
+
 		for q := range n {
+			if q == p || faulty[q] {
+				continue
+			}
 			switch {
-			case q == p || faulty[q]:
 			case all != nil:
 				to[p][q] = all[q]
 			case way == wayPath:
@@ -166,6 +185,7 @@ func reaches(g graph, faulty []bool, b, way int) [][]bool {
 	return to
 }
 
+// honest reports whether a path exists and has no faulty member.
 func honest(path []int, faulty []bool) bool {
 	for _, v := range path {
 		if faulty[v] {
@@ -186,6 +206,7 @@ func certified(g graph, faulty []bool, source, b int) []bool {
 			if accepted[v] || faulty[v] {
 				continue
 			}
+
 			count := 0
 			for _, w := range list {
 				if accepted[w] {
@@ -193,7 +214,8 @@ func certified(g graph, faulty []bool, source, b int) []bool {
 				}
 			}
 			if g.has(v, source) || count > b {
-				accepted[v], changed = true, true
+				accepted[v] = true
+				changed = true
 			}
 		}
 	}
@@ -205,7 +227,8 @@ func certified(g graph, faulty []bool, source, b int) []bool {
 func brachaDelivers(to [][]bool, faulty []bool, dealer int) bool {
 	n := len(to)
 	echoed, readied := make([]bool, n), make([]bool, n)
-	received := func(sent []bool, q int) (count int) {
+	received := func(sent []bool, q int) int {
+		count := 0
 		for p := range n {
 			if sent[p] && (p == q || to[p][q]) {
 				count++
@@ -213,6 +236,7 @@ func brachaDelivers(to [][]bool, faulty []bool, dealer int) bool {
 		}
 		return count
 	}
+
 	for changed := true; changed; {
 		changed = false
 		for q := range n {
@@ -220,14 +244,20 @@ func brachaDelivers(to [][]bool, faulty []bool, dealer int) bool {
 				continue
 			}
 			if !echoed[q] && (q == dealer || to[dealer][q]) {
-				echoed[q], changed = true, true
+				echoed[q] = true
+				changed = true
 			}
-			if !readied[q] && (received(echoed, q) >= protocols.EchoQuorum(n) ||
-				received(readied, q) >= protocols.ReadyAmplification(n)) {
-				readied[q], changed = true, true
+			if readied[q] {
+				continue
+			}
+			echoQuorum := received(echoed, q) >= protocols.EchoQuorum(n)
+			if echoQuorum || received(readied, q) >= protocols.ReadyAmplification(n) {
+				readied[q] = true
+				changed = true
 			}
 		}
 	}
+
 	for q := range n {
 		if !faulty[q] && received(readied, q) < protocols.DeliveryQuorum(n) {
 			return false
@@ -241,10 +271,8 @@ func brachaDelivers(to [][]bool, faulty []bool, dealer int) bool {
 func forgeUnderDolev(g graph, forgers []int, dealer, b int) (deceived, targets int) {
 	out := make([]bool, g.size())
 	out[dealer] = true // the dealer knows what it sent, and does not forward the forgery
-	isForger := make([]bool, g.size())
-	for _, l := range forgers {
-		isForger[l] = true
-	}
+	isForger := setOf(g.size(), forgers)
+
 	for q := range g.size() {
 		if isForger[q] || q == dealer {
 			continue

@@ -38,10 +38,16 @@ func newSealedNode(self person, directory map[string]card, incarnation uint64, r
 		}
 		members = append(members, sealed.Member{ID: protocols.NodeID(name), Overlay: key})
 	}
-	// It refuses the name that an impostor took its keys from, which harms nobody.
+
+	// An impostor's key appears twice in members, so sealed.New refuses the member that really owns it. The impostor
+	// never talks to that member, so the refusal is ignored.
 	machine, _, err := sealed.New(sealed.Config{
-		Context: contextOf(public), Members: members, Self: protocols.NodeID(self.name),
-		Secret: func() [32]byte { return self.static }, Incarnation: incarnation, Rand: rng,
+		Context:     contextOf(public),
+		Members:     members,
+		Self:        protocols.NodeID(self.name),
+		Secret:      func() [32]byte { return self.static },
+		Incarnation: incarnation,
+		Rand:        rng,
 	})
 	if err != nil {
 		panic(err) // names and keys are made up here
@@ -49,11 +55,17 @@ func newSealedNode(self person, directory map[string]card, incarnation uint64, r
 	return &sealedNode{machine: machine, self: self.name}
 }
 
-func (n *sealedNode) translate(e sealed.Effects) (out effects) {
+func (n *sealedNode) translate(e sealed.Effects) effects {
+	var out effects
 	for _, event := range e.Out {
 		switch event := event.(type) {
 		case sealed.Packet:
-			out.packets = append(out.packets, packet{n.self, string(event.To), event.Body, event.Try})
+			out.packets = append(out.packets, packet{
+				from: n.self,
+				to:   string(event.To),
+				body: event.Body,
+				try:  event.Try,
+			})
 		case sealed.Opened:
 			out.opened = append(out.opened, opened{string(event.From), event.Body})
 		}

@@ -50,11 +50,15 @@ var (
 
 func newPlot(title, xName, yName string) *plot.Plot {
 	p := plot.New()
-	p.Title.Text, p.X.Label.Text, p.Y.Label.Text = title, xName, yName
+	p.Title.Text = title
+	p.X.Label.Text = xName
+	p.Y.Label.Text = yName
+
 	// Names begin at the left, after their lines, so that it does no harm if the reader's
 	// font is wider than the one that they are measured with.
 	p.Legend.Top, p.Legend.Left = true, true
-	p.Legend.Padding, p.Legend.TextStyle.Font.Size = vg.Points(2), vg.Points(10)
+	p.Legend.Padding = vg.Points(2)
+	p.Legend.TextStyle.Font.Size = vg.Points(10)
 	p.Add(plotter.NewGrid())
 	return p
 }
@@ -65,8 +69,13 @@ func addCurve(p *plot.Plot, i int, name string, points plotter.XYs) error {
 	if err != nil {
 		return err
 	}
-	line.Color, line.Dashes, line.Width = colours[i], dashes[i], vg.Points(1.5)
-	dots.Color, dots.Shape = colours[i], glyphs[i]
+
+	line.Color = colours[i]
+	line.Dashes = dashes[i]
+	line.Width = vg.Points(1.5)
+	dots.Color = colours[i]
+	dots.Shape = glyphs[i]
+
 	p.Add(line, dots)
 	if name != "" {
 		p.Legend.Add(name, line, dots)

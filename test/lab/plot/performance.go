@@ -37,20 +37,24 @@ func parseResults(output string) (results, error) {
 	if !strings.Contains(output, "\nPASS\n") {
 		return nil, errors.New("the benchmark has not passed")
 	}
+
 	r := make(results)
-	for _, line := range regexp.MustCompile(`/n=(\d+)/step=(\S*[a-z])\S*\s+\d+(.*)`).FindAllStringSubmatch(output, -1) {
+	resultLine := regexp.MustCompile(`/n=(\d+)/step=(\S*[a-z])\S*\s+\d+(.*)`)
+	for _, line := range resultLine.FindAllStringSubmatch(output, -1) {
+		step, metrics := line[2], line[3]
 		n, _ := strconv.Atoi(line[1]) // It consists of digits.
 		if r[n] == nil {
 			r[n] = make(map[string]float64)
 		}
-		for metric := range slices.Chunk(strings.Fields(line[3]), 2) {
+		for metric := range slices.Chunk(strings.Fields(metrics), 2) { // a value and its unit
 			value, err := strconv.ParseFloat(metric[0], 64)
 			if err != nil {
 				return nil, err
 			}
-			r[n][line[2]+" "+metric[1]] = value
+			r[n][step+" "+metric[1]] = value
 		}
 	}
+
 	if len(r) < 2 {
 		return nil, errors.New("a plot needs at least two sizes")
 	}
@@ -69,6 +73,7 @@ func renderPerformance(docs string) (map[string][]byte, error) {
 		}
 		texts[name] = string(text)
 	}
+
 	r, err := parseResults(texts[scaleOutput])
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", scaleOutput, err)
@@ -85,11 +90,13 @@ func renderPerformance(docs string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", membersOutput, err)
 	}
+
 	page := texts[performancePage]
 	for name, content := range map[string]string{"peers": table, "kinds": kinds, "members": members} {
 		block := regexp.MustCompile(`(?s)(<!-- begin ` + name + ` -->\n).*?(<!-- end )`)
 		page = block.ReplaceAllString(page, "${1}"+content+"${2}")
 	}
+
 	figure, err := r.figure()
 	return map[string][]byte{performancePage: []byte(page), scaleFigure: figure}, err
 }
@@ -103,6 +110,7 @@ func kindsTable(output string) (string, error) {
 	if len(lines) == 0 || !strings.Contains(output, "\nPASS\n") {
 		return "", errors.New("the benchmark has not passed")
 	}
+
 	var b strings.Builder
 	b.WriteString("| key | members | round trips | frames | processor time | in a burst |\n|---|--:|--:|--:|--:|--:|\n")
 	for _, line := range lines {
@@ -162,40 +170,45 @@ func (r results) table(peers string) (string, error) {
 	n := slices.Max(r.sizes())
 	var b strings.Builder
 	b.WriteString("| | frostfed | peer |\n|---|--:|--:|\n")
+
 	fmt.Fprintf(&b, "| **a signature, in round trips** | **%d members, simulated** | **ROAST, 67 of 100** |\n", n)
-	for _, row := range []struct {
+	signatures := []struct {
 		label, step string
-		roast       float64 // seconds; the page names the source
+		roast       float64 // seconds; 0 if there is no figure; the page names the source
 	}{
 		{"all members answer", "signature", 0.372},
 		{"a third are silent", "signature-silent", 0},
 		{"a third offer nonces, and then do not sign", "signature-disrupted", 0.711},
 		{"a third spoil one session each", "signature-adaptive", 6.428},
-	} {
+	}
+	for _, row := range signatures {
 		roast := "–"
 		if row.roast > 0 {
 			roast = fmt.Sprintf("%.1f", row.roast/roastRoundTrip)
 		}
 		fmt.Fprintf(&b, "| %s | %.1f | %s |\n", row.label, r[n][row.step+" virtual-s"]/roundTrip, roast)
 	}
+
 	b.WriteString("| **processor time, in ms** | **measured** | **the Rust library** |\n")
-	for _, row := range [][3]string{
+	operations := []struct{ label, name, size string }{
 		{"a signature share, 3 of 5", "sign", "3/5"},
 		{"a signature share, 67 of 100", "sign", "67/100"},
 		{"the coordinator, 67 of 100", "coordinator", "67/100"},
 		{"one member's key generation, 67 of 100", "dkg-member", "67/100"},
 		{"an Ed25519 signature share, 3 of 5", "ed25519-sign", "3/5"},
 		{"an Ed25519 signature share, 67 of 100", "ed25519-sign", "67/100"},
-	} {
-		fmt.Fprintf(&b, "| %s |", row[0])
+	}
+	for _, row := range operations {
+		fmt.Fprintf(&b, "| %s |", row.label)
 		for _, peer := range []string{"", `.* frost-\S+ \| `} {
-			pattern := fmt.Sprintf(`(?m)^\| %s \| %s \| %s([\d.]+) `, row[1], row[2], peer)
+			pattern := fmt.Sprintf(`(?m)^\| %s \| %s \| %s([\d.]+) `, row.name, row.size, peer)
 			match := regexp.MustCompile(pattern).FindStringSubmatch(peers)
 			if match == nil {
 				return "", fmt.Errorf("%s has no line like %s; is cargo installed?", peersOutput, pattern)
 			}
 			micros, _ := strconv.ParseFloat(match[1], 64) // The pattern has matched a number.
-			fmt.Fprintf(&b, " %.*f |", max(0, 4-int(math.Log10(micros))), micros/1000)
+			decimals := max(0, 4-int(math.Log10(micros))) // for at least two significant digits
+			fmt.Fprintf(&b, " %.*f |", decimals, micros/1000)
 		}
 		b.WriteString("\n")
 	}
@@ -204,31 +217,41 @@ func (r results) table(peers string) (string, error) {
 
 // figure returns an SVG with a panel for time and a panel for bytes.
 func (r results) figure() ([]byte, error) {
-	times, traffic := r.panel("Time (simulated)"), r.panel("Bytes that a member sends (simulated)")
-	for i, curve := range [][2]string{
-		{"replacement", "replace a member"}, {"founding", "found, with key generation"}, {"signature", "sign"},
-	} {
+	times := r.panel("Time (simulated)")
+	traffic := r.panel("Bytes that a member sends (simulated)")
+
+	curves := []struct{ step, label string }{
+		{"replacement", "replace a member"},
+		{"founding", "found, with key generation"},
+		{"signature", "sign"},
+	}
+	for i, curve := range curves {
 		var took, sent plotter.XYs
 		for _, n := range r.sizes() {
-			size := r[n][curve[0]+" sent-B"]
-			if curve[0] == "signature" {
+			size := r[n][curve.step+" sent-B"]
+			if curve.step == "signature" {
 				size -= r[n]["signature overlay-B"] // link states, which signing does not cause
 			}
-			took = append(took, plotter.XY{X: float64(n), Y: r[n][curve[0]+" virtual-s"]})
+			took = append(took, plotter.XY{X: float64(n), Y: r[n][curve.step+" virtual-s"]})
 			sent = append(sent, plotter.XY{X: float64(n), Y: size})
 		}
-		if err := errors.Join(addCurve(times, i, curve[1], took), addCurve(traffic, i, "", sent)); err != nil {
+		if err := errors.Join(addCurve(times, i, curve.label, took), addCurve(traffic, i, "", sent)); err != nil {
 			return nil, err
 		}
 	}
-	times.Y.Label.Text, times.Y.Tick.Marker = "seconds", plainTicks{}
+
+	times.Y.Label.Text = "seconds"
+	times.Y.Tick.Marker = plainTicks{}
 	times.Y.Min, times.Y.Max = 0, 1.35*times.Y.Max // room for the legend
+
 	var ticks plot.ConstantTicks
 	for i, label := range []string{"1 kB", "10 kB", "100 kB", "1 MB", "10 MB", "100 MB"} {
 		ticks = append(ticks, plot.Tick{Value: math.Pow10(3 + i), Label: label})
 	}
-	traffic.Y.Scale, traffic.Y.Tick.Marker = plot.LogScale{}, ticks
-	traffic.Y.Min, traffic.Y.Max = min(1000, traffic.Y.Min), max(1e7, traffic.Y.Max)
+	traffic.Y.Scale = plot.LogScale{}
+	traffic.Y.Tick.Marker = ticks
+	traffic.Y.Min = min(1000, traffic.Y.Min)
+	traffic.Y.Max = max(1e7, traffic.Y.Max)
 
 	const margin = 4 * vg.Millimeter
 	svg := vgsvg.New(22*vg.Centimeter, 9*vg.Centimeter)
@@ -238,6 +261,7 @@ func (r results) figure() ([]byte, error) {
 	tiles := draw.Tiles{Rows: 1, Cols: 2, PadX: 2 * margin, PadTop: margin, PadLeft: margin, PadRight: margin}
 	times.Draw(tiles.At(canvas, 0, 0))
 	traffic.Draw(tiles.At(canvas, 1, 0))
+
 	var out bytes.Buffer
 	_, err := svg.WriteTo(&out)
 	return out.Bytes(), err
@@ -249,6 +273,7 @@ func (r results) panel(title string) *plot.Plot {
 	for _, n := range r.sizes() {
 		ticks = append(ticks, plot.Tick{Value: float64(n), Label: strconv.Itoa(n)})
 	}
-	p.X.Min, p.X.Tick.Marker = 0, ticks
+	p.X.Min = 0
+	p.X.Tick.Marker = ticks
 	return p
 }
