@@ -50,6 +50,7 @@ func New(t testing.TB) *Browser {
 	if chromium == "" {
 		t.Skip("needs a browser on PATH: Debian's chromium-headless-shell")
 	}
+
 	program, err := buildDriver()
 	if err != nil {
 		t.Fatalf("build the driver of the browser: %v", err)
@@ -58,15 +59,20 @@ func New(t testing.TB) *Browser {
 	cmd.Stderr = t.Output()
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
-	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+	startErr := cmd.Start()
+	if err := errors.Join(inErr, outErr, startErr); err != nil {
 		t.Fatalf("start the driver of the browser: %v", err)
 	}
-	b := &Browser{t: t, driver: jsonrpc.NewClient(struct {
+
+	pipes := struct {
 		io.Reader
 		io.WriteCloser
-	}{out, in})}
+	}{out, in}
+	b := &Browser{t: t, driver: jsonrpc.NewClient(pipes)}
 	t.Cleanup(func() {
-		if err := errors.Join(b.driver.Close(), cmd.Wait()); err != nil {
+		closeErr := b.driver.Close()
+		waitErr := cmd.Wait()
+		if err := errors.Join(closeErr, waitErr); err != nil {
 			t.Errorf("stop the driver of the browser: %v", err)
 		}
 	})
@@ -80,8 +86,10 @@ var buildDriver = sync.OnceValues(func() (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	cmd := exec.Command("go", "tool", "-n", "browserdriver")
-	cmd.Dir, cmd.Stderr = filepath.Join(filepath.Dir(string(gomod)), "test", "tools"), os.Stderr
+	cmd.Dir = filepath.Join(filepath.Dir(string(gomod)), "test", "tools")
+	cmd.Stderr = os.Stderr
 	path, err := cmd.Output()
 	return strings.TrimSpace(string(path)), err
 })
@@ -101,8 +109,9 @@ func (b *Browser) Open(page string) {
 }
 
 // Eval returns the value of a script, which must not be null. It waits for the value of a promise.
-func Eval[T any](b *Browser, script string) (value T) {
+func Eval[T any](b *Browser, script string) T {
 	b.t.Helper()
+	var value T
 	b.call("Eval", script, &value)
 	return value
 }
@@ -165,15 +174,21 @@ func (b *Browser) Focus() string {
 // CheckLayout checks the page at desktop and phone sizes, and saves screenshots if they were requested.
 func (b *Browser) CheckLayout(name string) {
 	b.t.Helper()
-	for _, view := range []struct {
+	views := []struct {
 		name, scheme string
 		width        int64
-	}{{"desk", "light", 1280}, {"phone", "dark", 390}} {
+	}{
+		{name: "desk", scheme: "light", width: 1280},
+		{name: "phone", scheme: "dark", width: 390},
+	}
+
+	for _, view := range views {
 		b.call("Emulate", map[string]any{"Width": view.width, "Scheme": view.scheme}, nil)
 		if Eval[bool](b, `document.documentElement.scrollWidth > innerWidth`) {
 			b.t.Errorf("%s scrolls sideways on a %s", name, view.name)
 		}
 		b.accessible(name + " on a " + view.name)
+
 		if *shots != "" {
 			var picture []byte
 			b.call("Screenshot", struct{}{}, &picture)
@@ -194,6 +209,7 @@ func (b *Browser) reportProblems(when string) {
 	}
 }
 
+// accessible fails the test for each problem that axe-core finds on the page.
 func (b *Browser) accessible(where string) {
 	b.t.Helper()
 	script, err := axe()
@@ -206,6 +222,8 @@ func (b *Browser) accessible(where string) {
 		})
 		return
 	}
+
+	// Load axe-core into the page. The script ends with true because Eval needs a value.
 	Eval[bool](b, script+"\n;true")
 	found := Eval[[]string](b, `axe.run().then(r => !r.passes.length ? ['axe has looked at nothing'] :
 		r.violations.map(v => v.id + ': ' + v.nodes.map(n => n.html.slice(0, 160)).join(' ')))`)
@@ -218,12 +236,14 @@ func (b *Browser) accessible(where string) {
 // runs only in their browser.
 const axeVersion = "4.14.1"
 
-var axe = sync.OnceValues(func() (script string, _ error) {
+// axe installs axe-core on first use, and returns its source.
+var axe = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "axe-")
 	if err != nil {
 		return "", err
 	}
 	defer os.RemoveAll(dir)
+
 	install := exec.Command("npm", "install", "--prefix", dir, "--ignore-scripts", "axe-core@"+axeVersion)
 	if out, err := install.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("npm install axe-core: %w: %s", err, out)

@@ -61,13 +61,16 @@ func (l *Lab) ProbeUDP(site, first, second string, v6 bool) (Behaviour, error) {
 		}
 		return c, err
 	}
+
 	inner, err1 := open(site, Port)
-	a1, err2 := open(first, 0)
-	a2, err3 := open(first, 0)
-	b, err4 := open(second, 0)
+	witness, err2 := open(first, 0)
+	otherPort, err3 := open(first, 0)
+	otherHost, err4 := open(second, 0)
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return Behaviour{}, err
 	}
+
+	// seen contacts a public socket from inside the site, and returns the source address that this socket sees.
 	seen := func(by net.PacketConn) (netip.AddrPort, error) {
 		if _, err := inner.WriteTo([]byte("?"), by.LocalAddr()); err != nil {
 			return netip.AddrPort{}, err
@@ -80,20 +83,22 @@ func (l *Lab) ProbeUDP(site, first, second string, v6 bool) (Behaviour, error) {
 	}
 
 	// A host's first packet waits for address resolution, so later packets could overtake it.
-	if _, err := b.WriteTo([]byte("."), a1.LocalAddr()); err != nil {
+	if _, err := otherHost.WriteTo([]byte("."), witness.LocalAddr()); err != nil {
 		return Behaviour{}, err
 	}
-	if _, _, err := a1.ReadFrom(make([]byte, 16)); err != nil {
+	if _, _, err := witness.ReadFrom(make([]byte, 16)); err != nil {
 		return Behaviour{}, fmt.Errorf("await the other witness: %w", err)
 	}
-	at1, err := seen(a1)
+
+	mapped, err := seen(witness)
 	if err != nil {
 		return Behaviour{}, err
 	}
+
 	// The backbone keeps packets in order. Once the packet that must pass has arrived, any missing packet was filtered.
-	out := Behaviour{Filtering: AddressAndPortDependent, KeepsPort: at1.Port() == Port}
-	for _, c := range []net.PacketConn{b, a2, a1} {
-		if _, err := c.WriteTo([]byte("!"), net.UDPAddrFromAddrPort(at1)); err != nil {
+	behaviour := Behaviour{Filtering: AddressAndPortDependent, KeepsPort: mapped.Port() == Port}
+	for _, c := range []net.PacketConn{otherHost, otherPort, witness} {
+		if _, err := c.WriteTo([]byte("!"), net.UDPAddrFromAddrPort(mapped)); err != nil {
 			return Behaviour{}, err
 		}
 	}
@@ -102,28 +107,31 @@ func (l *Lab) ProbeUDP(site, first, second string, v6 bool) (Behaviour, error) {
 		if err != nil {
 			return Behaviour{}, fmt.Errorf("await answer: %w", err)
 		}
-		if from.String() == a1.LocalAddr().String() {
+		if from.String() == witness.LocalAddr().String() {
 			break
 		}
 		switch {
-		case from.String() == b.LocalAddr().String():
-			out.Filtering = EndpointIndependent
-		case out.Filtering != EndpointIndependent:
-			out.Filtering = AddressDependent
+		case from.String() == otherHost.LocalAddr().String():
+			behaviour.Filtering = EndpointIndependent
+		case behaviour.Filtering != EndpointIndependent:
+			behaviour.Filtering = AddressDependent
 		}
 	}
-	at2, err := seen(a2)
+
+	// The mapping is probed last, because contacting the other two sockets opens the filter for them.
+	mappedForPort, err := seen(otherPort)
 	if err != nil {
 		return Behaviour{}, err
 	}
-	atB, err := seen(b)
+	mappedForHost, err := seen(otherHost)
 	if err != nil {
 		return Behaviour{}, err
 	}
-	out.Mapping = mapping(at1, at2, atB)
-	return out, nil
+	behaviour.Mapping = mapping(mapped, mappedForPort, mappedForHost)
+	return behaviour, nil
 }
 
+// mapping classifies a NAT by the public addresses that it has given one socket for three destinations.
 func mapping(first, otherPort, otherAddress netip.AddrPort) Dependence {
 	switch {
 	case first != otherPort:
@@ -150,19 +158,23 @@ func (l *Lab) ProbeTCP(site, first, second string, v6 bool) (Behaviour, error) {
 		}
 		return listener, err
 	}
+
 	_, err1 := open(site, Port)
-	a1, err2 := open(first, 0)
-	a2, err3 := open(first, 0)
-	b, err4 := open(second, 0)
+	witness, err2 := open(first, 0)
+	otherPort, err3 := open(first, 0)
+	otherHost, err4 := open(second, 0)
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return Behaviour{}, err
 	}
+
 	var conns []net.Conn
 	defer func() {
 		for _, c := range conns {
 			reset(c)
 		}
 	}()
+
+	// seen contacts a public socket from inside the site, and returns the source address that this socket sees.
 	seen := func(by net.Listener) (netip.AddrPort, error) {
 		c, err := l.Host(site).dial(v6, Port, by.Addr().String(), probeTimeout)
 		if err != nil {
@@ -184,27 +196,29 @@ func (l *Lab) ProbeTCP(site, first, second string, v6 bool) (Behaviour, error) {
 		return err == nil
 	}
 
-	at1, err := seen(a1)
+	mapped, err := seen(witness)
 	if err != nil {
 		return Behaviour{}, err
 	}
-	out := Behaviour{Filtering: AddressAndPortDependent, KeepsPort: at1.Port() == Port}
+	behaviour := Behaviour{Filtering: AddressAndPortDependent, KeepsPort: mapped.Port() == Port}
 	switch {
-	case passes(second, at1):
-		out.Filtering = EndpointIndependent
-	case passes(first, at1):
-		out.Filtering = AddressDependent
+	case passes(second, mapped):
+		behaviour.Filtering = EndpointIndependent
+	case passes(first, mapped):
+		behaviour.Filtering = AddressDependent
 	}
-	at2, err := seen(a2)
+
+	// The mapping is probed last, because contacting the other two sockets opens the filter for them.
+	mappedForPort, err := seen(otherPort)
 	if err != nil {
 		return Behaviour{}, err
 	}
-	atB, err := seen(b)
+	mappedForHost, err := seen(otherHost)
 	if err != nil {
 		return Behaviour{}, err
 	}
-	out.Mapping = mapping(at1, at2, atB)
-	return out, nil
+	behaviour.Mapping = mapping(mapped, mappedForPort, mappedForHost)
+	return behaviour, nil
 }
 
 // Punch tries TCP hole punching between the hosts of two sites. Both hosts dial at once, using the addresses that a
@@ -215,6 +229,7 @@ func (l *Lab) Punch(one, other, witness string, v6 bool) (bool, error) {
 		return false, err
 	}
 	defer listener.Close()
+
 	ends := []*Node{l.Host(one), l.Host(other)}
 	var seen []string
 	for _, end := range ends {
@@ -230,6 +245,7 @@ func (l *Lab) Punch(one, other, witness string, v6 bool) (bool, error) {
 		defer accepted.Close()
 		seen = append(seen, accepted.RemoteAddr().String())
 	}
+
 	// Either the two SYNs cross in a simultaneous open, or the later SYN reaches the listener.
 	met := make(chan bool)
 	for i, end := range ends {
@@ -259,20 +275,27 @@ func (n *Node) addr(v6 bool) netip.Addr {
 }
 
 // listen and dial share ports, as libp2p does.
-func (n *Node) listen(v6 bool, port uint16) (listener net.Listener, err error) {
+func (n *Node) listen(v6 bool, port uint16) (net.Listener, error) {
 	config := net.ListenConfig{Control: sharePort}
-	err = n.Do(func() error {
+	var listener net.Listener
+	err := n.Do(func() error {
+		var err error
 		listener, err = config.Listen(context.Background(), "tcp", netip.AddrPortFrom(n.addr(v6), port).String())
 		return err
 	})
 	return listener, err
 }
 
-func (n *Node) dial(v6 bool, port uint16, to string, timeout time.Duration) (conn net.Conn, err error) {
+func (n *Node) dial(v6 bool, port uint16, to string, timeout time.Duration) (net.Conn, error) {
 	dialer := net.Dialer{
-		Control: sharePort, Timeout: timeout, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(n.addr(v6), port)),
+		Control:   sharePort,
+		Timeout:   timeout,
+		LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(n.addr(v6), port)),
 	}
-	err = n.Do(func() error {
+
+	var conn net.Conn
+	err := n.Do(func() error {
+		var err error
 		conn, err = dialer.Dial("tcp", to)
 		return err
 	})

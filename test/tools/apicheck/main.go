@@ -50,9 +50,11 @@ func run(patterns []string, record bool) error {
 	if err := marked.compareWithList(); err != nil {
 		return err
 	}
+
 	if record { // The comparison then shows that the tools can read the new baselines.
-		err := errors.Join(os.WriteFile(goBaseline, goAPI, 0o644), os.WriteFile(protoBaseline, protoAPI, 0o644))
-		if err != nil {
+		goErr := os.WriteFile(goBaseline, goAPI, 0o644)
+		protoErr := os.WriteFile(protoBaseline, protoAPI, 0o644)
+		if err := errors.Join(goErr, protoErr); err != nil {
 			return err
 		}
 	}
@@ -72,20 +74,24 @@ func (e experimental) note(name, comment string) bool {
 	return e[name]
 }
 
+// compareWithList checks that listFile holds exactly the marked names.
 func (e experimental) compareWithList() error {
 	list, err := os.ReadFile(listFile)
 	if err != nil {
 		return err
 	}
+
 	var errs []error
 	unlisted := maps.Clone(e)
 	for line := range strings.Lines(string(list)) {
 		name := strings.TrimSpace(line)
-		if name != "" && name[0] != '#' && !e[name] {
+		isEntry := name != "" && name[0] != '#'
+		if isEntry && !e[name] {
 			errs = append(errs, fmt.Errorf(`%s is in %s, but has no comment "Experimental: ..."`, name, listFile))
 		}
 		delete(unlisted, name)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(unlisted)) {
 		errs = append(errs, fmt.Errorf("%s is marked as experimental, but is not in %s", name, listFile))
 	}

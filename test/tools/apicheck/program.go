@@ -34,7 +34,8 @@ func loadGo(patterns []string, marked experimental) (*program, error) {
 	if err != nil {
 		return nil, err
 	}
-	exports := map[string]string{}
+
+	exports := map[string]string{} // the file with the export data of each import path
 	lookup := func(path string) (io.ReadCloser, error) {
 		if exports[path] == "" {
 			return nil, errors.New("no stable package depends on it any more")
@@ -42,7 +43,9 @@ func loadGo(patterns []string, marked experimental) (*program, error) {
 		return os.Open(exports[path])
 	}
 	p := &program{Importer: importer.ForCompiler(token.NewFileSet(), "gc", lookup), own: map[string]bool{}}
-	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+
+	decoder := json.NewDecoder(bytes.NewReader(out))
+	for decoder.More() {
 		var pkg struct {
 			ImportPath, Name, Dir, Export string
 			GoFiles                       []string
@@ -52,6 +55,7 @@ func loadGo(patterns []string, marked experimental) (*program, error) {
 		if err := decoder.Decode(&pkg); err != nil {
 			return nil, err
 		}
+
 		exports[pkg.ImportPath] = pkg.Export
 		if pkg.Module.Main && !strings.Contains(pkg.ImportPath, "/api/v1") {
 			p.own[pkg.ImportPath] = true
@@ -59,6 +63,7 @@ func loadGo(patterns []string, marked experimental) (*program, error) {
 		if pkg.DepOnly {
 			continue
 		}
+
 		p.stable = append(p.stable, pkg.ImportPath)
 		for _, name := range pkg.GoFiles {
 			file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(pkg.Dir, name), nil, parser.ParseComments)
@@ -68,6 +73,7 @@ func loadGo(patterns []string, marked experimental) (*program, error) {
 			marked.noteGo(pkg.Name+".", file)
 		}
 	}
+
 	slices.Sort(p.stable)
 	return p, nil
 }
@@ -120,6 +126,7 @@ func (p *program) compare(extract []byte) error {
 	if err := errors.Join(errBefore, errAfter); err != nil {
 		return err
 	}
+
 	var errs []error
 	for _, change := range apidiff.Changes(before, after).Changes {
 		if !change.Compatible {

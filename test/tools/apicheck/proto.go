@@ -29,14 +29,17 @@ func extractProto(marked experimental) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for _, file := range all.File { // each file follows its imports
 		d, err := files.FindFileByPath(file.GetName())
 		if err != nil {
 			return nil, err
 		}
-		if marked.note(d.Path(), d.SourceLocations().ByPath(packageStatement).LeadingComments) {
+		isExperimental := marked.note(d.Path(), d.SourceLocations().ByPath(packageStatement).LeadingComments)
+		if isExperimental {
 			continue
 		}
+
 		file.SourceCodeInfo = nil
 		file.Dependency = slices.DeleteFunc(file.Dependency, func(path string) bool { return marked[path] })
 		marked.pruneMessages(&file.MessageType, d.Messages())
@@ -46,23 +49,29 @@ func extractProto(marked experimental) ([]byte, error) {
 		}
 		stable.File = append(stable.File, file)
 	}
+
 	if _, err := protodesc.NewFiles(&stable); err != nil {
 		return nil, fmt.Errorf("the stable part of %s needs an experimental name: %w", protoDir, err)
 	}
 	return proto.MarshalOptions{Deterministic: true}.Marshal(&stable)
 }
 
+// noteProto is like note, for a declaration in a proto file.
 func (e experimental) noteProto(d protoreflect.Descriptor) bool {
 	return e.note(string(d.FullName()), d.ParentFile().SourceLocations().ByDescriptor(d).LeadingComments)
 }
 
 // prune deletes the experimental items of a list, and returns the other items with their descriptors.
 func prune[T any, D protoreflect.Descriptor](e experimental, list *[]*T, descriptor func(int) D) map[*T]D {
-	all, kept := *list, map[*T]D{}
+	all := *list
+	kept := map[*T]D{}
 	*list = nil
 	for i, item := range all {
-		if d := descriptor(i); !e.noteProto(d) {
-			*list, kept[item] = append(*list, item), d
+		d := descriptor(i)
+		isExperimental := e.noteProto(d)
+		if !isExperimental {
+			*list = append(*list, item)
+			kept[item] = d
 		}
 	}
 	return kept
@@ -80,7 +89,8 @@ func (e experimental) pruneMessages(list *[]*descriptorpb.DescriptorProto, ds pr
 func (e experimental) pruneEnums(list []*descriptorpb.EnumDescriptorProto, ds protoreflect.EnumDescriptors) {
 	for i, enum := range list {
 		prune(e, &enum.Value, ds.Get(i).Values().Get)
-		if e.noteProto(ds.Get(i)) {
+		isExperimental := e.noteProto(ds.Get(i))
+		if isExperimental {
 			enum.Value = enum.Value[:1]
 		}
 	}
