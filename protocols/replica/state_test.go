@@ -27,7 +27,7 @@ func newTestState(tb testing.TB) *state {
 	return s
 }
 
-// opsByAuthor describes an entry.
+// opsByAuthor describes an entry: the operations in the command of each author, by its index in the committee.
 type opsByAuthor map[int][]Op
 
 // nextEntry returns a valid entry.
@@ -111,6 +111,7 @@ func TestEveryCommandOfAnEntryIsChecked(t *testing.T) {
 		if err := s.validate(entry); !errors.Is(err, errBadSignature) {
 			t.Errorf("validate with a forged vote in command %d = %v, want %v", i, err, errBadSignature)
 		}
+
 		entry.Commands[i].Seq--
 		entry.Commands[i] = sign(s.committee, entry.Commands[i])
 		if err := s.validate(entry); !errors.Is(err, errWrongSeq) {
@@ -162,8 +163,9 @@ func TestApplySkipsBadOperations(t *testing.T) {
 			apply(t, s, tt.before...)
 
 			events := apply(t, s, opsByAuthor{0: {tt.op}, 2: {rent}})
-			if got := eventsOf[Skipped](events); len(got) != 1 || got[0].Count != 1 || !errors.Is(got[0].Err, tt.want) {
-				t.Errorf("Skipped events = %v, want one operation with error %q", got, tt.want)
+			skipped := eventsOf[Skipped](events)
+			if len(skipped) != 1 || skipped[0].Count != 1 || !errors.Is(skipped[0].Err, tt.want) {
+				t.Errorf("Skipped events = %v, want one operation with error %q", skipped, tt.want)
 			}
 			if got := len(eventsOf[Opened](events)); got != 1 {
 				t.Errorf("proposals opened = %d, want 1, by the other member", got)
@@ -175,8 +177,11 @@ func TestApplySkipsBadOperations(t *testing.T) {
 // TestProposalEndsOnce checks rule R4: however the votes arrive, a proposal has at most one outcome.
 func TestProposalEndsOnce(t *testing.T) {
 	open := []Op{openList(t, "rent", 1)}
-	yes, no, withdraw := []Op{proposalOp(OpYes, 1)}, []Op{proposalOp(OpNo, 1)}, []Op{proposalOp(OpWithdraw, 1)}
+	yes := []Op{proposalOp(OpYes, 1)}
+	no := []Op{proposalOp(OpNo, 1)}
+	withdraw := []Op{proposalOp(OpWithdraw, 1)}
 	all := opsByAuthor{0: yes, 1: yes, 2: yes, 3: yes}
+
 	tests := []struct {
 		name    string
 		entries []opsByAuthor // after member 3 has opened proposal 1
@@ -192,10 +197,12 @@ func TestProposalEndsOnce(t *testing.T) {
 		{"change of mind with the third vote", []opsByAuthor{{2: yes, 3: yes}, {0: yes, 3: no}}, nil},
 		{"same content again", []opsByAuthor{{0: yes, 1: yes}, {3: withdraw}, {3: open}, all}, []Outcome{Withdrawn}},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newTestState(t)
 			apply(t, s, opsByAuthor{3: open})
+
 			ended := eventsOf[Ended](apply(t, s, tt.entries...))
 			got := xslices.Map(ended, func(e Ended) Outcome { return e.Outcome })
 			if !slices.Equal(got, tt.want) {

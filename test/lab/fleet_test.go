@@ -90,10 +90,11 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 		{"random", func(rng *rand.Rand) graph { return randomGraph(n, 3, rng) }},
 	}
 	seeds := level.Pick[uint64](2, 2, 40)
+
 	for _, kind := range behaviours {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
-			connectedRuns, cutRuns, blamed := 0, 0, 0
+			var connectedRuns, cutRuns, blamed int
 			for seed := range seeds {
 				for _, graph := range graphs {
 					rng := rand.New(seeded(seed, kind.name, graph.name))
@@ -107,12 +108,14 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 						f.nodes[v].mute = true
 						kind.rig(f, v, rng)
 					}
+
 					dealer := order[b]
 					connected := true
 					reach := g.component(dealer, faulty)
 					for v := range n {
 						connected = connected && (faulty[v] || reach[v])
 					}
+
 					f.run(20_000, nil)
 					f.meet()
 					f.nodes[dealer].broadcast("topic", []byte("the payload"))
@@ -130,6 +133,7 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 						limit = 30_000
 					}
 					all := f.run(limit, done)
+
 					where := fmt.Sprintf("%s, seed %d, faulty %v", graph.name, seed, order[:b])
 					if connected && !all {
 						t.Errorf("%s: honest members are connected, and not all delivered", where)
@@ -142,6 +146,7 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 							t.Errorf("%s: delivered across a cut", where)
 						}
 					}
+
 					for v, node := range f.nodes {
 						for k, payload := range node.delivered {
 							if k != key || string(payload) != "the payload" {
@@ -149,6 +154,7 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 							}
 						}
 					}
+
 					for _, fault := range f.faults {
 						switch {
 						case !faulty[fault.by] && !faulty[fault.culprit]:
@@ -159,6 +165,7 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 					}
 				}
 			}
+
 			t.Logf("%d runs connected, %d cut, %d faults of Byzantine members", connectedRuns, cutRuns, blamed)
 			if connectedRuns == 0 || (seeds >= 40 && cutRuns == 0) {
 				t.Errorf("%d runs were connected and %d were cut, want both kinds", connectedRuns, cutRuns)

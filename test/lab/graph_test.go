@@ -26,12 +26,15 @@ func TestDisjointPathsMeetTheSmallestCut(t *testing.T) {
 		if a == b || g.has(a, b) {
 			continue
 		}
+
 		cut := n
 		for set := range uint(1) << n {
-			if set>>a&1 == 0 && set>>b&1 == 0 && bits.OnesCount(set) < cut && separates(g, a, b, set) {
+			keepsEnds := set>>a&1 == 0 && set>>b&1 == 0
+			if keepsEnds && bits.OnesCount(set) < cut && separates(g, a, b, set) {
 				cut = bits.OnesCount(set)
 			}
 		}
+
 		paths := g.disjoint(a, b, n, make([]bool, n))
 		if len(paths) != cut {
 			t.Fatalf("%v: %d paths from %d to %d, smallest cut %d", g.next, len(paths), a, b, cut)
@@ -60,11 +63,17 @@ func checkPaths(t *testing.T, g graph, a, b int, paths [][]int) {
 }
 
 func TestConnectivityOfKnownGraphs(t *testing.T) {
-	for _, test := range []struct {
+	tests := []struct {
 		name string
 		g    graph
 		want int
-	}{{"line", line(5), 1}, {"ring", ring(7, 1), 2}, {"C7(1,2)", ring(7, 2), 4}, {"mesh", mesh(6), 5}} {
+	}{
+		{"line", line(5), 1},
+		{"ring", ring(7, 1), 2},
+		{"C7(1,2)", ring(7, 2), 4},
+		{"mesh", mesh(6), 5},
+	}
+	for _, test := range tests {
 		if got := test.g.connectivity(); got != test.want {
 			t.Errorf("connectivity of the %s = %d, want %d", test.name, got, test.want)
 		}

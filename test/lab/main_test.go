@@ -21,19 +21,22 @@ func TestLabPrintsTheSameResultForTheSameSeed(t *testing.T) {
 		}
 		return out.String()
 	}
+
 	const reach = "reach --members 7 --degrees 3 --faulty 1,2 --runs 5"
 	lab(reach, `^degree +connectivity +b +one path `, `^seed 1, 7 members, 5 graphs in each row$`)
 	lab(reach+" --csv", `^degree,connectivity,b,`)
+
 	first := lab(reach+" --json --seed 3", `^{"seed":3,"members":7,"runs":5,"rows":\[{"degree":3,`)
 	if again := lab(reach + " --json --seed 3"); again != first {
 		t.Errorf("the second run prints %s, want %s", again, first)
 	}
+
 	lab("links --members 4 --degrees 3 --faulty 1 --runs 1", `^3 +1 +to everybody `)
 	lab("cost --members 4", `^4 +direct +1.00 +\d+ `, `^4 +line +1.67 +\d+ `)
 }
 
 func TestLabRefusesImpossibleExperiments(t *testing.T) {
-	for line, message := range map[string]string{
+	refusals := map[string]string{
 		"":                     "name an experiment",
 		"multihop --seed many": "--seed",
 		"ablate --runs 0":      "--runs is 0",
@@ -41,7 +44,9 @@ func TestLabRefusesImpossibleExperiments(t *testing.T) {
 		"reach --degrees 40":                       "--degrees has the value 40",
 		"reach --degrees NaN":                      "--degrees has the value NaN",
 		"cost --members 3":                         "--members has the value 3",
-	} {
+	}
+
+	for line, message := range refusals {
 		err := execute(strings.Fields(line), io.Discard, io.Discard)
 		if err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("lab %s: %v, want an error with %q", line, err, message)

@@ -59,7 +59,7 @@ func TestIntendedMemberIsSafe(t *testing.T) {
 
 // Each weaker pattern is broken by its corresponding attack, with every random seed.
 func TestWeakPatternsFall(t *testing.T) {
-	for _, test := range []struct{ pattern, attack, achieved string }{
+	tests := []struct{ pattern, attack, achieved string }{
 		{"none", "forward", "READ"},
 		{"none", "tamper with data", "FORGE"},
 		{"none", "replay", "TWICE"},
@@ -78,7 +78,9 @@ func TestWeakPatternsFall(t *testing.T) {
 		{"KK, 0-RTT", "keys stolen later", "READ"},
 		{"KK, naive", "zero ephemeral", "none"},
 		{"KK, untrusted keys", "swap keys", "READ+FORGE"},
-	} {
+	}
+
+	for _, test := range tests {
 		for seed := range level.Pick[uint64](1, 1, 5) {
 			p, a := find(t, test.pattern, test.attack)
 			if c := runCell(seed, p, a); !strings.Contains(c.Outcome, test.achieved) {
@@ -86,6 +88,7 @@ func TestWeakPatternsFall(t *testing.T) {
 			}
 		}
 	}
+
 	// Without explicit counters one lost packet ends a session.
 	for _, attack := range []string{"tamper with data", "drop half", "delay", "reorder"} {
 		p, a := find(t, "KK, naive", attack)

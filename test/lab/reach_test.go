@@ -15,10 +15,7 @@ func TestWaysAreOrdered(t *testing.T) {
 		n := 5 + rng.IntN(8)
 		b := rng.IntN(4)
 		g := randomGraph(n, 2+rng.Float64()*4, rng)
-		faulty := make([]bool, n)
-		for _, v := range rng.Perm(n)[:b] {
-			faulty[v] = true
-		}
+		faulty := setOf(n, rng.Perm(n)[:b])
 
 		var by [ways][][]bool
 		for way := range ways {
@@ -60,9 +57,20 @@ func TestReach(t *testing.T) {
 	o := GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4}, Faulty: []int{1}, Runs: 20}
 	r := Reach(o, nil)
 	row := r.Rows[0]
-	if row.Flood < row.Paths || row.Paths < row.Path || row.Flood < row.Dolev || row.Forged < 0.5 {
-		t.Errorf("reach = %+v, want Flood >= Paths >= Path, Flood >= Dolev and Forged >= 0.5", row)
+
+	if row.Flood < row.Paths {
+		t.Errorf("reach = %+v, want Flood >= Paths", row)
 	}
+	if row.Paths < row.Path {
+		t.Errorf("reach = %+v, want Paths >= Path", row)
+	}
+	if row.Flood < row.Dolev {
+		t.Errorf("reach = %+v, want Flood >= Dolev", row)
+	}
+	if row.Forged < 0.5 {
+		t.Errorf("reach = %+v, want Forged >= 0.5", row)
+	}
+
 	if again := Reach(o, nil); again.Rows[0] != row {
 		t.Error("the same seed gives another row")
 	}

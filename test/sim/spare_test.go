@@ -36,6 +36,7 @@ func newUnattended(t testing.TB, founders, spares int, money *Money) *unattended
 		ApplicantSteps:   6 * shortHour,
 		ApplicantDeposit: 5 * shortDay,
 	}
+
 	u := &unattended{World: New(t, cfg)}
 	u.Settle()
 	u.founders = u.Members()
@@ -61,6 +62,7 @@ func (u *unattended) wantReplaced(lost ...*Node) {
 	u.Until(fmt.Sprint(lost, " are replaced"), 10*shortDay, func() bool {
 		return !slices.ContainsFunc(lost, (*Node).IsMember)
 	})
+
 	gone := filter(u.founders, isOutsider)
 	if !sameNodes(gone, lost) || len(u.Members()) != len(u.founders) {
 		u.t.Errorf("the members were %v and are %v, want only %v replaced", u.founders, u.Members(), lost)
@@ -273,7 +275,10 @@ func TestSparesPayOneEntryFeeAlthoughTheAbsenteeReturns(t *testing.T) {
 	u.Until("the absentee has its whole bond, less the fee of the return", 5*shortDay, func() bool {
 		return u.economy.received(walletScript(absentee)) >= BTC*99/100
 	})
-	if escrow.deposits[spare] != deposit || !escrow.hasBond(spare) {
+	if got := escrow.deposits[spare]; got != deposit {
+		t.Errorf("%v has the deposit %v, want its first one, %v", spare, got, deposit)
+	}
+	if !escrow.hasBond(spare) {
 		t.Errorf("%v does not have the bond from its first deposit", spare)
 	}
 }

@@ -15,15 +15,16 @@ import (
 	"github.com/frostfed/frostfed/funds"
 )
 
-// TestPageAndLibraryShowTheSelection checks rules M8 and M10, with another value in each field of the status.
+// TestPageAndLibraryShowTheSelection checks rules M8 and M10, with a different value in each status field.
 func TestPageAndLibraryShowTheSelection(t *testing.T) {
 	var added sync.Map // by member: the cards that its application adds to those of the members
 	selects := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-		cfg.NextCommittee = func(_ context.Context, s frostfed.Status) (list []frostfed.Card, _ error) {
+		cfg.NextCommittee = func(_ context.Context, s frostfed.Status) ([]frostfed.Card, error) {
 			newcomers, ok := added.Load(name)
 			if !ok {
 				return nil, nil
 			}
+			var list []frostfed.Card
 			for _, m := range s.Members {
 				list = append(list, m.Card)
 			}
@@ -31,12 +32,15 @@ func TestPageAndLibraryShowTheSelection(t *testing.T) {
 		}
 	})
 	p := newPage(t, selects, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
+
 	var cards []frostfed.Card
 	for _, name := range []string{"erin", "frank", "grace"} {
 		card, err := frostfed.Init(p.cluster.Config(name), name)
 		p.check("init", err)
 		cards = append(cards, card)
 	}
+
+	// All members select erin and frank, and then vote frank out, so their lists fail.
 	for _, name := range p.cluster.Names() {
 		added.Store(name, cards[:2])
 	}
@@ -48,6 +52,7 @@ func TestPageAndLibraryShowTheSelection(t *testing.T) {
 		}
 		return m.Remove(ctx, 1, "frank")
 	})
+
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
 	p.AwaitText("Your list fails", "voted out: frank")
 	p.CheckLayout("selection-refused")
@@ -56,20 +61,26 @@ func TestPageAndLibraryShowTheSelection(t *testing.T) {
 		t.Errorf("selection = %+v, %v; want a problem", status.Selection, err)
 	}
 
+	// Dave goes offline, and alice and bob select grace instead.
 	p.cluster.Stop("dave")
 	added.Store("alice", cards[2:])
 	added.Store("bob", cards[2:])
 	checksum := sha256.Sum256([]byte(cards[2]))
 	want := frostfed.Selection{
-		Decided: []string{"alice", "bob", "carol", "dave", "erin", "frank"},
-		Absent:  []string{"dave", "erin"}, Unpaid: []string{"erin"}, Lost: []string{"frank"},
-		Proposed: []string{"alice", "bob", "carol", "dave", "grace"}, Supporters: []string{"alice", "bob"},
-		NewCards: []string{fmt.Sprintf("grace %x", checksum[:12])},
+		Decided:    []string{"alice", "bob", "carol", "dave", "erin", "frank"},
+		Absent:     []string{"dave", "erin"},
+		Unpaid:     []string{"erin"},
+		Lost:       []string{"frank"},
+		Proposed:   []string{"alice", "bob", "carol", "dave", "grace"},
+		Supporters: []string{"alice", "bob"},
+		NewCards:   []string{fmt.Sprintf("grace %x", checksum[:12])},
 	}
 	status, err := alice.Await(ctx, func(s frostfed.Status) bool { return reflect.DeepEqual(s.Selection, want) })
 	if err != nil {
 		t.Fatalf("selection = %+v, want %+v", status.Selection, want)
 	}
+
+	// The page shows the same, and warns that an admission would cancel the selection.
 	admit := &pb.Proposal_AdmitMember{Card: string(cards[2]), Committee: 1}
 	p.propose("bob", &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
 	p.AwaitText("Selected alice, bob, carol, dave, erin and frank", "Not reachable dave and erin", "No deposit erin",

@@ -59,14 +59,18 @@ func write(t *testing.T, from, to string) {
 func TestChanges(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write(t, "", "")
-	if err := run(nil, false); err == nil || !strings.Contains(err.Error(), goBaseline) ||
-		!strings.Contains(err.Error(), protoBaseline) {
-		t.Errorf("without baselines: %v", err)
+	err := run(nil, false)
+	for _, baseline := range []string{goBaseline, protoBaseline} {
+		if err == nil || !strings.Contains(err.Error(), baseline) {
+			t.Errorf("without baselines: %v, want an error that names %s", err, baseline)
+		}
 	}
+
 	if err := run(nil, true); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct{ name, from, to, wantErr string }{
+
+	changes := []struct{ name, from, to, wantErr string }{
 		{"new field", "private int", "Public int", ""},
 		{"name of an internal type", "Hidden", "Renamed", ""},
 		{"rest of a building block", "Unused", "Renamed", ""},
@@ -87,11 +91,16 @@ func TestChanges(t *testing.T) {
 		{"stable use of an experimental type", "private int", "Next Draft", "uses the experimental lib.Draft"},
 		{"Go does not compile", "private int", "private missing", "go list"},
 		{"proto does not compile", "bool ready", "Missing ready", "buf build"},
-	} {
+	}
+
+	for _, c := range changes {
 		t.Run(c.name, func(t *testing.T) {
 			write(t, c.from, c.to)
 			err := run(nil, false)
-			if (err == nil) != (c.wantErr == "") || (err != nil && !strings.Contains(err.Error(), c.wantErr)) {
+			if c.wantErr == "" && err != nil {
+				t.Errorf("got the error %v, want none", err)
+			}
+			if c.wantErr != "" && (err == nil || !strings.Contains(err.Error(), c.wantErr)) {
 				t.Errorf("got the error %v, want %q", err, c.wantErr)
 			}
 		})
