@@ -14,7 +14,7 @@ type CostRow struct {
 	Frames   int    `json:"frames"` // handed to a neighbour until the last delivery
 	Bytes    int    `json:"bytes"`
 	Latency  int64  `json:"latency_ms"` // until the last member delivered
-	// AllFrames and AllBytes count on until everything is acknowledged.
+	// AllFrames and AllBytes also include the traffic until everything is acknowledged.
 	AllFrames int `json:"all_frames"`
 	AllBytes  int `json:"all_bytes"`
 }

@@ -8,11 +8,11 @@ import (
 
 // separates reports whether removing the set of vertices disconnects a from b.
 func separates(g graph, a, b int, set uint) bool {
-	out := make([]bool, g.size())
-	for v := range out {
-		out[v] = set>>v&1 == 1
+	excluded := make([]bool, g.size())
+	for v := range excluded {
+		excluded[v] = set>>v&1 == 1
 	}
-	return !g.component(a, out)[b]
+	return !g.component(a, excluded)[b]
 }
 
 // By Menger's theorem, the number of disjoint paths equals the size of the smallest vertex cut, which the test finds by

@@ -269,8 +269,8 @@ func brachaDelivers(to [][]bool, faulty []bool, dealer int) bool {
 // forgeUnderDolev makes the faulty members forge a message of dealer. Each of them forwards the message as if it had
 // arrived over a separate path. forgeUnderDolev counts the members that accept the message.
 func forgeUnderDolev(g graph, forgers []int, dealer, b int) (deceived, targets int) {
-	out := make([]bool, g.size())
-	out[dealer] = true // the dealer knows what it sent, and does not forward the forgery
+	excluded := make([]bool, g.size())
+	excluded[dealer] = true // the dealer knows what it sent, and does not forward the forgery
 	isForger := setOf(g.size(), forgers)
 
 	for q := range g.size() {
@@ -278,7 +278,7 @@ func forgeUnderDolev(g graph, forgers []int, dealer, b int) (deceived, targets i
 			continue
 		}
 		targets++
-		if g.disjointFrom(forgers, q, b+1, out) > b {
+		if g.disjointFrom(forgers, q, b+1, excluded) > b {
 			deceived++
 		}
 	}

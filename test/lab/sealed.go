@@ -39,8 +39,8 @@ func newSealedNode(self person, directory map[string]card, incarnation uint64, r
 		members = append(members, sealed.Member{ID: protocols.NodeID(name), Overlay: key})
 	}
 
-	// An impostor's key appears twice in members, so sealed.New refuses the member that really owns it. The impostor
-	// never talks to that member, so the refusal is ignored.
+	// If an impostor uses mallory's key, that key appears twice in members, and sealed.New refuses mallory. The
+	// impostor never talks to her, so the refusal is ignored.
 	machine, _, err := sealed.New(sealed.Config{
 		Context:     contextOf(public),
 		Members:     members,

@@ -20,6 +20,8 @@ import (
 // minSplit is the smallest value of each output when change is split into two outputs.
 const minSplit bitcoin.Sat = 100_000
 
+func isEnoughToSplit(change bitcoin.Sat) bool { return change >= splitChange*minSplit }
+
 // The numbers of change outputs that an attempt can have.
 const (
 	noChange    = 0
@@ -269,7 +271,7 @@ func (b *builder) chooseUTXO(largestFirst []chainstate.Output) int {
 // atQuote returns the attempt with the full fee of the quote, or errShort if the inputs cannot pay that fee.
 func (b *builder) atQuote() (wallet.Attempt, error) {
 	if len(b.change) == splitChange && b.weight(splitChange) <= wallet.MaxTRUCWeight {
-		if fee, err := b.fee(splitChange, bitcoin.MaxMoney); err == nil && b.surplus()-fee >= 2*minSplit {
+		if fee, err := b.fee(splitChange, bitcoin.MaxMoney); err == nil && isEnoughToSplit(b.surplus()-fee) {
 			left := b.surplus() - fee
 			return b.attempt(left/2, left-left/2), nil
 		}

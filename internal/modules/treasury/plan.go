@@ -79,7 +79,7 @@ func (f *funds) largestFirst() []chainstate.Output {
 	return f.sorted
 }
 
-// hasFewUTXOs reports whether the next payment should split its change; see fewUTXOs.
+// hasFewUTXOs reports whether the next payment splits its change, provided that the change is large enough.
 func (f *funds) hasFewUTXOs() bool { return f.count+f.pending.outputs < fewUTXOs }
 
 // An obstacle is why queued rows are not paid now.
@@ -230,7 +230,7 @@ func (m *Module) Estimate(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
 		fee, _ = quote.Fee(unsplit, bitcoin.MaxMoney)
 
 		splitFee, _ := quote.Fee(unsplit+changeWeight, bitcoin.MaxMoney)
-		if list.Rest == nil && f.hasFewUTXOs() && sum-amount-splitFee >= splitChange*minSplit {
+		if list.Rest == nil && f.hasFewUTXOs() && isEnoughToSplit(sum-amount-splitFee) {
 			fee = splitFee
 		}
 	}

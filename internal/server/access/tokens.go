@@ -250,8 +250,8 @@ func (t *tokens) create(
 	return t.describe(g), secret, nil
 }
 
-// revoke ends a token or a session, and waits for the running approvals under its name. It returns nil if none has the
-// name. It waits even then, because a call can outlast its grant.
+// revoke ends a token or a session, and waits for the running approvals under its name. If no token or session has the
+// name, it returns nil, but still waits, because a call can outlast its grant.
 func (t *tokens) revoke(name string) (*pb.Token, error) {
 	t.mu.Lock()
 	token, err := t.markRevoked(name)
