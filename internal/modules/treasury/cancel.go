@@ -119,7 +119,12 @@ func (o owner) Purpose(p wallet.Payment) string {
 	if !isSweep(p) {
 		return ""
 	}
-	return fmt.Sprintf("sweep of %d UTXOs", len(p.Attempts[0].Inputs))
+
+	inputs := len(p.Attempts[0].Inputs)
+	if inputs == 1 {
+		return "sweep of 1 UTXO"
+	}
+	return fmt.Sprintf("sweep of %d UTXOs", inputs)
 }
 
 // Cancelled makes later sweeps need the operators' approval, so that the cancelled sweep is not simply repeated (T11).

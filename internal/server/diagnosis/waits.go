@@ -67,7 +67,7 @@ func (r report) isSuperseded(f finding, stuck map[string][]module.MemberID) bool
 		})
 
 	case f.kind() == membership.WaitReconfiguration:
-		// This remedy would say that nobody must act, although a ceremony with stuck echoes needs a restart.
+		// This remedy would say that nobody needs to act, although a ceremony with stuck echoes needs a restart.
 		return len(f.stuckOn) == 0 && len(stuck[keys.WaitEchoes]) > 0
 
 	case f.kind() == membership.WaitSpare:
