@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/util"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/frostfed/frostfed/p2p/reach"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
@@ -163,6 +164,16 @@ func (m *hostileRelay) carry(to io.Writer, from io.Reader) {
 	}
 }
 
+// awaitSingleCircuit waits, in virtual time, until all traffic between two members shares one circuit. Members that
+// dial each other at once briefly have two circuits.
+func awaitSingleCircuit(t *testing.T, a, b *node) {
+	t.Helper()
+	<-time.After(reach.DefaultTiming.Dial) // a second dial may still be under way
+	within(t, time.Minute, "a single circuit remains", func() bool {
+		return len(a.host.Network().ConnsToPeer(b.self)) == 1 && len(b.host.Network().ConnsToPeer(a.self)) == 1
+	})
+}
+
 // The relay between two members becomes faulty. They reconnect through another relay, record the reason, and avoid the
 // faulty relay for a while.
 func TestBadRelayIsLeft(t *testing.T) {
@@ -196,6 +207,7 @@ func TestBadRelayIsLeft(t *testing.T) {
 				alice, bob := member("alice"), member("bob")
 				within(t, time.Minute, "they meet", func() bool { return alice.Peers()[0].Up && bob.Peers()[0].Up })
 				alice.awaitPath(bob.self, PathRelayed, bad.ID())
+				awaitSingleCircuit(t, alice, bob) // frames queued on a replaced circuit would delay no heartbeat
 
 				bad.behaviour.Store(int32(test.behaviour))
 				blamed := func() bool {

@@ -125,6 +125,7 @@ func TestRelayDies(t *testing.T) {
 			n.awaitUp(ids...)
 		}
 
+		awaitSingleCircuit(t, carol, dave)
 		_, by, _ := carol.paths.Path(dave.self)
 		first, second := alice, bob
 		if by == bob.self {
