@@ -3,6 +3,7 @@ package bitcoin
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io/fs"
@@ -212,13 +213,16 @@ func (c coreCase) decode(t *testing.T) (*wire.MsgTx, []*wire.TxOut) {
 	if err := tx.Deserialize(bytes.NewReader(c.Tx)); err != nil {
 		t.Fatalf("%s: decode the transaction: %v", c.Comment, err)
 	}
+
+	// An output is an amount of 8 bytes and a script. wire.ReadTxOut would allocate 4 MiB for each one.
 	var prevouts []*wire.TxOut
 	for _, encoded := range c.Prevouts {
-		out := new(wire.TxOut)
-		if err := wire.ReadTxOut(bytes.NewReader(encoded), 0, 0, out); err != nil {
+		amount := int64(binary.LittleEndian.Uint64(encoded))
+		script, err := wire.ReadVarBytes(bytes.NewReader(encoded[8:]), 0, txscript.MaxScriptSize, "script")
+		if err != nil {
 			t.Fatalf("%s: decode a spent output: %v", c.Comment, err)
 		}
-		prevouts = append(prevouts, out)
+		prevouts = append(prevouts, wire.NewTxOut(amount, script))
 	}
 	return tx, prevouts
 }

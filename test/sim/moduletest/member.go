@@ -152,12 +152,14 @@ func (m *Member[T]) Records(name string) []protocols.Record {
 // Local returns what the reactor of a module gets as its argument, for calling the reactor's read methods. It stays
 // valid until the node stops.
 func (m *Member[T]) Local(name string) module.Local {
-	m.cluster.t.Helper()
+	// The cluster calls this method at every step, and Helper walks the stack, so it is called only on failure.
 	if m.process == nil {
+		m.cluster.t.Helper()
 		m.cluster.t.Fatalf("%v is off", m)
 	}
 	instance, ok := m.process.instance(name)
 	if !ok {
+		m.cluster.t.Helper()
 		m.cluster.t.Fatalf("there is no module %q", name)
 	}
 	return local[T]{view{m.process.state, instance.Module}, m}
