@@ -5,6 +5,8 @@
 //	seeds := level.Pick(1, 10, 200)  // a size for each level
 //
 // For what belongs at which level, see Levels in docs/trust/testing.md.
+//
+// At the default level, importing this package also makes a test binary collect garbage less often; see gc.go.
 package level
 
 import (
