@@ -15,10 +15,12 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestKeyGenerationBroadcastsOnEchosOwnStream(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	configs, cards := initMembers(t, "alice", "bob")
 	for _, cfg := range configs {

@@ -432,6 +432,7 @@ func TestRacingOrdersAreEachSignedOnce(t *testing.T) {
 }
 
 func TestKeyTellsItsOptions(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2)
 	options := map[string]frostfed.KeyOption{

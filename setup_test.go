@@ -173,6 +173,7 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 }
 
 func TestMemberStopsWhenItsDatabaseDisappears(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	configs, cards := initMembers(t, "alice", "bob")
 	must.Succeed(t, "Found", frostfed.Found(t.Context(), configs[0], byCards(cards...)))
@@ -272,6 +273,7 @@ func TestSetupErrorsIncludeTheirHint(t *testing.T) {
 }
 
 func TestRelativePathsSurviveChdir(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Chdir(t.TempDir())
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		cfg.Dir = name

@@ -203,6 +203,7 @@ func filesIn(t *testing.T, dir string) map[string]string {
 }
 
 func TestFundsThatDoNotFitTheFederationAreRefusedAndChangeNothing(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	tests := map[string]struct {
 		options []frostfedtest.Option

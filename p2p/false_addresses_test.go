@@ -18,6 +18,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/p2p/discovery"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -135,6 +136,7 @@ func answerProviders(server *ipfsNode, delay time.Duration, providers ...peer.Ad
 }
 
 func TestFastMaliciousServerDoesNotEndAPublicSearch(t *testing.T) {
+	level.Need(t, level.CI)
 	inVirtualTime(t, func(t *testing.T) {
 		ipfs := ipfsNetwork(t, 2)
 		alice := start(t, atHome(t, 0, 1, ipfs[0].seed))
@@ -154,6 +156,7 @@ func TestFastMaliciousServerDoesNotEndAPublicSearch(t *testing.T) {
 }
 
 func TestLookupPutsTheAddressOfMostServersFirst(t *testing.T) {
+	level.Need(t, level.CI)
 	sought := numbered(t, 100)
 	honest := ma.StringCast("/ip4/52.2.0.1/tcp/9470")
 	sortsFirst := ma.StringCast("/ip4/52.1.0.1/tcp/1")

@@ -13,6 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
@@ -56,6 +57,7 @@ func addressFlooders(n *node) []peer.ID {
 }
 
 func TestNonMembersAreForgotten(t *testing.T) {
+	level.Need(t, level.CI)
 	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))

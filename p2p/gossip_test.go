@@ -16,6 +16,7 @@ import (
 
 	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -118,6 +119,7 @@ func TestMemberIntroducesMembers(t *testing.T) {
 // Each member learns the address record of every other, even of those to which it cannot connect, and gets only a few
 // copies. That holds whether the members start together or one after another.
 func TestAddressRecordsReachAllMembers(t *testing.T) {
+	level.Need(t, level.CI)
 	names := []string{"alice", "bob", "carol", "dave", "erin"}
 	const hub = 2 // Carol is the centre of the star
 	topologies := []struct {

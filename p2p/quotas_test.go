@@ -13,6 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
@@ -204,6 +205,7 @@ func TestStreamsWithoutEnd(t *testing.T) {
 // A restarted member reconnects at once, although attackers open as many streams as they can, negotiate no protocol on
 // them, and start again every two seconds.
 func TestSilentStreamsKeepNobodyOut(t *testing.T) {
+	level.Need(t, level.CI)
 	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		alice := start(t, config(t, "alice", ids))

@@ -287,7 +287,10 @@ func testLookup(t *testing.T, honest, hostile int, attacks []attack) {
 
 // The members connect although every DHT server returns false addresses and the seed node is down. They use saved
 // addresses, the charter's cards, or the address records that one member gossips.
-func TestRosterConnectsDespitePoisonedDHT(t *testing.T) { inVirtualTime(t, testPoisoned) }
+func TestRosterConnectsDespitePoisonedDHT(t *testing.T) {
+	level.Need(t, level.CI)
+	inVirtualTime(t, testPoisoned)
+}
 
 func testPoisoned(t *testing.T) {
 	names, ids := roster(t, 5)

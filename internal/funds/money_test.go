@@ -34,6 +34,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -419,6 +420,7 @@ func TestOperatorsResumeAfterAnUnknownSpend(t *testing.T) {
 }
 
 func TestAbandonedPaymentIsPaidFromOtherUTXOs(t *testing.T) {
+	level.Need(t, level.CI)
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		utxo := b.fund(500_000)
 		b.payByAll(b.list("rent", 100_000))
@@ -502,6 +504,7 @@ func TestOnlyTheOwnerOfTheRegisteredRefundAddressIsAskedForADeposit(t *testing.T
 }
 
 func TestOutsiderVerifiesTheProofOfTheFirstTransition(t *testing.T) {
+	level.Need(t, level.CI)
 	terms := bonds.DefaultParams(1_000_000)
 	inBank(t, []membership.ModuleSpec{{Name: bonds.Name, Version: 1, Params: terms.Encode()}}, nil,
 		func(t *testing.T, b *bank) {

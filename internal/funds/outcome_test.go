@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -29,6 +30,7 @@ func (b *bank) wantNothingPaid() {
 }
 
 func TestRefusedPayIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
+	level.Need(t, level.CI)
 	limit := func(cfg *nodeConfig) {
 		if cfg.Name != "node0" {
 			cfg.wiring.Limits.Payee = 50_000
@@ -50,6 +52,7 @@ func TestRefusedPayIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 }
 
 func TestTimedOutPayNamesTheMissingVotesInOneShortLine(t *testing.T) {
+	level.Need(t, level.CI)
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.payByAll(b.list("unfunded", 100_000)) // its wait does not concern the call
 		must.Do(t, b.nodes[2].Pause(b.context(), "audit"))
@@ -69,6 +72,7 @@ func TestTimedOutPayNamesTheMissingVotesInOneShortLine(t *testing.T) {
 }
 
 func TestObjectionSurvivesARestart(t *testing.T) {
+	level.Need(t, level.CI)
 	limit := func(cfg *nodeConfig) {
 		if cfg.Name == "node3" {
 			cfg.wiring.Limits.Payee = 50_000

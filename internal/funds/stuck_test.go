@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -54,6 +55,7 @@ func (n *testNode) lose(prefixes ...string) {
 
 // TestStuckTransactionNamesOnlyItsOwnSigners checks rule R10 beside a request to sign that waits for another member.
 func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
+	level.Need(t, level.CI)
 	approveAll := func(cfg *nodeConfig) {
 		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
 			return signer.Verdict{Vote: signer.Approve}
@@ -91,6 +93,7 @@ func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
 
 // TestPausesThatStopSigningBlameNobodyElse checks rule R10 at members that forgot each other's approvals in a pause.
 func TestPausesThatStopSigningBlameNobodyElse(t *testing.T) {
+	level.Need(t, level.CI)
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
 		for _, n := range b.founders[2:] {
@@ -124,6 +127,7 @@ func TestPausesThatStopSigningBlameNobodyElse(t *testing.T) {
 
 // TestPausesExcuseNobodyFromACancellation checks rule R10 beside a payout that the pauses hold back.
 func TestPausesExcuseNobodyFromACancellation(t *testing.T) {
+	level.Need(t, level.CI)
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
 		b.fund(1_000_000)
@@ -161,6 +165,7 @@ func (n failingNode) Status() (chainstate.NodeStatus, error) {
 
 // TestLaggingChainNamesTheMembersWithoutANode checks rule R10.
 func TestLaggingChainNamesTheMembersWithoutANode(t *testing.T) {
+	level.Need(t, level.CI)
 	var isDown atomic.Bool
 	inBank(t, nil, func(cfg *nodeConfig) {
 		if b, ok := cfg.wiring.Node.(*bank); ok && cfg.Name >= "node2" {

@@ -9,10 +9,12 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.T) {
+	level.Need(t, level.CI)
 	inFederation(t, func(t *testing.T, f *federation) {
 		f.pass()
 		author := f.nodes[3]

@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -149,6 +150,7 @@ func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
 
 // TestSigningWithAWrongClock checks rules G5 and E6 with signing sessions that need the member whose clock is wrong.
 func TestSigningWithAWrongClock(t *testing.T) {
+	level.Need(t, level.CI)
 	approve := func(cfg *LoopConfig) {
 		cfg.Core.HasValidator = cfg.Name != "node1"
 		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/bounds"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -273,6 +274,7 @@ func TestSourceOverItsShareCannotUseAForwarder(t *testing.T) {
 
 // TestPeerDoesNotPayForNewEntries checks rule E7.
 func TestPeerDoesNotPayForNewEntries(t *testing.T) {
+	level.Need(t, level.CI)
 	inFederation(t, func(t *testing.T, f *federation) {
 		n := f.nodes[0]
 		frames := make(chan p2p.Event, 1<<12)

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -33,6 +34,7 @@ func (f *federation) signingSeries(n *testNode) map[string]float64 {
 }
 
 func TestEachOutcomeIsCountedOnlyForALiveKey(t *testing.T) {
+	level.Need(t, level.CI)
 	configure := func(cfg *LoopConfig) {
 		cfg.Validator = func(ctx context.Context, _ signer.Validate, _ string) signer.Verdict {
 			<-ctx.Done()

@@ -13,10 +13,12 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestProbeNeedsVotesAndNotOnlyConnections(t *testing.T) {
+	level.Need(t, level.CI)
 	inFederation(t, func(t *testing.T, f *federation) {
 		must.Do(t, f.nodes[0].Probe(f.context()))
 		mute := func(isMute bool) {
@@ -39,6 +41,7 @@ func TestProbeNeedsVotesAndNotOnlyConnections(t *testing.T) {
 }
 
 func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
+	level.Need(t, level.CI)
 	inFederation(t, func(t *testing.T, f *federation) {
 		report := func(when, wantReason string) Report {
 			t.Helper()
@@ -93,6 +96,7 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 
 // TestMonitoringLeavesTheLogItsEntries checks rule R9: members share their probes, of which ten count as one entry.
 func TestMonitoringLeavesTheLogItsEntries(t *testing.T) {
+	level.Need(t, level.CI)
 	const kept = 2
 	forgetful := func(cfg *LoopConfig) { cfg.Core.Tuning = core.Tuning{KeepEntries: kept, KeepTime: 1} }
 	inFederationWith(t, nil, forgetful, func(t *testing.T, f *federation) {
@@ -120,6 +124,7 @@ func TestMonitoringLeavesTheLogItsEntries(t *testing.T) {
 }
 
 func TestUsageOfKeysLeavesOutTreasuryKeys(t *testing.T) {
+	level.Need(t, level.CI)
 	inFederation(t, func(t *testing.T, f *federation) {
 		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
 			_, err := n.EnsureKey(ctx, "key", KeySpec{})

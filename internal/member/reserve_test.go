@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestOperatorWaitsBehindNoToken checks rule G6, also for an operator that has had to wait for its own reserve.
 func TestOperatorWaitsBehindNoToken(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Run("the token proposes", func(t *testing.T) { testOperatorPassesToken(t, false) })
 	t.Run("the token approves", func(t *testing.T) { testOperatorPassesToken(t, true) })
 }

@@ -13,11 +13,13 @@ import (
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestStuckCeremonyNamesWhoOwesAStep checks rule R10 for a member that nobody has asked for a report before.
 func TestStuckCeremonyNamesWhoOwesAStep(t *testing.T) {
+	level.Need(t, level.CI)
 	inFederation(t, func(t *testing.T, f *federation) {
 		n := f.nodes[3]
 		n.Set(func() { n.IsMute = true })
@@ -38,6 +40,7 @@ func TestStuckCeremonyNamesWhoOwesAStep(t *testing.T) {
 
 // TestStalledLogSuggestsNoRemoval checks rule M9 while t members answer, but one of them does not vote.
 func TestStalledLogSuggestsNoRemoval(t *testing.T) {
+	level.Need(t, level.CI)
 	inFederation(t, func(t *testing.T, f *federation) {
 		for i, want := range []int{1, 0} {
 			f.pass()
@@ -58,6 +61,7 @@ func TestStalledLogSuggestsNoRemoval(t *testing.T) {
 
 // TestFailedValidatorIsDiagnosedUntilItAnswers checks that rule R10 holds after the request has ended.
 func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
+	level.Need(t, level.CI)
 	var step atomic.Int32
 	configure := func(cfg *LoopConfig) {
 		cfg.Validator = func(_ context.Context, v signer.Validate, _ string) signer.Verdict {

@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -159,6 +160,7 @@ func TestForgedRecoveryFileCannotRedirectARefund(t *testing.T) {
 }
 
 func TestPlanWithAFalseOwnerCannotSpendTheBond(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	b := newBonded()
 	lies := map[string]func(*Input){

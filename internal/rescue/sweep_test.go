@@ -10,6 +10,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -138,6 +139,7 @@ func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 }
 
 func TestManyUTXOsMakeSeveralPlansWithTheLargestFirst(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	utxos := slices.Repeat([]UTXO{utxoAt(currentKey, bitcoin.Receive, 0, 0)}, MaxInputs+2)
 	for i := range utxos {

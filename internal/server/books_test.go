@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -43,6 +44,7 @@ func (n refusingNode) Submit(ctx context.Context, tx *wire.MsgTx) error {
 // TestBooks shows what a program that keeps books relies on. Its steps share one federation, and build on each other.
 // After each step, the stream of the ledger alone must explain the balance.
 func TestBooks(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	s := new(shop)
 	s.Cluster = frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(),

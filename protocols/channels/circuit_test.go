@@ -53,6 +53,7 @@ func (f frame) ends() [2]int { return [2]int{min(f.from, f.to), max(f.from, f.to
 
 // Node 0 sends to node 1, and each message must arrive within a minute, once and in order.
 func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
+	level.Need(t, level.CI)
 	const begin = 30 * second
 	small := passOnly(func(f frame) bool { return len(f.body) < 100 })
 	relays := []struct {
@@ -108,8 +109,8 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 	for i, r := range relays {
 		for j, g := range graphs {
 			for k, load := range loads {
-				if !level.Pick(i%len(graphs) == j && i%len(loads) == k, (i+j)%len(loads) == k, true) {
-					continue // the levels cover each row, all pairs, and all cells
+				if (i+j)%len(loads) != k && !level.AtLeast(level.Long) {
+					continue // level ci covers all pairs, and level long all cells
 				}
 				t.Run(r.name+"/"+g.name+"/"+load.name, func(t *testing.T) {
 					w := newNetwork(t, g.nodes, upTo(g.nodes)).link(g.links...)
@@ -189,6 +190,7 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 // A slow link stays in use, and carries each byte once, unless it is a circuit and a route has its own bandwidth.
 // Then it may carry a byte three times, but the message is no later.
 func TestThinLinkThatWorksIsKept(t *testing.T) {
+	level.Need(t, level.CI)
 	onlyToNode1 := func(f frame) int { return f.to % 2 }
 	shared := func(frame) int { return 1 }
 	separate := func(f frame) int { return f.to }
@@ -253,6 +255,7 @@ func TestThinLinkThatWorksIsKept(t *testing.T) {
 }
 
 func TestBypassEnds(t *testing.T) {
+	level.Need(t, level.CI)
 	events := map[string]func(w *network){
 		"with a direct connection": func(w *network) {
 			eachPair(upTo(2), func(i, j int) { w.handle(i, w.nodes[i].SetRelayed(w.now, w.id(j), false)) })

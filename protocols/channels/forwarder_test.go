@@ -132,6 +132,7 @@ func slowDown(towards int, maxGap protocols.Time) func(frame) []frame {
 
 // The faulty forwarder loses nothing, but passes frames so slowly that each arrives just before the sender's time-out.
 func TestHonestRouteTakesOverFromASlowForwarder(t *testing.T) {
+	level.Need(t, level.CI)
 	const wantSeconds, giveUpSeconds = 60, 1500
 	gaps := []protocols.Time{4_000, 2_000, 900}
 	loads := []struct {
@@ -145,7 +146,7 @@ func TestHonestRouteTakesOverFromASlowForwarder(t *testing.T) {
 		{name: "acks of votes", messages: 120, size: 200, slowTowards: alice},
 	}
 
-	for _, gap := range gaps[:level.Pick(1, 3, 3)] {
+	for _, gap := range gaps {
 		for _, load := range loads {
 			t.Run(fmt.Sprint(load.name, "/", gap, " ms"), func(t *testing.T) {
 				w := newFaultyRoute(t, slowDown(load.slowTowards, gap))
@@ -197,6 +198,7 @@ func misbehaveAtRandom(random *rand.Rand) func(frame) []frame {
 
 // A faulty forwarder drops or delays frames by direction and size, while three channels are busy both ways.
 func TestRandomForwarderBlocksNoChannel(t *testing.T) {
+	level.Need(t, level.CI)
 	const (
 		sendingSeconds = 10 // afterwards only protocols.Log stays busy
 		wantSeconds    = 70
@@ -205,7 +207,7 @@ func TestRandomForwarderBlocksNoChannel(t *testing.T) {
 	)
 	channels := []protocols.Protocol{protocols.Module, protocols.Sign}
 
-	for seed := range level.Pick[uint64](1, 10, 120) {
+	for seed := range level.Pick[uint64](10, 10, 120) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		w := newFaultyRoute(t, misbehaveAtRandom(random))
 

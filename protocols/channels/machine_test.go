@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/acked"
 	"github.com/frostfed/frostfed/protocols/overlay"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func TestLineForwardsAndShowsTheRoute(t *testing.T) {
@@ -175,6 +176,7 @@ func TestNodeWithAnOldDiskIsForwardedAgain(t *testing.T) {
 
 // Node 1 is on the shortest route between nodes 0 and 2 of a ring, and it misbehaves during a roster change.
 func TestByzantineForwarderCannotSeparateHonestNodes(t *testing.T) {
+	level.Need(t, level.CI)
 	var recorded []frame
 	attacks := map[string]func(f frame) []frame{
 		"drops": func(frame) []frame { return nil },
@@ -221,6 +223,7 @@ func TestByzantineForwarderCannotSeparateHonestNodes(t *testing.T) {
 }
 
 func TestNeighbourThatKeepsChangingItsRosterDisturbsNobody(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newNetwork(t, 5, upTo(5)).link(0, 1, 2, 3, 4, 0).run(2 * second)
 	all := xslices.Map(w.nodes, func(nd *node) Peer { return nd.card })
 	for k := range 100 {
@@ -385,6 +388,7 @@ func TestNodeWithoutARouteCausesNoFlood(t *testing.T) {
 
 // TestBusyChannelDoesNotHideALossOnAnother checks rule E4 while acknowledgements keep restarting the peer's timer.
 func TestBusyChannelDoesNotHideALossOnAnother(t *testing.T) {
+	level.Need(t, level.CI)
 	large := strings.Repeat(".", 5_000)
 	tests := map[string]struct {
 		links     []int
@@ -464,6 +468,7 @@ func TestThrottleLetsThePollOfAStuckChannelPass(t *testing.T) {
 // TestForwarderCannotSuppressTheReportsOfAStuckChannel checks rule E4 in a ring. The forwarder drops large frames, and
 // what node 2 sends just after a poll. It can recognise a poll, because that arrives as a flood or off the best route.
 func TestForwarderCannotSuppressTheReportsOfAStuckChannel(t *testing.T) {
+	level.Need(t, level.CI)
 	for _, isAnswered := range []bool{false, true} {
 		w := newNetwork(t, 4, upTo(4)).link(0, 1, 2, 3, 0).run(10 * second)
 		large := strings.Repeat(".", 5_000)
@@ -498,6 +503,7 @@ func TestForwarderCannotSuppressTheReportsOfAStuckChannel(t *testing.T) {
 
 // TestCopiesDoNotFillAThinRoute checks rule E4 on lossless links, with one route and with two.
 func TestCopiesDoNotFillAThinRoute(t *testing.T) {
+	level.Need(t, level.CI)
 	const size, rate = 900_000, 8 // kB/s
 	for _, links := range [][]int{{0, 1, 2, 3}, {0, 1, 2, 3, 0}} {
 		w := newNetwork(t, 4, upTo(4)).link(links...).run(10 * second)

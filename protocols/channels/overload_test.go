@@ -72,6 +72,7 @@ func (w *network) playOutage(at protocols.Time, uplinks []uplink) {
 // All nodes are honest, and each sends a vote to each other node every 10 s. All uplinks pause once for 20 s, as when a
 // shared relay hangs. The traffic must return to normal. The NAT laboratory checks the same with real daemons.
 func TestTrafficSettlesAfterAPause(t *testing.T) {
+	level.Need(t, level.CI)
 	const step, votes = 50, 36
 	tests := []struct {
 		n, rate  int  // the rate of each uplink is in kB/s
@@ -91,7 +92,7 @@ func TestTrafficSettlesAfterAPause(t *testing.T) {
 		{n: 13, rate: 32},
 	}
 
-	for _, test := range tests[:level.Pick(1, 4, len(tests))] {
+	for _, test := range tests[:level.Pick(4, 4, len(tests))] {
 		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
 			w := newNetwork(t, test.n, upTo(test.n))
 			uplinks := make([]uplink, test.n)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestRosterChangeSpreadsAlongALine(t *testing.T) {
+	level.Need(t, level.CI)
 	// Node 5 is admitted, and then node 0 leaves. Each time only one node has decided the entry.
 	w := newNetwork(t, 6, upTo(5), upTo(6), upTo(6)[1:]).link(0, 1, 2, 3, 4).run(3 * second)
 	w.wantConnected(second, upTo(5)...)
@@ -215,6 +216,7 @@ func TestRosterChangeDoesNotInterruptForwarding(t *testing.T) {
 
 // Nodes 5 and 4 leave. The second change comes before or while the mesh of the first one forms.
 func TestQuickRosterChangesDoNotInterruptForwarding(t *testing.T) {
+	level.Need(t, level.CI)
 	for _, gap := range []protocols.Time{joinDelay / 2, joinDelay + 3*latency} {
 		t.Run(fmt.Sprint(gap), func(t *testing.T) {
 			w := newNetwork(t, 6, upTo(6), upTo(5), upTo(4)).link(0, 1, 2, 3, 4, 5).run(3 * second)

@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestStartupDelaysForwarding watches when node 0 of 100 first uses the overlay.
 func TestStartupDelaysForwarding(t *testing.T) {
+	level.Need(t, level.CI)
 	const n, f, quiet = 100, 33, 4 * 99 * 99
 	// link adds links that answer nothing, each after a pause.
 	link := func(w *network, count int, pause protocols.Time) {

@@ -5,10 +5,12 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // In a full mesh nobody needs to pass on a link state, however slowly a new roster spreads.
 func TestSlowRosterChangeInAFullMeshIsCheap(t *testing.T) {
+	level.Need(t, level.CI)
 	const n = 16
 	w := newNetwork(t, n+1, upTo(n))
 	w.kill(n)

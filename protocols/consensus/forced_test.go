@@ -133,8 +133,9 @@ var forcedStories = map[string]func(a *ambush, delay int){
 // TestForceVotingKeepsAHiddenDecision checks rule A11. The honest members must decide the hidden entry, and then
 // another one.
 func TestForceVotingKeepsAHiddenDecision(t *testing.T) {
+	level.Need(t, level.CI)
 	for story, play := range forcedStories {
-		for n := 4; n <= level.Pick(5, 7, 10); n++ {
+		for n := 4; n <= level.Pick(7, 7, 10); n++ {
 			for delay := range 3 * n {
 				t.Run(fmt.Sprintf("%s/n=%d/delay=%d", story, n, delay), func(t *testing.T) {
 					a := newAmbush(t, n)

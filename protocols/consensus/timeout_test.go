@@ -86,7 +86,8 @@ func TestWrongEstimatesDoNotSilenceLeaders(t *testing.T) {
 // TestArbitraryEstimatesDoNotStopTheLog checks rules A6 and A7 while f members are silent, so that every round needs
 // all honest members. The members disagree about whom to skip, and the network is slower than most estimates.
 func TestArbitraryEstimatesDoNotStopTheLog(t *testing.T) {
-	for seed := range level.Pick[uint64](12, 40, 40) {
+	level.Need(t, level.CI)
+	for seed := range uint64(40) {
 		n := []int{4, 7}[seed%2]
 		w := newWorld(t, seed, n)
 		w.maxDelay = []int{5, 200, 3_000}[seed%3]

@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestNoPeerCanBlockANewcomer checks rule R11. The issuer of the invitation has the keys of all founders, and is the
@@ -161,6 +162,7 @@ func TestSnapshotMustConfirmItsClosingEntries(t *testing.T) {
 // TestFormerMemberReturnsAsANewcomer checks rules R11 and M7. Its snapshot is older than its new admission, and it must
 // not take that for a release.
 func TestFormerMemberReturnsAsANewcomer(t *testing.T) {
+	level.Need(t, level.CI)
 	const former = 5
 	tests := map[string]struct {
 		stopsAt func(module.Event) bool

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestOperatorLearnsWhyActWasSkipped checks rule R6: each ticket ends with what the log did with the act.
@@ -307,6 +308,7 @@ func TestForceVotingLetsRestoredMemberVote(t *testing.T) {
 // TestGuestCannotUseUpMembersBudgets checks rules R3 and R8: a guest that sends one statement after the other leaves
 // each member a budget for a large command, and another guest its turn.
 func TestGuestCannotUseUpMembersBudgets(t *testing.T) {
+	level.Need(t, level.CI)
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	noisy := c.addNode()

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestLargeProposalArrivesInParts checks rule R4: a proposal of any size up to the quota is opened once and whole.
@@ -66,6 +67,7 @@ func TestPartsMustBeCompleteAndWithinQuota(t *testing.T) {
 // TestLargeProposalSurvivesHandover checks rules R4, R8 and M6: a proposal that is sent more slowly than its author
 // would like neither delays that author's acknowledgement nor is lost at the handover.
 func TestLargeProposalSurvivesHandover(t *testing.T) {
+	level.Need(t, level.CI)
 	c := newCluster(t, 5, 1)
 	c.startAll()
 	body := filler("body", 11*chunkSize)

@@ -293,6 +293,7 @@ func (a attack) begin(c *cluster) {
 // must be decided while the attack lasts. A block needs one command of each honest member, so it must be decided within
 // 2n entries.
 func TestProgressUnderAttack(t *testing.T) {
+	level.Need(t, level.CI)
 	for _, attack := range attacks {
 		for _, n := range []int{4, 7} {
 			t.Run(fmt.Sprintf("%s/n=%d", attack.name, n), func(t *testing.T) {

@@ -103,6 +103,7 @@ func (c *cluster) desire(i int, statement string) {
 
 // TestPeerCannotKeepTheReactorsBusy checks rule E7, by which nobody pays for the Tick after an input.
 func TestPeerCannotKeepTheReactorsBusy(t *testing.T) {
+	level.Need(t, level.CI)
 	c := newCluster(t, 4, 1)
 	g := guestStatement{guest: idOf(1)}
 	statement := newRelayed(g, 0)

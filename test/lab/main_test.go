@@ -5,9 +5,12 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func TestLabPrintsTheSameResultForTheSameSeed(t *testing.T) {
+	level.Need(t, level.CI)
 	lab := func(line string, patterns ...string) string {
 		t.Helper()
 		var out strings.Builder

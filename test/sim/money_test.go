@@ -95,6 +95,7 @@ func TestBankedSignaturesHoldUpNoTransitionAndPayNothingTwice(t *testing.T) {
 // TestOlderAttemptInADeepReorganisationVoidsAChildWithoutPayingTwice checks that a payout whose change vanishes is paid
 // afresh, but only once its first payment can never confirm.
 func TestOlderAttemptInADeepReorganisationVoidsAChildWithoutPayingTwice(t *testing.T) {
+	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{})
 	w.Jam(3, bitcoin.PerVByte(30))
 	parent := w.Pay(1, 11*BTC)
@@ -120,6 +121,7 @@ func TestOlderAttemptInADeepReorganisationVoidsAChildWithoutPayingTwice(t *testi
 // TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt checks that the payout is not paid again while the
 // double-spent deposit can still confirm, and that the wait ends afterwards.
 func TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt(t *testing.T) {
+	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{})
 	deposit := w.Deposit(w.Address(), 5*BTC)
 	w.Mine(chainstate.SafeDepth)
@@ -236,6 +238,7 @@ func TestSlowAnswersDelayNoPayoutAndFineNobody(t *testing.T) {
 // TestWhoeverCanSignCanAlsoRunTheLog checks that five members have one threshold of four. Three of them approve and
 // sign nothing and say why, and the fourth member's return is enough to pay.
 func TestWhoeverCanSignCanAlsoRunTheLog(t *testing.T) {
+	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 5}, Money{})
 	w.Nodes[0].SwitchOff()
 	w.Nodes[1].Stop()
@@ -332,6 +335,7 @@ func TestPausesStopPaydaysAndPayoutsButNoRenewal(t *testing.T) {
 // TestWatchtowerPaysTheMinersWheneverAllMembersDie checks the wills at each step of a payday, and that the members can
 // take their bonds alone.
 func TestWatchtowerPaysTheMinersWheneverAllMembersDie(t *testing.T) {
+	level.Need(t, level.CI)
 	steps := map[string]func(*World) bool{
 		"fan-out signed": func(w *World) bool {
 			return slices.ContainsFunc(w.economy.audit.payments, func(p *payment) bool {
@@ -438,6 +442,7 @@ func TestPinnedPaymentsConfirmInASpikingMarket(t *testing.T) {
 // TestFaultyAndLaggingBitcoinNodesMoveNoMoney checks that one member's node cannot make the federation believe in a
 // deposit, and that blocks which reach each node at another time hold up nothing.
 func TestFaultyAndLaggingBitcoinNodesMoveNoMoney(t *testing.T) {
+	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{Propagation: Range{0, 20 * Second}})
 	w.Mislead(w.Nodes[0], Hour)
 	w.SendDust(50)

@@ -16,7 +16,8 @@ import (
 // crash, one is restored from a backup older than all bindings, one is faulty, and one dies and is replaced. Then the
 // newcomer, which has only a snapshot, gets the signature of each winner above the watermark. A successor gets none.
 func TestEachReferenceIsSignedOnce(t *testing.T) {
-	seeds := level.Pick[uint64](1, 4, 30)
+	level.Need(t, level.CI)
+	seeds := level.Pick[uint64](4, 4, 30)
 	tuning := forgetful
 	tuning.KeepBindings = 3
 

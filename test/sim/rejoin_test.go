@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -113,6 +114,7 @@ func TestHandoverDuringAOneWayDelay(t *testing.T) {
 // TestDeclaredRestoreCannotConvictAnHonestMember checks that nobody gets a proof of cheating against a member that was
 // restored as the guide says.
 func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
+	level.Need(t, level.CI)
 	w := found(t, Config{Founders: 4})
 	witness, late, victim, faulty := w.Nodes[0], w.Nodes[1], w.Nodes[2], w.Nodes[3]
 	backup := victim.Backup()

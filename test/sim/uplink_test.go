@@ -38,6 +38,7 @@ func TestConnectionsShareAnUplink(t *testing.T) {
 // Mallory sends as many valid frames as forwarders grant her, and signs nothing. Bob and carol have no link, and each
 // signature needs both. The world fails if an honest member is blamed. The NAT laboratory has the same trial.
 func TestFloodingMemberDoesLittleHarm(t *testing.T) {
+	level.Need(t, level.CI)
 	w := found(t, Config{Founders: 5, Uplink: Mbit})
 	alice, bob, carol, mallory := w.Nodes[0], w.Nodes[1], w.Nodes[2], w.Nodes[4]
 	source := flood.Source{Identity: mallory.keys.Identity, Members: w.Committee().Members}
@@ -90,7 +91,7 @@ func TestFloodingMemberDoesLittleHarm(t *testing.T) {
 
 	for _, next := range flood.Kinds() {
 		kind = next
-		during := rateOfAlice(level.Pick(8*Second, Minute, 5*Minute))
+		during := rateOfAlice(level.Pick(Minute, Minute, 5*Minute))
 		if forwarded[kind] == 0 {
 			t.Errorf("%s: alice forwards none of mallory's frames, want them to be valid", kind)
 		}

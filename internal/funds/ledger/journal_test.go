@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A memory is a File.
@@ -136,6 +137,7 @@ func all(Row) bool { return true }
 
 // TestQueriesAgreeWithTheHistory checks rule W22, for rows from events and from the file of an earlier process.
 func TestQueriesAgreeWithTheHistory(t *testing.T) {
+	level.Need(t, level.CI)
 	h := newHistory(1500, 1)
 	file := new(memory)
 	h.apply(t, NewJournal(file), 0, 800)

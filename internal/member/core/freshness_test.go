@@ -9,11 +9,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestMajorityKeyWithoutAQuorum checks rules K10 and K11 with a key of 3 of 5. The log needs four members.
 func TestMajorityKeyWithoutAQuorum(t *testing.T) {
+	level.Need(t, level.CI)
 	f := newFederation(t, 5)
 	f.Run(30_000)
 	f.approve(keys.Name, keys.NewKeyProposal("k", keys.Bitcoin, keys.Options{Majority: true}))

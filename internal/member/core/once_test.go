@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -41,6 +42,7 @@ func TestKeyThatSignsOnceObeysPauses(t *testing.T) {
 // TestPauseTakesBackAVoteForABinding checks rule G17. At no time are three of the four members unpaused, so an
 // ordinary key would sign nothing, and would ask the validators again afterwards.
 func TestPauseTakesBackAVoteForABinding(t *testing.T) {
+	level.Need(t, level.CI)
 	f := newFederation(t, 4)
 	f.Run(30_000)
 	f.approve(keys.Name, keys.NewKeyProposal("k", keys.Bitcoin, keys.Options{Once: true}))

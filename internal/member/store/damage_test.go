@@ -134,6 +134,7 @@ func (x *sample) report(t *testing.T) {
 }
 
 func TestZeroedSectorIsRefusedOrHarmless(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	x := newSample(t)
 	for _, size := range []int{sectorSize, pageSize} {

@@ -197,6 +197,7 @@ func TestRefusedWriteChangesNothing(t *testing.T) {
 }
 
 func TestLargeWritesSurviveKills(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	dir := t.TempDir()
 	want := make(map[string]string)

@@ -79,6 +79,7 @@ func TestDustDoesNotInflateTheClaims(t *testing.T) {
 // TestDepositOutlivesManyHandovers checks rule B1: while a deposit confirms, other nodes can join in any number of
 // handovers, and each handover makes a new key.
 func TestDepositOutlivesManyHandovers(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newBonded(t, 4)
 	applicant := w.Admit()
 	w.deposit(applicant)

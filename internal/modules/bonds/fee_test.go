@@ -6,10 +6,12 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/test/sim/spiketest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestShortSpikeCostsLittle checks rules W13, B9 and B13, with a fee reserve that could pay for the spike.
 func TestShortSpikeCostsLittle(t *testing.T) {
+	level.Need(t, level.CI)
 	const transition = bonds.KindTransition
 	setUp := func(t testing.TB) (*world, spiketest.Federation[*app]) {
 		w := newBonded(t, 3, func(p *bonds.Params) {

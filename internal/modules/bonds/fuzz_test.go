@@ -100,6 +100,7 @@ func TestParamsMustLeaveTimeForRenewal(t *testing.T) {
 // TestRandomHistoriesVerify checks rules B7 and B12 on random sequences of joins, removals, fee bumps, kept
 // attempts, restarts and reorganisations. In the end every node is bonded or repaid, and nobody is repaid twice.
 func TestRandomHistoriesVerify(t *testing.T) {
+	level.Need(t, level.CI)
 	seeds := level.Pick[uint64](1, 1, 8)
 	moves := level.Pick(12, 12, 30)
 	for seed := range seeds {

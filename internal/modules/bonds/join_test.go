@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -108,6 +109,7 @@ func TestApplicantDoesNotWaitForSignatures(t *testing.T) {
 // TestFounderThatNeverPaysIsRemovedOrReplaced checks rule B3: the first transition does not wait for a founder that is
 // being removed or replaced.
 func TestFounderThatNeverPaysIsRemovedOrReplaced(t *testing.T) {
+	level.Need(t, level.CI)
 	for _, isReplaced := range []bool{false, true} {
 		w := newWorld(t, 4)
 		for _, m := range w.Members[:3] {
@@ -279,6 +281,7 @@ func TestOnlyAMissingDepositTimesOut(t *testing.T) {
 // TestDepositIsFoundAgainAfterADeepReorganisation checks rule B1. Four treasury keys follow the key of a deposit before
 // a reorganisation moves that deposit to another block. The member must not have to pay twice.
 func TestDepositIsFoundAgainAfterADeepReorganisation(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newBonded(t, 4, func(p *bonds.Params) {
 		p.Renewal = 200
 		p.Delay = 300

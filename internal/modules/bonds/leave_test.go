@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -79,6 +80,7 @@ func TestLeaverIsRefundedAfterTheHandover(t *testing.T) {
 // TestFinesGoToTheFeeReserve checks rules B5 and B9: only a vote or a proof leads to a fine, the highest fine
 // applies, and no member gains from it.
 func TestFinesGoToTheFeeReserve(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newBonded(t, 8)
 	votedOut, silent, faulty, twoFaced := w.Members[4], w.Members[5], w.Members[6], w.Members[7]
 	before := w.app().bonds.Reserve().Value
@@ -155,6 +157,7 @@ func TestMemberThatCannotDepartIsRefunded(t *testing.T) {
 // TestDroppedApplicantIsRefundedAndNeedsANewBond checks rules B4 and B5: the bond of an earlier admission is refunded,
 // and does not let the same card in.
 func TestDroppedApplicantIsRefundedAndNeedsANewBond(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newBonded(t, 4)
 	applicant, _ := w.apply()
 	w.mine(1)
@@ -174,6 +177,7 @@ func TestDroppedApplicantIsRefundedAndNeedsANewBond(t *testing.T) {
 // TestExitWinsTheRace checks rules B6, B7 and B8: when an exit takes a bond from under a transition, the transition is
 // rebuilt, outsiders see the exit, and the member is voted out after a week without a deposit.
 func TestExitWinsTheRace(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newBonded(t, 5)
 	leaver := w.Members[4]
 	exit := w.exit(leaver, w.claims(leaver), bond.BondPath)

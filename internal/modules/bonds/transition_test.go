@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestRenewalNeedsNoOperatorAndNoCeremony checks rule B3: paused members renew the bonds under the same key, but only
@@ -59,6 +60,7 @@ func TestRenewalNeedsNoOperatorAndNoCeremony(t *testing.T) {
 // TestWithheldSignaturesStopNoTransition checks rules B2 and B12: a faulty member keeps every signed attempt and mines
 // the oldest at the worst moment. It loses its place without any transaction, and each transition stands.
 func TestWithheldSignaturesStopNoTransition(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newBonded(t, 5)
 	faulty := w.Members[4]
 	newcomer, _ := w.apply()
@@ -91,6 +93,7 @@ func TestWithheldSignaturesStopNoTransition(t *testing.T) {
 // TestReorganisationsRefundOnce checks rule B12: reorganisations swap two attempts of a transition after the next
 // transition was built on each. The history follows the chain, and the leaver has exactly one refund.
 func TestReorganisationsRefundOnce(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newBonded(t, 5)
 	leaver := w.Members[4]
 	w.Rotate()

@@ -48,6 +48,7 @@ func (w *world) payOut(payee string, value bitcoin.Sat) {
 // TestPaymentsContinueDuringEveryChange checks rule B2: transitions spend no treasury UTXO, so a payout confirms in the
 // next block at every stage of a join and a departure.
 func TestPaymentsContinueDuringEveryChange(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newBonded(t, 4)
 	income := w.market.Pay(w.firstAddress(), 10_000_000)
 	newcomer, _ := w.apply()
@@ -82,6 +83,7 @@ func TestPaymentsContinueDuringEveryChange(t *testing.T) {
 // TestFirstAddressOutlivesRenewalsAndReplacements checks rules B2 and B3: a federation with bonds replaces members and
 // renews its bonds for longer than their delay, and its very first address still works.
 func TestFirstAddressOutlivesRenewalsAndReplacements(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newBonded(t, 4)
 	first := w.firstAddress()
 	replaced := w.Members[:2]

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 type app struct {
@@ -24,6 +25,7 @@ type app struct {
 // TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers checks rule C1 with real blocks, and with a state of its
 // own at each member. One member's node lags, is down, or invents payments.
 func TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers(t *testing.T) {
+	level.Need(t, level.CI)
 	bitcoins := market.New(market.Config{})
 	var params chainstate.Params
 	params.Birthday, params.BirthdayHash = bitcoins.Tip()

@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/spiketest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -38,6 +39,7 @@ func TestBatchDoesNotBidItsBudgetInVain(t *testing.T) {
 
 // TestShortSpikeCostsLittle checks rules W13, P11 and P13. Each world has a reward that matures in two blocks.
 func TestShortSpikeCostsLittle(t *testing.T) {
+	level.Need(t, level.CI)
 	idle := func(w *world, blocks int) {
 		w.market.MineEmpty(blocks)
 		w.sync()

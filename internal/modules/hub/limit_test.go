@@ -14,6 +14,7 @@ import (
 // TestLimitSlowsPaydays checks rules P9 and P20: what exceeds a limit is paid on the next day. One member's tiny limit
 // slows nothing.
 func TestLimitSlowsPaydays(t *testing.T) {
+	level.Need(t, level.CI)
 	cases := map[string]struct {
 		limits policy.Limits
 		first  bitcoin.Sat // what the large miner gets on the first day
@@ -76,6 +77,7 @@ func TestRefusedPaydayIsReported(t *testing.T) {
 
 // TestUnequalLimitsDoNotStopPaydays checks rule P9. The last member never votes yes, whatever limits it states.
 func TestUnequalLimitsDoNotStopPaydays(t *testing.T) {
+	level.Need(t, level.CI)
 	for name, limits := range map[string][4]policy.Limits{
 		"one low limit":  {{Spend: btc}},
 		"crossed limits": {{Spend: 2 * btc}, {Payee: btc}},

@@ -415,6 +415,7 @@ func runHistory(t *testing.T, seed uint64) {
 // TestSmallRewardsCannotStopPaydays checks rule P8: a miner that builds its own coinbases makes enough tiny rewards to
 // fill a payday, and nobody in them is worth paying.
 func TestSmallRewardsCannotStopPaydays(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, setup{unchecked: true})
 	tiny := market.Output(w.script(), 1000)
 	for range pool.MaxPaydayInputs/4 + 1 {

@@ -248,6 +248,7 @@ func TestFanOutIsSignedOnlyAfterItsWillsWerePublicForAMinute(t *testing.T) {
 // watchtower has only what it had copied a step earlier, and the last transactions that were signed may or may
 // not confirm.
 func TestOneWatchtowerPaysEveryoneWhenMembersVanishAtAnyStep(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, setup{unchecked: true})
 	first := w.reward(btc, weights{"mallory": 1})
 	w.credited[first] = weights{"alice": 1e8 - 30_000, "small": 30_000}.table()
@@ -401,6 +402,7 @@ func TestWillThatRanToItsEndIsBooked(t *testing.T) {
 // TestWillOfAReplacedTableIsRecognised checks rules P6 and P16: if members vanish between a correction and its renewal,
 // the old will can confirm. Its trunk may be that of the new will too, since a trunk does not name the owners.
 func TestWillOfAReplacedTableIsRecognised(t *testing.T) {
+	level.Need(t, level.CI)
 	for _, test := range []struct {
 		name           string
 		corrected      weights

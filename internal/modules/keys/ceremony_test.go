@@ -41,6 +41,7 @@ func TestFoundersMakeTheFirstTreasuryKey(t *testing.T) {
 // TestKeysOfAllSuitesOutliveAllFounders checks rule K3: every founder is replaced in turn, and the last committee signs
 // under the same public keys and chain codes.
 func TestKeysOfAllSuitesOutliveAllFounders(t *testing.T) {
+	level.Need(t, level.CI)
 	founders := 3
 	if level.AtLeast(level.Long) {
 		founders = 7
@@ -88,6 +89,7 @@ func TestJoinMakesAFreshKey(t *testing.T) {
 // TestKeyRecordOfAnotherCeremonyIsRefused checks rule K2: a faulty member cannot pass off an old key as the fresh key,
 // even if the participants are the same.
 func TestKeyRecordOfAnotherCeremonyIsRefused(t *testing.T) {
+	level.Need(t, level.CI)
 	s := newStage(t)
 	s.change.Number++
 	s.state.EndEntry(s)
@@ -101,6 +103,7 @@ func TestKeyRecordOfAnotherCeremonyIsRefused(t *testing.T) {
 
 // TestDepartingMemberSeesWhoBlocks checks rule K2: a departing member observes the key generation without taking part.
 func TestDepartingMemberSeesWhoBlocks(t *testing.T) {
+	level.Need(t, level.CI)
 	c := found(t, 5)
 	c.stop(3)
 	c.decide(membership.Name,
@@ -204,7 +207,8 @@ func TestRequestsToResendAreLimited(t *testing.T) {
 // TestCeremoniesSurviveCrashes checks rules K2 and K9: nodes die in the middle of their batches during a founding and a
 // join. Nobody contradicts itself, and afterwards the modules' reactors have nothing on disk.
 func TestCeremoniesSurviveCrashes(t *testing.T) {
-	seeds := level.Pick[uint64](1, 2, 50)
+	level.Need(t, level.CI)
+	seeds := level.Pick[uint64](2, 2, 50)
 	for seed := range seeds {
 		c := newCluster(t, 4, seed)
 		crashes := 0
@@ -340,6 +344,7 @@ func TestTwoProposalsForOneNameGiveOneKey(t *testing.T) {
 
 // TestReconfigurationInterruptsNewKeys checks rule K7: queued keys are made afterwards, in order, by the new committee.
 func TestReconfigurationInterruptsNewKeys(t *testing.T) {
+	level.Need(t, level.CI)
 	c := found(t, 4)
 	c.stop(3)
 	c.decide(Name, NewKeyProposal("first", Bitcoin, Options{}))
@@ -357,6 +362,7 @@ func TestReconfigurationInterruptsNewKeys(t *testing.T) {
 
 // TestMemberThatBlocksANewKeyIsRemoved checks rule K7: the member takes part in the log, but not in the ceremony.
 func TestMemberThatBlocksANewKeyIsRemoved(t *testing.T) {
+	level.Need(t, level.CI)
 	c := found(t, 5)
 	c.members[4].isFaulty = true
 	c.members[4].intercept = func(*node, module.Input, *module.Effects) bool { return true }
@@ -371,6 +377,7 @@ func TestMemberThatBlocksANewKeyIsRemoved(t *testing.T) {
 
 // TestMemberThatCheatsInANewKeyIsRemoved checks rule K7: the evidence removes the member without any time-out.
 func TestMemberThatCheatsInANewKeyIsRemoved(t *testing.T) {
+	level.Need(t, level.CI)
 	c := found(t, 5)
 	c.members[4].isFaulty = true
 	c.members[4].intercept = func(n *node, input module.Input, out *module.Effects) bool {

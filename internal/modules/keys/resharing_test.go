@@ -344,6 +344,7 @@ func TestNobodyAcknowledgesAnotherTranscript(t *testing.T) {
 // TestOldCommitteeSignsWhileAnApplicantBlocks checks rules K2 and K5: an applicant that does not acknowledge is named
 // and dropped, and the next ceremony completes without it.
 func TestOldCommitteeSignsWhileAnApplicantBlocks(t *testing.T) {
+	level.Need(t, level.CI)
 	c := found(t, 4)
 	key, _ := c.witness().state.Treasury()
 	c.start(c.addNode())

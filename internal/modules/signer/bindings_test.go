@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A blobEnv holds blobs as the log does.
@@ -45,6 +46,7 @@ func bindMotion(number int, payload Payload) module.Motion {
 
 // TestBindingsOutliveTheirPayloads checks rules G14 and G15: a snapshot has every binding, and the newest payloads.
 func TestBindingsOutliveTheirPayloads(t *testing.T) {
+	level.Need(t, level.CI)
 	const count, dropped = keptPayloadBytes/MaxPayload + 1, 2
 	payload := func(i int) Payload { return Payload{Kind: PSBT, Data: bytes.Repeat([]byte{byte(i)}, MaxPayload)} }
 	n := newOnceCluster(t, 1).nodes[0]

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -146,6 +147,7 @@ func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
 
 // TestUnpaidAddressesDoNotRefillWithTime checks rule T10: one member cannot grow the watched range for ever.
 func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, options{founders: 2})
 	watch := func(quota treasury.Quota) []byte { return must.Get(treasury.WatchProposal(quota)) }
 	w.wantRefusal(watch(treasury.Quota{GapLimit: gapLimit - 1, Unpaid: 5000}), treasury.ErrWatch)

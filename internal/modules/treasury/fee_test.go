@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/spiketest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestSweepPaysAtMostAQuarter checks rule T11 while high fees last.
@@ -28,6 +29,7 @@ func TestSweepPaysAtMostAQuarter(t *testing.T) {
 
 // TestConsolidationFollowsTheMarketOnlyForAPayout checks rule T11.
 func TestConsolidationFollowsTheMarketOnlyForAPayout(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, options{})
 	w.Unchecked = true
 	w.fund(repeat(300_000, treasury.ManyUTXOs+1)...)
@@ -91,6 +93,7 @@ func TestCancelledSweepKeepsItsValueAtHighFees(t *testing.T) {
 
 // TestShortSpikeCostsLittle checks rules W13, T4 and T11.
 func TestShortSpikeCostsLittle(t *testing.T) {
+	level.Need(t, level.CI)
 	withDust := append(repeat(1200, 10), btc)
 	pay := func(l bitcoin.PayoutList) func(*world) func() {
 		return func(w *world) func() {

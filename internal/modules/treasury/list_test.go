@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -208,6 +209,7 @@ func TestQueuedPayoutsShareAPaymentAndKeepTheirOrder(t *testing.T) {
 
 // TestLargestListIsPaidInParts checks rule T3: one UTXO pays a list of many transactions, each row once.
 func TestLargestListIsPaidInParts(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, options{})
 	w.fund(btc)
 	l := w.pay(list("large", repeat(10_000, bitcoin.MaxPayees)...))

@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -51,6 +52,7 @@ func risingFees() (fees []market.Fees) {
 // TestPayoutsInRecordedMarkets checks rule W13. A real estimate stays high long after a spike, so a payout must not
 // wait for it and then pay it. The last row is the price of waiting, which docs/run/paying.md quotes.
 func TestPayoutsInRecordedMarkets(t *testing.T) {
+	level.Need(t, level.CI)
 	const (
 		interval  = 6
 		lastStart = 43 // The recorded estimates count as a spike until about block 47.

@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -31,6 +32,7 @@ func (w *world) replaceOldest() {
 // TestOldKeyMintsNoCredit checks rules K8 and W10. Former members pay their own address as a customer, take the payment
 // back, and withdraw what the application has credited.
 func TestOldKeyMintsNoCredit(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, options{})
 	old := scriptOf(must.Get(w.reserve(w.Members[0])))
 	for range 3 {
@@ -90,6 +92,7 @@ func TestOldKeyPaysNobodyTwice(t *testing.T) {
 
 // TestOldKeyWithAStuckSweepIsReported checks rule V2. One operator rejects a sweep, and one member never votes.
 func TestOldKeyWithAStuckSweepIsReported(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, options{})
 	w.fund(btc)
 	w.Members[2].Pause("to look at the sweep")
@@ -108,6 +111,7 @@ func TestOldKeyWithAStuckSweepIsReported(t *testing.T) {
 
 // TestOldKeyStaysAfterAnObjection checks rule V4: neither time nor new members undo an objection.
 func TestOldKeyStaysAfterAnObjection(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, options{})
 	w.fund(btc)
 	for _, m := range w.Members {
@@ -156,6 +160,7 @@ func TestOldKeyAnswersNoLaterInvoice(t *testing.T) {
 
 // TestOldKeyIsLeftDespiteDust checks rule T11 for a treasury of small deposits.
 func TestOldKeyIsLeftDespiteDust(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, options{limits: policy.Limits{Spend: btc / 100}})
 	w.fund(slices.Concat(repeat(btc/100, 20), repeat(1200, 90))...)
 	w.Rotate()

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -77,6 +78,7 @@ func TestNoPayoutWaitsForASweepOfARetiredKey(t *testing.T) {
 
 // TestRetirementWithdrawsASweepOfSeveralKeys checks rule T11, wherever the draft lists the retired key's UTXO.
 func TestRetirementWithdrawsASweepOfSeveralKeys(t *testing.T) {
+	level.Need(t, level.CI)
 	const most = treasury.MaxInputs
 	for _, position := range []int{0, most / 2, most - 1} {
 		w := newWorld(t, options{founders: 2, validate: always(policy.Later)})
@@ -130,6 +132,7 @@ func TestRestWaitsForAValuableSweep(t *testing.T) {
 
 // TestSmallUTXOsDoNotDelayTheRest checks rule T3, for UTXOs that are not worth a sweep and for a negligible sum.
 func TestSmallUTXOsDoNotDelayTheRest(t *testing.T) {
+	level.Need(t, level.CI)
 	for _, small := range [][]bitcoin.Sat{repeat(chainstate.DustLimit, 600), repeat(2000, 160)} {
 		w := newWorld(t, options{founders: 2})
 		w.Unchecked = true
@@ -156,6 +159,7 @@ func TestStuckSweepsLeaveRoomForOtherPayments(t *testing.T) {
 
 // TestDustIsConsolidatedWhenFeesAreLow checks rules C8 and T11, at a current and at a retired key.
 func TestDustIsConsolidatedWhenFeesAreLow(t *testing.T) {
+	level.Need(t, level.CI)
 	w, old := rotatedWorld(t, options{})
 	w.Unchecked = true
 	w.retire(1)

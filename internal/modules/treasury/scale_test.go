@@ -27,6 +27,7 @@ func (w *world) payMany(name string, count int) {
 
 // TestPaidPayoutIDsAreKeptForEver checks rule T6: neither later payouts nor new members push a payout ID out.
 func TestPaidPayoutIDsAreKeptForEver(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, options{founders: 2})
 	w.fund(repeat(btc, 10)...)
 	first := w.pay(list("first", 50_000))
@@ -66,6 +67,7 @@ func TestPaidPayoutIDsAreKeptForEver(t *testing.T) {
 
 // TestNoNumberOfUnsettledPayoutsHoldsUpTheNext checks rules T6 and T12: there is no silent limit.
 func TestNoNumberOfUnsettledPayoutsHoldsUpTheNext(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, options{founders: 2})
 	w.Unchecked = true
 	w.payMany("a", 1000)

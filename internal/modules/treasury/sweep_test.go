@@ -29,6 +29,7 @@ func (w *world) wantAllAtCurrentKey(count int) {
 
 // TestFirstAddressIsSweptAfterManyChangesOfMembers checks rules T9 and T11: no address expires.
 func TestFirstAddressIsSweptAfterManyChangesOfMembers(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, options{verifyScripts: true})
 	first := must.Get(w.reserve(w.Members[0]))
 	for _, founder := range slices.Clone(w.Members) {
@@ -263,6 +264,7 @@ func TestSweepThatCannotPayTheMarketWaits(t *testing.T) {
 
 // TestManySmallUTXOsPayALargeList checks rules T3 and T11: sweeps consolidate until each row fits into a transaction.
 func TestManySmallUTXOsPayALargeList(t *testing.T) {
+	level.Need(t, level.CI)
 	count := 320
 	if level.AtLeast(level.Long) {
 		count = 2000

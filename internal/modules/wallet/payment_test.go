@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -82,6 +83,7 @@ func TestWithheldSignaturesPayOnceAndBlockNothing(t *testing.T) {
 
 // TestUnsignedPaymentNeverTimesOut checks rules W1 and W8: nobody can know that an attempt is unsigned.
 func TestUnsignedPaymentNeverTimesOut(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
 	w.Members[0].RefusesToSign, w.Members[1].RefusesToSign = true, true

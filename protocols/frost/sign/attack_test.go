@@ -114,6 +114,7 @@ func TestRoundTripsUnderAttack(t *testing.T) {
 
 // The limits are the jobs of members that wait for every session, and make nonces only on request.
 func TestOverloadedMembersDoNoWorkInAdvance(t *testing.T) {
+	level.Need(t, level.CI)
 	const n, requests = 10, 4
 	for faulty, limit := range []uint64{76, 316, 504} {
 		w := newTimedWorld(t, n)

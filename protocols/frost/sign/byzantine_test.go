@@ -174,9 +174,10 @@ func drop(msg *message, kind byte) []*message {
 // The largest tolerated number of members is Byzantine, including the first coordinators. The honest members sign
 // within ROAST's bound on sessions, and blame no honest member.
 func TestByzantineMembersCannotPreventSigning(t *testing.T) {
+	stride := level.Pick[uint64](3, 1, 1)
 	for what, attack := range attacks {
 		t.Run(what, func(t *testing.T) {
-			for seed := uint64(0); seed < 4; seed += stride() {
+			for seed := uint64(0); seed < 4; seed += stride {
 				var tune func(*Machine)
 				if seed%2 == 1 {
 					tune = impatient
@@ -328,6 +329,7 @@ func TestFaultyMemberIsAskedLast(t *testing.T) {
 // The honest members get a thousand signatures although the first coordinators are Byzantine. Below level long,
 // 10 members sign twenty items.
 func TestThousandSignaturesDespiteByzantineMembers(t *testing.T) {
+	level.Need(t, level.CI)
 	n := 10
 	faulty := 3
 	items := 20

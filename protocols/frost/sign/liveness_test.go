@@ -10,9 +10,6 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// stride returns n if the tests with many cases run every n-th case.
-func stride() uint64 { return level.Pick[uint64](3, 1, 1) }
-
 // If the first coordinator has crashed, the next coordinator takes over after the coordinator's time-out, or at once if
 // the crash is known.
 func TestTakeover(t *testing.T) {
@@ -123,13 +120,11 @@ func TestDoneWithheld(t *testing.T) {
 
 // While a request is signed, a member dies, restarts or loses its messages, at every possible moment and in each role.
 // In the last two cases t = n, so the others need that member. They must still finish within the first coordinator's
-// time-out, unless that coordinator itself has restarted. At the default level each moment tests only one role.
+// time-out, unless that coordinator itself has restarted.
 func TestLostAtEveryMoment(t *testing.T) {
+	level.Need(t, level.CI)
 	for after := range protocols.Time(24) {
 		for rank := range 3 {
-			if (uint64(after)+uint64(rank))%stride() != 0 {
-				continue
-			}
 			for how, threshold := range map[string]int{"dies": 2, "restarts": 3, "is cut off": 3} {
 				w := newWorld(t, 5, threshold, 3, nil)
 				id := reqID(1)
@@ -319,6 +314,7 @@ func TestParticipants(t *testing.T) {
 
 // Hundreds of small requests and one large request arrive together. Each still takes only four message delays.
 func TestBurst(t *testing.T) {
+	level.Need(t, level.CI)
 	w := newWorld(t, 41, 3, 4, nil)
 	w.Delay = func(from, to int) protocols.Time {
 		if from == to {
@@ -375,6 +371,7 @@ func TestDeterministic(t *testing.T) {
 
 // TestTraffic checks the network cost of one signature: READY, SIGN, PSIG and DONE.
 func TestTraffic(t *testing.T) {
+	level.Need(t, level.CI)
 	tests := []struct{ t, n, messages int }{
 		{t: 3, n: 4, messages: 10},
 		{t: 4, n: 5, messages: 14},

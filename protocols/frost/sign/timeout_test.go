@@ -5,6 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // queueJobs lets each member run one job after the other, each for the given time.
@@ -22,6 +23,7 @@ func (w *world) queueJobs(each protocols.Time) {
 // A burst takes many times the time-outs of an idle member. It needs one session for each request, also if the members
 // must first give up on a silent coordinator.
 func TestOverloadOpensNoFurtherSessions(t *testing.T) {
+	level.Need(t, level.CI)
 	const requests = 4
 	schemes := map[string][]Key{"bitcoin": dealBitcoin(1, 2, 3, all(3))}
 	for _, suite := range rfc9591.Suites() {

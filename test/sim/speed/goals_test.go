@@ -114,6 +114,7 @@ func TestSilentLeadersInARowDoNotAddUp(t *testing.T) {
 // TestLogOutlivesASuddenSlowdown checks rules E1 and A7: when all round trips become 30 times as long at once, the
 // time-outs grow until the log decides, and the estimates then follow.
 func TestLogOutlivesASuddenSlowdown(t *testing.T) {
+	level.Need(t, level.CI)
 	const rtt = 30 * roundTrip
 	f := newFederation(t, 4, 1, core.Tuning{})
 	proposals := f.open(8)
@@ -130,6 +131,7 @@ func TestLogOutlivesASuddenSlowdown(t *testing.T) {
 // TestKeyGenerationTakesThreeRoundTrips measures from the dealings to the moment at which a member sends the
 // certificate to the log. Each of the two broadcasts takes three message delays.
 func TestKeyGenerationTakesThreeRoundTrips(t *testing.T) {
+	level.Need(t, level.CI)
 	forPublishedSizes(t, func(t *testing.T, n int) {
 		f := newFederation(t, n, 1, core.Tuning{})
 		f.opened = nil

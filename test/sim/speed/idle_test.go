@@ -16,6 +16,7 @@ const frameOverhead = 4 + 12 + 18 + 52 + 52 + 293
 // TestIdleCoreIsNearlySilent counts link states, the commands of idle members, and all that is sent to dead members.
 // Package p2p tests the rest of an idle member's traffic.
 func TestIdleCoreIsNearlySilent(t *testing.T) {
+	level.Need(t, level.CI)
 	n := 4
 	span := 60 * minute
 	if level.AtLeast(level.Long) {

@@ -206,6 +206,7 @@ func TestMembersThatHaveAllLostTheirDatabasesAreSentToTheRescue(t *testing.T) {
 }
 
 func TestKeyIsNotUsedBeforeTheRecoveryFileHoldsIt(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := newCluster(t, 2)
 
@@ -276,6 +277,7 @@ func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
 }
 
 func TestExportedDescriptorsCoverThePoolsBranch(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	dir := c.Config("member1").Dir

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
@@ -30,6 +31,7 @@ func readDeployed(t *testing.T, name string) string {
 
 // The unit's command runs with the flags of the guide, without a home folder and without a Bitcoin node.
 func TestWatchtowersUnitKeepsItsWillsAcrossACrashWhenNoMirrorIsLeft(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	f := pooltest.New(t)
 	f.Publish(f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Carry))

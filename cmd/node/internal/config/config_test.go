@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/test/testutil/docblock"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -128,6 +129,7 @@ func TestSettingsCanBeAppendedToANewFile(t *testing.T) {
 
 // Each line in turn is the first that is lost, or becomes part of a comment.
 func TestLostLinesLiftNoSafeguard(t *testing.T) {
+	level.Need(t, level.CI)
 	dir := t.TempDir()
 	for _, network := range []string{"", "regtest"} {
 		want := Default(network)
