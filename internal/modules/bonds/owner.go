@@ -234,16 +234,23 @@ func (m owner) Depositor(script []byte) string {
 	return ""
 }
 
+var _ wallet.Exiter = owner{}
+
+// MayExit reports whether output is a bond, refund or deposit whose time lock has expired at the given height (BIP 68).
+func (m owner) MayExit(output chainstate.Output, height bitcoin.Height) bool {
+	delays := map[bitcoin.Path]uint16{bond.BondPath: m.params.Delay, bond.DepositPath: m.params.DepositDelay}
+	delay, hasOwner := delays[output.Path]
+	return hasOwner && height-output.Height >= bitcoin.Height(delay)
+}
+
 // Spent is called when a transaction that the wallet did not build spends outputs of this module. If all of them are
 // bonds, refunds or deposits whose time locks have ended, it assumes that their owners have withdrawn them by the
 // script path. It cannot check that, because the state holds no witnesses. Any other spend must have used the treasury
 // key, so Spent returns false, and the wallet treats it as a possible theft (B6).
 func (m owner) Spent(env module.Env, block *chainstate.Block, tx chainstate.Tx) (wallet.Explanation, bool) {
-	delays := map[bitcoin.Path]uint16{bond.BondPath: m.params.Delay, bond.DepositPath: m.params.DepositDelay}
 	spends := slices.DeleteFunc(slices.Clone(tx.Spends), func(o chainstate.Output) bool { return o.Owner != Name })
 	for _, output := range spends {
-		delay, hasOwner := delays[output.Path]
-		if !hasOwner || block.Height-output.Height < bitcoin.Height(delay) {
+		if !m.MayExit(output, block.Height) {
 			return wallet.Explanation{}, false
 		}
 	}

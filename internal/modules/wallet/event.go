@@ -22,7 +22,8 @@ type Unbooked struct {
 // UnknownSpendSeen is emitted when a transaction that the state does not know has spent UTXOs. All members pause.
 type UnknownSpendSeen struct{ Spend UnknownSpend }
 
-// RetiredKeySpent is emitted instead of UnknownSpendSeen if all those UTXOs are at retired keys. Nobody pauses.
+// RetiredKeySpent is emitted instead of UnknownSpendSeen if the transaction didn't need a signature from an unretired
+// treasury key. Nobody pauses.
 type RetiredKeySpent struct{ Spend UnknownSpend }
 
 // Resumed is emitted when operators have ended the pause after an unknown spend.

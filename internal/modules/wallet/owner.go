@@ -56,6 +56,12 @@ type DepositNamer interface {
 	Depositor(script []byte) string
 }
 
+// An Exiter is an Owner with outputs that can be spent without a treasury key, such as time-locked bonds.
+type Exiter interface {
+	// MayExit reports whether output can be spent that way at the given height. It must not change any state.
+	MayExit(output chainstate.Output, height bitcoin.Height) bool
+}
+
 // A Memo describes the purpose of a transaction, or of a part of it, for the ledger.
 type Memo struct {
 	// Kind is a word in snake_case, such as "payout" or "sweep". Reference is the owner's identifier for the payment,

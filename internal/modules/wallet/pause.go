@@ -30,7 +30,7 @@ type UnknownSpend struct {
 	TxID   chainhash.Hash
 	Height bitcoin.Height
 
-	// Key is the name of the newest treasury key from which it spends. That tells the operators who can have signed it.
+	// Key is the name of the newest treasury key that must have signed. It tells the operators who could be behind it.
 	Key string
 }
 
@@ -55,11 +55,18 @@ func (m *Module) checkUnknownSpends() error {
 	return fmt.Errorf("%w: %v", ErrUnknownSpend, m.unknown[len(m.unknown)-1].TxID)
 }
 
-// noteUnknownSpend pauses all members, unless tx spends only from retired keys. Former members could otherwise stop the
-// federation again and again, by paying such a key and spending from it in every block (W10).
+// noteUnknownSpend pauses all members if tx spends an output that only an unretired treasury key can spend (spec W10).
+// Retired keys don't count, or former members could stop the federation in every block.
 func (m *Module) noteUnknownSpend(env module.Env, tx chainstate.Tx, height bitcoin.Height) {
-	spend := UnknownSpend{TxID: tx.ID, Height: height, Key: m.chain.NewestKeyOf(tx.Spends)}
-	if !slices.ContainsFunc(tx.Spends, m.isAtTrustedKey) {
+	// Ignore inputs that didn't need their treasury key. Otherwise former members could make the current key look
+	// stolen by adding an unlocked refund to a spend from an old key.
+	signed := slices.DeleteFunc(slices.Clone(tx.Spends), func(utxo chainstate.Output) bool {
+		owner, ok := m.owners[utxo.Owner].(Exiter)
+		return ok && owner.MayExit(utxo, height)
+	})
+
+	spend := UnknownSpend{TxID: tx.ID, Height: height, Key: m.chain.NewestKeyOf(signed)}
+	if !slices.ContainsFunc(signed, m.isAtTrustedKey) {
 		env.Emit(RetiredKeySpent{Spend: spend})
 		return
 	}
