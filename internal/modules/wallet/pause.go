@@ -34,8 +34,8 @@ type UnknownSpend struct {
 	Key string
 }
 
-// UnknownSpends returns the newest unknown spends since the last Resume, oldest first. While the list is not empty, all
-// members treat spends as if they were paused.
+// UnknownSpends returns up to 16 unknown spends since the last Resume, oldest first. They always include the latest
+// one, and one from the newest affected key. All members pause spending while the list isn't empty.
 func (m *Module) UnknownSpends() []UnknownSpend { return slices.Clone(m.unknown) }
 
 // CheckCurrentKey returns an error that wraps [ErrUnknownSpend] while an unknown spend from the current key awaits the
@@ -71,9 +71,30 @@ func (m *Module) noteUnknownSpend(env module.Env, tx chainstate.Tx, height bitco
 		return
 	}
 
-	excess := max(0, len(m.unknown)+1-maxUnknownSpends)
-	m.unknown = append(m.unknown[excess:], spend)
+	m.listUnknownSpend(spend)
 	env.Emit(UnknownSpendSeen{Spend: spend})
+}
+
+// listUnknownSpend adds spend to the list from which the operators decide whether to resume.
+func (m *Module) listUnknownSpend(spend UnknownSpend) {
+	// A spend that confirms again after a reorg keeps its place. If it moved to the end, an earlier vote to resume
+	// would also cover the spends in between.
+	if i := slices.IndexFunc(m.unknown, func(s UnknownSpend) bool { return s.TxID == spend.TxID }); i >= 0 {
+		m.unknown[i].Height = spend.Height
+		return
+	}
+
+	// Evict from the oldest key, so that a thief can't hide the theft of a newer key behind dust spends.
+	if len(m.unknown) == maxUnknownSpends {
+		i := slices.Index(m.unknown, slices.MinFunc(m.unknown, oldestKeyFirst))
+		m.unknown = slices.Delete(m.unknown, i, i+1)
+	}
+	m.unknown = append(m.unknown, spend)
+}
+
+// oldestKeyFirst orders spends by the N in their key's name, "treasury/N". A shorter number is a smaller one.
+func oldestKeyFirst(a, b UnknownSpend) int {
+	return cmp.Or(cmp.Compare(len(a.Key), len(b.Key)), cmp.Compare(a.Key, b.Key))
 }
 
 // isAtTrustedKey reports whether utxo is at a treasury key that is not retired.

@@ -233,6 +233,10 @@ func TestUnknownSpendPausesEverybody(t *testing.T) {
 	w.Approve(outdated)
 	w.wantWait("after a Resume that knew only the first theft", id, wallet.WaitUnknownSpend)
 
+	w.force(first)
+	w.Approve(w.Members[1].Open(wallet.Name, wallet.ResumeProposal(first.TxHash())))
+	w.wantWait("after the first theft confirmed again", id, wallet.WaitUnknownSpend)
+
 	w.MustDecide(wallet.Name, wallet.ResumeProposal(second.TxHash()))
 	w.force(w.signed(w.payment(id).Newest()))
 	w.wantPaid("alice", 300_000)
