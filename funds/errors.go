@@ -27,6 +27,7 @@ var (
 	ErrCannotCancel     = wallet.ErrCannotCancel   // the payment is not an unconfirmed sweep or payday
 	ErrAddressQuota     = treasury.ErrQuota        // this member has reached a limit on reserved addresses
 	ErrFederationClosed = bonds.ErrClosed          // there are no new addresses after Bonds.CloseFederation
+	ErrUnknownSpend     = wallet.ErrUnknownSpend   // the members paused after a possible theft
 )
 
 // Errors of [Wallet.Pay] for an order that breaks this member's [Limits].

@@ -34,7 +34,8 @@ func WalletOf(m *frostfed.Member) Wallet {
 // Call Address each time that somebody is about to pay, instead of storing its result. The members watch an old address
 // for ever, but former members may be able to spend what it receives.
 //
-// Address fails after an unknown spend from the current key, which may be stolen, until the operators resume.
+// After an unknown spend, Address returns [ErrUnknownSpend] until the operators resume, because the federation's keys
+// may be stolen.
 func (w Wallet) Address(ctx context.Context, label string) (string, error) {
 	if err := w.funds.Err(); err != nil {
 		return "", err

@@ -403,9 +403,17 @@ func TestOperatorsResumeAfterAnUnknownSpend(t *testing.T) {
 			must.Do(t, err)
 		})
 		b.wantWait(b.nodes[0], wallet.WaitUnknownSpend)
-		if _, err := b.nodes[0].Wallet().NewAddress(t.Context(), "", "shop"); !errors.Is(err, wallet.ErrUnknownSpend) {
-			t.Errorf("NewAddress at a key that may be stolen = %v, want %v", err, wallet.ErrUnknownSpend)
+		wantNoAddress := func(when string) {
+			_, err := b.nodes[0].Wallet().NewAddress(b.context(), "", "shop")
+			if !errors.Is(err, wallet.ErrUnknownSpend) {
+				t.Errorf("NewAddress %s = %v, want %v", when, err, wallet.ErrUnknownSpend)
+			}
 		}
+		wantNoAddress("after the theft")
+		b.each(b.founders, func(ctx context.Context, n *testNode) error { return n.Rotate(ctx, 1) })
+		b.pass()
+		wantNoAddress("under the next key, which stolen seeds also open")
+
 		if err := b.refusal(wallet.Name, wallet.ResumeProposal(chainhash.Hash{1})); !errors.Is(err, wallet.ErrStale) {
 			t.Errorf("Resume after another transaction = %v, want ErrStale", err)
 		}

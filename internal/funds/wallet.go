@@ -68,7 +68,7 @@ func (w Wallet) checkReceiving() error {
 			return bonds.ErrClosed
 		}
 	}
-	return w.f.b.Wallet.CheckCurrentKey()
+	return w.f.b.Wallet.CheckUnknownSpends()
 }
 
 // Addresses returns the reserved addresses of all members from a number on, in ascending order.

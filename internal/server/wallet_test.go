@@ -285,6 +285,8 @@ func (b *bank) testReorganisation(t *testing.T) {
 		s.UnknownSpends[0].Txid != signed.TxID() {
 		t.Fatalf("GetWalletStatus = {%v}, want the unknown spend %s", s, signed.TxID())
 	}
+	refusePrecondition(t, b.one.CreateReceivingAddress, new(pb.CreateReceivingAddressRequest),
+		pb.ErrorInfo_REASON_REJECTED)
 
 	resume := &pb.Proposal_ResumeSpending{Txid: signed.TxID()}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})

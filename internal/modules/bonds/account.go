@@ -159,7 +159,13 @@ func (m escrow) Removing(node membership.Node, isFormer bool) {
 // IsUnbonded reports whether a node could pay a deposit and has neither a bond nor a deposit in a block (B8).
 func (m escrow) IsUnbonded(id module.MemberID) bool {
 	a := m.active(id)
-	return a != nil && m.owesDeposit(a)
+	return a != nil && m.shouldPayDeposit(a)
+}
+
+// shouldPayDeposit reports whether a node owes a deposit and can safely pay it. After an unknown spend, the deposit
+// might go straight to a thief, so we neither ask for it nor count the time against the node (spec W10).
+func (m *Module) shouldPayDeposit(a *account) bool {
+	return m.owesDeposit(a) && m.wallet.CheckUnknownSpends() == nil
 }
 
 // owesDeposit reports whether a node needs a bond and has no deposit, although there is a treasury key to pay to.

@@ -39,9 +39,9 @@ func (m *Module) offerAddresses() {
 	}
 }
 
-// depositAddress returns the watched address to which a node must pay, or "" if it owes no deposit.
+// depositAddress returns the watched address to which a node must pay, or "" if it shouldn't pay now.
 func (m *Module) depositAddress(a *account) string {
-	if !m.owesDeposit(a) || a.key != m.key {
+	if !m.shouldPayDeposit(a) || a.key != m.key {
 		return ""
 	}
 	address, _ := bitcoin.EncodeAddress(m.federation.Network, a.addresses[len(a.addresses)-1]) // it is a Taproot script

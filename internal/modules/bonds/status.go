@@ -38,8 +38,8 @@ type Status struct {
 	bond.Holder
 	Stage Stage
 
-	// DepositAddress is where the node must pay at least Params.Deposit(), in a single output. It is empty except in
-	// the stage Missing, and until the founding ceremony is complete.
+	// DepositAddress is where the node must pay at least Params.Deposit(), in a single output. It is only set in the
+	// stage Missing, once the founding ceremony is complete, and not during the pause after an unknown spend.
 	DepositAddress string
 
 	// RefundAddress is the address on the node's card.

@@ -8,8 +8,11 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -68,4 +71,42 @@ func TestExitDoesNotImplicateTheCurrentKey(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestRobbedMemberIsNotAskedToPayAgain checks rule W10.
+func TestRobbedMemberIsNotAskedToPayAgain(t *testing.T) {
+	w := newBonded(t, 2)
+	victim := w.Members[0]
+	w.steal(w.status(victim).OutPoint)
+
+	w.wantStage(victim, bonds.Missing, "after the theft")
+	if address := w.status(victim).DepositAddress; address != "" {
+		t.Errorf("deposit address = %s, want none", address)
+	}
+	w.wantWait(bonds.WaitDeposit, false, "after the theft")
+}
+
+// TestApplicantWaitsOutATheftAlarm checks rules B8, K8 and W10. An applicant can't pay during the pause, so it must not
+// be dropped for failing to. Once the key is retired, another theft from it doesn't get in the way.
+func TestApplicantWaitsOutATheftAlarm(t *testing.T) {
+	w := newBonded(t, 2)
+	first := w.market.Pay(w.firstAddress(), 330)
+	second := w.market.Pay(w.firstAddress(), 330)
+	w.Rotate()
+	w.mine(6)
+	applicant := w.Admit()
+
+	theft := w.steal(first)
+	if address := w.status(applicant).DepositAddress; address != "" {
+		t.Errorf("deposit address during the pause = %s, want none", address)
+	}
+	w.Run(6 * moduletest.Day)
+	w.wantStage(applicant, bonds.Missing, "after a six-day pause")
+
+	w.MustDecide(keys.Name, keys.RetireProposal("treasury/1"))
+	w.MustDecide(wallet.Name, wallet.ResumeProposal(theft))
+	w.steal(second)
+	w.deposit(applicant)
+	w.mineRounds(2)
+	w.wantMember(applicant, true, "after its deposit")
 }

@@ -42,7 +42,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	}
 	m := r.state
 
-	if ids, names := m.nodes(m.owesDeposit); len(ids) > 0 {
+	if ids, names := m.nodes(m.shouldPayDeposit); len(ids) > 0 {
 		add(WaitDeposit, ids, "a block holds a deposit of at least %v from each of: %s%s",
 			m.params.Deposit(), names, m.unusableDeposits())
 	}

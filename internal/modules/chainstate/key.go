@@ -95,22 +95,6 @@ func (m *Module) IsRetired(public [33]byte) bool {
 	return key != nil && key.isRetired
 }
 
-// CurrentKeyName returns the name of [Module.CurrentKey], or "" if there is none.
-func (m *Module) CurrentKeyName() string {
-	current, ok := m.CurrentKey()
-	if !ok {
-		return ""
-	}
-
-	public := current.PublicKey()
-	for _, key := range m.keys.Keys() {
-		if slices.Equal(key.Public, public[:]) {
-			return key.Name
-		}
-	}
-	return ""
-}
-
 // NewestKeyOf returns the name of the newest treasury key that holds one of the outputs, or "" if none does.
 func (m *Module) NewestKeyOf(outputs []Output) string {
 	for _, key := range slices.Backward(m.keys.Keys()) {

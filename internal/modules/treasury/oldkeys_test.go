@@ -245,9 +245,6 @@ func TestUnknownSpendNamesItsNewestKey(t *testing.T) {
 	current := w.fund(btc).TxHash()
 
 	w.steal(wire.OutPoint{Hash: dust})
-	if err := w.Members[0].App.wallet.CheckCurrentKey(); err != nil {
-		t.Errorf("a theft by former members discredits the current key: %v", err)
-	}
 	mixed := []wire.OutPoint{{Hash: dust, Index: 1}, {Hash: current}, {Hash: dust, Index: 2}}
 	w.mineTx(w.market.Spend(mixed, market.Output(market.Script("thief"), btc)))
 	w.Members[0].LoseDisk()

@@ -83,6 +83,9 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	if _, ok := m.Reservation(r.requestID, r.label); ok {
 		return nil
 	}
+	if err := m.wallet.CheckUnknownSpends(); err != nil {
+		return err // A lagging member may have asked before it saw the spend.
+	}
 
 	i, found := m.findQuotaUse(from)
 	used := quotaUse{member: from}

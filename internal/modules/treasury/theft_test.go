@@ -1,6 +1,7 @@
 package treasury_test
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -8,6 +9,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestDustTheftsDoNotHideTheNewestKey checks rule W10. Operators who only saw old keys in the status would blame former
@@ -32,5 +35,45 @@ func TestDustTheftsDoNotHideTheNewestKey(t *testing.T) {
 	}
 	if len(spends) != 16 {
 		t.Errorf("got %d unknown spends, want the limit of 16", len(spends))
+	}
+}
+
+// TestNoAddressUntilTheOperatorsResume checks rule W10. A thief with t seeds has past, current and future keys, so only
+// the operators can tell when it's safe to pay the federation again.
+func TestNoAddressUntilTheOperatorsResume(t *testing.T) {
+	thefts := map[string]func(w *world, old []byte){
+		"theft from an old key": func(w *world, old []byte) {
+			w.steal(wire.OutPoint{Hash: w.fundAt(old, btc).TxHash()})
+		},
+		"a member leaves afterward": func(w *world, _ []byte) {
+			w.steal(wire.OutPoint{Hash: w.fund(btc).TxHash()})
+			leaver := w.Members[4]
+			must.Do(w.t, leaver.Submit(membership.Name, must.Get(leaver.Membership.LeaveStatement(leaver.ID))))
+		},
+		"dust spends fill the list": func(w *world, old []byte) {
+			dust := w.fundAt(old, repeat(330, 16)...).TxHash()
+			w.steal(wire.OutPoint{Hash: w.fund(btc).TxHash()})
+			for i := range uint32(16) {
+				w.steal(wire.OutPoint{Hash: dust, Index: i})
+			}
+		},
+	}
+
+	for name, steal := range thefts {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, options{founders: 5})
+			old := w.script(bitcoin.Receive, 0)
+			w.Rotate()
+
+			steal(w, old)
+			if _, err := w.reserve(w.Members[0]); !errors.Is(err, wallet.ErrUnknownSpend) {
+				t.Errorf("reservation during the pause: got %v, want %v", err, wallet.ErrUnknownSpend)
+			}
+
+			spends := w.node().wallet.UnknownSpends()
+			w.MustDecide(wallet.Name, wallet.ResumeProposal(spends[len(spends)-1].TxID))
+			_, err := w.reserve(w.Members[0])
+			must.Succeed(t, "reserve an address after resuming", err)
+		})
 	}
 }

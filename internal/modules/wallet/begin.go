@@ -59,7 +59,7 @@ func (m *Module) CheckTerms(terms Terms) error {
 	if _, err := m.Quote(); err != nil {
 		return err
 	}
-	if err := m.checkUnknownSpends(); err != nil && !terms.Exempt {
+	if err := m.CheckUnknownSpends(); err != nil && !terms.Exempt {
 		return err
 	}
 	if m.unconfirmedOf[terms.Owner] >= MaxUnconfirmed {

@@ -38,17 +38,9 @@ type UnknownSpend struct {
 // one, and one from the newest affected key. All members pause spending while the list isn't empty.
 func (m *Module) UnknownSpends() []UnknownSpend { return slices.Clone(m.unknown) }
 
-// CheckCurrentKey returns an error that wraps [ErrUnknownSpend] while an unknown spend from the current key awaits the
-// operators. Nobody should be asked to pay that key, because a thief may hold it (W10).
-func (m *Module) CheckCurrentKey() error {
-	name := m.chain.CurrentKeyName()
-	if slices.ContainsFunc(m.unknown, func(spend UnknownSpend) bool { return spend.Key == name }) {
-		return fmt.Errorf("%w of the current key, which may be stolen", ErrUnknownSpend)
-	}
-	return nil
-}
-
-func (m *Module) checkUnknownSpends() error {
+// CheckUnknownSpends returns an error wrapping [ErrUnknownSpend] during the pause after an unknown spend.
+// Nobody should be asked to pay the federation then, because stolen seeds also expose its newer keys (spec W10).
+func (m *Module) CheckUnknownSpends() error {
 	if len(m.unknown) == 0 {
 		return nil
 	}
@@ -119,7 +111,7 @@ func (r *Reactor) DescribePause(member module.MemberID) (string, bool) {
 // CheckSpending returns why this member must neither vote for a spend nor sign one now, or nil. The error wraps
 // ErrUnknownSpend, ErrPaused or [chainstate.ErrNotReady]. Only local.Self is used, so any reactor may pass its Local.
 func (r *Reactor) CheckSpending(local module.Local) error {
-	if err := r.module.checkUnknownSpends(); err != nil {
+	if err := r.module.CheckUnknownSpends(); err != nil {
 		return err
 	}
 	if _, isPaused := r.cfg.Pauses.Of(local.Self()); isPaused {

@@ -57,7 +57,7 @@ func (r *Reactor) Status(local module.Local, id PaymentID) (Status, bool) {
 func (r *Reactor) Waits(local module.Local) []module.Wait {
 	var waits []module.Wait
 	count := make(map[string]int)
-	if err := r.module.checkUnknownSpends(); err != nil {
+	if err := r.module.CheckUnknownSpends(); err != nil {
 		waits = append(waits, r.blockedWait(local, err))
 	}
 	for _, p := range r.module.AllUnconfirmed() {

@@ -241,7 +241,8 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	}})
 	p.AwaitText("A theft by", "Unknown transactions", "The Bitcoin node is not ready", "A key ceremony waits",
 		"21,000,000.00000000", "−3.12500000")
-	p.WantNoText("Healthy.")
+	p.AwaitText("Don’t pay this federation")
+	p.WantNoText("Healthy.", "New address")
 	p.await(`document.querySelector('.lead ol li:nth-child(2)')?.textContent === 'Call the others.'`)
 	p.CheckLayout("problems")
 	if browser.Eval[bool](p.Browser, `'hacked' in window || document.querySelector('main img') !== null`) {

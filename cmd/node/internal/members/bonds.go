@@ -21,7 +21,7 @@ import (
 // bondsView is all that "member bonds" shows.
 type bondsView struct {
 	self        string   // the resource name of this node
-	refundWait  *pb.Wait // a problem with the refund address, because of which this node must not pay yet; or nil
+	obstacle    *pb.Wait // why this node must not pay yet, or nil
 	status      *pb.BondStatus
 	bonds       *pb.ListBondsResponse
 	transitions *pb.ListTransitionsResponse
@@ -71,8 +71,8 @@ func viewBonds(ctx context.Context, c cli.MemberClient) (bondsView, error) {
 		return v, err
 	}
 	v.self = member.Self.GetName()
-	v.refundWait = xslices.Find(member.Waits, func(w *pb.Wait) bool {
-		return w.Reason == pb.Wait_REASON_REFUND_ADDRESS
+	v.obstacle = xslices.Find(member.Waits, func(w *pb.Wait) bool {
+		return w.Reason == pb.Wait_REASON_REFUND_ADDRESS || w.Reason == pb.Wait_REASON_UNKNOWN_SPEND
 	})
 
 	v.status, err = c.GetBondStatus(ctx, &pb.GetBondStatusRequest{})
@@ -102,8 +102,8 @@ func (v bondsView) printDeposit(w io.Writer) bool {
 	switch {
 	case own == nil:
 		return false
-	case v.refundWait != nil:
-		fmt.Fprintf(w, "Pay nothing until %s.\n\n", cli.Clean(v.refundWait.EndingEvent))
+	case v.obstacle != nil:
+		fmt.Fprintf(w, "Pay nothing until %s.\n\n", cli.Clean(v.obstacle.EndingEvent))
 		return true
 	case own.DepositAddress == "":
 		fmt.Fprint(w, "Your deposit address appears here once the founders have generated their key.\n\n")

@@ -75,6 +75,11 @@ export function receive() {
   const a = state.address;
   const mayReserve = may('RIGHT_PROPOSE') && isMember();
   if (!state.balance) return '';
+  if (state.wallet.unknownSpends?.length) {
+    return html`<section class="receive" aria-labelledby="receive-title">
+      <div class="head"><h2 id="receive-title">Receive</h2></div>
+      <p class="bad">Don’t pay this federation until the operators resume. Its keys may be stolen.</p></section>`;
+  }
   if (!a && !mayReserve) return '';
 
   return html`<section class="receive" aria-labelledby="receive-title">
