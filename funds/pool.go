@@ -42,4 +42,16 @@ func PoolOf(m *frostfed.Member) Pool { return Pool{funds.Of(opaque.Unwrap(m)).Po
 // Address returns the address that the pool's coinbases should pay. It waits until the founding is complete. Each
 // change of members brings a new address, so call Address for each block template. The members watch an older address
 // for ever, but former members may be able to spend what it receives.
+//
+// Address keeps working after a theft, because block templates still need an address. Check [Pool.AddressWarning] too.
 func (p Pool) Address(ctx context.Context) (string, error) { return p.inner.Address(ctx) }
+
+// AddressWarning returns a message for the pool's operator if the key behind [Pool.Address] may be stolen, and an empty
+// string otherwise. The warning appears after an unknown spend and clears when the operators resume.
+func (p Pool) AddressWarning(ctx context.Context) (string, error) {
+	status, err := p.inner.Status(ctx)
+	if err != nil {
+		return "", err
+	}
+	return status.AddressWarning, nil
+}

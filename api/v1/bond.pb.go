@@ -181,6 +181,8 @@ type BondStatus struct {
 	EquivocationFineSat int64 `protobuf:"varint,9,opt,name=equivocation_fine_sat,json=equivocationFineSat,proto3" json:"equivocation_fine_sat,omitempty"`
 	// The address for donations to the fee reserve. It is empty until the founding is complete.
 	ReserveAddress string `protobuf:"bytes,10,opt,name=reserve_address,json=reserveAddress,proto3" json:"reserve_address,omitempty"`
+	// A warning to show next to reserve_address. It is only set during the pause after an unknown spend.
+	AddressWarning string `protobuf:"bytes,20,opt,name=address_warning,json=addressWarning,proto3" json:"address_warning,omitempty"`
 	// The value of the fee reserve.
 	ReserveSat int64 `protobuf:"varint,11,opt,name=reserve_sat,json=reserveSat,proto3" json:"reserve_sat,omitempty"`
 	// The donations that the next transition will add to the reserve.
@@ -303,6 +305,13 @@ func (x *BondStatus) GetReserveAddress() string {
 	return ""
 }
 
+func (x *BondStatus) GetAddressWarning() string {
+	if x != nil {
+		return x.AddressWarning
+	}
+	return ""
+}
+
 func (x *BondStatus) GetReserveSat() int64 {
 	if x != nil {
 		return x.ReserveSat
@@ -392,7 +401,8 @@ type Bond struct {
 	// The address on the owner's card, to which its money returns.
 	RefundAddress string `protobuf:"bytes,11,opt,name=refund_address,json=refundAddress,proto3" json:"refund_address,omitempty"`
 	// In STAGE_MISSING, once the founding is complete: where the node must pay the bond and the entry fee, in a single
-	// output. Only that node itself shows it, and only if refund_address is the address on its own card.
+	// output. Only that node itself shows it, and only if refund_address is the address on its own card. It is
+	// empty during the pause after an unknown spend.
 	DepositAddress string `protobuf:"bytes,12,opt,name=deposit_address,json=depositAddress,proto3" json:"deposit_address,omitempty"`
 	// That address and amount as a payment URI (BIP 21).
 	DepositUri    string `protobuf:"bytes,13,opt,name=deposit_uri,json=depositUri,proto3" json:"deposit_uri,omitempty"`
@@ -1289,7 +1299,7 @@ var File_frostfed_v1_bond_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_bond_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/bond.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xad\a\n" +
+	"\x16frostfed/v1/bond.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xd6\a\n" +
 	"\n" +
 	"BondStatus\x12\x19\n" +
 	"\bbond_sat\x18\x01 \x01(\x03R\abondSat\x12\"\n" +
@@ -1302,7 +1312,8 @@ const file_frostfed_v1_bond_proto_rawDesc = "" +
 	"\x0efault_fine_sat\x18\b \x01(\x03R\ffaultFineSat\x122\n" +
 	"\x15equivocation_fine_sat\x18\t \x01(\x03R\x13equivocationFineSat\x12'\n" +
 	"\x0freserve_address\x18\n" +
-	" \x01(\tR\x0ereserveAddress\x12\x1f\n" +
+	" \x01(\tR\x0ereserveAddress\x12'\n" +
+	"\x0faddress_warning\x18\x14 \x01(\tR\x0eaddressWarning\x12\x1f\n" +
 	"\vreserve_sat\x18\v \x01(\x03R\n" +
 	"reserveSat\x12#\n" +
 	"\rdonations_sat\x18\f \x01(\x03R\fdonationsSat\x12\x1f\n" +

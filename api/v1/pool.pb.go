@@ -162,6 +162,8 @@ type Pool struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The address that the pool's blocks should pay. It is empty until the founders have endorsed the first address.
 	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// A warning to show next to the address. It is only set during the pause after an unknown spend.
+	AddressWarning string `protobuf:"bytes,11,opt,name=address_warning,json=addressWarning,proto3" json:"address_warning,omitempty"`
 	// The height from which the next payday (the daily payment to miners) is due. It is proposed once a UTXO that has
 	// been divided among miners is spendable, if the balances justify the transaction fees.
 	NextPaydayHeight int32 `protobuf:"varint,2,opt,name=next_payday_height,json=nextPaydayHeight,proto3" json:"next_payday_height,omitempty"`
@@ -221,6 +223,13 @@ func (*Pool) Descriptor() ([]byte, []int) {
 func (x *Pool) GetAddress() string {
 	if x != nil {
 		return x.Address
+	}
+	return ""
+}
+
+func (x *Pool) GetAddressWarning() string {
+	if x != nil {
+		return x.AddressWarning
 	}
 	return ""
 }
@@ -1337,9 +1346,10 @@ var File_frostfed_v1_pool_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/pool.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x9d\x03\n" +
+	"\x16frostfed/v1/pool.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xc6\x03\n" +
 	"\x04Pool\x12\x18\n" +
-	"\aaddress\x18\x01 \x01(\tR\aaddress\x12,\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12'\n" +
+	"\x0faddress_warning\x18\v \x01(\tR\x0eaddressWarning\x12,\n" +
 	"\x12next_payday_height\x18\x02 \x01(\x05R\x10nextPaydayHeight\x12'\n" +
 	"\x0fpayday_proposal\x18\x03 \x01(\tR\x0epaydayProposal\x12!\n" +
 	"\fstatement_id\x18\x04 \x01(\tR\vstatementId\x12#\n" +

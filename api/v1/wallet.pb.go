@@ -207,7 +207,8 @@ type WalletStatus struct {
 	Hold WalletStatus_Hold `protobuf:"varint,7,opt,name=hold,proto3,enum=frostfed.v1.WalletStatus_Hold" json:"hold,omitempty"`
 	// The details of a hold, as human-readable text.
 	HoldDescription string `protobuf:"bytes,8,opt,name=hold_description,json=holdDescription,proto3" json:"hold_description,omitempty"`
-	// The newest unknown spends since spending was last resumed, oldest first.
+	// Up to 16 unknown spends since spending was last resumed, oldest first. They always include the latest one, and one
+	// from the newest affected key.
 	UnknownSpends []*WalletStatus_UnknownSpend `protobuf:"bytes,10,rep,name=unknown_spends,json=unknownSpends,proto3" json:"unknown_spends,omitempty"`
 	// The limits on receiving addresses.
 	AddressQuota *AddressQuota `protobuf:"bytes,11,opt,name=address_quota,json=addressQuota,proto3" json:"address_quota,omitempty"`
@@ -219,9 +220,11 @@ type WalletStatus struct {
 	WatchedAddressCount int32 `protobuf:"varint,13,opt,name=watched_address_count,json=watchedAddressCount,proto3" json:"watched_address_count,omitempty"`
 	// Whether the condition of HOLD_CHAIN_BEHIND is met. The field hold shows only one reason, and a pause takes
 	// precedence there.
-	ChainBehind   bool `protobuf:"varint,14,opt,name=chain_behind,json=chainBehind,proto3" json:"chain_behind,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ChainBehind bool `protobuf:"varint,14,opt,name=chain_behind,json=chainBehind,proto3" json:"chain_behind,omitempty"`
+	// A warning to show next to the descriptors. It is only set during the pause after an unknown spend.
+	AddressWarning string `protobuf:"bytes,15,opt,name=address_warning,json=addressWarning,proto3" json:"address_warning,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WalletStatus) Reset() {
@@ -343,6 +346,13 @@ func (x *WalletStatus) GetChainBehind() bool {
 		return x.ChainBehind
 	}
 	return false
+}
+
+func (x *WalletStatus) GetAddressWarning() string {
+	if x != nil {
+		return x.AddressWarning
+	}
+	return ""
 }
 
 // The limits on the receiving addresses that members reserve.
@@ -981,8 +991,10 @@ type ListReceivingAddressesResponse struct {
 	ReceivingAddresses []*ReceivingAddress `protobuf:"bytes,1,rep,name=receiving_addresses,json=receivingAddresses,proto3" json:"receiving_addresses,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// A warning to show next to the addresses. It is only set during the pause after an unknown spend.
+	AddressWarning string `protobuf:"bytes,3,opt,name=address_warning,json=addressWarning,proto3" json:"address_warning,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListReceivingAddressesResponse) Reset() {
@@ -1025,6 +1037,13 @@ func (x *ListReceivingAddressesResponse) GetReceivingAddresses() []*ReceivingAdd
 func (x *ListReceivingAddressesResponse) GetNextPageToken() string {
 	if x != nil {
 		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *ListReceivingAddressesResponse) GetAddressWarning() string {
+	if x != nil {
+		return x.AddressWarning
 	}
 	return ""
 }
@@ -1320,7 +1339,7 @@ type WalletStatus_UnknownSpend struct {
 	Txid string `protobuf:"bytes,1,opt,name=txid,proto3" json:"txid,omitempty"`
 	// Its block.
 	Height int32 `protobuf:"varint,2,opt,name=height,proto3" json:"height,omitempty"`
-	// "keys/treasury/{committee}" of the newest key from which it spends. Earlier committees cannot have signed it.
+	// "keys/treasury/{committee}" of the newest key that must have signed. Earlier committees cannot have signed it.
 	Key           string `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1468,7 +1487,7 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\baccounts\x18\a \x03(\v2\x1c.frostfed.v1.Balance.AccountR\baccounts\x1a@\n" +
 	"\aAccount\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1b\n" +
-	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xcf\t\n" +
+	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xf8\t\n" +
 	"\fWalletStatus\x12\x16\n" +
 	"\x06height\x18\x01 \x01(\x05R\x06height\x12\x1d\n" +
 	"\n" +
@@ -1484,7 +1503,8 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\raddress_quota\x18\v \x01(\v2\x19.frostfed.v1.AddressQuotaR\faddressQuota\x12J\n" +
 	"\rtreasury_keys\x18\f \x03(\v2%.frostfed.v1.WalletStatus.TreasuryKeyR\ftreasuryKeys\x122\n" +
 	"\x15watched_address_count\x18\r \x01(\x05R\x13watchedAddressCount\x12!\n" +
-	"\fchain_behind\x18\x0e \x01(\bR\vchainBehind\x1a\xdc\x01\n" +
+	"\fchain_behind\x18\x0e \x01(\bR\vchainBehind\x12'\n" +
+	"\x0faddress_warning\x18\x0f \x01(\tR\x0eaddressWarning\x1a\xdc\x01\n" +
 	"\x04Node\x12\x18\n" +
 	"\afailure\x18\x01 \x01(\tR\afailure\x12\x16\n" +
 	"\x06height\x18\x02 \x01(\x05R\x06height\x12\x1d\n" +
@@ -1557,10 +1577,11 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x16\n" +
-	"\x06filter\x18\x03 \x01(\tR\x06filter\"\x98\x01\n" +
+	"\x06filter\x18\x03 \x01(\tR\x06filter\"\xc1\x01\n" +
 	"\x1eListReceivingAddressesResponse\x12N\n" +
 	"\x13receiving_addresses\x18\x01 \x03(\v2\x1d.frostfed.v1.ReceivingAddressR\x12receivingAddresses\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x80\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12'\n" +
+	"\x0faddress_warning\x18\x03 \x01(\tR\x0eaddressWarning\"\x80\x01\n" +
 	"\x10ListUtxosRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +

@@ -69,7 +69,8 @@ type PoolStatus struct {
 	Params hub.Params
 
 	// Address is empty until the founders have endorsed the first address.
-	Address string
+	Address        string
+	AddressWarning string // see wallet.Module.AddressWarning
 
 	// NextPayday is the height from which the next payday is drafted. Draft is the payday that waits for votes, or nil.
 	NextPayday bitcoin.Height
@@ -86,6 +87,7 @@ func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
 	return queryPool(ctx, pl.f, func(t turn, m *hub.Module) (PoolStatus, error) {
 		p := PoolStatus{Params: m.Params(), NextPayday: m.NextPayday(), IsClosing: m.IsClosing()}
 		p.Address, _ = m.Address()
+		p.AddressWarning = t.Bitcoin.Wallet.AddressWarning()
 		p.Statement, _ = t.Bitcoin.HubReactor.Statement()
 		if draft, ok := m.Draft(); ok {
 			p.Draft = &draft

@@ -71,6 +71,11 @@ func (w Wallet) checkReceiving() error {
 	return w.f.b.Wallet.CheckUnknownSpends()
 }
 
+// AddressWarning returns [wallet.Module.AddressWarning].
+func (w Wallet) AddressWarning(ctx context.Context) (string, error) {
+	return queryMoney(ctx, w.f, func(t turn) (string, error) { return t.Bitcoin.Wallet.AddressWarning(), nil })
+}
+
 // Addresses returns the reserved addresses of all members from a number on, in ascending order.
 func (w Wallet) Addresses(ctx context.Context, from uint32, limit int) (member.Page[treasury.Address], error) {
 	return queryMoney(ctx, w.f, func(t turn) (member.Page[treasury.Address], error) {
@@ -190,7 +195,8 @@ type ChainStatus struct {
 	// is not paused as well.
 	IsBehind bool
 
-	UnknownSpends []wallet.UnknownSpend
+	UnknownSpends  []wallet.UnknownSpend
+	AddressWarning string // see wallet.Module.AddressWarning
 
 	// Watched is the number of receiving addresses that the members watch under the current key.
 	Quota   treasury.Quota
@@ -209,13 +215,14 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 	return queryMoney(ctx, w.f, func(t turn) (ChainStatus, error) {
 		b := t.Bitcoin
 		s := ChainStatus{
-			FeeMax:        b.Chain.FeeMax(),
-			RelaysTRUC:    b.Chain.RelaysTRUC(),
-			Held:          b.WalletReactor.CheckSpending(t.Local(wallet.Name)),
-			UnknownSpends: b.Wallet.UnknownSpends(),
-			Quota:         b.Treasury.Quota(),
-			Watched:       b.Chain.Watched(bitcoin.Receive),
-			Extents:       b.Chain.Extents(),
+			FeeMax:         b.Chain.FeeMax(),
+			RelaysTRUC:     b.Chain.RelaysTRUC(),
+			Held:           b.WalletReactor.CheckSpending(t.Local(wallet.Name)),
+			UnknownSpends:  b.Wallet.UnknownSpends(),
+			AddressWarning: b.Wallet.AddressWarning(),
+			Quota:          b.Treasury.Quota(),
+			Watched:        b.Chain.Watched(bitcoin.Receive),
+			Extents:        b.Chain.Extents(),
 		}
 
 		for _, public := range b.Chain.TreasuryKeys() {

@@ -30,6 +30,7 @@ func (s *fundsService) GetBondStatus(ctx context.Context, _ *pb.GetBondStatusReq
 		FaultFineSat:        int64(terms.Fine(bond.Fault, terms.Amount)),
 		EquivocationFineSat: int64(terms.Fine(bond.Equivocation, terms.Amount)),
 		ReserveAddress:      reserve.Address,
+		AddressWarning:      b.AddressWarning,
 		ReserveSat:          int64(reserve.Value),
 		DonationsSat:        int64(reserve.Donations),
 		ReserveLow:          reserve.IsLow(),

@@ -29,6 +29,7 @@ func (s *fundsService) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.P
 
 	out := &pb.Pool{
 		Address:          p.Address,
+		AddressWarning:   p.AddressWarning,
 		NextPaydayHeight: int32(p.NextPayday),
 		PaydayBlocks:     int32(p.Params.PaydayEvery),
 		Closing:          p.IsClosing,

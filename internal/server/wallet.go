@@ -68,6 +68,7 @@ func (s *fundsService) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatu
 				Key:    keyCollection + u.Key,
 			}
 		}),
+		AddressWarning:      c.AddressWarning,
 		AddressQuota:        newQuota(c.Quota),
 		WatchedAddressCount: clampInt32(c.Watched),
 		TreasuryKeys: xslices.Map(c.Keys, func(key bitcoin.Key) *pb.WalletStatus_TreasuryKey {
@@ -155,7 +156,19 @@ func (s *fundsService) ListReceivingAddresses(
 	err = fillPage(p, fetch, func(a treasury.Address) (*pb.ReceivingAddress, uint64) {
 		return r.receivingAddress(a), uint64(a.Number) + 1
 	})
-	return &pb.ListReceivingAddressesResponse{ReceivingAddresses: p.items, NextPageToken: p.next}, err
+	if err != nil {
+		return nil, err
+	}
+
+	warning, err := s.funds.Wallet().AddressWarning(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.ListReceivingAddressesResponse{
+		ReceivingAddresses: p.items,
+		NextPageToken:      p.next,
+		AddressWarning:     warning,
+	}, nil
 }
 
 func addressName(number uint32) string { return fmt.Sprintf("%s%d", addressCollection, number) }

@@ -2,6 +2,7 @@ package bonds_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -109,4 +110,18 @@ func TestApplicantWaitsOutATheftAlarm(t *testing.T) {
 	w.deposit(applicant)
 	w.mineRounds(2)
 	w.wantMember(applicant, true, "after its deposit")
+}
+
+// TestRequestForDonationsWarnsOfATheft checks rules B9 and W10.
+func TestRequestForDonationsWarnsOfATheft(t *testing.T) {
+	w := newBonded(t, 2)
+	loot := w.market.Pay(w.firstAddress(), 330)
+	w.market.SetFeeRate(bitcoin.PerVByte(100))
+	w.mine(1)
+	w.steal(loot)
+
+	wait := w.wantWait(bonds.WaitReserve, true, "at 100 sat/vB")
+	if !strings.Contains(wait.Until, "may be stolen") {
+		t.Errorf("wait = %q, want a warning about the theft", wait.Until)
+	}
 }

@@ -63,7 +63,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		add(WaitStateSpent, nil, "a reorganisation undoes the spend of %v; otherwise the operators rescue the bonds",
 			m.last().OutPoint())
 	case errors.Is(err, errLowReserve):
-		add(WaitReserve, nil, "fees fall or somebody donates to %s (%v)", m.donationAddress(), err)
+		add(WaitReserve, nil, "fees fall or somebody donates to %s (%v)", m.describeDonationAddress(), err)
 	case errors.Is(err, errNotDue) && m.isClosing() && !m.hasEnded():
 		until, _ := m.awaitedPayment() // nothing else keeps the last transition from being due
 		add(WaitClosing, nil, "%s; the last transition then refunds all bonds", until)
@@ -81,7 +81,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	}
 	if reserve.IsLow() && !errors.Is(err, errLowReserve) {
 		add(WaitReserve, nil, "fees fall or somebody donates to %s: the reserve has %v, and should cover fees of %v",
-			m.donationAddress(), reserve.Value+reserve.Donations, reserve.needed())
+			m.describeDonationAddress(), reserve.Value+reserve.Donations, reserve.needed())
 	}
 
 	if first := m.record(0); first != nil {
@@ -92,6 +92,15 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		}
 	}
 	return waits
+}
+
+// describeDonationAddress returns the donation address, with a warning if its key may be stolen. We can't hide it in
+// that case, because the reserve still has to pay for renewals.
+func (m *Module) describeDonationAddress() string {
+	if m.wallet.CheckUnknownSpends() != nil {
+		return m.donationAddress() + " (whose key may be stolen, so check the unknown spend first)"
+	}
+	return m.donationAddress()
 }
 
 // unusableDeposits returns a remark on the largest payment of each node that has paid, and still owes a deposit.

@@ -47,6 +47,15 @@ func (m *Module) CheckUnknownSpends() error {
 	return fmt.Errorf("%w: %v", ErrUnknownSpend, m.unknown[len(m.unknown)-1].TxID)
 }
 
+// AddressWarning returns the warning for addresses that stay visible during the pause after an unknown spend, such as
+// the pool's. It is empty at other times.
+func (m *Module) AddressWarning() string {
+	if len(m.unknown) == 0 {
+		return ""
+	}
+	return "the federation's keys may be stolen; don't send it any funds until the operators resume"
+}
+
 // noteUnknownSpend pauses all members if tx spends an output that only an unretired treasury key can spend (spec W10).
 // Retired keys don't count, or former members could stop the federation in every block.
 func (m *Module) noteUnknownSpend(env module.Env, tx chainstate.Tx, height bitcoin.Height) {

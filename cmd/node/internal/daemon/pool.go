@@ -71,13 +71,17 @@ func PublishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.L
 	return stop, nil
 }
 
-// keepAddressFile rewrites the file whenever it lacks the pool's address. It logs each new problem once.
+// keepAddressFile rewrites the file whenever it is out of date. It logs each new problem once.
 func keepAddressFile(ctx context.Context, m *frostfed.Member, path, network string, log *slog.Logger) {
 	var problem string // the last one that was logged
 	for {
 		address, err := funds.PoolOf(m).Address(ctx)
+		var warning string
 		if err == nil {
-			err = writeAddressFile(path, network, address)
+			warning, err = funds.PoolOf(m).AddressWarning(ctx)
+		}
+		if err == nil {
+			err = writeAddressFile(path, network, address, warning)
 			opaque.Unwrap(m).SetProblem("the operator makes pool.address_file writable", err)
 		}
 
@@ -98,7 +102,7 @@ func keepAddressFile(ctx context.Context, m *frostfed.Member, path, network stri
 	}
 }
 
-func writeAddressFile(path, networkName, address string) error {
+func writeAddressFile(path, networkName, address, warning string) error {
 	network, err := bitcoin.ParseNetwork(networkName)
 	if err != nil {
 		return err
@@ -107,7 +111,12 @@ func writeAddressFile(path, networkName, address string) error {
 	if err != nil {
 		return err
 	}
-	text, err := json.Marshal(map[string]string{"address": address, "script": hex.EncodeToString(script)})
+
+	fields := map[string]string{"address": address, "script": hex.EncodeToString(script)}
+	if warning != "" {
+		fields["addressWarning"] = warning
+	}
+	text, err := json.Marshal(fields)
 	if err != nil {
 		return err
 	}

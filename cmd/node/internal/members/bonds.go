@@ -57,6 +57,7 @@ ListTransitionsResponse of the API. With --export: folder, federationId, proofs.
 			if folder != "" {
 				return exportBonds(ctx, a, c, v, folder)
 			}
+			a.Warn(v.status.AddressWarning)
 			return a.Show(cli.JSONParts{"status": v.status, "bonds": v.bonds, "history": v.transitions}, v.print)
 		}),
 	}

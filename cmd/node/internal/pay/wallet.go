@@ -116,6 +116,7 @@ func listAddresses(ctx context.Context, a *cli.App, c cli.MemberClient) error {
 	if err != nil {
 		return err
 	}
+	a.Warn(res.AddressWarning)
 
 	var rows [][]string
 	for _, r := range res.ReceivingAddresses {
@@ -307,6 +308,7 @@ JSON: WalletStatus of the API.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			req := &pb.GetWalletStatusRequest{}
 			return cli.Ask(cmd, a, cli.MemberClient.GetWalletStatus, req, func(w io.Writer, s *pb.WalletStatus) {
+				a.Warn(s.AddressWarning)
 				for _, key := range s.TreasuryKeys {
 					for _, descriptor := range key.OtherOutputDescriptors {
 						fmt.Fprintln(w, descriptor)

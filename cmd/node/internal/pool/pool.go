@@ -50,6 +50,7 @@ JSON: Pool of the API, or with --utxos ListPoolUtxosResponse, which has the amou
 			if err != nil {
 				return err
 			}
+			a.Warn(p.AddressWarning)
 			return a.Show(p, func(w io.Writer) { printPool(w, p, utxos.PoolUtxos) })
 		}),
 	}
@@ -98,6 +99,11 @@ func minCreditText(sat int64) string {
 	return cli.Amount(sat) + " from one block opens an account; a smaller part goes to the other miners"
 }
 
+type addressResult struct {
+	Address string `json:"address"`
+	Warning string `json:"addressWarning,omitempty"`
+}
+
 func poolAddressCmd(a *cli.App) *cobra.Command {
 	var files poolFiles
 	cmd := &cobra.Command{
@@ -115,11 +121,12 @@ was created.`,
 		Example: `  frostfed pool address
   frostfed pool address --mirror https://pool.example --federation 9d26fa79... --known-address bc1p...`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			address, err := poolAddress(cmd.Context(), a, files)
+			address, warning, err := poolAddress(cmd.Context(), a, files)
 			if err != nil {
 				return err
 			}
-			return a.Show(map[string]string{"address": address}, func(w io.Writer) {
+			a.Warn(warning)
+			return a.Show(addressResult{Address: address, Warning: warning}, func(w io.Writer) {
 				fmt.Fprintln(w, cli.Clean(address))
 			})
 		},
@@ -129,27 +136,31 @@ was created.`,
 	return cmd
 }
 
-func poolAddress(ctx context.Context, a *cli.App, files poolFiles) (string, error) {
+// poolAddress gets the pool's address from a mirror or a member. Only a member can warn that its key may be stolen.
+func poolAddress(ctx context.Context, a *cli.App, files poolFiles) (address, warning string, err error) {
 	if files != (poolFiles{}) {
 		ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
 		defer cancel()
 		_, verified, _, err := files.open(ctx)
 		if err != nil {
-			return "", err
+			return "", "", err
 		}
-		return signerAddress(verified), nil
+		return signerAddress(verified), "", nil
 	}
 
 	c, err := a.Client()
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	p, err := c.GetPool(ctx, &pb.GetPoolRequest{})
-	if err == nil && p.Address == "" {
-		err = cli.NotReady(errors.New("the founders have not endorsed the pool's first address yet"),
+	if err != nil {
+		return "", "", err
+	}
+	if p.Address == "" {
+		return "", "", cli.NotReady(errors.New("the founders have not endorsed the pool's first address yet"),
 			"start the other members; 'frostfed status' shows who is missing")
 	}
-	return p.GetAddress(), err
+	return p.Address, p.AddressWarning, nil
 }
 
 // signerAddress returns the pool's address as of a statement.

@@ -1,0 +1,69 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/test/testutil/thief"
+)
+
+// TestEveryAddressIsWithheldOrFlaggedAfterATheft checks rule W10.
+func TestEveryAddressIsWithheldOrFlaggedAfterATheft(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)),
+		frostfedtest.WithPool(funds.DefaultPoolTerms()))
+	all := terminalsOf(t, c)
+	alice := all[0]
+	must.Get(funds.PoolOf(c.Member("member1")).Address(t.Context()))
+
+	const warning = "keys may be stolen"
+	commands := []string{"wallet address --list", "wallet descriptor", "member bonds", "pool status", "pool address"}
+	wantWarnings := func(want bool) {
+		t.Helper()
+		for _, command := range commands {
+			if got := alice.run(command, cli.ExitOK).stderr; strings.Contains(got, warning) != want {
+				t.Errorf("%s printed %q on stderr, want warning = %t", command, got, want)
+			}
+			if got := alice.run(command+" --json", cli.ExitOK).stdout; strings.Contains(got, warning) != want {
+				t.Errorf("%s --json printed %s, want warning = %t", command, got, want)
+			}
+		}
+	}
+	wantWarnings(false)
+
+	theft := thief.New(c, c.Names()).Steal(t, c.Fund(50_000), 50_000)
+	alice.run("wallet address", cli.ExitError, "FrostfedUnknownSpend")
+	wantWarnings(true)
+
+	options := daemon.Options{Dir: t.TempDir(), File: config.Default("regtest")}
+	options.File.Pool.AddressFile = "address.json"
+	stop := must.Get(daemon.PublishPool(t.Context(), c.Member("member1"), options, slog.New(slog.DiscardHandler)))
+	defer stop()
+	kit.Eventually(t, "the address file has the warning", func(context.Context) error {
+		got, err := os.ReadFile(filepath.Join(options.Dir, "address.json"))
+		if err == nil && !strings.Contains(string(got), warning) {
+			return fmt.Errorf("it contains %s", got)
+		}
+		return err
+	})
+
+	for _, operator := range all {
+		operator.run("admin resume --after "+theft.TxID(), cli.ExitOK)
+	}
+	alice.until("wallet address", "^bcrt1")
+	wantWarnings(false)
+}
