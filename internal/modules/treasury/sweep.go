@@ -3,7 +3,6 @@ package treasury
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -28,6 +27,13 @@ const (
 
 	// sweepBudgetDivisor limits the fee of a sweep to a quarter of what the sweep moves.
 	sweepBudgetDivisor = 4
+
+	// leftBehindDivisor allows automatic membership changes while at most a tenth of the treasury is at older keys.
+	leftBehindDivisor = 10
+
+	// negligibleValue is the amount at older keys that never delays membership changes. In a nearly empty treasury,
+	// such as a mining pool's, a stranger's dust would otherwise be more than a tenth.
+	negligibleValue bitcoin.Sat = 100_000
 )
 
 // sweepState is the module's progress with sweeps (T11).
@@ -49,47 +55,30 @@ func (s *sweepState) forgetDraft() {
 	s.isNeeded = false
 }
 
-// CheckSweeps returns an error if funds are not moving from older keys to the current key. Automatic changes of members
-// wait while it does (M10): each member that leaves keeps its shares of the older keys, so after enough changes, former
-// members could spend what is still there. It reads only replicated state.
+// CheckSweeps returns an error after an unknown spend, and while more than a tenth of the treasury is at older keys.
+// That puts automatic membership changes on hold (spec M10). Departing members keep their shares of the older keys, so
+// after enough changes they could spend whatever is still there. It reads only replicated state.
+//
+// Comparing balances catches every reason a sweep can stall. Looking at the sweeps themselves would let anyone keep a
+// failed member in its seat by sending dust.
 func (m *Module) CheckSweeps() error {
 	if len(m.wallet.UnknownSpends()) > 0 {
 		return wallet.ErrUnknownSpend
 	}
 
-	// An open sweep proposal counts at once, and not only when it expires. Each member measures the expiry from when it
-	// first saw the proposal, so if the members changed fast enough, it would stay open without ever expiring.
-	if m.sweep.draft != 0 {
-		return fmt.Errorf("the sweep in proposal %d lacks votes", m.sweep.draft)
-	}
-
-	// A refused or expired proposal is normally replaced at once, and the check above catches the new one. But none may
-	// be opened while a payout waits for change (see atOlderKeys), although the funds have not moved.
-	if m.sweep.needsApproval && m.hasOlderKeyToSweep() {
-		return errors.New("a sweep was refused, and the next one waits for unconfirmed payments")
-	}
-
-	// A cancellation leaves most inputs of a sweep where they were. They stay reserved until it is 100 blocks deep, so
-	// no new sweep is proposed for them, and the checks above miss them.
-	for p := range m.wallet.Payments() {
-		if isCancelledSweep(p) && p.Cancellation() != wallet.CancellationFailed {
-			return fmt.Errorf("the cancellation of the sweep in payment %d has fewer than %d confirmations",
-				p.ID, wallet.FinalDepth)
-		}
-	}
-
-	if m.isMostlyAtOlderKeys() {
-		return errors.New("most of the treasury is still at older keys")
+	behind := m.valueAtOlderKeys()
+	_, arrived := m.chain.Total(Name, m.conditions().key, 0)
+	if behind > max((behind+arrived)/leftBehindDivisor, negligibleValue) {
+		return errors.New("more than a tenth of the treasury is still at older keys")
 	}
 	return nil
 }
 
-// isMostlyAtOlderKeys reports whether the UTXOs worth sweeping at older keys hold more than the current key does.
-// Comparing balances catches any cause of a delay, such as a sweep that is approved but never signed. To block changes
-// of members this way, an outsider would have to give an old address more than the current key holds. Retired keys do
-// not count, because former members could do that for free, by taking the payment back afterwards.
-func (m *Module) isMostlyAtOlderKeys() bool {
-	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
+// valueAtOlderKeys returns the value at older keys, ignoring UTXOs that aren't worth sweeping. Retired keys don't
+// count, because former members could cause a hold for free by paying one and taking the payment back.
+func (m *Module) valueAtOlderKeys() bitcoin.Sat {
+	rate, _ := m.chain.FeeRate()          // Until members have reported a rate, fees count as 0 here.
+	rate = min(rate, m.wallet.CalmRate()) // A fee spike must not make real funds look like dust.
 	current := m.conditions().key
 
 	var behind bitcoin.Sat
@@ -102,18 +91,7 @@ func (m *Module) isMostlyAtOlderKeys() bool {
 			behind += sum
 		}
 	}
-
-	_, arrived := m.chain.Total(Name, current, 0)
-	return behind > arrived
-}
-
-// hasOlderKeyToSweep reports whether the free UTXOs of an older key are worth a sweep, even if none can be drafted now.
-func (m *Module) hasOlderKeyToSweep() bool {
-	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
-	current := m.conditions().key
-	return slices.ContainsFunc(m.chain.TreasuryKeys(), func(key [33]byte) bool {
-		return key != current && isWorthSweeping(m.worthMoving(key), rate)
-	})
+	return behind
 }
 
 func isCancelledSweep(p wallet.Payment) bool {
