@@ -11,7 +11,8 @@ import (
 // evidence.ErrMalformed, evidence.ErrProof or [ErrOtherFederation].
 //
 // The verdict identifies the culprit only by its peer ID, and anybody can create valid evidence against a peer ID of
-// their own. So check that Verdict.Culprit is a member that you know.
+// their own. So check that Verdict.Culprit is a member that you know. Also read [evidence.Verdict.Caveat] before
+// acting on the verdict, because a recovery can make honest members vote twice.
 func Evidence(id [32]byte, file []byte) (evidence.Verdict, error) {
 	e, err := evidence.Parse(file)
 	if err != nil {

@@ -15,6 +15,9 @@ import (
 
 const tagOffence = "frostfed/v1/evidence/offence"
 
+// KindDoubleVotes is the [Verdict.Kind] of a member that cast conflicting votes in two slots of the log.
+const KindDoubleVotes = consensus.FaultRepeatedDoubleVote
+
 // ErrProof is wrapped by the errors of [Evidence.Verify].
 var ErrProof = errors.New("the evidence proves nothing")
 
@@ -34,6 +37,15 @@ type Verdict struct {
 
 	// Summary completes a sentence that begins with the culprit's name. It is printable ASCII.
 	Summary string
+}
+
+// Caveat returns what a reader must know before acting on a verdict of the given kind, or an empty string.
+func Caveat(kind string) string {
+	if kind != KindDoubleVotes {
+		return ""
+	}
+	return "honest members also vote twice after a rollback or forced voting, so the operators must decide " +
+		"whether to remove this one; see docs/trust/evidence.md"
 }
 
 func newVerdict(federation, scope module.Hash, culprit module.MemberID, kind, summary string) Verdict {

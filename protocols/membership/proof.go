@@ -22,6 +22,12 @@ func (m *Module) proofOf(e *evidence.Evidence) (message, error) {
 
 // isNewOffence reports whether a proof would change the state.
 func (m *Module) isNewOffence(proof message) bool {
+	// After a rollback, honest members vote again on the slots that were lost. Anyone who kept the lost entries could
+	// prove double votes against all of them, so we leave that evidence to the operators (spec M3).
+	if proof.offence == evidence.KindDoubleVotes {
+		return false
+	}
+
 	n := m.findConvictable(proof.node)
 	return n != nil && !n.hasCause(Cause{Reason: Cheated, Offence: proof.offence})
 }

@@ -75,7 +75,7 @@ var layers = map[string]layer{
 	"internal/modules/treasury": {pure: true, imports: application + modules("blobmap chainstate policy wallet") +
 		"bitcoin"},
 	"internal/modules/bonds": {pure: true, imports: application + modules("blobmap chainstate keys wallet") +
-		"bitcoin bitcoin/bond protocols/consensus protocols/echo protocols/membership"},
+		"bitcoin bitcoin/bond protocols/echo protocols/membership"},
 	"internal/modules/hub": {pure: true, imports: application + modules("blobmap chainstate keys policy wallet") +
 		"bitcoin pool"},
 	"internal/modules/signer": {pure: true, imports: application + modules("blobmap keys") +

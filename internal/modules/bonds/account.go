@@ -11,7 +11,6 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -187,7 +186,7 @@ func offenceOf(cause membership.Cause) bond.Offence {
 		return bond.Silence
 	case cause.Reason != membership.Cheated:
 		return bond.NoOffence
-	case cause.Offence == echo.FaultEquivocation || cause.Offence == consensus.FaultRepeatedDoubleVote:
+	case cause.Offence == echo.FaultEquivocation:
 		return bond.Equivocation
 	}
 	return bond.Fault

@@ -69,7 +69,7 @@ func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 	must.Do(t, os.Mkdir(filepath.Join(dir, "evidence"), 0o700))
 	name := "ab" + status.Federation.String()[2:] + ".pem"
 	must.Do(t, os.WriteFile(filepath.Join(dir, "evidence", name), doubleVotes(module.Hash(id), secret), 0o600))
-	execute(t, dir, "", "member", "evidence").want(t, cli.ExitOK, `^ab\w+ +member2 +double_votes`)
+	execute(t, dir, "", "member", "evidence").want(t, cli.ExitOK, `^ab\w+ +member2 +double_votes.*after a rollback`)
 	if report := execute(t, dir, "", "doctor").stdout; !strings.Contains(report, "warning  evidence: ") {
 		t.Errorf("doctor prints\n%s\nwant a warning about the evidence", report)
 	}
@@ -78,7 +78,7 @@ func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 	// It exports a proof, which an outsider verifies against the charter.
 	file, charter := filepath.Join(files, "proof.pem"), filepath.Join(dir, "charter.toml")
 	execute(t, dir, "", "member", "evidence", "ab", "--out", file).want(t, cli.ExitOK, "the proof against member2")
-	outside("", "evidence", file, "--charter", charter).want(t, cli.ExitOK, "^guilty: member2 ")
+	outside("", "evidence", file, "--charter", charter).want(t, cli.ExitOK, "^guilty: member2 ", "after a rollback")
 	outside("", "evidence", file).want(t, cli.ExitUsage, "no federation given")
 	outside("", "evidence", file, "--federation", "ff"+hex.EncodeToString(make([]byte, 31))).
 		want(t, cli.ExitError, "another federation")

@@ -120,7 +120,7 @@ func (e *exam) checkEvidence(ctx context.Context) []Check {
 		return failed(name, err, readLog)
 	}
 	if len(list.Evidence) > 0 {
-		return []Check{warning(name, "this member holds proof that a member has cheated",
+		return []Check{warning(name, "this node has evidence against a member",
 			"'frostfed member evidence' lists the proofs; see docs/trust/evidence.md")}
 	}
 	return []Check{ok(name, "this member holds no proof of cheating")}

@@ -11,6 +11,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/protocols/evidence"
 )
 
 func memberEvidenceCmd(a *cli.App) *cobra.Command {
@@ -56,6 +57,9 @@ func printEvidence(w io.Writer, all []*pb.Evidence) {
 		summary := e.Summary
 		if e.VerificationError != "" {
 			summary = "proves nothing: " + e.VerificationError
+		}
+		if caveat := evidence.Caveat(e.Offence); caveat != "" {
+			summary += "; " + caveat
 		}
 		id := cli.Short(cli.IDOf(e.Name))
 		rows = append(rows, []string{id, e.Culprit.GetDisplayName(), e.Offence, cli.When(e.CreateTime), summary})

@@ -37,8 +37,8 @@ code is 6 if you must correct its configuration or its files, and 3 if the membe
 neither founded nor joined a federation.
 
 If you restored the data folder from a backup, a file copy or a disk snapshot, first run
-'frostfed join --restored'. Otherwise the member may cast consensus votes that conflict with
-votes it cast after the copy was made, and be expelled for cheating.
+'frostfed join --restored'. Otherwise the member may sign messages that conflict with
+ones it sent after the copy was made, and be expelled for cheating.
 
 Environment variables override some settings of config.toml; see docs/run/reference.md.`,
 		Example: `  frostfed run

@@ -122,6 +122,7 @@ JSON: id, offence, peerId, name, summary, federationId.`,
 				return cli.NotReady(fmt.Errorf("%s convicts %s, which is not known to be a member", args[0], r.PeerID),
 					"if 'frostfed verify federation' or a member that you trust shows that peer ID, give it as --peer")
 			}
+			a.Warn(evidence.Caveat(verdict.Kind))
 			return a.Show(r, func(w io.Writer) { printVerdict(w, r) })
 		},
 	}
