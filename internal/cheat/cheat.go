@@ -9,6 +9,7 @@ package cheat
 import (
 	"bytes"
 	"crypto/ed25519"
+	"encoding/hex"
 	"slices"
 	"strings"
 	"sync"
@@ -106,29 +107,36 @@ func (m *Member) DealBadShare(own *memberkey.Keys, ceremony evidence.Ceremony, v
 		return err
 	}
 
-	m.changeDealing(own, ceremony, func(_ protocols.NodeID, id [32]byte, dealing []byte) {
+	m.changeDealing(own, ceremony, func(_ protocols.NodeID, topic string, dealing []byte) {
+		session := sessionOf(topic)
 		secret := own.Host.Secret()
 		isVictim := func(i int) bool { return ceremony.Participants[i].ID == victim }
-		if bad, err := dkgcheat.Deal(secret[:], params, params.SessionID(id, 0), id[:], isVictim); err == nil {
+		if bad, err := dkgcheat.Deal(secret[:], params, session, session[:], isVictim); err == nil {
 			copy(dealing, bad)
 		}
 	})
 	return nil
 }
 
+// sessionOf returns the session ID in a key generation topic, "dkg/<session ID in hex>/<part>".
+func sessionOf(topic string) chilldkg.SessionID {
+	id, _ := hex.DecodeString(strings.Split(topic, "/")[1]) // The member's own topics are well formed.
+	return chilldkg.SessionID(id)
+}
+
 // Equivocate makes the member send a victim a different dealing than the rest in the next key generation. The number
 // of the ceremony is ignored.
 func (m *Member) Equivocate(own *memberkey.Keys, ceremony evidence.Ceremony, victim protocols.NodeID) {
-	m.changeDealing(own, ceremony, func(to protocols.NodeID, _ [32]byte, dealing []byte) {
+	m.changeDealing(own, ceremony, func(to protocols.NodeID, _ string, dealing []byte) {
 		if to == victim {
 			dealing[len(dealing)-1] ^= 1
 		}
 	})
 }
 
-// changeDealing lets a function change the member's dealing in place, for each receiver. id is the ceremony's ID.
+// changeDealing lets a function change the member's dealing in place, for each receiver.
 func (m *Member) changeDealing(
-	own *memberkey.Keys, ceremony evidence.Ceremony, change func(to protocols.NodeID, id [32]byte, dealing []byte),
+	own *memberkey.Keys, ceremony evidence.Ceremony, change func(to protocols.NodeID, topic string, dealing []byte),
 ) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -152,7 +160,7 @@ func (m *Member) changeDealing(
 			m.hasDealt = true
 			ceremony.Number = b.ceremony
 			id := ceremony.ID()
-			change(to, id, b.payload)
+			change(to, b.topic, b.payload)
 
 			hash := echo.HashPayload(b.payload)
 			signed := slices.Concat(sized(tagSend), id[:], sized(string(m.id())), sized(b.topic), hash[:])

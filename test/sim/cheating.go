@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"encoding/hex"
 	"slices"
 	"strings"
 
@@ -135,10 +136,15 @@ var CheatInKeyGeneration = Tactic{Name: "cheat in key generation", send: func(a 
 	victim := slices.IndexFunc(a.world.nodes(started.Participants), (*Node).IsHonest)
 	isVictim := func(i int) bool { return i == victim }
 
-	b.payload = must.Get(dkgcheat.Deal(secret[:], hosts, hosts.SessionID(id, 0), id[:], isVictim))
+	b.payload = must.Get(dkgcheat.Deal(secret[:], hosts, sessionOf(b.topic), id[:], isVictim))
 	b.signature = a.sign(b.preimage(id, a.node.ID))
 	m.body = b.encode()
 }}
+
+// sessionOf returns the session ID in a key generation topic, "dkg/<session ID in hex>/<part>".
+func sessionOf(topic string) chilldkg.SessionID {
+	return chilldkg.SessionID(must.Get(hex.DecodeString(strings.Split(topic, "/")[1])))
+}
 
 // BroadcastTwice gives one node another version of each of its broadcasts in a key generation.
 var BroadcastTwice = Tactic{Name: "broadcast twice", send: func(a *agent, m *message) {

@@ -142,7 +142,7 @@ func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 		secret := faulty.keys.Host.Secret()
 		id := a.ceremony().ID()
 		b := dealing
-		b.payload = must.Get(hosts.Deal(secret[:], hosts.SessionID(id, 0), slices.Repeat([]byte{variant}, 32)))
+		b.payload = must.Get(hosts.Deal(secret[:], sessionOf(b.topic), slices.Repeat([]byte{variant}, 32)))
 		b.signature = a.sign(b.preimage(id, faulty.ID))
 
 		const echoEcho, echoReady = 2, 3 // kinds of messages, like echoSend

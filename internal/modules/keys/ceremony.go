@@ -16,6 +16,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
+const tagGeneration = "frostfed/v1/keys/generation"
+
 // noBlob is the zero hash, which stands for a blob that does not exist yet.
 var noBlob module.Hash
 
@@ -76,10 +78,17 @@ func (c *ceremony) context(view module.View) evidence.Ceremony {
 	return evidence.Ceremony{Federation: view.Committee().Federation, Number: c.number, Participants: c.participants}
 }
 
+// generationID returns the ID from which the participants derive their secrets. It covers the key's name and options,
+// because a ceremony number can recur after a rollback, and two different keys must never share a secret (spec K1).
+func (c *ceremony) generationID(view module.View) module.Hash {
+	id := c.context(view).ID()
+	return module.Sum(tagGeneration, slices.Concat(id[:], codec.Write(c.order.layout)))
+}
+
 // generationParams returns the parameters of the ceremony's key generation.
 func (c *ceremony) generationParams(view module.View) dkg.Params {
 	return dkg.Params{
-		Ceremony:     c.context(view).ID(),
+		Ceremony:     c.generationID(view),
 		Suite:        c.order.Suite,
 		Threshold:    c.order.Threshold(len(c.participants)),
 		Participants: c.participants,

@@ -38,6 +38,33 @@ func TestFoundersMakeTheFirstTreasuryKey(t *testing.T) {
 	}
 }
 
+// TestDifferentKeysDifferAcrossBranchesOfTheLog checks rule K1. After a rollback, the same members can use the same
+// ceremony number for another key. If the result were the same, a signer key could spend the treasury.
+func TestDifferentKeysDifferAcrossBranchesOfTheLog(t *testing.T) {
+	branches := []struct {
+		module   string
+		proposal []byte
+		key      string
+	}{
+		{membership.Name, membership.RotateProposal(1), "treasury/2"},
+		{Name, NewKeyProposal("notary", Bitcoin, Options{}), "notary"},
+		{Name, NewKeyProposal("notary", Bitcoin, Options{Once: true}), "notary"},
+		{Name, NewKeyProposal("notary", Bitcoin, Options{Majority: true}), "notary"},
+		{Name, NewKeyProposal("other", Bitcoin, Options{}), "other"},
+	}
+
+	seen := make(map[string]int)
+	for i, branch := range branches {
+		c := found(t, 2) // Clusters are deterministic, so all branches start from the same log.
+		c.decide(branch.module, branch.proposal)
+		public := string(c.waitUsable(branch.key).Public)
+		if other, ok := seen[public]; ok {
+			t.Errorf("branches %d and %d generated the same key", other, i)
+		}
+		seen[public] = i
+	}
+}
+
 // TestKeysOfAllSuitesOutliveAllFounders checks rule K3: every founder is replaced in turn, and the last committee signs
 // under the same public keys and chain codes.
 func TestKeysOfAllSuitesOutliveAllFounders(t *testing.T) {
