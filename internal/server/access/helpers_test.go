@@ -225,6 +225,17 @@ func (f *fixture) post(url, body string, headers ...string) (status int, respons
 	return res.StatusCode, string(text)
 }
 
+// jsonRequest returns a request to pass directly to a handler. The token may be empty.
+func jsonRequest(t *testing.T, procedure, token, body string) *http.Request {
+	url := "http://localhost" + procedure
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
+	r.Header.Set("Content-Type", "application/json")
+	if token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
+	}
+	return r
+}
+
 // openStream returns a function that waits for the end of a running stream, and returns its error.
 func openStream(t *testing.T, c rpc.MemberServiceClient) (end func() error) {
 	t.Helper()

@@ -2,12 +2,15 @@ package access
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -118,6 +121,8 @@ func everyJob() []job {
 			add(propose, "keys/ca", `{"name": "OWNER open"}`)
 			add(approve, "keys/ca", `{"name": "OWNER approved"}`)
 			add(approve, "keys/ca", `{"name": "other open"}`)
+			add(approve, "keys/ca", `{"name": "OWNER2 open"}`)
+			add(approve, "keys/ca", `{"name": "other/token/OWNER open"}`)
 		case "AnswerSigningRequest":
 			add(admin, "keys/ca", `{"name": "r", "override_policy": true}`)
 			add(approve, "keys/ca", `{"name": "r"}`)
@@ -189,12 +194,7 @@ func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
 				want = "needs the right " + rightName(j.need)
 			}
 
-			body := strings.NewReader(strings.ReplaceAll(j.body, "OWNER", c.name))
-			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost"+j.procedure, body)
-			r.Header.Set("Content-Type", "application/json")
-			if c.secret != "" {
-				r.Header.Set("Authorization", "Bearer "+c.secret)
-			}
+			r := jsonRequest(t, j.procedure, c.secret, strings.ReplaceAll(j.body, "OWNER", c.name))
 			w := httptest.NewRecorder()
 			handler.ServeHTTP(w, r)
 
@@ -203,6 +203,95 @@ func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
 				t.Errorf("%s calls %v: %d %s; want the refusal %q", c.name, j, w.Code, w.Body, want)
 			}
 		}
+	}
+}
+
+// The member uses Credential to take back a revoked token's approvals, and OnlyProposes to keep a token from canceling
+// a request that the operator approved.
+func TestHandlersLearnWhoIsCalling(t *testing.T) {
+	type identity struct {
+		credential   string
+		onlyProposes bool
+	}
+	identify := func(ctx context.Context) identity { return identity{Credential(ctx), OnlyProposes(ctx)} }
+	f := start(t)
+	session, sessionToken, err := f.tokens.trade(f.session(admin).Secret)
+	wantOK(t, "opening a session", err)
+
+	cases := []struct {
+		token string
+		want  identity
+	}{
+		{"", identity{}},
+		{f.token("shop", propose), identity{"shop", true}},
+		{f.token("voter", approve), identity{"voter", false}},
+		{sessionToken, identity{session.GetName(), false}},
+	}
+	for _, c := range cases {
+		var got []identity
+		record := func(_ http.ResponseWriter, r *http.Request) { got = append(got, identify(r.Context())) }
+		s := &Server{tokens: f.tokens, services: http.HandlerFunc(record)}
+		r := jsonRequest(t, rpc.MemberServiceGetStatusProcedure, c.token, `{}`)
+		s.enter(s.operatorEntrance()).ServeHTTP(httptest.NewRecorder(), r)
+		if !slices.Equal(got, []identity{c.want}) {
+			t.Errorf("the handler saw %+v, want one call from %+v", got, c.want)
+		}
+	}
+
+	if got := identify(t.Context()); got != (identity{}) {
+		t.Errorf("an in-process call has the identity %+v, want none", got)
+	}
+}
+
+// Request IDs are idempotency keys, and they record ownership. Without the prefix, a token could take another
+// caller's ID before that caller uses it.
+func TestProposersHaveSeparateRequestIDs(t *testing.T) {
+	shop := caller{grant: &grant{Name: "shop", Right: propose}}
+	ids := map[string]string{
+		"7":             "token/shop/7",
+		"token/shop/7":  "token/shop/7", // a retry with the ID from a response
+		"token/shop2/7": "token/shop/token/shop2/7",
+	}
+	for id, want := range ids {
+		requests := []interface{ GetRequestId() string }{
+			&pb.CreateProposalRequest{RequestId: id},
+			&pb.CreateSigningRequestRequest{RequestId: id},
+		}
+		for _, request := range requests {
+			wantOK(t, "checking the request", guard{}.restrict(t.Context(), shop, request))
+			if got := request.GetRequestId(); got != want {
+				t.Errorf("%T: request ID %q became %q, want %q", request, id, got, want)
+			}
+		}
+	}
+
+	if first, second := shop.prefixedID(""), shop.prefixedID(""); first == second {
+		t.Errorf("two requests without an ID both got %q", first)
+	}
+}
+
+// The required right can depend on the proposal or signing request that a call refers to.
+func TestCallIsRefusedIfItsSubjectCannotBeLookedUp(t *testing.T) {
+	const reason = pb.ErrorInfo_REASON_TIMEOUT
+	f, handlers := newFixture(t, Config{Dir: t.TempDir()})
+	failing := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = errorWriter.Write(w, r, toStatus(refuse(reason, "try again", "the lookup failed")))
+	})
+	handlers.Member = rpc.NewMemberServiceClient(direct{failing}, "http://frostfed")
+	wantOK(t, "opening the files", f.open(handlers))
+
+	cases := []struct {
+		grant   *grant
+		request any
+	}{
+		{&grant{Right: approve}, &pb.ApproveRequest{Name: "p"}},
+		{&grant{Right: propose}, &pb.WithdrawProposalRequest{Name: "p"}},
+		{&grant{Right: propose}, &pb.CancelSigningRequestRequest{Name: "r"}},
+		{&grant{Right: admin, SigningKeys: []string{"keys/ca"}}, &pb.AnswerSigningRequestRequest{Name: "r"}},
+	}
+	for _, c := range cases {
+		err := guard{f.Server}.restrict(t.Context(), caller{grant: c.grant}, c.request)
+		wantRefusal(t, fmt.Sprintf("%T", c.request), err, reason, "the lookup failed")
 	}
 }
 
@@ -309,6 +398,53 @@ func TestLargestRequestsFitAndLargerRequestsAreRefused(t *testing.T) {
 	}
 }
 
+// Bodies are buffered before rights are checked, so a larger budget would let strangers exhaust the node's memory.
+func TestUnauthorizedCallsGetNoBodyBudget(t *testing.T) {
+	f := start(t)
+	revoked := f.token("revoked", admin)
+	wantOK(t, "revoking the token", errorOf(f.tokens.revoke("revoked")))
+
+	const upload = rpc.FundsServiceCorrectRewardProcedure
+	cases := []struct{ name, token, procedure string }{
+		{"no token", "", upload},
+		{"revoked token", revoked, upload},
+		{"insufficient right", f.token("voter", approve), upload},
+		{"unknown method", "", "/frostfed.v1.MemberService/Future"},
+	}
+	for _, c := range cases {
+		if got := f.tokenEntrance().budget(jsonRequest(t, c.procedure, c.token, "")).MaxBody; got != 0 {
+			t.Errorf("%s: the body limit is %d bytes, want 0", c.name, got)
+		}
+	}
+}
+
+// A compressed request could expand far beyond the body limit, and each protocol declares compression differently.
+func TestOnlyTheOperatorMayCompressRequests(t *testing.T) {
+	f := start(t)
+	token := f.token("root", admin)
+	cases := []struct {
+		token, encoding string
+		want            bool
+	}{
+		{token, "gzip", false},
+		{token, "identity", true},
+		{"", "gzip", true},
+	}
+	for _, field := range []string{"Content-Encoding", "Connect-Content-Encoding", "Grpc-Encoding", "query"} {
+		for _, c := range cases {
+			r := jsonRequest(t, rpc.MemberServiceGetStatusProcedure, c.token, "")
+			if field == "query" {
+				r.URL.RawQuery = "compression=" + c.encoding
+			} else {
+				r.Header.Set(field, c.encoding)
+			}
+			if _, err := f.admit(f.operatorEntrance(), r); (err == nil) != c.want {
+				t.Errorf("%s in %s, token %q: error %v, want admitted = %t", c.encoding, field, c.token, err, c.want)
+			}
+		}
+	}
+}
+
 func TestReadersShareOneHealthCheck(t *testing.T) {
 	f := start(t)
 	reader := f.remote(f.token("reader", read))
@@ -320,6 +456,35 @@ func TestReadersShareOneHealthCheck(t *testing.T) {
 	}
 	if got := f.fake.probeCount.Load(); got > calls/5 { // a slow machine can outlast probeInterval
 		t.Errorf("%d calls made %d entries in the log, want one in %v", calls, got, probeInterval)
+	}
+}
+
+func TestOnlyUnrestrictedAdminsBypassTheSharedHealthCheck(t *testing.T) {
+	cases := []struct {
+		right      pb.Right
+		keys       []string
+		wantProbes int32
+	}{
+		{approve, nil, 1},
+		{admin, []string{"keys/ca"}, 1},
+		{admin, nil, 2},
+	}
+	for _, c := range cases {
+		synctest.Test(t, func(t *testing.T) {
+			f, handlers := newFixture(t, Config{Dir: t.TempDir()})
+			wantOK(t, "opening the files", f.open(handlers))
+			_, secret, err := f.tokens.create("monitor", c.right, c.keys, time.Hour)
+			wantOK(t, "creating a token", err)
+
+			for range 2 {
+				r := jsonRequest(t, rpc.MemberServiceCheckHealthProcedure, secret, `{}`)
+				f.enter(f.tokenEntrance()).ServeHTTP(httptest.NewRecorder(), r)
+			}
+
+			if got := f.fake.probeCount.Load(); got != c.wantProbes {
+				t.Errorf("%v with keys %v: two calls caused %d probes, want %d", c.right, c.keys, got, c.wantProbes)
+			}
+		})
 	}
 }
 

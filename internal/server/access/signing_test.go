@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -72,6 +73,23 @@ func TestOnlyUsersOfAKeySeeItsRequests(t *testing.T) {
 	defer stream.Close()
 	if !stream.Receive() || stream.Msg().Key != "keys/shop" {
 		t.Errorf("the stream begins with {%v}, %v; want the token's own key", stream.Msg(), stream.Err())
+	}
+}
+
+func TestInProcessStreamIncludesAllKeys(t *testing.T) {
+	_, handlers := newFixture(t, Config{})
+	stream, err := handlers.Member.StreamSigningRequests(t.Context(), new(pb.StreamSigningRequestsRequest))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Close()
+
+	var keys []string
+	for stream.Receive() {
+		keys = append(keys, stream.Msg().Key)
+	}
+	if want := []string{"keys/ca", "keys/shop"}; !slices.Equal(keys, want) {
+		t.Errorf("the stream had requests for %q (err = %v), want %q", keys, stream.Err(), want)
 	}
 }
 
