@@ -1,8 +1,10 @@
 package policy_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,10 +25,17 @@ type spender struct {
 	policy *policy.Reactor
 }
 
+// spendOf parses a proposal. The amount may be followed by the spend's kind, and by "again" if it follows an objection.
 func spendOf(p module.Motion) (policy.Spend, bool) {
 	payee := bitcoin.Payee{Script: market.Script("alice")}
 	_, err := fmt.Sscan(string(p.Body), (*int64)(&payee.Amount))
-	return policy.Spend{Kind: policy.KindPayout, Payees: []bitcoin.Payee{payee}}, err == nil
+	_, suffix, _ := strings.Cut(string(p.Body), " ")
+	kind, followsObjection := strings.CutSuffix(suffix, " again")
+	return policy.Spend{
+		Kind:             cmp.Or(kind, policy.KindPayout),
+		Payees:           []bitcoin.Payee{payee},
+		FollowsObjection: followsObjection,
+	}, err == nil
 }
 
 func (s *spender) Name() string                           { return s.name }
@@ -125,6 +134,15 @@ func (w *world) open(name string, amount int) *moduletest.Proposal {
 	return w.Members[1].Open(name, fmt.Append(nil, amount))
 }
 
+func (w *world) draft(name, body string) *moduletest.Proposal {
+	w.t.Helper()
+	if err := w.Members[0].Submit(name, []byte(body)); err != nil {
+		w.t.Fatal(err)
+	}
+	proposals := w.Proposals(name)
+	return proposals[len(proposals)-1]
+}
+
 func (w *world) setLimits(limits policy.Limits) {
 	w.t.Helper()
 	for _, m := range w.Members {
@@ -176,6 +194,7 @@ func TestEachLimitRefusesWhatExceedsIt(t *testing.T) {
 		{policy.Limits{Daily: 179}, spend, policy.ErrDailyLimit},
 		{policy.Limits{Allowed: [][]byte{alice}}, spend, policy.ErrNotAllowed},
 		{policy.Limits{Allowed: [][]byte{alice}}, payday, nil},
+		{policy.Limits{Payee: 99}, payday, policy.ErrPayeeLimit},
 		{policy.Limits{Daily: 179}, payday, policy.ErrDailyLimit},
 		{policy.Limits{Allowed: [][]byte{bob}}, rest, nil},
 		{policy.Limits{Allowed: [][]byte{alice}}, rest, policy.ErrNotAllowed},
@@ -196,6 +215,35 @@ func TestInvalidLimitsChangeNothing(t *testing.T) {
 	if err := reactor.SetLimits(policy.Limits{Spend: -1}); err == nil || reactor.Limits().Daily != 5 {
 		t.Errorf("SetLimits with a negative limit = %v and leaves %+v, want an error and the old limits",
 			err, reactor.Limits())
+	}
+}
+
+// The replica reviews proposals again when Advance reports a change, so the report must neither be lost nor repeated.
+func TestNewLimitsAreReportedOnce(t *testing.T) {
+	m := newWorld(t, policy.Limits{}, nil).Members[0]
+	if err := m.App.SetLimits(policy.Limits{Spend: 5}); err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []bool{true, false} {
+		if _, changed, _ := m.App.Advance(m.Local(policy.Name)); changed != want {
+			t.Errorf("Advance call %d returned changed = %t, want %t", i+1, changed, want)
+		}
+	}
+}
+
+// TestOversizedSweepsAndPaydaysWait checks rule V2: they get neither a yes nor a no until the limit is raised.
+func TestOversizedSweepsAndPaydaysWait(t *testing.T) {
+	reasons := map[string]string{policy.KindSweep: policy.WaitSweepLimit, policy.KindPayday: policy.WaitPaydayLimit}
+	for kind, reason := range reasons {
+		t.Run(kind, func(t *testing.T) {
+			w := newWorld(t, policy.Limits{Spend: 600}, nil)
+			oversized := w.draft("a", "601 "+kind)
+			w.wantDecided(w.draft("b", "600 "+kind))
+			w.wantWait(oversized, reason)
+
+			w.setLimits(policy.Limits{Spend: 601})
+			w.wantDecided(oversized)
+		})
 	}
 }
 
@@ -339,6 +387,96 @@ func TestValidatorDecidesDraftsToo(t *testing.T) {
 	}
 }
 
+// TestDraftAfterAnObjectionNeedsTheOperator checks rule V4: a module can't undo a refusal by drafting the spend again.
+func TestDraftAfterAnObjectionNeedsTheOperator(t *testing.T) {
+	cases := []struct {
+		name     string
+		validate func(policy.Validate) policy.Verdict
+		want     replica.Outcome
+	}{
+		{"no validator", nil, replica.Approved},
+		{"validator approves", always(policy.Approve), replica.Approved},
+		{"validator refuses", always(policy.Refuse), replica.Refused},
+	}
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			w := newWorld(t, policy.Limits{}, c.validate)
+			draft := w.draft("a", "5 payday again")
+			other := w.draft("b", "5 sweep again")
+			w.Members[0].Restart()
+
+			// Another member's operator can't approve on this member's behalf.
+			w.Members[1].Back(draft)
+			w.wantWait(draft, policy.WaitOperator)
+			waits := w.Members[0].Waits()
+			if !slices.ContainsFunc(waits, func(wait module.Wait) bool { return wait.Reason == policy.WaitRefused }) {
+				t.Errorf("the waits are %v, want them to include %s", waits, policy.WaitRefused)
+			}
+
+			for _, m := range w.Members {
+				m.Back(draft)
+			}
+			if draft.Outcome != c.want {
+				t.Errorf("the outcome after the operators approved is %q, want %q", draft.Outcome, c.want)
+			}
+			w.wantWait(other, policy.WaitOperator)
+		})
+	}
+}
+
+func TestUnseenDraftDoesNotNeedTheOperator(t *testing.T) {
+	if policy.NewReactor(policy.ReactorConfig{}).NeedsOperator(1, "") {
+		t.Error("NeedsOperator = true for a draft that hasn't been reviewed, want false")
+	}
+}
+
+// TestVerdictCountsOnceAndOnlyForItsOwnSpend checks rule V5 with two outstanding queries.
+func TestVerdictCountsOnceAndOnlyForItsOwnSpend(t *testing.T) {
+	w := newWorld(t, policy.Limits{}, always(0))
+	m := w.Members[0]
+	first := w.open("a", 5)
+	second := w.open("b", 5)
+	approval := policy.Verdict{Vote: policy.Approve}
+
+	w.answer(m, w.asked[1].Ticket, approval)
+	if !slices.Contains(second.Yes, m.ID) {
+		t.Error("the member didn't vote for the spend that its validator approved")
+	}
+	w.wantWait(first, policy.WaitValidator)
+
+	const unknownTicket = 99
+	w.answer(m, w.asked[0].Ticket, policy.Verdict{Vote: policy.Later})
+	w.answer(m, w.asked[0].Ticket, approval)
+	w.answer(m, unknownTicket, approval)
+	w.wantWait(first, policy.WaitValidator)
+}
+
+// TestObstacleDuringValidationStillApplies checks rules V2 and V4: a late approval doesn't bypass the other checks.
+func TestObstacleDuringValidationStillApplies(t *testing.T) {
+	obstacles := map[string]func(*world){
+		policy.WaitHeld:        func(w *world) { w.held = errors.New("paused") },
+		policy.WaitDailyLimit:  func(w *world) { w.outflow = 401 },
+		policy.WaitPaydayLimit: func(w *world) { w.setLimits(policy.Limits{Spend: 599}) },
+	}
+	for reason, obstruct := range obstacles {
+		t.Run(reason, func(t *testing.T) {
+			w := newWorld(t, policy.Limits{Daily: 1000}, always(0))
+			approved := w.draft("a", "600 payday")
+			w.draft("b", "600 payday")
+			w.answer(w.Members[0], w.asked[1].Ticket, policy.Verdict{Vote: policy.Later})
+
+			obstruct(w)
+			w.answer(w.Members[0], w.asked[0].Ticket, policy.Verdict{Vote: policy.Approve})
+			w.Run(moduletest.Second)
+
+			w.wantWait(approved, reason)
+			if len(w.asked) != 2 {
+				t.Errorf("the validator got %d queries, want only the 2 from before the obstacle", len(w.asked))
+			}
+		})
+	}
+}
+
 // TestLaterIsRepeatedWithGrowingDelays checks rule V5: the delay doubles from 250 ms.
 func TestLaterIsRepeatedWithGrowingDelays(t *testing.T) {
 	w := newWorld(t, policy.Limits{}, always(policy.Later))
@@ -375,12 +513,27 @@ func TestOneAuthorCannotOccupyTheValidator(t *testing.T) {
 	}
 }
 
+// TestValidationLimitAppliesToABurst checks rule V5 when one author's proposals arrive together, in two modules.
+func TestValidationLimitAppliesToABurst(t *testing.T) {
+	w := newWorld(t, policy.Limits{}, always(0))
+	w.Together(func() {
+		for i := range policy.MaxValidations {
+			w.open("a", i+1)
+		}
+		w.open("b", 1)
+	})
+	if len(w.asked) != policy.MaxValidations {
+		t.Errorf("the validator got %d queries, want %d", len(w.asked), policy.MaxValidations)
+	}
+}
+
 func TestValidatorCannotChangeTheSpend(t *testing.T) {
 	w := newWorld(t, policy.Limits{}, always(0))
 	m := w.Members[0]
 	proposal := w.open("a", 5)
 	spend, _ := spendOf(module.Motion{Body: proposal.Body})
 	spend.Context = []byte{1}
+	spend.Rest = market.Script("bob")
 	reactor := policy.NewReactor(policy.ReactorConfig{Wallet: w, Guard: w, HasValidator: true})
 
 	_ = reactor.ReviewSpend(m.Local("a"), module.Motion{ID: proposal.ID, Author: proposal.Author}, spend)
@@ -388,7 +541,8 @@ func TestValidatorCannotChangeTheSpend(t *testing.T) {
 	got := moduletest.Only[policy.Validate](effects.Out)[0].Spend
 
 	got.Context[0], got.Payees[0].Script[0] = 9, 9
-	if spend.Context[0] == 9 || spend.Payees[0].Script[0] == 9 {
+	got.Rest[0] = 9
+	if spend.Context[0] == 9 || spend.Rest[0] == 9 || spend.Payees[0].Script[0] == 9 {
 		t.Errorf("the validator's changes have reached the reactor's spend: %+v", spend)
 	}
 }
