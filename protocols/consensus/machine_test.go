@@ -28,6 +28,7 @@ func alone(t *testing.T) *node {
 func (n *node) receive(from int, msg *message) Effects {
 	out := n.M.Step(n.w.Now, name(from), msg.encode())
 	out.Append(n.M.Tick(n.w.Now))
+	n.checkDurable(out)
 	return out
 }
 
@@ -217,6 +218,7 @@ func TestViewShowsThatSigningFails(t *testing.T) {
 
 	n.M.cfg.Sign = sign
 	out = n.M.Tick(0)
+	n.do(out)
 	if len(out.Send) != 3 {
 		t.Errorf("with the key: sent %v, want three prevotes", sentKinds(out))
 	}

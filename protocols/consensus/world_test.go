@@ -12,8 +12,10 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var logID = [32]byte{1, 2, 3}
@@ -144,6 +146,9 @@ type node struct {
 	byzantine func(to int, body []byte) // sends in place of a Byzantine member; nil if the member is honest
 	forgetful bool                      // the member was put back to an older disk, or runs twice
 
+	synced   drive.Disk   // the machine's records that are certain to survive a power failure
+	reloaded durableState // what checkDurable last loaded from synced
+
 	sent   map[vote]hash    // by kind, slot and round: what the member has voted for
 	missed map[int][][]byte // by receiver: the quiet messages that the network has lost
 	events []Event
@@ -253,7 +258,12 @@ func (n *node) startProcess(records []protocols.Record) (*Machine, Effects) {
 		n.apply(last)
 	}
 
-	m, out, err := New(n.config(), n.state.slot, last, machineRecords(records))
+	records = machineRecords(records)
+	n.synced = make(drive.Disk)
+	n.reloaded = durableState{}
+	must.Do(n.w, n.synced.Commit(records))
+
+	m, out, err := New(n.config(), n.state.slot, last, records)
 	if err != nil {
 		n.w.Fatalf("starting %s: %v", n.ID, err)
 	}
@@ -434,7 +444,8 @@ func newWorld(tb testing.TB, seed uint64, n int) *world {
 	w.Send = func(i, to int, envelope protocols.Envelope) { w.nodes[i].send(to, envelope) }
 	w.Out = func(i int, event Event) { w.nodes[i].handle(event) }
 	w.Fault = func(i int, f protocols.Fault) { w.onFault(w.nodes[i], f) }
-	w.Alter = func(_ int, out *Effects) {
+	w.Alter = func(i int, out *Effects) {
+		w.nodes[i].checkDurable(*out)
 		for _, event := range out.Out {
 			if d, ok := event.(Decided); ok {
 				out.Persist = append(out.Persist, logRecord(d.Slot, d.Proof))
