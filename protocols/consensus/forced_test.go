@@ -133,9 +133,8 @@ var forcedStories = map[string]func(a *ambush, delay int){
 // TestForceVotingKeepsAHiddenDecision checks rule A11. The honest members must decide the hidden entry, and then
 // another one.
 func TestForceVotingKeepsAHiddenDecision(t *testing.T) {
-	level.Need(t, level.CI)
 	for story, play := range forcedStories {
-		for n := 4; n <= level.Pick(7, 7, 10); n++ {
+		for n := 4; n <= level.Pick(4, 7, 10); n++ {
 			for delay := range 3 * n {
 				t.Run(fmt.Sprintf("%s/n=%d/delay=%d", story, n, delay), func(t *testing.T) {
 					a := newAmbush(t, n)
@@ -176,10 +175,7 @@ func TestRoundsThatAForcedMemberSitsOut(t *testing.T) {
 			n.receive(i, roundChange(n.M.slot, round, nil))
 		}
 	}
-	decide := func(n *node) {
-		n.M.Learn(0, n.M.slot, encodeProof(withCertificate(entryA, kindPrecommit, n.M.slot, 0, 0, 2, 3)))
-		n.state.slot++
-	}
+	decide := func(n *node) { n.learn(n.M.slot) }
 
 	stories := map[string]struct {
 		play func(*node)
@@ -251,4 +247,26 @@ func TestForceVotingDoesNotCoverALaterVote(t *testing.T) {
 	n.receive(0, greeting(0, hash{}, vote{}))
 	n.receive(2, greeting(4, hash{}, signed(1, kindPrecommit, 3, 0, entryA.hash)))
 	wantAbstains(t, n, "after a peer has shown its vote in slot 3", ErrOlder)
+}
+
+// TestForcedMemberInheritsTheLatestLock checks rule A11 when two peers report different locks, in either order.
+func TestForcedMemberInheritsTheLatestLock(t *testing.T) {
+	older := withCertificate(entryA, kindPrevote, 0, 2, 0, 2, 3)
+	latest := withCertificate(entryB, kindPrevote, 0, 3, 0, 2, 3)
+	for title, locks := range map[string][]*entry{"older first": {older, latest}, "latest first": {latest, older}} {
+		n := newWorld(t, 1, 4).nodes[1]
+		n.startAs(true)
+		n.greetAlone()
+		n.forceVoting()
+		n.receive(0, roundChange(0, 5, locks[0]))
+		n.receive(2, roundChange(0, 5, locks[1]))
+		n.receive(3, roundChange(0, 5, nil))
+
+		if n.prevotes(6, older) {
+			t.Errorf("%s: the member prevoted the entry with the older certificate", title)
+		}
+		if !n.prevotes(7, latest) {
+			t.Errorf("%s: the member didn't prevote the entry with the latest certificate", title)
+		}
+	}
 }

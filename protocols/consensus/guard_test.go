@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func wantAbstains(t *testing.T, n *node, when string, want error) {
@@ -205,5 +207,160 @@ func TestOlderForgottenVoteDoesNotShortenTheAbstention(t *testing.T) {
 	n.do(n.M.Step(0, name(2), greeting(0, hash{}, signed(1, kindPrecommit, 2, 0, entryA.hash)).encode()))
 	if got := n.M.guard.abstainBelow; got != 6 {
 		t.Errorf("the member votes again in slot %d, want 6", got)
+	}
+}
+
+// restartAlone restarts member 1 of four in slot 0. Its peers greet it without showing any of its votes.
+func (n *node) restartAlone() {
+	n.stop()
+	n.start()
+	n.greetAlone()
+}
+
+// TestAbstentionLastsUntilVotingIsForced checks rules A10 and A11 with a restart after each step. The peer that showed
+// the vote may be offline by then, so the member has to remember why it abstains.
+func TestAbstentionLastsUntilVotingIsForced(t *testing.T) {
+	forgotten := signed(1, kindPrecommit, 0, 0, entryB.hash)
+	tests := map[string]struct {
+		restored bool
+		shown    []vote // in consecutive greetings from one peer
+		want     error
+	}{
+		"old database":   {shown: []vote{forgotten}, want: ErrOlder},
+		"second process": {shown: []vote{{}, forgotten}, want: ErrCopied},
+		"restore":        {restored: true, want: ErrRestored},
+	}
+	for title, test := range tests {
+		t.Run(title, func(t *testing.T) {
+			n := newWorld(t, 1, 4).nodes[1]
+			n.startAs(test.restored)
+			for _, v := range test.shown {
+				n.do(n.receive(2, greeting(0, hash{}, v)))
+			}
+
+			n.restartAlone()
+			wantAbstains(t, n, "after a restart", test.want)
+			if n.prevotes(0, entryA) {
+				t.Error("the member prevoted after a restart")
+			}
+
+			n.forceVoting()
+			n.restartAlone()
+			n.enter(2)
+			wantAbstains(t, n, "after ForceVoting and a restart", ErrForced)
+		})
+	}
+}
+
+// TestSecondProcessStopsVotingInLaterSlots checks rule A10: only the operator can end this abstention.
+func TestSecondProcessStopsVotingInLaterSlots(t *testing.T) {
+	n := newWorld(t, 1, 4).nodes[1]
+	n.start()
+	n.receive(0, greeting(0, hash{}, vote{}))
+	n.receive(0, greeting(0, hash{}, signed(1, kindPrevote, 0, 0, entryA.hash)))
+
+	// On its own, a vote in a peer's first greeting would only suggest an old database.
+	n.receive(2, greeting(0, hash{}, signed(1, kindPrevote, 1, 0, entryA.hash)))
+	n.learn(5)
+	wantAbstains(t, n, "after both slots were decided", ErrCopied)
+
+	n.forceVoting()
+	n.learn(7)
+	wantAbstains(t, n, "after ForceVoting", nil)
+}
+
+// TestShownVoteMustMatchTheStoredVote checks rule A10 for a member that prevoted entry A in round 2 of slot 0.
+func TestShownVoteMustMatchTheStoredVote(t *testing.T) {
+	tests := map[string]struct {
+		shown vote
+		want  error
+	}{
+		"the same vote":                    {signed(1, kindPrevote, 0, 2, entryA.hash), nil},
+		"an earlier round":                 {signed(1, kindPrevote, 0, 0, entryB.hash), nil},
+		"another entry":                    {signed(1, kindPrevote, 0, 2, entryB.hash), ErrCopied},
+		"a precommit":                      {signed(1, kindPrecommit, 0, 2, entryA.hash), ErrCopied},
+		"a later round":                    {signed(1, kindPrevote, 0, 3, entryA.hash), ErrCopied},
+		"an earlier round of a later slot": {signed(1, kindPrevote, 1, 0, entryA.hash), ErrCopied},
+	}
+	for title, test := range tests {
+		n := alone(t)
+		n.w.require(n.prevotes(2, entryA), "a prevote in round 2")
+
+		n.receive(3, greeting(0, hash{}, test.shown))
+		wantAbstains(t, n, "shown "+title, test.want)
+	}
+}
+
+// TestUnknownOwnVoteIsFoundInACertificate checks rule A10. The vote came from a second process if its slot opened after
+// this process started. One faulty peer must not be able to move that boundary in either direction.
+func TestUnknownOwnVoteIsFoundInACertificate(t *testing.T) {
+	const slot = 4 // Member 1 leads round 1.
+	prevotes := roundChange(slot, 1, withCertificate(entryA, kindPrevote, slot, 0, 0, 1, 2))
+	precommits := decision(slot, withCertificate(entryA, kindPrecommit, slot, 0, 0, 1, 2))
+	tests := map[string]struct {
+		slotAtStart uint64 // according to the honest peers
+		msg         *message
+		want        error
+	}{
+		"prevote before the start":   {slot, prevotes, ErrOlder},
+		"precommit before the start": {slot, precommits, nil},
+		"prevote after the start":    {slot - 1, prevotes, ErrCopied},
+		"precommit after the start":  {slot - 1, precommits, ErrCopied},
+	}
+	for title, test := range tests {
+		for _, falseSlot := range []uint64{0, 99} {
+			n := newWorld(t, 1, 4).nodes[1]
+			n.start()
+			n.receive(0, greeting(test.slotAtStart, hash{}, vote{}))
+			n.receive(2, greeting(falseSlot, hash{}, vote{}))
+			n.receive(3, greeting(test.slotAtStart, hash{}, vote{}))
+			n.learn(slot - 1)
+
+			n.receive(0, test.msg)
+			wantAbstains(t, n, fmt.Sprintf("%s, faulty peer claims slot %d", title, falseSlot), test.want)
+		}
+	}
+}
+
+// shownVotes returns the vote in each greeting that out sends.
+func shownVotes(t *testing.T, out Effects) []vote {
+	t.Helper()
+	var shown []vote
+	for _, envelope := range out.Send {
+		msg, err := decode(envelope.Body)
+		must.Do(t, err)
+		if msg.kind == kindGreeting {
+			shown = append(shown, msg.shown)
+		}
+	}
+	return shown
+}
+
+// TestPeersLatestVoteIsShownAfterARestart checks rule A10. Otherwise an old database would go unnoticed whenever the
+// other members restarted too.
+func TestPeersLatestVoteIsShownAfterARestart(t *testing.T) {
+	n := alone(t)
+	for _, round := range []uint32{2, 6} { // Member 2 leads both.
+		n.enter(round)
+		msg := proposal(2, 0, round, entryA)
+		n.do(n.receive(2, msg))
+
+		n.restartAlone()
+		got := shownVotes(t, n.M.PeerUp(0, name(2)))
+		if want := []vote{msg.vote}; !slices.Equal(got, want) {
+			t.Errorf("round %d: shown votes = %v, want %v", round, got, want)
+		}
+	}
+}
+
+// TestDoubleVoterIsShownItsFirstVote checks rule A10: this is how a second process finds out about the first one.
+func TestDoubleVoterIsShownItsFirstVote(t *testing.T) {
+	n := alone(t)
+	votes := doubleVoteOf(3, 0)
+	n.receive(3, &message{vote: votes[0]})
+
+	got := shownVotes(t, n.receive(3, &message{vote: votes[1]}))
+	if want := votes[:1]; !slices.Equal(got, want) {
+		t.Errorf("shown votes = %v, want %v", got, want)
 	}
 }

@@ -16,12 +16,17 @@ var entryA, entryB = new(state).entry(0, 1), new(state).entry(7, 1)
 func alone(t *testing.T) *node {
 	n := newWorld(t, 1, 4).nodes[1]
 	n.start()
+	n.greetAlone()
+	return n
+}
+
+// greetAlone connects member 1 to its three peers, has them greet it in slot 0, and gives it a command.
+func (n *node) greetAlone() {
 	for _, i := range []int{0, 2, 3} {
 		n.M.PeerUp(0, name(i))
 		n.receive(i, greeting(0, hash{}, vote{}))
 	}
 	n.known = []uint32{1}
-	return n
 }
 
 // receive gives the machine a message and a Tick, and returns the effects without carrying them out.

@@ -94,3 +94,21 @@ func TestVotesOfTheOpenSlotProveNoRollback(t *testing.T) {
 		}
 	}
 }
+
+// TestLateForceVotingDoesNotExcuseARollback checks rule A10 for an operator who forces voting after the abstention has
+// already ended.
+func TestLateForceVotingDoesNotExcuseARollback(t *testing.T) {
+	n := newWorld(t, 1, 4).nodes[1]
+	n.start()
+	n.do(n.receive(0, greeting(0, hash{}, signed(n.i, kindPrevote, 0, 0, entryA.hash))))
+	n.do(n.receive(2, greeting(0, hash{}, vote{})))
+	wantAbstains(t, n, "in the slot of the forgotten vote", ErrOlder)
+	n.do(n.receive(0, decision(0, withCertificate(entryA, kindPrecommit, 0, 0, 0, 2, 3))))
+	wantAbstains(t, n, "in the next slot", nil)
+
+	n.forceVoting()
+
+	if !n.takesForRollback(signed(n.i, kindPrevote, 5, 0, entryA.hash)) {
+		t.Error("a later forgotten vote was not reported as a rollback")
+	}
+}

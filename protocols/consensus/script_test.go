@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/test/testutil/must"
@@ -81,6 +82,20 @@ func (w *world) reconnect() {
 func (n *node) enter(round uint32) {
 	n.receive(2, roundChange(0, round, nil))
 	n.receive(3, roundChange(0, round, nil))
+}
+
+// prevotes moves a node of [alone] to a round of slot 0 in which a peer proposes x, and reports whether it prevotes.
+func (n *node) prevotes(round uint32, x *entry) bool {
+	n.enter(round)
+	leader := n.M.leader(0, round)
+	out := n.receive(leader, proposal(leader, 0, round, x))
+	return slices.Contains(sentKinds(out), kindPrevote)
+}
+
+// learn tells a node of [alone] that its peers decided a slot. Entries A and B stay valid in the next slot.
+func (n *node) learn(slot uint64) {
+	n.do(n.M.Learn(n.w.Now, slot, encodeProof(withCertificate(entryA, kindPrecommit, slot, 0, 0, 2, 3))))
+	n.state.slot = slot + 1
 }
 
 // TestLockedMemberPrevotesNoOtherEntry checks rule A3: an entry that a single member has decided stays the only one.
