@@ -95,6 +95,12 @@ func TestDecisionIsSentOncePerConnection(t *testing.T) {
 	if !slices.Equal(sent, []kind{kindDecision}) {
 		t.Errorf("after ten greetings from slot 0: sent %v, want one decision", sent)
 	}
+
+	w.decide(1, 5000)
+	sent = sentKinds(w.nodes[1].receive(0, greeting(1, hash{}, vote{})))
+	if !slices.Equal(sent, []kind{kindDecision}) {
+		t.Errorf("after a greeting from slot 1: sent %v, want the next decision", sent)
+	}
 }
 
 func TestLearnNeverGoesBack(t *testing.T) {

@@ -2,6 +2,7 @@ package consensus
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
@@ -72,6 +73,40 @@ func TestOnlyValidProposalsArePrevoted(t *testing.T) {
 
 	if out := alone(t).receive(0, proposal(0, 0, 0, newEntry([]byte("invalid")))); len(out.Send) > 0 {
 		t.Errorf("for an invalid entry: sent %v, want nothing", sentKinds(out))
+	}
+}
+
+// A fixedHost always proposes the same entry and returns the same verdict.
+type fixedHost struct {
+	Host
+	entry    []byte
+	validity Validity
+}
+
+func (h fixedHost) Propose(protocols.Time) []byte         { return h.entry }
+func (h fixedHost) Valid(protocols.Time, []byte) Validity { return h.validity }
+
+// TestLeaderValidatesItsOwnProposal checks rules A2 and A14. A proposal counts as the leader's prevote.
+func TestLeaderValidatesItsOwnProposal(t *testing.T) {
+	tests := map[string]struct {
+		size     int
+		validity Validity
+		want     bool
+	}{
+		"largest entry": {MaxEntry, Yes, true},
+		"too large":     {MaxEntry + 1, Yes, false},
+		"empty":         {0, Yes, false},
+		"invalid":       {16, Never, false},
+		"not yet valid": {16, NotYet, false},
+	}
+	for title, test := range tests {
+		n := alone(t)
+		n.M.cfg.Host = fixedHost{Host: n, entry: make([]byte, test.size), validity: test.validity}
+		n.learn(0) // Member 1 leads slot 1.
+
+		if got := slices.Contains(sentKinds(n.M.Tick(0)), kindPrevote); got != test.want {
+			t.Errorf("%s: proposed = %t, want %t", title, got, test.want)
+		}
 	}
 }
 

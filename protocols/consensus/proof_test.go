@@ -44,6 +44,20 @@ func TestProofHoldsForOneSlotOfOneCommittee(t *testing.T) {
 	}
 }
 
+func TestMalformedProofIsRejected(t *testing.T) {
+	valid := encodeProof(withCertificate(entryA, kindPrecommit, 7, 2, 0, 1, 3))
+	proofs := map[string][]byte{
+		"no certificate":     encodeProof(entryA),
+		"no entry":           valid[:len(valid)-len(entryA.data)],
+		"an oversized entry": append(bytes.Clone(valid), make([]byte, MaxEntry)...),
+	}
+	for what, proof := range proofs {
+		if _, ok := ProofEntry(proof); ok {
+			t.Errorf("ProofEntry accepted a proof with %s", what)
+		}
+	}
+}
+
 // TestProofNeedsTwoThirdsAtEverySize checks rules A1 and A4. With four members, two thirds, 2f+1 and a majority are the
 // same number, so only other sizes tell them apart.
 func TestProofNeedsTwoThirdsAtEverySize(t *testing.T) {

@@ -1,6 +1,10 @@
 package consensus
 
 import (
+	"errors"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
@@ -51,5 +55,35 @@ func (n *node) checkDurable(out Effects) {
 	n.reloaded = durableStateOf(m)
 	if n.reloaded != want {
 		n.w.Errorf("%s would lose state in a crash:\n got %+v\nwant %+v", n.ID, n.reloaded, want)
+	}
+}
+
+// TestCorruptRecordIsRejected checks rule A9. Skipping a damaged record could drop a vote or an abstention.
+func TestCorruptRecordIsRejected(t *testing.T) {
+	laterVote := signed(1, kindPrevote, 1, 0, entryA.hash)
+	empty := func(*codec.Codec) {}
+	var slot uint64
+	var round uint32
+	records := map[string]protocols.Record{
+		"an unknown key":        record("other", empty),
+		"an unknown peer key":   record(peerKey("other", 2), empty),
+		"a negative member":     record(peerKey(keyLatest, -1), laterVote.layout),
+		"a member out of range": record(peerKey(keyLatest, 4), laterVote.layout),
+		"itself as a peer":      record(peerKey(keyLatest, 1), laterVote.layout),
+		"a truncated guard":     record(keyGuard, empty),
+		"a vote from another slot": record(keyBallot, func(c *codec.Codec) {
+			codec.Int(c, 8, &slot)
+			codec.Int(c, 4, &round)
+			laterVote.layout(c)
+		}),
+		"an uncertified lock": record(keyPrepared, func(c *codec.Codec) {
+			codec.Int(c, 8, &slot)
+			entryA.layout(c)
+		}),
+	}
+	for what, r := range records {
+		if _, _, err := New(alone(t).config(), slot, nil, []protocols.Record{r}); !errors.Is(err, ErrRecord) {
+			t.Errorf("New with %s: %v, want %v", what, err, ErrRecord)
+		}
 	}
 }

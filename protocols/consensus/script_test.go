@@ -155,6 +155,26 @@ func TestOlderCertificateIsNotAdopted(t *testing.T) {
 	}
 }
 
+// TestLaterCertificateIsNotUsedInAnEarlierRound checks rule A3: a prevote can only rely on a certificate from an
+// earlier round.
+func TestLaterCertificateIsNotUsedInAnEarlierRound(t *testing.T) {
+	later := withCertificate(entryB, kindPrevote, 0, 3, 0, 2, 3)
+
+	follower := alone(t)
+	out := follower.receive(0, proposal(0, 0, 4, later))
+	if slices.Contains(sentKinds(out), kindPrevote) {
+		t.Error("a member in round 0 prevoted the proposal for round 4")
+	}
+
+	leader := alone(t)
+	leader.receive(0, roundChange(0, 5, later))
+	out = leader.receive(2, roundChange(0, 1, nil))
+	leader.w.require(leader.M.View().Round == 1, "round 1")
+	if slices.Contains(sentKinds(out), kindPrevote) {
+		t.Error("the leader of round 1 proposed an entry that was certified in round 3")
+	}
+}
+
 // TestRestartKeepsTheRoundOfTheLastVote checks rule A9.
 func TestRestartKeepsTheRoundOfTheLastVote(t *testing.T) {
 	n := alone(t)
