@@ -223,6 +223,9 @@ func (c *cluster) record(i int, event module.Event) {
 	case Applied:
 		if event.Slot == uint64(len(c.states)) {
 			c.states = append(c.states, event.State)
+			if r := c.Nodes[i].M; r.stopErr == nil { // A halted member may have applied only part of an entry.
+				checkEncoding(c, r.state)
+			}
 		}
 		if want := c.states[event.Slot]; event.State != want {
 			c.Fatalf("member %d: state after slot %d = %v, want %v", i, event.Slot, event.State, want)

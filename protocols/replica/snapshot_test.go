@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -11,6 +12,47 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols/module"
 )
+
+// checkEncoding fails the test if the log state changes when it's encoded and decoded (spec R9). A member that restarts
+// from a snapshot would then diverge from its peers. The state hash can't reveal this, since it only covers what was
+// encoded. The cluster and [apply] call it for each new state.
+func checkEncoding(tb testing.TB, s *state) {
+	tb.Helper()
+	var decoded logState
+	if !codec.Read(codec.Write(s.logState.layout), decoded.layout) {
+		tb.Fatalf("failed to decode the state at slot %d", s.slot)
+	}
+	if got, want := dumpLogState(decoded), dumpLogState(s.logState); got != want {
+		tb.Fatalf("a snapshot at slot %d changes the state:\n got %s\nwant %s", s.slot, got, want)
+	}
+}
+
+// dumpLogState formats every field except the proposal bodies, which a snapshot stores separately by hash. It prints
+// whole structs so that new fields are included automatically.
+func dumpLogState(l logState) string {
+	var open []proposal
+	for _, p := range l.proposals.open {
+		withoutBody := *p
+		withoutBody.body.data = nil
+		open = append(open, withoutBody)
+	}
+	byAuthor := make(map[module.MemberID][]module.ProposalID)
+	for author, proposals := range l.proposals.byAuthor {
+		for _, p := range proposals {
+			byAuthor[author] = append(byAuthor[author], p.id)
+		}
+	}
+	parts := make(map[module.MemberID][]module.Hash)
+	for author, sent := range l.proposals.parts {
+		parts[author] = sent.hashes
+	}
+
+	// These would be printed as addresses.
+	l.proposals.open = nil
+	l.proposals.byAuthor = nil
+	l.proposals.parts = nil
+	return fmt.Sprintf("%+v, open %+v, by author %v, parts %v", l, open, byAuthor, parts)
+}
 
 // busyEntries returns entries that use all parts of the state: proposals with votes, a draft, a proposal in parts,
 // blobs, announcements, and a handover.

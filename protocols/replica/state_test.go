@@ -55,6 +55,7 @@ func apply(tb testing.TB, s *state, entries ...opsByAuthor) []module.Event {
 		if err != nil {
 			tb.Fatalf("Apply(slot %d): %v", s.slot, err)
 		}
+		checkEncoding(tb, s)
 		all = append(all, x.events...)
 	}
 	return all
