@@ -330,3 +330,94 @@ func TestObservationStandsUntilNextCommand(t *testing.T) {
 		t.Errorf("decisions after a late vote = %v, want none", got)
 	}
 }
+
+// TestIdempotencyKeyAppliesWithinOneCommand checks rule R4 for a retry that shares a command with the first attempt.
+func TestIdempotencyKeyAppliesWithinOneCommand(t *testing.T) {
+	open := func(name string) Op { return openOps(name, removeProposal(idOf(3)), OpenOptions{Key: "key"})[0] }
+	tests := map[string]struct {
+		ops  []Op
+		want error
+	}{
+		"retry":              {[]Op{open(vaultName), open(vaultName)}, ErrAlreadyOpen},
+		"other module":       {[]Op{open(vaultName), open(rosterName)}, ErrKeyInUse},
+		"after a withdrawal": {[]Op{open(vaultName), proposalOp(OpWithdraw, 1), open(vaultName)}, nil},
+	}
+	for name, tt := range tests {
+		var got error
+		for _, skipped := range eventsOf[Skipped](apply(t, newTestState(t), opsByAuthor{0: tt.ops})) {
+			got = errors.Join(got, skipped.Err)
+		}
+		if !errors.Is(got, tt.want) {
+			t.Errorf("%s: skipped with %v, want %v", name, got, tt.want)
+		}
+	}
+}
+
+// A decideHook replaces a module's Decide method.
+type decideHook struct {
+	module.Module
+	decide func(module.Env, module.Motion)
+}
+
+func (h decideHook) Decide(env module.Env, motion module.Motion) error {
+	h.decide(env, motion)
+	return nil
+}
+
+// TestTwoDecisionsInOneEntry checks rule R4: each has its own voters, and the second sees that the first has ended.
+func TestTwoDecisionsInOneEntry(t *testing.T) {
+	type call struct {
+		voters      []module.MemberID
+		isFirstOpen bool
+	}
+	var got []call
+	s := newTestState(t)
+	s.installed[vaultName] = decideHook{s.installed[vaultName], func(env module.Env, motion module.Motion) {
+		got = append(got, call{motion.Voters, env.IsOpen(1)})
+	}}
+	vote := func(first, second OpKind) []Op { return []Op{proposalOp(first, 1), proposalOp(second, 2)} }
+
+	apply(t, s,
+		opsByAuthor{0: {openOp(vaultName, []byte("first")), openOp(vaultName, []byte("second"))}},
+		opsByAuthor{0: vote(OpYes, OpNo), 1: vote(OpYes, OpYes), 2: vote(OpYes, OpYes), 3: vote(OpNo, OpYes)},
+	)
+
+	want := []call{{s.committee.Members[:3], true}, {s.committee.Members[1:], false}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("calls to Decide = %+v, want %+v", got, want)
+	}
+}
+
+// TestModuleCannotWithdrawAnotherModulesDraft checks rule R4.
+func TestModuleCannotWithdrawAnotherModulesDraft(t *testing.T) {
+	s := newTestState(t)
+	s.installed[payoutName] = decideHook{s.installed[payoutName], func(env module.Env, _ module.Motion) {
+		env.Withdraw(1)
+	}}
+	approve := openOps(payoutName, newList(t, "rent", 1, 100), OpenOptions{Support: BackAndVote})
+
+	events := apply(t, s, opsByAuthor{0: {vaultOp(vaultDraft, "sweep")}, 1: approve, 2: approve, 3: approve})
+
+	if got := eventsOf[Ended](events); len(got) != 1 || got[0].Module != payoutName {
+		t.Errorf("ended proposals = %+v, want only the payout", got)
+	}
+}
+
+// TestUnroutableObservationDoesNotHaltTheLog checks rules R3 and R5.
+func TestUnroutableObservationDoesNotHaltTheLog(t *testing.T) {
+	s := newTestState(t)
+	blobs := make(blobSet)
+	hash := blobs.add(encodePayload("unknown", nil))
+	entry := nextEntry(s, opsByAuthor{0: nil, 1: nil, 2: nil})
+	for i := range entry.Commands {
+		entry.Commands[i].Observations = []module.Hash{hash}
+	}
+
+	x, err := s.apply(entry, blobs)
+	if err != nil {
+		t.Fatalf("apply: %v", err)
+	}
+	if got := eventsOf[Observed](x.events); len(got) != 1 || !errors.Is(got[0].Err, ErrUnknownModule) {
+		t.Errorf("Observed = %v, want one with error %q", got, ErrUnknownModule)
+	}
+}

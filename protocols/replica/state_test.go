@@ -146,6 +146,7 @@ func TestApplySkipsBadOperations(t *testing.T) {
 		{"unknown kind", nil, Op{Kind: 99}, ErrMalformed},
 		{"short ID", nil, Op{Kind: OpYes, Body: "short"}, ErrMalformed},
 		{"empty statement", nil, Op{Kind: OpStatement}, ErrMalformed},
+		{"empty opening", nil, Op{Kind: OpOpen}, ErrMalformed},
 		{"unknown module", nil, statementOp("bonds", nil), ErrUnknownModule},
 		{"statement refused by the module", nil, statementOp("chain", nil), errChainMalformed},
 		{"largest statement", nil, statementOp("chain", make([]byte, MaxStatementSize)), errChainMalformed},
@@ -252,6 +253,8 @@ func TestObservationsAreOrderedByMedianPosition(t *testing.T) {
 		{"below the threshold", tally{{a}, {a}, {b}, nil}, nil},
 		{"listed three times", tally{{a, a, a}, nil, nil, nil}, nil},
 		{"first voter reverses the order", tally{{a, b}, {b, a}, {b, a}, nil}, []module.Hash{b, a}},
+		{"second voter reverses the order", tally{{b, a}, {a, b}, {b, a}, nil}, []module.Hash{b, a}},
+		{"third voter reverses the order", tally{{b, a}, {b, a}, {a, b}, nil}, []module.Hash{b, a}},
 	}
 	for _, tt := range tests {
 		got := xslices.Map(tt.tally.decisions(newCommittee(4)), func(d decision) module.Hash { return d.observation })
