@@ -142,3 +142,45 @@ func TestModuleSeesOnlyListedBlobs(t *testing.T) {
 		t.Errorf("apply() with a listed blob that was never put = %v, want %v", err, ErrPanic)
 	}
 }
+
+// A cachingVault implements module.BlobCache. It keeps its content in memory and stores it as a single blob.
+type cachingVault struct {
+	*toyVault
+	content []byte
+}
+
+func newCachingState(t *testing.T) (*state, *cachingVault) {
+	s := newTestState(t)
+	vault := &cachingVault{toyVault: s.installed[vaultName].(*toyVault)}
+	s.installed[vaultName] = vault
+	return s, vault
+}
+
+func (v *cachingVault) Store(env module.Env) { v.blobs = []module.Hash{env.PutBlob(v.content)} }
+
+func (v *cachingVault) Load(view module.View) error {
+	for _, hash := range v.blobs {
+		v.content = view.Blob(hash)
+	}
+	return nil
+}
+
+// TestSnapshotIncludesCachedBlobs checks rule R9, up to the size limit for a blob.
+func TestSnapshotIncludesCachedBlobs(t *testing.T) {
+	source, vault := newCachingState(t)
+	vault.content = make([]byte, module.MaxBlobSize)
+	apply(t, source, opsByAuthor{0: nil})
+
+	s, restored := newCachingState(t)
+	if err := s.restore(source.hash, source.snapshot()); err != nil {
+		t.Fatalf("restore: %v", err)
+	}
+	if !bytes.Equal(restored.content, vault.content) {
+		t.Errorf("restored %d bytes, want the original %d", len(restored.content), len(vault.content))
+	}
+
+	vault.content = append(vault.content, 0)
+	if _, err := source.apply(nextEntry(source, opsByAuthor{0: nil}), nil); !errors.Is(err, ErrPanic) {
+		t.Errorf("apply with an oversized blob = %v, want %v", err, ErrPanic)
+	}
+}
