@@ -184,3 +184,26 @@ func TestOnlySmallBacklogsPassBetweenWindows(t *testing.T) {
 		t.Errorf("%d frames pass and leave %d bytes, want only that of source 1", len(frames), left)
 	}
 }
+
+// Alice is first in the queue and has more destinations, but Mallory has queued more bytes, so only Mallory's frames
+// should be dropped.
+func TestFullQueueShedsTheSourceWithTheMostBytes(t *testing.T) {
+	const alice, bob, carol, mallory = 0, 1, 2, 3
+	const junk = 1_000 // sequence number of Mallory's frames
+	var q Queue
+	q.Push(0, unsigned(alice, bob, 1, 300))
+	q.Push(0, unsigned(alice, carol, 2, 300))
+
+	dropped := 0
+	for range 2 * maxQueued / MaxBody {
+		dropped += q.Push(0, unsigned(mallory, bob, junk, MaxBody))
+	}
+	if dropped == 0 {
+		t.Fatal("no frames were dropped, want the queue to overflow")
+	}
+
+	got := slices.DeleteFunc(popAll(&q, 0), func(seq uint64) bool { return seq == junk })
+	if want := []uint64{1, 2}; !slices.Equal(got, want) {
+		t.Errorf("frames delivered for Alice = %v, want %v", got, want)
+	}
+}
