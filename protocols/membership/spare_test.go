@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The spares of these tests, as numbers of test nodes.
@@ -165,6 +166,48 @@ func TestOperatorsCallAndRedirectSpares(t *testing.T) {
 	if b.m.admissions != 2 {
 		t.Errorf("two spares have had %d admissions, each of which costs an entry fee", b.m.admissions)
 	}
+}
+
+// TestSpareIsNotCalledWithAnotherRefundAddress checks that operators can't approve a refund address that won't be used,
+// since a call keeps the stored card (spec M12).
+func TestSpareIsNotCalledWithAnotherRefundAddress(t *testing.T) {
+	b, _ := newBenchWithSpares(t)
+	card := must.Get(cardOf(erin).WithRefundAddress(keysOf(erin), "elsewhere", func() [32]byte { return [32]byte{} }))
+
+	call := proposal(AdmitProposal(b.committee.Number, card, "", b.m.SpareSerial(idOf(erin))))
+
+	b.wantRefusal("a call with another refund address", call, ErrKeyTaken)
+}
+
+// TestRedirectionVoidsOnlyThatSparesProposals checks that a withheld vote can't undo a redirection, and that proposals
+// about another spare stay valid (spec M12).
+func TestRedirectionVoidsOnlyThatSparesProposals(t *testing.T) {
+	b, _ := newBenchWithSpares(t)
+	callFrank := b.replace(0, frank)
+	b.decide(b.call(erin, 1))
+	withheld := b.replace(2, erin)
+
+	b.decide(b.replace(3, erin))
+
+	b.wantRefusal("an earlier redirection", withheld, ErrLapsed)
+	b.decide(callFrank)
+	b.wantTarget(1, 2, erin, frank)
+}
+
+// TestCalledSpareStillNeedsItsBond checks that the operators' call doesn't bypass the gate, even if the spare had a
+// bond earlier (spec M4, M12).
+func TestCalledSpareStillNeedsItsBond(t *testing.T) {
+	b, escrow := newBenchWithSpares(t)
+	b.events = nil
+	escrow.unbonded = []module.MemberID{idOf(erin)}
+
+	b.decide(b.replace(1, erin))
+	b.wantEvents("Called node8")
+	b.wantTarget()
+
+	escrow.unbonded = nil
+	b.endEntry()
+	b.wantTarget(0, 2, 3, erin)
 }
 
 // TestSparesAndSelectionsExcludeEachOther checks rules M8, M10 and M12: admitting a spare cancels a selection, as its
