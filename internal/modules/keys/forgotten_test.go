@@ -3,7 +3,10 @@ package keys
 import (
 	"testing"
 
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestKeyGenerationEndsWithOneRestoredMember checks rule K2, and its exemption for small committees.
@@ -35,4 +38,44 @@ func TestRestoredMembersEchoOnlyInLaterCeremonies(t *testing.T) {
 	}
 	c.decide(membership.Name, membership.RotateProposal(c.witness().replica.Committee().Number))
 	c.waitUsable("k")
+}
+
+// TestEchoesStayBarredAcrossRestoresAndRestarts restores a node twice and restarts it after every step. A backup's
+// state can be several ceremonies behind, so all echoes are barred until the node has caught up (spec K2).
+func TestEchoesStayBarredAcrossRestoresAndRestarts(t *testing.T) {
+	const lastChecked = 9
+	steps := []struct {
+		name       string
+		isRestored bool
+		newest     uint64 // the latest ceremony in the node's state
+		lastBarred uint64
+	}{
+		{name: "never restored", newest: 2, lastBarred: 0},
+		{name: "restored", isRestored: true, newest: 1, lastBarred: lastChecked},
+		{name: "caught up", newest: 3, lastBarred: 3},
+		{name: "later ceremony", newest: 5, lastBarred: 3},
+		{name: "restored again", isRestored: true, newest: 4, lastBarred: lastChecked},
+		{name: "caught up again", newest: 7, lastBarred: 7},
+	}
+	committee := module.NewCommittee(module.Hash{}, 1, []module.MemberID{"a", "b", "c", "d"})
+	var disk []protocols.Record
+	var votes lostVotes
+
+	for _, step := range steps {
+		var out module.Effects
+		votes.update(step.isRestored, step.newest, &out)
+		if len(out.Persist) > 0 {
+			disk = out.Persist
+		}
+
+		votes = lostVotes{}
+		must.Get(votes.load(disk))
+
+		for ceremony := uint64(1); ceremony <= lastChecked; ceremony++ {
+			want := ceremony <= step.lastBarred
+			if got := votes.barsEchoes(ceremony, committee); got != want {
+				t.Errorf("%s: barsEchoes(%d) = %t, want %t", step.name, ceremony, got, want)
+			}
+		}
+	}
 }

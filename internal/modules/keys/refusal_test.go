@@ -5,6 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
@@ -22,6 +23,7 @@ func TestRefusalsGiveTheirReason(t *testing.T) {
 		return refusal.Of(RecoveryData(damaged, key))
 	}
 	withoutData := record{keys: genuine.keys, generation: genuine.generation}
+	withoutParticipants := record{keys: genuine.keys, generation: new(dkg.Params), data: genuine.data}
 	r := NewReactor(s.state, ReactorConfig{})
 
 	refusal.Check(t, refusal.Table{
@@ -31,7 +33,9 @@ func TestRefusalsGiveTheirReason(t *testing.T) {
 		{"a truncated record", stored(genuine.encode()[:40]), errRecord.Error()},
 		{"a record without keys", stored(record{}.encode()), errRecord.Error()},
 		{"a record without data", stored(withoutData.encode()), errRecord.Error()},
+		{"a record without participants", stored(withoutParticipants.encode()), errRecord.Error()},
 		{"a padded number on disk", r.Start([]protocols.Record{{Key: "03/v/x"}}), "unknown record"},
+		{"truncated lost votes", r.Start([]protocols.Record{{Key: lostVotesKey, Value: []byte{1}}}), lostVotesKey},
 	})
 
 	if !s.state.IsGuest(s.state.running.participants[0].ID) || s.state.IsGuest("stranger") {

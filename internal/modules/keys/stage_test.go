@@ -280,6 +280,14 @@ func (s *stage) complete() {
 	s.state.EndEntry(s)
 }
 
+// restart replaces the module with one restored from its snapshot, which drops all caches.
+func (s *stage) restart() {
+	s.Helper()
+	snapshot := s.state.Snapshot()
+	s.state = New(s, drivetest.Verify)
+	s.want("Restore", s.state.Restore(snapshot), nil)
+}
+
 // handOver applies the closing entry.
 func (s *stage) handOver() {
 	s.committee = module.NewCommittee(s.committee.Federation, s.committee.Number+1, s.change.Target)
