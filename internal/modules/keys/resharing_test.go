@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -157,6 +158,29 @@ func TestTranscriptIsDecidedOnceForItsDealings(t *testing.T) {
 	s.want("the transcript again", s.observe(observation), ErrStale)
 }
 
+// TestStepsOutOfOrderAreRefused sends transcripts and an acknowledgement that no session is waiting for. Any member can
+// send these, so they must not crash the node or change its state (spec K3).
+func TestStepsOutOfOrderAreRefused(t *testing.T) {
+	s := newStage(t)
+	ceremony := s.state.running.number
+	session, _ := s.session(0)
+	observe := func(ceremony uint64, index int) error {
+		o := transcriptObservation{ceremony: ceremony, session: index, dealingsID: session.dealingsID()}
+		return s.observe(codec.Write(o.layout))
+	}
+
+	s.deal(0, 0, 1)
+	s.want("a transcript of too few dealings", observe(ceremony, 0), ErrStale)
+
+	s.deal(0, 2)
+	s.want("a transcript for an earlier ceremony", observe(ceremony-1, 0), ErrStale)
+	s.want("a transcript for an unknown session", observe(ceremony, 2), ErrStale)
+	s.want("an acknowledgement before the transcript", s.apply(0, s.ack(0, 0).encode()), ErrStale)
+
+	s.acknowledge(0, 0, 1, 2, 3, 4)
+	s.want("a transcript for a complete session", observe(ceremony, 0), ErrStale)
+}
+
 // TestDealerThatCheatsAnOfflineMemberIsConvicted checks rules K4 and K5: the handover waits for the victim, which
 // complains when it returns. The ceremony then completes with another dealing, and the cheat is removed.
 func TestDealerThatCheatsAnOfflineMemberIsConvicted(t *testing.T) {
@@ -226,6 +250,33 @@ func TestConvictionVoidsTheDealingInAllIncompleteSessions(t *testing.T) {
 		}
 		s.want("an acknowledgement of the void transcript", s.apply(3, lateAck.encode()), ErrStale)
 		s.acknowledge(index, 1, 2, 3, 4)
+	}
+}
+
+// TestTwoDealersAreConvictedAcrossRestarts checks that a second conviction doesn't replace the first (spec K4).
+func TestTwoDealersAreConvictedAcrossRestarts(t *testing.T) {
+	cheats := []struct{ dealer, victim int }{{dealer: 2, victim: 4}, {dealer: 3, victim: 0}}
+	s := newStage(t)
+	s.deal(0, 1)
+	for _, c := range cheats {
+		s.want("a bad dealing", s.apply(c.dealer, s.badDealing(0, c.dealer, c.victim).encode()), nil)
+	}
+	var complaints [][]byte
+	for _, c := range cheats {
+		complaints = append(complaints, s.respond(0, c.victim).complaint)
+	}
+
+	for i, c := range cheats {
+		s.restart()
+		s.want("a true complaint", s.apply(c.victim, complaints[i]), nil)
+	}
+
+	for _, c := range cheats {
+		s.want("a convicted dealer's dealing", s.apply(c.dealer, s.dealing(0, c.dealer).encode()), ErrSender)
+		var want module.Event = DealerConvicted{Ceremony: s.state.running.number, Dealer: s.members[c.dealer].id}
+		if !slices.Contains(s.events, want) {
+			t.Errorf("missing DealerConvicted event for node %d", c.dealer)
+		}
 	}
 }
 
@@ -315,6 +366,42 @@ func TestTargetIsReadyOnlyWithEveryAcknowledgement(t *testing.T) {
 				t.Errorf("with the %s last: Ready(%d) after step %d, want %d", last, s.ready, i, want)
 			}
 		}
+	}
+}
+
+// TestCorruptBlobFailsTheStep checks that resharing returns an error instead of panicking if a stored blob doesn't
+// decode.
+func TestCorruptBlobFailsTheStep(t *testing.T) {
+	const cheat, victim = 2, 4
+	s := newStage(t)
+	s.want("a bad dealing", s.apply(cheat, s.badDealing(0, cheat, victim).encode()), nil)
+	s.deal(0, 0, 1)
+	s.acknowledge(0)
+	session, _ := s.session(0)
+	treasury, _ := s.state.Key("treasury/1")
+	ssh, _ := s.state.Key("ssh")
+	complaint := s.respond(0, victim).complaint
+	ack := s.ack(0, 0).encode()
+
+	cases := map[string]struct {
+		step    []byte
+		blob    module.Hash
+		content []byte
+	}{
+		"dealing with an empty key record":   {step: s.dealing(1, 0).encode(), blob: ssh.Record},
+		"complaint with an empty key record": {step: complaint, blob: treasury.Record},
+		"complaint with an empty dealing":    {step: complaint, blob: session.dealingOf(cheat).blob},
+		"ack with an empty transcript":       {step: ack, blob: session.transcript},
+		"ack with an invalid transcript":     {step: ack, blob: session.transcript, content: s.Blob(ssh.Record)},
+	}
+	for name, c := range cases {
+		intact := s.blobs[c.blob]
+		s.blobs[c.blob] = c.content
+		s.restart()
+
+		s.want(name, s.apply(0, c.step), errRecord)
+
+		s.blobs[c.blob] = intact
 	}
 }
 
