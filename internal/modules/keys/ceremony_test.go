@@ -331,6 +331,52 @@ func TestSignerKeyNeedsItsProofToo(t *testing.T) {
 	c.waitUsable("ssh")
 }
 
+// TestEachNewKeyNeedsItsOwnProof has two keys waiting for their proofs, and proves only the newer one (spec K6).
+func TestEachNewKeyNeedsItsOwnProof(t *testing.T) {
+	c := found(t, 2)
+	c.muteSigning = true
+	c.decide(Name, NewKeyProposal("older", Bitcoin, Options{}))
+	c.decide(Name, NewKeyProposal("newer", Bitcoin, Options{}))
+	c.Run(20 * second)
+	n := c.witness()
+	tasks := n.reactor.Signing(n.local(Name))
+	if len(tasks) != 2 {
+		t.Fatalf("got %d signing tasks, want one for each new key", len(tasks))
+	}
+	older, newer := tasks[0], tasks[1]
+
+	proof := c.signWith(newer.Key, newer.Items[0].Message, c.running())
+	n.reactor.Signed(n.local(Name), newer.ID, [][]byte{proof})
+	if got := n.reactor.Signatures(newer.ID); len(got) != 1 || !bytes.Equal(got[0], proof) {
+		t.Errorf("signatures for the newer key = %x, want only %x", got, proof)
+	}
+	if got := n.reactor.Signatures(older.ID); got != nil {
+		t.Errorf("signatures for the older key = %x, want none", got)
+	}
+
+	c.Do(n.index, n.Tick(c.Now))
+	c.waitUsable("newer")
+	if key, _ := n.state.Key("older"); key.Usable {
+		t.Error("the older key became usable without a proof")
+	}
+	announced := xslices.Map(eventsOf[KeyUsable](n.member), func(e KeyUsable) string { return e.Key.Name })
+	if want := []string{"treasury/1", "newer"}; !slices.Equal(announced, want) {
+		t.Errorf("KeyUsable events = %q, want %q", announced, want)
+	}
+}
+
+// TestChallengeCoversFederationSuiteAndKey pins the message that a new key signs. Nodes that computed it differently
+// would disagree about which keys are usable (spec K6).
+func TestChallengeCoversFederationSuiteAndKey(t *testing.T) {
+	s := newStage(t)
+	for _, key := range s.state.Keys() {
+		preimage := slices.Concat(s.committee.Federation[:], []byte{byte(key.Suite)}, key.Public)
+		if got, want := key.challenge(s), module.Sum("frostfed/v1/keys/proof", preimage); got != want {
+			t.Errorf("challenge for %s = %v, want %v", key.Name, got, want)
+		}
+	}
+}
+
 // TestChainCodeDependsOnFederationAndKeyAlone checks rule K6.
 func TestChainCodeDependsOnFederationAndKeyAlone(t *testing.T) {
 	s := newStage(t)

@@ -36,3 +36,25 @@ func TestObsoleteSharesAreWiped(t *testing.T) {
 		})
 	}
 }
+
+// TestEveryShareOfEveryOldRecordIsWiped rotates twice, so that the second handover replaces two records, one of which
+// contains two keys.
+func TestEveryShareOfEveryOldRecordIsWiped(t *testing.T) {
+	c := found(t, 2)
+	c.newKey("a", Bitcoin)
+	c.decide(membership.Name, membership.RotateProposal(1))
+	c.waitUsable("treasury/2")
+	shares := make(map[string][]byte)
+	for _, key := range c.witness().state.Keys() {
+		shares[key.Name] = c.witness().reactor.shareSet(key).secrets[key.Position]
+	}
+
+	c.decide(membership.Name, membership.RotateProposal(2))
+	c.waitUsable("treasury/3")
+
+	for name, share := range shares {
+		if slices.Max(share) != 0 {
+			t.Errorf("the old share of %s is still in memory, want it wiped", name)
+		}
+	}
+}

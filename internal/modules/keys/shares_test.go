@@ -3,6 +3,7 @@ package keys
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
@@ -11,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestSharesFollowFromSeedAndSnapshot checks rule K9: a member loses its disk after the log has forgotten the
@@ -101,6 +103,25 @@ func TestShareIsAFreshCopyForTheCurrentCommittee(t *testing.T) {
 	}
 }
 
+// TestKeysInOneRecordHaveSeparateShares reshares two keys together. Signing looks up shares by ID, so a shared ID would
+// mix up the keys.
+func TestKeysInOneRecordHaveSeparateShares(t *testing.T) {
+	c := found(t, 2)
+	a := c.newKey("a", rfc9591.Ed25519)
+	b := c.newKey("b", rfc9591.Ed25519)
+
+	c.decide(membership.Name, membership.RotateProposal(1))
+	c.waitUsable("treasury/2")
+
+	c.mustSign(a)
+	c.mustSign(b)
+	shareA, _ := c.witness().reactor.Share(a.Public)
+	shareB, _ := c.witness().reactor.Share(b.Public)
+	if shareA.ID == shareB.ID {
+		t.Errorf("both shares have the ID %x, want different IDs", shareA.ID)
+	}
+}
+
 // TestFormerMemberKeepsOnlyTheKeysOfItsTime checks rule K9: its seed opens the old record for ever, and no later
 // record.
 func TestFormerMemberKeepsOnlyTheKeysOfItsTime(t *testing.T) {
@@ -132,4 +153,76 @@ func TestReactorReportsThatItsHostSecretIsWrong(t *testing.T) {
 	c.startAll()
 	c.waitOwing(0)
 	c.node(0).wantWait(WaitFailed, 0)
+}
+
+// TestRestartWithTheWrongHostSecretGivesNoShares checks that a node reports shares it can't decrypt, whether generated
+// or reshared, instead of trying to sign with them.
+func TestRestartWithTheWrongHostSecretGivesNoShares(t *testing.T) {
+	c := found(t, 2)
+	reshared := c.waitUsable("treasury/1")
+	c.decide(membership.Name, membership.RotateProposal(1))
+	generated := c.waitUsable("treasury/2")
+
+	c.stop(0)
+	c.members[0].secrets = newMember(t, 9).secrets
+	c.members[0].isFaulty = true
+	c.start(0)
+	c.Run(20 * second)
+
+	c.node(0).wantWait(WaitFailed, 0)
+	for _, key := range []Key{reshared, generated} {
+		if _, ok := c.node(0).reactor.Share(key.Public); ok {
+			t.Errorf("got a share of %s, want none", key.Name)
+		}
+	}
+}
+
+// A corruptView is a node's view of the state, with the content of one blob replaced.
+type corruptView struct {
+	module.Local
+	hash    module.Hash
+	content []byte
+}
+
+func (v corruptView) Blob(hash module.Hash) []byte {
+	if hash == v.hash {
+		return v.content
+	}
+	return v.Local.Blob(hash)
+}
+
+// TestCorruptRecordOnlyAffectsItsOwnKey checks that a bad record yields no share, and that the node keeps running with
+// its other keys.
+func TestCorruptRecordOnlyAffectsItsOwnKey(t *testing.T) {
+	c := found(t, 2)
+	treasury := c.waitUsable("treasury/1")
+	ssh := c.newKey("ssh", rfc9591.Ed25519)
+	n := c.witness()
+
+	corruptions := map[string]func(*record){
+		"no keys":               func(r *record) { r.keys = nil },
+		"no public shares":      func(r *record) { r.keys[0].PublicShares = nil },
+		"swapped public shares": func(r *record) { slices.Reverse(r.keys[0].PublicShares) },
+		"no encrypted shares":   func(r *record) { r.data = nil },
+	}
+	for name, corrupt := range corruptions {
+		t.Run(name, func(t *testing.T) {
+			rec := must.Get(loadRecord(n.local(Name), ssh.Record))
+			corrupt(&rec)
+			view := corruptView{Local: n.local(Name), hash: ssh.Record, content: rec.encode()}
+			reactor := NewReactor(n.state, ReactorConfig{HostSecret: n.secrets.Host.Secret})
+
+			effects, _, _ := reactor.Advance(view)
+			for _, job := range effects.Work {
+				reactor.Handle(view, module.JobDone{ID: job.ID, Result: job.Run()})
+			}
+
+			if _, ok := reactor.Share(ssh.Public); ok {
+				t.Error("got a share from the corrupt record, want none")
+			}
+			if _, ok := reactor.Share(treasury.Public); !ok {
+				t.Error("the share of the treasury key is missing")
+			}
+		})
+	}
 }
