@@ -21,7 +21,10 @@ var ErrPSBT = errors.New("bad PSBT")
 
 // A PSBT is a decoded partially signed Bitcoin transaction of version 0 (BIP 174) or version 2 (BIP 370), with the
 // Taproot fields of BIP 371. Its content is untrusted: decoding checks only that it is well-formed.
-type PSBT struct{ packet *psbt.Packet }
+type PSBT struct {
+	packet   *psbt.Packet    // always version 0
+	version2 *version2Fields // nil if the PSBT was decoded from version 0
+}
 
 // DecodePSBT reads a PSBT, binary or base64 (surrounding white space allowed).
 // Errors are ErrPSBT and ErrTx.
@@ -37,11 +40,11 @@ func DecodePSBT(data []byte) (*PSBT, error) {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, errPSBTFields)
 	}
 
-	data, err = psbtVersion0(data)
+	version0, err := psbtVersion0(data)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
 	}
-	packet, err := readPacket(data)
+	packet, err := readPacket(version0)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
 	}
@@ -50,7 +53,15 @@ func DecodePSBT(data []byte) (*PSBT, error) {
 		return nil, fmt.Errorf("%w: %d bytes, nodes relay at most %d",
 			ErrTx, packet.UnsignedTx.SerializeSizeStripped(), MaxTxSize)
 	}
-	return &PSBT{packet}, checkUnsigned(packet.UnsignedTx)
+
+	p := &PSBT{packet: packet}
+	if !bytes.Equal(version0, data) {
+		p.version2, err = readVersion2Fields(data, packet.UnsignedTx)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
+		}
+	}
+	return p, checkUnsigned(packet.UnsignedTx)
 }
 
 // binaryPSBT decodes base64, if data is not binary already.
@@ -75,8 +86,28 @@ func binaryPSBT(data []byte) ([]byte, error) {
 	return data, nil
 }
 
-// Bytes returns the PSBT in the binary format of version 0.
-func (p *PSBT) Bytes() ([]byte, error) { return EncodePSBT(p.packet) }
+// Bytes returns the PSBT in binary, in the version it was decoded from. Errors wrap ErrPSBT.
+func (p *PSBT) Bytes() ([]byte, error) { return p.encode(p.packet, nil) }
+
+// encode serializes p's packet, or an updated copy of it, in p's version. signed lists any newly added signatures.
+func (p *PSBT) encode(packet *psbt.Packet, signed []Slot) ([]byte, error) {
+	data, err := EncodePSBT(packet)
+	if err != nil {
+		return nil, err
+	}
+	if p.version2 == nil {
+		return data, nil
+	}
+
+	if packet.UnsignedTx.TxHash() != p.version2.txid {
+		return nil, fmt.Errorf("%w: its transaction was modified after decoding; use EncodePSBT instead", ErrPSBT)
+	}
+	data, err = p.version2.restore(data, signed)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
+	}
+	return data, nil
+}
 
 // EncodePSBT returns a packet in the binary format of version 0. Errors wrap ErrPSBT.
 func EncodePSBT(packet *psbt.Packet) (data []byte, err error) {
@@ -110,7 +141,7 @@ func (p *PSBT) Shrink(limit int) ([]byte, error) {
 
 	small := *p.packet
 	small.Inputs = slices.Clone(small.Inputs)
-	data, err := EncodePSBT(&small)
+	data, err := p.encode(&small, nil)
 	for _, taprootOnly := range []bool{true, false} {
 		if err != nil || len(data) <= limit {
 			break
@@ -122,7 +153,7 @@ func (p *PSBT) Shrink(limit int) ([]byte, error) {
 				small.Inputs[i].NonWitnessUtxo = nil
 			}
 		}
-		data, err = EncodePSBT(&small)
+		data, err = p.encode(&small, nil)
 	}
 
 	if len(data) > limit {

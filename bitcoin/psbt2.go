@@ -37,6 +37,13 @@ const (
 	outScript = 0x04
 )
 
+// Flags in the globalModifiable field.
+const (
+	inputsModifiable = 1 << iota
+	outputsModifiable
+	hasSighashSingle
+)
+
 // anySize tells take and need to accept a value of any size.
 const anySize = -1
 
@@ -156,7 +163,7 @@ func psbtVersion0(data []byte) ([]byte, error) {
 	fallback, err2 := global.take(globalLockTime, 4)
 	inputs, err3 := global.needCount(globalInputs)
 	outputs, err4 := global.needCount(globalOutputs)
-	_, err5 := global.take(globalModifiable, 1) // irrelevant, because signing makes the transaction final
+	_, err5 := global.take(globalModifiable, 1) // version 0 has no equivalent
 	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return nil, err
 	}
@@ -205,6 +212,99 @@ func psbtVersion0(data []byte) ([]byte, error) {
 	// Keep any trailing bytes, so that the decoder of version 0 rejects them.
 	_, _ = r.WriteTo(&out) // a bytes.Buffer does not fail
 	return out.Bytes(), nil
+}
+
+// version2Fields holds the fields that psbtVersion0 removes, so that a PSBT can be returned in its original version.
+// They can't be rebuilt from the transaction, which doesn't have per-input lock times or the modifiable flags.
+type version2Fields struct {
+	txid [32]byte  // the transaction that the fields describe
+	maps []psbtMap // the global map, then the inputs, then the outputs
+}
+
+// readVersion2Fields copies the version-specific fields from a valid version 2 PSBT for tx.
+func readVersion2Fields(data []byte, tx *wire.MsgTx) (*version2Fields, error) {
+	v := &version2Fields{txid: tx.TxHash(), maps: make([]psbtMap, 1+len(tx.TxIn)+len(tx.TxOut))}
+	r := bytes.NewReader(data[len(psbtMagic):])
+	for i := range v.maps {
+		m, err := readPSBTMap(r, data)
+		if err != nil {
+			return nil, err
+		}
+		for _, pair := range m {
+			if isVersion2Field(psbtPlace{i, len(tx.TxIn)}, pair.key) {
+				v.maps[i] = append(v.maps[i], psbtPair{bytes.Clone(pair.key), bytes.Clone(pair.value)})
+			}
+		}
+	}
+	return v, nil
+}
+
+func isVersion2Field(place psbtPlace, key []byte) bool {
+	if len(key) != 1 {
+		return false
+	}
+	switch kind := key[0]; {
+	case place.index == 0:
+		return kind == globalVersion || (kind >= globalTxVersion && kind <= globalModifiable)
+	case place.isInput():
+		return kind >= inTxID && kind <= inHeightLock
+	default:
+		return kind == outAmount || kind == outScript
+	}
+}
+
+// restore converts a version 0 PSBT for the same transaction back to version 2. signed lists the signatures that were
+// added since it was decoded.
+func (v *version2Fields) restore(data []byte, signed []Slot) ([]byte, error) {
+	r := bytes.NewReader(data[len(psbtMagic):])
+	out := bytes.NewBuffer(slices.Clone(psbtMagic))
+	for i, saved := range v.maps {
+		m, err := readPSBTMap(r, data)
+		if err != nil {
+			return nil, err
+		}
+		m = append(m, saved...)
+
+		if i == 0 {
+			m = slices.DeleteFunc(m, isUnsignedTx)
+			if err := m.updateModifiable(signed); err != nil {
+				return nil, err
+			}
+		}
+		m.write(out)
+	}
+	return out.Bytes(), nil
+}
+
+// updateModifiable updates the flags in a global map, so that other software won't make changes that invalidate the new
+// signatures. Source: BIP 370, Signer.
+func (m *psbtMap) updateModifiable(signed []Slot) error {
+	old, err := m.take(globalModifiable, 1)
+	if err != nil {
+		return err
+	}
+	var flags byte
+	if old != nil {
+		flags = old[0]
+	}
+
+	for _, slot := range signed {
+		if slot.SighashType&txscript.SigHashAnyOneCanPay == 0 {
+			flags &^= inputsModifiable
+		}
+		outputs := slot.SighashType &^ txscript.SigHashAnyOneCanPay
+		if outputs != txscript.SigHashNone {
+			flags &^= outputsModifiable
+		}
+		if outputs == txscript.SigHashSingle {
+			flags |= hasSighashSingle
+		}
+	}
+
+	if old != nil || flags != 0 {
+		*m = append(*m, psbtPair{[]byte{globalModifiable}, []byte{flags}})
+	}
+	return nil
 }
 
 // checkVersion0Fields returns an error if a PSBT of version 0 has fields that only version 2 has.

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -71,13 +73,13 @@ func TestPSBTVersion2(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := p.Bytes(); err != nil || !bytes.Equal(got, old) {
+	if got, err := EncodePSBT(p.Packet()); err != nil || !bytes.Equal(got, old) {
 		t.Errorf("%v\n%x, want\n%x", err, got, old)
 	}
 }
 
-// TestPSBTVersion2Vectors runs the test vectors of BIP 370. Each valid PSBT must be signable, and must keep its version
-// when it is signed.
+// TestPSBTVersion2Vectors runs the test vectors of BIP 370. Each valid PSBT must keep all its fields when it's
+// encoded again.
 func TestPSBTVersion2Vectors(t *testing.T) {
 	file := must.Get(os.ReadFile("testdata/bip370.txt"))
 	valid, invalid := 0, 0
@@ -102,11 +104,107 @@ func TestPSBTVersion2Vectors(t *testing.T) {
 		valid++
 		if err != nil || (want != "valid" && want != strconv.Itoa(int(p.Tx().LockTime))) {
 			t.Errorf("%s: %v, want lock time %s", name, err, want)
+			continue
 		}
+		wantSameFields(t, name, must.Get(p.Bytes()), must.Get(binaryPSBT(data)))
 	}
 
 	if valid != 23 || invalid != 25 {
 		t.Errorf("ran %d valid and %d invalid PSBTs, want 23 and 25", valid, invalid)
+	}
+}
+
+// wantSameFields compares two binary PSBTs, ignoring the order of the fields in each map.
+func wantSameFields(t *testing.T, name string, got, want []byte) {
+	t.Helper()
+	list := func(data []byte) []string {
+		var fields []string
+		r := bytes.NewReader(data[len(psbtMagic):])
+		for i := 0; r.Len() > 0; i++ {
+			for _, pair := range must.Get(readPSBTMap(r, data)) {
+				fields = append(fields, fmt.Sprintf("%d:%x=%x", i, pair.key, pair.value))
+			}
+		}
+		slices.Sort(fields)
+		return fields
+	}
+	if !slices.Equal(list(got), list(want)) {
+		t.Errorf("%s: got fields\n%v\nwant\n%v", name, list(got), list(want))
+	}
+}
+
+// Signing adds the signatures and updates the modifiable flags (BIP 370, Signer). Everything else must stay the same.
+func TestSignedPSBTKeepsVersion2(t *testing.T) {
+	const (
+		all    = txscript.SigHashAll
+		none   = txscript.SigHashNone
+		single = txscript.SigHashSingle
+		anyone = txscript.SigHashAnyOneCanPay
+	)
+	tests := []struct {
+		name          string
+		sighashes     []txscript.SigHashType // one for each input
+		before, after []byte                 // modifiable flags; nil if the field is absent
+	}{
+		{"no flags", []txscript.SigHashType{all}, nil, nil},
+		{"default", []txscript.SigHashType{txscript.SigHashDefault}, []byte{0b011}, []byte{0}},
+		{"anyone can pay", []txscript.SigHashType{all | anyone}, []byte{0b011}, []byte{0b001}},
+		{"none", []txscript.SigHashType{none}, []byte{0b011}, []byte{0b010}},
+		{"single", []txscript.SigHashType{single | anyone}, []byte{0b011}, []byte{0b101}},
+		{"single without flags", []txscript.SigHashType{single}, nil, []byte{0b100}},
+		{"two types", []txscript.SigHashType{all, none | anyone}, []byte{0b011}, []byte{0}},
+		{"unknown flags", []txscript.SigHashType{all}, []byte{0xff}, []byte{0xfc}},
+	}
+
+	for _, test := range tests {
+		var inputs []psbt.PInput
+		for _, sighash := range test.sighashes {
+			in := taprootInput(rootPublic)
+			in.SighashType = sighash
+			inputs = append(inputs, in)
+		}
+		sign := func(p *PSBT) []byte {
+			signatures := slices.Repeat([][]byte{bytes.Repeat([]byte{1}, 64)}, len(inputs))
+			return must.Get(p.WithSignatures(must.Get(p.Slots(testRoot())), signatures))
+		}
+		convert := func(version0, flags []byte) []byte {
+			v := asVersion2(t, version0)
+			v.ins[0] = append(v.ins[0], field(inHeightLock, le32(7)))
+			if flags != nil {
+				v.global = append(v.global, field(globalModifiable, flags))
+			}
+			return v.bytes()
+		}
+		version0 := encodePSBT(inputs...)
+		want := convert(sign(must.Get(DecodePSBT(version0))), test.after)
+		request := convert(version0, test.before)
+		p := must.Get(DecodePSBT(request))
+
+		wantSameFields(t, test.name, sign(p), want)
+		wantSameFields(t, test.name+", original", must.Get(p.Bytes()), request)
+	}
+}
+
+func TestShrunkPSBTKeepsVersion2(t *testing.T) {
+	in := taprootInput(rootPublic)
+	in.NonWitnessUtxo = &wire.MsgTx{TxIn: []*wire.TxIn{{}}, TxOut: []*wire.TxOut{in.WitnessUtxo}}
+	v := asVersion2(t, encodePSBT(in))
+	full := v.bytes()
+	must.Get(v.ins[0].need(byte(psbt.NonWitnessUtxoType), anySize))
+	small := v.bytes()
+
+	p := must.Get(DecodePSBT(full))
+
+	wantSameFields(t, "at the limit", must.Get(p.Shrink(len(full))), full)
+	wantSameFields(t, "over the limit", must.Get(p.Shrink(len(full)-1)), small)
+}
+
+func TestPSBTVersion2RejectsEditedTransaction(t *testing.T) {
+	p := must.Get(DecodePSBT(asVersion2(t, mustPSBT(t, sampleTx(t), nil)).bytes()))
+	p.Packet().UnsignedTx.TxOut[0].Value++
+
+	if _, err := p.Bytes(); !errors.Is(err, ErrPSBT) {
+		t.Errorf("Bytes = %v, want ErrPSBT", err)
 	}
 }
 

@@ -42,7 +42,8 @@ type Slot struct {
 	Sighash [32]byte
 }
 
-// Packet returns the PSBT itself, not a copy.
+// Packet returns the PSBT itself, not a copy. btcd only supports version 0, so version 2 fields aren't included.
+// If you modify a version 2 PSBT's transaction, [PSBT.Bytes] will fail; use [EncodePSBT] instead.
 func (p *PSBT) Packet() *psbt.Packet { return p.packet }
 
 // Slots returns the signatures that root can add, in the order of the inputs.
@@ -77,8 +78,9 @@ func (p *PSBT) Slots(root Root) ([]Slot, error) {
 	return f.slots, nil
 }
 
-// WithSignatures returns the PSBT in binary, of version 0, with one 64-byte signature added for each slot. They replace
-// earlier signatures in the same slots, and are not verified. No input is finalized, and p does not change.
+// WithSignatures is like Bytes, but adds one 64-byte signature for each slot. The signatures aren't verified, and they
+// replace earlier ones in the same slots. In version 2, the modifiable flags are updated as BIP 370 requires. It
+// doesn't finalize any inputs or change p.
 func (p *PSBT) WithSignatures(slots []Slot, signatures [][]byte) ([]byte, error) {
 	if len(signatures) != len(slots) {
 		return nil, fmt.Errorf("%w: %d signatures for %d slots", ErrSignature, len(signatures), len(slots))
@@ -107,7 +109,7 @@ func (p *PSBT) WithSignatures(slots []Slot, signatures [][]byte) ([]byte, error)
 		others := slices.DeleteFunc(slices.Clone(in.TaprootScriptSpendSig), added.EqualKey)
 		in.TaprootScriptSpendSig = append(others, added)
 	}
-	return (&PSBT{&signed}).Bytes()
+	return p.encode(&signed, slots)
 }
 
 // A slotFinder collects the slots of one PSBT.
@@ -328,7 +330,7 @@ func OtherInputs(packet *psbt.Packet, slots []Slot) []OtherInput {
 			continue
 		}
 		other := OtherInput{Input: i}
-		if spent := (&PSBT{packet}).Spent(i); isCovered && spent != nil {
+		if spent := (&PSBT{packet: packet}).Spent(i); isCovered && spent != nil {
 			other.Spent = *spent
 		}
 		others = append(others, other)

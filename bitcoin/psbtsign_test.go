@@ -83,7 +83,7 @@ func encodePSBT(inputs ...psbt.PInput) []byte {
 	}
 	packet := must.Get(psbt.NewFromUnsignedTx(tx))
 	packet.Inputs = inputs
-	return must.Get((&PSBT{packet}).Bytes())
+	return must.Get(EncodePSBT(packet))
 }
 
 // signSlots signs as the holders of the root would: it applies each slot's tweaks to the secret key.

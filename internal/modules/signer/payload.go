@@ -26,7 +26,7 @@ const (
 	BIP322
 
 	// PSBT asks a Bitcoin key to sign each input of a PSBT that uses this key; see [bitcoin.PSBT.Slots]. The PSBT
-	// is of version 0 or 2, in binary or base64. The result is a binary PSBT of version 0 with the signatures added.
+	// is of version 0 or 2, in binary or base64. The result is a signed binary PSBT of the same version.
 	PSBT
 
 	// RFC9591 asks a key of any other suite to sign a message as it is. The result is the signature.
