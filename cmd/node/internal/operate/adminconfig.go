@@ -116,7 +116,7 @@ JSON: an empty object.`,
 	}
 
 	old.Add(cmd)
-	cmd.Flags().StringVar(&fresh.File, "new-passphrase-file", "", "file whose first line is the new passphrase")
+	cmd.Flags().StringVar(&fresh.File, "new-passphrase-file", "", "file with the new passphrase on a single line")
 	cmd.Flags().IntVar(&fresh.FD, "new-passphrase-fd", -1, "inherited file descriptor with the new passphrase")
 	cmd.MarkFlagsMutuallyExclusive("new-passphrase-file", "new-passphrase-fd")
 	cli.AddWorkFactorFlag(cmd, &workFactor)
