@@ -83,7 +83,33 @@ func checkOwner(path string, info fs.FileInfo) error {
 		return nil
 	}
 	err := fmt.Errorf("%w: %s belongs to user %d, and this is user %d", ErrWriters, path, uid, os.Geteuid())
-	return hint.Add(err, "run: chown %d %s", os.Geteuid(), path)
+	return hint.Add(err, "if the daemon runs as user %d, run this command with sudo -u '#%d'; "+
+		"otherwise run: chown %d %s", uid, uid, os.Geteuid(), path)
+}
+
+// CheckRoot returns an error if this process runs as root and path belongs to another user, who wouldn't be able to
+// read private files created there. If path doesn't exist yet, its closest existing parent is checked instead.
+func CheckRoot(path string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	existing := path
+	info, err := os.Stat(existing)
+	for errors.Is(err, fs.ErrNotExist) && existing != filepath.Dir(existing) {
+		existing = filepath.Dir(existing)
+		info, err = os.Stat(existing)
+	}
+	if err != nil {
+		return err
+	}
+
+	uid, _, ok := Owner(info)
+	if !ok || uid == 0 {
+		return nil
+	}
+	err = fmt.Errorf("%s belongs to user %d, who wouldn't be able to read files created by root", existing, uid)
+	return hint.Add(err, "run this command with sudo -u '#%d'; if the daemon runs as root, "+
+		"make sure %s exists and belongs to root", uid, path)
 }
 
 // CheckProgram is CheckWriters for a program. It also refuses a program that untrusted users can replace, because

@@ -144,6 +144,9 @@ func (d Dir) RenewCard(
 		return card, nil
 	}
 
+	if err := d.CheckRoot(); err != nil {
+		return nil, err
+	}
 	phrase, err := passphrase()
 	if err != nil {
 		return nil, err
@@ -386,4 +389,11 @@ func (d Dir) CheckWriters() error {
 		problems = append(problems, filemode.CheckWriters(d.path(name)))
 	}
 	return hint.Join(problems...)
+}
+
+// CheckRoot returns an error if this process runs as root and the directory belongs to another user. Commands call it
+// before writing private files, which the daemon wouldn't be able to read. It also checks the keys directory, because
+// root owns the top of a container volume regardless of who runs the daemon.
+func (d Dir) CheckRoot() error {
+	return cmp.Or(filemode.CheckRoot(string(d)), filemode.CheckRoot(d.path(keysDir)))
 }

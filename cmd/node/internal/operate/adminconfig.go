@@ -82,6 +82,9 @@ JSON: an empty object.`,
 			if err := hint.Join(err, cli.CheckWorkFactor(workFactor)); err != nil {
 				return err
 			}
+			if err := datadir.Dir(dir).CheckRoot(); err != nil {
+				return err
+			}
 
 			before, err := a.Passphrase(cmd.Context(), old, cli.ExistingPhrase)
 			if err != nil {

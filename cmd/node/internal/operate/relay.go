@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
 	"github.com/frostfed/frostfed/p2p"
@@ -103,7 +104,7 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 	file := f.settings(a)
 	o := daemon.RelayOptions{Dir: filepath.Join(dir, "relay"), File: file}
 
-	problems := []error{dirErr, file.Validate(), file.CheckPorts(false /* isRunning */)}
+	problems := []error{dirErr, filemode.CheckRoot(o.Dir), file.Validate(), file.CheckPorts(false /* isRunning */)}
 	for _, path := range f.charters {
 		charter, err := cli.ReadCharterFile(a, path)
 		problems = append(problems, err)
