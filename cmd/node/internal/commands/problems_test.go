@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
@@ -46,4 +47,18 @@ func TestFailedWritesAreNotOnlyLogged(t *testing.T) {
 	must.Do(t, os.WriteFile(path("recovery.json"), []byte("damaged"), 0o600))
 	c.Restart("member1")
 	alice.until("doctor", `^warning +recovery file: recovery-replaced-\w+.json was set aside`)
+}
+
+// The drive may come back, so the exit code must let the service manager retry.
+func TestHungValidatorIsATemporaryFailure(t *testing.T) {
+	t.Parallel()
+	file := config.Default("")
+	file.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
+	file.Policy.External = []string{filepath.Join(kit.HungDrive(t), "validator")}
+	c := newCluster(t, 2)
+	c.Stop("member1")
+	dir := c.Config("member1").Dir
+	must.Do(t, file.Write(dir))
+
+	execute(t, dir, "", "run").want(t, cli.ExitError, "policy.external.*timeout")
 }

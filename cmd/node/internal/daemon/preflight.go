@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,9 +15,11 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/server/access"
@@ -53,16 +56,46 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 	_, poolErr := FundsConfig(dir, f)
 	problems = append(problems, poolErr)
 	problems = append(problems, f.CheckPorts(r.Running), checkListeners(dir, f), CheckCredentials(dir, f))
-	for _, path := range Programs(f) {
-		problems = append(problems, filemode.CheckProgram(path))
+
+	// A missing program is only a warning, but it isn't safe to start with one whose permissions we couldn't check.
+	const programs = "policy.external or pool.command"
+	programErrs := withTimeout(programs, func() []error { return xslices.Map(Programs(f), filemode.CheckProgram) })
+	problems = append(problems, programErrs...)
+	if !errors.Is(errors.Join(programErrs...), blocking.ErrTimeout) {
+		r.Warnings = withTimeout(programs, func() []error { return missingPrograms(f) })
 	}
 
-	r.Warnings = slices.Concat(missingPrograms(f), missingCopyFolder(f), process.LowLimits())
+	copyWarnings := withTimeout("recovery_copy", func() []error { return missingCopyFolder(f) })
+	r.Warnings = slices.Concat(r.Warnings, copyWarnings, process.LowLimits())
 	if charter != nil {
 		problems = append(problems, CheckCharter(f, charter))
+		problems = append(problems, checkPublicFolder(inDir(dir, f.Funds.Pool.Folder), charter)...)
 		r.Warnings = append(r.Warnings, missingLogin(f.Chain, charter)...)
 	}
 	return r, hint.Join(problems...)
+}
+
+// withTimeout runs a check on files that may be on a network drive. If the drive hangs, it returns a single error that
+// mentions the setting and wraps blocking.ErrTimeout.
+func withTimeout(setting string, check func() []error) []error {
+	var queue blocking.Queue
+	found, err := blocking.Call(context.Background(), &queue, func() ([]error, error) { return check(), nil })
+	if err != nil {
+		return []error{hint.Add(fmt.Errorf("%s: %w", setting, err), "check the disk or network drive at that path")}
+	}
+	return found
+}
+
+// checkPublicFolder reports a pool's public directory that doesn't respond, which would block frostfed.Open.
+func checkPublicFolder(path string, charter *membership.Charter) []error {
+	terms, _ := funds.TermsOf(charter.Modules) // Open reports invalid terms.
+	if terms == nil || terms.Pool == nil {
+		return nil
+	}
+	return withTimeout("pool.public_folder", func() []error {
+		_, _ = os.Stat(path) // Open creates a missing directory and reports other errors.
+		return nil
+	})
 }
 
 // HoldsBitcoin reports whether a federation does more than sign. Terms that cannot be read count as bitcoin.
@@ -102,8 +135,11 @@ func checkWriters(dir string) error {
 
 // CheckCredentials reads the tokens, the certificates, their keys and the proxy's password, as a start would.
 func CheckCredentials(dir string, f config.File) error {
-	apiErr := access.Config{Settings: access.Settings(f.API), Dir: dir}.CheckFiles()
-	return hint.Join(apiErr, checkChainCert(f.Chain), checkPeeringFiles(f))
+	problems := withTimeout("a cert_file, a key_file or proxy.password_file", func() []error {
+		apiErr := access.Config{Settings: access.Settings(f.API), Dir: dir}.CheckFiles()
+		return []error{apiErr, checkChainCert(f.Chain), checkPeeringFiles(f)}
+	})
+	return hint.Join(problems...)
 }
 
 func checkListeners(dir string, f config.File) error {
@@ -204,7 +240,10 @@ func missingLogin(c config.Chain, charter *membership.Charter) []error {
 	if !HoldsBitcoin(charter.Modules) || path == "" {
 		return nil
 	}
+	return withTimeout(key, func() []error { return checkLoginFile(key, path) })
+}
 
+func checkLoginFile(key, path string) []error {
 	file, err := os.Open(path)
 	if err == nil {
 		err = file.Close()

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
@@ -128,7 +129,8 @@ func startError(err error) error {
 		switch {
 		case errors.Is(problem, context.Canceled):
 			return problem
-		case errors.Is(problem, config.ErrUnavailable), errors.Is(problem, frostfed.ErrLocked):
+		case errors.Is(problem, config.ErrUnavailable), errors.Is(problem, frostfed.ErrLocked),
+			errors.Is(problem, blocking.ErrTimeout):
 			// These can pass by themselves, so they do not raise the code.
 		case errors.Is(problem, frostfed.ErrNoFederation):
 			code = max(code, cli.ExitNotReady)
