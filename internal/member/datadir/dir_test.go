@@ -2,11 +2,14 @@ package datadir
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -36,5 +39,17 @@ func TestCardWithAnOutdatedRefundAddressIsNoticed(t *testing.T) {
 	}
 	if err := found(own); err != nil {
 		t.Errorf("Found with the present card = %v, want nil", err)
+	}
+}
+
+// The copy might prove that the invitation is stale, so the check can't be skipped.
+func TestInvitationIsRejectedWhileRecoveryCopyHangs(t *testing.T) {
+	t.Parallel()
+	hung := filepath.Join(kit.HungDrive(t), "recovery.json")
+
+	err := Dir(t.TempDir()).CheckFresh(new(membership.Invitation), hung)
+
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("CheckFresh = %v, want a timeout", err)
 	}
 }
