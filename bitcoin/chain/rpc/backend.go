@@ -228,7 +228,7 @@ func (c *Client) rejection(reason string) error {
 	if !errors.As(chain.Rejection(reason), &rejected) {
 		return nil
 	}
-	login, err := c.credentials()
+	login, err := c.credentials(context.Background())
 	if err != nil { // without the password we cannot redact it, so omit the node's message
 		return &chain.RejectedError{Kind: rejected.Kind, Reason: rejected.Kind.String()}
 	}

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"github.com/frostfed/frostfed/internal/base/blocking"
 )
 
 const (
@@ -34,11 +36,12 @@ type dialFunc func(ctx context.Context, network, address string) (net.Conn, erro
 
 // connections returns the HTTP client for the next request. If the current client is older than connectionLifetime or
 // the certificate file has changed, it creates a new client and discards the cached facts about the node.
-func (c *Client) connections() (*http.Client, error) {
+func (c *Client) connections(ctx context.Context) (*http.Client, error) {
 	var cert []byte
 	if c.cfg.CertFile != "" {
 		var err error
-		if cert, err = os.ReadFile(c.cfg.CertFile); err != nil {
+		cert, err = blocking.Call(ctx, &c.files, func() ([]byte, error) { return os.ReadFile(c.cfg.CertFile) })
+		if err != nil {
 			return nil, fmt.Errorf("read node certificate: %w", err)
 		}
 	}

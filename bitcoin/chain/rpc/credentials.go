@@ -1,12 +1,14 @@
 package rpc
 
 import (
+	"context"
 	"encoding/base64"
 	"fmt"
 	"io"
 	"os"
 	"strings"
 
+	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/redact"
 )
 
@@ -19,9 +21,13 @@ type login struct{ user, password string }
 
 // credentials reads the login from its file. Every call does so, because each start of
 // Bitcoin Core writes a new cookie, and operators rotate passwords.
-func (c *Client) credentials() (login, error) {
+func (c *Client) credentials(ctx context.Context) (login, error) {
+	read := func(path string) (string, error) {
+		return blocking.Call(ctx, &c.files, func() (string, error) { return readSecret(path) })
+	}
+
 	if c.cfg.CookieFile != "" {
-		cookie, err := readSecret(c.cfg.CookieFile)
+		cookie, err := read(c.cfg.CookieFile)
 		if err != nil {
 			return login{}, fmt.Errorf("read cookie: %w", err)
 		}
@@ -35,7 +41,7 @@ func (c *Client) credentials() (login, error) {
 	if c.cfg.PasswordFile == "" {
 		return login{user: c.cfg.User}, nil
 	}
-	password, err := readSecret(c.cfg.PasswordFile)
+	password, err := read(c.cfg.PasswordFile)
 	if err != nil {
 		return login{}, fmt.Errorf("read node password: %w", err)
 	}

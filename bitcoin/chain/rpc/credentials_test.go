@@ -12,10 +12,15 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/btcsuite/btcd/chaincfg/v2"
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func write(t *testing.T, path, content string) {
@@ -144,5 +149,31 @@ func TestRotatedPasswordIsUsed(t *testing.T) {
 		if _, err := c.BlockHashAt(t.Context(), 0); err != nil {
 			t.Errorf("call after the password file was replaced = %v, want nil", err)
 		}
+	}
+}
+
+func TestCallsTimeOutWhileCookieHangs(t *testing.T) {
+	c := must.Get(New(Config{
+		URL:        "http://127.0.0.1:1",
+		Params:     &chaincfg.RegressionNetParams,
+		CookieFile: filepath.Join(kit.HungDrive(t), "cookie"),
+		Timeout:    10 * time.Millisecond,
+	}))
+
+	for range 2 {
+		if _, err := c.Tip(t.Context()); !errors.Is(err, chain.ErrUnavailable) {
+			t.Errorf("Tip = %v, want ErrUnavailable", err)
+		}
+	}
+}
+
+func TestCallsTimeOutWhileCertificateHangs(t *testing.T) {
+	hung := filepath.Join(kit.HungDrive(t), "rpc.cert")
+	cfg := Config{URL: "https://127.0.0.1:1", Params: &chaincfg.RegressionNetParams, Timeout: 10 * time.Millisecond}
+	c := must.Get(New(cfg))
+	c.cfg.CertFile = hung // The drive fails after startup.
+
+	if _, err := c.Tip(t.Context()); !errors.Is(err, chain.ErrUnavailable) {
+		t.Errorf("Tip = %v, want ErrUnavailable", err)
 	}
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
@@ -75,6 +76,8 @@ type Client struct {
 	url  *url.URL // cfg.URL
 	dial dialFunc
 
+	files blocking.Queue // for reading the login and certificate, which may be on a network drive
+
 	// mu guards the fields below.
 	mu   sync.Mutex
 	http connections
@@ -105,7 +108,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.Now = time.Now
 	}
 	c := &Client{cfg: cfg, url: u, dial: (&net.Dialer{Timeout: dialTimeout}).DialContext}
-	if _, err := c.connections(); err != nil {
+	if _, err := c.connections(context.Background()); err != nil {
 		return nil, err
 	}
 	return c, nil

@@ -109,7 +109,7 @@ func (c *Client) exchange(ctx context.Context, method string, requests any, limi
 
 	callCtx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
-	login, err := c.credentials()
+	login, err := c.credentials(callCtx)
 	var body []byte
 	if err == nil {
 		body, err = c.post(callCtx, login, payload, limit)
@@ -154,7 +154,7 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 		req.SetBasicAuth(login.user, login.password)
 	}
 
-	client, err := c.connections()
+	client, err := c.connections(ctx)
 	if err != nil {
 		return nil, err
 	}

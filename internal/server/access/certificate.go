@@ -25,6 +25,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/repeat"
@@ -58,6 +59,7 @@ type certificate struct {
 	log    *slog.Logger
 	expiry prometheus.Gauge
 
+	reloads  blocking.Queue
 	current  atomic.Pointer[tls.Certificate]
 	reported map[string]time.Time // when the log last had each message; only load and watch use it
 }
@@ -136,7 +138,10 @@ func (c *certificate) watch(ctx context.Context) {
 }
 
 func (c *certificate) reload(ctx context.Context) {
-	cert, err := c.read()
+	cert, err := blocking.Call(ctx, &c.reloads, c.read)
+	if ctx.Err() != nil {
+		return
+	}
 	if err != nil { // for example between the writes of the certificate and of its key
 		c.report(ctx, slog.LevelWarn, "cannot use the files of the TLS certificate; keeping the previous certificate",
 			"err", err)

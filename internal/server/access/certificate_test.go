@@ -1,9 +1,14 @@
 package access
 
 import (
+	"context"
 	"crypto/x509"
+	"log/slog"
 	"path/filepath"
 	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 func selfSignedFor(t *testing.T, hosts ...string) *x509.Certificate {
@@ -41,4 +46,18 @@ func TestSelfSignedSubjectsDiffer(t *testing.T) {
 	if first == second {
 		t.Errorf("two members have the subject %q, so Node.js trusts only one of them at a time", first)
 	}
+}
+
+func TestHungCertificateDoesNotBlockShutdown(t *testing.T) {
+	hung := filepath.Join(kit.HungDrive(t), "api.pem")
+	c := certificate{
+		certFile: hung,
+		keyFile:  hung,
+		log:      slog.New(slog.DiscardHandler),
+		reported: make(map[string]time.Time),
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	defer cancel()
+
+	c.reload(ctx) // HungDrive fails the test if this blocks.
 }

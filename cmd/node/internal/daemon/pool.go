@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/opaque"
@@ -74,6 +75,7 @@ func PublishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.L
 // keepAddressFile rewrites the file whenever it is out of date. It logs each new problem once.
 func keepAddressFile(ctx context.Context, m *frostfed.Member, path, network string, log *slog.Logger) {
 	var problem string // the last one that was logged
+	var writes blocking.Queue
 	for {
 		address, err := funds.PoolOf(m).Address(ctx)
 		var warning string
@@ -81,7 +83,7 @@ func keepAddressFile(ctx context.Context, m *frostfed.Member, path, network stri
 			warning, err = funds.PoolOf(m).AddressWarning(ctx)
 		}
 		if err == nil {
-			err = writeAddressFile(path, network, address, warning)
+			err = writes.Do(func() error { return writeAddressFile(path, network, address, warning) })
 			opaque.Unwrap(m).SetProblem("the operator makes pool.address_file writable", err)
 		}
 
