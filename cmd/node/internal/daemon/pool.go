@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"path/filepath"
 	"sync"
 	"time"
@@ -124,6 +125,10 @@ func writeAddressFile(path, networkName, address, warning string) error {
 	}
 	text = append(text, '\n')
 
+	// Writing would replace the link, and pool nodes that read its target would keep paying an old address.
+	if _, err := os.Readlink(path); err == nil {
+		return fmt.Errorf("%s is a symbolic link; set pool.address_file to its target and restart", path)
+	}
 	if old, err := durable.Read(path, int64(len(text))); err == nil && string(old) == string(text) {
 		return nil
 	}

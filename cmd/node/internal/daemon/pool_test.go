@@ -34,3 +34,15 @@ func TestHungAddressFileIsLoggedAndDoesNotBlockShutdown(t *testing.T) {
 		return nil
 	})
 }
+
+func TestAddressFileSymlinkIsReported(t *testing.T) {
+	link := filepath.Join(t.TempDir(), "address.json")
+	must.Do(t, os.Symlink(filepath.Join(t.TempDir(), "target.json"), link))
+
+	if err := writeAddressFile(link, "regtest", "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", ""); err == nil {
+		t.Error("writeAddressFile succeeded, but the link's target is stale")
+	}
+	if _, err := os.Readlink(link); err != nil {
+		t.Errorf("the link was replaced: %v", err)
+	}
+}

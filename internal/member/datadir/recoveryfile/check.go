@@ -25,7 +25,7 @@ func CheckCopy(dir, path string) error {
 	if path == "" {
 		return ErrUnset
 	}
-	if err := checkOutside(dir, path); err != nil {
+	if err := checkCopyPath(dir, path); err != nil {
 		return err
 	}
 

@@ -40,6 +40,7 @@ const (
 var (
 	ErrUnset   = errors.New("no path for the copy is set")
 	ErrInside  = errors.New("the path of the copy is inside the data folder")
+	ErrLink    = errors.New("the copy's path is a symbolic link")
 	ErrForeign = errors.New("the file at the path of the copy is not a version of this recovery file")
 	ErrNewer   = errors.New("the copy is newer than this member's recovery file")
 	errPending = errors.New("the write has not finished")
@@ -223,7 +224,7 @@ func (w *Writer) copyOnce(path string) error {
 		return nil
 	}
 
-	err := checkOutside(w.dir, path)
+	err := checkCopyPath(w.dir, path)
 	if err == nil {
 		_, err = update(path, text)
 	}
@@ -284,6 +285,21 @@ func checkSupersedes(text, stored []byte) error {
 		return ErrNewer
 	}
 	return ErrForeign
+}
+
+// checkCopyPath returns ErrLink or ErrInside if path isn't a safe place for the copy.
+func checkCopyPath(dir, path string) error {
+	// Check the directory first. On a hung drive, looking up the same file as the daemon can keep doctor from exiting.
+	if err := checkOutside(dir, path); err != nil {
+		return err
+	}
+
+	// Writing would replace a link and leave its target stale. Following it would let anyone who controls the other
+	// drive choose where we write.
+	if _, err := os.Readlink(path); err == nil {
+		return ErrLink
+	}
+	return nil
 }
 
 // checkOutside returns ErrInside if a path lies in the data folder, so that it would be lost together with the folder.

@@ -107,6 +107,32 @@ func TestBadCopyPathIsReportedButDoesNotFailTheSave(t *testing.T) {
 	}
 }
 
+func TestSymlinkAtCopyPathIsReportedAndKept(t *testing.T) {
+	olderText, _ := load(t, "older.json")
+	text, file := load(t, "recovery.json")
+	targets := map[string][]byte{"stale": olderText, "current": text, "missing": nil}
+
+	for name, content := range targets {
+		dir := t.TempDir()
+		target := filepath.Join(t.TempDir(), "target.json")
+		link := filepath.Join(t.TempDir(), "copy.json")
+		must.Do(t, os.Symlink(target, link))
+		if content != nil {
+			must.Do(t, os.WriteFile(target, content, 0o600))
+		}
+
+		if status := save(t, dir, link, file); !errors.Is(status.CopyErr, ErrLink) {
+			t.Errorf("%s target: CopyErr = %v, want ErrLink", name, status.CopyErr)
+		}
+		if err := CheckCopy(dir, link); !errors.Is(err, ErrLink) {
+			t.Errorf("%s target: CheckCopy = %v, want ErrLink", name, err)
+		}
+		if _, err := os.Readlink(link); err != nil {
+			t.Errorf("%s target: the link was replaced: %v", name, err)
+		}
+	}
+}
+
 func TestHangingCopyDoesNotBlockTheMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir, drive := t.TempDir(), t.TempDir()
