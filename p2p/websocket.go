@@ -1,10 +1,12 @@
 package p2p
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -21,6 +23,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
@@ -76,23 +79,31 @@ func (c Certificate) load() (*tls.Certificate, error) {
 }
 
 // serverConfig loads the certificate, and returns a configuration that loads it again when it is older than maxAge.
-func (c Certificate) serverConfig(maxAge time.Duration) (*tls.Config, error) {
+func (c Certificate) serverConfig(maxAge time.Duration, log *slog.Logger) (*tls.Config, error) {
 	cert, err := c.load()
 	if err != nil {
 		return nil, err
 	}
 
 	var mu sync.Mutex
+	var reloads blocking.Queue
 	loaded := time.Now()
 	return &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		if time.Since(loaded) >= maxAge {
-			loaded = time.Now()
-			if renewed, err := c.load(); err == nil { // during a renewal, the two files may not match
-				cert = renewed
-			}
+		if time.Since(loaded) < maxAge {
+			return cert, nil
 		}
+
+		loaded = time.Now()
+		renewed, err := blocking.Call(context.Background(), &reloads, c.load)
+		if err != nil { // During a renewal, the two files may briefly not match.
+			log.Warn("failed to reload the WebSocket certificate; still using the previous one",
+				"certificate", c.CertFile, "err", err,
+				"hint", "check that the certificate and key are readable and match")
+			return cert, nil
+		}
+		cert = renewed
 		return cert, nil
 	}}, nil
 }
@@ -109,7 +120,8 @@ func (cfg Config) newWebSocket(up transport.Upgrader, limits network.ResourceMan
 		}),
 	}
 	if cfg.Certificate != (Certificate{}) {
-		server, err := cfg.Certificate.serverConfig(certificateMaxAge)
+		log := cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+		server, err := cfg.Certificate.serverConfig(certificateMaxAge, log)
 		if err != nil {
 			return nil, err
 		}

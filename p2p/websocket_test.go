@@ -7,17 +7,20 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -73,7 +76,7 @@ func TestUntrustedCertificateIsNamed(t *testing.T) {
 func TestRenewedCertificateIsUsed(t *testing.T) {
 	dir := t.TempDir()
 	files, _ := writeCertificate(t, dir)
-	server, err := files.serverConfig(0)
+	server, err := files.serverConfig(0, slog.New(slog.DiscardHandler))
 	must.Do(t, err)
 
 	_, renewed := writeCertificate(t, dir)
@@ -82,6 +85,39 @@ func TestRenewedCertificateIsUsed(t *testing.T) {
 			t.Errorf("%s: got another certificate or the error %v, want the renewed certificate", when, err)
 		}
 		must.Do(t, os.WriteFile(files.KeyFile, nil, 0o600))
+	}
+}
+
+func TestUnreadableRenewedCertificateIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		files, _ := writeCertificate(t, t.TempDir())
+		server := must.Get(files.serverConfig(certificateMaxAge, slog.New(slog.NewTextHandler(&log, nil))))
+		must.Do(t, os.Remove(files.KeyFile))
+
+		// Anyone can start a handshake, so the number of warnings must only depend on the time.
+		for want := 1; want <= 2; want++ {
+			<-time.After(certificateMaxAge)
+			for range 3 {
+				must.Get(server.GetCertificate(nil))
+			}
+			if got := strings.Count(log.String(), files.KeyFile); got != want {
+				t.Errorf("got %d warnings about the key file, want %d:\n%s", got, want, &log)
+			}
+		}
+	})
+}
+
+func TestHungCertificateDoesNotBlockHandshakes(t *testing.T) {
+	t.Parallel()
+	hung := filepath.Join(kit.HungDrive(t), "key.pem")
+	files, previous := writeCertificate(t, t.TempDir())
+	server := must.Get(files.serverConfig(0, slog.New(slog.DiscardHandler)))
+	must.Do(t, os.Remove(files.KeyFile))
+	must.Do(t, os.Symlink(hung, files.KeyFile))
+
+	if got := must.Get(server.GetCertificate(nil)); !bytes.Equal(got.Certificate[0], previous.Raw) {
+		t.Error("got a different certificate, want the previous one")
 	}
 }
 
