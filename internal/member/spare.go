@@ -36,6 +36,9 @@ func (v view) isRestoredSpare() bool {
 	return v.Replica.IsRestored() && self.SpareSerial != 0 && !v.invited.Has(v.Self)
 }
 
+// IsUnusableSpare reports whether this node is a spare that will never be called because it was restored (spec M12).
+func (t Turn) IsUnusableSpare() bool { return t.isSpare() && t.Replica.IsRestored() }
+
 // spareHealthWait returns why this node, a spare, would not be called, or the zero value.
 func (t Turn) spareHealthWait(waits []Wait) module.Wait {
 	if !slices.Contains(t.passedOver(), t.Self) {

@@ -61,9 +61,10 @@ func (f finding) isStuck() bool { return len(f.stuckOn) > 0 && f.stuck != nil }
 func (r report) isSuperseded(f finding, stuck map[string][]module.MemberID) bool {
 	switch {
 	case f.reasons[0] == pb.Wait_REASON_DEPOSIT_MISSING:
-		// Nobody must be told to pay a deposit while the members have the wrong refund address.
+		// Nobody must be told to pay a deposit while the members have the wrong refund address. A restored spare
+		// shouldn't pay either, because it will never be called.
 		return slices.ContainsFunc(r.Waits, func(w member.Wait) bool {
-			return WaitReason(w.Reason) == pb.Wait_REASON_REFUND_ADDRESS
+			return WaitReason(w.Reason) == pb.Wait_REASON_REFUND_ADDRESS || w.Reason == membership.WaitSpareRestored
 		})
 
 	case f.kind() == membership.WaitReconfiguration:

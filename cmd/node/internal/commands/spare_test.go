@@ -182,3 +182,27 @@ func TestSeatedRestoredSparesAreNotToldToForceVoting(t *testing.T) {
 	erin := terminal{t, c.Config("erin").Dir}
 	erin.until("status --timeout 300ms", "^health +NOT OK: this member was restored as a spare")
 }
+
+func TestRestoredSpareIsNotAskedForDeposit(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 3, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
+	all := terminalsOf(t, c)
+	erin := terminal{t, c.Config("erin").Dir}
+	spare, card := all[0].invite(c, "erin")
+	together(all, "member admit --spare --yes "+card)
+	deposit := must.Get(funds.BondsOf(spare).DepositAddress(t.Context()))
+
+	invitation := frostfed.Invitation(all[0].run("member invite", cli.ExitOK).stdout)
+	must.Do(t, spare.Close())
+	must.Do(t, frostfed.Rejoin(c.Config("erin"), invitation))
+	spare = c.Start("erin")
+	erin.until("status", "this spare was restored")
+
+	if _, err := funds.BondsOf(spare).DepositAddress(t.Context()); !errors.Is(err, funds.ErrNoDepositDue) {
+		t.Errorf("DepositAddress = %v, want ErrNoDepositDue", err)
+	}
+	if got := erin.run("member bonds --json", cli.ExitOK).stdout; strings.Contains(got, deposit.Address) {
+		t.Errorf("the API returned the deposit address:\n%s", got)
+	}
+	erin.run("member bonds", cli.ExitOK, "^Don't pay a deposit: a restored spare")
+}

@@ -21,7 +21,7 @@ import (
 // bondsView is all that "member bonds" shows.
 type bondsView struct {
 	self        string   // the resource name of this node
-	obstacle    *pb.Wait // why this node must not pay yet, or nil
+	depositHold *pb.Wait // why this node shouldn't pay its deposit, or nil
 	status      *pb.BondStatus
 	bonds       *pb.ListBondsResponse
 	transitions *pb.ListTransitionsResponse
@@ -72,8 +72,9 @@ func viewBonds(ctx context.Context, c cli.MemberClient) (bondsView, error) {
 		return v, err
 	}
 	v.self = member.Self.GetName()
-	v.obstacle = xslices.Find(member.Waits, func(w *pb.Wait) bool {
-		return w.Reason == pb.Wait_REASON_REFUND_ADDRESS || w.Reason == pb.Wait_REASON_UNKNOWN_SPEND
+	v.depositHold = xslices.Find(member.Waits, func(w *pb.Wait) bool {
+		return w.Reason == pb.Wait_REASON_REFUND_ADDRESS || w.Reason == pb.Wait_REASON_SPARE_RESTORED ||
+			w.Reason == pb.Wait_REASON_UNKNOWN_SPEND
 	})
 
 	v.status, err = c.GetBondStatus(ctx, &pb.GetBondStatusRequest{})
@@ -103,8 +104,11 @@ func (v bondsView) printDeposit(w io.Writer) bool {
 	switch {
 	case own == nil:
 		return false
-	case v.obstacle != nil:
-		fmt.Fprintf(w, "Pay nothing until %s.\n\n", cli.Clean(v.obstacle.EndingEvent))
+	case v.depositHold.GetReason() == pb.Wait_REASON_SPARE_RESTORED:
+		fmt.Fprint(w, "Don't pay a deposit: a restored spare will never be called. See 'frostfed status'.\n\n")
+		return true
+	case v.depositHold != nil:
+		fmt.Fprintf(w, "Pay nothing until %s.\n\n", cli.Clean(v.depositHold.EndingEvent))
 		return true
 	case own.DepositAddress == "":
 		fmt.Fprint(w, "Your deposit address appears here once the founders have generated their key.\n\n")
