@@ -65,7 +65,9 @@ jobs:
       - run: git config --global --add safe.directory "$PWD"
       - name: Use the standard library that a release contains
         run: sed -n 's/^toolchain /GOTOOLCHAIN=/p' go.mod >>"$GITHUB_ENV"
-      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
+      - run: apt-get update && apt-get install -y jq
+      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 -format json ./... >/tmp/findings.json
+      - run: .ci/vulnerabilities </tmp/findings.json
   long:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
