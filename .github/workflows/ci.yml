@@ -23,8 +23,8 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: .ci/run
-  # The job above runs beside Bitcoin Knots. This one repeats most packages that start a node, beside the oldest
-  # supported series of Bitcoin Core.
+  # The job above runs beside Bitcoin Knots. This one repeats most packages that start a node, against a maintained
+  # release of Bitcoin Core.
   bitcoin-core:
     runs-on: ubuntu-latest
     timeout-minutes: 60
@@ -32,8 +32,8 @@ jobs:
       image: golang:1.26-bookworm
       options: --privileged --init
     env:
-      CORE: "28.1"
-      CORE_SHA256: 07f77afd326639145b9ba9562912b2ad2ccec47b8a305bd075b4f4cb127b7ed7
+      CORE: "31.1"
+      CORE_SHA256: b80d9c3e04da78fb6f0569685673418cf686fadba9042d926d13fb87ff503f9e
       FROSTFED_TEST: ci
     steps:
       - uses: actions/checkout@v4
