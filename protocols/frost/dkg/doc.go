@@ -49,7 +49,7 @@
 // proved. Nor can an invalid signature or a complaint about an undelivered dealing, because an outsider does not know
 // which dealings were delivered.
 //
-// The last participant to respond can abort after it has seen the public key, and so bias the key slightly. This is
+// The last participant to deal can privately try many dealings to choose some bits of the public key. This is
 // harmless for Schnorr signatures. A stolen host secret reveals that participant's share, because the record is public.
 //
 // # Sources
