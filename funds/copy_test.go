@@ -163,7 +163,7 @@ func TestSpendKeepsEveryField(t *testing.T) {
 }
 
 func TestLedgerEntryKeepsEveryField(t *testing.T) {
-	row := funds.LedgerRow{Address: "address", Label: "label", Retired: true}
+	row := funds.LedgerRow{Address: "address", Retired: true}
 	row.Number = 1
 	row.IsReversal = true
 	row.Names = []string{"ann", "ben"}
@@ -176,6 +176,7 @@ func TestLedgerEntryKeepsEveryField(t *testing.T) {
 		TxID:      chainhash.Hash{5},
 		Height:    6,
 		Time:      7,
+		Label:     "label",
 		Reference: "may",
 	}
 

@@ -29,7 +29,7 @@ type LedgerEntry struct {
 	Time   time.Time // of the block; zero if it is not known
 
 	Address   string   // that a deposit has paid
-	Label     string   // of that address
+	Label     string   // label of Address; empty if the deposit predates the reservation
 	Reference string   // such as the ID of a payout, or "payday/N"
 	Approvers []string // names of the members that have voted for a spend
 
@@ -84,6 +84,9 @@ func (w Wallet) History(ctx context.Context, after uint64) ([]LedgerEntry, error
 //
 // It omits deposits that a reorganisation has reversed, and those at retired keys, which former members can take back.
 // It returns nothing while the members pause after an unknown spend, because that spend may have taken a deposit.
+//
+// Identify the customer by Label, never by Address. A deposit that arrived before its address was reserved is returned
+// with an empty Label, and doesn't belong to the customer who was given that address later.
 //
 // A reorganisation that is deeper than confirmations shows only in History, as a reversal. The program must then take
 // back the credit, because Deposits returns the same payment again if it confirms again.

@@ -29,7 +29,7 @@ func WalletOf(m *frostfed.Member) Wallet {
 
 // Address returns the receiving address for a label of 1 to 128 bytes, such as the number of an invoice. The
 // first call reserves the address in the log. All members can read the label, and [Wallet.History] shows it with each
-// payment. All members return the same address until the committee changes, and then an address of the new key.
+// later payment. All members return the same address until the committee changes, and then an address of the new key.
 //
 // Call Address each time that somebody is about to pay, instead of storing its result. The members watch an old address
 // for ever, but former members may be able to spend what it receives.

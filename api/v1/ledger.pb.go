@@ -157,7 +157,8 @@ type LedgerEntry struct {
 	BlockTime *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=block_time,json=blockTime,proto3" json:"block_time,omitempty"`
 	// The address that a deposit or a mining reward has paid.
 	Address string `protobuf:"bytes,11,opt,name=address,proto3" json:"address,omitempty"`
-	// The label of that address, if it is a reserved receiving address.
+	// The label of that address. It is empty unless the address was reserved before the deposit, so identify customers by
+	// label rather than by address.
 	Label string `protobuf:"bytes,12,opt,name=label,proto3" json:"label,omitempty"`
 	// The ID of a payout, "payday/{number}", the number of a transition, the name of a bond's owner, or an outpoint for
 	// KIND_WILL. It is empty if none of these applies.
@@ -173,8 +174,7 @@ type LedgerEntry struct {
 	Reversal bool `protobuf:"varint,17,opt,name=reversal,proto3" json:"reversal,omitempty"`
 	// The number of the entry that this entry reverses, or 0.
 	Reverses int64 `protobuf:"varint,18,opt,name=reverses,proto3" json:"reverses,omitempty"`
-	// The number of the entry that has reversed this entry, or 0. Only this field and retired can change, except that
-	// label appears if the address is reserved after the deposit.
+	// The number of the entry that has reversed this entry, or 0. Only this field and retired can change.
 	ReversedBy int64 `protobuf:"varint,19,opt,name=reversed_by,json=reversedBy,proto3" json:"reversed_by,omitempty"`
 	// Whether the key of address is retired by now. Give no new credit for such a deposit.
 	Retired       bool `protobuf:"varint,20,opt,name=retired,proto3" json:"retired,omitempty"`

@@ -503,7 +503,7 @@ type ReceivingAddress struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The address in bech32m.
 	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
-	// Up to 128 bytes of printable text, which the ledger shows with each payment. All members can read it.
+	// Up to 128 bytes of printable text, which the ledger shows with each later payment. All members can read it.
 	Label string `protobuf:"bytes,3,opt,name=label,proto3" json:"label,omitempty"`
 	// The member that has reserved the address.
 	Member *MemberRef `protobuf:"bytes,4,opt,name=member,proto3" json:"member,omitempty"`

@@ -3,10 +3,14 @@ package funds
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
@@ -43,6 +47,67 @@ func TestLabelGetsAnAddressWhileTheKeyChanges(t *testing.T) {
 			b.each(b.nodes[:4], func(ctx context.Context, n *testNode) error { return n.Rotate(ctx, committee) })
 			callers.Wait()
 			b.pass()
+		}
+	})
+}
+
+// TestCustomerIsNotCreditedWithAnEarlierDeposit checks rule T9 for each way of reading the ledger.
+func TestCustomerIsNotCreditedWithAnEarlierDeposit(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		var key bitcoin.Key
+		must.Do(t, b.nodes[0].await(b.context(), func(t turn) (bool, error) {
+			key, _ = t.Bitcoin.Chain.CurrentKey()
+			return true, nil
+		}))
+		first := must.Get(key.Derive(bitcoin.Path{Branch: bitcoin.Receive}))
+		pay := func(amount bitcoin.Sat) {
+			b.change(func(m *market.Market) {
+				m.Pay(first.Script, amount)
+				m.Mine(1)
+			})
+		}
+
+		// A stranger pays the address, and Ann reserves it. A reorg then moves that payment to a later block.
+		pay(500_000)
+		address := must.Get(b.nodes[0].Wallet().NewAddress(b.context(), "", "ann"))
+		if address.Text != first.Address {
+			t.Fatalf("NewAddress = %s, want the paid address %s", address.Text, first.Address)
+		}
+		b.change(func(m *market.Market) { must.Do(t, m.Reorg(1)) })
+		b.mine(1)
+		pay(1000)
+
+		// The member that answers has restarted without its ledger file.
+		n := b.nodes[3]
+		n.stopLoop()
+		must.Do(t, n.ledger.Truncate(0))
+		b.start(3)
+		b.pass()
+
+		list := func(address, label string) []LedgerRow {
+			q := LedgerQuery{Address: address}
+			q.Label = label
+			return must.Get(n.Ledger().Rows(b.context(), q)).Items
+		}
+		all := []string{":500000", ":-500000", ":500000", "ann:1000"}
+		tests := []struct {
+			name string
+			rows []LedgerRow
+			want []string
+		}{
+			{"all rows", list("", ""), all},
+			{"by address", list(address.Text, ""), all},
+			{"by label", list("", "ann"), []string{"ann:1000"}},
+			{"by address and label", list(address.Text, "ann"), []string{"ann:1000"}},
+			{"by another label", list(address.Text, "bob"), nil},
+			{"by an invalid address", list("nonsense", ""), nil},
+			{"Deposits", must.Get(n.Ledger().Deposits(b.context(), 0, 1)), []string{":500000", "ann:1000"}},
+		}
+		for _, test := range tests {
+			got := xslices.Map(test.rows, func(r LedgerRow) string { return fmt.Sprintf("%s:%d", r.Label, r.Net()) })
+			if !slices.Equal(got, test.want) {
+				t.Errorf("%s: got %q, want %q", test.name, got, test.want)
+			}
 		}
 	})
 }

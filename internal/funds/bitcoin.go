@@ -53,7 +53,6 @@ func (c Config) Extend(ctx context.Context, base member.Config, charter *members
 		refund:         card.Refund.Address,
 		log:            base.Log,
 		newTips:        newTips,
-		labels:         newAddressIndex(),
 		claimsAreStale: true,
 	}
 	f.wiring = &wiring.BitcoinConfig{

@@ -86,7 +86,6 @@ func (f *federation) start(i int) {
 		dir:        datadir.Dir(f.t.TempDir()),
 		log:        log,
 		ledgerFile: n.ledger,
-		labels:     newAddressIndex(),
 		refund:     n.Card.Refund.Address,
 	}
 

@@ -41,7 +41,6 @@ type Funds struct {
 
 	// Only the loop uses the fields below.
 	fetcher        *ledger.Fetcher
-	labels         addressIndex
 	claimsAreStale bool // whether the claims may have changed since saveClaims last stored them
 }
 

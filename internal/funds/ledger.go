@@ -3,7 +3,6 @@ package funds
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -27,9 +26,8 @@ func (f *Funds) Ledger() Ledger { return Ledger{f} }
 type LedgerQuery struct {
 	ledger.Query
 
-	// Address and Label select the deposits to an address, and to the addresses with a label, unless they are empty.
-	// They take the place of Scripts.
-	Address, Label string
+	// Address selects the deposits to an address, unless it's empty. It overrides Script.
+	Address string
 
 	// Patience limits the wait for rows that this member lacks, unless it is zero.
 	Patience time.Duration
@@ -39,8 +37,8 @@ type LedgerQuery struct {
 type LedgerRow struct {
 	ledger.Row
 
-	// Address is empty unless the row is a deposit. Label is that of a reserved address of the treasury.
-	Address, Label string
+	// Address is empty unless the row is a deposit.
+	Address string
 
 	// Retired is true if the key of Address is retired by now (W18).
 	Retired bool
@@ -49,16 +47,17 @@ type LedgerRow struct {
 // Rows returns a page of the ledger. It waits for the rows that this member lacks, and returns ledger.ErrIncomplete
 // when the query's patience is over.
 func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow], error) {
-	var err error
-	q.Scripts, err = queryMoney(ctx, l.f, func(t turn) ([][]byte, error) {
-		l.f.labels.update(t)
-		return l.f.labels.scripts(t.Bitcoin.Chain.Network(), q.Address, q.Label), nil
+	network, err := queryMoney(ctx, l.f, func(t turn) (bitcoin.Network, error) {
+		return t.Bitcoin.Chain.Network(), nil
 	})
 	if err != nil {
 		return member.Page[LedgerRow]{}, err
 	}
-	if len(q.Scripts) == 0 && (q.Address != "" || q.Label != "") {
-		return member.Page[LedgerRow]{}, nil // no address matches, and a query without scripts would select all rows
+	if q.Address != "" {
+		q.Script, err = bitcoin.ParseAddress(network, q.Address)
+		if err != nil {
+			return member.Page[LedgerRow]{}, nil // An invalid address can't match any row.
+		}
 	}
 
 	rows, more, err := l.read(ctx, q)
@@ -67,13 +66,12 @@ func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow]
 	}
 
 	return queryMoney(ctx, l.f, func(t turn) (member.Page[LedgerRow], error) {
-		l.f.labels.update(t)
 		items := xslices.Map(rows, func(row ledger.Row) LedgerRow { return l.describe(t, row) })
 		return member.Page[LedgerRow]{Items: items, More: more}, nil
 	})
 }
 
-// describe adds the address and its label to a row. An approver without a name is shown by its peer ID.
+// describe adds the address to a row. An approver without a name is shown by its peer ID.
 func (l Ledger) describe(t turn, row ledger.Row) LedgerRow {
 	for i, id := range row.Approvers {
 		if row.Names[i] == "" {
@@ -86,7 +84,6 @@ func (l Ledger) describe(t turn, row ledger.Row) LedgerRow {
 	return LedgerRow{
 		Row:     row,
 		Address: address,
-		Label:   l.f.labels.labels[address],
 		Retired: t.Bitcoin.Chain.IsRetired(row.Key),
 	}
 }
@@ -184,43 +181,4 @@ func (f *Funds) saveLedger(events []module.Event) error {
 // mayReadLedger reports whether a peer is a member or an applicant.
 func (f *Funds) mayReadLedger(id module.MemberID) bool {
 	return f.loop.Core().Replica.Committee().Has(id) || f.loop.Core().Membership.IsGuest(id)
-}
-
-// An addressIndex holds the labels of the reserved addresses.
-type addressIndex struct {
-	labels    map[string]string   // by address; has an element for each address that update has seen
-	addresses map[string][]string // by label, except for the empty label
-}
-
-func newAddressIndex() addressIndex {
-	return addressIndex{labels: make(map[string]string), addresses: make(map[string][]string)}
-}
-
-// update adds the new addresses. Addresses are numbered from 0, and their labels never change.
-func (x *addressIndex) update(t turn) {
-	for a := range t.Bitcoin.Treasury.Addresses(uint32(len(x.labels))) {
-		x.labels[a.Text] = a.Label
-		if a.Label != "" {
-			x.addresses[a.Label] = append(x.addresses[a.Label], a.Text)
-		}
-	}
-}
-
-// scripts returns the scripts of the addresses that match an address and a label, of which one may be empty.
-func (x *addressIndex) scripts(network bitcoin.Network, address, label string) [][]byte {
-	addresses := x.addresses[label]
-	if address != "" {
-		if label != "" && !slices.Contains(addresses, address) {
-			return nil
-		}
-		addresses = []string{address}
-	}
-
-	var scripts [][]byte
-	for _, text := range addresses {
-		if script, err := bitcoin.ParseAddress(network, text); err == nil {
-			scripts = append(scripts, script)
-		}
-	}
-	return scripts
 }

@@ -11,7 +11,8 @@ import (
 // The rows stay on disk, and a query should not have to read them all. So the ledger is divided into segments, and
 // memory holds a Bloom filter of the searchable values of each. A query skips the segments whose filters do not match.
 //
-// With two distinct terms per row, a filter gives about 3 % false positives, and costs two bytes per row.
+// With two distinct terms per row, a filter gives about 3 % false positives, and costs two bytes per row. If every row
+// also has its own label, the rate is about 8 %.
 const (
 	segmentRows  = 256
 	filterBits   = 4096
@@ -73,7 +74,9 @@ func (j *Journal) index(r run) {
 			s.end = row.head
 		}
 
-		values := [][]byte{[]byte(row.Account), []byte(row.Kind), []byte(row.Reference), row.TxID[:], row.Script}
+		values := [][]byte{
+			[]byte(row.Account), []byte(row.Kind), []byte(row.Reference), []byte(row.Label), row.TxID[:], row.Script,
+		}
 		for _, value := range values {
 			s.add(termOf(value))
 		}

@@ -151,7 +151,7 @@ func TestQueriesAgreeWithTheHistory(t *testing.T) {
 		{Account: "hub", Kind: "kind1"}: func(r Row) bool { return r.Account == "hub" && r.Kind == "kind1" },
 		{Reference: "149", Limit: 1}:    func(r Row) bool { return r.Reference == "149" },
 		{TxID: txidOf(448)}:             func(r Row) bool { return r.ID == "448" },
-		{Scripts: [][]byte{{30}, {0}}}:  func(r Row) bool { return r.Script[0] == 30 || r.Script[0] == 0 },
+		{Script: []byte{30}}:            func(r Row) bool { return r.Script[0] == 30 },
 		{IsReversal: true}:              func(r Row) bool { return r.IsReversal },
 		{HideReversed: true}:            func(r Row) bool { return r.Reverses+r.ReversedBy == 0 },
 	}

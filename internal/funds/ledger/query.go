@@ -43,12 +43,10 @@ type Query struct {
 	Limit int
 
 	// These fields select the rows with the same values, unless they are zero.
-	Account, Kind, Reference string
-	TxID                     chainhash.Hash
-	IsReversal               bool
-
-	// Scripts selects the deposits to any of these scripts, unless it is empty.
-	Scripts [][]byte
+	Account, Kind, Reference, Label string
+	TxID                            chainhash.Hash
+	IsReversal                      bool
+	Script                          []byte
 
 	// HideReversed leaves out the rows that a reorganisation has taken back, together with their reversals. Pages that
 	// were read at different times then need not add up.
@@ -66,15 +64,16 @@ func (q Query) matches(r Row) bool {
 	if q.Reference != "" && q.Reference != r.Reference {
 		return false
 	}
+	if q.Label != "" && q.Label != r.Label {
+		return false
+	}
 	if q.TxID != (chainhash.Hash{}) && q.TxID != r.TxID {
 		return false
 	}
 	if q.IsReversal && !r.IsReversal {
 		return false
 	}
-
-	isPaid := func(script []byte) bool { return bytes.Equal(script, r.Script) }
-	return len(q.Scripts) == 0 || slices.ContainsFunc(q.Scripts, isPaid)
+	return len(q.Script) == 0 || bytes.Equal(q.Script, r.Script)
 }
 
 // mayMatch reports whether a segment can hold a row that matches.
@@ -89,7 +88,7 @@ func (q Query) mayMatch(s segment) bool {
 	if q.IsReversal && s.highest == 0 { // the segment has no reversal
 		return false
 	}
-	return len(q.Scripts) == 0 || slices.ContainsFunc(q.Scripts, mayHave)
+	return mayHave(q.Script) && mayHave([]byte(q.Label))
 }
 
 // Rows returns a page of the ledger, and whether further rows match. It never skips a row: the error is ErrIncomplete,

@@ -37,8 +37,13 @@ type Address struct {
 	RequestID string
 	Label     string
 
-	// PaidAt is the height of the first block that pays the address, or 0.
+	// PaidAt is the height of the first block that pays the address, or 0. Deposits that predate the reservation don't
+	// count.
 	PaidAt bitcoin.Height
+
+	// reservedAt is the height of the last block in the current chain that was connected before the reservation. A
+	// reorg can lower it. It never decreases as Number increases.
+	reservedAt bitcoin.Height
 }
 
 func (a *Address) layout(c *codec.Codec) {
@@ -49,7 +54,7 @@ func (a *Address) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &a.Member)
 	codec.Bytes(c, 1, &a.RequestID)
 	codec.Bytes(c, 1, &a.Label)
-	codec.Int(c, 4, &a.PaidAt)
+	codec.Int(c, 4, &a.PaidAt, &a.reservedAt)
 }
 
 func encodeAddress(a Address) []byte { return codec.Write(a.layout) }

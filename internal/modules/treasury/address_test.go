@@ -7,10 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/wire/v2"
+
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -242,4 +245,108 @@ func TestLargePaymentNearTheEndOfTheWatchedRangeWarns(t *testing.T) {
 			t.Errorf("after %s the wait is %q, want %q", step.name, got.Until, step.want)
 		}
 	}
+}
+
+// TestReservationOnlyClaimsLaterDeposits checks rule T9 for one deposit, in each order of events.
+func TestReservationOnlyClaimsLaterDeposits(t *testing.T) {
+	tests := []struct {
+		steps string
+		want  []string // label of each ledger row, after + for a deposit or - for a reversal
+	}{
+		{"reserve confirm", []string{"+ann"}},
+		{"confirm reserve", []string{"+"}},
+		{"reserve confirm reorg confirm", []string{"+ann", "-ann", "+ann"}},
+		{"confirm reserve reorg confirm", []string{"+", "-", "+"}},
+		{"confirm reorg reserve restore confirm", []string{"+", "-", "+"}},
+		{"confirm reserve restore reorg confirm reorg confirm", []string{"+", "-", "+", "-", "+"}},
+		{"confirm reserve reorg confirm reorg wait reorg confirm", []string{"+", "-", "+", "-", "+"}},
+		{"confirm reserve reorg confirm block reorg-2 confirm", []string{"+", "-", "+", "-", "+"}},
+		{"confirm block reserve reorg-2 confirm", []string{"+", "-", "+"}},
+		{"confirm reserve reorg-and-confirm", []string{"+", "-", "+"}},
+		{"block reserve reorg-and-confirm", []string{"+ann"}},
+	}
+	for _, test := range tests {
+		t.Run(test.steps, func(t *testing.T) {
+			w := newWorld(t, options{founders: 2})
+			inputs := []wire.OutPoint{w.market.Fund(101_000).OutPoint}
+			deposit := w.market.Spend(inputs, wire.NewTxOut(100_000, w.script(bitcoin.Receive, 0)))
+			steps := map[string]func(){
+				"reserve": func() {
+					w.reserveFor("ann")
+					w.reserveFor("bob")
+				},
+				"confirm":           func() { w.mineTx(deposit) },
+				"block":             func() { w.market.MineEmpty(1) },
+				"wait":              func() { w.market.MineEmpty(chainstate.FinalDepth + 1) },
+				"reorg":             func() { must.Do(t, w.market.Reorg(1)) },
+				"reorg-2":           func() { must.Do(t, w.market.Reorg(2)) },
+				"reorg-and-confirm": func() { must.Do(t, w.market.Reorg(1, deposit)) },
+				"restore": func() {
+					w.Members[0].Restart()
+					w.Members[1].LoseDisk()
+				},
+			}
+			for step := range strings.FieldsSeq(test.steps) {
+				steps[step]()
+				w.sync()
+			}
+
+			if got := w.rowLabels(); !slices.Equal(got, test.want) {
+				t.Errorf("labels = %q, want %q", got, test.want)
+			}
+			address, _ := w.node().treasury.Reservation("", "ann")
+			if got, want := address.PaidAt != 0, slices.Contains(test.want, "+ann"); got != want {
+				t.Errorf("address is paid = %t, want %t", got, want)
+			}
+		})
+	}
+}
+
+// TestReservationDoesNotClaimAnOlderImport checks rule T9 for a payment that is only booked after the reservation.
+func TestReservationDoesNotClaimAnOlderImport(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	path := bitcoin.Path{Branch: bitcoin.Receive, Index: w.node().chain.Watched(bitcoin.Receive)}
+	script := w.script(path.Branch, path.Index)
+	missed := w.market.Pay(script, 100_000)
+	w.mine(1)
+
+	quota := treasury.Quota{GapLimit: 20, Unpaid: treasury.DefaultUnpaid}
+	w.MustDecide(treasury.Name, must.Get(treasury.WatchProposal(quota)))
+	for range path.Index {
+		must.Get(w.reserve(w.Members[0]))
+	}
+	address := w.reserveFor("ann")
+	imports := []chainstate.Import{{OutPoint: missed, Key: address.Key, Path: path}}
+	w.MustDecide(chainstate.Name, chainstate.ImportProposal(imports))
+	w.sync()
+
+	must.Do(t, w.market.Reorg(1))
+	w.mine(1)
+	w.market.Pay(script, 1000)
+	w.mine(1)
+
+	if got, want := w.rowLabels(), []string{"+", "-", "+", "+ann"}; !slices.Equal(got, want) {
+		t.Errorf("labels = %q, want %q", got, want)
+	}
+}
+
+func (w *world) reserveFor(label string) treasury.Address {
+	w.t.Helper()
+	must.Do(w.t, w.Members[0].Submit(treasury.Name, must.Get(treasury.ReserveStatement("", label))))
+	address, _ := w.node().treasury.Reservation("", label)
+	return address
+}
+
+// rowLabels returns the label of each ledger row, prefixed with - for a reversal and + otherwise.
+func (w *world) rowLabels() []string {
+	var labels []string
+	for _, event := range w.Events {
+		switch e := event.(type) {
+		case wallet.Booked:
+			labels = append(labels, "+"+e.Entry.Label)
+		case wallet.Unbooked:
+			labels = append(labels, "-"+e.Entry.Label)
+		}
+	}
+	return labels
 }

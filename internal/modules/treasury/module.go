@@ -32,6 +32,10 @@ type Module struct {
 	byReservation map[reservation]uint32
 	byKey         map[[33]byte][]uint32
 
+	// displaced contains the deposits that no reservation may claim even if they confirm in a later block, by outpoint.
+	// Only reorgs add to it.
+	displaced *blobmap.Map[displacedDeposit]
+
 	entry entryNotes
 
 	// decoded caches the open proposals, so that they are not decoded at each review. It is not replicated.
@@ -102,6 +106,7 @@ func New(chain *chainstate.Module, wallet *wallet.Module) *Module {
 		addresses:     blobmap.New(encodeAddress, decodeAddress),
 		byReservation: make(map[reservation]uint32),
 		byKey:         make(map[[33]byte][]uint32),
+		displaced:     blobmap.WithLayout((*displacedDeposit).layout),
 		entry:         entryNotes{changed: make(map[uint64]bool)},
 		decoded:       make(map[module.ProposalID]*decodedProposal),
 	}

@@ -110,6 +110,7 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	address.Member = from
 	address.RequestID = r.requestID
 	address.Label = r.label
+	address.reservedAt, _ = m.chain.Tip()
 	m.addresses.Set(numberKey(uint64(address.Number)), address)
 	m.indexAddress(address)
 	env.Emit(Reserved{address})
@@ -195,16 +196,21 @@ func (o observer) Connected(_ module.Env, b *chainstate.Block) {
 	for _, tx := range b.Txs {
 		for _, output := range tx.Creates {
 			o.m.noteHighestPaid(output)
+			o.m.noteReconfirmed(output)
 		}
 	}
 }
 
 func (o observer) Disconnected(_ module.Env, b *chainstate.Block) {
 	o.m.movePaidAt(b, b.Height, notPaid)
+	o.m.rewindAttribution(b)
 }
 
 // Imported leaves PaidAt alone: an import is no proof that a reserved address is in use.
-func (o observer) Imported(_ module.Env, output chainstate.Output) { o.m.noteHighestPaid(output) }
+func (o observer) Imported(_ module.Env, output chainstate.Output) {
+	o.m.noteHighestPaid(output)
+	o.m.noteReconfirmed(output)
+}
 
 // notPaid is the Address.PaidAt of an address that no block pays.
 const notPaid bitcoin.Height = 0
@@ -213,13 +219,8 @@ const notPaid bitcoin.Height = 0
 func (m *Module) movePaidAt(b *chainstate.Block, from, to bitcoin.Height) {
 	for _, tx := range b.Txs {
 		for _, utxo := range tx.Creates {
-			numbers := m.byKey[utxo.Key]
-			if utxo.Owner != Name || utxo.Path.Branch != bitcoin.Receive || utxo.Path.Index >= uint32(len(numbers)) {
-				continue
-			}
-			// byKey lists reserved addresses, which are never deleted.
-			address, _ := m.Address(numbers[utxo.Path.Index])
-			if address.PaidAt != from {
+			address, ok := m.attribute(utxo)
+			if !ok || address.PaidAt != from {
 				continue
 			}
 

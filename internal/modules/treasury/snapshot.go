@@ -14,7 +14,7 @@ import (
 // A snapshot is the state with the hashes of its blobs.
 type snapshot struct {
 	state
-	payouts, lists, volumes, addresses []module.Hash
+	payouts, lists, volumes, addresses, displaced []module.Hash
 }
 
 func (s *snapshot) layout(c *codec.Codec) {
@@ -31,7 +31,7 @@ func (s *snapshot) layout(c *codec.Codec) {
 	codec.List(c, 1, &s.sweep.utxos, func(utxo *wire.OutPoint) { bitcoin.LayoutOutPoint(c, utxo) })
 	c.Bool(&s.sweep.isNeeded)
 	c.Bool(&s.sweep.needsApproval)
-	for _, hashes := range []*[]module.Hash{&s.payouts, &s.lists, &s.volumes, &s.addresses} {
+	for _, hashes := range []*[]module.Hash{&s.payouts, &s.lists, &s.volumes, &s.addresses, &s.displaced} {
 		codec.List(c, 4, hashes, func(hash *module.Hash) { c.Fixed(hash[:]) })
 	}
 }
@@ -44,6 +44,7 @@ func (m *Module) Snapshot() []byte {
 		lists:     m.book.lists.Blobs(),
 		volumes:   m.book.volumes,
 		addresses: m.addresses.Blobs(),
+		displaced: m.displaced.Blobs(),
 	}
 	return codec.Write(s.layout)
 }
@@ -62,6 +63,7 @@ func (m *Module) Restore(raw []byte) error {
 	m.book.lists.Restore(s.lists)
 	m.book.volumes = s.volumes
 	m.addresses.Restore(s.addresses)
+	m.displaced.Restore(s.displaced)
 	return nil
 }
 
@@ -72,6 +74,9 @@ func (m *Module) Load(view module.View) error {
 	}
 	if err := m.addresses.Load(view); err != nil {
 		return fmt.Errorf("treasury: addresses: %w", err)
+	}
+	if err := m.displaced.Load(view); err != nil {
+		return fmt.Errorf("treasury: displaced deposits: %w", err)
 	}
 
 	clear(m.byReservation)
@@ -86,9 +91,11 @@ func (m *Module) Load(view module.View) error {
 func (m *Module) Store(env module.Env) {
 	m.book.store(env)
 	m.addresses.Store(env)
+	m.displaced.Store(env)
 }
 
-// Blobs returns the blobs that hold the payouts and the addresses.
+// Blobs returns the blobs that hold the payouts, the addresses and the displaced deposits.
 func (m *Module) Blobs() []module.Hash {
-	return slices.Concat(m.book.payouts.Blobs(), m.book.lists.Blobs(), m.book.volumes, m.addresses.Blobs())
+	return slices.Concat(m.book.payouts.Blobs(), m.book.lists.Blobs(), m.book.volumes,
+		m.addresses.Blobs(), m.displaced.Blobs())
 }

@@ -56,6 +56,9 @@ type Entry struct {
 	Script []byte
 	Key    [33]byte
 
+	// Label is the label that the owner's DepositLabeler assigned to a deposit, or "".
+	Label string
+
 	// Payment is 0 unless the transaction is an attempt. The other fields are from the owner's Memo or DepositNamer.
 	Payment   PaymentID
 	Reference string
@@ -85,9 +88,12 @@ func (m *Module) deposit(utxo chainstate.Output, time int64) Entry {
 		kind = KindMiningReward
 	}
 
-	var reference string
+	var reference, label string
 	if owner, ok := m.owners[utxo.Owner].(DepositNamer); ok {
 		reference = truncate(owner.Depositor(utxo.Script))
+	}
+	if owner, ok := m.owners[utxo.Owner].(DepositLabeler); ok {
+		label = truncate(owner.DepositLabel(utxo))
 	}
 	return Entry{
 		ID:        utxo.OutPoint.String(),
@@ -99,6 +105,7 @@ func (m *Module) deposit(utxo chainstate.Output, time int64) Entry {
 		In:        utxo.Value,
 		Script:    utxo.Script,
 		Key:       utxo.Key,
+		Label:     label,
 		Reference: reference,
 	}
 }

@@ -62,6 +62,13 @@ type Exiter interface {
 	MayExit(output chainstate.Output, height bitcoin.Height) bool
 }
 
+// A DepositLabeler is an Owner that attributes deposits to labels.
+type DepositLabeler interface {
+	// DepositLabel returns the Entry.Label for an output, or "". It must not change any state. If a reorg removes the
+	// output, DepositLabel is called again for the reversal and must return the same label.
+	DepositLabel(output chainstate.Output) string
+}
+
 // A Memo describes the purpose of a transaction, or of a part of it, for the ledger.
 type Memo struct {
 	// Kind is a word in snake_case, such as "payout" or "sweep". Reference is the owner's identifier for the payment,

@@ -139,6 +139,7 @@ func (e *Entry) layout(c *codec.Codec) {
 	codec.Bytes(c, 2, &e.Script)
 	if len(e.Script) > 0 {
 		c.Fixed(e.Key[:])
+		codec.Bytes(c, 1, &e.Label)
 	}
 	codec.Int(c, 8, &e.Payment)
 	codec.Bytes(c, 1, &e.Reference)

@@ -73,7 +73,7 @@ func walletAddressCmd(a *cli.App) *cobra.Command {
 		Long: `Reserve a receiving address of the treasury, and print it. Without flags, each call prints
 a new address. The same --label gives the same address at every member until the committee
 changes. With --request-id, it does so until the second change, or until its key is retired.
-The ledger shows the label next to each payment to the address.
+The ledger shows the label next to each later payment to the address.
 
 Get a new address after each change of members. The members watch an old address for ever,
 but former members may be able to spend what it receives.
@@ -302,6 +302,7 @@ only in the recovery file. Each change of members adds a key.
 
 Import the complete descriptors, never the xpub alone. From a bare xpub, a wallet would
 derive different addresses, and the federation cannot spend funds sent to them.
+Don't hand out addresses from that wallet: the members give the same ones to other payers.
 
 JSON: WalletStatus of the API.`,
 		Example: "  frostfed wallet descriptor",
@@ -328,7 +329,7 @@ func walletWatchCmd(a *cli.App) *cobra.Command {
 		Use:   "watch",
 		Short: "Watch more addresses, or let members reserve more",
 		Long: `Vote to raise the limits on receiving addresses. Raise --gap-limit if
-another wallet derives addresses from the descriptor on its own. The federation does not
+the members need to reserve more addresses between two blocks. The federation does not
 rescan past blocks; to add an earlier payment, see 'frostfed wallet import'.`,
 		Example: "  frostfed wallet watch --gap-limit 5000",
 	}
