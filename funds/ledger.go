@@ -85,6 +85,9 @@ func (w Wallet) History(ctx context.Context, after uint64) ([]LedgerEntry, error
 // It omits deposits that a reorganisation has reversed, and those at retired keys, which former members can take back.
 // It returns nothing while the members pause after an unknown spend, because that spend may have taken a deposit.
 //
+// Coinbase outputs are never returned, even if they pay a customer's address. History lists them as
+// [EntryMiningReward]. They can't be spent until they have 100 confirmations.
+//
 // Identify the customer by Label, never by Address. A deposit that arrived before its address was reserved is returned
 // with an empty Label, and doesn't belong to the customer who was given that address later.
 //

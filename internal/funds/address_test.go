@@ -7,9 +7,12 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/btcsuite/btcd/wire/v2"
+
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
@@ -108,6 +111,22 @@ func TestCustomerIsNotCreditedWithAnEarlierDeposit(t *testing.T) {
 			if !slices.Equal(got, test.want) {
 				t.Errorf("%s: got %q, want %q", test.name, got, test.want)
 			}
+		}
+	})
+}
+
+func TestDepositsOmitsACoinbaseOutput(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		n := b.nodes[0]
+		address := must.Get(n.Wallet().NewAddress(b.context(), "", "ann"))
+		b.change(func(m *market.Market) { m.MineReward(wire.NewTxOut(100_000, b.script(address.Text))) })
+
+		rows := b.wantBalancedLedger(n)
+		if len(rows) != 1 || rows[0].Kind != wallet.KindMiningReward || rows[0].Label != "ann" {
+			t.Errorf("ledger = %+v, want a mining reward labeled ann", rows)
+		}
+		if deposits := must.Get(n.Ledger().Deposits(b.context(), 0, 1)); len(deposits) > 0 {
+			t.Errorf("Deposits = %+v, want none", deposits)
 		}
 	})
 }
