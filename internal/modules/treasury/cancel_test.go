@@ -1,6 +1,7 @@
 package treasury_test
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -119,6 +120,49 @@ func TestCancelReachesAPartThatAReorganisationUnconfirms(t *testing.T) {
 	w.wantUnpaid(l)
 }
 
+// TestCancelReachesAPaymentThatLostAnInput checks that a cancellation double-spends a broken payment, and that an
+// earlier payment that can't be replaced yet doesn't hold it up (spec T8).
+func TestCancelReachesAPaymentThatLostAnInput(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	w.fund(btc)
+	deposit := w.fund(3*btc, btc)
+	orphaned := w.pay(list("orphaned", 2*btc))
+	broken := w.pay(list("broken", 3*btc/2))
+	must.Do(t, w.market.Reorg(wallet.DepositDepth))
+	w.sync()
+	if a, b := w.payment("orphaned").State, w.payment("broken").State; a != wallet.Orphaned || b != wallet.Broken {
+		t.Fatalf("the payments are %v and %v after the reorg, want orphaned and broken", a, b)
+	}
+
+	w.cancel("orphaned")
+	w.cancel("broken")
+	if !w.payment("broken").Newest().Cancels {
+		t.Error("the broken payment wasn't replaced")
+	}
+
+	w.Members[0].Restart()
+	w.mineTx(deposit)
+	w.mine(1)
+	for _, l := range []bitcoin.PayoutList{orphaned, broken} {
+		w.wantCancellation(l.PayoutID, wallet.CancellationSucceeded)
+		w.wantUnpaid(l)
+	}
+}
+
+// TestPayoutCannotBeCancelledByPaymentID checks that the wallet's Cancel proposal doesn't apply to payouts. Their rows
+// would go back into the queue and be paid after all (spec T8, W16).
+func TestPayoutCannotBeCancelledByPaymentID(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	w.fund(btc)
+	w.pay(list("a", 50_000))
+
+	err := w.Decide(wallet.Name, wallet.CancelProposal(w.payment("a").ID)).Err
+
+	if !errors.Is(err, wallet.ErrCannotCancel) {
+		t.Errorf("got %v, want %v", err, wallet.ErrCannotCancel)
+	}
+}
+
 // TestCancellationPaysTheInputsBack checks rule T8: the cancellation follows the market, and frees the funds.
 func TestCancellationPaysTheInputsBack(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
@@ -165,6 +209,23 @@ func TestCancelledSweepMovesOneUTXO(t *testing.T) {
 	w.mine(1)
 	if got := w.market.Balance(old); got != 2*btc {
 		t.Errorf("the older key holds %v, want 2 BTC until the operators approve a sweep", got)
+	}
+}
+
+// TestSweepWithATinyConflictInputCanBeCancelled checks that a cancellation adds an input if the sweep's oldest UTXO
+// can't pay the fee. Otherwise an outsider's small payment could make a sweep impossible to cancel (spec T11).
+func TestSweepWithATinyConflictInputCanBeCancelled(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	old := w.script(bitcoin.Receive, 0)
+	w.fund(1200)
+	w.fund(repeat(btc, 10)...)
+	w.Rotate()
+
+	w.MustDecide(wallet.Name, wallet.CancelProposal(1))
+	w.mine(1)
+
+	if got := w.market.Balance(old); got != 9*btc {
+		t.Errorf("the old key has %v, want %v", got, 9*btc)
 	}
 }
 

@@ -57,6 +57,45 @@ func TestLateApprovalConsolidatesNothingInASpike(t *testing.T) {
 	}
 }
 
+// TestExpensiveConsolidationIsProposedOnlyForAPayout checks that a consolidation doesn't wait for low fees while a
+// payout needs it, and is withdrawn if that payout is cancelled (spec T11).
+func TestExpensiveConsolidationIsProposedOnlyForAPayout(t *testing.T) {
+	w := newWorld(t, options{founders: 2, validate: always(policy.Later)})
+	w.setRate(5)
+	w.fund(repeat(btc, treasury.MaxInputs+1)...)
+	w.pay(list("large", treasury.MaxInputs*btc))
+	draft := w.Drafts(treasury.Name)[0]
+
+	w.mine(1)
+	if !draft.IsOpen() {
+		t.Fatalf("the proposal was %s while the payout still needed it", draft.Outcome)
+	}
+
+	w.cancel("large")
+	if draft.IsOpen() {
+		t.Error("the proposal is still open after the payout was cancelled")
+	}
+}
+
+// TestDraftIsWithdrawnWhileItCostsOverAQuarter checks that rising fees postpone a sweep, and that this doesn't count as
+// a refusal (spec T11).
+func TestDraftIsWithdrawnWhileItCostsOverAQuarter(t *testing.T) {
+	vote := policy.Later
+	w, old := rotatedWorld(t, options{validate: func(policy.Validate) policy.Vote { return vote }})
+	w.fundAt(old, 4000)
+	draft := w.Drafts(treasury.Name)[0]
+
+	w.setRate(10)
+	if draft.IsOpen() {
+		t.Error("the proposal to sweep 4,000 sat is still open at 10 sat/vB")
+	}
+
+	vote = policy.Approve
+	w.setRate(2)
+	w.mine(1)
+	w.wantAllAtCurrentKey(2)
+}
+
 // TestConsolidationIgnoresAPayoutThatWaitsForOtherChange checks rule T11.
 func TestConsolidationIgnoresAPayoutThatWaitsForOtherChange(t *testing.T) {
 	w := newWorld(t, options{founders: 2})

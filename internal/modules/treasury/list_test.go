@@ -125,6 +125,26 @@ func TestListsThatCannotBePaidAreRefused(t *testing.T) {
 	}
 }
 
+// TestChangeAddressesAreRefusedAfterARotation checks that members agree on the new key's change addresses, whether or
+// not they've restarted since caching the old key's. Disagreeing would fork the state (spec T1).
+func TestChangeAddressesAreRefusedAfterARotation(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	toChange := func(index uint32) bitcoin.PayoutList {
+		l := list("a", 50_000)
+		l.Payees[0].Script = w.script(bitcoin.Change, index)
+		return l
+	}
+	toOldChange := toChange(0)
+	w.wantRefusal(proposal(toOldChange), treasury.ErrPayee)
+
+	w.Rotate()
+	w.Members[1].Restart()
+
+	w.wantRefusal(proposal(toChange(0)), treasury.ErrPayee)
+	w.wantRefusal(proposal(toChange(treasury.ChangeAddresses-1)), treasury.ErrPayee)
+	w.pay(toOldChange)
+}
+
 // TestPayoutToAnOwnAddressIsBookedBothWays checks rule T1: one user of a service can pay another.
 func TestPayoutToAnOwnAddressIsBookedBothWays(t *testing.T) {
 	w := newWorld(t, options{})
@@ -261,6 +281,20 @@ func TestRestEmptiesTheTreasury(t *testing.T) {
 		t.Errorf("%d UTXOs are left, want none", left)
 	}
 	w.wantWait("later", treasury.WaitFunds, "")
+}
+
+// TestRestIsPaidAfterTheFixedRows checks that the rest doesn't take the funds of earlier rows, even if those are too
+// small to be worth a transaction on their own (spec T2, T3).
+func TestRestIsPaidAfterTheFixedRows(t *testing.T) {
+	for _, amount := range []bitcoin.Sat{300, btc / 2} {
+		w := newWorld(t, options{founders: 2})
+		w.fund(btc)
+
+		l := w.pay(listWithRest("all", amount))
+		w.stepUntilConfirmed("all", 2)
+
+		w.wantPaid(l)
+	}
 }
 
 // TestOlderKeysAreSpentFirstAndChangeIsSplit checks rule T4.

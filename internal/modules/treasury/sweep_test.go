@@ -142,6 +142,45 @@ func TestRefusedSweepWaitsOnlyForTheOperators(t *testing.T) {
 	}
 }
 
+// TestRefusalCoversEveryOlderKey checks that after a refusal, approving one key's sweep doesn't let the members sweep a
+// second key automatically, even after a restart (spec T11).
+func TestRefusalCoversEveryOlderKey(t *testing.T) {
+	vote := policy.Later
+	w, first := rotatedWorld(t, options{validate: func(policy.Validate) policy.Vote { return vote }})
+	second := w.script(bitcoin.Receive, 0)
+	w.Rotate()
+	w.fundAt(first, btc/2)
+	w.Refuse(w.Drafts(treasury.Name)[0])
+	vote = policy.Approve
+	for _, m := range w.Members {
+		m.Restart()
+	}
+
+	w.Approve(w.Drafts(treasury.Name)[0])
+	w.step(2)
+
+	if got := w.market.Balance(second); got != 0 {
+		t.Errorf("the second key has %v after its sweep was approved, want nothing", got)
+	}
+	if got := w.market.Balance(first); got != btc/2 {
+		t.Errorf("the first key has %v, want %v until the operators approve its sweep", got, btc/2)
+	}
+}
+
+// TestDustIsNotDraftedAtTheLowestFeeRate checks that no sweep is proposed if its output would be dust. It would fail
+// and count as a refusal, which would let an outsider turn off automatic sweeps (spec T11).
+func TestDustIsNotDraftedAtTheLowestFeeRate(t *testing.T) {
+	w, old := rotatedWorld(t, options{})
+	w.market.SetFeeRate(bitcoin.LowestFeeRate)
+	w.step(2)
+
+	w.fundAt(old, chainstate.DustLimit)
+
+	if drafts := w.Proposals(treasury.Name); len(drafts) > 0 {
+		t.Errorf("got %d sweep proposals, want none", len(drafts))
+	}
+}
+
 // TestLimitOnlyDelaysASweep checks rule V2: neither a stranger's dust nor a spike causes an objection.
 func TestLimitOnlyDelaysASweep(t *testing.T) {
 	liftLimits := func(w *world) {
