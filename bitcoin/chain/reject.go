@@ -5,17 +5,17 @@ import "strings"
 // A RejectKind classifies a node's reason for rejecting a transaction by what the sender can do about it.
 type RejectKind uint8
 
-// The kinds of rejection. After RejectInvalid or RejectNonstandard, a retry is useless. After RejectImmature or
-// RejectNotFinal, the same transaction may be accepted later. The other kinds require a different transaction.
+// The kinds of rejection. [RejectedError.Permanent] reports which of them need an operator's attention.
 const (
 	RejectOther         RejectKind = iota // the node's reason is not known to us
 	RejectMissingInputs                   // an input does not exist or is spent in the chain
 	RejectConflict                        // it conflicts with a mempool transaction that it cannot replace
-	RejectImmature                        // it spends a coinbase output that is not yet mature
+	RejectImmature                        // it spends an output, usually of a coinbase, that is not yet mature
 	RejectNotFinal                        // lock time or relative lock not reached
 	RejectNonstandard                     // valid, but against relay policy
 	RejectFee                             // fee too low to relay, or absurdly high
 	RejectInvalid                         // can never be in a block
+	RejectChainLimit                      // it exceeds a limit on chains of unconfirmed transactions
 )
 
 var rejectNames = [...]string{
@@ -27,6 +27,7 @@ var rejectNames = [...]string{
 	RejectNonstandard:   "nonstandard",
 	RejectFee:           "fee",
 	RejectInvalid:       "invalid",
+	RejectChainLimit:    "mempool chain limit",
 }
 
 func (k RejectKind) String() string {
@@ -46,12 +47,19 @@ func (e *RejectedError) Error() string {
 	return "transaction rejected (" + e.Kind.String() + "): " + e.Reason
 }
 
+// Permanent reports whether the node is likely to keep rejecting the transaction, even after more blocks or with a
+// higher fee. That's the case if it's invalid or nonstandard. Unrecognized reasons count too, because nodes keep adding
+// filters. Other nodes may still accept the transaction, so never assume that it can't confirm.
+func (e *RejectedError) Permanent() bool {
+	return e.Kind == RejectInvalid || e.Kind == RejectNonstandard || e.Kind == RejectOther
+}
+
 // maxReason limits the length of a node's message, which ends up in logs.
 const maxReason = 400
 
-// rejections maps phrases in the error messages of btcd 0.26 and Bitcoin Core 28 to 31 to kinds. Messages must be
-// matched, because the error codes of both nodes are too coarse. The first match is used, so specific phrases come
-// before general phrases. For example, btcd's message for a non-standard transaction ends with the specific cause.
+// rejections maps phrases in the error messages of btcd 0.26, Bitcoin Core 28 to 31 and Bitcoin Knots 29 to kinds. We
+// have to match messages because the error codes are too coarse. The first match wins, so specific phrases come before
+// general ones. For example, btcd's message for a non-standard transaction ends with the specific cause.
 var rejections = []struct {
 	phrase string // lower case
 	kind   RejectKind
@@ -64,10 +72,25 @@ var rejections = []struct {
 	{"insufficient fee", RejectConflict}, // the short form that testmempoolaccept returns
 	{"replacement-adds-unconfirmed", RejectConflict},
 	{"bip125-replacement-disallowed", RejectConflict},
+	{"replacement-failed", RejectConflict},
 	{"too many potential replacements", RejectConflict},
 
 	{"before required maturity", RejectImmature},
 	{"premature-spend-of-coinbase", RejectImmature},
+	{"bad-txns-input-immature", RejectImmature}, // Knots can require a minimum age for any input
+
+	// These limits, including most TRUC rules, only apply until the transaction's ancestors confirm.
+	{"too-long-mempool-chain", RejectChainLimit},
+	{"too-large-cluster", RejectChainLimit},
+	{"too many ancestors", RejectChainLimit},
+	{"descendant count limit", RejectChainLimit},
+	{"version=3 child tx", RejectChainLimit},
+	{"cannot spend from version=3", RejectChainLimit},
+	{"cannot spend from non-version=3", RejectChainLimit},
+	{"truc-ancestors-", RejectChainLimit},
+	{"truc-descendant", RejectChainLimit},
+	{"truc-child-", RejectChainLimit},
+	{"-nontruc", RejectChainLimit},
 
 	{"missing-inputs", RejectMissingInputs},
 	{"missingorspent", RejectMissingInputs},
@@ -122,8 +145,8 @@ var rejections = []struct {
 	{"datacarrier", RejectNonstandard},
 	{"tx-size", RejectNonstandard},
 	{"is too small", RejectNonstandard},
-	{"too-long-mempool-chain", RejectNonstandard},
-	{"too-large-cluster", RejectNonstandard},
+	{"tokens-", RejectNonstandard}, // Knots mistakes some valid addresses for token data
+	{"parasite-", RejectNonstandard},
 	{"truc-", RejectNonstandard}, // Core says "TRUC-violation", and Knots names the rule
 	{"version", RejectNonstandard},
 	{"sigop", RejectNonstandard},
@@ -132,7 +155,7 @@ var rejections = []struct {
 // alreadyKnown holds the phrases, in lower case, with which nodes report that they have a transaction already.
 var alreadyKnown = []string{
 	"already have transaction", "already exists in blockchain", "txn-already-in-mempool",
-	"txn-already-known", "already in block chain", "already in utxo set",
+	"txn-already-known", "already in block chain", "already in utxo set", "txn-same-nonwitness-data-in-mempool",
 }
 
 // Rejection converts a node's error message to a *[RejectedError]. It returns nil if the message means that the node

@@ -2,6 +2,7 @@ package chain
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -49,6 +50,26 @@ func TestRejection(t *testing.T) {
 		{"bad-txns-in-belowout, value in (0.1) < value out (0.2)", RejectInvalid},
 		{"total value of all transaction inputs for transaction 11 is 1 which is less than the amount spent of 2",
 			RejectInvalid},
+		{"replacement-failed", RejectConflict},
+		{"too-long-mempool-chain, too many unconfirmed ancestors [limit: 25]", RejectChainLimit},
+		{"too-large-cluster", RejectChainLimit},
+		{"TRUC-violation, tx 11 (wtxid=22) would have too many ancestors", RejectChainLimit},
+		{"TRUC-violation, tx 11 (wtxid=22) would exceed descendant count limit", RejectChainLimit},
+		{"TRUC-violation, version=3 child tx 11 (wtxid=22) is too big: 1014 > 1000 virtual bytes", RejectChainLimit},
+		{"TRUC-violation, non-version=3 tx 11 (wtxid=22) cannot spend from version=3 tx 33", RejectChainLimit},
+		{"TRUC-violation, version=3 tx 11 (wtxid=22) cannot spend from non-version=3 tx 33", RejectChainLimit},
+		{"TRUC-violation, version=3 tx 11 (wtxid=22) is too big: 10001 > 10000 virtual bytes", RejectNonstandard},
+
+		// Bitcoin Knots
+		{"truc-ancestors-toomany", RejectChainLimit},
+		{"truc-descendants-toomany", RejectChainLimit},
+		{"truc-child-toobig", RejectChainLimit},
+		{"truc-spends-nontruc", RejectChainLimit},
+		{"truc-vsize-toobig", RejectNonstandard},
+		{"bad-txns-input-immature-depth", RejectImmature},
+		{"tokens-olga", RejectNonstandard},
+		{"parasite-cat21", RejectNonstandard},
+
 		{"something new", RejectOther},
 	} {
 		var rejected *RejectedError
@@ -63,6 +84,7 @@ func TestRejection(t *testing.T) {
 	for _, known := range []string{
 		"TX rejected: already have transaction in mempool 11", "transaction already exists in blockchain",
 		"txn-already-in-mempool", "txn-already-known", "Transaction outputs already in utxo set",
+		"txn-same-nonwitness-data-in-mempool",
 	} {
 		if err := Rejection(known); err != nil {
 			t.Errorf("%q: %v, want nil", known, err)
@@ -73,8 +95,20 @@ func TestRejection(t *testing.T) {
 	}
 }
 
+func TestRoutineRejectionsAreNotPermanent(t *testing.T) {
+	routine := []RejectKind{
+		RejectFee, RejectConflict, RejectMissingInputs, RejectImmature, RejectNotFinal, RejectChainLimit,
+	}
+	for kind := RejectOther; kind <= RejectChainLimit; kind++ {
+		err := &RejectedError{Kind: kind}
+		if got, want := err.Permanent(), !slices.Contains(routine, kind); got != want {
+			t.Errorf("%v: Permanent = %t, want %t", kind, got, want)
+		}
+	}
+}
+
 func TestNames(t *testing.T) {
-	for k := RejectOther; k <= RejectInvalid; k++ {
+	for k := RejectOther; k <= RejectChainLimit; k++ {
 		if k.String() == "unknown" {
 			t.Errorf("reject kind %d has no name", k)
 		}
@@ -84,7 +118,7 @@ func TestNames(t *testing.T) {
 			t.Errorf("ready kind %d has no name", k)
 		}
 	}
-	if (RejectInvalid+1).String() != "unknown" || ReadyKind(0).String() != "unknown" {
+	if (RejectChainLimit+1).String() != "unknown" || ReadyKind(0).String() != "unknown" {
 		t.Error("a kind that does not exist has a name")
 	}
 }

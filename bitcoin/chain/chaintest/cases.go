@@ -155,7 +155,14 @@ func (s *suite) refused(t *testing.T, tx *wire.MsgTx, kind chain.RejectKind) {
 			t.Errorf("%s: no reason given", call)
 		}
 	}
-	check("test", s.Backend.Test(ctx, tx))
+
+	// Bitcoin Core's testmempoolaccept doesn't say which TRUC rule was broken, so it can't identify a chain limit.
+	err := s.Backend.Test(ctx, tx)
+	rejected, ok := errors.AsType[*chain.RejectedError](err)
+	isAmbiguous := ok && kind == chain.RejectChainLimit && rejected.Reason == "TRUC-violation"
+	if !isAmbiguous {
+		check("test", err)
+	}
 	check("submit", s.Backend.Submit(ctx, tx))
 }
 

@@ -68,16 +68,16 @@ func (s *suite) testTRUCLimits(t *testing.T) {
 	s.submit(t, parent)
 
 	change := outputOf(parent, 229)
-	s.refused(t, spend(t, change, 2000), chain.RejectNonstandard)
-	s.refused(t, truc(t, change, 2000, padding(21)...), chain.RejectNonstandard) // 1,014 vB
+	s.refused(t, spend(t, change, 2000), chain.RejectChainLimit)
+	s.refused(t, truc(t, change, 2000, padding(21)...), chain.RejectChainLimit) // 1,014 vB
 	child := truc(t, change, 2000, padding(20)...)
 	s.submit(t, child)
-	s.refused(t, truc(t, outputOf(child, 0), 2000), chain.RejectNonstandard)
+	s.refused(t, truc(t, outputOf(child, 0), 2000), chain.RejectChainLimit)
 	s.wantMined(t, parent, child)
 
 	ordinary := spend(t, outputOf(child, 0), 2000)
 	s.submit(t, ordinary)
-	s.refused(t, truc(t, outputOf(ordinary, 0), 2000), chain.RejectNonstandard)
+	s.refused(t, truc(t, outputOf(ordinary, 0), 2000), chain.RejectChainLimit)
 	s.wantMined(t, ordinary)
 }
 

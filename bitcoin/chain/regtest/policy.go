@@ -85,7 +85,7 @@ func (c *Chain) checkTRUC(tx *btcutil.Tx) error {
 	size := mempool.GetTxVirtualSize(tx)
 	for _, parent := range parents {
 		if isTRUC(parent) != isTRUC(tx) {
-			return errors.New("a transaction and its unconfirmed parents must all have version 3, or none of them")
+			return errors.New("version=3 tx cannot spend from non-version=3 tx in the mempool, or vice versa")
 		}
 	}
 
@@ -96,7 +96,7 @@ func (c *Chain) checkTRUC(tx *btcutil.Tx) error {
 		return fmt.Errorf("the transaction has %d vB, and the limit is %d", size, maxTRUCSize)
 	}
 	if len(parents) > 0 && size > maxTRUCChildSize {
-		return fmt.Errorf("the child has %d vB, and the limit is %d", size, maxTRUCChildSize)
+		return fmt.Errorf("the version=3 child tx has %d vB, and the limit is %d", size, maxTRUCChildSize)
 	}
 
 	ancestors := len(parents)
@@ -104,7 +104,7 @@ func (c *Chain) checkTRUC(tx *btcutil.Tx) error {
 		ancestors += len(c.parents(parent))
 	}
 	if ancestors > 1 {
-		return errors.New("the transaction would have more than one unconfirmed ancestor")
+		return errors.New("the transaction would have too many ancestors")
 	}
 	return nil
 }
