@@ -160,6 +160,16 @@ tests:
             exp_annotations: {summary: 'The renewal of the bonds of a is 145 blocks overdue'}
   - interval: 1m
     input_series:
+      - {series: 'frostfed_waits{instance="a", reason="transaction_rejected"}', values: '0 1'}
+      - {series: 'frostfed_waits{instance="b", reason="unconfirmed"}', values: '1 1'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: FrostfedTransactionRejected
+        exp_alerts:
+          - exp_labels: {severity: warning, reason: transaction_rejected, instance: a}
+            exp_annotations: {summary: "The Bitcoin node of a rejected a payment, and waiting is unlikely to help"}
+  - interval: 1m
+    input_series:
       - {series: 'frostfed_waits{instance="a", reason="payday_limit"}', values: '1x200'}
       - {series: 'frostfed_waits{instance="a", reason="payday"}', values: '1x200'}
     alert_rule_test:

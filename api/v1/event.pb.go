@@ -79,7 +79,7 @@ const (
 	Event_TYPE_ADDRESS_RESERVED Event_Type = 23
 	// A payout was accepted, or has changed.
 	Event_TYPE_PAYOUT_CHANGED Event_Type = 24
-	// A payment has a new transaction or a new state.
+	// A payment has a new transaction or a new state, or this member's Bitcoin node permanently rejected it.
 	Event_TYPE_PAYMENT_CHANGED Event_Type = 25
 	// A member has paused, or has ended its pause.
 	Event_TYPE_PAUSE_CHANGED Event_Type = 26

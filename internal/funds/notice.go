@@ -48,6 +48,10 @@ func (hooks) Describe(event module.Event) member.Notice {
 			p.ID, p.Owner, p.Newest().TxID, p.Newest().Fee())
 	case wallet.StateChanged:
 		return info("payment_changed", e.Payment.ID, "payment %d is %v", e.Payment.ID, e.Payment.State)
+	case wallet.Rejected:
+		return warning("payment_changed", e.Payment,
+			"the Bitcoin node won't relay %v of payment %d: %v; check its relay policy (Knots needs corepolicy=1), "+
+				"and see 'FrostfedTransactionRejected' in docs/run/monitoring.md", e.TxID, e.Payment, e.Err)
 	case wallet.UnknownSpendSeen:
 		return alarm("unknown_spend", nil,
 			"the unknown transaction %v has spent UTXOs, so all members pause; it spends from %s, so assume a stolen "+

@@ -5,16 +5,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
@@ -182,5 +187,120 @@ func TestLaggingChainNamesTheMembersWithoutANode(t *testing.T) {
 		isDown.Store(false)
 		b.mine(1)
 		b.wantDiagnoses(t, 0, "OK all")
+	})
+}
+
+// A rejectingNode is a Bitcoin node that rejects all transactions until its reason is cleared. It also collects the
+// first member's log. The bank's lock guards its fields.
+type rejectingNode struct {
+	*bank
+	reason string
+	log    strings.Builder
+}
+
+func (n *rejectingNode) configure(cfg *nodeConfig) {
+	if cfg.Name == "node0" {
+		n.bank = cfg.wiring.Node.(*bank)
+		cfg.Log = slog.New(slog.NewTextHandler(n, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	}
+	cfg.wiring.Node = n
+}
+
+func (n *rejectingNode) Submit(tx *wire.MsgTx) error {
+	defer n.lock()()
+	if n.reason != "" {
+		return chain.Rejection(n.reason)
+	}
+	return n.node.Submit(tx)
+}
+
+func (n *rejectingNode) Write(line []byte) (int, error) {
+	defer n.lock()()
+	return n.log.Write(line)
+}
+
+func (n *rejectingNode) rejectWith(reason string) {
+	defer n.lock()()
+	n.reason = reason
+}
+
+func (n *rejectingNode) warningsAbout(reason string) int {
+	defer n.lock()()
+	return strings.Count(n.log.String(), reason)
+}
+
+const rejectionWarning = "WARNING this member's Bitcoin node rejected a payment.*corepolicy=1"
+
+// TestPermanentRejectionWarnsUntilTheNodeAccepts checks rules W15 and W20.
+func TestPermanentRejectionWarnsUntilTheNodeAccepts(t *testing.T) {
+	node := &rejectingNode{reason: "tokens-olga"}
+	inBank(t, nil, node.configure, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		b.payByAll(b.list("rent", 100_000))
+		b.settle()
+		b.wantDiagnoses(t, 0, rejectionWarning)
+		if d := diagnosis.Of(must.Get(b.nodes[0].Report(b.context())))[0]; !strings.Contains(d.Detail, "tokens-olga") {
+			t.Errorf("detail = %q, want the node's reason", d.Detail)
+		}
+
+		b.mine(1)
+		if got := node.warningsAbout("tokens-olga"); got != 1 {
+			t.Errorf("logged %d warnings after a retry, want 1", got)
+		}
+
+		for _, routine := range []string{"mempool min fee not met", "too-long-mempool-chain"} {
+			node.rejectWith(routine)
+			b.mine(1)
+			b.wantDiagnoses(t, 0, "OK all.*\nOK a payment waits for a block")
+			if got := node.warningsAbout(routine); got != 0 {
+				t.Errorf("logged %d warnings about %q, want none", got, routine)
+			}
+		}
+
+		node.rejectWith("something new")
+		b.mine(1)
+		b.wantDiagnoses(t, 0, rejectionWarning)
+
+		node.rejectWith("")
+		b.mine(1)
+		b.wantDiagnoses(t, 0, "OK all.*\nOK a payment waits for a block")
+		b.mine(1)
+		b.wantPayout("rent", treasury.Confirmed, 100_000)
+	})
+}
+
+// TestPermanentlyRejectedCancellationDoesNotAskForABump checks rule W20.
+func TestPermanentlyRejectedCancellationDoesNotAskForABump(t *testing.T) {
+	node := &rejectingNode{reason: "version"}
+	inBank(t, nil, node.configure, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		b.payByAll(b.list("wrong", 100_000))
+		b.decide(treasury.Name, must.Get(treasury.CancelProposal("wrong")))
+
+		b.wantDiagnoses(t, 0, rejectionWarning)
+		waits := b.wantPayout("wrong", treasury.Paying, 0).Waits
+		if len(waits) != 1 || waits[0].Reason != wallet.WaitRejected {
+			t.Fatalf("waits = %+v, want only the rejection", waits)
+		}
+		if !strings.Contains(waits[0].Until, "original may") {
+			t.Errorf("wait = %q, want a warning that the original may confirm", waits[0].Until)
+		}
+	})
+}
+
+// TestPermanentRejectionOutlastsAnUnsignedBump checks rule W20: neither problem hides the other.
+func TestPermanentRejectionOutlastsAnUnsignedBump(t *testing.T) {
+	node := &rejectingNode{reason: "tokens-olga"}
+	inBank(t, nil, node.configure, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		b.payByAll(b.list("rent", 100_000))
+		b.settle()
+		for _, n := range b.founders[2:] {
+			n.lose(kindReady, kindSign)
+		}
+		b.mine(2)
+
+		b.wantWait(b.nodes[0], wallet.WaitSignature)
+		b.wantWait(b.nodes[0], wallet.WaitRejected)
 	})
 }

@@ -2,12 +2,17 @@ package treasury_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/wire/v2"
+
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -226,6 +231,33 @@ func TestSweepWithATinyConflictInputCanBeCancelled(t *testing.T) {
 
 	if got := w.market.Balance(old); got != 9*btc {
 		t.Errorf("the old key has %v, want %v", got, 9*btc)
+	}
+}
+
+// A rejectingNode permanently rejects every transaction.
+type rejectingNode struct{}
+
+func (rejectingNode) Submit(*wire.MsgTx) error { return chain.Rejection("tokens-olga") }
+
+// TestRejectedCancellationIsNotHiddenByAnOlderPayment checks rule W20.
+func TestRejectedCancellationIsNotHiddenByAnOlderPayment(t *testing.T) {
+	w := newWorld(t, options{founders: 2, broadcaster: rejectingNode{}})
+	w.fund(btc, btc)
+	w.pay(list("older", 50_000))
+	w.mine(1)
+	w.pay(list("mistake", 60_000))
+	w.mine(1)
+
+	w.cancel("mistake")
+
+	var waits []module.Wait
+	m := w.Members[0]
+	must.Do(t, m.Call(wallet.Name, func(local module.Local) (module.Effects, error) {
+		waits = m.App.walletReactor.Waits(local)
+		return module.Effects{}, nil
+	}))
+	if len(waits) != 1 || !strings.Contains(waits[0].Until, "original may") {
+		t.Errorf("waits = %+v, want one that warns that the original may confirm", waits)
 	}
 }
 

@@ -1,6 +1,7 @@
 package treasury_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -46,6 +47,7 @@ type options struct {
 	limits        policy.Limits
 	validate      func(policy.Validate) policy.Vote
 	verifyScripts bool
+	broadcaster   wallet.Node // defaults to the member's node on the market
 }
 
 func always(vote policy.Vote) func(policy.Validate) policy.Vote {
@@ -74,7 +76,7 @@ func newWorld(t testing.TB, o options) *world {
 		n.chainReactor = chainstate.NewReactor(n.chain, chainstate.ReactorConfig{Node: source, Poll: protocols.Never})
 		n.walletReactor = wallet.NewReactor(n.wallet, wallet.ReactorConfig{
 			Chain:  n.chainReactor,
-			Node:   source,
+			Node:   cmp.Or[wallet.Node](o.broadcaster, source),
 			Pauses: base.Pauses,
 		})
 		n.policy = policy.NewReactor(policy.ReactorConfig{

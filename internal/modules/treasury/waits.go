@@ -104,7 +104,7 @@ func (r *Reactor) partWait(local module.Local, p *payout, part Part) module.Wait
 	}
 
 	wait := payment.Wait
-	if wait.Reason == wallet.WaitRefused {
+	if wait.Reason == wallet.WaitRefused || wait.Reason == wallet.WaitRejected {
 		return wait
 	}
 

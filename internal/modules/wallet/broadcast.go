@@ -1,6 +1,8 @@
 package wallet
 
 import (
+	"errors"
+
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -20,6 +22,19 @@ type Broadcast struct {
 
 	// Accepted is the txid that the node has last accepted, or zero. The node may have evicted it since.
 	Accepted chainhash.Hash
+}
+
+// A rejection is an error from Node.Submit that knows whether it's permanent. It's implemented by chain.RejectedError,
+// which this package can't import because it must stay pure.
+type rejection interface {
+	error
+	Permanent() bool
+}
+
+// isRejected reports whether the node permanently rejected the last submitted transaction.
+func (b Broadcast) isRejected() bool {
+	r, ok := errors.AsType[rejection](b.Refusal)
+	return ok && r.Permanent()
 }
 
 // A submission is one transaction to submit to the node. The job adds the node's answer.
@@ -91,16 +106,27 @@ func (p Payment) isRevoked(i int) bool {
 // isOriginalRevoked is isRevoked for the payment's first attempt.
 func (p Payment) isOriginalRevoked() bool { return p.isRevoked(0) }
 
-// recordSubmissions stores the node's answers when the job of startBroadcast has ended.
-func (r *Reactor) recordSubmissions(batch []submission) {
+// recordSubmissions stores the node's answers when the job of startBroadcast has ended. It returns an event for each
+// newly rejected transaction, so that retries don't repeat the warning.
+func (r *Reactor) recordSubmissions(batch []submission) []module.Event {
 	r.isBroadcasting = false
+
+	var events []module.Event
 	for _, s := range batch {
-		if prog := r.progress[s.payment]; prog != nil {
-			prog.Sent = s.txid
-			prog.Refusal = s.refusal
-			if s.refusal == nil {
-				prog.Accepted = s.txid
-			}
+		prog := r.progress[s.payment]
+		if prog == nil {
+			continue
+		}
+
+		wasReported := prog.Sent == s.txid && prog.isRejected()
+		prog.Sent = s.txid
+		prog.Refusal = s.refusal
+		if s.refusal == nil {
+			prog.Accepted = s.txid
+		}
+		if prog.isRejected() && !wasReported {
+			events = append(events, Rejected{Payment: s.payment, TxID: s.txid, Err: s.refusal})
 		}
 	}
+	return events
 }

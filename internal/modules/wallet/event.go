@@ -1,10 +1,19 @@
 package wallet
 
+import "github.com/btcsuite/btcd/chainhash/v2"
+
 // AttemptAdded is emitted when a payment begins, and for each further attempt. The attempt is Payment.Newest().
 type AttemptAdded struct{ Payment Payment }
 
 // StateChanged is emitted when a block, a reorganisation or an operator changes the state of a payment.
 type StateChanged struct{ Payment Payment }
+
+// Rejected is emitted by the reactor when this member's Bitcoin node permanently rejects an attempt (spec W15).
+type Rejected struct {
+	Payment PaymentID
+	TxID    chainhash.Hash
+	Err     error // the node's answer
+}
 
 // Booked is emitted for each new ledger entry, when the block that contains its transaction is connected.
 type Booked struct {

@@ -29,7 +29,8 @@ type ChainReactor interface {
 
 // A Node broadcasts transactions. Every chainstate.Node is a Node. It is called only in jobs.
 type Node interface {
-	// Submit returns nil if the node has accepted the transaction, or has it already.
+	// Submit returns nil if the node has accepted the transaction, or has it already. If the error has a Permanent
+	// method that returns true, the reactor warns the operator.
 	Submit(tx *wire.MsgTx) error
 }
 
@@ -201,7 +202,7 @@ func (r *Reactor) Handle(_ module.Local, input module.Input) module.Effects {
 				prog.isHashing = false
 			}
 		case []submission:
-			r.recordSubmissions(result)
+			return module.Effects{Out: r.recordSubmissions(result)}
 		}
 	}
 	return module.Effects{}

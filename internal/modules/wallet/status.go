@@ -26,6 +26,10 @@ const (
 // next block may confirm the original (W20).
 const WaitRefused = "cancellation_refused"
 
+// WaitRejected means that this member's node rejected an attempt for a reason that neither time nor a higher fee is
+// likely to fix (spec W20).
+const WaitRejected = "transaction_rejected"
+
 // A Status is a payment as one member sees it.
 type Status struct {
 	Payment
@@ -46,7 +50,7 @@ func (r *Reactor) Status(local module.Local, id PaymentID) (Status, bool) {
 	if !ok {
 		return Status{}, false
 	}
-	status := Status{Payment: p, Signed: r.newestSigned(p) == len(p.Attempts)-1, Wait: r.wait(local, p)}
+	status := Status{Payment: p, Signed: r.newestSigned(p) == len(p.Attempts)-1, Wait: r.waitsOf(local, p)[0]}
 	if p.State.IsUnconfirmed() {
 		status.Broadcast = r.progressOf(p).Broadcast
 	}
@@ -54,6 +58,7 @@ func (r *Reactor) Status(local module.Local, id PaymentID) (Status, bool) {
 }
 
 // Waits returns one wait for each reason that holds for unconfirmed payments, with the details of the oldest payment.
+// For WaitRejected, a cancellation takes priority, because it's racing the original.
 func (r *Reactor) Waits(local module.Local) []module.Wait {
 	var waits []module.Wait
 	count := make(map[string]int)
@@ -61,11 +66,16 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		waits = append(waits, r.blockedWait(local, err))
 	}
 	for _, p := range r.module.AllUnconfirmed() {
-		wait := r.wait(local, p)
-		count[wait.Reason]++
-		if count[wait.Reason] == 1 && wait.Reason != WaitUnknownSpend {
+		for _, wait := range r.waitsOf(local, p) {
+			count[wait.Reason]++
 			wait.Subject = fmt.Sprintf("payment %d of %s", p.ID, p.Owner)
-			waits = append(waits, wait)
+			i := slices.IndexFunc(waits, func(other module.Wait) bool { return other.Reason == wait.Reason })
+			switch {
+			case i < 0 && wait.Reason != WaitUnknownSpend:
+				waits = append(waits, wait)
+			case wait.Reason == WaitRejected && p.isOriginalRevoked() && r.progressOf(p).Sent == p.Newest().TxID:
+				waits[i] = wait
+			}
 		}
 	}
 
@@ -82,6 +92,31 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		}
 	}
 	return waits
+}
+
+// waitsOf returns one or two waits for a payment, the most relevant first. A permanent rejection must not hide other
+// obstacles, because the other members' nodes may accept the payment.
+func (r *Reactor) waitsOf(local module.Local, p Payment) []module.Wait {
+	wait := r.wait(local, p)
+	if p.State != Pending || !r.progressOf(p).isRejected() {
+		return []module.Wait{wait}
+	}
+
+	progress := r.progressOf(p)
+	rejected := module.Wait{
+		Reason: WaitRejected,
+		Until:  fmt.Sprintf("a node relays %v; this member's node answered: %v", progress.Sent, progress.Refusal),
+	}
+	if progress.Sent != p.Newest().TxID {
+		return []module.Wait{wait, rejected} // The node hasn't seen the newest attempt yet.
+	}
+	if p.isOriginalRevoked() {
+		rejected.Until += "; this transaction cancels a payment, so the original may still confirm"
+	}
+	if wait.Reason == WaitUnconfirmed || wait.Reason == WaitRefused {
+		return []module.Wait{rejected} // It would be wrong to advise waiting or a fee bump.
+	}
+	return []module.Wait{rejected, wait}
 }
 
 func (r *Reactor) wait(local module.Local, p Payment) module.Wait {

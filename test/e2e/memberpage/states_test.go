@@ -232,6 +232,8 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	p.overlay("GetStatus", &pb.Status{Diagnoses: []*pb.Diagnosis{
 		{Level: pb.Diagnosis_LEVEL_PROBLEM, Cause: "a theft by " + markup, Action: "act", Steps: twoSteps},
 		{Level: pb.Diagnosis_LEVEL_WARNING, Cause: "the Bitcoin node is not ready", Action: markup},
+		{Level: pb.Diagnosis_LEVEL_WARNING, Kind: "transaction_rejected", Cause: "a payment was rejected",
+			Action: "act", Detail: "for tokens-olga " + markup},
 		{Level: pb.Diagnosis_LEVEL_OK, Cause: "a key ceremony waits for " + hostile.DisplayName, Action: markup},
 	}, Pauses: []*pb.Status_Pause{{Member: hostile, Reason: markup}}})
 	p.overlay("ListLedgerEntries", &pb.ListLedgerEntriesResponse{LedgerEntries: []*pb.LedgerEntry{
@@ -240,7 +242,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		{Account: "hub", Kind: pb.LedgerEntry_KIND_MINING_REWARD, InSat: 312_500_000, ReversedBy: 2, Label: markup},
 	}})
 	p.AwaitText("A theft by", "Unknown transactions", "The Bitcoin node is not ready", "A key ceremony waits",
-		"21,000,000.00000000", "−3.12500000")
+		"21,000,000.00000000", "−3.12500000", "tokens-olga")
 	p.AwaitText("Don’t pay this federation")
 	p.WantNoText("Healthy.", "New address")
 	p.await(`document.querySelector('.lead ol li:nth-child(2)')?.textContent === 'Call the others.'`)

@@ -145,6 +145,12 @@ func TestARefusedCancellationSaysWhatToDo(t *testing.T) {
 		member.execute(t, "", "payout "+args).want(t, cli.ExitUnknown, wait.EndingEvent, "payout bump --payment")
 	}
 
+	// A higher fee doesn't help with a permanent rejection.
+	wait.Reason = pb.Wait_REASON_TRANSACTION_REJECTED
+	for _, args := range []string{"cancel a", "cancel --payment 12"} {
+		member.execute(t, "", "payout "+args).want(t, cli.ExitUnknown, wait.EndingEvent, "FrostfedTransactionRejected")
+	}
+
 	payment.Wait = nil
 	payment.NodeAnswer.Refusal = ""
 	for _, args := range bumps {

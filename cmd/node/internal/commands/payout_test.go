@@ -147,7 +147,7 @@ type fullMempool struct {
 func (m fullMempool) Submit(ctx context.Context, tx *wire.MsgTx) error {
 	first, _ := m.refused.LoadOrStore("txid", tx.TxID())
 	if first == tx.TxID() {
-		return &chain.RejectedError{Reason: "mempool min fee not met"}
+		return chain.Rejection("mempool min fee not met")
 	}
 	return m.Backend.Submit(ctx, tx)
 }

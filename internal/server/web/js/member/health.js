@@ -18,13 +18,19 @@ function action(d) {
   return html`<ol class="advice">${d.steps.map(step => html`<li>${withCode(step)}</li>`)}</ol>`;
 }
 
+/** Shows the action. For a rejected payment it adds the node's reason, because the remedy depends on it. */
+function advice(d) {
+  if (d.kind !== 'transaction_rejected') return action(d);
+  return html`${action(d)}<p class="break">Waiting ${foreign(d.detail)}</p>`;
+}
+
 /** Returns the first line of the page: its tone, its text, and the explanation below it. */
 export function verdict() {
   const [d] = state.status.diagnoses;
   const tone = TONES[d.level];
   const cause = sentence(d.cause);
   if (!d.action) return { tone, text: 'Healthy.', why: cause };
-  return { tone, text: cause, why: action(d) };
+  return { tone, text: cause, why: advice(d) };
 }
 
 const note = (tone, title, body) => html`<li class="note ${tone}-box"><h2>${title}</h2>${body}</li>`;
@@ -37,7 +43,7 @@ const pause = ({ member, reason }) => note('warn',
   member.name === state.status.self.name ? 'You have paused signing' : html`${foreign(member.displayName)} has paused`,
   html`<p>${reason ? quoted(reason) : 'No reason was given.'}</p>`);
 
-const problem = d => note(TONES[d.level], foreign(sentence(d.cause)), html`<div>${action(d)}</div>`);
+const problem = d => note(TONES[d.level], foreign(sentence(d.cause)), html`<div>${advice(d)}</div>`);
 
 const limit = usage => note('warn', `A limit is reached: ${enumText(usage.bound)}`,
   html`<p>${int(usage.used)} of ${int(usage.limit)} are in use.</p>`);
