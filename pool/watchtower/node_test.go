@@ -168,3 +168,53 @@ func TestWatchtowerNoticesANodeThatDoesNotRelayWillsBeforeAnyWillOpens(t *testin
 		})
 	}
 }
+
+// TestWillWithAnAddressThatKnotsFilters checks that the watchtower suggests a remedy, and that the remedy works.
+func TestWillWithAnAddressThatKnotsFilters(t *testing.T) {
+	filtered := append([]byte{0, 32}, "\x00\x1estamp:"+strings.Repeat("x", 24)...)
+	for _, policy := range []string{"corepolicy=0", "corepolicy=1"} {
+		t.Run(policy, func(t *testing.T) {
+			node := kit.NewBitcoind(t)
+			node.Conf = []string{policy}
+			node.Start(t, must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, poolScript())))
+			var info struct{ Subversion string }
+			must.Do(t, node.Call(t.Context(), &info, "getnetworkinfo"))
+			wantRejection := policy == "corepolicy=0" && strings.Contains(info.Subversion, "Knots")
+
+			coinbase := node.Block(t, node.Mine(t, int(terms.WillDelay))[0]).Transactions[0]
+			u := reward(wire.OutPoint{Hash: coinbase.TxHash()}, bitcoin.Sat(coinbase.TxOut[0].Value), 2)
+			u.Table = pool.NewTable([]pool.Account{
+				{ID: pool.ScriptAccount(filtered), Amount: u.Value / 2},
+				{ID: pool.ScriptAccount(minerScript(0)), Amount: u.Value / 2},
+			})
+			member := watchtower.Folder(t.TempDir())
+			id, _ := publish(t, member, u)
+			wt := must.Get(watchtower.New(watchtower.Config{
+				Federation: id,
+				Mirrors:    []string{serve(t, member)},
+				Folder:     watchtower.Folder(t.TempDir()),
+				Backend: must.Get(rpc.New(rpc.Config{
+					URL:          "http://" + node.Addr,
+					Params:       bitcoin.Regtest.Params(),
+					User:         kit.RPCUser,
+					PasswordFile: node.PasswordFile(),
+				})),
+			}))
+			must.Do(t, wt.Sync(t.Context()))
+			must.Do(t, wt.Send(t.Context())) // the trunk, which doesn't pay any miners
+			must.Do(t, wt.Status().Relay)
+			node.Mine(t, 1+int(terms.RungDelay))
+
+			err := wt.Send(t.Context())
+			if !wantRejection {
+				must.Do(t, err)
+				return
+			}
+			for _, want := range []string{"tokens-olga", "corepolicy=1"} {
+				if err == nil || !strings.Contains(err.Error(), want) {
+					t.Errorf("Send = %v, want an error containing %q", err, want)
+				}
+			}
+		})
+	}
+}

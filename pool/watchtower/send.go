@@ -95,14 +95,23 @@ func probeRelay(ctx context.Context, backend chain.Backend) error {
 	probe.AddTxOut(wire.NewTxOut(int64(pool.AnchorValue), txscript.PayToAnchorScript))
 
 	err := backend.Test(ctx, probe)
-	rejected, ok := errors.AsType[*chain.RejectedError](err)
-	if ok && rejected.Kind == chain.RejectNonstandard {
-		return fmt.Errorf("the node does not relay wills: %w", rejected)
+	if isPermanent(err) {
+		return fmt.Errorf("the node does not relay wills: %w; %s", err, relayRemedy)
 	}
 	return nil
 }
 
-// submit sends all transactions to the node. Its error counts the failures, and describes the first.
+// relayRemedy is the advice for a permanent rejection. Wills are presigned, so only the node can change.
+const relayRemedy = "use Bitcoin Core 28 or later with its default relay policy, or Knots with corepolicy=1"
+
+// isPermanent reports whether err is a rejection that waiting is unlikely to fix.
+func isPermanent(err error) bool {
+	rejected, ok := errors.AsType[*chain.RejectedError](err)
+	return ok && rejected.Permanent()
+}
+
+// submit sends all transactions to the node. Its error counts the failures. It describes the first permanent rejection
+// if there is one, so that routine failures can't hide it, and otherwise the first failure.
 func (wt *Watchtower) submit(ctx context.Context, txs []*wire.MsgTx) error {
 	var first error
 	failures := 0
@@ -116,13 +125,17 @@ func (wt *Watchtower) submit(ctx context.Context, txs []*wire.MsgTx) error {
 			// The mempool holds a conflicting transaction that this one cannot replace, such as a payday or the same
 			// payment with a higher fee.
 		default:
-			if first == nil {
+			if first == nil || (isPermanent(err) && !isPermanent(first)) {
 				first = fmt.Errorf("%v: %w", tx.TxHash(), err)
 			}
 			failures++
 		}
 	}
 
+	if isPermanent(first) {
+		return fmt.Errorf("the node rejected %d of %d transactions, and is unlikely to ever accept %w; %s",
+			failures, len(txs), first, relayRemedy)
+	}
 	if failures > 0 {
 		return fmt.Errorf("the node rejected %d of %d transactions; the first was %w", failures, len(txs), first)
 	}

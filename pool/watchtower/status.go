@@ -57,7 +57,9 @@ func (s Status) Problems() []string {
 	if !slices.Contains(s.Mirrors, nil) {
 		problems = append(problems, "no mirror delivers the newest files")
 	}
-	if s.Node != nil {
+	if isPermanent(s.Node) {
+		problems = append(problems, "its Bitcoin node permanently rejected a will (check the node's relay policy)")
+	} else if s.Node != nil {
 		problems = append(problems, "its Bitcoin node is not ready, or has refused a transaction")
 	}
 	if s.Relay != nil {

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -240,6 +241,96 @@ func TestWatchtowerSendsNothingThroughANodeThatIsSyncingOrOnAnotherNetwork(t *te
 	node.network = bitcoin.Regtest
 	if err := wt.Send(t.Context()); err != nil || len(node.sent) != 1 {
 		t.Errorf("Send with a good node = %v with %d transactions, want the trunk", err, len(node.sent))
+	}
+}
+
+// A rejectingNode has confirmed the trunk of a will, and rejects its payments.
+type rejectingNode struct {
+	*fakeNode
+	trunk   *wire.MsgTx
+	reasons []string // for the next submissions, after which the node accepts everything
+}
+
+func (n *rejectingNode) Output(_ context.Context, outpoint wire.OutPoint) (chain.Output, error) {
+	if outpoint.Hash != n.trunk.TxHash() {
+		return chain.Output{}, chain.ErrNotFound
+	}
+	out := n.trunk.TxOut[outpoint.Index]
+	return chain.Output{Value: out.Value, PkScript: out.PkScript, Confirmations: 100}, nil
+}
+
+func (n *rejectingNode) Submit(context.Context, *wire.MsgTx) error {
+	if len(n.reasons) == 0 {
+		return nil
+	}
+	reason := n.reasons[0]
+	n.reasons = n.reasons[1:]
+	return chain.Rejection(reason)
+}
+
+func TestWatchtowerExplainsAPermanentRejection(t *testing.T) {
+	const miners = pool.BatchSize + 1 // enough for two payments
+	u := reward(wire.OutPoint{Index: 1}, miners*1_000_000, miners)
+	member := watchtower.Folder(t.TempDir())
+	id, will := publish(t, member, u)
+	node := &rejectingNode{fakeNode: &fakeNode{network: bitcoin.Regtest}, trunk: will.Transaction(0).Tx}
+	var log strings.Builder
+	wt := must.Get(watchtower.New(watchtower.Config{
+		Federation: id,
+		Mirrors:    []string{serve(t, member)},
+		Folder:     watchtower.Folder(t.TempDir()),
+		Backend:    node,
+		Log:        slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
+	}))
+	must.Do(t, wt.Sync(t.Context()))
+
+	tests := []struct {
+		reasons   []string
+		permanent string // the reason that needs a remedy, if any
+	}{
+		{[]string{"mempool min fee not met", "too-long-mempool-chain"}, ""},
+		{[]string{"mempool min fee not met", "tokens-olga"}, "tokens-olga"},
+		{[]string{"something new", "non-BIP68-final"}, "something new"},
+		{nil, ""},
+	}
+	for _, test := range tests {
+		node.reasons = test.reasons
+		log.Reset()
+		err := wt.Send(t.Context())
+
+		wantRemedy := test.permanent != ""
+		for _, text := range []string{fmt.Sprint(err), log.String()} {
+			if !strings.Contains(text, test.permanent) || strings.Contains(text, "corepolicy=1") != wantRemedy {
+				t.Errorf("%q: reported %q, want reason %q and remedy: %t",
+					test.reasons, text, test.permanent, wantRemedy)
+			}
+		}
+		problems := fmt.Sprint(wt.Status().Problems())
+		if strings.Contains(problems, "relay policy") != wantRemedy {
+			t.Errorf("%q: problems = %s, want remedy: %t", test.reasons, problems, wantRemedy)
+		}
+		if wantRemedy && strings.Contains(problems, test.permanent) {
+			t.Errorf("the public problems quote the node: %s", problems)
+		}
+	}
+}
+
+// A filteringNode rejects the relay probe for a reason that package chain doesn't recognize.
+type filteringNode struct{ *fakeNode }
+
+func (filteringNode) Test(context.Context, *wire.MsgTx) error {
+	return chain.Rejection("something new")
+}
+
+func TestRelayProbeReportsAnUnrecognizedRejection(t *testing.T) {
+	config, node, _ := setUp(t)
+	config.Backend = filteringNode{node}
+	wt := must.Get(watchtower.New(config))
+
+	must.Do(t, wt.Send(t.Context()))
+
+	if err := wt.Status().Relay; err == nil || !strings.Contains(err.Error(), "something new") {
+		t.Errorf("Relay = %v, want the node's reason", err)
 	}
 }
 
