@@ -4,16 +4,19 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/btcsuite/btcd/btcec/v2"
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/psbt/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
@@ -90,6 +93,151 @@ func TestFirstDecisionWins(t *testing.T) {
 		if err := n.cfg.Module.Decide(nil, second); !errors.Is(err, errBound) || len(n.asked) != 2 {
 			t.Errorf("%s: second decision = %v after %d validations, want errBound after 2", n.id, err, len(n.asked))
 		}
+	}
+}
+
+// A signaturePath is one way for signatures to reach the proposer, n. It runs up to the last step and returns that
+// step, so that a test can change the bindings at the last moment. The peer starts out disconnected.
+type signaturePath func(n, peer *node, id module.Hash, signatures [][]byte) (deliver func())
+
+var signaturePaths = map[string]signaturePath{
+	"offer": func(n, peer *node, id module.Hash, signatures [][]byte) func() {
+		return func() { n.receiveMessage(peer, message{typ: msgSignatures, id: id, signatures: signatures}) }
+	},
+	"offer after a restart": func(n, peer *node, id module.Hash, signatures [][]byte) func() {
+		n.validator = hang
+		n.restart()
+		return func() { n.receiveMessage(peer, message{typ: msgSignatures, id: id, signatures: signatures}) }
+	},
+	"offer being verified": func(n, peer *node, id module.Hash, signatures [][]byte) func() {
+		offer := message{typ: msgSignatures, id: id, signatures: signatures}
+		n.apply(n.reactor.Handle(n, module.Message{From: peer.id, Body: codec.Write(offer.layout)}))
+		verification, _, _ := n.reactor.Advance(n)
+		return func() { n.do(verification) }
+	},
+	"DONE message": func(n, peer *node, id module.Hash, signatures [][]byte) func() {
+		// This is the sign package's encoding of DONE for the first batch, with one 64-byte signature.
+		done := slices.Concat([]byte{5}, id[:], []byte{0, 0, 0, 0, 1, 0, 64}, signatures[0])
+		return func() {
+			n.applySigning(n.machine.Step(n.Now(), peer.id, done))
+			n.settle()
+		}
+	},
+	"own session": func(n, peer *node, _ module.Hash, _ [][]byte) func() {
+		peer.reconnect()
+		n.cluster.run(2 * hop) // If the members are signing, the peer's partial signature is now in flight.
+
+		// Any other message would make the reactor advance before the session completes.
+		n.cluster.queue = slices.DeleteFunc(n.cluster.queue, func(d delivery) bool {
+			return d.Protocol != protocols.Sign
+		})
+		return func() { n.cluster.run(hop) }
+	},
+	"driver": func(n, peer *node, id module.Hash, signatures [][]byte) func() {
+		return func() {
+			n.do(n.reactor.Signed(n, id, signatures))
+			peer.reconnect() // The reactor doesn't keep a result that it never asked for.
+		}
+	},
+}
+
+// TestSignedRequiresTheBinding checks rules G7, G9, G14 and G22 for every source of signatures. A signature doesn't
+// cover the reference, so a faulty member can replay one that the same payload got under an earlier reference.
+func TestSignedRequiresTheBinding(t *testing.T) {
+	// The log makes its decisions before the signatures set out, just before they arrive, or afterward.
+	tests := map[string]struct {
+		before, during, after string
+		want                  State
+	}{
+		"never bound":          {want: Open},
+		"won before":           {before: "win", want: Signed},
+		"won in flight":        {during: "win", want: Signed},
+		"won afterward":        {after: "win", want: Signed},
+		"lost before":          {before: "lose", want: Superseded},
+		"lost in flight":       {during: "lose", want: Superseded},
+		"lost afterward":       {after: "lose", want: Superseded},
+		"overtaken afterward":  {after: "overtake", want: Overtaken},
+		"won, then overtaken":  {before: "win", during: "overtake", want: Overtaken},
+		"overtaken once final": {before: "win", after: "overtake", want: Signed},
+	}
+	params, rival := order("8", "a"), order("8", "b")
+	params.IdempotencyKey, rival.IdempotencyKey = "k", "k"
+	replayed := [][]byte{must.Get(schnorr.Sign(appSecret, params.Payload.Data)).Serialize()}
+
+	for pathName, path := range signaturePaths {
+		for name, test := range tests {
+			t.Run(pathName+"/"+name, func(t *testing.T) {
+				c := newOnceCluster(t, 2)
+				n, peer := c.nodes[0], c.nodes[1]
+				n.cfg.Module.window, peer.cfg.Module.window = 1, 1
+				id := n.propose(params)
+				peer.propose(rival)
+				c.run(2 * hop)
+				peer.disconnect()
+
+				motions := map[string][]module.Motion{
+					"win":      {n.motion()},
+					"lose":     {peer.motion()},
+					"overtake": {bindMotion(9, rival.Payload), bindMotion(10, rival.Payload)},
+				}
+				for _, motion := range motions[test.before] {
+					c.decide(motion, n, peer)
+				}
+				deliver := path(n, peer, id, replayed)
+				for _, motion := range motions[test.during] {
+					// Reactors don't advance while a member is catching up with the log.
+					must.Do(t, n.cfg.Module.Decide(nil, motion))
+					must.Do(t, peer.cfg.Module.Decide(nil, motion))
+				}
+				deliver()
+				if test.before == "" && test.during == "" {
+					n.wantState(id, Open)
+				}
+
+				n.settle()
+				peer.settle()
+				for _, motion := range motions[test.after] {
+					c.decide(motion, n, peer)
+				}
+				c.run(second)
+
+				if result := n.wantState(id, test.want).Result; test.want == Signed {
+					n.wantSignature(id)
+				} else if len(result) > 0 {
+					t.Errorf("result = %x, want none", result)
+				}
+				if len(n.faults) > 0 {
+					t.Errorf("faults = %+v, want none: the sender may just be ahead in the log", n.faults)
+				}
+
+				// A retry returns the stored outcome, but only for the same payload and reference.
+				n.restart()
+				n.wantState(n.propose(params), test.want)
+				otherReference := params
+				otherReference.Reference = "11"
+				for _, p := range []RequestParams{rival, otherReference} {
+					if status, _ := n.reactor.Repeated(n, p); status.State == Signed {
+						t.Errorf("a different request for reference %s got the stored signature", p.Reference)
+					}
+				}
+			})
+		}
+	}
+}
+
+// TestOversizedOfferDoesNotWaitForTheBinding checks that a faulty member can't fill the proposer's memory with offers.
+func TestOversizedOfferDoesNotWaitForTheBinding(t *testing.T) {
+	c := newOnceCluster(t, 2)
+	n, peer := c.nodes[0], c.nodes[1]
+	id := n.propose(order("8", "a"))
+	c.run(2 * hop)
+
+	junk := slices.Repeat([][]byte{make([]byte, schnorr.SignatureSize)}, 2)
+	n.receiveMessage(peer, message{typ: msgSignatures, id: id, signatures: junk})
+
+	n.wantState(id, Open)
+	if len(n.faults) != 1 || n.faults[0].Kind != FaultBadSignature {
+		t.Errorf("faults = %+v, want one %s", n.faults, FaultBadSignature)
 	}
 }
 

@@ -447,6 +447,12 @@ func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, e 
 			continue
 		}
 
+		// Keep a plausible offer until the binding arrives, since finishSigned would discard it now. An honest sender
+		// may be ahead of us in the log, and we only accept one offer from each member.
+		if len(signatures) == len(plan.items) && !r.isSignable(e) {
+			continue
+		}
+
 		own.offered[member] = nil
 		own.verifying = true
 		run := func() bool { return plan.verify(signatures) }
@@ -462,8 +468,15 @@ func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, e 
 	}
 }
 
-// finishSigned ends an open request of this member with verified signatures.
+// finishSigned ends an open request of this member with verified signatures. It's the only way into the Signed state.
+// If the request needs a binding and doesn't have it, the signatures are discarded and the request stays open.
 func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, e *entry, signatures [][]byte) {
+	// Signatures don't cover the reference, so valid ones may have been replayed from another reference (spec G14).
+	// The reference may also have been overtaken since signing or verification began (spec G22).
+	if !r.isSignable(e) {
+		return
+	}
+
 	result, err := e.review.plan.result(signatures)
 	if err != nil {
 		r.finish(local, fx, e, Failed, "the signed PSBT cannot be encoded")

@@ -19,7 +19,7 @@ type State uint8
 // A request begins as Open, and changes its state once.
 const (
 	Open       State = iota + 1
-	Signed           // the proposer has the verified signatures
+	Signed           // the proposer has the verified signatures, and the payload won its reference, if any
 	Refused          // so many members refused that fewer than a threshold remain
 	Expired          // the deadline has passed
 	Cancelled        // the proposer has withdrawn the request
