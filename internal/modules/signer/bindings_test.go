@@ -70,6 +70,38 @@ func TestBindingsOutliveTheirPayloads(t *testing.T) {
 	}
 }
 
+// TestWinnersSurviveSnapshots checks rules G14 to G16 for a member that restarts from a snapshot after each binding.
+func TestWinnersSurviveSnapshots(t *testing.T) {
+	c := newOnceCluster(t, 1)
+	n := c.nodes[0]
+	env := &blobEnv{blobs: make(map[module.Hash][]byte)}
+	winners := []RequestParams{order("8", "a"), order("7", "b"), order("9", "c")}
+	var requests []module.Hash
+	for _, p := range winners {
+		requests = append(requests, n.propose(p))
+		c.decide(n.motion(), n)
+
+		n.cfg.Module.Store(env)
+		restored := New(n, 0)
+		if err := errors.Join(restored.Restore(n.cfg.Module.Snapshot()), restored.Load(env)); err != nil {
+			t.Fatal(err)
+		}
+		n.cfg.Module = restored
+		n.restart()
+	}
+
+	for i, p := range winners {
+		got := n.wantState(n.propose(order(p.Reference, "rival")), Superseded).Winner
+		if got.ID != requests[i] {
+			t.Errorf("reference %s: winner = %v, want %v", p.Reference, got.ID, requests[i])
+		}
+		if !bytes.Equal(got.Payload.Data, p.Payload.Data) {
+			t.Errorf("reference %s: winning payload = %x, want %x", p.Reference, got.Payload.Data, p.Payload.Data)
+		}
+		n.wantSignature(n.propose(p))
+	}
+}
+
 // TestSeriesKeepsItsHighestBindings checks rule G22 against a model. References arrive in any order at two keys of one
 // series and at its neighbours, and each step starts from a snapshot.
 func TestSeriesKeepsItsHighestBindings(t *testing.T) {

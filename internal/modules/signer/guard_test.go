@@ -53,6 +53,7 @@ func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
 		{"too many bytes", n.reactor.checkQuota(large), "bytes together"},
 		{"a missing blob", incomplete.Load(emptyView{}), "is missing"},
 		{"a misplaced record", start(protocols.Record{Key: "00", Value: stored.Value}), "holds request"},
+		{"a damaged answer", start(protocols.Record{Key: answerPrefix + "00", Value: []byte{1}}), answerPrefix + "00"},
 		{"a repeated serial number", start(stored, stored), "serial number of another"},
 	})
 }

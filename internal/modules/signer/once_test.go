@@ -590,3 +590,70 @@ func TestDigestCoversAllOfALongMessage(t *testing.T) {
 		}
 	}
 }
+
+// TestBindingCoversOneReferenceOfOneSeries checks rule G14 with three open requests that have the same digest.
+func TestBindingCoversOneReferenceOfOneSeries(t *testing.T) {
+	c := newOnceCluster(t, 1)
+	n := c.nodes[0]
+	twin := n.keys["app"]
+	twin.Name = "twin"
+	n.keys[twin.Name] = twin
+	otherSeries := order("7", "a")
+	otherSeries.Key = twin.Name
+
+	id := n.propose(order("7", "a"))
+	motion := n.motion()
+	others := []module.Hash{n.propose(order("7/x", "a")), n.propose(otherSeries)}
+	c.decide(motion, n)
+
+	n.wantSignature(id)
+	for _, other := range others {
+		n.wantWait(other, WaitBinding)
+	}
+}
+
+// TestLosingRequestIsNeitherApprovedNorRefused checks rule G15. A refusal would end the request before its proposer,
+// who is behind in the log, could learn that a rival won.
+func TestLosingRequestIsNeitherApprovedNorRefused(t *testing.T) {
+	c := newOnceCluster(t, 2)
+	proposer, n := c.nodes[0], c.nodes[1]
+	c.decide(bindMotion(7, hashRequest("b").Payload), n)
+
+	id := proposer.propose(order("7", "a"))
+	c.run(hop)
+	n.answer(id, Refuse, nil)
+	c.run(hop)
+
+	if got := verdictOf(proposer.wantState(id, Open), n); got.Vote != Later {
+		t.Errorf("verdict = %+v, want Later", got)
+	}
+}
+
+// TestAdvanceReportsVoteChanges checks rule G15. While the log is idle, the driver only casts or retracts a vote after
+// Advance reports a change.
+func TestAdvanceReportsVoteChanges(t *testing.T) {
+	c := newOnceCluster(t, 2)
+	n, peer := c.nodes[0], c.nodes[1]
+	n.validator = hang
+	id := n.propose(order("7", "a"))
+	wantOneChange := func(cause string) {
+		t.Helper()
+		for i, want := range []bool{true, false} {
+			if _, changed, _ := n.reactor.Advance(n); changed != want {
+				t.Errorf("Advance call %d after %s: changed = %t, want %t", i+1, cause, changed, want)
+			}
+		}
+	}
+
+	n.apply(n.reactor.Verdict(n, n.hanging[0], Verdict{Vote: Approve}))
+	wantOneChange("the validator's approval")
+
+	approval := message{typ: msgVerdict, id: id, verdict: Verdict{Vote: Approve}}
+	n.apply(n.reactor.Handle(n, module.Message{From: peer.id, Body: codec.Write(approval.layout)}))
+	wantOneChange("reaching a quorum")
+
+	_, fx, err := n.reactor.Answer(n, id, AnswerParams{Verdict: Verdict{Vote: Refuse}})
+	must.Do(t, err)
+	n.apply(fx)
+	wantOneChange("the operator's refusal")
+}

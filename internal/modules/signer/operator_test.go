@@ -365,3 +365,76 @@ func TestProposersOfAMemberCannotCrowdOutItsOperator(t *testing.T) {
 		}
 	}
 }
+
+// TestRefusalOfOneRequestOverridesApprovals checks rule G18 against a validator and against a later standing approval.
+// Revoking approvals must not remove the refusal.
+func TestRefusalOfOneRequestOverridesApprovals(t *testing.T) {
+	for _, hasValidator := range []bool{false, true} {
+		c := newCluster(t, 2, 2)
+		n, proposer := c.nodes[0], c.nodes[1]
+		proposer.validator = hang
+		n.cfg.HasValidator = hasValidator
+		n.restart()
+		refused := n.receiveRequest(proposer, "a", nil)
+		n.give(refused, AnswerParams{Verdict: Verdict{Vote: Refuse}, OnlyThis: true, Credential: "token"}, nil)
+
+		n.do(n.reactor.Revoke("token"))
+		n.do(n.reactor.RevokeAll())
+		n.cancel(n.propose(hashRequest("a")))
+		n.restart()
+		n.receiveRequest(proposer, "a", nil)
+		p := hashRequest("a")
+		p.Approve = true
+		equal := n.propose(p)
+
+		if n.tasks[refused] {
+			t.Errorf("validator = %t: the member is signing the refused request", hasValidator)
+		}
+		if !n.tasks[equal] {
+			t.Errorf("validator = %t: the member isn't signing the equal request", hasValidator)
+		}
+	}
+}
+
+// TestStoredApprovalAfterARestart checks rule G18: the approval is unchanged, unless the member now has a validator.
+func TestStoredApprovalAfterARestart(t *testing.T) {
+	c := newManualCluster(t)
+	n := c.nodes[0]
+	n.answer(n.receiveRequest(c.nodes[1], "a", nil), Approve, nil)
+	want := n.reactor.Approvals()
+
+	n.restart()
+	if got := n.reactor.Approvals(); len(got) != 1 || !slices.Equal(got, want) {
+		t.Errorf("approvals = %+v, want %+v", got, want)
+	}
+
+	n.cfg.HasValidator = true
+	n.restart()
+	if got := n.reactor.Approvals(); len(got) > 0 {
+		t.Errorf("approvals with a validator = %+v, want none", got)
+	}
+}
+
+// TestStandingApprovalsExpireSeparately checks rule G21 with approvals that expire in a different order than they were
+// given.
+func TestStandingApprovalsExpireSeparately(t *testing.T) {
+	c := newManualCluster(t)
+	n := c.nodes[0]
+	for _, lifetime := range []int64{3 * second, second, 2 * second} {
+		p := hashRequest(fmt.Sprint(lifetime))
+		c.nodes[1].propose(p) // This equal request outlasts the approval.
+		p.Approve = true
+		p.Deadline = n.Date() + lifetime
+		n.propose(p)
+	}
+
+	for _, want := range []int{2, 1, 0} {
+		c.run(second)
+		if got := len(n.reactor.Approvals()); got != want {
+			t.Errorf("after %d ms: %d approvals, want %d", c.now, got, want)
+		}
+		if got := len(n.tasks); got != 2*want {
+			t.Errorf("after %d ms: %d signing tasks, want %d", c.now, got, 2*want)
+		}
+	}
+}

@@ -583,6 +583,20 @@ func TestCancelledRequestStaysCancelled(t *testing.T) {
 	}
 }
 
+// TestCancellationDuringVerificationIsFinal checks rules G7 and G8 when the offered signature turns out to be valid.
+func TestCancellationDuringVerificationIsFinal(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	n, peer := c.nodes[0], c.nodes[1]
+	signature := c.sign("app", hashRequest("a").Payload)
+	id := n.propose(hashRequest("a"))
+	finishVerification := signaturePaths["offer being verified"](n, peer, id, [][]byte{signature})
+
+	n.cancel(id)
+	finishVerification()
+
+	n.wantState(id, Cancelled)
+}
+
 // TestCancelDoesNotUndoASignature checks rule G8: Cancel reports that the request was signed.
 func TestCancelDoesNotUndoASignature(t *testing.T) {
 	c := newCluster(t, 2, 2)

@@ -6,7 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/btcec/v2"
+
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -96,6 +99,14 @@ func TestPauseTakesBackEveryVote(t *testing.T) {
 			t.Errorf("after %d pauses the member retracts %v, want %v", pauses, got, want)
 		}
 	}
+
+	// The log applies the first retraction, and the validator approves the second request again.
+	n.proposals[0].Yes = nil
+	n.approve(n.hanging[1:2])
+	n.reactor.Desired(n)
+	if got, want := n.reactor.Retractions(), []module.ProposalID{3}; !slices.Equal(got, want) {
+		t.Errorf("remaining retractions = %v, want %v", got, want)
+	}
 }
 
 // TestProposerCountsVerdictsAtEverySize checks rule G15, and that a request ends only when too few members are left.
@@ -145,4 +156,50 @@ func TestWithoutANetworkMembersRefuseAFaultyProposer(t *testing.T) {
 			t.Errorf("%v gets %+v after %d validations, want ErrNoNetwork and none", kind, verdict, len(honest.asked))
 		}
 	}
+}
+
+// TestPayloadIsDecodedWithTheRequestedKey checks rules G2 and G12 for a member that is behind in the log. Decoding with
+// any other key would give it the wrong digest and tweaks.
+func TestPayloadIsDecodedWithTheRequestedKey(t *testing.T) {
+	other := testKeys()["app"]
+	_, public := btcec.PrivKeyFromBytes([]byte("another key"))
+	other.Public = public.SerializeCompressed()
+
+	for name, known := range map[string]map[string]keys.Key{"no key": nil, "another key": {"app": other}} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 2, 2)
+			proposer, behind := c.nodes[0], c.nodes[1]
+			behind.keys = known
+			id := proposer.propose(hashRequest("a"))
+			c.run(2 * hop)
+			behind.do(behind.reactor.Signed(behind, id, [][]byte{make([]byte, 64)}))
+			if got := behind.reactor.Signatures(id); got != nil {
+				t.Errorf("signatures of an undecoded request = %x, want none", got)
+			}
+
+			behind.keys = testKeys()
+			behind.settle()
+			if got, want := behind.wantState(id, Open).Digest, proposer.wantState(id, Open).Digest; got != want {
+				t.Errorf("digest = %v, want %v", got, want)
+			}
+		})
+	}
+}
+
+// TestRequestEndsWhileItsPSBTIsDecoded checks that a proposer can't crash a member by ending a request during the job.
+func TestRequestEndsWhileItsPSBTIsDecoded(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	proposer, n := c.nodes[0], c.nodes[1]
+	data, _ := keyPathPSBT(1)
+	id := proposer.propose(RequestParams{Key: "app", Payload: Payload{Kind: PSBT, Data: data}})
+	n.apply(n.reactor.Handle(n, module.Message{From: proposer.id, Body: c.queue[0].Body}))
+	decoding, _, _ := n.reactor.Advance(n)
+	if len(decoding.Work) != 1 {
+		t.Fatalf("got %d jobs, want 1", len(decoding.Work))
+	}
+
+	n.receiveMessage(proposer, message{typ: msgEnd, id: id})
+	n.do(decoding)
+
+	n.wantUnknown(id)
 }

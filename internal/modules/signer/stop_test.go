@@ -378,3 +378,108 @@ func TestCancellationIsTooLateOnceAnEqualRequestIsBound(t *testing.T) {
 		}
 	}
 }
+
+// TestRefusalReportsWhatMayStillBeSigned checks rule G20. Operators act on the outcome, so it must not claim that a
+// refusal is in force while the member's signature or vote may still count.
+func TestRefusalReportsWhatMayStillBeSigned(t *testing.T) {
+	// In each case n refuses the request behind the first motion. The second motion is for a rival.
+	tests := map[string]struct {
+		setUp func(n *node, motion, rival module.Motion)
+		want  StopOutcome
+	}{
+		"vote in flight": {want: Pending, setUp: func(n *node, motion, _ module.Motion) {
+			n.proposals = []module.OpenProposal{{Motion: motion}}
+			must.Do(n.cluster, n.reactor.Review(n, motion))
+		}},
+		"no vote yet": {want: InForce, setUp: func(n *node, motion, _ module.Motion) {
+			n.proposals = []module.OpenProposal{{Motion: motion}}
+		}},
+		"voted for the rival": {want: InForce, setUp: func(n *node, _, rival module.Motion) {
+			n.proposals = []module.OpenProposal{{Motion: rival, Yes: ids(n)}}
+		}},
+		"voted for both": {want: Pending, setUp: func(n *node, motion, rival module.Motion) {
+			n.proposals = []module.OpenProposal{{Motion: rival, Yes: ids(n)}, {Motion: motion, Yes: ids(n)}}
+		}},
+		"voted, but the rival won": {want: InForce, setUp: func(n *node, motion, rival module.Motion) {
+			n.proposals = []module.OpenProposal{{Motion: motion, Yes: ids(n)}}
+			n.cluster.decide(rival, n)
+		}},
+		"won, but not decoded": {want: TooLate, setUp: func(n *node, motion, _ module.Motion) {
+			n.cluster.decide(motion, n)
+			n.keys = nil // Without the key, the member can't decode the request after the restart.
+			n.restart()
+			n.cluster.run(hop)
+		}},
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			c := newOnceCluster(t, 3)
+			n, alice, bob := c.nodes[0], c.nodes[1], c.nodes[2]
+			id := alice.propose(order("7", "a"))
+			bob.propose(order("7", "b"))
+			n.lastCommand = c.now
+			c.run(2 * hop)
+			test.setUp(n, alice.motion(), bob.motion())
+
+			n.answer(id, Refuse, nil)
+
+			if got := n.wantState(id, Open).StopOutcome; got != test.want {
+				t.Errorf("outcome = %v, want %v", got, test.want)
+			}
+		})
+	}
+}
+
+// TestPauseIsPendingIfAnUndecodedRequestMayHaveWon checks rule G20.
+func TestPauseIsPendingIfAnUndecodedRequestMayHaveWon(t *testing.T) {
+	c := newOnceCluster(t, 2)
+	n, proposer := c.nodes[0], c.nodes[1]
+	c.decide(bindMotion(7, hashRequest("a").Payload), n)
+	n.keys = nil // Without the key, the member can't decode requests.
+	n.cfg.PauseOf = func(module.MemberID) (string, bool) { return "audit", true }
+	n.restart()
+
+	for reference, want := range map[string]StopOutcome{"7": Pending, "8": InForce} {
+		id := proposer.propose(order(reference, "a"))
+		c.run(hop)
+		if got := n.wantState(id, Open).StopOutcome; got != want {
+			t.Errorf("reference %s: outcome = %v, want %v", reference, got, want)
+		}
+	}
+}
+
+// TestRefusalIsTooLateOnceSignaturesExist checks rule G20 for a request that stays open while its proposer is offline.
+func TestRefusalIsTooLateOnceSignaturesExist(t *testing.T) {
+	c := newCluster(t, 3, 3)
+	proposer, n := c.nodes[0], c.nodes[1]
+	id := proposer.propose(hashRequest("a"))
+	c.run(hop)
+	proposer.disconnect()
+	c.run(minute)
+	if got := len(n.reactor.Signatures(id)); got != 1 {
+		t.Fatalf("got %d signatures, want 1", got)
+	}
+
+	n.answer(id, Refuse, nil)
+
+	if got := n.wantState(id, Open).StopOutcome; got != TooLate {
+		t.Errorf("outcome = %v, want %v", got, TooLate)
+	}
+}
+
+// TestLateCancellationStaysTooLate checks rule G20 for a member that restarts with a state from before the binding.
+func TestLateCancellationStaysTooLate(t *testing.T) {
+	c := newOnceCluster(t, 2)
+	n := c.nodes[0]
+	id := n.propose(order("7", "a"))
+	c.run(2 * hop)
+	c.decide(n.motion(), n)
+	n.cancel(id)
+
+	n.cfg.Module = New(n, 0)
+	n.restart()
+
+	if got := n.wantState(id, Cancelled).StopOutcome; got != TooLate {
+		t.Errorf("outcome = %v, want %v", got, TooLate)
+	}
+}
