@@ -214,6 +214,65 @@ func TestByzantineMembersCannotPreventSigning(t *testing.T) {
 	}
 }
 
+// A coordinator identifies a cheating signer and finishes without it, with no help from timeouts or other
+// coordinators. It only attaches a proof if a third party would accept it.
+func TestCoordinatorRecoversFromCheatingSigner(t *testing.T) {
+	const coordinator, culprit = 1, 2 // "cheats some" targets odd-numbered members
+	faults := map[string]string{
+		"bad nonces":      FaultBadNonce,
+		"cheats some":     FaultBadPartial,
+		"does not attest": FaultBadReply,
+	}
+	for attack, fault := range faults {
+		for mode, inlineLimit := range map[string]int{"inline": maxInlineCost, "jobs": 0} {
+			t.Run(attack+"/"+mode, func(t *testing.T) {
+				w := newWorld(t, 1, 3, 4, func(m *Machine) {
+					m.fixedTurnTime = 1_000_000
+					m.fixedSessionTime = 1_000_000
+				})
+				w.nodes[coordinator].M.inlineLimit = inlineLimit
+				w.nodes[culprit].tamper = func(to int, msg *message) []*message {
+					return attacks[attack](w, culprit, to, msg)
+				}
+				w.hurry(culprit)
+
+				w.approveWithCoordinator(reqID(1), w.items(1), coordinator)
+				w.Run(5_000)
+				w.mustSign(reqID(1), coordinator)
+				w.mustBlame(fault, culprit)
+
+				if fault == FaultBadPartial { // A proven cheater is also left out of the next request.
+					w.approveWithCoordinator(reqID(2), w.items(1), coordinator)
+					w.Run(5_000)
+					w.mustSign(reqID(2), coordinator)
+				}
+				wantFault(t, w.nodes[coordinator].faults, fault)
+			})
+		}
+	}
+}
+
+// A signer can't crash the coordinator by answering while a job is still preparing the session.
+func TestAnswerBeforeSignIsIgnored(t *testing.T) {
+	w := newWorld(t, 1, 2, 2, nil)
+	coordinator, signer := w.nodes[0].M, w.nodes[1].M
+	id := reqID(1)
+	items := w.items(1)
+	coordinator.Approve(w.Now, id, w.keys[0].ID, items, name(0))
+	coordinator.inlineLimit = 0
+	ready := signer.Approve(w.Now, id, w.keys[1].ID, items, name(0)).Send[0]
+	preparing := coordinator.Step(w.Now, name(1), ready.Body)
+
+	early := message{kind: kindPSig, batch: batchID{request: id}, list: [][]byte{make([]byte, psigSize)}}
+	w.Do(0, coordinator.Step(w.Now, name(1), early.encode()))
+	w.Do(0, preparing)
+	w.Run(1_000)
+
+	if got := w.nodes[0].signed[id]; len(got) != 1 {
+		t.Errorf("got %d signatures, want 1", len(got))
+	}
+}
+
 // A coordinator opens at most n-t+1 sessions, even without delays between sessions, with Byzantine members, and with
 // some honest members that are much slower than the rest.
 func TestSessionBound(t *testing.T) {

@@ -56,7 +56,7 @@ func (s *spyScheme) sign(secret) ([]byte, error) {
 
 // TestSecretNoncesAreWiped follows the nonces of a batch of two items to each of their possible ends.
 func TestSecretNoncesAreWiped(t *testing.T) {
-	const signer, coordinator = 0, 1
+	const signer, coordinator, otherCoordinator = 0, 1, 2
 	id := reqID(1)
 
 	// Each story begins with the effects of the approval, which hold the job that generates the nonces.
@@ -71,6 +71,12 @@ func TestSecretNoncesAreWiped(t *testing.T) {
 	}
 	cancelLate := func(m *Machine, approval effects) {
 		runJobs(m, approval)
+		m.Cancel(0, id)
+	}
+	cancelTwoOffers := func(m *Machine, approval effects) {
+		runJobs(m, approval)
+		need := message{kind: kindNeed, batch: batchID{request: id}}
+		runJobs(m, m.Step(0, name(otherCoordinator), need.encode()))
 		m.Cancel(0, id)
 	}
 	askToSign := func(m *Machine, approval effects) {
@@ -88,13 +94,14 @@ func TestSecretNoncesAreWiped(t *testing.T) {
 		"the second nonce fails":      {story: runJobs, failAt: "nonce"},
 		"cancelled during generation": {story: cancelEarly},
 		"cancelled after the offer":   {story: cancelLate},
+		"cancelled after two offers":  {story: cancelTwoOffers},
 		"signed":                      {story: askToSign},
 		"the session is invalid":      {story: askToSign, failAt: "open"},
 		"the first item fails":        {story: askToSign, failAt: "sign"},
 	}
 	for title, test := range tests {
 		t.Run(title, func(t *testing.T) {
-			w := newWorld(t, 1, 2, 2, nil)
+			w := newWorld(t, 1, 2, 3, nil)
 			m := w.nodes[signer].M
 			keyID := w.keys[signer].ID
 			spy := &spyScheme{scheme: m.keys[keyID].scheme, failAt: test.failAt}

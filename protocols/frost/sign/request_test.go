@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The machine answers messages about a finished request with its signatures, and does not sign it again.
@@ -94,6 +95,88 @@ func TestServed(t *testing.T) {
 	w.Run(4_000)
 	w.mustSign(id)
 	w.mustNotBlame()
+}
+
+// The first approval fixes a request's items, even if a second one arrives before it's signed.
+func TestSecondApprovalDoesNotReplaceItems(t *testing.T) {
+	w := newWorld(t, 1, 2, 2, nil)
+	id := reqID(1)
+	w.asked[id] = w.items(1)
+
+	for _, items := range [][]Item{w.asked[id], w.items(1)} {
+		for i, nd := range w.nodes {
+			w.Do(i, nd.M.Approve(w.Now, id, w.keys[i].ID, items, ""))
+		}
+	}
+	w.Run(1_000)
+
+	w.mustSign(id)
+}
+
+// Concurrent requests for the same message under two keys each get a signature by their own key.
+func TestConcurrentRequestsUseTheirOwnKeys(t *testing.T) {
+	w := newWorld(t, 1, 2, 2, nil)
+	items := w.items(1)
+	otherKeys := dealBitcoin(2, 2, 2, all(2))
+
+	w.approveAll(reqID(1), items)
+	for i, key := range otherKeys {
+		key.ID = [32]byte{42}
+		must.Do(t, w.nodes[i].M.AddKey(key))
+		w.Do(i, w.nodes[i].M.Approve(w.Now, reqID(2), key.ID, items, ""))
+	}
+	w.Run(1_000)
+
+	w.mustSign(reqID(1))
+	if got := w.nodes[0].signed[reqID(2)]; len(got) != 1 || !valid(otherKeys[0], items[0], got[0]) {
+		t.Errorf("signatures = %x, want one that verifies under the second key", got)
+	}
+}
+
+// Cancel withholds a partial signature that is still being computed, in any batch, even if the request is approved
+// again before the job finishes.
+func TestCancelDiscardsRunningSignature(t *testing.T) {
+	for _, first := range []int{0, maxBatch} {
+		d := newDuel(t, dealBitcoin(1, 2, 3, all(3)), 1)
+		items := slices.Repeat(d.items, first+1)
+		d.signer.Approve(d.Now, d.id, d.keys[1].ID, items, name(0))
+		ready, _ := d.ask(0, message{kind: kindNeed, batch: batchID{d.id, first}})
+		d.signer.inlineLimit = 0
+		msg := d.craft(ready[0])
+		signing := d.signer.Step(d.Now, name(0), msg.encode())
+		if len(signing.Work) != 1 {
+			t.Fatalf("SIGN started %d jobs, want 1", len(signing.Work))
+		}
+
+		d.signer.Cancel(d.Now, d.id)
+		d.signer.Approve(d.Now, d.id, d.keys[1].ID, items, name(0))
+
+		if got, _ := d.answers(0, signing); len(got) > 0 {
+			t.Errorf("batch at item %d: answers = %v, want none", first, kinds(got))
+		}
+	}
+}
+
+// A batch that was signed before a cancellation isn't signed again after a new approval. If it counted twice, the
+// request would complete with signatures missing.
+func TestNewApprovalSkipsSignedBatches(t *testing.T) {
+	w := newWorld(t, 1, 2, 2, nil)
+	item := w.items(1)
+	w.approveAll(reqID(1), item)
+	w.Run(1_000)
+
+	m := w.nodes[0].M
+	id := reqID(2)
+	items := slices.Repeat(item, maxBatch+1)
+	m.Approve(w.Now, id, w.keys[0].ID, items, name(1))
+	done := message{kind: kindDone, batch: batchID{id, maxBatch}, list: w.nodes[0].signed[reqID(1)]}
+	m.Step(w.Now, name(1), done.encode())
+	m.Cancel(w.Now, id)
+
+	m.inlineLimit = 0
+	if fx := m.Approve(w.Now, id, w.keys[0].ID, items, name(1)); len(fx.Work) != 1 {
+		t.Errorf("got %d nonce jobs, want 1 for the unsigned batch", len(fx.Work))
+	}
 }
 
 // Approve reports why it rejects a request.
