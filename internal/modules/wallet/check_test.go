@@ -1,6 +1,7 @@
 package wallet_test
 
 import (
+	"bytes"
 	"errors"
 	"math"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
+	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -98,6 +100,12 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		a.Tx.TxOut = []*wire.TxOut{data}
 		a.Change = nil
 	}
+	asCancellation := func(a attempt) {
+		a.Tx.TxOut = a.Tx.TxOut[1:]
+		a.Cancels = true
+	}
+	disguised := w.payment(open).Newest()
+	disguised.Cancels = true // Paused members sign cancellations, so this would get Bob's payment past a pause.
 	offPath := chainstate.Output{Watch: chainstate.Watch{Key: unused.Key}}
 
 	const (
@@ -154,6 +162,8 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		{"a final sequence", with(func(a attempt) { a.Tx.TxIn[0].Sequence = math.MaxUint32 }), "sequence number"},
 		{"a lock time", with(func(a attempt) { a.Tx.LockTime = 1000 }), "lock time"},
 		{"a cancellation that pays", with(func(a attempt) { a.Cancels = true }), "a cancellation must"},
+		{"a cancellation of nothing", with(asCancellation), "a cancellation must"},
+		{"a cancellation that keeps a payee", toy.wallet.CheckAddAttempt(shop, open, disguised), "a cancellation must"},
 		{"no fee", with(func(a attempt) { a.Tx.TxOut[0].Value += int64(a.Fee()) }), wallet.ErrFee.Error()},
 		{"a fee above fee_max", with(func(a attempt) { a.Tx.TxOut[1].Value -= 40_000 }), wallet.ErrFee.Error()},
 
@@ -169,6 +179,89 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		{"a snapshot of another owner", load(bank, toy.wallet.Snapshot()), "or its owner"},
 		{"a snapshot without attempts", load(shop, toy.wallet.SnapshotWithoutAttempts()), "lacks its attempts"},
 	})
+}
+
+// TestRefusedAttemptChangesNothing checks that Begin and AddAttempt validate an attempt themselves, even if the owner
+// didn't check it first (spec W12).
+func TestRefusedAttemptChangesNothing(t *testing.T) {
+	w := newSmallWorld(t)
+	w.fund(shop, 1_000_000, 900_000)
+	alice := w.payment(w.pay("alice", 300_000))
+	bob := w.pay("bob", 200_000)
+	before := w.wallet().Snapshot()
+
+	calls := map[string]func(*toy, module.Env) error{
+		"Begin":      func(t *toy, env module.Env) error { return t.begin(env, alice.Terms, alice.Newest()) },
+		"AddAttempt": func(t *toy, env module.Env) error { return t.addAttempt(env, bob, alice.Newest()) },
+	}
+	for name, call := range calls {
+		var got error
+		must.Do(t, w.decide(func(t *toy, env module.Env) error {
+			if _, ok := env.(dryRun); !ok {
+				got = call(t, env)
+			}
+			return nil
+		}))
+
+		if !errors.Is(got, wallet.ErrReserved) {
+			t.Errorf("%s with another payment's input: got %v, want %v", name, got, wallet.ErrReserved)
+		}
+		if !bytes.Equal(w.wallet().Snapshot(), before) {
+			t.Fatalf("%s changed the state", name)
+		}
+	}
+}
+
+// TestRebuiltAttemptMustKeepTheConflictInput checks that a buggy owner can't rebuild a payment from unrelated UTXOs.
+// Both attempts could confirm if the lost input came back (spec W2, W6).
+func TestRebuiltAttemptMustKeepTheConflictInput(t *testing.T) {
+	w := newSmallWorld(t)
+	w.fund(shop, 200_000)
+	lost := w.fund(shop, 150_000)[0]
+	id := w.pay("alice", 300_000)
+	w.reorg(wallet.DepositDepth, w.market.DoubleSpend(lost.Hash))
+
+	w.script.tamper = func(t *toy, p wallet.Payment, a *wallet.Attempt) {
+		*a = must.Get(t.build(orderOf(p), nil, must.Get(t.wallet.Quote())))
+	}
+	w.fund(shop, 1_000_000)
+	w.wantAttempts("after a rebuild without the conflict input", id, 1)
+
+	w.script.tamper = nil
+	w.idle(1)
+	w.wantAttempts("after a valid rebuild", id, 2)
+}
+
+// TestOnlyOneNewPaymentTakesAReleasedInput checks who may spend a retired key's UTXO that's left over from the losing
+// attempt of a confirmed payment (spec W2).
+func TestOnlyOneNewPaymentTakesAReleasedInput(t *testing.T) {
+	w := newSmallWorld(t)
+	leftover := w.app().shop.input(w.fund(shop, 300_700, 50_000)[1])
+	alice := w.pay("alice", 300_000)
+	w.idle(wallet.BumpAge)
+	if !w.payment(alice).Newest().Spends(leftover.OutPoint) {
+		t.Fatal("the fee bump didn't add the second UTXO")
+	}
+	w.force(w.signed(w.payment(alice).Attempts[0]))
+	w.Rotate()
+	w.MustDecide(keys.Name, keys.RetireProposal("treasury/1"))
+	w.fund(shop, 1_000_000)
+	bob := w.payment(w.pay("bob", 10_000))
+
+	spending := func(inputs ...wallet.Input) wallet.Attempt {
+		return must.Get(w.app().shop.build(orderOf(bob), inputs, must.Get(w.wallet().Quote())))
+	}
+	replacement := spending(bob.Newest().Inputs[0], leftover)
+	if err := w.wallet().CheckAddAttempt(shop, bob.ID, replacement); !errors.Is(err, wallet.ErrReserved) {
+		t.Errorf("replacement for an open payment: got %v, want %v", err, wallet.ErrReserved)
+	}
+
+	first := spending(leftover)
+	begin := func(t *toy, env module.Env) error { return t.begin(env, wallet.Terms{Owner: shop}, first) }
+	must.Do(t, w.decide(begin))
+	if err := w.decide(begin); !errors.Is(err, wallet.ErrReserved) {
+		t.Errorf("second new payment: got %v, want %v", err, wallet.ErrReserved)
+	}
 }
 
 // TestSharingAnotherInputIsNotEnough checks rule W1. Two attempts that each keep another input of the first attempt
@@ -240,6 +333,46 @@ func TestBadBumpsAreRefused(t *testing.T) {
 
 	w.mine(1)
 	w.wantPaid("alice", 300_000)
+}
+
+// TestBumpIsCheckedForEveryPayee checks fee bumps of a payment with two payees. No spending policy reviews a bump, so
+// it must not redirect funds (spec W5).
+func TestBumpIsCheckedForEveryPayee(t *testing.T) {
+	w := newSmallWorld(t)
+	w.fund(shop, 1_000_000)
+	to := func(payee string, amount bitcoin.Sat) *wire.TxOut { return market.Output(market.Script(payee), amount) }
+	alice, bob := to("alice", 200_000), to("bob", 100_000)
+	setPayees := func(a *wallet.Attempt, payees ...*wire.TxOut) {
+		fee := a.Fee()
+		change := a.Tx.TxOut[1]
+		a.Tx.TxOut = append([]*wire.TxOut{change}, payees...)
+		change.Value += int64(a.Fee() - fee)
+	}
+	must.Do(t, w.decide(func(t *toy, env module.Env) error {
+		a := must.Get(t.build(order{payee: "alice", amount: 200_000}, nil, must.Get(t.wallet.Quote())))
+		setPayees(&a, alice, bob)
+		return t.begin(env, wallet.Terms{Owner: shop}, a)
+	}))
+
+	cases := []struct {
+		name   string
+		payees []*wire.TxOut
+		want   error
+	}{
+		{"first payee replaced", []*wire.TxOut{to("mallory", 200_000), bob}, wallet.ErrPayees},
+		{"second payee replaced", []*wire.TxOut{alice, to("mallory", 100_000)}, wallet.ErrPayees},
+		{"more for the first payee", []*wire.TxOut{to("alice", 200_001), bob}, wallet.ErrPayees},
+		{"more for the second payee", []*wire.TxOut{alice, to("bob", 100_001)}, wallet.ErrPayees},
+		{"payee dropped", []*wire.TxOut{alice}, wallet.ErrPayees},
+		{"payee added", []*wire.TxOut{alice, to("bob", 50_000), to("mallory", 50_000)}, wallet.ErrPayees},
+		{"payees reordered", []*wire.TxOut{bob, alice}, nil},
+	}
+	for _, c := range cases {
+		w.script.tamper = func(_ *toy, _ wallet.Payment, a *wallet.Attempt) { setPayees(a, c.payees...) }
+		if err := w.Decide(wallet.Name, wallet.BumpProposal(1, bitcoin.PerVByte(10))).Err; !errors.Is(err, c.want) {
+			t.Fatalf("%s: got %v, want %v", c.name, err, c.want)
+		}
+	}
 }
 
 // TestVersionFollowsTheNodes checks rule W12: a federation whose nodes do not relay TRUC still pays.

@@ -57,8 +57,11 @@ type script struct {
 	// decide replaces the decision of a proposal.
 	decide func(t *toy, env module.Env) error
 
-	// tamper changes each bump.
-	tamper func(t *toy, p wallet.Payment, bump *wallet.Attempt)
+	// tamper modifies each fee bump and each rebuilt attempt.
+	tamper func(t *toy, p wallet.Payment, next *wallet.Attempt)
+
+	// isUrgent makes the owners bump fees as if a time lock were about to expire.
+	isUrgent bool
 
 	// memos replaces the description of a payment.
 	memos []wallet.Memo
@@ -167,15 +170,22 @@ func (t *toy) build(o order, inputs []wallet.Input, quote wallet.Quote) (wallet.
 }
 
 func (t *toy) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
-	a, err := t.build(orderOf(p), p.Newest().Inputs, quote)
+	if t.script.isUrgent {
+		quote = quote.WithLock(0, 1)
+	}
+	return t.nextAttempt(p, p.Newest().Inputs, quote)
+}
+
+func (t *toy) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	return t.nextAttempt(p, t.wallet.Remaining(p.Newest()), quote)
+}
+
+func (t *toy) nextAttempt(p wallet.Payment, inputs []wallet.Input, quote wallet.Quote) (wallet.Attempt, error) {
+	a, err := t.build(orderOf(p), inputs, quote)
 	if err == nil && t.script.tamper != nil {
 		t.script.tamper(t, p, &a)
 	}
 	return a, err
-}
-
-func (t *toy) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
-	return t.build(orderOf(p), t.wallet.Remaining(p.Newest()), quote)
 }
 
 func (*toy) Attempted(env module.Env, p wallet.Payment)   { emitHook(env, "Attempted", p) }
@@ -223,6 +233,9 @@ type world struct {
 }
 
 func newWorld(t testing.TB) *world { return newWorldWith(t, moduletest.Config{}, true) }
+
+// newSmallWorld returns a world with only two members, which is faster.
+func newSmallWorld(t testing.TB) *world { return newWorldWith(t, moduletest.Config{Founders: 2}, true) }
 
 func newWorldWith(t testing.TB, cfg moduletest.Config, verifyScripts bool) *world {
 	w := &world{t: t, market: market.New(market.Config{VerifyScripts: verifyScripts})}

@@ -380,6 +380,54 @@ func TestOperatorsCanBumpAFeeAtOnce(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
+// TestUrgentBumpOverridesASpike checks that a payment stops waiting out a fee spike if the operators request a bump or
+// a time lock is about to expire (spec W13).
+func TestUrgentBumpOverridesASpike(t *testing.T) {
+	rate := bitcoin.PerVByte(100)
+	causes := map[string]func(*world){
+		"operators": func(w *world) { w.MustDecide(wallet.Name, wallet.BumpProposal(1, rate)) },
+		"time lock": func(w *world) { w.script.isUrgent = true },
+	}
+	for name, makeUrgent := range causes {
+		t.Run(name, func(t *testing.T) {
+			w := newSmallWorld(t)
+			w.fund(shop, 1_000_000)
+			w.pay("alice", 300_000)
+			w.market.SetFeeRate(rate)
+			w.mine(3)
+			w.wantPaid("alice")
+
+			makeUrgent(w)
+			w.mine(2)
+
+			w.wantPaid("alice", 300_000)
+		})
+	}
+}
+
+// TestBumpMayGiveUpDustChange checks that a bump may drop its change output, but only if that gives the miner no more
+// than the dust limit (spec W13).
+func TestBumpMayGiveUpDustChange(t *testing.T) {
+	const fee = 10 * 142 // for one input, a payee and change
+	dust := bitcoin.P2TR.Dust()
+	cases := map[bitcoin.Sat]error{dust: nil, dust + 1: wallet.ErrFee}
+	for change, want := range cases {
+		w := newSmallWorld(t)
+		w.fund(shop, 300_000+fee+change)
+		id := w.pay("alice", 300_000)
+		w.script.tamper = func(_ *toy, _ wallet.Payment, a *wallet.Attempt) {
+			a.Tx.TxOut = a.Tx.TxOut[:1]
+			a.Change = nil
+		}
+
+		err := w.Decide(wallet.Name, wallet.BumpProposal(id, bitcoin.PerVByte(10))).Err
+
+		if !errors.Is(err, want) {
+			t.Errorf("dropping change of %v: got %v, want %v", change, err, want)
+		}
+	}
+}
+
 // TestMarketAboveFeeMaxRaisesNoFee checks rule W13: a bid of fee_max would only be paid after the spike.
 func TestMarketAboveFeeMaxRaisesNoFee(t *testing.T) {
 	w := newWorld(t)

@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -33,6 +34,64 @@ func TestEveryMemberSignsWithEveryKey(t *testing.T) {
 	}
 	w.mine(1)
 	w.wantPaid("alice", 550_000)
+}
+
+// TestPartlySignedAttemptSurvivesARestart signs an attempt whose inputs alternate between two keys, and restarts the
+// members between the two signing tasks (spec W4).
+func TestPartlySignedAttemptSurvivesARestart(t *testing.T) {
+	w := newSmallWorld(t)
+	old := w.fund(shop, 200_000, 100_000)
+	w.Rotate()
+	current := w.fund(shop, 300_000)
+	w.Members[1].RefusesToSign = true
+	must.Do(t, w.decide(func(t *toy, env module.Env) error {
+		inputs := []wallet.Input{t.input(old[0]), t.input(current[0]), t.input(old[1])}
+		a := must.Get(t.build(order{payee: "alice", amount: 550_000}, inputs, must.Get(t.wallet.Quote())))
+		return t.begin(env, wallet.Terms{Owner: shop}, a)
+	}))
+
+	oldKeyTask := w.Members[0].Signing()[0]
+	signatures := xslices.Map(oldKeyTask.Items, func(item module.SigningItem) []byte {
+		return moduletest.Sign(moduletest.TreasurySecret(1), item)
+	})
+	for _, m := range w.Members {
+		must.Do(t, m.Call(wallet.Name, func(local module.Local) (module.Effects, error) {
+			return m.App.reactor.Signed(local, oldKeyTask.ID, signatures), nil
+		}))
+		m.Restart()
+	}
+	if len(w.submitted) > 0 {
+		t.Fatal("a partly signed transaction was broadcast")
+	}
+	if tasks := w.Members[0].Signing(); len(tasks) != 1 {
+		t.Fatalf("got %d signing tasks after the restart, want 1", len(tasks))
+	}
+
+	w.Members[1].RefusesToSign = false
+	w.Settle()
+	w.mine(1)
+	w.wantPaid("alice", 550_000)
+}
+
+// TestOrphanedPaymentIsNotSigned checks that members stop signing when a reorg removes a payment's input. Operators may
+// abandon the payment and pay again, and a signature would let the original confirm too (spec W4, W9).
+func TestOrphanedPaymentIsNotSigned(t *testing.T) {
+	w := newSmallWorld(t)
+	deposit := w.market.Tx(w.fund(shop, 1_000_000)[0].Hash)
+	w.Members[1].RefusesToSign = true
+	id := w.pay("alice", 300_000)
+	w.reorg(wallet.DepositDepth)
+	w.wantState("after the reorg", id, wallet.Orphaned)
+
+	w.Members[1].RefusesToSign = false
+	w.Settle()
+	if len(w.Signatures) > 0 {
+		t.Fatal("an orphaned payment was signed")
+	}
+
+	w.force(deposit)
+	w.mine(1)
+	w.wantPaid("alice", 300_000)
 }
 
 // TestSignaturesLastUntilThePaymentEnds checks rule W4: they survive a restart, a member that has lost them gets them
@@ -93,6 +152,24 @@ func TestOwnerHoldsBackTheSignature(t *testing.T) {
 	if wait := w.status(w.Members[0], id).Wait; !strings.Contains(wait.Until, "ends its pause") {
 		t.Errorf("a bump that is due waits until %q, want the end of this member's pause", wait.Until)
 	}
+}
+
+// TestHoldCoversExemptPaymentsButNotOtherOwners checks the scope of a hold. A pool's renewal is exempt from pauses, but
+// must still wait until its last will is published (spec W4).
+func TestHoldCoversExemptPaymentsButNotOtherOwners(t *testing.T) {
+	w := newSmallWorld(t)
+	w.deposit(bank, 1_000_000)
+	w.fund(shop, 1_000_000)
+	for _, m := range w.Members {
+		m.App.reactor.SetHold(shop, func(module.Local, wallet.Payment) error { return errors.New("not yet") })
+	}
+
+	w.order(shop, order{payee: "alice", amount: 300_000, exempt: true})
+	w.order(bank, order{payee: "bob", amount: 200_000})
+	w.mine(1)
+
+	w.wantPaid("alice")
+	w.wantPaid("bob", 200_000)
 }
 
 // TestNothingIsSignedWithoutASyncedNode checks rules W4 and W20, also for an exempt payment.
