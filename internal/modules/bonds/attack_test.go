@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -74,6 +75,55 @@ func TestDustDoesNotInflateTheClaims(t *testing.T) {
 	if len(claims) != 16 || !slices.ContainsFunc(claims, isDeposit) {
 		t.Errorf("the node has %d claims, want its deposit and 15 others", len(claims))
 	}
+}
+
+// TestImmatureCoinbaseDoesNotBlockTransitions pays a deposit with a mining reward. The wallet can't spend it for 100
+// blocks, so the other bonds must move on without it (spec B3, W3).
+func TestImmatureCoinbaseDoesNotBlockTransitions(t *testing.T) {
+	w := newBonded(t, 2)
+	miner := w.Admit()
+	w.market.MineReward(market.Output(w.address(miner).Script, w.params.Deposit()))
+	w.mine(6)
+
+	w.Rotate()
+	w.mine(6)
+
+	if joined := w.verify(2)[1].Joined; len(joined) > 0 {
+		t.Errorf("the transition added bonds for %v, want none", owners(joined))
+	}
+}
+
+// TestStuckReturnsLeaveRoomForTransitions checks that an outsider can't use up the module's unconfirmed payments by
+// paying deposit addresses. Cheap returns must also leave room for valuable ones (spec B13).
+func TestStuckReturnsLeaveRoomForTransitions(t *testing.T) {
+	level.Need(t, level.CI)
+	w := newBonded(t, 2, func(p *bonds.Params) { p.Renewal, p.Delay = 300, 400 })
+	w.Members[0].RefusesToSign = true
+	wantUnconfirmed := func(want int, when string) {
+		t.Helper()
+		if got := len(w.app().wallet.Unconfirmed(bonds.Name)); got != want {
+			t.Fatalf("got %d unconfirmed payments %s, want %d", got, when, want)
+		}
+	}
+
+	// flood tries to start over half as many returns as the wallet allows. Only a node's four largest outputs are
+	// considered, so each round pays a little more than the last.
+	flood := func(value bitcoin.Sat) {
+		for paid := 0; paid <= wallet.MaxUnconfirmed/2; value++ {
+			for _, m := range w.Members {
+				w.market.PayMany(slices.Repeat([]*wire.TxOut{market.Output(w.address(m).Script, value)}, 4)...)
+				paid += 4
+			}
+			w.mine(6)
+		}
+	}
+
+	flood(bond.MinAmount / 2)
+	wantUnconfirmed(128, "after small payments")
+	flood(bond.MinAmount)
+	wantUnconfirmed(240, "after large payments")
+	w.Rotate()
+	wantUnconfirmed(241, "once a transition is due")
 }
 
 // TestDepositOutlivesManyHandovers checks rule B1: while a deposit confirms, other nodes can join in any number of

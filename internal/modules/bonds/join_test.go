@@ -52,6 +52,23 @@ func TestFirstTransitionWaitsForAllFounders(t *testing.T) {
 	}
 }
 
+// TestFirstTransitionWaitsForTheNewKey removes a founder before the first transition. The bonds must not be locked to
+// the old key, since that founder still has a share of it (spec B3).
+func TestFirstTransitionWaitsForTheNewKey(t *testing.T) {
+	w := newWorld(t, 3)
+	w.deposit(w.Members[0])
+	w.deposit(w.Members[1])
+	w.Holds.KeyProofs = true
+	w.Remove(w.Members[2])
+	w.mine(6)
+	w.wantNoTransition("before the new key is usable")
+
+	w.Holds.KeyProofs = false
+	w.Settle()
+	w.mine(6)
+	w.verify(1)
+}
+
 // TestDepositIsCheckedAgainWithinAnEntry checks rule B1. Deposits are sorted out at the end of an entry, but blocks or
 // a leave can precede a transition in the same entry.
 func TestDepositIsCheckedAgainWithinAnEntry(t *testing.T) {
@@ -133,6 +150,34 @@ func TestFounderThatNeverPaysIsRemovedOrReplaced(t *testing.T) {
 				isReplaced, got, len(w.Committee().Members), want)
 		}
 	}
+}
+
+// TestLeavingFounderDoesNotBlockTheFirstTransition has a founder ask to leave without paying. It keeps its seat because
+// too few members would remain, but no longer owes a deposit (spec B3).
+func TestLeavingFounderDoesNotBlockTheFirstTransition(t *testing.T) {
+	w := newWorld(t, 2)
+	alice, bob := w.Members[0], w.Members[1]
+	w.leave(bob)
+
+	w.deposit(alice)
+	w.mine(6)
+	w.mine(6)
+
+	w.wantMember(bob, true, "after asking to leave")
+	w.wantStage(alice, bonds.Locked, "after the first transition")
+}
+
+// TestUnpaidReplacementDoesNotExcuseAFounder checks that the first transition keeps waiting until a founder's
+// replacement has paid (spec B3).
+func TestUnpaidReplacementDoesNotExcuseAFounder(t *testing.T) {
+	w := newWorld(t, 2)
+	alice, bob := w.Members[0], w.Members[1]
+	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, w.NewNode().Card, bob.ID, 0))
+
+	w.deposit(alice)
+	w.mine(6)
+
+	w.wantNoTransition("while neither the founder nor its replacement has paid")
 }
 
 // TestSpareReplacesAFounderThatNeverPays checks rules B3 and M12: a call by hand counts like any replacement.

@@ -211,6 +211,24 @@ func TestExitWinsTheRace(t *testing.T) {
 	}
 }
 
+// TestExitDuringAnOutage has an applicant withdraw its bond while the members aren't following the chain. Once they
+// catch up, they must keep it out and renew the other bonds (spec B4, B6).
+func TestExitDuringAnOutage(t *testing.T) {
+	w := newBonded(t, 2)
+	applicant, _ := w.apply()
+	w.mine(1)
+	exit := w.exit(applicant, w.claims(applicant), bond.BondPath)
+
+	w.market.MineEmpty(int(w.params.Delay))
+	w.mineTx(exit)
+	w.wantMember(applicant, false, "after withdrawing its bond")
+
+	w.mine(6)
+	if got := owners(w.verify(3)[2].Descriptor.Bonds); len(got) != 2 {
+		t.Errorf("the renewal has bonds for %v, want only the two founders", got)
+	}
+}
+
 // TestUndoneExitLeavesTheBondToItsOwner checks rules B6 and B7: if the transition without a bond confirms and the exit
 // does not, the history still verifies, the owner can exit again, and a new deposit gives it a new bond.
 func TestUndoneExitLeavesTheBondToItsOwner(t *testing.T) {

@@ -72,6 +72,39 @@ func TestShortAndDoubleDepositsAreShownAndReturned(t *testing.T) {
 	w.wantReturn(extra, "no longer needed", "confirmations") // "short" would ask a bonded member to pay more
 }
 
+// TestFloodOfDepositsIsReturnedFourAtATime pays a node's deposit more often in one block than a snapshot could list.
+// One payment is kept for the bond, and the others are returned in batches (spec B1, B13).
+func TestFloodOfDepositsIsReturnedFourAtATime(t *testing.T) {
+	w := newWorld(t, 2)
+	alice := w.Members[0]
+	deposit := market.Output(w.address(alice).Script, w.params.Deposit())
+	w.market.PayMany(slices.Repeat([]*wire.TxOut{deposit}, 300)...)
+
+	w.mine(6)
+	alice.Restart()
+
+	w.wantRefunded(alice, 4*w.params.Deposit()) // Mines the first batch, which starts the second.
+	w.wantRefunded(alice, 8*w.params.Deposit())
+	w.wantStage(alice, bonds.Deposited, "after two batches of returns")
+}
+
+// TestDustAtOneAddressDoesNotHideAReturnAtAnother gives a node deposit addresses at two keys. Each gets a short deposit
+// and enough dust to fill the node's list of returns (spec B13).
+func TestDustAtOneAddressDoesNotHideAReturnAtAnother(t *testing.T) {
+	w := newWorld(t, 2)
+	alice := w.Members[0]
+	old := w.address(alice).Script
+	w.Rotate()
+
+	for _, script := range [][]byte{old, w.address(alice).Script} {
+		w.market.Pay(script, amount)
+		w.market.PayMany(slices.Repeat([]*wire.TxOut{market.Output(script, 1000)}, 4)...)
+	}
+	w.mine(6)
+
+	w.wantRefunded(alice, 2*amount)
+}
+
 // TestLateDepositIsReturned checks rules B1 and B13: an address stays watched long after its node was dropped and its
 // key was replaced. Once its return has begun, a deposit does not count for a new admission.
 func TestLateDepositIsReturned(t *testing.T) {
@@ -173,6 +206,23 @@ func TestPaymentsToARetiredKeyStayOutOfTransitions(t *testing.T) {
 	}
 	w.mine(6)
 	w.verify(3)
+}
+
+// TestSmallDonationToARetiredKeyStaysOutOfTransitions uses a donation that's worth spending as an extra input, but too
+// small for its own transaction, so it's never reserved by a return (spec B9).
+func TestSmallDonationToARetiredKeyStaysOutOfTransitions(t *testing.T) {
+	w := newBonded(t, 2)
+	donation := w.donate(1000)
+	w.Rotate()
+	w.MustDecide(keys.Name, keys.RetireProposal("treasury/1"))
+	w.mine(6)
+	w.wantReturn(donation, "retired key", "the fee falls")
+
+	w.Rotate()
+
+	if spends(w.pending(), donation) {
+		t.Error("the transition spends a donation that former members could double-spend")
+	}
 }
 
 // TestFinalBondsStayRecoverable checks rule B10: the recovery file lists the bonds after their payment has ended.

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestRenewalNeedsNoOperatorAndNoCeremony checks rule B3: paused members renew the bonds under the same key, but only
@@ -55,6 +56,27 @@ func TestRenewalNeedsNoOperatorAndNoCeremony(t *testing.T) {
 	if err := w.Observe(bonds.Name, observation); !errors.Is(err, bonds.ErrStale) {
 		t.Errorf("the observation of the last transition again: error %v, want %v", err, bonds.ErrStale)
 	}
+}
+
+// TestWithdrawnDepositDoesNotStallTheTransition uses a deposit that's older than the state output. If it became the
+// conflict input, its owner could freeze everyone's bonds for 100 blocks by withdrawing it (spec B2, B6).
+func TestWithdrawnDepositDoesNotStallTheTransition(t *testing.T) {
+	w := newBonded(t, 2)
+	w.Rotate()
+	applicant := w.Admit()
+	deposit := w.deposit(applicant).OutPoint
+	w.mineTx(w.market.Tx(deposit.Hash))
+	w.mine(6)
+	if !spends(w.pending(), deposit) {
+		t.Fatal("the transition doesn't spend the deposit")
+	}
+
+	w.idle(int(w.params.DepositDelay))
+	w.mineTx(w.exit(applicant, w.claims(applicant), bond.DepositPath))
+	w.mine(6)
+
+	w.verify(3)
+	w.wantMember(applicant, false, "after withdrawing its deposit")
 }
 
 // TestWithheldSignaturesStopNoTransition checks rules B2 and B12: a faulty member keeps every signed attempt and mines
@@ -223,6 +245,32 @@ func TestDonationRescuesAStuckTransition(t *testing.T) {
 	}
 	w.mine(6)
 	w.verify(2)
+}
+
+// TestLargestDonationsAreChosenAcrossKeys checks that small donations to one key can't crowd out a large one to
+// another, and that fee bumps stay within the limit on donations (spec B9).
+func TestLargestDonationsAreChosenAcrossKeys(t *testing.T) {
+	w := newBonded(t, 2)
+	var large []wire.OutPoint
+	for range 2 {
+		script := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, w.app().bonds.Reserve().Address))
+		w.market.PayMany(slices.Repeat([]*wire.TxOut{market.Output(script, 2000)}, 300)...) // too many for a snapshot
+		large = append(large, w.donate(500_000))
+		w.Rotate()
+	}
+	w.mine(6)
+	w.Members[0].Restart()
+
+	for _, tx := range []*wire.MsgTx{w.pending(), w.bump(5)} {
+		if !spends(tx, large[0]) || !spends(tx, large[1]) {
+			t.Errorf("transaction %v doesn't spend both large donations", tx.TxID())
+		}
+		if got, want := len(tx.TxIn), 1+len(w.Members)+bond.MaxDonations; got != want {
+			t.Errorf("transaction %v has %d inputs, want %d", tx.TxID(), got, want)
+		}
+	}
+	w.mine(6)
+	w.verify(3)
 }
 
 // TestTheftPausesEverybody checks rules B6 and B11: a bond that is spent before its delay was not taken by its owner.
