@@ -50,7 +50,7 @@ func (o *opener) update(now protocols.Time, s *state, self module.MemberID, d de
 	// Withdraw the open proposals that no reactor lists.
 	for _, p := range s.proposals.byAuthor[self] {
 		if s.isAutomatic(p.module) && !isMissing[p.key] {
-			o.queue(acts, proposalOp(OpWithdraw, p.id))
+			o.queue(acts, p.op(OpWithdraw))
 		}
 		delete(isMissing, p.key)
 	}

@@ -85,7 +85,7 @@ func TestAutomaticProposalsFollowTheReactors(t *testing.T) {
 		t.Errorf("the author's operator withdraws: %v, want %v", err, ErrNotOpen)
 	}
 
-	c.must(r.act(c.Now, proposalOp(OpBack, 1)))
+	c.must(r.act(c.Now, r.state.proposals.find(1).op(OpBack)))
 	c.must(r.act(c.Now, openOps(payoutName, rent.Body, OpenOptions{Support: Back})...))
 	c.waitIdle()
 	set(module.ErrUndecided)

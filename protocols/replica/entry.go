@@ -39,10 +39,11 @@ const (
 
 // Domain separation tags.
 const (
-	tagBlob    = "frostfed/v1/replica/blob"
-	tagCommand = "frostfed/v1/replica/command"
-	tagGuest   = "frostfed/v1/replica/guest statement"
-	tagLineage = "frostfed/v1/replica/lineage"
+	tagBlob     = "frostfed/v1/replica/blob"
+	tagCommand  = "frostfed/v1/replica/command"
+	tagGuest    = "frostfed/v1/replica/guest statement"
+	tagLineage  = "frostfed/v1/replica/lineage"
+	tagProposal = "frostfed/v1/replica/proposal"
 )
 
 type signature = [consensus.SignatureSize]byte
@@ -124,12 +125,12 @@ type OpKind uint8
 const (
 	OpStatement OpKind = 1 // the body is a module's name and a statement
 	OpOpen      OpKind = 2 // the body is a module's name, the options, and a proposal or its end
-	OpYes       OpKind = 3 // the body is the number of a proposal
+	OpYes       OpKind = 3 // the body is the number and the content hash of a proposal
 	OpNo        OpKind = 4 // the body is the number of a proposal
 	OpWithdraw  OpKind = 5 // the body is the number of a proposal
 	OpRelay     OpKind = 6 // the body is a guest's signed statement
 	OpPart      OpKind = 7 // the body is one part of a large proposal, which a later OpOpen completes
-	OpBack      OpKind = 8 // the body is the number of a proposal
+	OpBack      OpKind = 8 // the body is the number and the content hash of a proposal
 	OpRetract   OpKind = 9 // the body is the number of a proposal
 )
 
@@ -141,14 +142,25 @@ func statementOp(name string, statement []byte) Op {
 	return Op{Kind: OpStatement, Body: string(encodePayload(name, statement))}
 }
 
-func proposalOp(kind OpKind, id module.ProposalID) Op {
-	return newOp(kind, func(c *codec.Codec) { codec.Int(c, 8, &id) })
+// approves reports whether operations of this kind help a proposal pass. They must specify its content, because a
+// rollback reuses proposal numbers, and a faulty leader could replay lost approvals for its own proposal (spec R4).
+func (k OpKind) approves() bool { return k == OpYes || k == OpBack }
+
+// A proposalRef is the body of a vote, a backing, a retraction or a withdrawal.
+type proposalRef struct {
+	id      module.ProposalID
+	content module.Hash // only encoded in approvals
 }
 
-// proposal returns the proposal that a vote or a withdrawal names, or false if the body is malformed.
-func (op Op) proposal() (id module.ProposalID, ok bool) {
-	ok = codec.Read([]byte(op.Body), func(c *codec.Codec) { codec.Int(c, 8, &id) })
-	return id, ok
+func (ref *proposalRef) layout(c *codec.Codec, kind OpKind) {
+	codec.Int(c, 8, &ref.id)
+	if kind.approves() {
+		c.Fixed(ref.content[:])
+	}
+}
+
+func (ref proposalRef) op(kind OpKind) Op {
+	return newOp(kind, func(c *codec.Codec) { ref.layout(c, kind) })
 }
 
 func (op Op) isVote() bool { return op.Kind == OpYes || op.Kind == OpNo }
@@ -168,8 +180,8 @@ func sizeOf(ops []Op) int {
 type opening struct {
 	module string
 	OpenOptions
-	parts int    // number of parts that the author has sent ahead
-	tail  []byte // what follows these parts; at most chunkSize bytes
+	parts []module.Hash // hashes of the parts that the author has sent ahead
+	tail  []byte        // what follows these parts; at most chunkSize bytes
 }
 
 func (o *opening) layout(c *codec.Codec) {
@@ -177,7 +189,7 @@ func (o *opening) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &o.Key)
 	codec.Int(c, 8, &o.deadline)
 	codec.Int(c, 1, &o.Support)
-	codec.Int(c, 1, &o.parts)
+	hashesLayout(c, 1, &o.parts)
 	c.Rest(&o.tail)
 
 	c.Check(len(o.Key) <= MaxKeySize)
@@ -200,12 +212,14 @@ func (p *part) layout(c *codec.Codec) {
 // openOps returns the operations that open a proposal of at most MaxOpenBytes (R4).
 func openOps(name string, body []byte, options OpenOptions) []Op {
 	var ops []Op
+	var hashes []module.Hash
 	for len(body) > chunkSize {
 		p := part{index: len(ops), data: body[:chunkSize]}
 		ops = append(ops, newOp(OpPart, p.layout))
+		hashes = append(hashes, hashBlob(p.data))
 		body = body[chunkSize:]
 	}
-	o := opening{module: name, OpenOptions: options, parts: len(ops), tail: body}
+	o := opening{module: name, OpenOptions: options, parts: hashes, tail: body}
 	return append(ops, newOp(OpOpen, o.layout))
 }
 

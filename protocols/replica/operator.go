@@ -138,12 +138,11 @@ func (r *Replica) answer(now protocols.Time, id module.ProposalID, kinds ...OpKi
 	if p == nil || r.state.isAutomatic(p.module) {
 		return 0, ErrNotOpen
 	}
-	approves := kinds[0] != OpNo
-	if approves && r.reviewer.isLate(p) {
+	if kinds[0].approves() && r.reviewer.isLate(p) {
 		return 0, ErrExpired
 	}
 
-	ops := xslices.Map(kinds, func(kind OpKind) Op { return proposalOp(kind, id) })
+	ops := xslices.Map(kinds, p.op)
 	return r.act(now, ops...)
 }
 
@@ -163,7 +162,7 @@ func (r *Replica) Withdraw(now protocols.Time, id module.ProposalID) (Ticket, er
 		return 0, ErrNotAuthor
 	}
 
-	return r.act(now, proposalOp(OpWithdraw, id))
+	return r.act(now, p.op(OpWithdraw))
 }
 
 // Submit makes a statement on behalf of the operator, such as the announcement that it leaves. A guest of the module

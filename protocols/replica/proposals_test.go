@@ -39,6 +39,7 @@ func TestPartsMustBeCompleteAndWithinQuota(t *testing.T) {
 	one := func(author int, ops ...Op) []opsByAuthor {
 		return xslices.Map(ops, func(op Op) opsByAuthor { return opsByAuthor{author: {op}} })
 	}
+	other := openOps(vaultName, filler("other", 2*chunkSize+1), OpenOptions{})
 	short := Op{Kind: OpPart, Body: ops[0].Body[:chunkSize]}
 	nearlyFull := openOps(vaultName, filler("full", MaxOpenBytes-chunkSize+1), OpenOptions{})
 	tests := []struct {
@@ -49,6 +50,8 @@ func TestPartsMustBeCompleteAndWithinQuota(t *testing.T) {
 		{"a part is left out", one(0, ops[0], ops[2]), ErrMissingPart},
 		{"the first part is left out", one(0, ops[1]), ErrMissingPart},
 		{"parts of another author", append(one(1, ops[0], ops[1]), one(0, ops[2])...), ErrMissingPart},
+		{"first part of another proposal", one(0, other[0], ops[1], ops[2]), ErrMissingPart},
+		{"last part of another proposal", one(0, ops[0], other[1], ops[2]), ErrMissingPart},
 		{"a short part", one(0, short), ErrMalformed},
 		{"over the quota", one(0, append(nearlyFull, ops[0])...), ErrOverQuota},
 		{"a new beginning after a restart", one(0, ops[0], ops[1], ops[0], ops[1], ops[2]), nil},
@@ -212,7 +215,7 @@ func TestDeadlineTurnsVotesIntoNo(t *testing.T) {
 		t.Errorf("Vote(yes) at the deadline = %v, want %v", err, ErrExpired)
 	}
 	c.Run(1)
-	want := []Op{proposalOp(OpYes, id), proposalOp(OpNo, id)}
+	want := withContent(c.Nodes[2].M.state, []Op{proposalOp(OpYes, id), proposalOp(OpNo, id)})
 	if got := c.Nodes[2].M.seat.pending.Ops; !slices.Equal(got, want) {
 		t.Errorf("operations of the late voter = %q, want %q", got, want)
 	}
@@ -419,5 +422,42 @@ func TestUnroutableObservationDoesNotHaltTheLog(t *testing.T) {
 	}
 	if got := eventsOf[Observed](x.events); len(got) != 1 || !errors.Is(got[0].Err, ErrUnknownModule) {
 		t.Errorf("Observed = %v, want one with error %q", got, ErrUnknownModule)
+	}
+}
+
+// TestApprovalOnlyCountsForTheSameContent checks rule R4. After a rollback, a faulty leader opens its own proposal
+// under the number of a lost one, and replays the approvals that honest members signed for that.
+func TestApprovalOnlyCountsForTheSameContent(t *testing.T) {
+	rent := newList(t, "rent", 1, 5*autoLimit)
+	large := filler("large", chunkSize+5)
+	changedAt := func(i int) []byte {
+		changed := slices.Clone(large)
+		changed[i]++
+		return changed
+	}
+	open := func(name string, body []byte) []Op { return openOps(name, body, OpenOptions{}) }
+	tests := map[string]struct {
+		lost, replacement []Op
+		wantApprovals     int
+	}{
+		"same proposal":     {open(vaultName, rent), open(vaultName, rent), 1},
+		"other body":        {open(vaultName, nil), open(vaultName, rent), 0},
+		"other module":      {open(vaultName, rent), open(payoutName, rent), 0},
+		"other first chunk": {open(vaultName, large), open(vaultName, changedAt(0)), 0},
+		"other last chunk":  {open(vaultName, large), open(vaultName, changedAt(chunkSize)), 0},
+		"lost draft":        {[]Op{vaultOp(vaultDraft, "sweep")}, open(vaultName, rent), 0},
+	}
+
+	for name, tt := range tests {
+		lost, kept := newTestState(t), newTestState(t)
+		apply(t, lost, opsByAuthor{3: tt.lost})
+		approval := nextEntry(lost, opsByAuthor{0: {proposalOp(OpYes, 1), proposalOp(OpBack, 1)}}).Commands[0]
+
+		apply(t, kept, opsByAuthor{3: tt.replacement}, opsByAuthor{0: approval.Ops})
+
+		got := kept.proposals.find(1).export(kept.committee)
+		if len(got.Yes) != tt.wantApprovals || len(got.Backers) != tt.wantApprovals {
+			t.Errorf("%s: yes = %q, backers = %q; want %d of each", name, got.Yes, got.Backers, tt.wantApprovals)
+		}
 	}
 }

@@ -130,8 +130,8 @@ func (r *Replica) takesBackVote(sent *Command, ops []Op) bool {
 		if op.Kind != OpYes {
 			return false
 		}
-		id, _ := op.proposal() // This member has encoded the operation, so it is well formed.
-		return r.state.proposals.find(id) != nil && !slices.Contains(ops, op)
+		_, _, err := r.state.proposals.resolve(op)
+		return err == nil && !slices.Contains(ops, op)
 	})
 }
 

@@ -244,7 +244,7 @@ var attacks = []attack{
 				kind = OpNo
 				observations = nil
 			}
-			ops := xslices.Map(state.proposals.open, func(r *proposal) Op { return proposalOp(kind, r.id) })
+			ops := xslices.Map(state.proposals.open, func(r *proposal) Op { return r.op(kind) })
 			return c.forge(bad, observations, ops...)
 		},
 		drop: func(c *cluster, from, _ int, m message) bool { return c.faulty[from] && m.kind == msgBlobs },

@@ -13,10 +13,10 @@ import (
 const (
 	// maxReviews is the largest number of automatic votes in one command. So many votes use up less than a second of
 	// this member's rate limit, so a flood of proposals cannot keep its other commands out of the log (R8).
-	maxReviews = 256
+	maxReviews = 128
 
-	// reviewsSize is the room in bytes that each command reserves for them. A vote's body is a proposal ID of 8 bytes.
-	reviewsSize = maxReviews * (opOverhead + 8)
+	// reviewsSize is the room in bytes that each command reserves for them. A yes vote has an 8-byte ID and a hash.
+	reviewsSize = maxReviews * (opOverhead + 8 + hashSize)
 )
 
 // A reviewer casts this member's votes on the proposals on which its operator has not voted (R4).
@@ -106,7 +106,7 @@ func (rv *reviewer) votes(now protocols.Time, acts []Op, problems *problemSet, o
 			return ops
 		}
 
-		yes, no := proposalOp(OpYes, p.id), proposalOp(OpNo, p.id)
+		yes, no := p.op(OpYes), p.op(OpNo)
 		vote, hasVoted := p.votes[rv.reactors.self]
 		operatorVotes := isAct[yes] || isAct[no]
 		staysNo := vote == OpNo && !isAct[yes]
@@ -146,7 +146,7 @@ func (rv *reviewer) retractions(problems *problemSet) []Op {
 		err := catchPanic(func() error {
 			for _, id := range retractor.Retractions() {
 				if p := rs.state.proposals.find(id); p != nil && p.votes[rs.self] == OpYes {
-					ops = append(ops, proposalOp(OpRetract, id))
+					ops = append(ops, p.op(OpRetract))
 				}
 			}
 			return nil

@@ -47,7 +47,8 @@ func TestAutomaticVoteRespectsOperatorAndExpiry(t *testing.T) {
 		r.reviewer.track(0, new(Effects))
 
 		wall, confirmed = tt.wall, tt.confirmed
-		if got := r.reviewer.votes(0, tt.pending, new(problemSet), new(Effects)); !slices.Equal(got, tt.want) {
+		got := r.reviewer.votes(0, withContent(r.state, tt.pending), new(problemSet), new(Effects))
+		if !slices.Equal(got, withContent(r.state, tt.want)) {
 			t.Errorf("%s: automatic votes = %q, want %q", name, got, tt.want)
 		}
 	}

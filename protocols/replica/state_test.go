@@ -30,12 +30,27 @@ func newTestState(tb testing.TB) *state {
 // opsByAuthor describes an entry: the operations in the command of each author, by its index in the committee.
 type opsByAuthor map[int][]Op
 
+// proposalOp returns an operation for a proposal that may not exist yet. An approval only counts once [withContent] has
+// filled in its hash, which [nextEntry] does.
+func proposalOp(kind OpKind, id module.ProposalID) Op { return proposalRef{id: id}.op(kind) }
+
+// withContent returns a copy of ops in which the approvals from [proposalOp] match the open proposals of s.
+func withContent(s *state, ops []Op) []Op {
+	return xslices.Map(ops, func(op Op) Op {
+		id, _, _ := s.proposals.resolve(op)
+		if p := s.proposals.find(id); p != nil && op == proposalOp(op.Kind, id) {
+			return p.op(op.Kind)
+		}
+		return op
+	})
+}
+
 // nextEntry returns a valid entry.
 func nextEntry(s *state, ops opsByAuthor) *Entry {
 	entry := &Entry{PrevState: s.hash, NextCommittee: s.next.ID}
 	for author, seq := range s.seqs {
 		if _, ok := ops[author]; ok {
-			cmd := Command{Author: author, Seq: seq + 1, Ops: ops[author]}
+			cmd := Command{Author: author, Seq: seq + 1, Ops: withContent(s, ops[author])}
 			entry.Commands = append(entry.Commands, sign(s.committee, cmd))
 		}
 	}
@@ -287,7 +302,7 @@ func TestAuthorsAreReviewedInTurn(t *testing.T) {
 	if got, want := len(votes), maxReviews; got != want {
 		t.Fatalf("votes = %d, want %d", got, want)
 	}
-	if got, want := votes[1], proposalOp(OpYes, r.state.proposals.lastID); got != want {
+	if got, want := votes[1], r.state.proposals.find(r.state.proposals.lastID).op(OpYes); got != want {
 		t.Errorf("second vote = %q, want %q", got, want)
 	}
 }

@@ -6,7 +6,9 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/echo"
@@ -105,9 +107,42 @@ func openOp(name string, proposal []byte) replica.Op {
 	return replica.Op{Kind: replica.OpOpen, Body: string(named(name, options, proposal))}
 }
 
+// proposalOp returns a no vote, a retraction or a withdrawal.
 func proposalOp(kind replica.OpKind, id module.ProposalID) replica.Op {
 	return replica.Op{Kind: kind, Body: string(codec.Write(func(c *codec.Codec) { codec.Int(c, 8, &id) }))}
 }
+
+// approvalOp returns a yes vote or a backing for a proposal to the named module.
+func approvalOp(kind replica.OpKind, id module.ProposalID, name string, proposal []byte) replica.Op {
+	const chunkSize = 128 << 10
+	hashes := xslices.Map(slices.Collect(slices.Chunk(proposal, chunkSize)), blobHash)
+	root := codec.Write(func(c *codec.Codec) {
+		codec.List(c, 3, &hashes, func(hash *module.Hash) { c.Fixed(hash[:]) })
+	})
+	content := module.Sum("frostfed/v1/replica/proposal", named(name, root))
+
+	op := proposalOp(kind, id)
+	op.Body += string(content[:])
+	return op
+}
+
+// answerOp returns a vote, a retraction or a withdrawal for any proposal number, whether or not it is open.
+func (a *agent) answerOp(kind replica.OpKind, id module.ProposalID) replica.Op {
+	if kind != replica.OpYes {
+		return proposalOp(kind, id)
+	}
+
+	// The ledger doesn't see automatic proposals.
+	for _, p := range a.node.Core.Replica.Local(a.node.Now(), signer.Name).Proposals() {
+		if p.ID == id {
+			return approvalOp(kind, id, signer.Name, p.Body)
+		}
+	}
+	p := xslices.Find(a.world.ledger.open, func(p replica.Proposal) bool { return p.ID == id })
+	return approvalOp(kind, id, p.Module, p.Body)
+}
+
+func blobHash(blob []byte) module.Hash { return module.Sum("frostfed/v1/replica/blob", blob) }
 
 // Kinds of statements.
 const (
