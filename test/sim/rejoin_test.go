@@ -19,7 +19,7 @@ import (
 // if that member restarts meanwhile.
 func TestRestoredMemberCompletesAKeyGeneration(t *testing.T) {
 	needFastGroup(t)
-	for _, size := range []int{4, 7} {
+	for _, size := range []int{3, 4, 7} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			w := found(t, Config{Founders: size, Jobs: Range{3 * Second, 3 * Second}})
 			n := w.Nodes[0]

@@ -59,7 +59,7 @@ func (f *lostVotes) update(isRestored bool, newest uint64, out *module.Effects) 
 }
 
 // barsEchoes reports whether this node must echo no other sender in a ceremony, because it could contradict an echo
-// that it has forgotten (K2). A committee that tolerates no faulty member is exempt, because it may need every echo.
+// that it has forgotten (K2). A committee of two is exempt: it needs both echoes, and the other member remembers.
 func (f *lostVotes) barsEchoes(ceremony uint64, committee module.Committee) bool {
-	return ceremony <= f.last && committee.MaxFaulty() > 0
+	return ceremony <= f.last && len(committee.Members) > 2
 }

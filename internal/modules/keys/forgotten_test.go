@@ -79,3 +79,15 @@ func TestEchoesStayBarredAcrossRestoresAndRestarts(t *testing.T) {
 		}
 	}
 }
+
+// TestOnlyAPairEchoesAfterARestore checks rule K2. Among three honest members, a second echo would let an applicant
+// deliver two dealings to the restored one, and then get it convicted for signing both results.
+func TestOnlyAPairEchoesAfterARestore(t *testing.T) {
+	members := []module.MemberID{"a", "b", "c", "d"}
+	votes := lostVotes{last: allCeremonies}
+	for size, want := range map[int]bool{2: false, 3: true, 4: true} {
+		if got := votes.barsEchoes(1, module.NewCommittee(module.Hash{}, 1, members[:size])); got != want {
+			t.Errorf("barsEchoes with %d members = %t, want %t", size, got, want)
+		}
+	}
+}
