@@ -188,7 +188,10 @@ func (m *Module) prepareAbandon(id PaymentID) (func(module.Env), error) {
 }
 
 func (m *Module) prepareResume(txid chainhash.Hash) (func(module.Env), error) {
-	if len(m.unknown) == 0 || m.unknown[len(m.unknown)-1].TxID != txid {
+	if len(m.unknown) == 0 {
+		return nil, fmt.Errorf("%w: no unknown spend is pending, so there is nothing to resume", ErrStale)
+	}
+	if m.unknown[len(m.unknown)-1].TxID != txid {
 		return nil, fmt.Errorf("%w: %v is not the newest unknown spend", ErrStale, txid)
 	}
 	return func(env module.Env) {

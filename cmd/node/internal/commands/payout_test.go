@@ -130,7 +130,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	alice.run("wallet import --index 3 "+txid+":0", cli.ExitOK, "^state +open")
 	notOrphaned := alice.run("wallet abandon -y 1", cli.ExitError, "not orphaned")
 	alice.run(alice.hintOf(notOrphaned)+" --timeout 1m", cli.ExitOK)
-	alice.run("admin resume --after "+txid, cli.ExitError, "not the newest unknown spend")
+	alice.run("admin resume --after "+txid, cli.ExitError, "nothing to resume")
 
 	// The change stays at the old key until its sweep confirms.
 	alice.run("wallet utxos", cli.ExitOK, ` 1 +current `)
