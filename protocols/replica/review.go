@@ -103,7 +103,7 @@ func (rv *reviewer) votes(now protocols.Time, acts []Op, problems *problemSet, o
 	date := rv.reactors.confirmedDate()
 	for _, p := range rv.reactors.state.proposals.roundRobin() {
 		if len(ops) == maxReviews {
-			return ops
+			break
 		}
 
 		yes, no := p.op(OpYes), p.op(OpNo)
@@ -129,7 +129,8 @@ func (rv *reviewer) votes(now protocols.Time, acts []Op, problems *problemSet, o
 		}
 	}
 
-	ops = append(ops, rv.retractions(problems)...)
+	// Retractions go first, or a flood of proposals could keep an unwanted yes vote in force.
+	ops = append(rv.retractions(problems), ops...)
 	return ops[:min(len(ops), maxReviews)]
 }
 

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
@@ -65,4 +66,25 @@ func TestProposalCanBeApprovedWithoutAConfirmedDate(t *testing.T) {
 
 	c.pay(0, "rent", 100)
 	c.waitPaid("rent")
+}
+
+// TestFloodDoesNotDelayRetractions checks rule R4. A faulty member could otherwise keep a yes vote in force by opening
+// enough proposals to fill every command.
+func TestFloodDoesNotDelayRetractions(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	r, _ := c.newReplica(0, nil)
+	var flood []Op
+	for i := range maxReviews + 1 {
+		flood = append(flood, openOp(payoutName, newList(t, strconv.Itoa(i), 1, 100)))
+	}
+	apply(t, r.state, opsByAuthor{3: {openOp(vaultName, nil)}}, opsByAuthor{0: {proposalOp(OpYes, 1)}, 3: flood})
+	c.members[0].vaultReactor.retract = []module.ProposalID{1}
+
+	ops := r.reviewer.votes(0, nil, new(problemSet), new(Effects))
+	if !slices.Contains(ops, proposalOp(OpRetract, 1)) {
+		t.Error("the command is missing the retraction")
+	}
+	if got := len(ops); got != maxReviews {
+		t.Errorf("operations = %d, want %d", got, maxReviews)
+	}
 }
