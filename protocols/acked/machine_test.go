@@ -313,6 +313,101 @@ func TestRestart(t *testing.T) {
 	}
 }
 
+// Hellos travel on the first stream, so messages on other streams can overtake them. The clock stands still during each
+// handshake here, so delivery can't depend on a retry timer.
+func TestMessagesOvertakeHello(t *testing.T) {
+	alice := mustNew(t, "alice", 1, "bob")
+	alice.LinkUp(0, "bob")
+
+	for restarts := range 3 {
+		now := protocols.Time(restarts * resendMin)
+		bob := mustNew(t, "bob", uint64(2+restarts), "alice")
+		bob.LinkUp(now, "alice")
+		bob.SendQuietly(now, "alice", protocols.Log, []byte("vote"))
+		bob.Send(now, "alice", protocols.Sign, []byte("request"))
+
+		var got []Event
+		for range 3 {
+			for _, sent := range slices.Backward(bob.Tick(now).Send) {
+				got = append(got, alice.Step(now, "bob", sent.Protocol, sent.Body).Out...)
+			}
+			for _, sent := range alice.Tick(now).Send {
+				bob.Step(now, "alice", sent.Protocol, sent.Body)
+			}
+		}
+
+		var want []Event
+		if restarts > 0 {
+			want = append(want, Resumed{"bob"})
+		}
+		want = append(want,
+			Received{From: "bob", Protocol: protocols.Log, Body: []byte("vote")},
+			Received{From: "bob", Protocol: protocols.Sign, Body: []byte("request")})
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("after %d restarts: alice got %q, want %q", restarts, got, want)
+		}
+		if deadline := bob.Deadline(); deadline != protocols.Never {
+			t.Errorf("after %d restarts: bob will retry at %d, want no timer", restarts, deadline)
+		}
+	}
+}
+
+// When a handshake completes, only the latest early frames are delivered, and only if both incarnations match.
+func TestEarlyFrames(t *testing.T) {
+	const alice, bob, oldAlice, oldBob = 1, 2, 3, 4
+	data := func(from, to uint64, count int) []frame {
+		var frames []frame
+		for seq := range uint64(count) {
+			frames = append(frames, frame{
+				kind:         kindData,
+				incarnations: incarnationsOf(from, to),
+				seq:          seq,
+				segments:     []segment{{data: []byte("early")}},
+			})
+		}
+		return frames
+	}
+	one := data(bob, alice, 1)
+	stale := data(oldBob, alice, maxEarlyFrames)
+	tests := []struct {
+		name   string
+		frames []frame
+		want   int // messages delivered
+	}{
+		{name: "full buffer", frames: data(bob, alice, maxEarlyFrames), want: maxEarlyFrames},
+		{name: "duplicate", frames: slices.Concat(one, one), want: 1},
+		{name: "old sender", frames: stale, want: 0},
+		{name: "old receiver", frames: data(bob, oldAlice, 1), want: 0},
+		{name: "latest is kept", frames: slices.Concat(stale, one), want: 1},
+		{name: "oldest is evicted", frames: slices.Concat(one, stale), want: 0},
+	}
+
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			m := mustNew(t, "alice", alice, "bob")
+			m.LinkUp(0, "bob")
+			for _, f := range test.frames {
+				if e := m.Step(0, "bob", protocols.Log, f.encode()); len(e.Out) != 0 {
+					t.Fatalf("got %q before the handshake, want nothing", e.Out)
+				}
+			}
+			if sent := m.Tick(0).Send; len(sent) != 1 {
+				t.Fatalf("sent %d frames before the handshake, want only a hello", len(sent))
+			}
+
+			if got := count[Received](greet(m, "bob", bob)); got != test.want {
+				t.Errorf("got %d messages, want %d", got, test.want)
+			}
+			if deadline := m.Deadline(); deadline != protocols.Never {
+				t.Errorf("alice will retry at %d, want no timer", deadline)
+			}
+			if kept := len(m.peers["bob"].early); kept != 0 {
+				t.Errorf("%d frames are still in memory after the handshake, want 0", kept)
+			}
+		})
+	}
+}
+
 // Replayed frames of an old incarnation change neither Bob's accepted incarnation nor the delivered messages.
 func TestOldIncarnationCannotReturn(t *testing.T) {
 	p := newPair(t)
@@ -462,7 +557,7 @@ func TestOversizedMessageIsSkipped(t *testing.T) {
 
 // Out-of-order frames are buffered up to a bound that counts their real memory. Further frames are not acknowledged, so
 // they are resent.
-func TestEarlyFramesAreBounded(t *testing.T) {
+func TestOutOfOrderFramesAreBounded(t *testing.T) {
 	m := mustNew(t, "alice", 9, "mallory")
 	m.PeerUp(0, "mallory")
 	m.Tick(0)

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -238,5 +239,54 @@ func TestSimulation(t *testing.T) {
 				t.Fatal("two runs with the same seed differ")
 			}
 		})
+	}
+}
+
+// The network replays frames of any age while both nodes keep restarting. No message may arrive twice or after a later
+// one, even across restarts.
+func TestReplayAcrossRestarts(t *testing.T) {
+	for seed := range level.Pick[uint64](5, 50, 200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		var machines [2]*Machine
+		var sentTo [2][]protocols.Envelope
+		var lastReceived [2]string
+
+		for now := protocols.Time(0); now < 60_000; now += 20 {
+			i := random.IntN(2)
+			self, other := members[i], members[1-i]
+			if machines[i] == nil || random.IntN(150) == 0 {
+				machines[i] = mustNew(t, self, random.Uint64(), other)
+				machines[i].LinkUp(now, other)
+			}
+			m := machines[i]
+			if random.IntN(5) == 0 {
+				m.Send(now, other, protocols.Log, fmt.Appendf(nil, "%06d", now))
+			}
+			sentTo[1-i] = append(sentTo[1-i], m.Tick(now).Send...)
+
+			history := sentTo[i]
+			if len(history) == 0 {
+				continue
+			}
+			// Favor recent frames so that handshakes can complete.
+			for _, depth := range []int{len(history), 30, 4, 2} {
+				recent := history[max(0, len(history)-depth):]
+				sent := recent[random.IntN(len(recent))]
+				e := m.Step(now, other, sent.Protocol, bytes.Clone(sent.Body))
+				if len(e.Faults) > 0 {
+					t.Fatalf("seed %d: %s blamed an honest peer: %v", seed, self, e.Faults)
+				}
+				for _, body := range bodies(e.Out) {
+					if string(body) <= lastReceived[i] {
+						t.Fatalf("seed %d: %s got message %s after %s", seed, self, body, lastReceived[i])
+					}
+					lastReceived[i] = string(body)
+				}
+			}
+		}
+
+		if slices.Contains(lastReceived[:], "") {
+			t.Errorf("seed %d: last messages = %q, want one in each direction", seed, lastReceived)
+		}
 	}
 }
