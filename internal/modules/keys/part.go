@@ -120,7 +120,7 @@ type responseJob struct {
 	observation transcriptObservation // without the record
 	dealers     []int
 	dealings    [][]byte
-	parsed      []*reshare.Dealing // nil for a dealing from a snapshot
+	parsed      []*reshare.Dealing // nil for a dealing that isn't cached
 	hostSecret  func() [32]byte    // nil for a departing member, which receives no share
 }
 

@@ -71,6 +71,12 @@ func (m *Module) decideTranscript(env module.Env, raw []byte) error {
 		return err
 	}
 	s.transcript = env.PutBlob(bytes.Clone(observation.record))
+
+	// Free the decoded dealings now, because one absent participant can keep every session open indefinitely. A late
+	// response or complaint decodes them again from their blobs.
+	for _, d := range s.dealings {
+		d.parsed = nil
+	}
 	return nil
 }
 

@@ -3,8 +3,10 @@ package keys
 import (
 	"bytes"
 	"fmt"
+	"runtime"
 	"slices"
 	"testing"
+	"weak"
 
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
@@ -250,6 +252,42 @@ func TestConvictionVoidsTheDealingInAllIncompleteSessions(t *testing.T) {
 		}
 		s.want("an acknowledgement of the void transcript", s.apply(3, lateAck.encode()), ErrStale)
 		s.acknowledge(index, 1, 2, 3, 4)
+	}
+}
+
+// TestDecodedDealingsAreFreed checks that a session doesn't keep decoded dealings in memory while it waits for an
+// absent participant, and that the participant can still complain when it returns.
+func TestDecodedDealingsAreFreed(t *testing.T) {
+	const cheat, absent = 2, 4
+	s := newStage(t)
+	session, _ := s.session(0)
+	acknowledgeAndCheck := func(when string) {
+		t.Helper()
+		decoded := xslices.Map(session.dealings, func(d *dealing) weak.Pointer[reshare.Dealing] {
+			return weak.Make(d.parsed)
+		})
+
+		s.acknowledge(0, 0, 1, 2, 3)
+		runtime.GC()
+
+		for i, pointer := range decoded {
+			if pointer.Value() != nil {
+				t.Errorf("%s: decoded dealing %d is still in memory", when, i)
+			}
+		}
+	}
+
+	s.want("a bad dealing", s.apply(cheat, s.badDealing(0, cheat, absent).encode()), nil)
+	s.deal(0, 0, 1)
+	acknowledgeAndCheck("first transcript")
+
+	s.want("a late complaint", s.apply(absent, s.respond(0, absent).complaint), nil)
+	s.deal(0, 3)
+	acknowledgeAndCheck("second transcript")
+
+	s.acknowledge(0, absent)
+	if !session.isComplete() {
+		t.Error("the session is incomplete after the last acknowledgement")
 	}
 }
 

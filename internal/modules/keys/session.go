@@ -49,7 +49,8 @@ type dealing struct {
 	signature [64]byte // by the dealer's identity key; it turns a complaint into evidence for outsiders
 	blob      module.Hash
 
-	// parsed is a cache, so that neither the response nor a false complaint decodes the dealing again.
+	// parsed caches the decoded blob. It's cleared when the transcript is decided, and isn't part of a snapshot.
+	// A complaint refills it, so repeated false complaints can't make us decode the dealing each time.
 	parsed *reshare.Dealing
 }
 
