@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
@@ -123,8 +124,14 @@ func (f *Federation) Start() {
 // Await waits until a condition holds at every running member.
 func (f *Federation) Await(what string, holds func(context.Context, *Member) error) {
 	f.T.Helper()
+	f.AwaitWithin(kit.Patience, what, holds)
+}
+
+// AwaitWithin is like Await, with a custom timeout for each member.
+func (f *Federation) AwaitWithin(timeout time.Duration, what string, holds func(context.Context, *Member) error) {
+	f.T.Helper()
 	for _, m := range f.Running() {
-		kit.Eventually(f.T, m.Name+": "+what, func(ctx context.Context) error {
+		kit.Within(f.T, timeout, m.Name+": "+what, func(ctx context.Context) error {
 			if !m.Process.Running() {
 				f.T.Fatalf("%s has ended:\n%s", m.Name, kit.Tail(m.Process.Log, 15))
 			}

@@ -169,8 +169,20 @@ func (l link) seenAfter(t time.Time) bool { return l.GetLastSeenTime().AsTime().
 // await waits until every link of every running member meets a condition, and logs how long that took.
 func (f *federation) await(what string, wanted func(link) bool) {
 	f.T.Helper()
+	f.awaitWithin(kit.Patience, what, wanted)
+}
+
+// awaitPunching is await for a condition that needs hole punching. A missed attempt can block the address pair for a
+// minute, so this leaves time for the retries 80 and 200 seconds after the circuit opens.
+func (f *federation) awaitPunching(what string, wanted func(link) bool) {
+	f.T.Helper()
+	f.awaitWithin(4*time.Minute, what, wanted)
+}
+
+func (f *federation) awaitWithin(timeout time.Duration, what string, wanted func(link) bool) {
+	f.T.Helper()
 	begin := time.Now()
-	f.Await(what, func(ctx context.Context, m *daemons.Member) error {
+	f.AwaitWithin(timeout, what, func(ctx context.Context, m *daemons.Member) error {
 		list, err := m.API.ListMembers(ctx, new(pb.ListMembersRequest))
 		for _, other := range list.GetMembers() {
 			l := link{

@@ -202,7 +202,7 @@ func TestFiveMembersAtHomeNeedOnlyStockKubo(t *testing.T) {
 func TestMembersPunchAHoleThroughAStockRelay(t *testing.T) {
 	t.Parallel()
 	f := startPair(t, "hole", Preserving, Remapping)
-	f.await("both are connected directly", f.isBest)
+	f.awaitPunching("both are connected directly", f.isBest)
 }
 
 // startPair starts a federation of two members behind NATs, whose only seed node is a kubo node.

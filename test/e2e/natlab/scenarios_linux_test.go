@@ -24,7 +24,7 @@ func TestFederationBehindNATsSurvivesCutsAndTheLossOfItsRelay(t *testing.T) {
 	f.startRelay("--charter", f.FoundByFiles())
 	f.Start()
 	f.await("all are connected", link.isUp)
-	f.await("each pair is direct that can be", f.isBest)
+	f.awaitPunching("each pair is direct that can be", f.isBest)
 	f.AwaitHealth()
 	f.Fund(5)
 	f.Pay("first")
@@ -52,7 +52,7 @@ func TestFederationBehindNATsSurvivesCutsAndTheLossOfItsRelay(t *testing.T) {
 		isNew := l.to != "bob" || l.isRelayed() || strings.Contains(l.GetAddress(), address)
 		return l.isUp() && (!l.has("bob") || (l.seenAfter(renumbered.Add(oneWay)) && isNew))
 	})
-	f.await("each pair is direct again that can be", f.isBest)
+	f.awaitPunching("each pair is direct again that can be", f.isBest)
 	f.Pay("after-renumbering")
 
 	lostRelay := seed[strings.LastIndex(seed, "/"):]
@@ -63,7 +63,7 @@ func TestFederationBehindNATsSurvivesCutsAndTheLossOfItsRelay(t *testing.T) {
 	})
 	f.Pay("four-of-five")
 	alice.Start()
-	f.await("alice is back, and each pair is direct that can be", f.isBest)
+	f.awaitPunching("alice is back, and each pair is direct that can be", f.isBest)
 	f.Pay("last")
 }
 
@@ -83,7 +83,7 @@ func TestFederationOverIPv6AndQUICSurvivesBadLinks(t *testing.T) {
 	must.Do(f.T, f.lab.BlockUDP("carol"))
 	must.Do(f.T, f.lab.CutTCP("alice", "bob"))
 	f.Start()
-	f.await("each pair is direct that can be, by the transport that works", func(l link) bool {
+	f.awaitPunching("each pair is direct that can be, by the transport that works", func(l link) bool {
 		needsQUIC := l.has("alice") && l.has("bob")
 		return f.isBest(l) && (l.isQUIC() || !needsQUIC) && (!l.isQUIC() || !l.has("carol"))
 	})

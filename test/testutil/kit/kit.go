@@ -53,7 +53,13 @@ const pollInterval = 100 * time.Millisecond
 // Eventually polls holds until it returns nil, and fails the test if that takes longer than Patience.
 func Eventually(t testing.TB, what string, holds func(context.Context) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), Patience)
+	Within(t, Patience, what, holds)
+}
+
+// Within is like Eventually, with a custom timeout.
+func Within(t testing.TB, timeout time.Duration, what string, holds func(context.Context) error) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	again := time.NewTicker(pollInterval)
 	defer again.Stop()
@@ -67,7 +73,7 @@ func Eventually(t testing.TB, what string, holds func(context.Context) error) {
 		select {
 		case <-again.C:
 		case <-ctx.Done():
-			t.Fatalf("timed out after %v waiting until %s: %v", Patience, what, err)
+			t.Fatalf("timed out after %v waiting until %s: %v", timeout, what, err)
 		}
 	}
 }
