@@ -160,8 +160,24 @@ func (a *audit) ownerOf(outpoint wire.OutPoint, to address) string {
 func (a *audit) requireSweep(outpoint wire.OutPoint, value bitcoin.Sat) {
 	if value >= worthSweeping {
 		what := fmt.Sprintf("the UTXO %v has left its older key (L4)", outpoint)
-		a.require(what, paymentLimit, func() bool { return !a.isUnspent(outpoint) })
+		r := a.require(what, paymentLimit, func() bool { return !a.isUnspent(outpoint) })
+		r.isExcused = func() bool { return a.isLeftReserved(outpoint) }
 	}
+}
+
+// isLeftReserved reports whether a UTXO is an input of an attempt whose payment confirmed without it. Unless its key is
+// retired, it can't be swept until that payment is final (spec W2).
+func (a *audit) isLeftReserved(outpoint wire.OutPoint) bool {
+	utxo, _ := a.market.TXO(outpoint)
+	if a.outsiders.retiredIn[a.scripts[string(utxo.Script)].key] > 0 {
+		return false
+	}
+
+	isInput := func(in *wire.TxIn) bool { return in.PreviousOutPoint == outpoint }
+	spendsIt := func(at *attempt) bool { return slices.ContainsFunc(at.tx.TxIn, isInput) }
+	return slices.ContainsFunc(a.payments, func(p *payment) bool {
+		return p.state == wallet.Confirmed && slices.ContainsFunc(p.attempts, spendsIt)
+	})
 }
 
 // checkMined checks a transaction of a new block.

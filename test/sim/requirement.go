@@ -29,6 +29,9 @@ type requirement struct {
 	limit int
 	holds func() bool
 
+	// isExcused, if set, reports whether a rule forbids progress for now. Such blocks only count toward unfairLimit.
+	isExcused func() bool
+
 	// ignoresPauses is true if no pause or limit excuses a delay. isStanding is true if it never ends.
 	ignoresPauses, isStanding bool
 
@@ -81,7 +84,8 @@ func (e *economy) checkRequirements() bool {
 		}
 
 		r.owedAt = height
-		if isFair && (r.ignoresPauses || !isHeld) {
+		isExcused := r.isExcused != nil && r.isExcused()
+		if isFair && !isExcused && (r.ignoresPauses || !isHeld) {
 			r.waited++
 		}
 		if r.waited > r.limit {
