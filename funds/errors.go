@@ -43,7 +43,7 @@ var (
 	ErrNoBonds       = funds.ErrNoBonds       // the federation was founded without Terms.Bonds
 	ErrNoPool        = funds.ErrNoPool        // the federation was founded without Terms.Pool
 	ErrRefundAddress = bonds.ErrRefundAddress // a card's refund address is missing, invalid or outdated
-	ErrNoDepositDue  = funds.ErrNoDepositDue  // the member has paid, needs no bond, or is a restored spare
+	ErrNoDepositDue  = funds.ErrNoDepositDue  // the member already paid, doesn't need a bond, or is a restored spare
 	ErrNothingToExit = funds.ErrNothingToExit // no deposit, bond or refund of the member is unspent
 	ErrTooEarly      = funds.ErrTooEarly      // the output's time lock has not expired
 )

@@ -141,8 +141,8 @@ var signaturePaths = map[string]signaturePath{
 	},
 }
 
-// TestSignedRequiresTheBinding checks rules G7, G9, G14 and G22 for every source of signatures. A signature doesn't
-// cover the reference, so a faulty member can replay one that the same payload got under an earlier reference.
+// TestSignedRequiresTheBinding checks that a request only ends as signed if its payload won the reference, wherever the
+// signature came from (spec G7, G9, G14, G22). Signatures don't cover the reference, so a faulty member can replay one.
 func TestSignedRequiresTheBinding(t *testing.T) {
 	// The log makes its decisions before the signatures set out, just before they arrive, or afterward.
 	tests := map[string]struct {
