@@ -16,6 +16,9 @@ const unnoticed = 12
 // measure runs the wanted cases. If whileIdle is nil, no idle traffic is counted. Otherwise whileIdle is called during
 // the first idle window.
 func (f *federation) measure(whileIdle func()) {
+	if wanted("once") {
+		f.measureOnce()
+	}
 	f.measureKeys()
 	if wanted("healthy") || wanted("slow") || wanted("dead") {
 		f.Fund(3*payouts + unnoticed) // one UTXO for each payout
@@ -47,17 +50,34 @@ func (f *federation) faulty() []*daemons.Member {
 func (f *federation) report(r row, cell string) { f.results.set(r, len(f.Members), cell) }
 
 func (f *federation) measureKeys() {
-	f.newKey() // for the other cases; it is not timed, because the members are still busy with their start
+	f.newKey(false) // for the other cases; it is not timed, because the members are still busy with their start
 	if !wanted("key") {
 		return
 	}
 
 	recorded, usable := make(samples, keys), make(samples, keys)
 	for i := range keys {
-		recorded[i], usable[i] = f.newKey()
+		recorded[i], usable[i] = f.newKey(false)
 	}
 	f.report(rowKeyRecorded, recorded.String())
 	f.report(rowKeyUsable, usable.String())
+}
+
+// measureOnce measures a key with double-sign protection. Each proposer's first signature is slower and isn't counted.
+func (f *federation) measureOnce() {
+	f.newKey(true)
+	for range f.threshold {
+		f.sign()
+	}
+	count := max(messages/4, 1)
+	f.measureMessages(rowMessageOnceBusy, noRow, count)
+
+	// The log needs one more entry for the last votes of each request, which would delay the next one.
+	f.repeat(rowMessageOnce, noRow, count, func(int) time.Duration {
+		f.rest()
+		f.rest()
+		return f.sign()
+	})
 }
 
 func (f *federation) measureMessages(times, bytes row, count int) {

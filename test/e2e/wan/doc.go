@@ -11,6 +11,7 @@
 // The cases are:
 //
 //	key      key generation
+//	once     messages signed by a key with double-sign protection
 //	healthy  messages and payouts while all members are well
 //	idle     the traffic of idle members, at the largest size only
 //	slow     messages and payouts while f consecutive leaders have long round trips

@@ -40,7 +40,7 @@ func (f *federation) measureLife() {
 
 	report("start one after the other, connect and found")
 
-	f.newKey()
+	f.newKey(false)
 	report("vote for a key, and generate it")
 
 	for range 10 {

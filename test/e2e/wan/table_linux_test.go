@@ -17,6 +17,8 @@ type row int
 const (
 	noRow row = iota
 	rowMessage
+	rowMessageOnce
+	rowMessageOnceBusy
 	rowMessageSlow
 	rowMessageDead
 	rowMessageUnnoticed
@@ -34,6 +36,8 @@ const (
 
 var rows = [...]struct{ label, goal string }{
 	rowMessage:          {"message to signature", "median 1.5"},
+	rowMessageOnce:      {"message, with double-sign protection", ""},
+	rowMessageOnceBusy:  {"the same, back to back", ""},
 	rowMessageSlow:      {"message, f members slow", "p99 5"},
 	rowMessageDead:      {"message, f members dead", "p99 5"},
 	rowMessageUnnoticed: {"message, before their death is noticed", ""},
