@@ -3,12 +3,14 @@ package sim
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -120,10 +122,7 @@ func (s *scenario) repeatOrders() {
 // and only a full window of higher orders that honest validators have approved overtakes one (G22).
 func (w *World) checkSeries(s *Signing) {
 	series := filter(w.signings, func(o *Signing) bool { return keys.Series(o.Key.Name) == keys.Series(s.Key.Name) })
-	rival := xslices.Find(series, func(o *Signing) bool {
-		isEqual := o.Key.Name == s.Key.Name && bytes.Equal(o.Message, s.Message)
-		return o.order == s.order && o.State == signer.Signed && !isEqual
-	})
+	rival := xslices.Find(series, func(o *Signing) bool { return o.State == signer.Signed && o.isRivalOf(s) })
 	if s.State == signer.Signed && rival != nil {
 		w.failf("G14: %q has signed the reference %q after %q", s.Key.Name, s.order.reference(), rival.Key.Name)
 	}
@@ -137,4 +136,26 @@ func (w *World) checkSeries(s *Signing) {
 	if window := w.cfg.Tuning.KeepBindings; s.State == signer.Overtaken && (window == 0 || len(higher) < window) {
 		w.failf("G22: only %d orders have overtaken the reference %q", len(higher), s.order.reference())
 	}
+}
+
+// checkPartial checks a partial signature that an honest node has just sent. Honest nodes must contribute to only one
+// digest for each order, because a faulty coordinator could complete a signature and keep it secret (G14).
+func (n *Node) checkPartial(request module.Hash) {
+	w := n.world
+	s := xslices.Find(w.signings, func(s *Signing) bool { return s.Key.Once && slices.Contains(s.requests, request) })
+	if s == nil {
+		return
+	}
+
+	s.hasPartial = true
+	if slices.ContainsFunc(w.signings, func(o *Signing) bool { return o.hasPartial && o.isRivalOf(s) }) {
+		w.failf("G14: %v sent a partial signature for a second payload with the reference %q", n, s.order.reference())
+	}
+}
+
+// isRivalOf reports whether two requests have the same series and order, but different digests.
+func (s *Signing) isRivalOf(o *Signing) bool {
+	isSameOrder := keys.Series(s.Key.Name) == keys.Series(o.Key.Name) && s.order == o.order
+	isEqual := s.Key.Name == o.Key.Name && bytes.Equal(s.Message, o.Message)
+	return isSameOrder && !isEqual
 }

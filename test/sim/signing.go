@@ -35,6 +35,13 @@ type Signing struct {
 
 	// approvers holds the honest nodes whose validators have approved the message.
 	approvers []*Node
+
+	// requests holds the IDs of the requests opened so far. There can be several if the proposer has lost its disk.
+	requests []module.Hash
+
+	// hasPartial is set when an honest node sends a partial signature over a direct link. It's only tracked for keys
+	// with double-sign protection.
+	hasPartial bool
 }
 
 // Sign lets a member ask for a signature on a random message that every honest validator approves.
@@ -126,6 +133,8 @@ func (s *Signing) submit() {
 		n.finishSigning(status)
 	case status.Wait.Reason == "":
 		n.world.failf("R10: a signing request of %v is open without a visible wait", n)
+	case !slices.Contains(s.requests, status.ID):
+		s.requests = append(s.requests, status.ID)
 	}
 }
 
@@ -209,9 +218,9 @@ func (w *World) checkSignature(s *Signing) {
 	}
 }
 
-// checkNonces checks that an honest node uses no nonce twice, which would give its share away. It sees the messages of
-// direct links only, because the other messages are encrypted.
-func (n *Node) checkNonces(frame protocols.Envelope) {
+// checkSigningFrame checks that an honest node never reuses a nonce, which would give its share away, and never helps
+// sign two rivals. It only sees messages on direct links, because the others are encrypted.
+func (n *Node) checkSigningFrame(frame protocols.Envelope) {
 	if frame.Protocol != protocols.Sign {
 		return
 	}
@@ -219,6 +228,9 @@ func (n *Node) checkNonces(frame protocols.Envelope) {
 		err := n.world.nonces.Observe(n.ID, 0, frame.To, message[min(len(message), committeeSize):])
 		if err != nil && n.IsHonest() && !errors.Is(err, wiretap.ErrFormat) && !errors.Is(err, wiretap.ErrNoSign) {
 			n.world.failf("%v reuses a nonce, which reveals its share: %v", n, err)
+		}
+		if m, ok := parseSigning(frame.Protocol, message); ok && m.kind == wiretap.PSig && n.IsHonest() {
+			n.checkPartial(module.Hash(m.batch))
 		}
 	}
 }
