@@ -99,7 +99,7 @@ type Machine struct {
 	inlineLimit                     int            // maxInlineCost, unless a test overrides it
 
 	keys     map[[32]byte]*key          // by ID; AddKey adds them, and none is removed
-	requests map[requestID]*request     // Approve adds them; finish and Cancel remove them
+	requests map[requestID]*request     // prepare adds them; finish and Cancel remove them
 	open     []*batch                   // the unfinished batches of all requests, oldest first
 	finished map[batchID]*finishedBatch // recently signed batches; remember keeps at most maxHistory
 	history  []*finishedBatch           // the values of finished, oldest first
