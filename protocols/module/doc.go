@@ -11,7 +11,8 @@
 //
 //   - A module may be a [HandoverObserver], a [Host], a [Dismisser], a [BlobOwner], a [BlobCache], [Automatic] or
 //     [Versioned]. Package membership is the [Governor].
-//   - A reactor may be a [Timer], a [Service], a [Signer], a [Proposer], a [Retractor], a [Describer] or a [Waiter].
+//   - A reactor may be a [Timer], a [Service], a [Signer], a [Preparer], a [Proposer], a [Retractor], a [Describer] or
+//     a [Waiter].
 //
 // The driver is the code that calls these methods, in practice internal/member/core. It calls all of them from one
 // goroutine, and they must not block.

@@ -17,6 +17,13 @@ type Signer interface {
 	Signatures(task Hash) [][]byte
 }
 
+// A Preparer is a Signer that knows about some tasks before it's allowed to sign them. Members exchange nonces for
+// these tasks ahead of time, but don't send partial signatures until [Signer.Signing] lists them.
+type Preparer interface {
+	// Preparing returns the tasks that Signing is expected to list soon. A task that neither method lists is canceled.
+	Preparing(local Local) []SigningTask
+}
+
 // A SigningTask asks for signatures by one key. Each member must compute the whole task itself.
 type SigningTask struct {
 	// ID is the same at all members and unique across modules, so it should be a tagged hash. The key and the items of

@@ -47,8 +47,12 @@ type sessions struct {
 type task struct {
 	owner   *reactor
 	listed  uint64 // sessions.updates when the owner last listed it
-	started bool   // whether the machine has been told to sign it
+	started bool   // whether the machine has been told to prepare it or, if isApproved, to sign it
 	failure string // why the machine has given up; empty if it has not
+
+	// isApproved is true once the owner's Signing method has listed the task. Until then the task is only prepared, and
+	// the machine withholds this member's partial signatures.
+	isApproved bool
 }
 
 type signEffects = protocols.Effects[sign.Event]
@@ -59,23 +63,39 @@ func (s *sessions) update(now protocols.Time, signers []*reactor) signEffects {
 
 	var fx signEffects
 	listed := 0
-	for _, r := range signers {
-		for _, wanted := range r.signer.Signing(r.local(now)) {
-			if s.isBlockedByPause(r, wanted) {
-				continue
-			}
+	list := func(r *reactor, wanted module.SigningTask, isApproved bool) {
+		if s.isBlockedByPause(r, wanted) {
+			return
+		}
 
-			t := s.tasks[wanted.ID]
-			if t == nil {
-				t = &task{owner: r}
-				s.tasks[wanted.ID] = t
-			}
-			if t.listed != s.updates {
-				t.listed = s.updates
-				listed++
-			}
-			if !t.started {
-				fx.Append(s.start(now, t, wanted))
+		t := s.tasks[wanted.ID]
+		switch {
+		case t == nil, isApproved && !t.isApproved:
+			t = &task{owner: r, isApproved: isApproved}
+			s.tasks[wanted.ID] = t
+		case t.isApproved && !isApproved:
+			// The machine can't take back an approval. Leave the task unlisted, so that it's canceled unless Signing
+			// has listed it too.
+			return
+		}
+
+		if t.listed != s.updates {
+			t.listed = s.updates
+			listed++
+		}
+		if !t.started {
+			fx.Append(s.start(now, t, wanted))
+		}
+	}
+
+	for _, r := range signers {
+		local := r.local(now)
+		for _, wanted := range r.signer.Signing(local) {
+			list(r, wanted, true)
+		}
+		if preparer, ok := r.signer.(module.Preparer); ok {
+			for _, wanted := range preparer.Preparing(local) {
+				list(r, wanted, false)
 			}
 		}
 	}
@@ -121,6 +141,9 @@ func (s *sessions) start(now protocols.Time, t *task, wanted module.SigningTask)
 
 	t.started = true
 	items := xslices.Map(wanted.Items, func(item module.SigningItem) sign.Item { return sign.Item(item) })
+	if !t.isApproved {
+		return s.machine.Prepare(now, wanted.ID, s.keyIDs[string(wanted.Key)], items, wanted.Coordinator)
+	}
 	return s.machine.Approve(now, wanted.ID, s.keyIDs[string(wanted.Key)], items, wanted.Coordinator)
 }
 
@@ -165,6 +188,8 @@ func (s *sessions) waits() []module.Wait {
 	failures := make(map[string]bool)
 	for id, t := range s.tasks {
 		switch {
+		case !t.isApproved:
+			// The owner reports what a prepared task is waiting for.
 		case !t.started:
 			noShare++
 		case t.failure != "":
@@ -202,7 +227,7 @@ func (c *Core) MissingSigners(moduleName string) map[module.Hash][]module.Member
 	}
 	missing := make(map[module.Hash][]module.MemberID)
 	for id, t := range c.sessions.tasks {
-		if t.owner.name == moduleName && t.failure == "" {
+		if t.owner.name == moduleName && t.isApproved && t.failure == "" {
 			missing[id] = c.sessions.machine.Awaited(id)
 		}
 	}
@@ -276,7 +301,9 @@ func (c *Core) fromSessions(now protocols.Time, fx signEffects, out *Effects) {
 	for _, event := range fx.Out {
 		switch event := event.(type) {
 		case sign.Signed:
-			if t := s.tasks[event.Request]; t != nil {
+			// A faulty member can finish a prepared task by replaying old signatures, so the owner doesn't get them
+			// until it has approved the task. The machine emits Signed again at that point.
+			if t := s.tasks[event.Request]; t != nil && t.isApproved {
 				r := t.owner
 				c.fromReactor(now, r, r.signer.Signed(r.local(now), event.Request, event.Signatures), out)
 				c.Replica.Refresh(now)

@@ -41,7 +41,8 @@ type Config struct {
 }
 
 // A Reactor is one member's part in all requests: it proposes its own, and reviews and signs those of every member.
-// It implements [module.Service], [module.Signer], [module.Proposer], [module.Retractor] and [module.Waiter].
+// It implements [module.Service], [module.Signer], [module.Preparer], [module.Proposer], [module.Retractor] and
+// [module.Waiter].
 //
 // After each input, including Request, Cancel and Verdict, the driver must call Advance and Signing.
 type Reactor struct {

@@ -18,11 +18,12 @@ import (
 )
 
 var (
-	_ module.Module  = (*Module)(nil)
-	_ module.Reactor = (*Reactor)(nil)
-	_ module.Service = (*Reactor)(nil)
-	_ module.Signer  = (*Reactor)(nil)
-	_ module.Waiter  = (*Reactor)(nil)
+	_ module.Module   = (*Module)(nil)
+	_ module.Reactor  = (*Reactor)(nil)
+	_ module.Service  = (*Reactor)(nil)
+	_ module.Signer   = (*Reactor)(nil)
+	_ module.Preparer = (*Reactor)(nil)
+	_ module.Waiter   = (*Reactor)(nil)
 )
 
 // wantSignature checks that a request of kind BIP340 has ended with a valid signature by the key "app".

@@ -332,11 +332,25 @@ func (f *frozenLocal) isApproved(e *entry) bool {
 // Signing implements [module.Signer]. It lists the open requests that this member has approved, unless they lack their
 // binding.
 func (r *Reactor) Signing(local module.Local) []module.SigningTask {
+	return r.approvedTasks(local, r.isSignable)
+}
+
+// Preparing implements [module.Preparer]. It lists the approved requests that are still waiting for a binding.
+func (r *Reactor) Preparing(local module.Local) []module.SigningTask {
+	isUnbound := func(e *entry) bool { return r.bindingState(e) == unbound }
+	if !slices.ContainsFunc(r.open, isUnbound) {
+		return nil // This runs after every input, so keep it cheap for ordinary keys.
+	}
+	return r.approvedTasks(local, isUnbound)
+}
+
+// approvedTasks returns a task for each unsigned request that this member has approved and that matches the filter.
+func (r *Reactor) approvedTasks(local module.Local, matches func(*entry) bool) []module.SigningTask {
 	f := r.freeze(local)
 	var tasks []module.SigningTask
 	tasks = slices.Grow(tasks, len(r.open))
 	for _, e := range r.open {
-		if e.review.signatures == nil && f.isApproved(e) && r.isSignable(e) {
+		if e.review.signatures == nil && f.isApproved(e) && matches(e) {
 			tasks = append(tasks, module.SigningTask{
 				ID:          e.ID,
 				Key:         e.PublicKey,
