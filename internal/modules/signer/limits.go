@@ -55,6 +55,10 @@ const (
 	MaxValidations = 32
 )
 
+// maxEarlyProposal is the size in bytes of the largest binding proposal that can be opened before t members have
+// approved the request (spec G15).
+const maxEarlyProposal = 4 << 10
+
 // MaxStanding bounds a member's standing approvals (G21).
 const MaxStanding = 4096
 

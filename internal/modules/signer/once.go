@@ -127,16 +127,27 @@ func (r *Reactor) advanceBinding(local *frozenLocal, e *entry) (changed bool) {
 		changed = true
 	}
 
-	mayPropose := e.own != nil && !v.isProposed
-	if mayPropose && len(e.own.voters(local.committee, Approve)) >= local.committee.Threshold() {
+	if e.own != nil && !v.isProposed && r.shouldPropose(local, e) {
 		v.isProposed = true
+		r.mayProposeEarly = false
 		changed = true
 	}
 	return changed
 }
 
-// Proposing implements [module.Proposer]. It lists the bindings that enough members have approved, so a request that is
-// refused or waits for people costs the log nothing.
+// shouldPropose reports whether it's time to propose the binding for one of this member's requests (spec G15).
+func (r *Reactor) shouldPropose(local *frozenLocal, e *entry) bool {
+	// Validators nearly always agree, so we can save a round trip by not waiting for the other verdicts. That doesn't
+	// apply to operators, who can take hours to answer.
+	isLikelyToPass := r.mayProposeEarly && r.cfg.HasValidator && e.review.votesYes
+	if isLikelyToPass && len(e.review.proposal) <= maxEarlyProposal {
+		return true
+	}
+	return len(e.own.voters(local.committee, Approve)) >= local.committee.Threshold()
+}
+
+// Proposing implements [module.Proposer]. It lists the bindings that this member has decided to propose and that the
+// log hasn't decided yet.
 func (r *Reactor) Proposing(module.Local) []module.OwnProposal {
 	var proposals []module.OwnProposal
 	for _, e := range r.open {

@@ -482,6 +482,11 @@ func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, e *entry,
 		r.finish(local, fx, e, Failed, "the signed PSBT cannot be encoded")
 		return
 	}
+
+	// Only a request that won its own binding earns an early proposal. Repeating an already bound one doesn't count.
+	if b, _ := r.cfg.Module.bindings.get(e.Key, e.Reference); b.request == e.ID {
+		r.mayProposeEarly = true
+	}
 	e.own.result = result
 	r.finish(local, fx, e, Signed, "")
 }

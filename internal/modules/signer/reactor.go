@@ -89,6 +89,10 @@ type Reactor struct {
 	// for. Advance reports and clears it.
 	mustWithdraw bool
 
+	// mayProposeEarly is set when one of this member's requests wins its reference and is signed, and cleared by the
+	// next proposal. This keeps a stream of refused requests from using up the member's budget in the log (spec G15).
+	mayProposeEarly bool
+
 	// retractions is set by Desired. votedAt is when Review last voted yes.
 	retractions []module.ProposalID
 	votedAt     protocols.Time

@@ -52,7 +52,7 @@ type review struct {
 
 	// Only advanceBinding writes the following fields. proposal is the encoded bindProposal of a request whose
 	// reference was free. votesYes is the last result of isApproved. isProposed becomes true at the proposer when
-	// enough members have approved. It stays true, so that a member cannot cause entries by changing its answer.
+	// shouldPropose first returns true. It stays true, so that a member cannot cause entries by changing its answer.
 	proposal             []byte
 	votesYes, isProposed bool
 }
@@ -296,7 +296,7 @@ func setVerdict(fx *module.Effects, e *entry, verdict Verdict) {
 		return
 	}
 
-	// The proposer cannot propose a binding until it has the approvals, so those must not wait for a reminder.
+	// The proposer may need the approvals before it can propose a binding, so those mustn't wait for a reminder.
 	isQuiet := verdict.Vote == Approve && e.Reference == ""
 	send(fx, message{typ: msgVerdict, id: e.ID, verdict: verdict, isQuiet: isQuiet}, e.Proposer)
 }

@@ -140,7 +140,8 @@ func (f *onceFederation) setPaused(member int, isPaused bool) {
 	})))
 }
 
-// TestDoubleSignProtectionRoundTrips checks the speed of rules G14 and G15.
+// TestDoubleSignProtectionRoundTrips checks the speed of rules G14 and G15. A proposer's first request takes longer,
+// because it waits for the approvals before proposing the binding.
 func TestDoubleSignProtectionRoundTrips(t *testing.T) {
 	f := newOnceFederation(t)
 	wantAtMost(t, "the first signature", f.signNew(0), 5.5)
@@ -150,7 +151,7 @@ func TestDoubleSignProtectionRoundTrips(t *testing.T) {
 		trips = append(trips, f.signNew(0))
 	}
 	t.Logf("round trips: %v", trips)
-	wantAtMost(t, "the slowest signature", slices.Max(trips), 5.5)
+	wantAtMost(t, "the slowest signature", slices.Max(trips), 4.5)
 }
 
 // TestNoPartialSignatureBeforeTheBinding checks rule G14. The log is stalled, so everyone approves two rivals and
@@ -299,5 +300,48 @@ func TestRivalsRaceThroughAHandover(t *testing.T) {
 		if (a == signer.Signed) == (b == signer.Signed) {
 			t.Errorf("the rivals for reference %d ended as %v and %v, want exactly one signed", i, a, b)
 		}
+	}
+}
+
+// TestRefusedRequestsLeaveTheLogFree checks rule G15. A caller floods a proposer with requests that only the proposer's
+// own validator approves. They mustn't use up its budget in the log.
+func TestRefusedRequestsLeaveTheLogFree(t *testing.T) {
+	tests := []struct {
+		name        string
+		size        int
+		isFirst     bool
+		wantEntries uint64
+	}{
+		{name: "small", size: 900, wantEntries: 2}, // one proposal and its withdrawal
+		{name: "large", size: 5000},
+		{name: "before any signature", size: 900, isFirst: true},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			const proposer = 0
+			f := newOnceFederation(t)
+			if !tt.isFirst {
+				f.signNew(proposer)
+			}
+			f.validator = func(member int, _ string) signer.Vote {
+				if member == proposer {
+					return signer.Approve
+				}
+				return signer.Refuse
+			}
+
+			log := f.Nodes[proposer].M.Replica
+			before := log.Slot()
+			for i := range 10 {
+				message := append(f.unique(), make([]byte, tt.size)...)
+				if got := f.awaitEnd(f.request(proposer, fmt.Sprint(i), message)).State; got != signer.Refused {
+					t.Fatalf("request ended as %v, want refused", got)
+				}
+				f.rest()
+			}
+			if got := log.Slot() - before; got != tt.wantEntries {
+				t.Errorf("10 refused requests took %d log entries, want %d", got, tt.wantEntries)
+			}
+		})
 	}
 }
