@@ -18,6 +18,10 @@ func (h *Host) now() protocols.Time { return protocols.Time(time.Since(h.created
 // node's own messages would wait behind them. So after each window of bytes, forward pings the member and waits for the
 // answer, which shows that the buffers have drained; see [overlay.Pacer].
 func (h *Host) forward(ctx context.Context, l *link, frames [][]byte) {
+	if l.pacer.NeedsProbe() {
+		l.probe, _ = h.sendPacingPing(ctx, l) // without a probe, the pacer blames any delay on our own traffic
+	}
+
 	isFull := l.pacer.Spend(h.now(), frames)
 	written := h.writeBatch(ctx, l, protocols.Overlay, frames)
 	if err := h.forwarding.WaitN(ctx, written); err != nil {
@@ -51,46 +55,82 @@ func (h *Host) forward(ctx context.Context, l *link, frames [][]byte) {
 
 // awaitWindow waits until the link's pacer allows the next window.
 func (h *Host) awaitWindow(ctx context.Context, l *link) {
-	if err := h.awaitRoundTrip(ctx, l); err != nil {
+	probe := l.probe
+	l.probe = nil
+	if probe != nil {
+		defer probe.reset()
+	}
+
+	feedback := overlay.Feedback{TotalWritten: h.written.Load()}
+	date, err := h.awaitRoundTrip(ctx, l)
+	if err != nil {
 		// The heartbeats decide whether to close the connection. The next connection may be slower, so the pacer
 		// forgets the speed that it has measured.
 		l.pacer = overlay.Pacer{}
 		return
 	}
 
+	if probe != nil {
+		// This fails if the window took so long to fill that the member closed the probe's stream.
+		if probeDate, err := h.awaitPacingPong(ctx, probe); err == nil {
+			feedback.HasProbe = true
+			feedback.ArrivalGap = protocols.Time(date - probeDate)
+		}
+	}
+
 	l.mu.Lock()
-	idleRTT := l.leastRTT
+	feedback.LeastRTT = protocols.Time(l.leastRTT.Milliseconds())
 	l.mu.Unlock()
-	rest := l.pacer.Resume(h.now(), protocols.Time(idleRTT.Milliseconds()))
+	rest := l.pacer.Resume(h.now(), feedback)
 	repeat.Pause(ctx, time.Duration(rest)*time.Millisecond)
 }
 
-// awaitRoundTrip pings a member. The answer shows that the bytes written before have left this node's buffers. The wait
-// also ends with ctx, after maxPongWait, and when there is a better connection.
-func (h *Host) awaitRoundTrip(ctx context.Context, l *link) error {
-	out := outbound{host: h, link: l, id: heartbeatID}
-	defer out.reset()
-	if err := out.open(ctx); err != nil {
-		return err
+// awaitRoundTrip pings a member, and returns the date in its pong. The pong shows that the bytes written before have
+// left this node's buffers.
+func (h *Host) awaitRoundTrip(ctx context.Context, l *link) (date int64, err error) {
+	out, err := h.sendPacingPing(ctx, l)
+	if err != nil {
+		return 0, err
 	}
+	defer out.reset()
+	return h.awaitPacingPong(ctx, out)
+}
+
+// sendPacingPing writes a ping on a new stream, which the caller must reset.
+func (h *Host) sendPacingPing(ctx context.Context, l *link) (*outbound, error) {
+	out := &outbound{host: h, link: l, id: heartbeatID}
+	if err := out.open(ctx); err != nil {
+		return nil, err
+	}
+	if err := out.writeAll(ctx, encodePing(h.instance, roundTripSequence)); err != nil {
+		out.reset()
+		return nil, err
+	}
+	return out, nil
+}
+
+// awaitPacingPong reads the answer to sendPacingPing, and returns its date in Unix milliseconds. The wait also ends
+// with ctx, after maxPongWait, and when there is a better connection.
+func (h *Host) awaitPacingPong(ctx context.Context, out *outbound) (date int64, err error) {
 	if err := out.stream.SetDeadline(time.Now().Add(maxPongWait)); err != nil {
-		return err
+		return 0, err
 	}
 
-	result := make(chan error, 1)
+	done := make(chan struct{})
 	go func() {
-		_, _, err := out.ping(roundTripSequence)
-		result <- err
+		defer close(done)
+		_, date, err = out.readPong(roundTripSequence)
 	}()
 	for ctx.Err() == nil && !h.paths.Replaced(out.stream.Conn()) {
 		select {
-		case err := <-result:
-			return err
+		case <-done:
+			return date, err
 		case <-ctx.Done():
 		case <-time.After(h.timing.answer):
 		}
 	}
 
-	_ = out.stream.SetDeadline(time.Now()) // fails only if the stream has ended, which also ends the ping
-	return <-result
+	_ = out.stream.SetDeadline(time.Now()) // fails only if the stream has ended, which also ends the read
+	<-done
+	return date, err
 }

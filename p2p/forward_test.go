@@ -4,9 +4,14 @@ package p2p
 import (
 	"bytes"
 	"crypto/ed25519"
+	"fmt"
+	"io"
 	"slices"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/frostfed/frostfed/protocols"
 	attacks "github.com/frostfed/frostfed/test/testutil/flood"
@@ -51,14 +56,7 @@ func TestForwardedFramesCrowdNobodyOut(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
 				internetOf(t).Delay = test.oneWay
-				_, ids := roster(t, 2)
-				cfg := config(t, "alice", ids)
-				cfg.timing = defaultTiming
-				alice := start(t, cfg)
-				cfg = private(t, "bob", ids, alice.Addrs()[0])
-				cfg.timing = defaultTiming
-				bob := start(t, cfg)
-				time.Sleep(time.Minute)
+				alice, bob := startIdlePair(t)
 				internetOf(t).Throttle(test.rate)
 
 				const frames = 200
@@ -96,6 +94,135 @@ func TestForwardedFramesCrowdNobodyOut(t *testing.T) {
 				time.Sleep(5 * time.Second)
 				if late := bob.frames() - before; late > 0 {
 					t.Errorf("%d frames arrive over 15 s after the flood, want none", late)
+				}
+			})
+		})
+	}
+}
+
+// startIdlePair connects alice and bob with production timing, and lets them measure the idle link.
+func startIdlePair(t *testing.T) (alice, bob *node) {
+	_, ids := roster(t, 2)
+	cfg := config(t, "alice", ids)
+	cfg.timing = defaultTiming
+	alice = start(t, cfg)
+	cfg = private(t, "bob", ids, alice.Addrs()[0])
+	cfg.timing = defaultTiming
+	bob = start(t, cfg)
+	time.Sleep(time.Minute)
+	return alice, bob
+}
+
+// offer has a node forward 99 kB/s for a while, and returns the rate that arrived during that time, in kB/s.
+func offer(from, to *node, duration time.Duration) int {
+	const offeredRate = 99_000
+	frame := newSources()[0].Next(attacks.Floods).Body
+	before := to.frames()
+	for begin := time.Now(); time.Since(begin) < duration; {
+		from.Send(to.ID(), protocols.Overlay, frame)
+		time.Sleep(time.Duration(len(frame)) * time.Second / offeredRate)
+	}
+	return (to.frames() - before) * len(frame) / int(duration.Milliseconds())
+}
+
+// The round trip of a 10 Mbit/s link grows by a second, for reasons that have nothing to do with alice's traffic.
+func TestForwardingKeepsUpUnderBufferbloat(t *testing.T) {
+	tests := []struct {
+		name       string
+		busyBefore time.Duration // how long alice forwards before the delay appears
+		idleAfter  time.Duration // how long the link is idle after that
+	}{
+		{name: "starts while idle", idleAfter: time.Minute},
+		{name: "starts mid-stream", busyBefore: 5 * time.Second},
+	}
+
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				alice, bob := startIdlePair(t)
+				internet := internetOf(t)
+				internet.Throttle(1_250_000)
+				if test.busyBefore > 0 {
+					offer(alice, bob, test.busyBefore)
+				}
+
+				internet.SetDelay(internet.Delay + time.Second/2)
+				time.Sleep(test.idleAfter)
+				rate := offer(alice, bob, time.Minute)
+
+				t.Logf("forwarded %d kB/s", rate)
+				if rate < 80 {
+					t.Error("want at least 80 kB/s")
+				}
+			})
+		})
+	}
+}
+
+// On a thin link, alice's own messages should wait behind at most one forwarded frame, which takes about 620 ms. None
+// of these situations may trick her pacer into a larger window.
+func TestFloodDelaysOwnMessagesByOneFrame(t *testing.T) {
+	tests := []struct {
+		name    string
+		prepare func(t *testing.T, alice, bob *node)
+	}{
+		{name: "plain flood", prepare: func(*testing.T, *node, *node) {}},
+		{name: "after an upload", prepare: func(_ *testing.T, alice, bob *node) {
+			for range 10 {
+				alice.Send(bob.ID(), protocols.Echo, make([]byte, 20_000))
+			}
+			time.Sleep(11 * time.Second)
+		}},
+		{name: "after bufferbloat", prepare: func(t *testing.T, alice, bob *node) {
+			internet := internetOf(t)
+			internet.SetDelay(internet.Delay + time.Second/2)
+			offer(alice, bob, 10*time.Second)
+			internet.SetDelay(internet.Delay)
+			time.Sleep(time.Second)
+		}},
+		{name: "flood in both directions", prepare: func(t *testing.T, alice, bob *node) {
+			var flood sync.WaitGroup
+			flood.Go(func() { offer(bob, alice, 20*time.Second) })
+			t.Cleanup(flood.Wait)
+		}},
+		{name: "neighbor delays its pongs", prepare: func(t *testing.T, _, bob *node) {
+			bob.host.SetStreamHandler(heartbeatID, func(s network.Stream) {
+				defer s.Close()
+				var ping [pingSize]byte
+				if _, err := io.ReadFull(s, ping[:]); err != nil {
+					return
+				}
+				select {
+				case <-time.After(1500 * time.Millisecond):
+					s.Write(encodePong(ping, statusOK, time.Now()))
+				case <-t.Context().Done():
+				}
+			})
+		}},
+	}
+
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				alice, bob := startIdlePair(t)
+				internetOf(t).Throttle(20_000)
+				test.prepare(t, alice, bob)
+
+				var flood sync.WaitGroup
+				defer flood.Wait()
+				flood.Go(func() { offer(alice, bob, 20*time.Second) })
+
+				const limit = 700 * time.Millisecond
+				for i := range 100 {
+					vote := fmt.Appendf(nil, "vote %d", i)
+					alice.Send(bob.ID(), protocols.Log, vote)
+					flood.Go(func() {
+						time.Sleep(limit)
+						if !bob.hasFrame(vote) {
+							t.Errorf("%s took more than %v", vote, limit)
+						}
+					})
+					time.Sleep(200 * time.Millisecond)
 				}
 			})
 		})

@@ -44,7 +44,7 @@ const (
 	// keepAliveSequence marks a ping that gets no answer; see outbound.keepAlive.
 	keepAliveSequence = 0
 
-	// roundTripSequence marks the pings of Host.awaitRoundTrip, which only wait for the send buffers to drain. Clone
+	// roundTripSequence marks the pings of Host.sendPacingPing, which are only used for pacing and flushing. Clone
 	// detection ignores them: it measures time by counting heartbeats (stableRun), and many of these pings can arrive
 	// in a second.
 	roundTripSequence = 1<<64 - 1
@@ -286,6 +286,11 @@ func (o *outbound) ping(seq uint64) (status byte, date int64, err error) {
 	if _, err := o.stream.Write(encodePing(o.host.instance, seq)); err != nil {
 		return 0, 0, fmt.Errorf("send heartbeat: %w", err)
 	}
+	return o.readPong(seq)
+}
+
+// readPong reads the answer to the ping with sequence seq, and sends keep-alives while it waits.
+func (o *outbound) readPong(seq uint64) (status byte, date int64, err error) {
 	stopKeepAlives := o.keepAlive()
 	defer stopKeepAlives()
 

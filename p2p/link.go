@@ -46,7 +46,9 @@ type link struct {
 
 	questions *rate.Limiter // limits the member's questions; see Host.HandleQuestions
 
-	pacer overlay.Pacer // only Host.forward uses it
+	// Only Host.forward uses these fields.
+	pacer overlay.Pacer
+	probe *outbound // stream of the ping sent ahead of the current window, with its pong unread; nil if there is none
 
 	busy  atomic.Bool // set by setBusy, and cleared by the supervisor at each heartbeat
 	moved atomic.Bool // set when the member has a new address record, and cleared by the supervisor before it dials

@@ -98,6 +98,7 @@ func (h *Host) writeBatch(ctx context.Context, l *link, p protocols.Protocol, fr
 		*batch = appendFrame(*batch, body)
 	}
 
+	h.written.Add(int64(len(*batch))) // before the write, which fills the buffers even while it blocks
 	if err := l.queues[p].out.send(ctx, *batch); err != nil {
 		h.metrics.dropped(dropStream, len(frames))
 		if ctx.Err() == nil && h.paths.Connected(l.id) {
@@ -262,7 +263,7 @@ func (h *Host) flush(ctx context.Context, l *link) {
 			return
 		}
 	}
-	_ = h.awaitRoundTrip(ctx, l) // the host is closing, so an error cannot be handled
+	_, _ = h.awaitRoundTrip(ctx, l) // the host is closing, so an error cannot be handled
 }
 
 // isWriting reports whether frames for the member are queued or being written.

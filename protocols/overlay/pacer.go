@@ -9,6 +9,11 @@ const (
 	minWindow = 8 << 10
 	// maxRest bounds the rest after a window, in milliseconds, so that a link that has stalled is soon used again.
 	maxRest = 2_000
+	// maxDiscountedWindow is the largest window in bytes that a link can reach by discounting external delay. It limits
+	// what a neighbor gains by misreporting when pings arrived. It also keeps a window, its last batch and the
+	// allowance within the 128 KiB that a drained yamux stream always accepts. Anything more could stall for a round
+	// trip, which would look like congestion.
+	maxDiscountedWindow = 128<<10 - MaxFrame - Allowance
 )
 
 // Allowance is the number of bytes that may pass between two windows of a [Pacer], by [Queue.PopSmall]. Votes and
@@ -20,13 +25,47 @@ const Allowance = 4 << 10
 // the driver pings the neighbour, and holds the frames back until the answer shows that the buffers are empty.
 //
 // The window is what the link has lately carried in a quarter of a second. A fixed window would be too large for a thin
-// link, or too small for a fast but distant one. The zero value is ready for use.
+// link, or too small for a fast but distant one.
+//
+// A slow round trip doesn't always mean that we're sending too much. The route may have changed, or another program may
+// be filling the router's buffer, and backing off wouldn't help with either. So after a slow round trip, the driver
+// also sends a ping ahead of the next window, called a probe. External delay affects both pings alike, while the window
+// only delays the second one.
+//
+// The zero value is ready for use.
 type Pacer struct {
 	window int64          // in bytes; Resume writes it
 	used   int64          // bytes since the last Resume
 	since  protocols.Time // when the first of them were written
 	last   protocols.Time // when the last of them were written
+
+	// These describe the previous window. Only Resume writes them.
+	wasSlow       bool           // whether its round trip was long enough to limit the window's growth
+	externalDelay protocols.Time // its estimate of the external delay; zero if it had no probe
+	totalWritten  int64          // its Feedback.TotalWritten
 }
+
+// Feedback is what the driver of a [Pacer] has measured by the end of a window. Times are in milliseconds.
+type Feedback struct {
+	// LeastRTT is the shortest round-trip time of the connection.
+	LeastRTT protocols.Time
+
+	// TotalWritten is a running total of the bytes that this node has written to all neighbors on all protocols, as of
+	// the ping that followed the window.
+	TotalWritten int64
+
+	// HasProbe reports whether a probe was sent ahead of the window and answered.
+	HasProbe bool
+
+	// ArrivalGap is the time between the arrivals of the probe and of the ping that followed the window, according to
+	// the neighbor's clock. It's untrusted, and ignored unless HasProbe is set. Timing the pongs instead wouldn't work,
+	// because they bunch up behind the neighbor's own windows.
+	ArrivalGap protocols.Time
+}
+
+// NeedsProbe reports whether the driver should send a ping ahead of the frames that it's about to pass to
+// [Pacer.Spend]. The driver doesn't wait for the answer before it writes them.
+func (p *Pacer) NeedsProbe() bool { return p.wasSlow && p.used == 0 }
 
 // Spend counts the frames that the driver is about to write. If they fill the window, it must then await a ping's
 // answer, and call Resume.
@@ -41,17 +80,52 @@ func (p *Pacer) Spend(now protocols.Time, frames [][]byte) (isFull bool) {
 	return p.used >= max(p.window, minWindow)
 }
 
-// Resume begins the next window, which is at most twice what the last one has carried. idleRTT is the link's round-trip
-// time without load, in milliseconds. That part of the wait is due to distance, and says nothing about bandwidth.
+// Resume begins the next window, which is at most twice what the last one has carried. It doesn't count the shortest
+// round trip or external delay against the link, since neither says anything about bandwidth.
 //
-// The result is how long the driver must pause before it writes again, which is the time that the ping has spent in
-// buffers. A window holds at least one frame, and all links share the member's uplink, so without these pauses their
-// windows together would overflow a slow uplink's buffer.
-func (p *Pacer) Resume(now, idleRTT protocols.Time) (rest protocols.Time) {
-	took := max(now-p.since-idleRTT, targetDelay/2)
-	p.window = p.used * targetDelay / int64(took)
-	p.used = 0
+// The result is how long the driver must pause before it writes again, which is the time that the ping has spent behind
+// this node's traffic. A window holds at least one frame, and all links share the member's uplink, so without these
+// pauses their windows together would overflow a slow uplink's buffer.
+func (p *Pacer) Resume(now protocols.Time, f Feedback) (rest protocols.Time) {
+	excess := max(now-p.last-f.LeastRTT, 0)
+	estimate := p.estimateExternalDelay(excess, f)
+	// Use the lower of the last two estimates. If TCP has to retransmit a probe, both pings arrive together, which
+	// makes a congested link look fast.
+	external := min(estimate, p.externalDelay)
 
-	buffered := max(now-p.last-idleRTT, 0)
-	return min(buffered, maxRest)
+	took := now - p.since - f.LeastRTT
+	discounted := min(p.nextWindow(took-external), maxDiscountedWindow)
+	*p = Pacer{
+		window:        max(p.nextWindow(took), discounted),
+		wasSlow:       excess > targetDelay/2,
+		externalDelay: estimate,
+		totalWritten:  f.TotalWritten,
+	}
+	return min(excess-external, maxRest)
+}
+
+// nextWindow returns how many bytes the link carries in targetDelay, given the time it took for the current window.
+func (p *Pacer) nextWindow(took protocols.Time) int64 {
+	return p.used * targetDelay / int64(max(took, targetDelay/2))
+}
+
+// estimateExternalDelay returns how much of a round trip's excess over the shortest one can't be explained by this
+// node's own traffic.
+func (p *Pacer) estimateExternalDelay(excess protocols.Time, f Feedback) protocols.Time {
+	if !f.HasProbe || p.used == 0 {
+		return 0
+	}
+
+	// The window held up the second ping by however much the gap between the pings grew on the way.
+	windowDelay := min(max(f.ArrivalGap-(p.last-p.since), 0), excess)
+
+	// Our own messages and other links' windows share the uplink, and may have delayed both pings. Assume that all we
+	// wrote since the previous window's ping was still queued, and drained at the same rate as this window. Otherwise
+	// each link would treat the others as external, and together they'd keep growing the queue.
+	queued := max(f.TotalWritten-p.totalWritten, p.used)
+
+	// A neighbor can stall a window for as long as it likes, so this product may not fit in an integer.
+	ownDelay := float64(windowDelay) * float64(queued) / float64(p.used)
+
+	return excess - protocols.Time(min(ownDelay, float64(excess)))
 }

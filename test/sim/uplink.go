@@ -34,6 +34,9 @@ type uplink struct {
 	// sent counts the bytes that have left, with their headers. sentOnOverlay is a part of them.
 	sent, sentOnOverlay int
 
+	// written counts the bytes of all frames that were queued, without their headers.
+	written int64
+
 	// frames counts the frames that were queued, except those of the overlay.
 	frames int
 }
@@ -59,6 +62,7 @@ func (n *Node) transmit(l *link, frame protocols.Envelope, depart func()) {
 	}
 
 	u := &n.uplink
+	u.written += int64(len(frame.Body))
 	if frame.Protocol != protocols.Overlay {
 		u.frames++
 	}
@@ -118,6 +122,9 @@ type forwarder struct {
 	pacer      overlay.Pacer
 	isWaiting  bool // from a full window until the end of its rest
 	allowance  int  // what may still pass during that wait
+
+	feedback overlay.Feedback // for the current window
+	probedAt Time             // when the current window's probe arrived; only valid if feedback.HasProbe is set
 }
 
 func (f *forwarder) push(body []byte) {
@@ -133,12 +140,16 @@ func (f *forwarder) write() {
 		if len(frames) == 0 {
 			return
 		}
+		if f.pacer.NeedsProbe() {
+			f.signal(f.from, f.answerProbe)
+		}
 		f.carry(frames)
 
 		f.isWaiting = f.pacer.Spend(w.Now(), frames)
 		if f.isWaiting {
 			f.allowance = overlay.Allowance
-			f.signal(f.from, func() { f.signal(f.to, f.resume) })
+			f.feedback.TotalWritten = f.from.uplink.written
+			f.signal(f.from, f.answerPing)
 		}
 	}
 
@@ -153,9 +164,24 @@ func (f *forwarder) carry(frames [][]byte) {
 	}
 }
 
+// answerProbe handles the ping ahead of a window at the receiver.
+func (f *forwarder) answerProbe() {
+	f.feedback.HasProbe = true
+	f.probedAt = f.to.world.Now()
+	f.signal(f.to, func() {})
+}
+
+// answerPing handles the ping behind a window at the receiver.
+func (f *forwarder) answerPing() {
+	f.feedback.ArrivalGap = f.to.world.Now() - f.probedAt
+	f.signal(f.to, f.resume)
+}
+
 func (f *forwarder) resume() {
 	w := f.from.world
-	rest := f.pacer.Resume(w.Now(), 2*w.cfg.Latency.Min)
+	f.feedback.LeastRTT = 2 * w.cfg.Latency.Min
+	rest := f.pacer.Resume(w.Now(), f.feedback)
+	f.feedback = overlay.Feedback{}
 	f.after(rest, func() {
 		f.isWaiting = false
 		f.write()

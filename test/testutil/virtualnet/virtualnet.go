@@ -182,6 +182,17 @@ func (n *Internet) Throttle(rate int) {
 	}
 }
 
+// SetDelay changes the one-way delay of all existing connections. Packets still arrive in order.
+func (n *Internet) SetDelay(delay time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, p := range n.pipes {
+		p.mu.Lock()
+		p.delay = delay
+		p.mu.Unlock()
+	}
+}
+
 // Listen accepts plain connections at an address. Port 0 stands for a free port.
 func (n *Internet) Listen(at netip.AddrPort) (net.Listener, error) {
 	l, err := n.listen(at)
@@ -325,7 +336,6 @@ func (c *virtualConn) SetWriteDeadline(time.Time) error { return nil } // a writ
 
 // pipe is one direction of a connection.
 type pipe struct {
-	delay     time.Duration
 	forgotten atomic.Bool
 	net       *Internet // counts the bytes
 
@@ -334,6 +344,7 @@ type pipe struct {
 	packets  []packet
 	err      error // after the last packet
 	deadline time.Time
+	delay    time.Duration
 	rate     int       // bytes per second; 0 means no limit
 	freeAt   time.Time // when the link has carried all earlier packets
 }
