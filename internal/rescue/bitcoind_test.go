@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"math"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,7 +14,10 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-const testGapLimit = 100
+const (
+	testGapLimit = 100
+	testPartSize = 700 // cuts through the funded receiving addresses
+)
 
 type node struct {
 	*kit.Bitcoin
@@ -61,9 +65,13 @@ func fundedNode(t *testing.T, many uint32) (node, bitcoin.Sat) {
 }
 
 func (n node) scan() *Scan {
-	var text json.RawMessage
-	n.call(&text, "scantxoutset", "start", federation().Descriptors(testGapLimit))
-	return must.Get(ParseScan(text))
+	var transcript []byte
+	for _, part := range must.Get(federation().FundParts(testGapLimit, testPartSize)) {
+		var result json.RawMessage
+		n.call(&result, "scantxoutset", "start", part)
+		transcript = slices.Concat(transcript, lineOf(part), result)
+	}
+	return must.Get(federation().ReadScan(transcript, Funds))
 }
 
 func (n node) received() bitcoin.Sat {

@@ -32,17 +32,6 @@ func (f *Federation) bondOutputs(extra ...[32]byte) ([]bond.Output, error) {
 	return outputs, nil
 }
 
-// BondDescriptors returns the scan objects with which scantxoutset finds the bonds, deposits and refunds, and the state
-// output. extra lists the bond keys of owners that the recovery file may not know. The error is ErrNoBonds.
-func (f *Federation) BondDescriptors(extra ...[32]byte) ([]string, error) {
-	outputs, err := f.bondOutputs(extra...)
-	descriptors := make([]string, len(outputs))
-	for i, output := range outputs {
-		descriptors[i] = output.Descriptor()
-	}
-	return descriptors, err
-}
-
 // locksByScript returns the locks of [Federation.bondOutputs] by their scriptPubKeys.
 func (f *Federation) locksByScript(extra ...[32]byte) (map[string]bond.Lock, error) {
 	outputs, err := f.bondOutputs(extra...)

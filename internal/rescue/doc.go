@@ -1,7 +1,7 @@
 // Package rescue moves a federation's funds without its daemons. A threshold of operators needs only their backups,
 // the newest recovery file, and a way to pass files. Nobody learns a key.
 //
-//	planner       Descriptors for scantxoutset; ParseScan; Sweep; Folder.Create
+//	planner       FundParts for scantxoutset; ReadScan; Sweep; Folder.Create
 //	each signer   Folder.Jobs; a person reviews them; Folder.Sign
 //	anybody       Folder.Finish
 //
@@ -15,5 +15,5 @@
 // refuses any other destination. An owner spends its refund, or its bond after the delay, with [Federation.Exits].
 //
 // The package shares no code with the log, the modules or the daemon, so that it survives their bugs. The files are
-// specified in docs/spec/rescue.md, and so are the rules that comments cite as X1 to X7.
+// specified in docs/spec/rescue.md, and so are the rules that comments cite as X1 to X8.
 package rescue

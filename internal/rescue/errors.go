@@ -34,6 +34,16 @@ var (
 	ErrInUse     = errors.New("the folder holds another rescue")
 )
 
+// Reasons why a scan in parts is rejected. Each means that the scan may have missed funds.
+var (
+	ErrParts     = errors.New("the scan is incomplete")
+	ErrOtherList = errors.New("the scan used the wrong descriptors")
+	ErrTipMoved  = errors.New("the parts were scanned at different blocks")
+)
+
+// ErrTooManyParts means that a descriptor list is too long to be scanned in parts of the requested size.
+var ErrTooManyParts = errors.New("too many addresses to scan")
+
 // A FileError explains why a file of a [Folder] cannot be used.
 type FileError struct {
 	File   string // its name in the folder

@@ -36,8 +36,9 @@ type Key struct {
 	sharing    reshare.Key
 
 	// These fields, and ChainCode, are set only for a Bitcoin key.
-	root     bitcoin.Key
-	branches []recovery.Branch
+	root        bitcoin.Key
+	fingerprint string // of root, in hexadecimal
+	branches    []recovery.Branch
 }
 
 // PublicKey returns the 32 bytes of BIP 340 for a Bitcoin key, and otherwise the encoding of RFC 9591.
@@ -88,6 +89,7 @@ func Open(file *recovery.File) (*Federation, error) {
 				return nil, err
 			}
 			key.root = root
+			key.fingerprint = fmt.Sprintf("%x", root.Fingerprint())
 			f.Keys = append(f.Keys, key)
 		}
 	}

@@ -36,6 +36,7 @@ var (
 const (
 	threshold = 3
 	tipHeight = 1000
+	tipHash   = "0f9188f13cb7b2c71f2a335e3a4fc328bf5beb436012afca590b1a11466e2206"
 
 	// destination is the regtest form of the first P2WPKH address in BIP 173.
 	destination = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
@@ -220,7 +221,7 @@ func scanText(utxos ...UTXO) []byte {
 			"amount": json.Number(fmt.Sprintf("%d.%08d", u.Amount/1e8, u.Amount%1e8)),
 		})
 	}
-	result := map[string]any{"success": true, "height": tipHeight, "unspents": unspents}
+	result := map[string]any{"success": true, "height": tipHeight, "bestblock": tipHash, "unspents": unspents}
 	return must.Get(json.MarshalIndent(result, "", "  "))
 }
 

@@ -3,6 +3,7 @@ package rescue
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -56,6 +57,19 @@ func FuzzScan(f *testing.F) {
 		}
 		if accounted != len(scan.UTXOs) {
 			t.Fatalf("%d UTXOs are spent or left out, want all %d", accounted, len(scan.UTXOs))
+		}
+	})
+}
+
+func FuzzScanInParts(f *testing.F) {
+	parts := must.Get(federation().FundParts(0, 2000))
+	f.Add(transcriptOf(parts...))
+	f.Add(transcriptOf(parts[1]))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		_, err := federation().ReadScan(text, Funds)
+		isKnown := func(known error) bool { return errors.Is(err, known) }
+		if err != nil && !slices.ContainsFunc([]error{ErrScan, ErrParts, ErrOtherList, ErrTipMoved}, isKnown) {
+			t.Fatalf("got %v, want an error that has a hint", err)
 		}
 	})
 }

@@ -16,60 +16,22 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// DefaultGapLimit is the number of addresses that a scan covers beyond those in the recovery file.
-const DefaultGapLimit = 2000
-
-const (
-	addressLimit = 1 << 31   // hardened derivation begins here
-	maxRange     = 1_000_000 // addresses in one range that Bitcoin Core accepts
-)
-
-// A Descriptor is a ranged output descriptor, as scantxoutset of Bitcoin Core takes it.
-type Descriptor struct {
-	Text  string    `json:"desc"`
-	Range [2]uint32 `json:"range"` // first and last index
-}
-
-// Descriptors returns the scan objects for scantxoutset: all branches of all keys. The range of a branch ends gapLimit
-// addresses after those that the recovery file lists. A branch that the file does not list gets a hundredth of that.
-func (f *Federation) Descriptors(gapLimit uint32) []Descriptor {
-	var descriptors []Descriptor
-	for _, key := range f.Keys {
-		for branch := range bitcoin.Branches {
-			count := key.rangeOf(branch, gapLimit)
-			for first := uint32(0); first < count; first += maxRange {
-				last := min(first+maxRange, count) - 1
-				descriptors = append(descriptors, Descriptor{key.root.BranchDescriptor(branch), [2]uint32{first, last}})
-			}
-		}
-	}
-	return descriptors
-}
-
-// listed returns the number of addresses that the recovery file lists on a branch.
-func (k *Key) listed(branch bitcoin.Branch) uint32 {
-	for _, b := range k.branches {
-		if b.Number == branch {
-			return b.Count
-		}
-	}
-	return 0
-}
-
-// rangeOf returns the number of addresses to search on a branch, which is at least 1.
-func (k *Key) rangeOf(branch bitcoin.Branch, gapLimit uint32) uint32 {
-	listed := k.listed(branch)
-	if listed == 0 {
-		return max(1, gapLimit/100)
-	}
-	return uint32(min(uint64(listed)+uint64(gapLimit), addressLimit))
-}
-
 // A Scan is the result of scantxoutset. It is not trusted: a wrong scan can hide funds or make a transaction invalid,
 // but cannot redirect funds.
 type Scan struct {
 	Height bitcoin.Height // of the node's last block
 	UTXOs  []UTXO
+
+	block string // hash of the block at Height, in hexadecimal; empty if the node didn't report it
+}
+
+// Total returns the sum of the UTXOs.
+func (s *Scan) Total() bitcoin.Sat {
+	var total bitcoin.Sat
+	for _, utxo := range s.UTXOs {
+		total += utxo.Amount
+	}
+	return total
 }
 
 // A UTXO is one unspent output of a [Scan].
@@ -86,7 +48,8 @@ type UTXO struct {
 	Descriptor string
 }
 
-// ParseScan reads what "bitcoin-cli scantxoutset start" has printed. The error is ErrScan.
+// ParseScan reads the output of one "bitcoin-cli scantxoutset start". That output doesn't say which descriptors were
+// scanned, so use [Federation.ReadScan] for a file from an operator. The error is ErrScan.
 func ParseScan(text []byte) (*Scan, error) {
 	scan, err := parseScan(text)
 	if err != nil {
@@ -96,40 +59,68 @@ func ParseScan(text []byte) (*Scan, error) {
 }
 
 func parseScan(text []byte) (*Scan, error) {
-	var result struct {
-		Success  *bool
-		Height   bitcoin.Height
-		Unspents []utxoJSON
+	if err := checkDensity(text); err != nil {
+		return nil, err
 	}
-
-	// Limit the number of list elements, because each costs memory however short its text is. The text of a genuine
-	// output is far longer than this limit assumes.
-	if bytes.Count(text, []byte(",")) > len(text)/16+64 {
-		return nil, errors.New("it has another format")
-	}
+	var result resultJSON
 	if err := json.Unmarshal(text, &result); err != nil {
 		return nil, err
 	}
-	if result.Success == nil {
+
+	scan, err := result.toScan()
+	if err != nil {
+		return nil, err
+	}
+	if err := scan.checkUTXOs(); err != nil {
+		return nil, err
+	}
+	return scan, nil
+}
+
+// checkDensity limits the number of list elements, because each costs memory however short its text is. The text of a
+// genuine output or descriptor is far longer than this limit assumes.
+func checkDensity(text []byte) error {
+	if bytes.Count(text, []byte(",")) > len(text)/16+64 {
+		return errors.New("it has another format")
+	}
+	return nil
+}
+
+// checkUTXOs rejects duplicate UTXOs and an impossible total.
+func (s *Scan) checkUTXOs() error {
+	seen := make(map[wire.OutPoint]bool, len(s.UTXOs))
+	var total bitcoin.Sat
+	for _, utxo := range s.UTXOs {
+		total += utxo.Amount
+		if seen[utxo.OutPoint] || total > bitcoin.MaxMoney {
+			return fmt.Errorf("output %v is listed twice, or has an impossible amount", utxo.OutPoint)
+		}
+		seen[utxo.OutPoint] = true
+	}
+	return nil
+}
+
+type resultJSON struct {
+	Success   *bool
+	Height    bitcoin.Height
+	BestBlock string
+	Unspents  []utxoJSON
+}
+
+func (r resultJSON) toScan() (*Scan, error) {
+	if r.Success == nil {
 		return nil, errors.New(`it has no field "success"; of a whole JSON-RPC reply, save only the field "result"`)
 	}
-	if !*result.Success {
+	if !*r.Success {
 		return nil, errors.New("the node has not finished the scan")
 	}
 
-	scan := &Scan{Height: result.Height}
-	seen := make(map[wire.OutPoint]bool)
-	var total bitcoin.Sat
-	for i, u := range result.Unspents {
+	scan := &Scan{Height: r.Height, block: r.BestBlock}
+	for i, u := range r.Unspents {
 		utxo, err := u.toUTXO()
 		if err != nil {
 			return nil, fmt.Errorf("output %d: %w", i, err)
 		}
-		total += utxo.Amount
-		if seen[utxo.OutPoint] || total > bitcoin.MaxMoney {
-			return nil, fmt.Errorf("output %d is listed twice, or has an impossible amount", i)
-		}
-		seen[utxo.OutPoint] = true
 		scan.UTXOs = append(scan.UTXOs, utxo)
 	}
 	return scan, nil
@@ -186,7 +177,7 @@ func (f *Federation) inputOf(u UTXO) (Input, *Key) {
 
 	// The scan is not trusted, so its descriptor only suggests a key and a path. The derived script must match too.
 	for _, key := range f.Keys {
-		if fingerprint := key.root.Fingerprint(); hex.EncodeToString(fingerprint[:]) != wantFingerprint {
+		if key.fingerprint != wantFingerprint {
 			continue
 		}
 		if derived, err := key.root.Derive(path); err == nil && bytes.Equal(derived.Script, u.Script) {

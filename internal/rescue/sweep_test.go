@@ -61,26 +61,6 @@ func TestBackupsAloneSweepEveryBranchOfEveryKey(t *testing.T) {
 	}
 }
 
-// This tests rule X1.
-func TestDescriptorsCoverThePoolAndAllOtherBranches(t *testing.T) {
-	descriptors := federation().Descriptors(1_500_000)
-	for _, key := range federation().Keys {
-		for branch := range bitcoin.Branches {
-			next := uint32(0)
-			for _, d := range descriptors {
-				if d.Text == key.root.BranchDescriptor(branch) && d.Range[0] == next && d.Range[1]-next < maxRange {
-					next = d.Range[1] + 1
-				}
-			}
-			want := map[bitcoin.Branch]uint32{0: 1_501_100, 1: 1_500_010, bitcoin.Pool: 1_500_001}[branch]
-			want = max(want, 15_000)
-			if next != want {
-				t.Errorf("branch %d of %s is covered up to %d, want %d", branch, key.Name, next, want)
-			}
-		}
-	}
-}
-
 // This tests rule X2.
 func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 	coinbase := func(height bitcoin.Height) UTXO {

@@ -62,6 +62,7 @@ func TestRescueRecoversEverySatoshiFromFirstBackups(t *testing.T) {
 	d.Node.Mine(t, 100) // the pool's last reward matures, and no delay of a bond ends
 
 	d.recoverWithoutFrostfed()
+	d.scanInParts()
 	d.rescueTreasury()
 	d.refundBonds("frank")
 	if err := d.exit("frank"); err == nil || !strings.Contains(err.Error(), "non-BIP68-final") {

@@ -212,12 +212,47 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	}
 }
 
+// This tests rule X8.
+func TestPlanRejectsAnIncompleteScan(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	w, _ := newLostFederation(t)
+	plan := func(scan, flags string) outcome {
+		must.Do(t, os.WriteFile(w.path("parts.json"), []byte(scan), 0o600))
+		return w.run("", "plan "+t.TempDir()+" --scan @parts.json --signers alice,bob --fee-rate 10 --to "+
+			rescueAddress+flags)
+	}
+	if young := w.run("", "descriptors"); strings.Contains(young.stderr, "SCAN IN PARTS") {
+		t.Errorf("a young federation is told to scan in parts:\n%s", young.stderr)
+	}
+	w.run("", "descriptors --part-size 0").want(t, cli.ExitUsage, "from 1 to 1500000")
+	w.run("", "descriptors --part-size 1 --gap-limit 100000").want(t, cli.ExitError, "raise --part-size")
+
+	// The recovery file now lists more addresses than fit into one part.
+	file := must.Get(recovery.Parse(must.Get(os.ReadFile(w.path("recovery.json")))))
+	file.Keys[0].Branches[0].Count = 1 << 21
+	must.Do(t, os.WriteFile(w.path("recovery.json"), must.Get(file.Encode()), 0o600))
+	listed := w.run("", "descriptors")
+	listed.want(t, cli.ExitOK, `^SCAN IN PARTS \(2 in all\)`)
+	parts := strings.SplitAfter(listed.stdout, "\n")
+
+	const empty = `{"success": true, "height": 100, "bestblock": "aa", "unspents": []}`
+	funded := strings.Replace(string(must.Get(os.ReadFile(w.path("scan.json")))), "{", `{"bestblock": "aa", `, 1)
+	plan(parts[0]+funded+parts[1]+empty, "").want(t, cli.ExitOK, `found 1\.00000000 BTC in 1 UTXOs at block 100`)
+	plan(parts[0]+funded, "").want(t, cli.ExitError, "part 2 of 2 is missing", "Scan in parts")
+	plan(parts[0]+funded+parts[1]+strings.Replace(empty, "aa", "bb", 1), "").
+		want(t, cli.ExitError, "different blocks", "setnetworkactive false")
+	plan(funded, "").want(t, cli.ExitError, "must be scanned in parts")
+	plan(funded, " --partial-scan").want(t, cli.ExitOK, "WARNING: this is a partial scan")
+}
+
 func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	w, _ := newLostFederation(t)
 	w.run("", "descriptors --own @recovery.json").want(t, cli.ExitOK, `^checksum +\w{32}`)
-	w.run("", "plan @plans --scan @scan.json --signers alice,bob --fee-rate 10 --to "+rescueAddress).want(t, cli.ExitOK)
+	w.run("", "plan @plans --scan @scan.json --signers alice,bob --fee-rate 10 --to "+rescueAddress).
+		want(t, cli.ExitOK, "result of a single scan")
 
 	// The forged file claims to be newer, and hides the addresses of the first key.
 	own, err := os.ReadFile(w.path("recovery.json"))

@@ -2,7 +2,6 @@ package rescue
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -30,6 +29,7 @@ t is the signing threshold: two thirds of the members, rounded up.`
 
 func rescueBondDescriptorsCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
+	var partSize uint32
 	cmd := &cobra.Command{
 		Use:   "descriptors",
 		Short: "Print the descriptors with which a Bitcoin node finds the bonds",
@@ -38,12 +38,18 @@ descriptors cover the bonds, deposits and refunds of the members and applicants,
 state output, which holds the fee reserve. They contain no secret.
 
 They also cover the next 128 renewals of the bonds, but no later change of members. A node
-that was admitted after the recovery file was written finds its deposit with --backup.`,
+that was admitted after the recovery file was written finds its deposit with --backup.
+
+` + partsHelp,
 		Example: `  frostfed rescue bond descriptors --recovery recovery.json > bond-descriptors.json
   bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < bond-descriptors.json > bond-scan.json`,
 	}
 	r.addBackupFlags(cmd, "your own backup `FILE`, to cover your own deposits")
+	addPartSizeFlag(cmd, &partSize)
 	return r.command(cmd, func(ctx context.Context, _ []string) error {
+		if err := checkPartSize(partSize); err != nil {
+			return err
+		}
 		federation, err := r.readFederation()
 		if err != nil {
 			return err
@@ -59,19 +65,19 @@ that was admitted after the recovery file was written finds its deposit with --b
 			owners = append(owners, b.Card.Bond)
 		}
 
-		descriptors, err := federation.BondDescriptors(owners...)
+		parts, err := federation.BondParts(partSize, owners...)
 		if err != nil {
 			return err
 		}
 		printRecoveryFile(r.Err, federation.File)
-		return json.NewEncoder(r.Out).Encode(descriptors)
+		return r.printParts(federation, rescue.Bonds, parts)
 	})
 }
 
 func rescueBondPlanCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
 	var options rescue.SweepOptions
-	var scanFile string
+	var source scanFlags
 	var feeRate float64
 	var highFee bool
 	cmd := &cobra.Command{
@@ -92,7 +98,7 @@ JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 	}
 
 	f := cmd.Flags()
-	f.StringVar(&scanFile, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
+	source.add(cmd)
 	f.StringVar(&options.Address, "to", "", "`ADDRESS` that receives the fee reserve")
 	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
 	f.StringSliceVar(&options.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
@@ -108,7 +114,7 @@ JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 		if err != nil {
 			return err
 		}
-		scan, err := r.readScan(scanFile)
+		scan, err := r.readScan(source, federation, rescue.Bonds)
 		if err != nil {
 			return err
 		}
@@ -128,7 +134,8 @@ JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 
 func rescueBondExitCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
-	var scanFile, to string
+	var source scanFlags
+	var to string
 	var feeRate float64
 	cmd := &cobra.Command{
 		Use:   "exit FOLDER",
@@ -147,17 +154,13 @@ JSON: exits (outpoint, amountSat, feeSat, validFromHeight, locked, txid, file).`
 
 	r.withBackup(cmd)
 	f := cmd.Flags()
-	f.StringVar(&scanFile, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
+	source.add(cmd)
 	f.StringVar(&to, "to", "", "`ADDRESS` of your own wallet")
 	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
 	cli.Require(cmd, "scan", "to", "fee-rate")
 
 	return r.command(cmd, func(ctx context.Context, args []string) error {
 		rate, err := cli.ParseFeeRate(feeRate)
-		if err != nil {
-			return err
-		}
-		scan, err := r.readScan(scanFile)
 		if err != nil {
 			return err
 		}
@@ -168,6 +171,10 @@ JSON: exits (outpoint, amountSat, feeSat, validFromHeight, locked, txid, file).`
 		}
 		defer b.Wipe()
 		federation, err := rescue.Open(b.Recovery)
+		if err != nil {
+			return err
+		}
+		scan, err := r.readScan(source, federation, rescue.Bonds)
 		if err != nil {
 			return err
 		}

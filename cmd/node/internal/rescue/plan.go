@@ -2,7 +2,6 @@ package rescue
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,17 +14,9 @@ import (
 	"github.com/frostfed/frostfed/internal/rescue"
 )
 
-// maxScanSize is in bytes, and holds about half a million UTXOs.
-const maxScanSize = 256 << 20
-
-func gapLimitFlag(cmd *cobra.Command, gapLimit *uint32) {
-	cmd.Flags().Uint32Var(gapLimit, "gap-limit", rescue.DefaultGapLimit,
-		"number of addresses to search beyond the addresses in the recovery file")
-}
-
 func rescueDescriptorsCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
-	var gapLimit uint32
+	var gapLimit, partSize uint32
 	var own string
 	cmd := &cobra.Command{
 		Use:   "descriptors",
@@ -34,15 +25,22 @@ func rescueDescriptorsCmd(a *cli.App) *cobra.Command {
 every Bitcoin key, including retired keys, and holds no secret. It does not find bonds,
 because their outputs also have a script path.
 
+` + partsHelp + `
+
 A recovery file from somebody else may have been altered to look newer than it is. When
 you use another operator's file, pass your own file with --own so that the command can
 check it.`,
 		Example: `  frostfed rescue descriptors --recovery recovery.json > descriptors.json
   bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < descriptors.json > scan.json`,
 	}
-	gapLimitFlag(cmd, &gapLimit)
+	cmd.Flags().Uint32Var(&gapLimit, "gap-limit", rescue.DefaultGapLimit,
+		"number of addresses to search beyond the addresses in the recovery file")
+	addPartSizeFlag(cmd, &partSize)
 	cmd.Flags().StringVar(&own, "own", "", "your own recovery `FILE`, of which --recovery must be a later version")
 	return r.command(cmd, func(context.Context, []string) error {
+		if err := checkPartSize(partSize); err != nil {
+			return err
+		}
 		federation, err := r.readFederation()
 		if err != nil {
 			return err
@@ -64,7 +62,12 @@ check it.`,
 		}
 		fmt.Fprintln(r.Err, "\nCompare the checksum with the other operators. With an old recovery file the scan")
 		fmt.Fprintln(r.Err, "misses the funds of newer keys, and reports no error.")
-		return json.NewEncoder(r.Out).Encode(federation.Descriptors(gapLimit))
+
+		parts, err := federation.FundParts(gapLimit, partSize)
+		if err != nil {
+			return err
+		}
+		return r.printParts(federation, rescue.Funds, parts)
 	})
 }
 
@@ -81,7 +84,7 @@ func rescuePlanCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
 	var options rescue.SweepOptions
 	var message messageFlags
-	var scanFile string
+	var source scanFlags
 	var feeRate float64
 	var highFee bool
 	cmd := &cobra.Command{
@@ -105,7 +108,7 @@ publicKey), leftOut (outpoint, amountSat, reason).`,
 	}
 
 	f := cmd.Flags()
-	f.StringVar(&scanFile, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
+	source.add(cmd)
 	f.StringVar(&options.Address, "to", "", "`ADDRESS` that receives all funds")
 	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
 	f.StringSliceVar(&options.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
@@ -133,7 +136,7 @@ publicKey), leftOut (outpoint, amountSat, reason).`,
 		if err != nil {
 			return err
 		}
-		scan, err := r.readScan(scanFile)
+		scan, err := r.readScan(source, federation, rescue.Funds)
 		if err != nil {
 			return err
 		}
@@ -151,19 +154,6 @@ publicKey), leftOut (outpoint, amountSat, reason).`,
 		}
 		return nil
 	})
-}
-
-// readScan reads the output of scantxoutset.
-func (r *rescuer) readScan(name string) (*rescue.Scan, error) {
-	text, err := r.ReadText(name, maxScanSize)
-	if err != nil {
-		return nil, err
-	}
-	scan, err := rescue.ParseScan(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return scan, nil
 }
 
 // createPlans writes the plans of a sweep into a new folder, and shows them.

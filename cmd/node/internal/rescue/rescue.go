@@ -142,6 +142,7 @@ func (r *rescuer) printWaiting(waiting []*rescue.FileError) {
 const (
 	planAgain = "all signers stop, and the planner runs 'frostfed rescue plan' again with a new folder"
 	copyAgain = "copy the file again from its author's folder"
+	scanAgain = `scan all parts as "Scan in parts" in docs/run/rescue.md shows`
 )
 
 // rescueHints gives the exit code and the advice for each known error. The first match counts.
@@ -159,6 +160,11 @@ var rescueHints = []struct {
 	{rescue.ErrTwoNonces, cli.ExitError, planAgain + "; each signer runs 'frostfed rescue sign' only once"},
 	{rescue.ErrInterrupted, cli.ExitError, "nothing is lost: unless that command still runs, " + planAgain},
 	{rescue.ErrScan, cli.ExitError, "let scantxoutset finish, and save its output as docs/run/rescue.md shows"},
+	{rescue.ErrParts, cli.ExitError, scanAgain},
+	{rescue.ErrOtherList, cli.ExitError, "print the descriptors again from this recovery file, then " + scanAgain},
+	{rescue.ErrTipMoved, cli.ExitError, "run 'bitcoin-cli setnetworkactive false', then " + scanAgain},
+	{rescue.ErrTooManyParts, cli.ExitError,
+		"raise --part-size or lower --gap-limit; with the defaults, the recovery file may be forged"},
 	{rescue.ErrRecovery, cli.ExitError, "find the newest recovery file, give it to everybody, and plan with it"},
 	{rescue.ErrNoKey, cli.ExitError, "'frostfed rescue descriptors' lists the keys"},
 	{rescue.ErrSigners, cli.ExitError, "correct --signers"},

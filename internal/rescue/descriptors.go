@@ -1,0 +1,158 @@
+package rescue
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
+
+// DefaultGapLimit is the number of addresses that a scan covers beyond those in the recovery file.
+const DefaultGapLimit = 2000
+
+// MaxPartSize is the largest number of addresses in one scantxoutset call. The node keeps all of them in memory, so the
+// limit is chosen to keep a scan and its results within about 1 GB (spec X8).
+const MaxPartSize = 1_500_000
+
+const (
+	addressLimit = 1 << 31 // hardened derivation begins here
+
+	// maxRange limits the addresses of one descriptor. While the node expands a range, it needs several times more
+	// memory per address than it keeps afterward.
+	maxRange = 20_000
+
+	// maxDescriptors keeps a part well below the node's 32 MiB request limit. A bond descriptor takes about 220 bytes.
+	maxDescriptors = 50_000
+
+	// maxParts keeps a forged address count from exhausting our own memory.
+	maxParts = 10_000
+)
+
+// A Target says what a scan looks for.
+type Target uint8
+
+// The targets have separate descriptor lists.
+const (
+	Funds Target = iota // UTXOs at the ordinary addresses of all keys
+	Bonds               // bonds, deposits, refunds and the state output
+)
+
+// A Descriptor is a scan object for Bitcoin Core's scantxoutset.
+type Descriptor struct {
+	Text  string     `json:"desc"`
+	Range *[2]uint32 `json:"range,omitempty"` // first and last index; nil for a single script
+}
+
+// size returns the number of addresses.
+func (d Descriptor) size() uint32 {
+	if d.Range == nil {
+		return 1
+	}
+	return d.Range[1] - d.Range[0] + 1
+}
+
+// cut splits off the first n addresses of a range that has more than n.
+func (d Descriptor) cut(n uint32) (head, tail Descriptor) {
+	first, last := d.Range[0], d.Range[1]
+	return Descriptor{d.Text, &[2]uint32{first, first + n - 1}}, Descriptor{d.Text, &[2]uint32{first + n, last}}
+}
+
+// A Part is the argument of one call of scantxoutset. Its first descriptor is a label that matches no UTXO.
+type Part []Descriptor
+
+// FundParts returns the descriptors of all branches of all keys, newest key first, in parts of at most partSize
+// addresses. partSize must be positive. The range of a branch ends gapLimit addresses after those that the recovery
+// file lists. A branch that the file does not list gets a hundredth of that. The error is ErrTooManyParts.
+func (f *Federation) FundParts(gapLimit, partSize uint32) ([]Part, error) {
+	return f.labeledParts(Funds, f.fundDescriptors(gapLimit), partSize)
+}
+
+// BondParts returns the descriptors of the bonds, deposits and refunds and of the state output, in parts of at most
+// partSize addresses. partSize must be positive. extra lists the bond keys of owners that the recovery file may not
+// know. The errors are ErrNoBonds and ErrTooManyParts.
+func (f *Federation) BondParts(partSize uint32, extra ...[32]byte) ([]Part, error) {
+	outputs, err := f.bondOutputs(extra...)
+	if err != nil {
+		return nil, err
+	}
+
+	descriptors := make([]Descriptor, len(outputs))
+	for i, output := range outputs {
+		descriptors[i].Text = output.Descriptor()
+	}
+	return f.labeledParts(Bonds, descriptors, partSize)
+}
+
+// NeedsParts reports whether a target is too large for one call of scantxoutset with the default settings.
+func (f *Federation) NeedsParts(target Target) bool {
+	if target == Bonds {
+		return len(f.File.BondLocks()) > maxDescriptors
+	}
+	parts, err := split(f.fundDescriptors(DefaultGapLimit), MaxPartSize)
+	return err != nil || len(parts) > 1
+}
+
+// fundDescriptors returns one descriptor for each branch of each key. The newest keys come first, because they usually
+// hold most of the funds.
+func (f *Federation) fundDescriptors(gapLimit uint32) []Descriptor {
+	var treasury, others []Descriptor
+	for _, key := range slices.Backward(f.Keys) {
+		for branch := range bitcoin.Branches {
+			d := Descriptor{key.root.BranchDescriptor(branch), &[2]uint32{0, key.rangeOf(branch, gapLimit) - 1}}
+			if key.isTreasury {
+				treasury = append(treasury, d)
+			} else {
+				others = append(others, d)
+			}
+		}
+	}
+	return append(treasury, others...)
+}
+
+// listed returns the number of addresses that the recovery file lists on a branch.
+func (k *Key) listed(branch bitcoin.Branch) uint32 {
+	for _, b := range k.branches {
+		if b.Number == branch {
+			return b.Count
+		}
+	}
+	return 0
+}
+
+// rangeOf returns the number of addresses to search on a branch, which is at least 1.
+func (k *Key) rangeOf(branch bitcoin.Branch, gapLimit uint32) uint32 {
+	listed := k.listed(branch)
+	if listed == 0 {
+		return max(1, gapLimit/100)
+	}
+	return uint32(min(uint64(listed)+uint64(gapLimit), addressLimit))
+}
+
+// split packs descriptors into as few parts as possible, keeping their order and cutting ranges where necessary.
+func split(descriptors []Descriptor, partSize uint32) ([][]Descriptor, error) {
+	var parts [][]Descriptor
+	var part []Descriptor
+	room := partSize
+	for _, rest := range descriptors {
+		for left := rest.size(); left > 0; {
+			if room == 0 || len(part) == maxDescriptors {
+				parts = append(parts, part)
+				part = nil
+				room = partSize
+			}
+			if len(parts) == maxParts {
+				return nil, fmt.Errorf("%w: they need more than %d parts of %d", ErrTooManyParts, maxParts, partSize)
+			}
+
+			n := min(left, room, maxRange)
+			head := rest
+			if n < left {
+				head, rest = rest.cut(n)
+			}
+			part = append(part, head)
+			left -= n
+			room -= n
+		}
+	}
+	return append(parts, part), nil
+}
