@@ -57,6 +57,10 @@ type Key struct {
 	// it.
 	Retired bool
 
+	// Superseded is true for a treasury key whose addresses the members no longer hand out, because a newer key has
+	// replaced it. Any other treasury key may have gained many addresses since the file was written.
+	Superseded bool
+
 	// Suite is reshare.Bitcoin or a ciphersuite of RFC 9591. Public has the encoding of the suite, which for Bitcoin is
 	// a compressed point of 33 bytes.
 	Suite  reshare.Suite

@@ -45,14 +45,15 @@ type memberJSON struct {
 }
 
 type keyJSON struct {
-	Name      string       `json:"name"`
-	Treasury  bool         `json:"treasury"`
-	Retired   bool         `json:"retired"`
-	Suite     string       `json:"suite"`
-	Public    hexBytes     `json:"public_key"`
-	Record    int          `json:"record"`
-	ChainCode hexBytes     `json:"chain_code,omitempty"` // derived
-	Branches  []branchJSON `json:"branches,omitempty"`
+	Name       string       `json:"name"`
+	Treasury   bool         `json:"treasury"`
+	Retired    bool         `json:"retired"`
+	Superseded bool         `json:"superseded,omitempty"`
+	Suite      string       `json:"suite"`
+	Public     hexBytes     `json:"public_key"`
+	Record     int          `json:"record"`
+	ChainCode  hexBytes     `json:"chain_code,omitempty"` // derived
+	Branches   []branchJSON `json:"branches,omitempty"`
 }
 
 type branchJSON struct {
@@ -181,12 +182,13 @@ func (f *File) toJSON() (fileJSON, error) {
 
 func (f *File) keyToJSON(key Key) (keyJSON, error) {
 	j := keyJSON{
-		Name:     key.Name,
-		Treasury: key.Treasury,
-		Retired:  key.Retired,
-		Suite:    suiteName(key.Suite),
-		Public:   key.Public,
-		Record:   key.Record,
+		Name:       key.Name,
+		Treasury:   key.Treasury,
+		Retired:    key.Retired,
+		Superseded: key.Superseded,
+		Suite:      suiteName(key.Suite),
+		Public:     key.Public,
+		Record:     key.Record,
 	}
 	if key.Suite != reshare.Bitcoin {
 		return j, nil

@@ -135,7 +135,14 @@ func (j fileJSON) toFile() (*File, error) {
 	}
 
 	for _, k := range j.Keys {
-		key := Key{Name: k.Name, Treasury: k.Treasury, Retired: k.Retired, Public: k.Public, Record: k.Record}
+		key := Key{
+			Name:       k.Name,
+			Treasury:   k.Treasury,
+			Retired:    k.Retired,
+			Superseded: k.Superseded,
+			Public:     k.Public,
+			Record:     k.Record,
+		}
 		for _, b := range k.Branches {
 			if b.Number >= bitcoin.Branches || b.Count == 0 || b.Count > maxCount {
 				return nil, fmt.Errorf("key %.64q has no branch %d of %d addresses", k.Name, b.Number, b.Count)

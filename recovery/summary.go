@@ -110,7 +110,19 @@ func (s Summary) Covers(older Summary) error {
 			return fmt.Errorf("%w: it lacks addresses of the key %.64q", ErrNotCovered, old.Name)
 		}
 	}
+
+	// A superseded key gets a shorter scan, and only a new treasury key can supersede the newest one.
+	if before := older.treasuryKeys(); len(before) > 0 && len(before) == len(s.treasuryKeys()) {
+		if newest := before[len(before)-1]; keys[string(newest.Public)].Superseded {
+			return fmt.Errorf("%w: it marks the newest key %.64q as superseded", ErrNotCovered, newest.Name)
+		}
+	}
 	return nil
+}
+
+// treasuryKeys returns the treasury keys, oldest first.
+func (s Summary) treasuryKeys() []keyJSON {
+	return slices.DeleteFunc(slices.Clone(s.keys), func(key keyJSON) bool { return !key.Treasury })
 }
 
 // clashesWith reports whether other is a different key with the same name. No signature covers the names, and the

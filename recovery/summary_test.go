@@ -92,3 +92,32 @@ func TestMemberCannotTakeTheNameOfAnotherHolder(t *testing.T) {
 		t.Errorf("four holders have the names %v, want four names", names)
 	}
 }
+
+// Marking a key as superseded shortens its scan, so a forger could use the flag to hide funds.
+func TestNewestTreasuryKeyIsOnlySupersededByAnotherKey(t *testing.T) {
+	key := func(name string) keyJSON { return keyJSON{Name: name, Public: []byte(name), Treasury: true} }
+	superseded := func(name string) keyJSON {
+		k := key(name)
+		k.Superseded = true
+		return k
+	}
+	signer := keyJSON{Name: "signer", Public: []byte("signer")}
+	older := Summary{keys: []keyJSON{key("a"), key("b"), signer}}
+
+	tests := []struct {
+		name string
+		keys []keyJSON
+		want error
+	}{
+		{"unchanged", older.keys, nil},
+		{"the newest key became usable", []keyJSON{superseded("a"), key("b"), signer}, nil},
+		{"a later key became usable", []keyJSON{superseded("a"), superseded("b"), signer, key("c")}, nil},
+		{"no later key", []keyJSON{superseded("a"), superseded("b"), signer}, ErrNotCovered},
+		{"keys reordered", []keyJSON{superseded("b"), key("a"), signer}, ErrNotCovered},
+	}
+	for _, test := range tests {
+		if err := (Summary{keys: test.keys}).Covers(older); !errors.Is(err, test.want) {
+			t.Errorf("%s: Covers = %v, want %v", test.name, err, test.want)
+		}
+	}
+}

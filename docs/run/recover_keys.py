@@ -256,9 +256,13 @@ def with_checksum(descriptor):
 def public_descriptors(recovery):
     """Yield each descriptor with its count of addresses, which is None for a single address."""
     bonds = recovery.get("bonds", {"holders": [], "states": []})
+    treasury = [branch for key in recovery["keys"] if key["treasury"] for branch in key.get("branches", [])]
     for key in recovery["keys"]:
         for branch in key.get("branches", []):
-            yield branch["descriptor"], branch["count"]
+            count = branch["count"]
+            if key["treasury"] and not key.get("superseded"):  # The file may be stale.
+                count = max(other["count"] for other in treasury if other["branch"] == branch["branch"])
+            yield branch["descriptor"], count
         if not key["treasury"]:
             continue
         for holder in bonds["holders"]:  # A deposit can be under any treasury key.

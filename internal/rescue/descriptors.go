@@ -61,8 +61,8 @@ func (d Descriptor) cut(n uint32) (head, tail Descriptor) {
 type Part []Descriptor
 
 // FundParts returns the descriptors of all branches of all keys, newest key first, in parts of at most partSize
-// addresses. partSize must be positive. The range of a branch ends gapLimit addresses after those that the recovery
-// file lists. A branch that the file does not list gets a hundredth of that. The error is ErrTooManyParts.
+// addresses. partSize must be positive. The range of a branch extends at least gapLimit addresses beyond those that the
+// recovery file lists, or a hundredth of that if it lists none (spec X1). The error is ErrTooManyParts.
 func (f *Federation) FundParts(gapLimit, partSize uint32) ([]Part, error) {
 	return f.labeledParts(Funds, f.fundDescriptors(gapLimit), partSize)
 }
@@ -95,10 +95,17 @@ func (f *Federation) NeedsParts(target Target) bool {
 // fundDescriptors returns one descriptor for each branch of each key. The newest keys come first, because they usually
 // hold most of the funds.
 func (f *Federation) fundDescriptors(gapLimit uint32) []Descriptor {
+	busiest := f.busiestCounts()
 	var treasury, others []Descriptor
 	for _, key := range slices.Backward(f.Keys) {
 		for branch := range bitcoin.Branches {
-			d := Descriptor{key.root.BranchDescriptor(branch), &[2]uint32{0, key.rangeOf(branch, gapLimit) - 1}}
+			// The file may be stale. If the key was still in use, assume that it became as busy as any before it.
+			count := key.listed(branch)
+			if key.isTreasury && !key.isSuperseded {
+				count = busiest[branch]
+			}
+
+			d := Descriptor{key.root.BranchDescriptor(branch), &[2]uint32{0, withGap(count, gapLimit) - 1}}
 			if key.isTreasury {
 				treasury = append(treasury, d)
 			} else {
@@ -107,6 +114,20 @@ func (f *Federation) fundDescriptors(gapLimit uint32) []Descriptor {
 		}
 	}
 	return append(treasury, others...)
+}
+
+// busiestCounts returns, for each branch, the most addresses that the recovery file lists for any treasury key.
+func (f *Federation) busiestCounts() [bitcoin.Branches]uint32 {
+	var counts [bitcoin.Branches]uint32
+	for _, key := range f.Keys {
+		if !key.isTreasury {
+			continue
+		}
+		for branch := range bitcoin.Branches {
+			counts[branch] = max(counts[branch], key.listed(branch))
+		}
+	}
+	return counts
 }
 
 // listed returns the number of addresses that the recovery file lists on a branch.
@@ -119,9 +140,8 @@ func (k *Key) listed(branch bitcoin.Branch) uint32 {
 	return 0
 }
 
-// rangeOf returns the number of addresses to search on a branch, which is at least 1.
-func (k *Key) rangeOf(branch bitcoin.Branch, gapLimit uint32) uint32 {
-	listed := k.listed(branch)
+// withGap returns the number of addresses to search on a branch, which is at least 1.
+func withGap(listed, gapLimit uint32) uint32 {
 	if listed == 0 {
 		return max(1, gapLimit/100)
 	}

@@ -31,9 +31,10 @@ type Key struct {
 	Holders   []Holder
 	Threshold int
 
-	suite      reshare.Suite
-	isTreasury bool
-	sharing    reshare.Key
+	suite        reshare.Suite
+	isTreasury   bool
+	isSuperseded bool // see [recovery.Key]
+	sharing      reshare.Key
 
 	// These fields, and ChainCode, are set only for a Bitcoin key.
 	root        bitcoin.Key
@@ -62,14 +63,15 @@ func Open(file *recovery.File) (*Federation, error) {
 	f := &Federation{File: file}
 	for _, k := range file.Keys {
 		key := &Key{
-			Name:       k.Name,
-			Public:     padded(k.Public),
-			ChainCode:  file.ChainCode(k),
-			Threshold:  k.Sharing.Threshold,
-			suite:      k.Suite,
-			isTreasury: k.Treasury,
-			branches:   k.Branches,
-			sharing:    reshare.Key{Public: k.Public, PublicShares: k.Sharing.PublicShares},
+			Name:         k.Name,
+			Public:       padded(k.Public),
+			ChainCode:    file.ChainCode(k),
+			Threshold:    k.Sharing.Threshold,
+			suite:        k.Suite,
+			isTreasury:   k.Treasury,
+			isSuperseded: k.Superseded,
+			branches:     k.Branches,
+			sharing:      reshare.Key{Public: k.Public, PublicShares: k.Sharing.PublicShares},
 		}
 		if k.Retired {
 			key.Name += " (retired)"

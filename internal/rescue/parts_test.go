@@ -119,6 +119,41 @@ func TestOldFederationIsScannedInPartsFromTheNewestKey(t *testing.T) {
 	}
 }
 
+// This tests rule X1.
+func TestOnlyKeysStillInUseAreScannedAsDeeplyAsTheBusiest(t *testing.T) {
+	const quiet, busy = 1 << 10, 1 << 17
+	keys := []struct {
+		name                     string
+		listed, want             uint32
+		isTreasury, isSuperseded bool
+	}{
+		{"superseded before the busy key", quiet, quiet, true, true},
+		{"busy", busy, busy, true, true},
+		{"superseded after the busy key", quiet, quiet, true, true},
+		{"current", quiet, busy, true, false},
+		{"not usable yet", quiet, busy, true, false},
+		{"signer key", quiet, quiet, false, false},
+	}
+	var counts []uint32
+	for _, key := range keys {
+		counts = append(counts, key.listed)
+	}
+	file := withKeys(counts...).File
+	for i, key := range keys {
+		file.Keys[i].Treasury = key.isTreasury
+		file.Keys[i].Superseded = key.isSuperseded
+	}
+
+	f := must.Get(Open(file))
+	covered := coverage(t, must.Get(f.FundParts(DefaultGapLimit, MaxPartSize)), MaxPartSize)
+	for i, key := range keys {
+		got := covered[f.Keys[i].root.BranchDescriptor(bitcoin.Receive)]
+		if want := key.want + DefaultGapLimit; got != want {
+			t.Errorf("%s: %d addresses are scanned, want %d", key.name, got, want)
+		}
+	}
+}
+
 func TestForgedCountsDoNotExhaustMemory(t *testing.T) {
 	forged := withKeys(slices.Repeat([]uint32{1 << 31}, 10)...)
 	if _, err := forged.FundParts(DefaultGapLimit, MaxPartSize); !errors.Is(err, ErrTooManyParts) {

@@ -12,7 +12,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math/bits"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -30,7 +29,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/recovery"
 )
 
 // Errors that [core.New] returns if the configuration lacks something that the charter's modules need.
@@ -228,19 +226,6 @@ func ParamsOf[P any](specs []membership.ModuleSpec, name string, decode func([]b
 	return &params, nil
 }
 
-// treasuryBranches returns ranges that contain every address that was ever watched. Their sizes are powers of two, so
-// that new addresses seldom make the recovery file stale.
-func (b *Bitcoin) treasuryBranches() []recovery.Branch {
-	var branches []recovery.Branch
-	for number, count := range b.Chain.Extents() {
-		if count > 0 {
-			rounded := uint32(1) << bits.Len32(count-1)
-			branches = append(branches, recovery.Branch{Number: bitcoin.Branch(number), Count: rounded})
-		}
-	}
-	return branches
-}
-
 // Services implements [core.Extension].
 func (b *Bitcoin) Services() []core.Service {
 	if b.cfg.Ledger == nil {
@@ -265,30 +250,6 @@ func (b *Bitcoin) IsExempt(signer module.Signer, task module.SigningTask) bool {
 		return ok && b.WalletReactor.IgnoresPauses(p)
 	}
 	return false
-}
-
-// RecoveryRevision implements [core.Extension].
-func (b *Bitcoin) RecoveryRevision() uint64 {
-	var revision uint64
-	for _, branch := range b.treasuryBranches() {
-		revision += uint64(bits.Len32(branch.Count))
-	}
-	if b.Bonds != nil {
-		revision += b.Bonds.Revision()
-	}
-	return revision
-}
-
-// AddToRecovery implements [core.Extension].
-func (b *Bitcoin) AddToRecovery(f *recovery.File) {
-	for i, key := range f.Keys {
-		if key.Treasury {
-			f.Keys[i].Branches = b.treasuryBranches()
-		}
-	}
-	if b.Bonds != nil {
-		f.Bonds = &recovery.Bonds{Terms: b.Bonds.Params().Terms, Holders: b.Bonds.Holders(), States: b.Bonds.States()}
-	}
 }
 
 // CompareVersions returns, for each version in force, the versions of that module which this program can run.

@@ -2,6 +2,7 @@ package chainstate
 
 import (
 	"bytes"
+	"iter"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -113,17 +114,38 @@ func (m *Module) Watched(number bitcoin.Branch) uint32 {
 // Extents returns a count for each branch. Every key-path-only address of a treasury key that the state has ever
 // watched has an index below the count of its branch. No count ever decreases.
 func (m *Module) Extents() [bitcoin.Branches]uint32 {
-	extents := m.scriptExtents
-	cover := func(branches []branch) {
-		for _, b := range branches {
-			if b.number < bitcoin.Branches {
-				extents[b.number] = max(extents[b.number], b.count)
+	extents := m.SharedExtents()
+	for _, key := range m.treasury {
+		extents = covering(extents, key.branches)
+	}
+	return extents
+}
+
+// SharedExtents is like Extents, but leaves out the ranges that ExtendBranch added for a single key. It covers the
+// ranges that a new key starts with.
+func (m *Module) SharedExtents() [bitcoin.Branches]uint32 {
+	return covering(m.scriptExtents, m.branches)
+}
+
+// KeyExtents yields the public key and the extents of each usable treasury key, oldest first. They cover SharedExtents
+// and the key's own ranges, and never decrease.
+func (m *Module) KeyExtents() iter.Seq2[[33]byte, [bitcoin.Branches]uint32] {
+	return func(yield func([33]byte, [bitcoin.Branches]uint32) bool) {
+		shared := m.SharedExtents()
+		for _, key := range m.treasury {
+			if !yield(key.public, covering(shared, key.branches)) {
+				return
 			}
 		}
 	}
-	cover(m.branches)
-	for _, key := range m.treasury {
-		cover(key.branches)
+}
+
+// covering returns extents, raised as needed to cover branches.
+func covering(extents [bitcoin.Branches]uint32, branches []branch) [bitcoin.Branches]uint32 {
+	for _, b := range branches {
+		if b.number < bitcoin.Branches {
+			extents[b.number] = max(extents[b.number], b.count)
+		}
 	}
 	return extents
 }
