@@ -1,9 +1,9 @@
 package signer
 
 import (
-	"bytes"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -107,12 +107,21 @@ func (r *Reactor) stopOutcome(local module.Local, e *entry) StopOutcome {
 	return InForce
 }
 
-// mayVoteCount reports whether the log has this member's vote for the binding of a request, or may still get it. A
-// signed command stays valid until the log applies another one of this member (R6).
+// mayVoteCount reports whether a vote of this member may still bind a request's reference to its payload. That includes
+// votes for equal requests, because a binding lets members sign all of them (spec G16).
 func (r *Reactor) mayVoteCount(local module.Local, e *entry) bool {
-	return slices.ContainsFunc(local.Proposals(), func(p module.OpenProposal) bool {
-		isUnderWay := local.LastCommand() == protocols.Never || local.LastCommand() <= r.votedAt
-		isForRequest := bytes.HasPrefix(p.Body, e.ID[:]) // a bindProposal begins with the request's ID
-		return isForRequest && (isUnderWay || slices.Contains(p.Yes, local.Self()))
+	return slices.ContainsFunc(local.Proposals(), func(open module.OpenProposal) bool {
+		var p bindProposal
+		if !r.mayHaveVoted(local, open) || !codec.Read(open.Body, p.layout) {
+			return false
+		}
+		return p.request == e.ID || e.subject() == Subject{Key: p.key, Reference: p.reference, Digest: p.digest}
 	})
+}
+
+// mayHaveVoted reports whether the log has this member's yes vote on a proposal, or may still get it. A signed command
+// stays valid until the log applies another one of this member (R6).
+func (r *Reactor) mayHaveVoted(local module.Local, open module.OpenProposal) bool {
+	isUnderWay := local.LastCommand() == protocols.Never || local.LastCommand() <= r.votedAt
+	return isUnderWay || slices.Contains(open.Yes, local.Self())
 }

@@ -397,6 +397,16 @@ func TestRefusalReportsWhatMayStillBeSigned(t *testing.T) {
 		"voted for the rival": {want: InForce, setUp: func(n *node, _, rival module.Motion) {
 			n.proposals = []module.OpenProposal{{Motion: rival, Yes: ids(n)}}
 		}},
+		"voted for an equal request": {want: Pending, setUp: func(n *node, _, _ module.Motion) {
+			n.propose(order("7", "a"))
+			n.cluster.run(2 * hop)
+			n.proposals = []module.OpenProposal{{Motion: n.motion(), Yes: ids(n)}}
+		}},
+		"voted for the payload under another reference": {want: InForce, setUp: func(n *node, _, _ module.Motion) {
+			n.propose(order("8", "a"))
+			n.cluster.run(2 * hop)
+			n.proposals = []module.OpenProposal{{Motion: n.motion(), Yes: ids(n)}}
+		}},
 		"voted for both": {want: Pending, setUp: func(n *node, motion, rival module.Motion) {
 			n.proposals = []module.OpenProposal{{Motion: rival, Yes: ids(n)}, {Motion: motion, Yes: ids(n)}}
 		}},
