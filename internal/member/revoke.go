@@ -34,22 +34,31 @@ func (a *approvalCall) noteApprover(t Turn) {
 	t.Effects.Persist = append(t.Effects.Persist, record)
 }
 
-// Revoke takes back the approvals that were given with a credential: it voids those of requests to sign (G18), and
-// rejects the open proposals. If the log is slow it returns an error, and goes on until the member stops.
+// Revoke takes back the approvals that were given with a credential: it voids those of requests to sign (G18), retracts
+// their votes for bindings, and rejects the open proposals. Whatever the log decides before that stays valid. If the
+// log is slow it returns an error, and goes on until the member stops.
 func (m *Member) Revoke(ctx context.Context, credential string) error {
-	hasVotes, err := query(ctx, m, func(t Turn) (bool, error) {
+	var staleVotes []module.ProposalID
+	hasApprovedChanges, err := query(ctx, m, func(t Turn) (bool, error) {
 		first, seekErr := protocols.Shelf(m.seek).First(approverPrefix, "")
 		revokeErr := t.callSigner(func(module.Local) (module.Effects, error) {
 			return t.Signer.Revoke(credential), nil
 		})
+		staleVotes = t.Signer.StaleVotes(t.Local(signer.Name))
 		return first.Value != nil, errors.Join(seekErr, revokeErr)
 	})
-	if !hasVotes {
+	if err != nil || (!hasApprovedChanges && len(staleVotes) == 0) {
 		return err
 	}
 
 	result := make(chan error, 1)
-	go func() { result <- m.rejectApprovedBy(credential) }()
+	go func() {
+		var err error
+		if hasApprovedChanges {
+			err = m.rejectApprovedBy(credential)
+		}
+		result <- errors.Join(err, m.awaitRetractions(staleVotes))
+	}()
 	ctx, cancel := context.WithTimeout(ctx, ownVoteTimeout)
 	defer cancel()
 	select {
@@ -58,6 +67,15 @@ func (m *Member) Revoke(ctx context.Context, credential string) error {
 	case <-ctx.Done():
 		return errVotesPending
 	}
+}
+
+// awaitRetractions waits until this member's votes on some binding proposals can no longer count. It ignores votes that
+// become stale later, so that a proposer can't prolong the wait by opening and ending requests.
+func (m *Member) awaitRetractions(proposals []module.ProposalID) error {
+	isAwaited := func(id module.ProposalID) bool { return slices.Contains(proposals, id) }
+	return m.Await(m.ctx, func(t Turn) (bool, error) {
+		return !slices.ContainsFunc(t.Signer.StaleVotes(t.Local(signer.Name)), isAwaited), nil
+	})
 }
 
 // voidApprovals voids all approvals of requests to sign, because an old database may have brought them back (G18).

@@ -254,7 +254,8 @@ func (r *Reactor) endApprovals(fx *module.Effects, matches func(Subject) bool) {
 	}
 }
 
-// Revoke takes back all approvals that were given with a credential (G18).
+// Revoke takes back all approvals that were given with a credential (G18). Votes for bindings that were based on them
+// can still count while [Reactor.StaleVotes] lists them.
 func (r *Reactor) Revoke(credential string) module.Effects {
 	var fx module.Effects
 	r.revokeAllAnswers(&fx, func(a Answer) bool { return a.Credential == credential && a.verdict.Vote == Approve })

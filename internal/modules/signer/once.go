@@ -3,9 +3,11 @@ package signer
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -183,7 +185,7 @@ func (r *Reactor) Review(local module.Local, motion module.Motion) error {
 		return module.ErrUndecided
 	}
 
-	r.votedAt = local.Now()
+	r.votedAt[motion.ID] = local.Now()
 	return nil
 }
 
@@ -191,20 +193,25 @@ func (r *Reactor) Review(local module.Local, motion module.Motion) error {
 // to retract: those for requests that this member no longer holds and approves. A faulty proposer could otherwise use
 // them to complete a binding later (G15).
 func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
+	maps.DeleteFunc(r.votedAt, func(_ module.ProposalID, at protocols.Time) bool { return at < local.LastCommand() })
+
 	r.retractions = nil
 	for _, open := range local.Proposals() {
-		if !slices.Contains(open.Yes, local.Self()) {
-			continue
-		}
-		p, err := r.cfg.Module.checkProposal(open.Motion)
-		if err != nil {
-			continue
-		}
-		if e := r.byID[p.request]; e == nil || !r.freeze(local).isApproved(e) {
+		if slices.Contains(open.Yes, local.Self()) && r.isUnwanted(local, open.Motion) {
 			r.retractions = append(r.retractions, open.ID)
 		}
 	}
 	return nil, nil
+}
+
+// isUnwanted reports whether a proposal can still bind its reference, but this member doesn't approve the request.
+func (r *Reactor) isUnwanted(local module.Local, motion module.Motion) bool {
+	p, err := r.cfg.Module.checkProposal(motion)
+	if err != nil {
+		return false
+	}
+	e := r.byID[p.request]
+	return e == nil || !r.freeze(local).isApproved(e)
 }
 
 // Retractions implements [module.Retractor].

@@ -93,9 +93,12 @@ type Reactor struct {
 	// next proposal. This keeps a stream of refused requests from using up the member's budget in the log (spec G15).
 	mayProposeEarly bool
 
-	// retractions is set by Desired. votedAt is when Review last voted yes.
+	// retractions is set by Desired.
 	retractions []module.ProposalID
-	votedAt     protocols.Time
+
+	// votedAt holds when Review last voted yes on each proposal. Desired drops the votes that can't be in flight any
+	// more, because the log has applied a command of this process since.
+	votedAt map[module.ProposalID]protocols.Time
 
 	store store
 }
@@ -141,6 +144,7 @@ func NewReactor(cfg Config) *Reactor {
 		labels:    make(map[labelUse]map[module.Hash]int),
 		tickets:   make(map[Ticket]*entry),
 		jobs:      make(map[string]func(module.Local, *module.Effects, any)),
+		votedAt:   make(map[module.ProposalID]protocols.Time),
 		store:     store{shelf: cfg.Shelf, byIdempotencyKey: make(map[string]*entry)},
 	}
 }

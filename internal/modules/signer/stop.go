@@ -122,6 +122,23 @@ func (r *Reactor) mayVoteCount(local module.Local, e *entry) bool {
 // mayHaveVoted reports whether the log has this member's yes vote on a proposal, or may still get it. A signed command
 // stays valid until the log applies another one of this member (R6).
 func (r *Reactor) mayHaveVoted(local module.Local, open module.OpenProposal) bool {
-	isUnderWay := local.LastCommand() == protocols.Never || local.LastCommand() <= r.votedAt
+	votedAt, hasVoted := r.votedAt[open.ID]
+	isUnderWay := local.LastCommand() == protocols.Never || (hasVoted && local.LastCommand() <= votedAt)
 	return isUnderWay || slices.Contains(open.Yes, local.Self())
+}
+
+// StaleVotes returns the open binding proposals on which this member's yes vote may still count, although it no longer
+// approves the request. A proposal leaves the list when the log shows the retraction or decides the reference.
+func (r *Reactor) StaleVotes(local module.Local) []module.ProposalID {
+	if !local.Committee().Has(local.Self()) {
+		return nil
+	}
+
+	var stale []module.ProposalID
+	for _, open := range local.Proposals() {
+		if r.mayHaveVoted(local, open) && r.isUnwanted(local, open.Motion) {
+			stale = append(stale, open.ID)
+		}
+	}
+	return stale
 }

@@ -141,6 +141,8 @@ JSON: Token of the API.`,
 				fmt.Fprintf(w, "%s is revoked\nIn force: it makes no more calls, and its approvals are taken back.\n"+
 					"See 'frostfed proposal list', 'frostfed sign list' and 'frostfed payout list' "+
 					"for what it has opened, and what was decided before.\n"+
+					"A payload that has already won its reference will still be signed, "+
+					"unless you refuse the request or pause.\n"+
 					"Its open requests to sign can block yours, until you end them with 'frostfed sign cancel'.\n"+
 					"So can its proposals, until you end them with 'frostfed proposal withdraw'.\n"+
 					"Its other acts stand, such as rejections and corrections of rewards; "+

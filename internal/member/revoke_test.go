@@ -1,0 +1,83 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
+)
+
+// TestRevocationWaitsForBindingVotes checks rule G18. Alice has a validator, and the other members have operators. Bob
+// approves a request with a token, and revokes it while he can't reach the log.
+func TestRevocationWaitsForBindingVotes(t *testing.T) {
+	configure := func(cfg *LoopConfig) {
+		cfg.Core.HasValidator = cfg.Name == "node0"
+		cfg.Validator = nil
+		if cfg.Core.HasValidator {
+			cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
+				return signer.Verdict{Vote: signer.Approve}
+			}
+		}
+	}
+
+	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
+		alice, bob, carol := f.nodes[0], f.nodes[1], f.nodes[2]
+		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
+			_, err := n.EnsureKey(ctx, "key", KeySpec{Options: keys.Options{Once: true}})
+			return err
+		})
+		approve := func(n *testNode, id module.Hash) {
+			yes := signer.AnswerParams{Verdict: signer.Verdict{Vote: signer.Approve}, Credential: "thief"}
+			must.Get(n.AnswerSigning(f.context(), id, yes))
+			f.pass()
+		}
+		requestAndMuteBob := func(reference string) module.Hash {
+			payload := signer.Payload{Kind: signer.BIP322, Data: []byte(reference)}
+			params := signer.RequestParams{Key: "key", Reference: reference, Payload: payload}
+			id := must.Get(alice.RequestSigning(f.context(), params)).ID
+			f.pass()
+			approve(bob, id)
+			bob.Set(func() { bob.IsMute = true })
+			return id
+		}
+		revoke := func(vote string) {
+			if err := bob.Revoke(f.context(), "shop"); err != nil {
+				t.Errorf("vote %s: Revoke of another token = %v, want nil", vote, err)
+			}
+			for range 2 {
+				if err := bob.Revoke(f.context(), "thief"); !errors.Is(err, errVotesPending) {
+					t.Errorf("vote %s: Revoke = %v, want %v", vote, err, errVotesPending)
+				}
+			}
+			bob.Set(func() { bob.IsMute = false })
+			f.pass()
+			must.Do(t, bob.Revoke(f.context(), "thief"))
+		}
+		wantState := func(id module.Hash, want signer.State) {
+			t.Helper()
+			status, err := query(f.context(), alice.Member, func(t Turn) (signer.Status, error) {
+				return t.Signer.Get(t.Local(signer.Name), id)
+			})
+			if err != nil || status.State != want {
+				t.Fatalf("request is %v (error %v), want %v", status.State, err, want)
+			}
+		}
+
+		// Alice waits for a quorum of approvals before her first proposal, so Bob is mute by the time he votes. That
+		// vote completes the binding once it gets through.
+		id := requestAndMuteBob("1")
+		approve(carol, id)
+		revoke("in flight")
+		wantState(id, signer.Signed)
+
+		// Now Alice proposes early, so Bob's vote is in the log before Carol has answered.
+		id = requestAndMuteBob("2")
+		revoke("in the log")
+		approve(carol, id)
+		wantState(id, signer.Open)
+	})
+}
