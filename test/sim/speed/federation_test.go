@@ -60,6 +60,9 @@ type federation struct {
 	// slowness is how much longer each frame takes to reach or to leave a member.
 	slowness map[int]protocols.Time
 
+	// hasOperator lists the members that run without a validator. A change takes effect when the member restarts.
+	hasOperator map[int]bool
+
 	// treasury is nil unless the federation holds bitcoin.
 	treasury *bank
 
@@ -119,7 +122,7 @@ func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, t
 			Charter:      charter,
 			Keys:         secrets[ids[i]],
 			Modules:      []module.Instance{{Module: poll{}, Reactor: poll{}}},
-			HasValidator: true,
+			HasValidator: !f.hasOperator[i],
 			Rand:         random,
 			Date:         func() int64 { return int64(f.Now) },
 			Tuning:       tuning,

@@ -1,0 +1,119 @@
+package sim
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/protocols/channels"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/sim/wiretap"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// TestRefusalsHoldAgainstAFaultyLeader checks rules G14 and G20. Mallory proposes and coordinates a request, and abuses
+// her turns as the log's leader. Bob and Carol refuse the request at each stage, which leaves it short of a quorum.
+func TestRefusalsHoldAgainstAFaultyLeader(t *testing.T) {
+	level.Need(t, level.CI)
+	dropRetractions := Tactic{Name: "drop retractions", propose: func(_ *agent, commands []command) []command {
+		return filter(commands, func(cmd command) bool {
+			return !slices.ContainsFunc(cmd.Ops, func(op replica.Op) bool { return op.Kind == replica.OpRetract })
+		})
+	}}
+	reorder := Tactic{Name: "reorder", propose: func(_ *agent, commands []command) []command {
+		slices.Reverse(commands)
+		return commands
+	}}
+
+	tests := map[string][]Tactic{
+		"censors votes":             {Censor},
+		"censors retractions":       {dropRetractions},
+		"replays and reorders":      {Replay, reorder},
+		"hides entries from others": {SendSelectively, WithholdSignatures},
+	}
+	for name, tactics := range tests {
+		t.Run(name, func(t *testing.T) {
+			w := found(t, Config{Founders: 4, Seed: 1, Validators: Range{0, 100}, IgnoreAlerts: true})
+			w.Propose(w.Author(), keys.Name, keys.NewKeyProposal("once", keys.Bitcoin, keys.Options{Once: true}))
+			w.Settle()
+
+			partials := make(map[contribution]bool)
+			collect := Tactic{Name: "collect partial signatures", receive: func(_ *agent, m channels.Received) {
+				if s, ok := parseSigning(m.Protocol, m.Body); ok && s.kind == wiretap.PSig {
+					partials[contribution{m.From, module.Hash(s.batch)}] = true
+				}
+			}}
+			w.Corrupt(w.Nodes[3], append(tactics, collect)...)
+			w.Run(10 * Second)
+
+			seen := make(map[signer.StopOutcome]int)
+			for delay := Time(60); delay < 460; delay += 20 {
+				hasRival := delay%60 == 0
+				for _, outcome := range raceRefusals(w, delay, hasRival, partials) {
+					seen[outcome]++
+				}
+			}
+			t.Logf("outcomes: %v", seen)
+			if seen[signer.InForce] == 0 || seen[signer.Pending] == 0 || len(partials) == 0 {
+				t.Errorf("got outcomes %v and %d partial signatures; some stages were missed", seen, len(partials))
+			}
+		})
+	}
+}
+
+// A contribution identifies a member's partial signature for a request.
+type contribution struct {
+	member  module.MemberID
+	request module.Hash
+}
+
+// raceRefusals has Bob and Carol refuse a new request of Mallory's after a delay, and returns what they reported.
+func raceRefusals(w *World, delay Time, hasRival bool, partials map[contribution]bool) []signer.StopOutcome {
+	alice, refusers, mallory := w.Nodes[0], w.Nodes[1:3], w.Nodes[3]
+	key, _ := w.Key("once")
+
+	// After a signature, both proposers propose their next bindings early.
+	honest := w.Sign(alice, key.Name)
+	w.propose(mallory, key.Name, everybody)
+	w.Until("Alice has her signature", 5*Minute, func() bool { return honest.State == signer.Signed })
+	w.Run(5 * Second)
+
+	o := w.newOrder()
+	request := w.ask(mallory, key, o, w.newMessage(everybody))
+	if hasRival {
+		honest = w.ask(alice, key, o, w.newMessage(everybody))
+	}
+	w.Run(delay)
+
+	id := request.requests[0]
+	outcomes := make([]signer.StopOutcome, len(refusers)) // 0 if the request hasn't arrived or has ended
+	for i, n := range refusers {
+		err := n.callSigner(func(local module.Local) (fx module.Effects, err error) {
+			no := signer.AnswerParams{Verdict: signer.Verdict{Vote: signer.Refuse}}
+			outcomes[i], fx, err = n.Core.Signer.Answer(local, id, no)
+			return fx, err
+		})
+		if err != nil && !errors.Is(err, signer.ErrUnknownRequest) {
+			w.failf("%v can't refuse: %v", n, err)
+		}
+	}
+	w.Until("Alice's request has ended", 5*Minute, func() bool { return honest.State != signer.Open })
+	w.Run(10 * Second)
+
+	// A refusal is only in force or pending if the member's state doesn't show the binding. So it can't have sent a
+	// partial signature before the refusal, and mustn't send one afterward.
+	for i, n := range refusers {
+		isInTime := outcomes[i] == signer.InForce || outcomes[i] == signer.Pending
+		if isInTime && partials[contribution{n.ID, id}] {
+			w.failf("G20: %v reported %v after %d ms, but sent a partial signature", n, outcomes[i], delay)
+		}
+	}
+	isInForce := outcomes[0] == signer.InForce && outcomes[1] == signer.InForce
+	if isInForce && (request.hasPartial || honest.State != signer.Signed) {
+		w.failf("G20: the request won its reference although both refusals were in force after %d ms", delay)
+	}
+	return outcomes
+}
