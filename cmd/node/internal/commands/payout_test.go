@@ -138,6 +138,49 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	alice.until("wallet utxos", ` 1 +old `)
 }
 
+func TestPayoutToASingleAddress(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithBitcoin())
+	c.Fund(100_000_000)
+	all := terminalsOf(t, c)
+	alice, bob := all[0], all[1]
+	to := "--to " + firstPayee
+	list := alice.file("address,sats\n" + firstPayee + ",25000000\n")
+
+	mistakes := []struct{ args, want string }{
+		{"", "nothing to pay"},
+		{to, "missing amount"},
+		{to + " --amount=", "missing amount"},
+		{"--amount 1btc", "missing address"},
+		{to + " --amount 0.25", "not an amount with a unit"},
+		{to + " --amount 25000", "not an amount with a unit"},
+		{to + " --amount 0btc", "between 1 sat and"},
+		{to + " --amount 0.000000001btc", "up to 8 decimals"},
+		{to + " --amount 600.000sat", "decimal point"},
+		{to + " --amount 100sat", "--amount: .*dust"},
+		{"--to bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4 --amount 1btc", "--to: .* is for mainnet"},
+		{to + "x --amount 1btc", "--to: bad address"},
+		{to + " --amount 1btc " + list, "combined with a list"},
+		{"--amount 1btc " + list, "combined with a list"},
+		{to + " --amount 1btc --to " + secondPayee + " --amount 2btc", "only be used once"},
+	}
+	for _, m := range mistakes {
+		alice.run("payout add --id rent "+m.args, cli.ExitUsage, m.want)
+		alice.run("payout add --id rent --dry-run "+m.args, cli.ExitUsage, m.want)
+	}
+	alice.run("payout add --amount 1btc "+to, cli.ExitUsage, "has no ID")
+	alice.run("proposal list --all", cli.ExitOK, "No proposal")
+
+	// Bob's one-row list is a vote for Alice's proposal.
+	add := "payout add --id rent --amount 0.25btc " + to
+	alice.run(add, cli.ExitOK, "^state +open", "0.25000000 BTC to 1 address")
+	txid := bob.capture(bob.run("payout add --id rent --wait "+list, cli.ExitOK).stdout, `^txid +(\w+)`)
+
+	// Repeating the command doesn't pay again, and the ID can't be reused for another amount.
+	alice.run(add+" --wait", cli.ExitOK, txid)
+	alice.run("payout add --id rent --amount 0.26btc "+to, cli.ExitError, "payout ID is taken")
+}
+
 // A fullMempool refuses the first transaction that any member sends.
 type fullMempool struct {
 	chain.Backend

@@ -12,7 +12,7 @@ import (
 // An Amount is a positive number with a unit, such as "0.5btc" or "2000 sat". The empty text means no amount.
 type Amount string
 
-var amountPattern = regexp.MustCompile(`^([0-9]{1,16}(?:\.[0-9]{1,8})?) ?(btc|sat)$`)
+var amountPattern = regexp.MustCompile(`^([0-9]{1,16}(?:\.[0-9]{1,8})?) ?(btc|sats?)$`)
 
 // Sat returns the amount in satoshi, or 0 for the empty text.
 func (a Amount) Sat() (bitcoin.Sat, error) {
@@ -24,6 +24,11 @@ func (a Amount) Sat() (bitcoin.Sat, error) {
 		return 0, fmt.Errorf(`%.40q is not an amount with a unit, such as "0.5btc" or "2000sat"`, string(a))
 	}
 	number, unit := match[1], match[2]
+
+	// Many countries write 600,000 as "600.000", which must not be read as 600.
+	if unit != "btc" && strings.Contains(number, ".") {
+		return 0, fmt.Errorf("%q has a decimal point, but satoshis are whole numbers", string(a))
+	}
 
 	sat, _ := new(big.Rat).SetString(number) // the pattern admits only decimal numbers
 	if unit == "btc" {

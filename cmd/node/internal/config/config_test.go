@@ -361,14 +361,17 @@ func TestEveryListenerExplainsAnAbsentAddress(t *testing.T) {
 }
 
 func TestAmountsNeedAUnitAndWholeSatoshi(t *testing.T) {
-	valid := map[Amount]bitcoin.Sat{"": 0, "0.5btc": 5e7, "2000 sat": 2000, "0.00000001BTC": 1, "010sat": 10}
+	valid := map[Amount]bitcoin.Sat{
+		"": 0, "0.5btc": 5e7, "2000 sat": 2000, "2000sats": 2000, "0.00000001BTC": 1, "010sat": 10,
+	}
 	for a, want := range valid {
 		if got, err := a.Sat(); got != want || err != nil {
 			t.Errorf("%q = %d sat, %v; want %d", a, got, err, want)
 		}
 	}
 
-	for _, a := range []Amount{"5", "0sat", "-1btc", "1.5sat", "1e3sat", "0.000000001btc", "21000001btc", "btc"} {
+	invalid := []Amount{"5", "0sat", "-1btc", "1.5sat", "600.000sat", "1e3sat", "0.000000001btc", "21000001btc", "btc"}
+	for _, a := range invalid {
 		if got, err := a.Sat(); err == nil {
 			t.Errorf("%q = %d sat, want an error", a, got)
 		}

@@ -1,0 +1,159 @@
+package pay
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+// A payoutSource is the part of the 'payout add' command line that says what to pay: either a list file or a single
+// payee.
+type payoutSource struct {
+	id string // --id
+
+	// These flags are slices so that parseArgs can reject a repeated flag. A string flag would silently keep the last
+	// value and drop the other payees.
+	to, amount []string
+
+	// Set by parseArgs.
+	file   string      // the list, if --to isn't given
+	sat    bitcoin.Sat // the value of --amount, unless isRest is set
+	isRest bool        // --amount is "rest"
+}
+
+func (src *payoutSource) addFlags(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&src.id, "id", "",
+		"the unique name of the payout, such as 'week 47' (default the payout ID in the file)")
+	flags.StringArrayVar(&src.to, "to", nil, "pay a single `ADDRESS` instead of a list")
+	flags.StringArrayVar(&src.amount, "amount", nil, "with --to, the `AMOUNT` and its unit: 0.25btc or 25000sat")
+}
+
+// parseArgs validates everything that doesn't depend on the network, so that these mistakes are reported even if the
+// node isn't running.
+func (src *payoutSource) parseArgs(args []string) error {
+	if err := bitcoin.CheckPayoutID(src.id); err != nil {
+		return cli.Usage(err, "")
+	}
+
+	hasPayee := len(src.to) > 0 || len(src.amount) > 0
+	switch {
+	case len(args) > 0 && hasPayee:
+		return cli.Usage(errors.New("--to and --amount can't be combined with a list"),
+			"add the payee to the list, or pay it separately under another payout ID")
+	case len(args) > 0:
+		src.file = args[0]
+		return nil
+	case !hasPayee:
+		return cli.Usage(errors.New("nothing to pay"), "pass a list FILE, or --to ADDRESS --amount AMOUNT")
+	case len(src.to) > 1 || len(src.amount) > 1:
+		return cli.Usage(errors.New("--to and --amount can only be used once"),
+			"to pay several addresses, put them in a list")
+	case len(src.to) == 0 || src.to[0] == "":
+		return cli.Usage(errors.New("missing address"), "pass the payee's address with --to")
+	case len(src.amount) == 0 || src.amount[0] == "":
+		return cli.Usage(errors.New("missing amount"), "pass it with its unit, as in --amount 0.25btc")
+	}
+
+	if strings.EqualFold(src.amount[0], "rest") {
+		src.isRest = true
+		return nil
+	}
+	sat, err := config.Amount(src.amount[0]).Sat()
+	if err != nil {
+		return cli.Usage(fmt.Errorf("--amount: %w", err), "use btc with up to 8 decimals, or a whole number of sat")
+	}
+	src.sat = sat
+	return nil
+}
+
+// read returns the payout in the form that the API uses. Its payout ID may be empty.
+func (src *payoutSource) read(a *cli.App, networkName string) (*pb.Proposal_CreatePayout, error) {
+	network, err := bitcoin.ParseNetwork(networkName)
+	if errors.Is(err, bitcoin.ErrNoNetwork) {
+		return nil, err
+	}
+	if err != nil {
+		return nil, cli.Usage(err, "give mainnet, testnet4, signet or regtest")
+	}
+
+	var list bitcoin.PayoutList
+	if len(src.to) > 0 {
+		list, err = src.singlePayee(network)
+	} else {
+		list, err = src.readFile(a, network)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	order, err := orderOf(list)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.Proposal_CreatePayout{PayoutId: cmp.Or(src.id, list.PayoutID), Order: order}, nil
+}
+
+// singlePayee returns the one-row list that --to and --amount describe.
+func (src *payoutSource) singlePayee(network bitcoin.Network) (bitcoin.PayoutList, error) {
+	script, err := bitcoin.ParseAddress(network, src.to[0])
+	if err != nil {
+		next := cmp.Or(hint.Of(err), fmt.Sprintf("ask the payee for a valid %v address", network))
+		return bitcoin.PayoutList{}, cli.Usage(fmt.Errorf("--to: %w", err), "%s", next)
+	}
+	if src.isRest {
+		return bitcoin.NewPayoutListWithRest(network, src.id, nil, script)
+	}
+
+	list, err := bitcoin.NewPayoutList(network, src.id, []bitcoin.Payee{{Script: script, Amount: src.sat}})
+	if err != nil {
+		return bitcoin.PayoutList{}, cli.Usage(fmt.Errorf("--amount: %w", err), "check the amount and its unit")
+	}
+	return list, nil
+}
+
+func (src *payoutSource) readFile(a *cli.App, network bitcoin.Network) (bitcoin.PayoutList, error) {
+	text, err := a.ReadText(src.file, bitcoin.MaxListFile)
+	if err != nil {
+		return bitcoin.PayoutList{}, err
+	}
+	list, err := bitcoin.ParseList(network, src.file, text)
+	if err != nil {
+		return bitcoin.PayoutList{}, err
+	}
+
+	if src.id != "" && list.PayoutID != "" && src.id != list.PayoutID {
+		err := fmt.Errorf("--id is %q, and %s has the payout ID %q", src.id, src.file, list.PayoutID)
+		return bitcoin.PayoutList{}, cli.Usage(err, "leave out --id, or correct the file")
+	}
+	return list, nil
+}
+
+func orderOf(list bitcoin.PayoutList) (*pb.Order, error) {
+	order := new(pb.Order)
+	for _, payee := range list.Payees {
+		address, err := bitcoin.EncodeAddress(list.Network, payee.Script)
+		if err != nil {
+			return nil, err
+		}
+		order.Payees = append(order.Payees, &pb.Payee{Address: address, AmountSat: int64(payee.Amount)})
+	}
+
+	if list.Rest != nil {
+		address, err := bitcoin.EncodeAddress(list.Network, list.Rest)
+		if err != nil {
+			return nil, err
+		}
+		order.RestAddress = address
+	}
+	return order, nil
+}
