@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
@@ -102,8 +103,13 @@ func (l PayoutList) check() error {
 	return err
 }
 
-// CheckPayoutID returns ErrFormat unless s has at most MaxPayoutID printable ASCII characters.
+// CheckPayoutID returns ErrFormat unless s has at most MaxPayoutID printable ASCII characters. It also rejects the
+// prefix "payouts/", so that a payout ID can't be mistaken for the API resource name of a different payout.
 func CheckPayoutID(s string) error {
+	const resourcePrefix = "payouts/"
+	if strings.HasPrefix(s, resourcePrefix) {
+		return fmt.Errorf("%w: the payout ID must not start with %q", ErrFormat, resourcePrefix)
+	}
 	for _, r := range []byte(s) {
 		if r < ' ' || r > '~' {
 			return fmt.Errorf("%w: the payout ID may hold only printable ASCII", ErrFormat)

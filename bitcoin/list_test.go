@@ -89,6 +89,7 @@ func TestParseListErrors(t *testing.T) {
 		{"unknown column", "address,sats,memo\n", 1, ErrFormat},
 		{"both amounts", "address,sats,btc\n", 1, ErrFormat},
 		{"two payout IDs", "id,x\nid,y\n", 2, ErrFormat},
+		{"payout ID is a resource name", "id,payouts/a\n" + csv(), 1, ErrFormat},
 		{"payout ID too long", "id," + strings.Repeat("x", MaxPayoutID+1) + "\n" + csv(), 1, ErrFormat},
 		{"payout ID not ASCII", "id,é\n" + csv(), 1, ErrFormat},
 		{"row too short", csv(a+",1000", b), 3, ErrFormat},

@@ -83,7 +83,8 @@ func payoutID(name string) (string, error) {
 
 func checkPayoutID(id string) error {
 	if id == "" || bitcoin.CheckPayoutID(id) != nil {
-		return invalid("payout_id must have 1 to %d printable ASCII characters", bitcoin.MaxPayoutID)
+		return invalid(`payout_id must have 1 to %d printable ASCII characters, and must not start with "payouts/"`,
+			bitcoin.MaxPayoutID)
 	}
 	return nil
 }

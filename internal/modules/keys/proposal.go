@@ -87,11 +87,13 @@ func ParseProposal(body []byte) (Proposal, error) {
 
 // CheckName returns an error that wraps ErrName unless a signer key may have this name. A name has 1 to MaxName
 // lower-case ASCII letters, digits and the characters "._-/", so that operators cannot confuse two names. It begins
-// with a letter or a digit, and not with TreasuryPrefix.
+// with a letter or a digit, and not with TreasuryPrefix. It can't start with "keys/" either, because it would look like
+// the API resource name of a different key.
 func CheckName(name string) error {
 	const (
 		alphanumeric = "abcdefghijklmnopqrstuvwxyz0123456789"
 		punctuation  = "._-/"
+		apiPrefix    = "keys/"
 	)
 	switch {
 	case name == "" || len(name) > MaxName:
@@ -102,6 +104,8 @@ func CheckName(name string) error {
 		return fmt.Errorf("%w: it must begin with a letter or a digit", ErrName)
 	case strings.HasPrefix(name, TreasuryPrefix):
 		return fmt.Errorf("%w: %q is reserved for treasury keys", ErrName, TreasuryPrefix)
+	case strings.HasPrefix(name, apiPrefix):
+		return fmt.Errorf("%w: it must not start with %q", ErrName, apiPrefix)
 	}
 	return nil
 }

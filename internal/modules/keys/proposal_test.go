@@ -27,7 +27,9 @@ func TestNewKeyMakesOnlySignerKeysWithPlainNames(t *testing.T) {
 	for _, name := range []string{"a", "7", "treasury", "ca/root-2.pem_", strings.Repeat("x", MaxName)} {
 		s.want(fmt.Sprintf("NewKey(%q)", name), s.proposal(9, NewKeyProposal(name, Bitcoin, Options{})), nil)
 	}
-	bad := []string{"", "treasury/", "treasury/9", "Ssh", "a b", "a\nb", "ѕsh", "-a", strings.Repeat("x", 256+1)}
+	bad := []string{
+		"", "treasury/", "treasury/9", "keys/a", "Ssh", "a b", "a\nb", "ѕsh", "-a", strings.Repeat("x", 256+1),
+	}
 	for _, name := range bad {
 		s.want(fmt.Sprintf("NewKey(%q)", name), s.proposal(9, NewKeyProposal(name, Bitcoin, Options{})), ErrName)
 	}
