@@ -3,7 +3,6 @@ package commands
 import (
 	"bytes"
 	"crypto/ed25519"
-	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
 	"os"
@@ -111,6 +110,6 @@ func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 	public := hex.EncodeToString(key.PublicKey())
 	outside("", "signature", hex.EncodeToString(raw), "--public-key", public, "--hex", status.Federation.String()).
 		want(t, cli.ExitOK)
-	outside("", "signature", base64.StdEncoding.EncodeToString(raw), "--public-key", public, "--text", "").
-		want(t, cli.ExitUsage, "not hexadecimal")
+	outside("", "signature", "not a signature", "--public-key", public, "--text", "").
+		want(t, cli.ExitUsage, "not valid hex or base64")
 }

@@ -83,7 +83,7 @@ JSON: what HWI prints, or an object with the field error.`
 	f := c.PersistentFlags()
 	f.StringVar(&s.fingerprint, "fingerprint", "", "fingerprint of the wallet's key; Bitcoin Core adds it")
 	f.StringVar(&s.chain, "chain", "", "chain of the wallet; Bitcoin Core adds it")
-	f.StringVar(&s.key, "key", "", "the `NAME` of the signer key")
+	f.Var(cli.Keys.IDFlag(&s.key), "key", "the `NAME` of the signer key")
 	f.DurationVar(&s.timeout, "timeout", time.Minute, "how long the members have to sign, 1s to 1h")
 	c.Flags().BoolVar(&s.stdin, "stdin", false, "read the command signtx and its PSBT from standard input")
 	return c

@@ -39,7 +39,7 @@ JSON: ListEvidenceResponse of the API, or Evidence.`,
 			if len(args) == 0 {
 				return a.Show(all, func(w io.Writer) { printEvidence(w, all.Evidence) })
 			}
-			return exportEvidence(ctx, a, c, all.Evidence, args[0], out)
+			return exportEvidence(ctx, a, c, all.Evidence, cli.Evidence.ID(args[0]), out)
 		}),
 	}
 	cmd.Flags().StringVarP(&out, "out", "o", "", "file to write, which must not exist (default standard output)")

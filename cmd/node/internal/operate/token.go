@@ -57,7 +57,7 @@ JSON: CreateTokenResponse of the API.`,
 				Name:        args[0],
 				Ttl:         durationpb.New(expires),
 				Right:       tokenRight,
-				SigningKeys: xslices.Map(keys, func(key string) string { return "keys/" + key }),
+				SigningKeys: xslices.Map(keys, cli.Keys.Name),
 			}
 			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.CreateToken, req)
 			if err != nil {
@@ -78,7 +78,7 @@ JSON: CreateTokenResponse of the API.`,
 }
 
 func parseRight(text string) (pb.Right, error) {
-	right := pb.Right(pb.Right_value["RIGHT_"+strings.ToUpper(text)])
+	right := pb.Right(pb.Right_value[cli.EnumName("RIGHT_", text)])
 	if right == pb.Right_RIGHT_UNSPECIFIED {
 		err := fmt.Errorf("--right %q is not a right", text)
 		return pb.Right_RIGHT_UNSPECIFIED, cli.Usage(err, "give --right read, propose, approve or admin")

@@ -32,7 +32,7 @@ type payoutSource struct {
 
 func (src *payoutSource) addFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&src.id, "id", "",
+	flags.Var(cli.Payouts.IDFlag(&src.id), "id",
 		"the unique name of the payout, such as 'week 47' (default the payout ID in the file)")
 	flags.StringArrayVar(&src.to, "to", nil, "pay a single `ADDRESS` instead of a list")
 	flags.StringArrayVar(&src.amount, "amount", nil, "with --to, the `AMOUNT` and its unit: 0.25btc or 25000sat")

@@ -369,7 +369,8 @@ each member looks up the output in its own Bitcoin node.`,
 		Example: "  frostfed wallet import 9f3c...e1:0 --index 4711",
 	}
 	cmd.Flags().Int32Var(&index, "index", 0, "the `INDEX` of the receiving address, as in the path /0/INDEX")
-	cmd.Flags().BytesHexVar(&key, "key", nil, "the treasury key of the address in `HEX` (default the current key)")
+	cmd.Flags().Var(cli.BytesFlag(&key), "key",
+		"the address's treasury public `KEY`, in hex or base64 (default the current key)")
 	cli.Require(cmd, "index")
 	return vote.WithVote(a, cmd, "the members have decided", func(s *vote.Session, args []string) error {
 		status, err := s.Member.GetWalletStatus(s.SubmitCtx, &pb.GetWalletStatusRequest{})
@@ -401,9 +402,9 @@ again, both payments can confirm, and the payees are paid twice.`,
 	}
 	cli.AddYesFlag(cmd, &c.Yes)
 	return vote.WithVote(a, cmd, "the members have decided", func(s *vote.Session, args []string) error {
-		abandon := &pb.Proposal_AbandonPayment{Payment: "payments/" + args[0]}
+		abandon := &pb.Proposal_AbandonPayment{Payment: cli.Payments.Name(args[0])}
 		change := &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}}
-		p, err := s.PreviewAndDecide(change, c, "Vote to abandon payment "+args[0]+"?")
+		p, err := s.PreviewAndDecide(change, c, "Vote to abandon payment "+cli.IDOf(abandon.Payment)+"?")
 		if err != nil {
 			return err
 		}

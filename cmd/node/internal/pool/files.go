@@ -58,7 +58,7 @@ func registerPoolID(cmd *cobra.Command, id *string) {
 func parsePoolID(text string) (frostfed.FederationID, error) {
 	var id frostfed.FederationID
 	if err := id.UnmarshalText([]byte(text)); err != nil {
-		return id, cli.Usage(err, "ask the pool's operators for the ID; 'frostfed status --json' shows it to them")
+		return id, cli.Usage(err, "ask the pool's operators for the ID; 'frostfed status' shows it to them")
 	}
 	return id, nil
 }

@@ -178,7 +178,7 @@ the login under which it mines. Future transaction fees are not subtracted. Mine
 check their balances without access to a member, with 'frostfed verify balance'.`,
 		Example: "  frostfed pool miner bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			request := &pb.GetMinerRequest{Name: "miners/" + args[0]}
+			request := &pb.GetMinerRequest{Name: cli.Miners.Name(args[0])}
 			return cli.Ask(cmd, a, cli.MemberClient.GetMiner, request, func(w io.Writer, m *pb.Miner) {
 				rows := balanceRows(bitcoin.Sat(m.ProvisionalSat), bitcoin.Sat(m.CreditedSat),
 					bitcoin.Sat(m.InFlightSat), bitcoin.Sat(m.UndecidedSat))

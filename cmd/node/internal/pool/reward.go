@@ -28,8 +28,12 @@ const pastRewardsHint = "on the page of 'pool count', if the pool runs it"
 
 var errNoReward = errors.New("no reward whose table can still change")
 
+// rewardID removes the prefix from a resource name. A reward is also listed as a pool UTXO, under the same outpoint.
+func rewardID(arg string) string { return cli.Rewards.ID(cli.PoolUTXOs.ID(arg)) }
+
 // findReward returns the reward with an outpoint, a block hash or a block height.
 func findReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Reward, error) {
+	id = rewardID(id)
 	all, err := poolRewards(ctx, c)
 	if err != nil {
 		return nil, err

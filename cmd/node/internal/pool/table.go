@@ -35,13 +35,13 @@ func (f *tableFlags) add(cmd *cobra.Command) {
 }
 
 func showTable(ctx context.Context, a *cli.App, c cli.MemberClient, id string, f tableFlags) error {
-	request := &pb.ListTableRowsRequest{Parent: "proposals/" + id, Mismatched: f.mismatched}
+	request := &pb.ListTableRowsRequest{Parent: cli.Proposals.Name(id), Mismatched: f.mismatched}
 	if !f.payday {
 		r, err := findReward(ctx, c, id)
 		switch {
 		case errors.Is(err, errNoReward) && strings.Contains(id, ":") && !f.mismatched:
 			// An outpoint that is not a reward may be another UTXO of the pool, which has a table too.
-			request.Parent = "poolUtxos/" + id
+			request.Parent = cli.PoolUTXOs.Name(rewardID(id))
 		case err != nil:
 			return err
 		default:

@@ -44,7 +44,7 @@ be read. The output ends with the things that were not checked.`,
 			if err != nil {
 				return err
 			}
-			query.Miner = args[0]
+			query.Miner = cli.Miners.ID(args[0])
 
 			if !useNode && reflect.ValueOf(node).IsZero() {
 				report, err := pool.Check(mirror, query)

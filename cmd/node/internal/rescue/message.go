@@ -16,7 +16,7 @@ import (
 type messageFlags struct{ key, file string }
 
 func (m *messageFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&m.key, "key", "", "`NAME` of the signer key that signs --message")
+	cmd.Flags().Var(cli.Keys.IDFlag(&m.key), "key", "`NAME` of the signer key that signs --message")
 	cmd.Flags().StringVar(&m.file, "message", "", "`FILE` whose bytes are signed, instead of transactions")
 }
 

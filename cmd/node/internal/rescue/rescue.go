@@ -261,7 +261,7 @@ func describePlans(jobs []*rescue.Job) []rescuePlan {
 }
 
 func printRecoveryFile(w io.Writer, file *recovery.File) {
-	name := fmt.Sprintf("%s (%x)", file.Name, file.Federation[:8])
+	name := fmt.Sprintf("%s (%x)", file.Name, file.Federation[:])
 	if file.Network.Valid() {
 		name += " on " + file.Network.String()
 	}

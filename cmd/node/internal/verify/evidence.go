@@ -127,7 +127,8 @@ JSON: id, offence, peerId, name, summary, federationId.`,
 		},
 	}
 	federation.add(cmd)
-	cmd.Flags().StringVar(&accused, "peer", "", "peer ID of the accused member; needed unless it is in the charter")
+	cmd.Flags().Var(cli.Members.IDFlag(&accused), "peer",
+		"peer ID of the accused member; needed unless it is in the charter")
 	return cmd
 }
 

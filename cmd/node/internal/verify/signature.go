@@ -1,10 +1,10 @@
 package verify
 
 import (
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +17,8 @@ const maxVerifiedMessage = 16 << 20
 
 func verifySignatureCmd(a *cli.App) *cobra.Command {
 	var address, suite, text, file string
-	var key, raw []byte
+	var key publicKeyFlag
+	var raw []byte
 	cmd := &cobra.Command{
 		Use:   "signature SIGNATURE",
 		Short: "Check the signature of a message",
@@ -25,9 +26,12 @@ func verifySignatureCmd(a *cli.App) *cobra.Command {
 only if the signature is valid.
 
 With --address, SIGNATURE is a BIP 322 "simple" signature, with or without its prefix "smp".
-With --public-key, SIGNATURE is in hex and covers the unchanged message. It is then verified
-as in BIP 340 for the suite bitcoin, where the message must have 32 bytes, and as in
-RFC 9591 for all other suites.
+With --public-key, SIGNATURE covers the unchanged message. It is then verified as in BIP 340
+for the suite bitcoin, where the message must have 32 bytes, and as in RFC 9591 for all
+other suites.
+
+Keys and signatures are accepted in every form that 'frostfed key show' and 'frostfed sign
+message' print, with or without --json. An OpenSSH or PEM key implies --suite ed25519.
 
 JSON: valid.`,
 		Example: `  frostfed verify signature AUHd69Pr... --address bc1p... --text "reserves of week 47"
@@ -43,13 +47,17 @@ JSON: valid.`,
 			}
 
 			if cmd.Flags().Changed("address") {
-				err = verify.Message(address, message, args[0])
+				err = verify.Message(address, message, bip322Signature(args[0]))
 			} else {
-				signature, hexErr := hex.DecodeString(args[0])
-				if hexErr != nil {
-					return cli.Usage(errors.New("the signature is not hexadecimal"), "for BIP 322, give --address")
+				signature, parseErr := cli.ParseBytes(args[0])
+				if parseErr != nil {
+					return cli.Usage(fmt.Errorf("the signature is %w", parseErr), "for BIP 322, give --address")
 				}
-				err = verify.Signature(suite, key, message, signature)
+				if key.isEd25519 && !cmd.Flags().Changed("suite") {
+					suite = "ed25519"
+				}
+				suite = strings.TrimPrefix(strings.ToLower(suite), "suite_")
+				err = verify.Signature(suite, key.raw, message, signature)
 			}
 			if errors.Is(err, verify.ErrSignature) {
 				return cli.Hinted(err, "check the key and the suite; the message must match byte for byte")
@@ -65,7 +73,7 @@ JSON: valid.`,
 
 	f := cmd.Flags()
 	f.StringVar(&address, "address", "", "Taproot address for which the message is signed")
-	f.BytesHexVar(&key, "public-key", nil, "public key in hexadecimal, as 'frostfed key show' prints it")
+	f.Var(&key, "public-key", "the public `KEY` in hex, base64, OpenSSH or PEM format")
 	f.StringVar(&suite, "suite", "bitcoin", "suite of the key: bitcoin, ed25519, ristretto255, p256 or secp256k1")
 	f.StringVar(&text, "text", "", "the message as text")
 	f.BytesHexVar(&raw, "hex", nil, "the message in hexadecimal")

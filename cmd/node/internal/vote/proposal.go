@@ -95,12 +95,12 @@ func printProposals(w io.Writer, proposals []*pb.Proposal) {
 }
 
 // proposalName accepts only a number. A payout ID would be ambiguous, because two proposals can share it.
-func proposalName(number string) (string, error) {
-	if _, err := strconv.ParseUint(number, 10, 64); err != nil {
-		return "", cli.Usage(fmt.Errorf("%q is not the number of a proposal", number),
+func proposalName(arg string) (string, error) {
+	if _, err := strconv.ParseUint(cli.Proposals.ID(arg), 10, 64); err != nil {
+		return "", cli.Usage(fmt.Errorf("%q is not the number of a proposal", arg),
 			"give a number or an ID exactly as 'frostfed proposal list' shows it")
 	}
-	return "proposals/" + number, nil
+	return cli.Proposals.Name(arg), nil
 }
 
 func proposalShowCmd(a *cli.App) *cobra.Command {
@@ -134,7 +134,7 @@ warnings (about other payouts or new members that look similar).`,
 				fmt.Fprintf(w, "\nThat is %s.\n", cli.Clean(r.summary()))
 				if r.AwaitsOperator {
 					fmt.Fprintf(w, "Vote with '%s' or 'frostfed proposal reject %s'.\n",
-						approveCommand(r.Proposal), args[0])
+						approveCommand(r.Proposal), cli.IDOf(r.Name))
 				}
 			})
 		}),
@@ -189,7 +189,7 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 		r.Print(a.Err)
 		if r.problem != "" && !override {
 			return cli.Fail(cli.ExitRefused, errors.New(r.problem), fmt.Sprintf(
-				"ask its author, or vote against it with 'frostfed proposal reject %s'", args[0]))
+				"ask its author, or vote against it with 'frostfed proposal reject %s'", cli.IDOf(r.Name)))
 		}
 		if err := confirmVote(a, r.Preview, c, "Approve "+r.summary()+"?"); err != nil {
 			return err
@@ -202,7 +202,7 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 		if cli.HasReason(err, pb.ErrorInfo_REASON_POLICY) {
 			err = errors.New(cli.PlainError(err))
 			return cli.Fail(cli.ExitRefused, err, fmt.Sprintf("the other members can still approve it. To overrule "+
-				"this member's vote, run 'frostfed proposal approve %s --override'", args[0]))
+				"this member's vote, run 'frostfed proposal approve %s --override'", cli.IDOf(r.Name)))
 		}
 		return s.showVote(p, IfSent(err))
 	})
@@ -313,7 +313,7 @@ JSON: Proposal of the API.`,
 		p, err := s.Member.WithdrawProposal(s.SubmitCtx, &pb.WithdrawProposalRequest{Name: name})
 		if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_AUTHOR) || cli.HasReason(err, pb.ErrorInfo_REASON_REJECTED) {
 			return cli.Hinted(errors.New(cli.PlainError(err)),
-				"vote against it with 'frostfed proposal reject %s'", args[0])
+				"vote against it with 'frostfed proposal reject %s'", cli.IDOf(name))
 		}
 		return s.showVote(p, IfSent(err))
 	})
