@@ -119,11 +119,9 @@ func (d *drill) awaitBonds(names ...string) {
 	kit.Eventually(d.t, fmt.Sprintf("%v are the bonded members", names), func(context.Context) error {
 		d.advance()
 		var shown struct {
-			History struct {
-				Transitions []struct {
-					TreasuryKey string
-					Bonds       []struct{ DisplayName string }
-				}
+			Transitions []struct {
+				TreasuryKey string
+				Bonds       []struct{ DisplayName string }
 			}
 		}
 		text, err := d.Members[0].Try("member", "bonds", "--json")
@@ -133,7 +131,7 @@ func (d *drill) awaitBonds(names ...string) {
 		if err := json.Unmarshal([]byte(text), &shown); err != nil {
 			return err
 		}
-		if all := shown.History.Transitions; len(all) > 0 {
+		if all := shown.Transitions; len(all) > 0 {
 			last := all[len(all)-1]
 			var owners []string
 			for _, b := range last.Bonds {

@@ -59,6 +59,9 @@ Results go to standard output, and errors and hints to standard error. With ~--j
 line of JSON, or one line for each event. An object "of the API" is the message of that name in ~api/proto~. Its field
 names are in lowerCamelCase, amounts are in satoshi, 64-bit numbers are strings, and zeros and empty lists are included.
 
+One command's output works as another's input. You can pass an ID (~7~) or the ~name~ from JSON (~proposals/7~), and
+a public key or signature in hex or base64. For safety, ~proposal approve --yes~ needs a signing request's full ID.
+
 | exit code | meaning |
 |---|---|
 | 0 | ok |

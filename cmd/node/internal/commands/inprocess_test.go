@@ -3,11 +3,13 @@ package commands
 import (
 	"bytes"
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"path"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -66,7 +68,21 @@ type responses map[string]proto.Message
 
 // execute runs a command line against a server of the responses.
 func (r responses) execute(t *testing.T, stdin, line string) outcome {
+	o, _ := r.record(t, stdin, line)
+	return o
+}
+
+// record is like execute, but also returns the concatenated bodies of the requests that the command sent.
+func (r responses) record(t *testing.T, stdin, line string) (o outcome, sent string) {
+	var mu sync.Mutex
+	var requests strings.Builder
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		if _, err := io.Copy(&requests, req.Body); err != nil {
+			t.Error(err)
+		}
+
 		body, err := proto.Marshal(r[path.Base(req.URL.Path)])
 		if err != nil {
 			t.Error(err)
@@ -75,5 +91,9 @@ func (r responses) execute(t *testing.T, stdin, line string) outcome {
 		_, _ = w.Write(body) // the command reports a broken connection
 	}))
 	defer server.Close()
-	return execute(t, "", stdin, append(strings.Fields(line), "--api", server.URL)...)
+
+	o = execute(t, "", stdin, append(strings.Fields(line), "--api", server.URL)...)
+	mu.Lock()
+	defer mu.Unlock()
+	return o, requests.String()
 }

@@ -59,7 +59,7 @@ func (w *fileWait) report() error {
 
 	var err error
 	for _, f := range w.pending {
-		showErr := w.Show(f.request, func(out io.Writer) {
+		showErr := w.Show(cli.JSONWith(f.request, cli.JSONParts{"file": f.path}), func(out io.Writer) {
 			fmt.Fprintf(out, "%s  open until %s  %s\n",
 				cli.Short(cli.IDOf(f.request.Name)), cli.When(f.request.ExpireTime), w.nameOf(f))
 		})
@@ -165,5 +165,6 @@ func (s *fileSigning) write(f *unsignedFile) error {
 	if err != nil && !s.isSigned(f) { // Another run may have been faster.
 		return cli.Hinted(err, "the file is signed; correct this, and repeat the command to get the signature")
 	}
-	return s.Show(f.request, func(w io.Writer) { fmt.Fprintln(w, "Wrote", cli.Clean(f.path+".sig")) })
+	result := cli.JSONWith(f.request, cli.JSONParts{"file": f.path, "signatureFile": f.path + ".sig"})
+	return s.Show(result, func(w io.Writer) { fmt.Fprintln(w, "Wrote", cli.Clean(f.path+".sig")) })
 }

@@ -45,8 +45,9 @@ card. The command lists them until they have confirmed.
 'frostfed member exit' find the bond of a member that was offline. None of the files
 contains a secret. Repeat the command to bring the folder up to date.
 
-JSON: status, bonds and history, which are BondStatus, ListBondsResponse and
-ListTransitionsResponse of the API. With --export: folder, federationId, proofs.`,
+JSON: status, bonds and transitions (BondStatus, Bond and Transition of the API); depositHold
+(the Wait that explains why this node shouldn't pay its deposit, or null).
+With --export: folder, federationId, proofs.`,
 		Example: `  frostfed member bonds
   frostfed member bonds --export ./bonds`,
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
@@ -58,7 +59,13 @@ ListTransitionsResponse of the API. With --export: folder, federationId, proofs.
 				return exportBonds(ctx, a, c, v, folder)
 			}
 			a.Warn(v.status.AddressWarning)
-			return a.Show(cli.JSONParts{"status": v.status, "bonds": v.bonds, "history": v.transitions}, v.print)
+			result := cli.JSONParts{
+				"status":      v.status,
+				"bonds":       v.bonds.Bonds,
+				"transitions": v.transitions.Transitions,
+				"depositHold": v.depositHold,
+			}
+			return a.Show(result, v.print)
 		}),
 	}
 	cmd.Flags().StringVar(&folder, "export", "", "folder to which the public files are written")

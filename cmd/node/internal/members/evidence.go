@@ -11,6 +11,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/evidence"
 )
 
@@ -23,7 +24,7 @@ func memberEvidenceCmd(a *cli.App) *cobra.Command {
 an ID, write that proof as a file. It holds no secret, and anybody can check it with
 'frostfed verify evidence'.
 
-JSON: ListEvidenceResponse of the API, or Evidence.`,
+JSON: evidence (Evidence of the API, plus caveat), or with an ID, a single such object.`,
 		Example: `  frostfed member evidence
   frostfed member evidence 4f1c2ab8 --out bob.pem`,
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
@@ -37,13 +38,18 @@ JSON: ListEvidenceResponse of the API, or Evidence.`,
 				return err
 			}
 			if len(args) == 0 {
-				return a.Show(all, func(w io.Writer) { printEvidence(w, all.Evidence) })
+				result := cli.JSONParts{"evidence": xslices.Map(all.Evidence, evidenceJSON)}
+				return a.Show(result, func(w io.Writer) { printEvidence(w, all.Evidence) })
 			}
 			return exportEvidence(ctx, a, c, all.Evidence, cli.Evidence.ID(args[0]), out)
 		}),
 	}
 	cmd.Flags().StringVarP(&out, "out", "o", "", "file to write, which must not exist (default standard output)")
 	return cmd
+}
+
+func evidenceJSON(e *pb.Evidence) any {
+	return cli.JSONWith(e, cli.JSONParts{"caveat": evidence.Caveat(e.Offence)})
 }
 
 func printEvidence(w io.Writer, all []*pb.Evidence) {
@@ -89,12 +95,12 @@ func exportEvidence(ctx context.Context, a *cli.App, c cli.MemberClient, all []*
 	}
 
 	if out == "" {
-		return a.Show(e, func(w io.Writer) { fmt.Fprintf(w, "%s", e.Pem) })
+		return a.Show(evidenceJSON(e), func(w io.Writer) { fmt.Fprintf(w, "%s", e.Pem) })
 	}
 	if err := cli.WriteNew(out, e.Pem); err != nil {
 		return err
 	}
-	return a.Show(e, func(w io.Writer) {
+	return a.Show(evidenceJSON(e), func(w io.Writer) {
 		fmt.Fprintf(w, "the proof against %s is in %s\n", cli.Clean(e.Culprit.GetDisplayName()), cli.Clean(out))
 		fmt.Fprintf(w, "next: anybody can run 'frostfed verify evidence %s --charter charter.toml --peer %s'\n",
 			cli.Clean(out), cli.Clean(cli.IDOf(e.Culprit.GetName())))

@@ -41,7 +41,7 @@ Behind a reverse proxy, pass the proxy's address as --url. From another machine,
 
   ssh -L PORT:127.0.0.1:PORT MACHINE
 
-JSON: CreateSessionResponse of the API.`,
+JSON: CreateSessionResponse of the API, plus loginUrl.`,
 		Example: `  frostfed open
   frostfed open --print --right read    # an address for somebody who may only look
   frostfed open --print --url https://member.example.org`,
@@ -79,7 +79,8 @@ JSON: CreateSessionResponse of the API.`,
 			if browser != "" {
 				return browse(a, browser, address)
 			}
-			return a.Show(res, func(w io.Writer) { fmt.Fprintln(w, address) })
+			result := cli.JSONWith(res, cli.JSONParts{"loginUrl": address})
+			return a.Show(result, func(w io.Writer) { fmt.Fprintln(w, address) })
 		},
 	}
 	cmd.Flags().BoolVar(&printsOnly, "print", false, "print the address instead of starting a browser")

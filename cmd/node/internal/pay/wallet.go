@@ -16,6 +16,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/server/ledgercsv"
 )
 
@@ -144,7 +145,7 @@ func walletUTXOsCmd(a *cli.App) *cobra.Command {
 column PAYMENT shows that payment. The column KEY shows whether the UTXO is at the current
 treasury key, or at an old one, of which former members may hold shares.
 
-JSON: ListUtxosResponse of the API.`,
+JSON: utxos (Utxo of the API); currentTreasuryKey.`,
 		Example: "  frostfed wallet utxos\n  frostfed wallet utxos --account bonds",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
 			res, err := cli.AllPages(ctx, c.ListUtxos, &pb.ListUtxosRequest{Account: account})
@@ -155,21 +156,17 @@ JSON: ListUtxosResponse of the API.`,
 			if err != nil {
 				return err
 			}
-			return a.Show(res, func(w io.Writer) { printUTXOs(w, res.Utxos, status.TreasuryKeys) })
+
+			current := xslices.Find(status.TreasuryKeys, (*pb.WalletStatus_TreasuryKey).GetCurrent).GetPublicKey()
+			result := cli.JSONParts{"utxos": res.Utxos, "currentTreasuryKey": current}
+			return a.Show(result, func(w io.Writer) { printUTXOs(w, res.Utxos, current) })
 		}),
 	}
 	cmd.Flags().StringVar(&account, "account", "treasury", "treasury, bonds or hub")
 	return cmd
 }
 
-func printUTXOs(w io.Writer, utxos []*pb.Utxo, keys []*pb.WalletStatus_TreasuryKey) {
-	var current []byte
-	for _, key := range keys {
-		if key.Current {
-			current = key.PublicKey
-		}
-	}
-
+func printUTXOs(w io.Writer, utxos []*pb.Utxo, current []byte) {
 	var rows [][]string
 	for _, u := range utxos {
 		key := "old"
@@ -195,7 +192,7 @@ given. All members have the same ledger.
 
 In CSV, text that a spreadsheet would run as a formula gets an apostrophe in front.
 
-JSON: ListLedgerEntriesResponse of the API.`,
+JSON: ledgerEntries (LedgerEntry of the API); the totals inSat, outSat, feeSat and netSat.`,
 		Example: "  frostfed wallet history\n  frostfed wallet history --account treasury --csv > ledger.csv",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
 			if asCSV && a.JSON {
@@ -214,7 +211,16 @@ JSON: ListLedgerEntriesResponse of the API.`,
 			if asCSV {
 				return ledgercsv.Write(a.Out, res.LedgerEntries)
 			}
-			return a.Show(res, func(w io.Writer) { printLedger(w, res.LedgerEntries) })
+
+			in, out, fee := ledgerTotals(res.LedgerEntries)
+			result := cli.JSONParts{
+				"ledgerEntries": res.LedgerEntries,
+				"inSat":         cli.Count(in),
+				"outSat":        cli.Count(out),
+				"feeSat":        cli.Count(fee),
+				"netSat":        cli.Count(in - out - fee),
+			}
+			return a.Show(result, func(w io.Writer) { printLedger(w, res.LedgerEntries) })
 		}),
 	}
 	cmd.Flags().StringVar(&account, "account", "", "show only this account: treasury, bonds or hub")
@@ -223,9 +229,17 @@ JSON: ListLedgerEntriesResponse of the API.`,
 	return cmd
 }
 
+func ledgerTotals(entries []*pb.LedgerEntry) (in, out, fee int64) {
+	for _, e := range entries {
+		in += e.InSat
+		out += e.OutSat
+		fee += e.FeeSat
+	}
+	return in, out, fee
+}
+
 func printLedger(w io.Writer, entries []*pb.LedgerEntry) {
 	var rows [][]string
-	var in, out, fee int64
 	for _, e := range entries {
 		kind := strings.ReplaceAll(ledgercsv.Kind(e), "_", " ")
 		if e.Retired && e.Kind != pb.LedgerEntry_KIND_RETIRED_DEPOSIT {
@@ -251,12 +265,10 @@ func printLedger(w io.Writer, entries []*pb.LedgerEntry) {
 			strings.TrimSpace(e.Reference + " " + e.Label),
 			cli.RefNames(e.Approvers),
 		})
-		in += e.InSat
-		out += e.OutSat
-		fee += e.FeeSat
 	}
 
 	cli.Table(w, "TIME BLOCK ACCOUNT KIND IN(BTC) OUT(BTC) FEE(BTC) TXID FOR APPROVERS", rows)
+	in, out, fee := ledgerTotals(entries)
 	fmt.Fprintf(w, "\nin %s - out %s - fees %s = %s\n", cli.BTC(in), cli.BTC(out), cli.BTC(fee), cli.Amount(in-out-fee))
 }
 

@@ -35,7 +35,8 @@ been divided among miners yet. A "provisional" UTXO has been divided, but the op
 can still correct the division. A "carry" UTXO holds balances that wait for a later payday
 (the daily payment to miners). A "batch" UTXO holds balances that are being paid now.
 
-JSON: Pool of the API, or with --utxos ListPoolUtxosResponse, which has the amounts.`,
+JSON: Pool of the API, plus undecidedSat, provisionalSat, creditedSat and inFlightSat.
+With --utxos: ListPoolUtxosResponse.`,
 		Example: "  frostfed pool status",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
 			utxos, err := cli.AllPages(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
@@ -51,18 +52,25 @@ JSON: Pool of the API, or with --utxos ListPoolUtxosResponse, which has the amou
 				return err
 			}
 			a.Warn(p.AddressWarning)
-			return a.Show(p, func(w io.Writer) { printPool(w, p, utxos.PoolUtxos) })
+
+			sums := make(map[pb.PoolUtxo_State]int64)
+			for _, u := range utxos.PoolUtxos {
+				sums[u.State] += u.ValueSat
+			}
+			result := cli.JSONWith(p, cli.JSONParts{
+				"undecidedSat":   cli.Count(sums[pb.PoolUtxo_STATE_UNDECIDED]),
+				"provisionalSat": cli.Count(sums[pb.PoolUtxo_STATE_PROVISIONAL]),
+				"creditedSat":    cli.Count(sums[pb.PoolUtxo_STATE_CARRY]),
+				"inFlightSat":    cli.Count(sums[pb.PoolUtxo_STATE_BATCH]),
+			})
+			return a.Show(result, func(w io.Writer) { printPool(w, p, sums) })
 		}),
 	}
 	cmd.Flags().BoolVar(&listsUTXOs, "utxos", false, "list the pool's UTXOs instead")
 	return cmd
 }
 
-func printPool(w io.Writer, p *pb.Pool, utxos []*pb.PoolUtxo) {
-	sums := make(map[pb.PoolUtxo_State]int64)
-	for _, u := range utxos {
-		sums[u.State] += u.ValueSat
-	}
+func printPool(w io.Writer, p *pb.Pool, sums map[pb.PoolUtxo_State]int64) {
 	undecided := cli.Amount(sums[pb.PoolUtxo_STATE_UNDECIDED])
 	if sums[pb.PoolUtxo_STATE_UNDECIDED] > 0 {
 		undecided += "; see 'frostfed pool rewards'"

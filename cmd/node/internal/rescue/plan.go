@@ -101,7 +101,8 @@ by reason. With --json, it lists each of them.
 With --key and --message instead of --scan, --to and --fee-rate, the plan moves no funds.
 A signer key of any suite then signs the message.
 
-JSON: plans (name, id, keys, signers, inputs, totalSat, feeSat, outputs, messageSha256,
+JSON: recovery (federation, federationName, network, committee, serial, checksum);
+plans (name, id, keys, signers, inputs, totalSat, feeSat, outputs, messageSha256,
 publicKey), leftOut (outpoint, amountSat, reason).`,
 		Example: `  frostfed rescue plan rescue-1 --recovery recovery.json --scan scan.json \
       --to bc1q... --fee-rate 12 --signers alice,bob,carol`,
@@ -188,9 +189,10 @@ func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, 
 		Reason    string      `json:"reason"`
 	}
 	result := struct {
-		Plans   []rescuePlan `json:"plans"`
-		LeftOut []leftOut    `json:"leftOut"`
-	}{Plans: describePlans(sweep.Jobs), LeftOut: []leftOut{}}
+		Recovery recoveryView `json:"recovery"`
+		Plans    []rescuePlan `json:"plans"`
+		LeftOut  []leftOut    `json:"leftOut"`
+	}{Recovery: viewRecovery(federation.File), Plans: describePlans(sweep.Jobs), LeftOut: []leftOut{}}
 	for _, u := range sweep.LeftOut {
 		result.LeftOut = append(result.LeftOut, leftOut{
 			OutPoint:  u.OutPoint.String(),

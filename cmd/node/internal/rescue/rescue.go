@@ -260,6 +260,30 @@ func describePlans(jobs []*rescue.Job) []rescuePlan {
 	return plans
 }
 
+// recoveryView is the JSON for what printRecoveryFile shows.
+type recoveryView struct {
+	Federation     string `json:"federation"`
+	FederationName string `json:"federationName"`
+	Network        string `json:"network"` // empty if the federation has no network
+	Committee      uint32 `json:"committee"`
+	Serial         uint64 `json:"serial"`
+	Checksum       string `json:"checksum"`
+}
+
+func viewRecovery(file *recovery.File) recoveryView {
+	view := recoveryView{
+		Federation:     fmt.Sprintf("%x", file.Federation[:]),
+		FederationName: file.Name,
+		Committee:      file.Committee,
+		Serial:         file.Serial,
+		Checksum:       file.Checksum(),
+	}
+	if file.Network.Valid() {
+		view.Network = file.Network.String()
+	}
+	return view
+}
+
 func printRecoveryFile(w io.Writer, file *recovery.File) {
 	name := fmt.Sprintf("%s (%x)", file.Name, file.Federation[:])
 	if file.Network.Valid() {

@@ -31,7 +31,7 @@ shows "to vote" if this member will not vote automatically and needs your decisi
 of members that the operators should replace or remove follow the list, and so do the
 requests to sign that wait for you because this member has no validator.
 
-JSON: ListProposalsResponse of the API; 'frostfed sign list' has the requests to sign.`,
+JSON: proposals, signingRequests and notices (Proposal, SigningRequest and Notice of the API).`,
 		Example: "  frostfed proposal list\n  frostfed proposal list --all",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
 			req := &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"}
@@ -51,12 +51,14 @@ JSON: ListProposalsResponse of the API; 'frostfed sign list' has the requests to
 				return err
 			}
 
-			return a.Show(res, func(w io.Writer) {
+			notices := slices.DeleteFunc(status.Notices, func(n *pb.Notice) bool { return !n.Due })
+			result := cli.JSONParts{"proposals": res.Proposals, "signingRequests": requests, "notices": notices}
+			return a.Show(result, func(w io.Writer) {
 				if len(res.Proposals) > 0 || len(requests) == 0 {
 					printProposals(w, res.Proposals)
 				}
 				PrintWaitingRequests(w, requests)
-				cli.PrintNotices(w, slices.DeleteFunc(status.Notices, func(n *pb.Notice) bool { return !n.Due }))
+				cli.PrintNotices(w, notices)
 			})
 		}),
 	}
@@ -113,7 +115,7 @@ card and fingerprint, and checks the new member's deposit with this member's own
 node. With the ID of a request to sign in place of the number, it is 'frostfed sign show'.
 
 JSON: proposal (Proposal of the API); problem (a reason not to approve the proposal);
-warnings (about other payouts or new members that look similar).`,
+warnings (about other payouts or new members that look similar); details (label and text).`,
 		Example: "  frostfed proposal show 7",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
 			if isSigningID(args[0]) {
@@ -124,11 +126,8 @@ warnings (about other payouts or new members that look similar).`,
 				return err
 			}
 
-			result := cli.JSONParts{
-				"proposal": r.Proposal,
-				"problem":  r.problem,
-				"warnings": append([]string{}, r.warnings...), // never null
-			}
+			result := r.Findings()
+			result["proposal"] = r.Proposal
 			return a.Show(result, func(w io.Writer) {
 				r.Print(w)
 				fmt.Fprintf(w, "\nThat is %s.\n", cli.Clean(r.summary()))
@@ -236,7 +235,7 @@ your vote on a spend afterwards, you need 'frostfed proposal approve --override'
 With the ID of a request to sign in place of the number, the command refuses that request.
 That replaces your approval or your validator's, and lasts until you approve with --override.
 
-JSON: Proposal of the API; for a request to sign, effect.`,
+JSON: Proposal of the API, plus effect; for a request to sign, only effect.`,
 		Example: "  frostfed proposal reject 7",
 	}
 	s := new(Session)
@@ -287,7 +286,7 @@ func (s *Session) showRejection(p *pb.Proposal) error {
 		effect += "\nThe members draft another sweep tomorrow."
 	}
 
-	return s.Show(p, func(w io.Writer) {
+	return s.Show(cli.JSONWith(p, cli.JSONParts{"effect": effect}), func(w io.Writer) {
 		printVotes(w, p)
 		fmt.Fprintf(w, "\n%s\n", effect)
 	})

@@ -156,6 +156,11 @@ func cardFields(card *membership.Card) [][2]string {
 	}
 }
 
+// Findings returns the JSON for everything that [Review.Print] shows in addition to the proposal itself.
+func (r *Review) Findings() cli.JSONParts {
+	return cli.JSONParts{"details": cli.Facts(r.details), "problem": r.problem, "warnings": r.warnings}
+}
+
 // Print writes all that an operator should read before voting.
 func (r *Review) Print(w io.Writer) {
 	var claim string
