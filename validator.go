@@ -80,6 +80,8 @@ func (validate Validator) adapt() member.Validator {
 		switch {
 		case err == nil:
 			return signer.Verdict{Vote: signer.Approve}
+		case errors.Is(err, member.ErrValidatorFailed):
+			return signer.Verdict{Vote: signer.Later, Cause: signer.CauseValidatorFailed, Reason: err.Error()}
 		case errors.As(err, new(member.LaterError)):
 			return signer.Verdict{Vote: signer.Later, Reason: err.Error()}
 		default:

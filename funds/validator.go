@@ -58,6 +58,8 @@ func (validate Validator) adapt() funds.SpendValidator {
 		switch {
 		case err == nil:
 			return policy.Verdict{Vote: policy.Approve}
+		case errors.Is(err, member.ErrValidatorFailed):
+			return policy.Verdict{Vote: policy.Later, Reason: err.Error(), HasFailed: true}
 		case errors.As(err, new(member.LaterError)):
 			return policy.Verdict{Vote: policy.Later, Reason: err.Error()}
 		default:

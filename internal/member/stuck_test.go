@@ -74,7 +74,7 @@ func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 			case 1:
 				return signer.Verdict{Vote: signer.Later, Reason: "not in my book yet"}
 			}
-			return signer.Verdict{Vote: signer.Later, Reason: FailedReason}
+			return signer.Verdict{Vote: signer.Later, Cause: signer.CauseValidatorFailed}
 		}
 	}
 

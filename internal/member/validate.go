@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"runtime/debug"
 
@@ -35,8 +36,10 @@ func (m *Member) InterruptValidator(ticket any) {
 // stays in the local log, because a reason may be sent to the proposer.
 const PanicReason = "this member's validator has panicked"
 
-// FailedReason is the reason with which a validator postpones its verdict because the program behind it has failed.
-const FailedReason = "the validator has failed"
+// ErrValidatorFailed is returned by a validator whose external program failed. It postpones the verdict like any
+// [LaterError], and is also reported as a failure. It's wrapped so that errors.Is doesn't match another LaterError
+// with the same text.
+var ErrValidatorFailed = fmt.Errorf("%w", LaterError("the validator has failed"))
 
 // FailureFile is the file in the data folder that describes the last failure of that program.
 const FailureFile = "validator.err"
@@ -46,22 +49,22 @@ func (m *Member) startValidation(v signer.Validate) {
 	proposer := m.view.Name(v.Request.Proposer)
 
 	// These values stand if the validator panics.
-	verdict := signer.Verdict{Vote: signer.Later, Reason: PanicReason}
+	verdict := signer.Verdict{Vote: signer.Later, Cause: signer.CauseValidatorFailed, Reason: PanicReason}
 	hasFailed := true
 
-	ask := func(ctx context.Context) string {
+	ask := func(ctx context.Context) bool {
 		record := newApprovalLine(v, proposer) // first, because the validator may change the payload
 		verdict = m.validate(ctx, v, proposer)
-		hasFailed = verdict.Reason == FailedReason && ctx.Err() == nil
+		hasFailed = verdict.Cause == signer.CauseValidatorFailed && ctx.Err() == nil
 
 		// An approval takes effect only once it is recorded on disk (G19).
 		if verdict.Vote == signer.Approve {
 			isRecorded := m.recordApproval(record)
 			if !isRecorded {
-				verdict = signer.Verdict{Vote: signer.Later, Reason: unrecordedReason}
+				verdict = signer.Verdict{Vote: signer.Later, Cause: signer.CauseUnavailable, Reason: unrecordedReason}
 			}
 		}
-		return verdict.Reason
+		return hasFailed
 	}
 
 	m.RunValidator(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
@@ -78,7 +81,7 @@ func (m *Member) startValidation(v signer.Validate) {
 // Nothing waits for the goroutine, so a validator that hangs blocks neither the loop nor Close. The reactors bound the
 // number of unanswered tickets, and therefore the number of goroutines.
 func (m *Member) RunValidator(
-	ticket, request any, ask func(context.Context) (reason string),
+	ticket, request any, ask func(context.Context) (hasFailed bool),
 	moduleName string, deliver func(module.Local) (module.Effects, error),
 ) {
 	ctx, cancel := context.WithCancel(m.ctx)
@@ -107,7 +110,7 @@ func (m *Member) RunValidator(
 			})
 		}()
 
-		hasFailed = ask(ctx) == FailedReason
+		hasFailed = ask(ctx)
 		isConclusive = ctx.Err() == nil
 	}()
 }

@@ -97,6 +97,25 @@ func TestEveryWaitReasonHasAnEnumValue(t *testing.T) {
 	}
 }
 
+func TestEveryVerdictCauseHasAnEnumValue(t *testing.T) {
+	used := map[pb.Verdict_Cause]bool{pb.Verdict_CAUSE_UNSPECIFIED: true}
+	for cause := range signer.Cause(math.MaxUint8) {
+		status := signer.Status{Verdicts: []signer.MemberVerdict{{Verdict: signer.Verdict{Cause: cause}}}}
+		got := roster{}.signingRequest(status).Verdicts[0].Cause
+		used[got] = true
+
+		isKnown := cause.String() != strconv.Itoa(int(cause))
+		if isKnown != (got != pb.Verdict_CAUSE_UNSPECIFIED) {
+			t.Errorf("cause %v is converted to %v", cause, got)
+		}
+	}
+	for number, name := range pb.Verdict_Cause_name {
+		if !used[pb.Verdict_Cause(number)] {
+			t.Errorf("package signer has no cause for %s", name)
+		}
+	}
+}
+
 func TestFailedProposalShowsTheModulesErrorAsPrintableText(t *testing.T) {
 	stored := archive.Proposal{Outcome: replica.Approved, Failure: "bad \xff\x1b"}
 	p := roster{}.proposal(member.Proposal{Proposal: stored}, "")

@@ -163,7 +163,9 @@ func testSigningStates(t *testing.T, f federation) {
 	c := f.client("member1")
 	next := stream(t, c, "type = TYPE_SIGNING_REQUEST_ENDED")
 	refused := f.sign(t, hashRequest("refuse"), pb.SigningRequest_STATE_REFUSED)
-	if v := refused.Verdicts[0]; v.Answer != pb.Verdict_ANSWER_REFUSE || v.Explanation != "no such order" {
+	v := refused.Verdicts[0]
+	isRefusal := v.Answer == pb.Verdict_ANSWER_REFUSE && v.Cause == pb.Verdict_CAUSE_VALIDATOR
+	if !isRefusal || v.Explanation != "no such order" {
 		t.Errorf("verdict = {%v}, want the validator's refusal", v)
 	}
 	if e := next(pb.Event_TYPE_SIGNING_REQUEST_ENDED); e.Resource != refused.Name {

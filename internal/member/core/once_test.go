@@ -60,7 +60,8 @@ func TestPauseTakesBackAVoteForABinding(t *testing.T) {
 	other := f.Nodes[3].M.Replica.Local(f.Now, signer.Name).Self()
 	f.callSigner(0, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
 		const msgVerdict = 4
-		body := slices.Concat([]byte{msgVerdict}, id[:], []byte{byte(signer.Approve), 0, 0})
+		verdict := []byte{byte(signer.Approve), byte(signer.CauseValidator), 0, 0} // with an empty reason
+		body := slices.Concat([]byte{msgVerdict}, id[:], verdict)
 		return r.Handle(local, module.Message{From: other, Body: body}), nil
 	})
 	f.Run(10_000)

@@ -59,6 +59,9 @@ const (
 type Verdict struct {
 	Vote   Vote
 	Reason string
+
+	// HasFailed is set if the vote is Later because the validator's program failed.
+	HasFailed bool
 }
 
 // A validation is the validator's progress with one proposal.

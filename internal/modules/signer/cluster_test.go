@@ -93,7 +93,7 @@ func (n *node) Key(name string) (keys.Key, bool) {
 }
 
 func always(vote Vote, reason string) func(Validate) (Verdict, bool) {
-	return func(Validate) (Verdict, bool) { return Verdict{vote, reason}, true }
+	return func(Validate) (Verdict, bool) { return Verdict{Vote: vote, Reason: reason}, true }
 }
 
 func hang(Validate) (Verdict, bool) { return Verdict{}, false }

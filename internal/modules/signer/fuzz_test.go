@@ -38,7 +38,8 @@ func FuzzMessage(f *testing.F) {
 		f.Add(codec.Write((&message{typ: msgRequest, request: request}).layout))
 	}
 	for _, typ := range []messageType{msgEnd, msgInventory, msgVerdict, msgSignatures} {
-		m := message{typ: typ, id: id, verdict: Verdict{Refuse, "no"}, signatures: [][]byte{make([]byte, 64)}}
+		refusal := Verdict{Vote: Refuse, Reason: "no"}
+		m := message{typ: typ, id: id, verdict: refusal, signatures: [][]byte{make([]byte, 64)}}
 		f.Add(codec.Write(m.layout))
 	}
 

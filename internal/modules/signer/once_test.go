@@ -415,7 +415,7 @@ func TestBindingReplacesVerdicts(t *testing.T) {
 	c.run(minute)
 
 	heir.wantSignature(id)
-	if got := verdictOf(heir.wantState(id, Signed), c.nodes[3]); got != (Verdict{Approve, reasonBound}) {
+	if got := verdictOf(heir.wantState(id, Signed), c.nodes[3]); got.Vote != Approve || got.Cause != CauseBinding {
 		t.Errorf("verdict of a member that has refused = %+v, want the binding as its reason", got)
 	}
 	if len(heir.asked) != 1 {

@@ -11,13 +11,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The reasons of the verdict Later while a member waits for its operator (G18, G21). Digests can follow ReasonRival;
-// see [NamesRival].
-const (
-	ReasonOperator = "waiting for the operator"
-	ReasonRival    = ReasonOperator + ", who has approved another payload with this context"
-)
-
 // Errors of [Reactor.Answer].
 var (
 	ErrHasValidator = errors.New("this member's validator decides about requests to sign")
@@ -59,6 +52,7 @@ func (r *Reactor) Answer(local module.Local, id module.Hash, p AnswerParams) (St
 	)
 	switch {
 	case p.Vote == Refuse:
+		p.Cause = CauseOperator
 		p.Reason = cmp.Or(p.Reason, "the operator has refused")
 		outcome, err = r.refuse(local, &fx, id, p)
 	case p.Vote == Approve && p.Override:
@@ -212,13 +206,13 @@ func (r *Reactor) askOperator(fx *module.Effects, e *entry) {
 		fx.Out = append(fx.Out, Asked{Status{Request: request, State: Open}})
 	}
 
-	reason := ReasonOperator
+	verdict := Verdict{Vote: Later, Cause: CauseOperator, Reason: "waiting for the operator"}
 	approved := r.labels[labelUse{e.review.label, r.cfg.pauseSerial()}]
 	if len(e.Context) > 0 && len(approved) > 0 {
 		// These approvals are for other payloads, because one for this payload would have answered the request.
-		reason = rivalReason(approved)
+		verdict = rivalVerdict(approved)
 	}
-	setVerdict(fx, e, Verdict{Later, reason})
+	setVerdict(fx, e, verdict)
 }
 
 // awaitsOperator reports whether the operator has been asked about a request, and the answer is still needed.

@@ -25,7 +25,7 @@ func newManualCluster(t *testing.T) *cluster {
 
 func (n *node) answer(id module.Hash, vote Vote, want error) {
 	n.cluster.Helper()
-	n.give(id, AnswerParams{Verdict: Verdict{vote, "by hand"}, Credential: "token"}, want)
+	n.give(id, AnswerParams{Verdict: Verdict{Vote: vote, Reason: "by hand"}, Credential: "token"}, want)
 }
 
 func (n *node) give(id module.Hash, p AnswerParams, want error) {
@@ -263,7 +263,7 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 			c.run(2 * hop)
 
 			isTold := func(id module.Hash) bool {
-				return NamesRival(verdictOf(peer.wantState(id, Open), n).Reason, nil)
+				return verdictOf(peer.wantState(id, Open), n).NamesRival(nil)
 			}
 			vote := func(id module.Hash) Vote { return verdictOf(n.wantState(id, Open), n).Vote }
 			for _, want := range []Vote{row.want, row.wantLater} {

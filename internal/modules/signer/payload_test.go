@@ -200,7 +200,7 @@ func TestRawHashCanSpendFunds(t *testing.T) {
 
 	setValidators(func(v Validate) (Verdict, bool) {
 		if v.Request.Payload.Kind != PSBT {
-			return Verdict{Refuse, "only PSBTs"}, true
+			return Verdict{Vote: Refuse, Reason: "only PSBTs"}, true
 		}
 		return Verdict{Vote: Approve}, true
 	}, c.nodes...)

@@ -72,6 +72,10 @@ type ownRequest struct {
 	state          State
 	reason         string // why the request ended without a signature
 
+	// isCancelledLate is set if the request was cancelled after its payload had won the reference. It's stored because
+	// a restarted member may not have caught up to the binding yet (spec G20).
+	isCancelledLate bool
+
 	// created and finished are in Unix milliseconds. finished is 0 while the request is open.
 	created, finished int64
 
@@ -317,7 +321,8 @@ func (r *Reactor) cancel(local module.Local, id module.Hash, scope cancelScope) 
 	if e.own.state == Open {
 		reason := "the proposer cancelled the request"
 		if r.bindingState(e) == won {
-			reason = reasonCancelledLate
+			reason += ", but the reference stays bound to its payload"
+			e.own.isCancelledLate = true
 		}
 		r.finish(local, &fx, e, Cancelled, reason)
 	}
@@ -414,10 +419,7 @@ func (r *Reactor) advanceOwn(local *frozenLocal, fx *module.Effects, e *entry) {
 
 // isDeadlineRefused reports whether an honest member must be among those that have refused the deadline.
 func (o *ownRequest) isDeadlineRefused(committee module.Committee) bool {
-	isAboutDeadline := func(id module.MemberID) bool {
-		reason := o.verdicts[id].Reason
-		return reason == reasonPassed || reason == reasonTooFar
-	}
+	isAboutDeadline := func(id module.MemberID) bool { return o.verdicts[id].Cause == CauseDeadline }
 	return xslices.Count(o.voters(committee, Refuse), isAboutDeadline) > committee.MaxFaulty()
 }
 

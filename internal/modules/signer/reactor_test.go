@@ -217,7 +217,7 @@ func TestRequestContinuesAcrossAHandover(t *testing.T) {
 	for _, n := range c.nodes[:4] {
 		n.handOverTo(next)
 	}
-	refuses.do(refuses.reactor.Verdict(refuses, refuses.hanging[0], Verdict{Refuse, "no"}))
+	refuses.do(refuses.reactor.Verdict(refuses, refuses.hanging[0], Verdict{Vote: Refuse, Reason: "no"}))
 	c.run(2 * hop)
 	newcomer.wantWait(id, WaitMembership)
 	newcomer.handOverTo(next)
@@ -314,7 +314,7 @@ func TestMajorityKeyOutlastsMoreRefusals(t *testing.T) {
 	if got := proposer.wantState(id, Open).Wait.Until; got != want {
 		t.Errorf("the request waits until %q, want %q", got, want)
 	}
-	last.do(last.reactor.Verdict(last, last.hanging[0], Verdict{Refuse, "no"}))
+	last.do(last.reactor.Verdict(last, last.hanging[0], Verdict{Vote: Refuse, Reason: "no"}))
 	c.run(hop)
 	proposer.wantState(id, Refused)
 }
@@ -343,7 +343,8 @@ func TestLaterIsRetriedWithBackoff(t *testing.T) {
 	if want := []protocols.Time{250, 500, 1000, 2000, 4000, 8000, 16000, 30000, 30000}; !slices.Equal(delays, want) {
 		t.Errorf("delays between validations = %v, want %v", delays, want)
 	}
-	if got := verdictOf(proposer.wantState(id, Open), n); got != (Verdict{Later, "unknown order"}) || c.frames != 2 {
+	later := Verdict{Vote: Later, Reason: "unknown order"}
+	if got := verdictOf(proposer.wantState(id, Open), n); got != later || c.frames != 2 {
 		t.Errorf("verdict at the proposer = %+v after %d messages, want Later after 2", got, c.frames)
 	}
 	n.wantWait(id, WaitRetry)
@@ -374,10 +375,15 @@ func TestReasonIsMadePrintable(t *testing.T) {
 	setValidators(hang, c.nodes...)
 	c.nodes[1].validator = always(0, "a"+strings.Repeat("é", 40_000))
 	id := c.nodes[0].propose(hashRequest("a"))
-	c.nodes[0].receiveMessage(c.nodes[2], message{typ: msgVerdict, id: id, verdict: Verdict{Later, "a\x1b[2J\nb"}})
+	unprintable := Verdict{Vote: Later, Reason: "a\x1b[2J\nb"}
+	c.nodes[0].receiveMessage(c.nodes[2], message{typ: msgVerdict, id: id, verdict: unprintable})
 	c.run(2 * hop)
 	status := c.nodes[0].wantState(id, Open)
-	for i, want := range map[int]Verdict{1: {Refuse, "a" + strings.Repeat("é", 127)}, 2: {Later, "a [2J b"}} {
+	wanted := map[int]Verdict{
+		1: {Vote: Refuse, Reason: "a" + strings.Repeat("é", 127)},
+		2: {Vote: Later, Reason: "a [2J b"},
+	}
+	for i, want := range wanted {
 		if got := verdictOf(status, c.nodes[i]); got != want {
 			t.Errorf("verdict of member %d = %q, want %q", i, got, want)
 		}
@@ -520,12 +526,12 @@ func TestRequestIsRefusedWhenAThresholdIsImpossible(t *testing.T) {
 	}
 	c.run(second)
 	proposer.wantState(id, Open)
-	last.do(last.reactor.Verdict(last, last.hanging[0], Verdict{Refuse, "too much"}))
+	last.do(last.reactor.Verdict(last, last.hanging[0], Verdict{Vote: Refuse, Reason: "too much"}))
 	c.run(hop)
 	proposer.restart()
 	var want []MemberVerdict
 	for _, n := range c.nodes[1:4] {
-		want = append(want, MemberVerdict{n.id, Verdict{Refuse, "too much"}})
+		want = append(want, MemberVerdict{n.id, Verdict{Vote: Refuse, Reason: "too much"}})
 	}
 	if got := proposer.wantState(id, Refused).Verdicts; !slices.Equal(got, want) {
 		t.Errorf("verdicts = %v, want %v", got, want)

@@ -41,7 +41,8 @@ func (r *Reactor) readRefusal(fx *module.Effects, key string) (Answer, bool) {
 		err = codec.Parse(record.Value, a.layout)
 	}
 	if err != nil {
-		return Answer{verdict: Verdict{Refuse, "this member cannot read its operator's refusals"}}, true
+		const reason = "this member cannot read its operator's refusals"
+		return Answer{verdict: Verdict{Vote: Refuse, Cause: CauseUnavailable, Reason: reason}}, true
 	}
 	return a, true
 }
@@ -65,7 +66,7 @@ func (a *Answer) applyRefusal(fx *module.Effects, e *entry) {
 	e.review.refusal = a.verdict
 	if e.ID != a.Request {
 		reason := fmt.Sprintf("as for the equal request %v: %s", a.Request, a.verdict.Reason)
-		e.review.refusal = Verdict{Refuse, reason}.printable()
+		e.review.refusal = Verdict{Vote: Refuse, Cause: a.verdict.Cause, Reason: reason}.printable()
 	}
 }
 

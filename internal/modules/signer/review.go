@@ -10,12 +10,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The reasons for refusing a deadline. The proposer recognizes them.
-const (
-	reasonPassed = "the deadline has passed by this member's clock"
-	reasonTooFar = "the deadline is too far ahead by this member's clock"
-)
-
 // A review is this member's progress with an open request, regardless of which member proposed it. It lives in memory
 // only.
 type review struct {
@@ -93,21 +87,22 @@ func (r *Reactor) handleRequest(local module.Local, fx *module.Effects, from mod
 		return
 	}
 
-	reject := func(vote Vote, reason string) {
-		send(fx, message{typ: msgVerdict, id: request.ID, verdict: Verdict{vote, reason}}, from)
+	reject := func(vote Vote, cause Cause, reason string) {
+		verdict := Verdict{Vote: vote, Cause: cause, Reason: reason}
+		send(fx, message{typ: msgVerdict, id: request.ID, verdict: verdict}, from)
 	}
 	if request.Deadline <= dateOf(local) {
-		reject(Refuse, reasonPassed)
+		reject(Refuse, CauseDeadline, "the deadline has passed by this member's clock")
 		return
 	}
 	if request.Deadline > latestDate(local)+MaxLifetime+clockTolerance {
-		reject(Refuse, reasonTooFar)
+		reject(Refuse, CauseDeadline, "the deadline is too far ahead by this member's clock")
 		return
 	}
 	if err := r.checkQuota(&request); err != nil {
 		// The answer is Later and not Refuse, because the quota may be used up by requests whose end this member has
 		// missed. The proposer's next list of open requests frees it.
-		reject(Later, err.Error())
+		reject(Later, CauseUnavailable, err.Error())
 		fx.Blame(from, FaultOverQuota, err.Error())
 		return
 	}
@@ -154,7 +149,7 @@ func (r *Reactor) advanceReview(local *frozenLocal, fx *module.Effects, e *entry
 		return
 	}
 	if obstacle, isBlocked := local.obstacle(e); isBlocked {
-		setVerdict(fx, e, Verdict{Later, "waiting until " + obstacle.Until})
+		setVerdict(fx, e, Verdict{Vote: Later, Cause: CauseUnavailable, Reason: "waiting until " + obstacle.Until})
 		return
 	}
 	if v.plan == nil {
@@ -218,7 +213,7 @@ func (r *Reactor) checkRequest(key *keys.Key, e *entry) error {
 func (r *Reactor) decode(local *frozenLocal, fx *module.Effects, e *entry) {
 	key, _ := local.key(e)
 	if err := r.checkRequest(key, e); err != nil {
-		setVerdict(fx, e, Verdict{Refuse, err.Error()})
+		setVerdict(fx, e, Verdict{Vote: Refuse, Cause: CauseInvalid, Reason: err.Error()})
 		return
 	}
 
@@ -232,7 +227,7 @@ func (r *Reactor) decode(local *frozenLocal, fx *module.Effects, e *entry) {
 	}
 	accept := func(fx *module.Effects, d decoded) {
 		if d.err != nil {
-			setVerdict(fx, e, Verdict{Refuse, d.err.Error()})
+			setVerdict(fx, e, Verdict{Vote: Refuse, Cause: CauseInvalid, Reason: d.err.Error()})
 			return
 		}
 		e.review.plan = d.plan

@@ -1,7 +1,6 @@
 package signer
 
 import (
-	"encoding/hex"
 	"slices"
 	"strings"
 
@@ -14,17 +13,19 @@ import (
 // mismatch, a member names the rivals that its operator has approved in the verdict that it sends to the proposer
 // (G21).
 
-// A reason has at most MaxReason bytes, so it names few rivals, and each by the start of its digest.
+// To keep verdicts small, they list a limited number of rivals, identified by digest prefix.
 const (
 	maxNamedRivals  = 8
 	rivalDigestSize = 8 // in bytes
 )
 
-// rivalReason returns the reason for which a request waits, while the operator has approved other payloads with the
-// same context (G21). It names their digests, unless they are too many.
-func rivalReason(approved map[module.Hash]int) string {
+// rivalVerdict returns the verdict for a pending request whose context the operator has already approved with other
+// payloads (spec G21). It lists their digests unless there are too many.
+func rivalVerdict(approved map[module.Hash]int) Verdict {
+	const reason = "waiting for the operator, who has approved another payload with this context"
+	verdict := Verdict{Vote: Later, Cause: CauseRival, Reason: reason}
 	if len(approved) > maxNamedRivals {
-		return ReasonRival
+		return verdict
 	}
 
 	var names []string
@@ -32,20 +33,27 @@ func rivalReason(approved map[module.Hash]int) string {
 		names = append(names, rivalName(digest))
 	}
 	slices.Sort(names)
-	return ReasonRival + ": " + strings.Join(names, " ")
+	verdict.rivals = strings.Join(names, "")
+	return verdict
 }
 
-func rivalName(digest module.Hash) string { return hex.EncodeToString(digest[:rivalDigestSize]) }
+func rivalName(digest module.Hash) string { return string(digest[:rivalDigestSize]) }
 
-// NamesRival reports whether the reason of a verdict tells of an approved payload with the same context, apart from the
-// payloads whose digests the caller knows.
-func NamesRival(reason string, known []module.Hash) bool {
-	list, hasNames := strings.CutPrefix(reason, ReasonRival+": ")
-	if !hasNames {
-		return reason == ReasonRival
+// NamesRival reports whether the sender's operator has approved a payload with the same context whose digest isn't in
+// known. If the verdict has too many rivals to list, it assumes so.
+func (v Verdict) NamesRival(known []module.Hash) bool {
+	if v.Cause != CauseRival {
+		return false
+	}
+	if v.rivals == "" {
+		return true
 	}
 
 	knownNames := xslices.Map(known, rivalName)
-	isUnknown := func(name string) bool { return !slices.Contains(knownNames, name) }
-	return slices.ContainsFunc(strings.Fields(list), isUnknown)
+	for name := range slices.Chunk([]byte(v.rivals), rivalDigestSize) {
+		if !slices.Contains(knownNames, string(name)) {
+			return true
+		}
+	}
+	return false
 }

@@ -3,11 +3,13 @@ package signer
 import (
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestReasonHidesNoUnknownRival checks rule G21.
-func TestReasonHidesNoUnknownRival(t *testing.T) {
+// TestVerdictHidesNoUnknownRival checks rule G21.
+func TestVerdictHidesNoUnknownRival(t *testing.T) {
 	approved := make(map[module.Hash]int)
 	var digests []module.Hash
 	for count := 1; count <= maxNamedRivals+1; count++ {
@@ -15,15 +17,14 @@ func TestReasonHidesNoUnknownRival(t *testing.T) {
 		approved[digest] = 1
 		digests = append(digests, digest)
 
-		reason := rivalReason(approved)
+		sent := rivalVerdict(approved)
+		var verdict Verdict
+		must.Do(t, codec.Parse(codec.Write(sent.layout), verdict.layout))
 
-		if len(reason) > MaxReason {
-			t.Errorf("the reason for %d rivals has %d bytes, and would be cut off", count, len(reason))
+		if !verdict.NamesRival(digests[1:]) {
+			t.Errorf("the verdict hides the one unknown rival of %d", count)
 		}
-		if !NamesRival(reason, digests[1:]) {
-			t.Errorf("%q hides the one unknown rival of %d", reason, count)
-		}
-		if got, want := NamesRival(reason, digests), count > maxNamedRivals; got != want {
+		if got, want := verdict.NamesRival(digests), count > maxNamedRivals; got != want {
 			t.Errorf("with %d known rivals, NamesRival = %t, want %t", count, got, want)
 		}
 	}

@@ -30,10 +30,6 @@ func (o StopOutcome) String() string {
 	return enumName([]string{InForce: "in_force", Pending: "pending", TooLate: "too_late"}, o)
 }
 
-// reasonCancelledLate is the reason of a request that was cancelled after its payload had won the reference.
-// stopOutcome recognizes such a request by this text, which is stored with it.
-const reasonCancelledLate = "the proposer cancelled the request, but the reference stays bound to its payload"
-
 func (c *Config) pauseSerial() uint64 {
 	if c.PauseSerial == nil {
 		return 0
@@ -83,7 +79,7 @@ func (r *Reactor) stopOutcome(local module.Local, e *entry) StopOutcome {
 	if isOpen && (v.signatures != nil || r.bindingState(e) == won) {
 		return TooLate
 	}
-	if !isOpen && (e.own.state == Signed || e.own.reason == reasonCancelledLate) {
+	if !isOpen && (e.own.state == Signed || e.own.isCancelledLate) {
 		return TooLate
 	}
 

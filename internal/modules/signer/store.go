@@ -271,6 +271,7 @@ func (e *entry) layoutRecord(c *codec.Codec) {
 	codec.Int(c, 1, &own.state)
 	c.Check(own.state >= Open && own.state <= Overtaken)
 	codec.Bytes(c, 1, &own.reason)
+	c.Bool(&own.isCancelledLate)
 
 	voters := slices.Sorted(maps.Keys(own.verdicts))
 	codec.List(c, 1, &voters, func(id *module.MemberID) {

@@ -63,19 +63,59 @@ func (v Vote) String() string {
 	return enumName([]string{Approve: "approve", Refuse: "refuse", Later: "later"}, v)
 }
 
-// A Verdict is a vote with its reason.
-type Verdict struct {
-	Vote Vote
+// A Cause identifies where a verdict came from. The member sets it, so nothing a validator writes in its reason can be
+// mistaken for one. Unknown values are accepted and have no effect, which lets later releases add causes.
+type Cause uint8
 
-	// Reason is sent to the proposer, so it must hold no secret. It is cut to MaxReason bytes, and characters that
-	// cannot be printed become spaces.
+// These values are sent to peers and stored, so they must not be renumbered.
+const (
+	CauseValidator       Cause = iota // the validator answered
+	CauseValidatorFailed              // the validator panicked or its program failed
+	CauseOperator                     // the operator answered or, with Later, hasn't answered yet
+	CauseRival                        // the operator hasn't answered yet, but has approved a rival (spec G21)
+	CauseDeadline                     // the deadline is out of range by this member's clock (spec G5)
+	CauseInvalid                      // the request is malformed or isn't valid for its key (spec G2)
+	CauseBinding                      // the log has already bound the reference (spec G16)
+	CauseUnavailable                  // the member is paused or behind, its quota is full, or its disk is failing
+)
+
+var causeNames = []string{
+	CauseValidator:       "validator",
+	CauseValidatorFailed: "validator_failed",
+	CauseOperator:        "operator",
+	CauseRival:           "rival",
+	CauseDeadline:        "deadline",
+	CauseInvalid:         "invalid",
+	CauseBinding:         "binding",
+	CauseUnavailable:     "unavailable",
+}
+
+// String returns the name of the cause in snake_case.
+func (c Cause) String() string { return enumName(causeNames, c) }
+
+// A Verdict is a vote with its cause and reason.
+type Verdict struct {
+	Vote  Vote
+	Cause Cause
+
+	// Reason is human-readable text that code must never branch on. It's sent to the proposer, so it must not contain
+	// secrets. It's truncated to MaxReason bytes, and unprintable characters become spaces.
 	Reason string
+
+	// rivals is only set with CauseRival. It concatenates the first rivalDigestSize bytes of each rival's digest, or is
+	// empty if there are more than maxNamedRivals. Using a string keeps Verdict comparable.
+	rivals string
 }
 
 func (v *Verdict) layout(c *codec.Codec) {
 	codec.Int(c, 1, &v.Vote)
+	codec.Int(c, 1, &v.Cause)
 	codec.Bytes(c, 2, &v.Reason)
 	c.Check(v.Vote >= Approve && v.Vote <= Later && len(v.Reason) <= MaxReason)
+	if v.Cause == CauseRival {
+		codec.Bytes(c, 1, &v.rivals)
+		c.Check(len(v.rivals)%rivalDigestSize == 0 && len(v.rivals) <= maxNamedRivals*rivalDigestSize)
+	}
 }
 
 // printable returns the verdict with a reason that is safe to show in a terminal or a log.
@@ -90,5 +130,6 @@ func (v Verdict) printable() Verdict {
 		}
 		reason.WriteRune(r)
 	}
-	return Verdict{v.Vote, reason.String()}
+	v.Reason = reason.String()
+	return v
 }

@@ -2,6 +2,7 @@ package vote_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
-	"github.com/frostfed/frostfed/internal/modules/signer"
 )
 
 func TestWaitingLineNamesWhoMustActAndWhoIsOffline(t *testing.T) {
@@ -36,7 +36,7 @@ func TestWaitingLineNamesWhoMustActAndWhoIsOffline(t *testing.T) {
 		Verdicts: []*pb.Verdict{
 			{Member: refs[alice], Answer: pb.Verdict_ANSWER_APPROVE},
 			{Member: refs[bob], Answer: pb.Verdict_ANSWER_APPROVE},
-			{Member: refs[carol], Answer: pb.Verdict_ANSWER_LATER, Explanation: signer.ReasonOperator},
+			{Member: refs[carol], Answer: pb.Verdict_ANSWER_LATER, Cause: pb.Verdict_CAUSE_OPERATOR},
 			{Member: refs[dave], Answer: pb.Verdict_ANSWER_REFUSE, Explanation: "no"},
 		},
 		ExpireTime: timestamppb.New(time.Date(2027, 1, 8, 9, 0, 0, 0, time.Local)),
@@ -73,4 +73,27 @@ type listsMembers struct {
 
 func (l listsMembers) ListMembers(context.Context, *pb.ListMembersRequest) (*pb.ListMembersResponse, error) {
 	return l.members, nil
+}
+
+// A member with a validator can't approve manually, so the CLI must not suggest it, whatever the validator says.
+func TestValidatorTextIsNotMistakenForPendingApproval(t *testing.T) {
+	members := listsMembers{members: new(pb.ListMembersResponse)}
+	s := &vote.Session{Ctx: t.Context(), Member: &client.Client{MemberServiceClient: members}}
+	bob := &pb.MemberRef{Name: "bob", DisplayName: "bob"}
+
+	for _, answer := range []pb.Verdict_Answer{pb.Verdict_ANSWER_LATER, pb.Verdict_ANSWER_REFUSE} {
+		r := &pb.SigningRequest{
+			Name: "signingRequests/7",
+			Wait: &pb.Wait{Reason: pb.Wait_REASON_SIGNER_APPROVALS},
+			Verdicts: []*pb.Verdict{{
+				Member:      bob,
+				Answer:      answer,
+				Cause:       pb.Verdict_CAUSE_VALIDATOR,
+				Explanation: "waiting for the operator",
+			}},
+		}
+		if line := s.SigningProgress(new(pb.Key), r); !strings.Contains(line, "bob says") {
+			t.Errorf("a validator's %v is shown as %q", answer, line)
+		}
+	}
 }
