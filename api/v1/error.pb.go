@@ -49,31 +49,70 @@ const (
 	ErrorInfo_REASON_ENDED ErrorInfo_Reason = 8
 	// FAILED_PRECONDITION. The key is not usable yet, or its kind or suite does not allow this.
 	ErrorInfo_REASON_WRONG_KEY ErrorInfo_Reason = 9
-	// FAILED_PRECONDITION. A module does not accept this in its present state, or the member's configuration has a
-	// problem.
+	// FAILED_PRECONDITION. The federation's current state doesn't allow the change, and no more specific reason
+	// applies.
 	ErrorInfo_REASON_REJECTED ErrorInfo_Reason = 10
-	// RESOURCE_EXHAUSTED. A limit has been reached. Status.usage shows the main limits.
+	// RESOURCE_EXHAUSTED. A limit was reached that waiting won't lift, such as the number of keys or the size of a
+	// request. Status.usage shows the main limits.
 	ErrorInfo_REASON_LIMIT_REACHED ErrorInfo_Reason = 11
+	// RESOURCE_EXHAUSTED. A queue, quota or rate limit is full for now. Try again later.
+	ErrorInfo_REASON_BUSY ErrorInfo_Reason = 41
+	// UNAVAILABLE. The call needs something that doesn't exist yet, such as the treasury's first key. Try again later.
+	ErrorInfo_REASON_NOT_READY ErrorInfo_Reason = 42
 	// UNAVAILABLE. This member is still fetching ledger entries that the call needs.
 	ErrorInfo_REASON_LEDGER_INCOMPLETE ErrorInfo_Reason = 40
-	// UNAVAILABLE. The member has stopped.
+	// UNAVAILABLE. The member was shut down. Try again after it restarts.
 	ErrorInfo_REASON_STOPPED ErrorInfo_Reason = 12
+	// UNAVAILABLE. The member stopped itself for safety. Its operator must fix the cause before restarting it.
+	ErrorInfo_REASON_HALTED ErrorInfo_Reason = 43
+	// FAILED_PRECONDITION. This member's operator has paused it.
+	ErrorInfo_REASON_PAUSED ErrorInfo_Reason = 44
+	// FAILED_PRECONDITION. An unrecognized transaction spent the federation's funds, and the operators haven't voted to
+	// resume.
+	ErrorInfo_REASON_UNKNOWN_SPEND ErrorInfo_Reason = 45
+	// FAILED_PRECONDITION. The operators have closed the federation.
+	ErrorInfo_REASON_FEDERATION_CLOSED ErrorInfo_Reason = 46
+	// FAILED_PRECONDITION. The change weakens the federation. Read its preview, then repeat the call with `weaken`.
+	ErrorInfo_REASON_WEAKENS_FEDERATION ErrorInfo_Reason = 47
+	// FAILED_PRECONDITION. This member refused the same signing request earlier. Only `override_policy` lifts that.
+	ErrorInfo_REASON_ALREADY_REFUSED ErrorInfo_Reason = 48
+	// FAILED_PRECONDITION. This member's validator answers signing requests, so callers can't.
+	ErrorInfo_REASON_HAS_VALIDATOR ErrorInfo_Reason = 49
+	// FAILED_PRECONDITION. The proposal can't be withdrawn because another member has approved it. Reject it instead.
+	ErrorInfo_REASON_HAS_APPROVALS ErrorInfo_Reason = 50
+	// FAILED_PRECONDITION. The payout or payment can no longer be canceled.
+	ErrorInfo_REASON_TOO_LATE ErrorInfo_Reason = 51
+	// FAILED_PRECONDITION. The member's configuration has a problem.
+	ErrorInfo_REASON_INVALID_CONFIG ErrorInfo_Reason = 52
 	// DEADLINE_EXCEEDED. The deadline expired before the call changed anything.
 	ErrorInfo_REASON_TIMEOUT ErrorInfo_Reason = 13
 	// CANCELED. The caller cancelled the call before it changed anything.
 	ErrorInfo_REASON_CANCELED ErrorInfo_Reason = 14
-	// INTERNAL. The member has a local problem, such as a file that it cannot read.
+	// INTERNAL. The member has a local problem, such as an unreadable file, or hit an unexpected error.
 	ErrorInfo_REASON_INTERNAL ErrorInfo_Reason = 15
 	// FAILED_PRECONDITION. The federation was founded without a Bitcoin network, funds, bonds or a pool.
 	ErrorInfo_REASON_NOT_IN_CHARTER ErrorInfo_Reason = 16
 	// ALREADY_EXISTS. The payout ID is already in use. Approve returns this only if the ID belongs to a different
 	// order or to a cancelled payout.
 	ErrorInfo_REASON_PAYOUT_ID_USED ErrorInfo_Reason = 17
-	// FAILED_PRECONDITION. The limits or the validator of this member refuse the spend.
+	// FAILED_PRECONDITION. The spend exceeds this member's limit for one payee.
+	ErrorInfo_REASON_PAYEE_LIMIT ErrorInfo_Reason = 53
+	// FAILED_PRECONDITION. The spend exceeds this member's limit for one spend.
+	ErrorInfo_REASON_SPEND_LIMIT ErrorInfo_Reason = 54
+	// FAILED_PRECONDITION. The spend alone exceeds this member's limit for 144 blocks, so waiting won't help.
+	ErrorInfo_REASON_DAILY_LIMIT ErrorInfo_Reason = 55
+	// FAILED_PRECONDITION. A payee isn't on this member's allow list.
+	ErrorInfo_REASON_PAYEE_NOT_ALLOWED ErrorInfo_Reason = 56
+	// FAILED_PRECONDITION. This member's validator refused the spend.
+	ErrorInfo_REASON_VALIDATOR_REFUSED ErrorInfo_Reason = 57
+	// FAILED_PRECONDITION. This member has voted against the spend. If its limits or its validator cast that vote
+	// during the call, you get one of the five reasons above instead.
 	ErrorInfo_REASON_POLICY ErrorInfo_Reason = 18
-	// FAILED_PRECONDITION. The members have refused the proposal, the proposal ended without a decision (for example,
-	// it was withdrawn), or the members have agreed on a different table for the reward.
+	// FAILED_PRECONDITION. The members refused the proposal, or agreed on a different table for the reward.
 	ErrorInfo_REASON_NOT_APPROVED ErrorInfo_Reason = 19
+	// FAILED_PRECONDITION. The proposal ended without a decision, for example because it was withdrawn or the
+	// committee changed. It can be proposed again.
+	ErrorInfo_REASON_ABANDONED ErrorInfo_Reason = 58
 	// FAILED_PRECONDITION. The federation has bonds, and the card has no valid refund address.
 	ErrorInfo_REASON_REFUND_ADDRESS ErrorInfo_Reason = 20
 	// UNAVAILABLE. This member's Bitcoin node did not return the data that the call needs.
@@ -105,15 +144,33 @@ var (
 		9:  "REASON_WRONG_KEY",
 		10: "REASON_REJECTED",
 		11: "REASON_LIMIT_REACHED",
+		41: "REASON_BUSY",
+		42: "REASON_NOT_READY",
 		40: "REASON_LEDGER_INCOMPLETE",
 		12: "REASON_STOPPED",
+		43: "REASON_HALTED",
+		44: "REASON_PAUSED",
+		45: "REASON_UNKNOWN_SPEND",
+		46: "REASON_FEDERATION_CLOSED",
+		47: "REASON_WEAKENS_FEDERATION",
+		48: "REASON_ALREADY_REFUSED",
+		49: "REASON_HAS_VALIDATOR",
+		50: "REASON_HAS_APPROVALS",
+		51: "REASON_TOO_LATE",
+		52: "REASON_INVALID_CONFIG",
 		13: "REASON_TIMEOUT",
 		14: "REASON_CANCELED",
 		15: "REASON_INTERNAL",
 		16: "REASON_NOT_IN_CHARTER",
 		17: "REASON_PAYOUT_ID_USED",
+		53: "REASON_PAYEE_LIMIT",
+		54: "REASON_SPEND_LIMIT",
+		55: "REASON_DAILY_LIMIT",
+		56: "REASON_PAYEE_NOT_ALLOWED",
+		57: "REASON_VALIDATOR_REFUSED",
 		18: "REASON_POLICY",
 		19: "REASON_NOT_APPROVED",
+		58: "REASON_ABANDONED",
 		20: "REASON_REFUND_ADDRESS",
 		21: "REASON_BITCOIN_NODE",
 		30: "REASON_BAD_TOKEN",
@@ -135,15 +192,33 @@ var (
 		"REASON_WRONG_KEY":           9,
 		"REASON_REJECTED":            10,
 		"REASON_LIMIT_REACHED":       11,
+		"REASON_BUSY":                41,
+		"REASON_NOT_READY":           42,
 		"REASON_LEDGER_INCOMPLETE":   40,
 		"REASON_STOPPED":             12,
+		"REASON_HALTED":              43,
+		"REASON_PAUSED":              44,
+		"REASON_UNKNOWN_SPEND":       45,
+		"REASON_FEDERATION_CLOSED":   46,
+		"REASON_WEAKENS_FEDERATION":  47,
+		"REASON_ALREADY_REFUSED":     48,
+		"REASON_HAS_VALIDATOR":       49,
+		"REASON_HAS_APPROVALS":       50,
+		"REASON_TOO_LATE":            51,
+		"REASON_INVALID_CONFIG":      52,
 		"REASON_TIMEOUT":             13,
 		"REASON_CANCELED":            14,
 		"REASON_INTERNAL":            15,
 		"REASON_NOT_IN_CHARTER":      16,
 		"REASON_PAYOUT_ID_USED":      17,
+		"REASON_PAYEE_LIMIT":         53,
+		"REASON_SPEND_LIMIT":         54,
+		"REASON_DAILY_LIMIT":         55,
+		"REASON_PAYEE_NOT_ALLOWED":   56,
+		"REASON_VALIDATOR_REFUSED":   57,
 		"REASON_POLICY":              18,
 		"REASON_NOT_APPROVED":        19,
+		"REASON_ABANDONED":           58,
 		"REASON_REFUND_ADDRESS":      20,
 		"REASON_BITCOIN_NODE":        21,
 		"REASON_BAD_TOKEN":           30,
@@ -185,7 +260,7 @@ type ErrorInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cause, in machine-readable form.
 	Reason ErrorInfo_Reason `protobuf:"varint,1,opt,name=reason,proto3,enum=frostfed.v1.ErrorInfo_Reason" json:"reason,omitempty"`
-	// The next step, as human-readable text. The error's message ends with it too.
+	// The next step, as human-readable text. The error's message doesn't include it.
 	Hint string `protobuf:"bytes,2,opt,name=hint,proto3" json:"hint,omitempty"`
 	// With REASON_OUTCOME_UNKNOWN from a call that takes a request_id: the request_id with which to repeat the call.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -257,13 +332,14 @@ var File_frostfed_v1_error_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_error_proto_rawDesc = "" +
 	"\n" +
-	"\x17frostfed/v1/error.proto\x12\vfrostfed.v1\"\xc2\x06\n" +
+	"\x17frostfed/v1/error.proto\x12\vfrostfed.v1\"\x80\n" +
+	"\n" +
 	"\tErrorInfo\x125\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1d.frostfed.v1.ErrorInfo.ReasonR\x06reason\x12\x12\n" +
 	"\x04hint\x18\x02 \x01(\tR\x04hint\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x1a\n" +
-	"\bresource\x18\x04 \x01(\tR\bresource\"\xae\x05\n" +
+	"\bresource\x18\x04 \x01(\tR\bresource\"\xec\b\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16REASON_OUTCOME_UNKNOWN\x10\x01\x12\x1b\n" +
@@ -278,16 +354,34 @@ const file_frostfed_v1_error_proto_rawDesc = "" +
 	"\x10REASON_WRONG_KEY\x10\t\x12\x13\n" +
 	"\x0fREASON_REJECTED\x10\n" +
 	"\x12\x18\n" +
-	"\x14REASON_LIMIT_REACHED\x10\v\x12\x1c\n" +
+	"\x14REASON_LIMIT_REACHED\x10\v\x12\x0f\n" +
+	"\vREASON_BUSY\x10)\x12\x14\n" +
+	"\x10REASON_NOT_READY\x10*\x12\x1c\n" +
 	"\x18REASON_LEDGER_INCOMPLETE\x10(\x12\x12\n" +
-	"\x0eREASON_STOPPED\x10\f\x12\x12\n" +
+	"\x0eREASON_STOPPED\x10\f\x12\x11\n" +
+	"\rREASON_HALTED\x10+\x12\x11\n" +
+	"\rREASON_PAUSED\x10,\x12\x18\n" +
+	"\x14REASON_UNKNOWN_SPEND\x10-\x12\x1c\n" +
+	"\x18REASON_FEDERATION_CLOSED\x10.\x12\x1d\n" +
+	"\x19REASON_WEAKENS_FEDERATION\x10/\x12\x1a\n" +
+	"\x16REASON_ALREADY_REFUSED\x100\x12\x18\n" +
+	"\x14REASON_HAS_VALIDATOR\x101\x12\x18\n" +
+	"\x14REASON_HAS_APPROVALS\x102\x12\x13\n" +
+	"\x0fREASON_TOO_LATE\x103\x12\x19\n" +
+	"\x15REASON_INVALID_CONFIG\x104\x12\x12\n" +
 	"\x0eREASON_TIMEOUT\x10\r\x12\x13\n" +
 	"\x0fREASON_CANCELED\x10\x0e\x12\x13\n" +
 	"\x0fREASON_INTERNAL\x10\x0f\x12\x19\n" +
 	"\x15REASON_NOT_IN_CHARTER\x10\x10\x12\x19\n" +
-	"\x15REASON_PAYOUT_ID_USED\x10\x11\x12\x11\n" +
+	"\x15REASON_PAYOUT_ID_USED\x10\x11\x12\x16\n" +
+	"\x12REASON_PAYEE_LIMIT\x105\x12\x16\n" +
+	"\x12REASON_SPEND_LIMIT\x106\x12\x16\n" +
+	"\x12REASON_DAILY_LIMIT\x107\x12\x1c\n" +
+	"\x18REASON_PAYEE_NOT_ALLOWED\x108\x12\x1c\n" +
+	"\x18REASON_VALIDATOR_REFUSED\x109\x12\x11\n" +
 	"\rREASON_POLICY\x10\x12\x12\x17\n" +
-	"\x13REASON_NOT_APPROVED\x10\x13\x12\x19\n" +
+	"\x13REASON_NOT_APPROVED\x10\x13\x12\x14\n" +
+	"\x10REASON_ABANDONED\x10:\x12\x19\n" +
 	"\x15REASON_REFUND_ADDRESS\x10\x14\x12\x17\n" +
 	"\x13REASON_BITCOIN_NODE\x10\x15\x12\x14\n" +
 	"\x10REASON_BAD_TOKEN\x10\x1e\x12\x18\n" +

@@ -291,6 +291,9 @@ func (a *approvalCall) outcome(t Turn, ended replica.Ended) error {
 // the approval has opened, and reports an unknown outcome if the change has passed or still can.
 func (a *approvalCall) giveUp(ctx context.Context, p Proposal) error {
 	objection := fmt.Errorf("%w: %s", ErrObjection, cmp.Or(p.Objection, "it has rejected the proposal"))
+	if a.objection != nil { // The archive only keeps the text, but callers also want to know which rule objected.
+		objection = fmt.Errorf("%w: %w", ErrObjection, a.objection)
+	}
 	if a.Proposal != 0 {
 		return objection
 	}

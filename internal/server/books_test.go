@@ -128,8 +128,8 @@ func (s *shop) testCheck(t *testing.T) {
 	if got := s.check(t, "a", pay("ann", 2_500_000)); got.MissingSat <= 500_000 || got.Refusal != "" {
 		t.Errorf("CheckPayout beyond the balance = {%v}, want 500000 sat and the fee missing", got)
 	}
-	if got := s.check(t, "a", pay("ann", 3_000_001)); got.RefusalInfo.GetReason() != pb.ErrorInfo_REASON_POLICY {
-		t.Errorf("CheckPayout beyond the limit = {%v}, want REASON_POLICY", got)
+	if got := s.check(t, "a", pay("ann", 3_000_001)); got.RefusalInfo.GetReason() != pb.ErrorInfo_REASON_PAYEE_LIMIT {
+		t.Errorf("CheckPayout beyond the limit = {%v}, want REASON_PAYEE_LIMIT", got)
 	}
 	refuseInvalid(t, s.one.CheckPayout, &pb.CheckPayoutRequest{PayoutId: "a", Order: pay("ann", 1)})
 	wantEqual(t, "the proposals", call(t, s.one.ListProposals, new(pb.ListProposalsRequest)),

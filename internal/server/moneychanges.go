@@ -27,7 +27,10 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 		target := change.Cancel.GetTarget()
 		if strings.HasPrefix(target, paymentCollection) {
 			id, err := numberID(paymentCollection, target, 64)
-			return wallet.Name, wallet.CancelProposal(wallet.PaymentID(id)), err
+			if err != nil {
+				return "", nil, err
+			}
+			return wallet.Name, wallet.CancelProposal(wallet.PaymentID(id)), nil
 		}
 		id, err := payoutID(target)
 		if err != nil {
@@ -53,20 +56,29 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 
 	case *pb.Proposal_ResumeSpending_:
 		txid, err := parseTxID(change.ResumeSpending.GetTxid())
-		return wallet.Name, wallet.ResumeProposal(txid), err
+		if err != nil {
+			return "", nil, err
+		}
+		return wallet.Name, wallet.ResumeProposal(txid), nil
 
 	case *pb.Proposal_AbandonPayment_:
 		id, err := numberID(paymentCollection, change.AbandonPayment.GetPayment(), 64)
-		return wallet.Name, wallet.AbandonProposal(wallet.PaymentID(id)), err
+		if err != nil {
+			return "", nil, err
+		}
+		return wallet.Name, wallet.AbandonProposal(wallet.PaymentID(id)), nil
 
 	case *pb.Proposal_BumpFee_:
 		id, err := numberID(paymentCollection, change.BumpFee.GetPayment(), 64)
+		if err != nil {
+			return "", nil, err
+		}
 		rate := change.BumpFee.GetFeeRateSatPerKvb()
 		if rate <= 0 || rate > perKVB(bitcoin.MaxFeeRate) {
 			return "", nil, invalid("fee_rate_sat_per_kvb must be from 1 to %d", perKVB(bitcoin.MaxFeeRate))
 		}
 		perKWU := bitcoin.SatPerKWU((rate + 3) / 4) // the inverse of perKVB, rounded up
-		return wallet.Name, wallet.BumpProposal(wallet.PaymentID(id), perKWU), err
+		return wallet.Name, wallet.BumpProposal(wallet.PaymentID(id), perKWU), nil
 
 	case *pb.Proposal_ClosePool_:
 		return hub.Name, hub.CloseProposal(), nil

@@ -259,7 +259,7 @@ func testMembership(t *testing.T, f federation) {
 	f.decide(t, previewed(&pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}}))
 	name := next(pb.Event_TYPE_MEMBER_JOINED).Resource
 	f.awaitState(t, undecided, pb.Proposal_STATE_LAPSED)
-	refusePrecondition(t, c.Approve, removal, pb.ErrorInfo_REASON_REJECTED)
+	refusePrecondition(t, c.Approve, removal, pb.ErrorInfo_REASON_ABANDONED)
 	m := call(t, c.GetMember, &pb.GetMemberRequest{Name: name})
 	if m.Role != pb.Role_ROLE_MEMBER || m.Card != string(card) {
 		t.Errorf("GetMember after the admission = {%v}, want the newcomer as a member", m)

@@ -179,8 +179,9 @@ func (b *bank) testLimits(t *testing.T) {
 		&pb.Limits{PayeeSat: 50_000, AllowedAddresses: []string{address("ann")}, DailyUsedSat: got.DailyUsedSat})
 
 	large := pay("ann", 50_001)
-	refusePrecondition(t, b.two.Approve, payout("large", large), pb.ErrorInfo_REASON_POLICY)
-	refusePrecondition(t, b.two.Approve, payoutProposal("large", pay("ben", 1000)), pb.ErrorInfo_REASON_POLICY)
+	refusePrecondition(t, b.two.Approve, payout("large", large), pb.ErrorInfo_REASON_PAYEE_LIMIT)
+	refusePrecondition(t, b.two.Approve, payoutProposal("large", pay("ben", 1000)),
+		pb.ErrorInfo_REASON_PAYEE_NOT_ALLOWED)
 	refusePrecondition(t, b.one.Approve, payout("large", large), pb.ErrorInfo_REASON_NOT_APPROVED)
 
 	// The daily limit lets a spend wait. The treasury cannot pay this one, so it stays in the queue.
@@ -286,7 +287,7 @@ func (b *bank) testReorganisation(t *testing.T) {
 		t.Fatalf("GetWalletStatus = {%v}, want the unknown spend %s", s, signed.TxID())
 	}
 	refusePrecondition(t, b.one.CreateReceivingAddress, new(pb.CreateReceivingAddressRequest),
-		pb.ErrorInfo_REASON_REJECTED)
+		pb.ErrorInfo_REASON_UNKNOWN_SPEND)
 
 	resume := &pb.Proposal_ResumeSpending{Txid: signed.TxID()}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})

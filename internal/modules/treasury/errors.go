@@ -1,6 +1,9 @@
 package treasury
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // Errors for proposals and statements that the module refuses. A list can also fail with an error of package bitcoin.
 var (
@@ -20,4 +23,6 @@ var (
 
 	ErrNoKey = errors.New("treasury: the federation has no usable key yet")
 	ErrQuota = errors.New("treasury: this member cannot reserve more addresses at present")
+	// ErrUnpaid means that too many of the member's addresses are unpaid. It wraps ErrQuota, but isn't reset per block.
+	ErrUnpaid = fmt.Errorf("%w: too many of its addresses are unpaid", ErrQuota)
 )

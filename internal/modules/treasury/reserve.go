@@ -119,8 +119,7 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 
 func (m *Module) checkQuota(committee module.Committee, used quotaUse) error {
 	if used.unpaid >= m.quota.Unpaid {
-		return fmt.Errorf("%w: it has %d unpaid addresses; use one of them, or have operators raise the limit",
-			ErrQuota, used.unpaid)
+		return fmt.Errorf("%w (%d); use one of them, or have operators raise the limit", ErrUnpaid, used.unpaid)
 	}
 	if perBlock := m.quota.PerBlock(committee); used.inBlock >= perBlock {
 		return fmt.Errorf("%w: it has reserved %d since the last block; wait for the next block", ErrQuota, perBlock)

@@ -13,6 +13,9 @@ const KindCancellation = "cancellation"
 // ErrCannotCancel means that a payment is of a kind that cannot be cancelled, or that it is too late.
 var ErrCannotCancel = errors.New("wallet: the payment cannot be cancelled")
 
+// ErrTooLate means that the payment has already confirmed or ended. It wraps ErrCannotCancel.
+var ErrTooLate = fmt.Errorf("%w: too late", ErrCannotCancel)
+
 // A Canceller is an Owner that lets operators cancel some of its payments (W16).
 type Canceller interface {
 	// Purpose describes a payment in a few words. It returns "" if payments of that kind cannot be cancelled.
@@ -80,7 +83,7 @@ func (m *Module) prepareCancel(id PaymentID) (func(module.Env), error) {
 		return nil, module.Decided(fmt.Errorf("%w: payment %d was cancelled before", ErrCannotCancel, id))
 	}
 	if !p.State.IsUnconfirmed() {
-		return nil, fmt.Errorf("%w: too late: payment %d is %v", ErrCannotCancel, id, p.State)
+		return nil, fmt.Errorf("%w: payment %d is %v", ErrTooLate, id, p.State)
 	}
 
 	// An orphaned payment has no conflict input to spend, so only the decision is stored. EndEntry adds the cancelling

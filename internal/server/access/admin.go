@@ -88,12 +88,12 @@ func (s adminService) CreateSession(_ context.Context, r *pb.CreateSessionReques
 		return nil, err
 	}
 	if s.cfg.PageFiles == nil {
-		return nil, rejected(errors.New("this member has no page"), "set PageFiles; see package server/page")
+		return nil, invalidConfig(errors.New("this member has no page"), "set PageFiles; see package server/page")
 	}
 
 	url, fingerprint, err := s.openPage()
 	if err != nil {
-		return nil, rejected(err, "check the page's address in the member's configuration")
+		return nil, invalidConfig(err, "check the page's address in the member's configuration")
 	}
 	name, secret := s.tokens.openSession(r.Right)
 	return &pb.CreateSessionResponse{Name: name, PageUrl: url, Secret: secret, CertificateFingerprint: fingerprint}, nil
@@ -127,7 +127,7 @@ func (s adminService) Reload(ctx context.Context, _ *pb.ReloadRequest) (*pb.Relo
 		return err
 	})
 	if err != nil {
-		return nil, rejected(err, "correct the configuration, and reload again")
+		return nil, invalidConfig(err, "correct the configuration, and reload again")
 	}
 	return &pb.ReloadResponse{Applied: applied, NeedsRestart: needsRestart}, nil
 }
@@ -150,8 +150,8 @@ func errUnsupported(what string) error {
 		"the program that runs this member does not %s", what)
 }
 
-// rejected reports a problem with the configuration, with the problem's own hint if it has one.
-func rejected(err error, otherwise string) error {
+// invalidConfig reports a problem with the configuration, with the problem's own hint if it has one.
+func invalidConfig(err error, otherwise string) error {
 	text := strings.ReplaceAll(err.Error(), "\n", "; ")
-	return refuse(pb.ErrorInfo_REASON_REJECTED, cmp.Or(hint.Of(err), otherwise), "%s", text)
+	return refuse(pb.ErrorInfo_REASON_INVALID_CONFIG, cmp.Or(hint.Of(err), otherwise), "%s", text)
 }

@@ -165,8 +165,10 @@ func (e entrance) budget(r *http.Request) httpd.Caller {
 
 // writeLimit reports a limit of package httpd in the protocol of the call.
 func writeLimit(w http.ResponseWriter, r *http.Request, limit *httpd.Limit) {
-	reason := pb.ErrorInfo_REASON_LIMIT_REACHED
+	reason := pb.ErrorInfo_REASON_BUSY
 	switch limit.Status {
+	case http.StatusRequestEntityTooLarge:
+		reason = pb.ErrorInfo_REASON_LIMIT_REACHED
 	case http.StatusRequestTimeout:
 		reason = pb.ErrorInfo_REASON_TIMEOUT
 	case http.StatusBadRequest:

@@ -67,12 +67,14 @@ var codes = map[pb.ErrorInfo_Reason]connect.Code{
 	badToken:                             connect.CodeUnauthenticated,
 	rightMissing:                         connect.CodePermissionDenied,
 	wrongSite:                            connect.CodePermissionDenied,
+	pb.ErrorInfo_REASON_BUSY:             connect.CodeResourceExhausted,
 	pb.ErrorInfo_REASON_INTERNAL:         connect.CodeInternal,
 	pb.ErrorInfo_REASON_INVALID_ARGUMENT: connect.CodeInvalidArgument,
 	pb.ErrorInfo_REASON_LIMIT_REACHED:    connect.CodeResourceExhausted,
 	pb.ErrorInfo_REASON_NAME_TAKEN:       connect.CodeAlreadyExists,
 	pb.ErrorInfo_REASON_NOT_FOUND:        connect.CodeNotFound,
 	pb.ErrorInfo_REASON_OUTCOME_UNKNOWN:  connect.CodeUnknown,
+	pb.ErrorInfo_REASON_INVALID_CONFIG:   connect.CodeFailedPrecondition,
 	pb.ErrorInfo_REASON_REJECTED:         connect.CodeFailedPrecondition,
 	pb.ErrorInfo_REASON_TIMEOUT:          connect.CodeDeadlineExceeded,
 	pb.ErrorInfo_REASON_UNSUPPORTED:      connect.CodeUnimplemented,
@@ -93,7 +95,7 @@ func toStatus(err error) error {
 	}
 
 	info := &pb.ErrorInfo{Reason: r.reason, Hint: clip(r.hint, maxErrorText)}
-	status := connect.NewError(codes[r.reason], fmt.Errorf("%s; %s", clip(r.text, maxErrorText), info.Hint))
+	status := connect.NewError(codes[r.reason], errors.New(clip(r.text, maxErrorText)))
 	if detail, err := connect.NewErrorDetail(info); err == nil { // fails only for invalid UTF-8, which clip removes
 		status.AddDetail(detail)
 	}

@@ -265,7 +265,7 @@ func errorOf[T any](_ T, err error) error { return err }
 func wantRefusal(t *testing.T, what string, err error, reason pb.ErrorInfo_Reason, text string) {
 	t.Helper()
 	if info := client.ErrorInfo(err); info.GetReason() != reason || info.Hint == "" ||
-		!strings.Contains(err.Error(), text) {
+		!strings.Contains(err.Error()+"; "+info.Hint, text) {
 		t.Errorf("%s: error %v with %v, want %v with a hint and the text %q", what, err, info, reason, text)
 	}
 }

@@ -193,7 +193,7 @@ func TestReloadAndStopCallTheProgram(t *testing.T) {
 	})
 	server <- f.Server
 	err := errorOf(f.operator.Reload(t.Context(), new(pb.ReloadRequest)))
-	wantRefusal(t, "Reload", err, pb.ErrorInfo_REASON_REJECTED, "bad key; fix it")
+	wantRefusal(t, "Reload", err, pb.ErrorInfo_REASON_INVALID_CONFIG, "bad key; fix it")
 	wantOK(t, "Stop", errorOf(f.operator.Stop(t.Context(), new(pb.StopRequest))))
 	wantOK(t, "Close inside the hook", <-closed)
 }
@@ -210,7 +210,7 @@ func TestPageAtATakenAddressOpensNoSession(t *testing.T) {
 	f, _ := newFixture(t, Config{Dir: t.TempDir()})
 	f.cfg.Page = strings.TrimPrefix(start(t).apiURL, "https://")
 	_, err := adminService{f.Server}.CreateSession(t.Context(), &pb.CreateSessionRequest{Right: read})
-	wantRefusal(t, "a session", toStatus(err), pb.ErrorInfo_REASON_REJECTED, f.cfg.Page)
+	wantRefusal(t, "a session", toStatus(err), pb.ErrorInfo_REASON_INVALID_CONFIG, f.cfg.Page)
 }
 
 func TestHooksMayPanic(t *testing.T) {
@@ -222,7 +222,7 @@ func TestHooksMayPanic(t *testing.T) {
 	wantOK(t, "Stop", errorOf(f.operator.Stop(t.Context(), new(pb.StopRequest))))
 	<-stopped
 	err := errorOf(f.operator.Reload(t.Context(), new(pb.ReloadRequest)))
-	wantRefusal(t, "Reload", err, pb.ErrorInfo_REASON_REJECTED, "API.Reload has panicked: a bug")
+	wantRefusal(t, "Reload", err, pb.ErrorInfo_REASON_INVALID_CONFIG, "API.Reload has panicked: a bug")
 }
 
 func TestServerCopiesItsHosts(t *testing.T) {

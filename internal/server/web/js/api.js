@@ -27,8 +27,7 @@ function headers(type) {
 export class CallError extends Error {
   constructor(status = {}) {
     const info = status.details?.find(d => d.type === 'frostfed.v1.ErrorInfo')?.debug ?? {};
-    const message = status.message || 'the member has not answered';
-    super(message.replace(`; ${info.hint}`, '')); // The dialogs show the hint as a sentence of its own.
+    super(status.message || 'the member has not answered');
     this.code = status.code;
     this.reason = info.reason;
     this.hint = info.hint;
