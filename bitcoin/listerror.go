@@ -28,24 +28,27 @@ type ListProblem struct {
 
 // Error returns one line "FILE:LINE: cause: fix" for each problem, and a summary if there are several. The text
 // always ends in ": " and Hint.
-func (e *ListError) Error() string {
+func (e *ListError) Error() string { return e.Message() + ": " + e.Hint() }
+
+// Message returns the text of Error without the final hint, for callers that show Hint separately.
+func (e *ListError) Message() string {
 	var lines []string
 	for _, p := range e.Problems {
 		where := e.File
 		if p.Line > 0 {
 			where = fmt.Sprintf("%s:%d", e.File, p.Line)
 		}
+		if len(e.Problems) == 1 {
+			return fmt.Sprintf("%s: %v", where, p.Err)
+		}
 		lines = append(lines, fmt.Sprintf("%s: %v: %s", where, p.Err, p.Fix))
 	}
 
-	n := len(e.Problems)
-	switch {
-	case n == MaxListProblems:
-		lines = append(lines, fmt.Sprintf("%s: stopped reading after %d problems: %s", e.File, n, e.Hint()))
-	case n > 1:
-		lines = append(lines, fmt.Sprintf("%s: %d problems: %s", e.File, n, e.Hint()))
+	summary := fmt.Sprintf("%s: %d problems", e.File, len(e.Problems))
+	if len(e.Problems) == MaxListProblems {
+		summary = fmt.Sprintf("%s: stopped reading after %d problems", e.File, MaxListProblems)
 	}
-	return strings.Join(lines, "\n")
+	return strings.Join(append(lines, summary), "\n")
 }
 
 // Hint returns advice on how to correct the file.

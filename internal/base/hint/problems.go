@@ -1,6 +1,7 @@
 package hint
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -60,8 +61,26 @@ func Wrap(err error, wrap func(error) error) error {
 func Inline(err error) error {
 	return Wrap(err, func(problem error) error {
 		if advice := Of(problem); advice != "" {
-			return fmt.Errorf("%w (%s)", problem, advice)
+			return &inlined{problem, advice}
 		}
 		return problem
 	})
+}
+
+// inlined is an error whose text ends with its hint.
+type inlined struct {
+	err  error
+	hint string
+}
+
+func (i *inlined) Error() string { return fmt.Sprintf("%v (%s)", i.err, i.hint) }
+
+func (i *inlined) Unwrap() error { return i.err }
+
+// Message returns the text of err without the hint that Inline added, for callers that show the hint separately.
+func Message(err error) string {
+	if i, ok := errors.AsType[*inlined](err); ok {
+		return strings.Replace(err.Error(), i.Error(), Message(i.err), 1) // keeps any context added since
+	}
+	return err.Error()
 }

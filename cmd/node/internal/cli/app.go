@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
@@ -25,12 +27,16 @@ type App struct {
 	JSON   bool
 	remote remoteFlags
 
-	// HintTerms, unless it is nil, rewords each hint for a user who cannot give flags. The entry point for git sets it.
-	HintTerms *strings.Replacer
+	// RequestID and Resource are reported with a failure, so that a script can repeat the command or look up what it
+	// started. A command with --request-id sets RequestID. Resource is the API name of the proposal or signing request
+	// that the command last changed, and is set automatically.
+	RequestID, Resource string
 
-	// Execute sets these, so that it can explain an error.
-	command string // the path of the running command, such as "frostfed payout add"
-	begun   bool   // whether the command line has been accepted
+	// Execute maintains these, so that it can explain an error.
+	command    *cobra.Command // the running command
+	begun      bool           // whether the command line has been accepted
+	outcome    outcome
+	heldReport any // the result that ShowReport hasn't printed yet, or nil
 }
 
 // Dir returns the data folder. It is absolute, so that hints work from anywhere. Commands get the folder only here,

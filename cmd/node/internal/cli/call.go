@@ -61,9 +61,9 @@ func CallAdmin[Req, Res any](
 	return m(c, ctx, req)
 }
 
-// HasReason reports whether err is an error of the API with the given reason.
-func HasReason(err error, reason pb.ErrorInfo_Reason) bool {
-	return client.ErrorInfo(err).GetReason() == reason
+// HasReason reports whether err is an error of the API with one of the given reasons.
+func HasReason(err error, reasons ...pb.ErrorInfo_Reason) bool {
+	return slices.Contains(reasons, client.ErrorInfo(err).GetReason())
 }
 
 // IDOf returns the ID in the name of a resource, such as "7" in "proposals/7".

@@ -21,7 +21,7 @@ func (a *App) Attach(root *cobra.Command) {
 
 	flags := root.PersistentFlags()
 	flags.StringVar(&a.Folder, "dir", "", "data folder of the member (default $FROSTFED_DIR or ~/.frostfed)")
-	flags.BoolVar(&a.JSON, "json", false, "print the result as one line of JSON, or one line for each event")
+	flags.BoolVar(&a.JSON, "json", false, "print the result or failure as one line of JSON, or one line for each event")
 	a.remote.register(flags)
 	a.prepare(root)
 }
@@ -56,15 +56,20 @@ func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) i
 		return cmp.Or(err, checkHelpTopic(c, rest))
 	}
 
+	ctx, a.outcome.interrupt = context.WithCancel(ctx)
+	defer a.outcome.close()
+
 	cmd, err := root.ExecuteContextC(ctx)
 	err = cmp.Or(err, helpErr)
-	a.command = cmd.CommandPath()
-	_, hasExitCode := errors.AsType[*Failure](err)
-	if err != nil && !a.begun && !hasExitCode {
+	a.command = cmd
+	if err != nil && !a.begun {
 		// An error before the command has begun is a mistake in the command line.
-		err = Usage(err, "")
+		a.JSON = a.JSON || asksForJSON(args)
+		if !errors.As(err, new(*Failure)) {
+			err = Usage(err, "")
+		}
 	}
-	return a.report(err)
+	return a.finish(err)
 }
 
 // prepare makes a command and its subcommands check their arguments against their usage lines, and set a.begun.
@@ -80,7 +85,7 @@ func (a *App) prepare(c *cobra.Command) {
 	work := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		a.begun = true
-		a.command = cmd.CommandPath()
+		a.command = cmd
 		return work(cmd, args)
 	}
 

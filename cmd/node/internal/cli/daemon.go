@@ -69,7 +69,7 @@ func AsDaemon(ctx context.Context, a *App, logFormat string, work func(context.C
 // LogProblems writes one line for each problem in err.
 func (a *App) LogProblems(log *slog.Logger, level slog.Level, message string, err error) {
 	for _, problem := range problemsOf(err) {
-		_, text, next := a.Explain(problem)
-		log.Log(context.Background(), level, message, "err", text, "hint", next)
+		e := a.Explain(problem)
+		log.Log(context.Background(), level, message, "err", e.Message, "hint", e.Hint)
 	}
 }

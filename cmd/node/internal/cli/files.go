@@ -51,7 +51,7 @@ func (a *App) ReadText(name string, limit int64) ([]byte, error) {
 func WriteNew(path string, body []byte) error {
 	err := durable.Create(path, body, 0o644)
 	if errors.Is(err, fs.ErrExist) {
-		return hint.Add(fmt.Errorf("%s exists", path), "choose another name, or move it away")
+		return FailAs(ReasonAlreadyExists, fmt.Errorf("%s exists", path), "choose another name, or move it away")
 	}
 	if err != nil {
 		return fmt.Errorf("write %s: %w", path, err)

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -13,23 +12,37 @@ import (
 const refundAddressHint = "the card's owner runs 'frostfed admin card --refund-address ADDRESS' with an address of " +
 	"their own wallet; then repeat this with the new card"
 
-// reasonHints maps the API's error reasons to hints. They replace the API's own hints, which refer to API calls instead
-// of commands. Do not list a reason whose remedy varies from case to case, because that would hide the member's more
-// specific hint.
-var reasonHints = map[pb.ErrorInfo_Reason]string{
-	pb.ErrorInfo_REASON_OUTCOME_UNKNOWN: "this may still take effect; see 'frostfed status', and repeat the command",
-	pb.ErrorInfo_REASON_NOT_MEMBER:      "'frostfed status' shows this node's role, and what it waits for",
-	pb.ErrorInfo_REASON_ENDED:           "'frostfed proposal list --all' shows how it has ended",
-	pb.ErrorInfo_REASON_WRONG_KEY:       "choose a usable signer key of the right suite from 'frostfed key list'",
-	pb.ErrorInfo_REASON_TIMEOUT:         "'frostfed status' shows what this member waits for",
-	pb.ErrorInfo_REASON_PAYOUT_ID_USED:  "'frostfed payout list' shows that payout; a further payment needs a new ID",
-	pb.ErrorInfo_REASON_POLICY:          "check the spend against 'frostfed wallet limits' and the validator",
-	pb.ErrorInfo_REASON_NOT_APPROVED:    "'frostfed proposal list --all' shows the votes",
-	pb.ErrorInfo_REASON_REFUND_ADDRESS:  refundAddressHint,
-	pb.ErrorInfo_REASON_BITCOIN_NODE:    "'frostfed doctor' checks this member's Bitcoin node",
+const (
+	timeoutHint = "'frostfed status' shows what this member waits for"
+	seeLimits   = "; see 'frostfed wallet limits'"
+)
 
-	pb.ErrorInfo_REASON_REQUEST_ID_REUSED: "give a new --request-id for new content",
-	pb.ErrorInfo_REASON_LEDGER_INCOMPLETE: "try again later; 'frostfed doctor' shows how many rows are missing",
+// reasonHints replaces the API's hints with ones that name commands and flags. Do not list a reason whose remedy varies
+// from case to case, because that would hide the member's more specific hint.
+var reasonHints = map[pb.ErrorInfo_Reason]string{
+	pb.ErrorInfo_REASON_NOT_MEMBER:     "'frostfed status' shows this node's role, and what it waits for",
+	pb.ErrorInfo_REASON_ENDED:          "'frostfed proposal list --all' shows how it has ended",
+	pb.ErrorInfo_REASON_WRONG_KEY:      "choose a usable signer key of the right suite from 'frostfed key list'",
+	pb.ErrorInfo_REASON_TIMEOUT:        timeoutHint,
+	pb.ErrorInfo_REASON_PAYOUT_ID_USED: "'frostfed payout list' shows that payout; a further payment needs a new ID",
+	pb.ErrorInfo_REASON_POLICY:         "check the spend against 'frostfed wallet limits' and the validator",
+	pb.ErrorInfo_REASON_NOT_APPROVED:   "'frostfed proposal list --all' shows the votes",
+	pb.ErrorInfo_REASON_REFUND_ADDRESS: refundAddressHint,
+	pb.ErrorInfo_REASON_BITCOIN_NODE:   "'frostfed doctor' checks this member's Bitcoin node",
+	pb.ErrorInfo_REASON_STOPPED:        "start the member with 'frostfed run', and try again",
+	pb.ErrorInfo_REASON_PAUSED:         "end the pause with 'frostfed admin resume', and then approve",
+	pb.ErrorInfo_REASON_HAS_APPROVALS:  "reject it with 'frostfed proposal reject ID' instead",
+	pb.ErrorInfo_REASON_TOO_LATE:       "do not pay again; 'frostfed wallet history' shows what was paid",
+
+	pb.ErrorInfo_REASON_PAYEE_LIMIT:       "pay that address less, or raise policy.payee_limit" + seeLimits,
+	pb.ErrorInfo_REASON_SPEND_LIMIT:       "pay less, or raise policy.spend_limit" + seeLimits,
+	pb.ErrorInfo_REASON_DAILY_LIMIT:       "pay less, or raise policy.daily_limit" + seeLimits,
+	pb.ErrorInfo_REASON_PAYEE_NOT_ALLOWED: "check the address, or add it to policy.allow_list" + seeLimits,
+
+	pb.ErrorInfo_REASON_WEAKENS_FEDERATION: "read its preview, and give --weaken",
+	pb.ErrorInfo_REASON_ALREADY_REFUSED:    "lift that with 'frostfed proposal approve --override ID'",
+	pb.ErrorInfo_REASON_REQUEST_ID_REUSED:  "give a new --request-id for new content",
+	pb.ErrorInfo_REASON_LEDGER_INCOMPLETE:  "try again later; 'frostfed doctor' shows how many rows are missing",
 
 	pb.ErrorInfo_REASON_MALFORMED_REFERENCE: "give --reference NUMBER for a key that signs once, and for no other key",
 
@@ -37,57 +50,68 @@ var reasonHints = map[pb.ErrorInfo_Reason]string{
 		"and give its file as --token-file",
 }
 
-// commandTerms turns the API's terms in the member's own hints into those of the command line.
-var commandTerms = strings.NewReplacer(
-	"GetStatus", "'frostfed status'",
-	"set weaken", "give --weaken",
-	"approve that ID with an override", "lift that with 'frostfed proposal approve --override ID'",
-	"end the pause", "end the pause with 'frostfed admin resume'",
-	"reject it instead", "reject it with 'frostfed proposal reject ID' instead",
-	"start the member,", "start the member with 'frostfed run',",
-)
-
-// commandsWithList are the top-level commands whose subcommand "list" shows the names that their other subcommands
-// take.
-var commandsWithList = []string{"proposal", "payout", "key", "sign", "member"}
-
-// HintFor returns the next step after an error of the API.
-func (a *App) HintFor(info *pb.ErrorInfo) string {
-	noun, _, _ := strings.Cut(strings.TrimPrefix(a.command, "frostfed "), " ")
-	hasList := slices.Contains(commandsWithList, noun)
-	seeList := "see " + QuoteCommand("frostfed", noun, "list")
-
-	reason := info.GetReason()
-	switch {
+// hintFor returns the next step after an error of the API.
+func (a *App) hintFor(info *pb.ErrorInfo) string {
+	list, hasList := a.listCommand()
+	switch reason := info.GetReason(); {
+	case reason == pb.ErrorInfo_REASON_OUTCOME_UNKNOWN:
+		return a.repeatHint()
 	case reason == pb.ErrorInfo_REASON_INVALID_ARGUMENT:
-		return fmt.Sprintf("run '%s --help'", a.command)
+		return a.helpHint()
 	case reason == pb.ErrorInfo_REASON_NOT_FOUND && hasList:
-		return seeList
+		return "see '" + list + "'"
 	case reason == pb.ErrorInfo_REASON_NAME_TAKEN && hasList:
-		return commandTerms.Replace(info.GetHint()) + "; " + seeList
+		return info.GetHint() + "; see '" + list + "'"
 	}
-	return cmp.Or(reasonHints[reason], commandTerms.Replace(info.GetHint()))
+	return cmp.Or(reasonHints[info.GetReason()], info.GetHint())
 }
 
-// revokingCommands take back an approval, and need a running daemon.
-var revokingCommands = []string{"sign cancel", "proposal reject", "payout cancel", "admin token revoke"}
+// listCommand returns the closest "list" command, which shows the names that the running command accepts.
+func (a *App) listCommand() (path string, ok bool) {
+	for group := a.command; group != nil; group = group.Parent() {
+		for _, c := range group.Commands() {
+			if c.Name() == "list" {
+				return c.CommandPath(), true
+			}
+		}
+	}
+	return "", false
+}
+
+func (a *App) helpHint() string { return fmt.Sprintf("run '%s --help'", a.command.CommandPath()) }
+
+// repeatHint says how to continue after an unknown outcome.
+func (a *App) repeatHint() string {
+	if a.RequestID != "" {
+		return "this may still take effect. Repeat the command with " + QuoteCommand("--request-id", a.RequestID)
+	}
+	return "this may still take effect, and it is safe to repeat the same command. " +
+		"'frostfed status' shows what this member waits for"
+}
+
+const revokesAnnotation = "revokes"
+
+// Revokes returns the cobra annotations for a command that takes back an approval and needs a running daemon.
+func Revokes() map[string]string { return map[string]string{revokesAnnotation: "true"} }
 
 // withPauseHint extends the hint of a failed command that should have taken back an approval. It suggests 'admin
 // pause', which stops the member from signing, and needs neither an ID nor a running daemon (rule G17 in
 // docs/spec/signer.md).
-func (a *App) withPauseHint(err error, code int, hint string) string {
-	if !slices.Contains(revokingCommands, strings.TrimPrefix(a.command, "frostfed ")) {
-		return hint
+func (a *App) withPauseHint(err error, e Explanation) string {
+	if a.command.Annotations[revokesAnnotation] == "" {
+		return e.Hint
 	}
 
 	pause := a.Next("admin pause")
 	switch {
-	case code == ExitNotReady && errno.IsNobodyListening(err):
-		return "the member can sign as soon as it starts, so first run '" + pause + "' on its machine; then " + hint
-	case code == ExitError:
-		return strings.TrimPrefix(hint+"; '"+pause+"' stops this member from signing", "; ")
+	case e.Reason.ExitCode() == ExitError && e.Hint == "":
+		return "'" + pause + "' stops this member from signing"
+	case e.Reason.ExitCode() == ExitError:
+		return e.Hint + "; '" + pause + "' stops this member from signing"
+	case errno.IsNobodyListening(err) && e.Reason != ReasonOutcomeUnknown:
+		return "the member can sign as soon as it starts, so first run '" + pause + "' on its machine; then " + e.Hint
 	}
-	return hint
+	return e.Hint
 }
 
 // QuoteCommand returns a command for a hint. Words with spaces or other special characters are quoted for a shell.

@@ -88,7 +88,7 @@ func (a *App) AskToConfirm(yes bool, question string) error {
 		return nil
 	}
 	fmt.Fprintln(a.Err)
-	return Hinted(errors.New("not confirmed, so nothing was done"), "answer y, or give --yes")
+	return FailAs(ReasonNotConfirmed, errors.New("not confirmed, so nothing was done"), "answer y, or give --yes")
 }
 
 // AddYesFlag adds --yes, whose value is for [App.AskToConfirm].

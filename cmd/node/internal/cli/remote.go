@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 
+	"connectrpc.com/connect"
 	"github.com/spf13/pflag"
 
 	"github.com/frostfed/frostfed/api/client"
@@ -50,7 +51,7 @@ func (a *App) Client() (MemberClient, error) {
 			return nil, err
 		}
 	}
-	return client.New(target)
+	return client.New(target, connect.WithInterceptors(connect.UnaryInterceptorFunc(a.trackChanges)))
 }
 
 // maxTokenFile is in bytes. A token has 26 characters.
@@ -74,32 +75,36 @@ func (a *App) readToken(path string) (string, error) {
 	return token, nil
 }
 
-// explainConnection returns the exit code and the hint for a call that has not reached the member. The hint is empty
+// explainConnection returns the reason and the hint for a call that has not reached the member. The hint is empty
 // for all other errors, and for a data folder on which no daemon runs.
-func (a *App) explainConnection(err error) (code int, hint string) {
+func (a *App) explainConnection(err error) (reason Reason, hint string) {
 	wrongName, isWrongName := errors.AsType[x509.HostnameError](err)
 	lacksPort := a.remote.address != "" && !strings.ContainsAny(a.remote.address, `:/\`)
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return ExitError, "copy api.crt from the member's data folder, or its api.cert_file if that is set, " +
-			"and give it as --api-cert"
+		return ReasonConnectionFailed,
+			"copy api.crt from the member's data folder, or its api.cert_file if that is set, " +
+				"and give it as --api-cert"
 	case isWrongName && !strings.HasPrefix(wrongName.Certificate.Subject.CommonName, access.SubjectPrefix):
-		return ExitError, "call the member by a name in its certificate, or have its operator get one for this name"
+		return ReasonConnectionFailed,
+			"call the member by a name in its certificate, or have its operator get one for this name"
 	case isWrongName:
-		return ExitError, "call the member by a name in its certificate; or stop it, add this name or address to " +
-			"its api.hosts, delete its api.crt, start it, and copy the new api.crt"
+		return ReasonConnectionFailed,
+			"call the member by a name in its certificate; or stop it, add this name or address to " +
+				"its api.hosts, delete its api.crt, start it, and copy the new api.crt"
 	case errors.As(err, new(x509.CertificateInvalidError)):
-		return ExitError, "check this machine's clock; if it is right, the member's operator must renew api.cert_file"
+		return ReasonConnectionFailed,
+			"check this machine's clock; if it is right, the member's operator must renew api.cert_file"
 	case errors.As(err, new(*net.DNSError)):
-		return ExitError, "check the host's name in --api, and this machine's DNS"
+		return ReasonConnectionFailed, "check the host's name in --api, and this machine's DNS"
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
-		return ExitError, "that port does not speak TLS; give the port of the member's api.listen in --api"
+		return ReasonConnectionFailed, "that port does not speak TLS; give the port of the member's api.listen in --api"
 	case errors.Is(err, syscall.EACCES):
-		return ExitError, "run this as the user who runs the daemon"
+		return ReasonConnectionFailed, "run this as the user who runs the daemon"
 	case lacksPort && errors.Is(err, fs.ErrNotExist):
-		return ExitNotReady, "no socket has that name; if --api names a host, add the port of its api.listen"
+		return ReasonUnreachable, "no socket has that name; if --api names a host, add the port of its api.listen"
 	case a.remote.address != "" && errno.IsNobodyListening(err):
-		return ExitNotReady, "check that the member runs, and that --api is its api.listen or one of its sockets"
+		return ReasonUnreachable, "check that the member runs, and that --api is its api.listen or one of its sockets"
 	}
-	return ExitError, ""
+	return ReasonFailed, ""
 }

@@ -62,16 +62,8 @@ names are in lowerCamelCase, amounts are in satoshi, 64-bit numbers are strings,
 One command's output works as another's input. You can pass an ID (~7~) or the ~name~ from JSON (~proposals/7~), and
 a public key or signature in hex or base64. For safety, ~proposal approve --yes~ needs a signing request's full ID.
 
-| exit code | meaning |
-|---|---|
-| 0 | ok |
-| 1 | error |
-| 2 | wrong usage: the command line is not understood |
-| 3 | not ready: no daemon, no charter, no key, no chain, or not in time; try again later |
-| 4 | refused by this member's policy, or by the other members |
-| 5 | halted: the daemon stopped for safety; a person must act before it starts again |
-| 6 | the daemon cannot start until a person corrects its configuration or its files |
-| 7 | outcome unknown: the command may have taken effect, or still may; the hint says how to continue |
+[Failures](reference.md#failures) lists the exit codes, and describes the object that a failed command prints with
+~--json~.
 
 | command | purpose |
 |---|---|

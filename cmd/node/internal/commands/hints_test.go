@@ -57,7 +57,7 @@ func TestHintsLeadToSuccess(t *testing.T) {
 		lost := all[0]
 		lost.dir = filepath.Join(t.TempDir(), "missing")
 
-		lost.run(sign, cli.ExitNotReady, `hint: .*with \$FROSTFED_DIR`)
+		lost.run(sign, cli.ExitNotReady, `hint: .*with --dir`, `note: .*set \$FROSTFED_DIR`)
 		together(all, sign) // These terminals have the right folders in that variable.
 	})
 

@@ -76,7 +76,7 @@ func TestTheHintOfAnInvalidPayoutNamesTheCommand(t *testing.T) {
 	}
 
 	member.execute(t, "address,sats\n"+rescueAddress+",5000\n", "payout add - --id a").
-		want(t, max(cli.ExitCodes[reason], cli.ExitError), "run 'frostfed payout add --help'")
+		want(t, cli.ExitError, "run 'frostfed payout add --help'")
 }
 
 func TestANameThatTwoNodesHaveHadNeedsThePeerID(t *testing.T) {

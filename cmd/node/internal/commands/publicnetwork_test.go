@@ -54,7 +54,7 @@ func TestFoundersMeetThroughAnIPFSNodeOnlyWithConsent(t *testing.T) {
 	start := []string{"found", "--name", "home", "--members", "2", "--yes", alicePhrase}
 	execute(t, alice, "yes\n", start...).
 		want(t, cli.ExitNotReady, "connecting to the DHT", "serves only the public IPFS DHT", "--public-network")
-	if _, _, hint := new(cli.App).Explain(p2p.ErrNoDHT); strings.Contains(hint, "--public-network") {
+	if hint := new(cli.App).Explain(p2p.ErrNoDHT).Hint; strings.Contains(hint, "--public-network") {
 		t.Errorf("the hint for an operator who has consented = %q, want no request for consent", hint)
 	}
 

@@ -58,7 +58,7 @@ func TestOldDatabaseHaltsTheMemberUntilItRejoins(t *testing.T) {
 	if _, err := frostfed.Open(t.Context(), cfg); !errors.Is(err, frostfed.ErrHalted) {
 		t.Fatalf("the second Open = %v, want ErrHalted", err)
 	}
-	alice.run("status", cli.ExitNotReady, "old copy", "join --restored")
+	alice.run("status", cli.ExitHalted, "old copy", "join --restored")
 	alice.run("doctor", cli.ExitError, "old copy", "join --restored")
 	alice.run("admin pause", cli.ExitOK)
 

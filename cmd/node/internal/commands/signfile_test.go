@@ -125,3 +125,24 @@ func testSignFile(t *testing.T, alice, bob terminal) {
 		t.Errorf("the folder has %v, %v; want only the test's 5 files", entries, err)
 	}
 }
+
+func TestSignFileOutcomeIsUnknownIfEarlierFilesWereRequested(t *testing.T) {
+	t.Parallel()
+	all := terminalsOf(t, newCluster(t, 2))
+	alice := all[0]
+	together(all, "key new releases --suite ed25519 --wait")
+	dir := t.TempDir()
+	write := func(name, content string) string {
+		path := filepath.Join(dir, name)
+		must.Do(t, os.WriteFile(path, []byte(content), 0o600))
+		return ` "` + path + `"`
+	}
+	const sign = "sign file --key releases --json --no-wait"
+
+	opened := alice.run(sign+write("rejected", "bad"), cli.ExitOK)
+	alice.run("proposal reject "+alice.capture(opened.stdout, `"(signingRequests/\w+)"`), cli.ExitOK)
+
+	good, bad := write("a", "good"), write("b", "bad")
+	alice.run(sign+bad, cli.ExitRefused, "REASON_ALREADY_REFUSED")
+	alice.run(sign+good+bad, cli.ExitUnknown, "REASON_OUTCOME_UNKNOWN", "has refused the request", "earlier files")
+}

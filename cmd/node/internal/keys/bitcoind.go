@@ -67,7 +67,7 @@ keys have no spending limits and no ledger.
 After an error the transaction may still be signed (exit code 7). A retry must spend
 one of its inputs, or both transactions can confirm.
 
-JSON: what HWI prints, or an object with the field error.`
+JSON: what HWI prints, even without --json. With --json, failures have the usual format instead.`
 	c.Example = `  frostfed sign bitcoind --key shop enumerate    # tests the connection
   bitcoind -signer="$(command -v frostfed) sign bitcoind --key shop"
   bitcoin-cli -named createwallet wallet_name=shop disable_private_keys=true external_signer=true`
@@ -131,8 +131,9 @@ func (s *externalSigner) findKey(ctx context.Context) (*corewallet.Key, error) {
 }
 
 func (s *externalSigner) print(result any) error {
-	s.JSON = true
-	return s.Show(result, nil)
+	// Bitcoin Core always wants JSON, but doesn't pass --json. Setting s.JSON would also change how errors are printed.
+	core := cli.App{Out: s.Out, JSON: true}
+	return core.Show(result, nil)
 }
 
 // fail reports an error as Bitcoin Core can show it. Core shows only the first line of standard error, and only if the
@@ -142,32 +143,37 @@ func (s *externalSigner) fail(err error) error {
 		return nil
 	}
 
-	code, _, next := s.Explain(err)
+	e := s.Explain(err)
+	reason, next := e.Reason, e.Hint
 	for _, known := range signerErrors {
 		if errors.Is(err, known.err) {
-			code, next = known.code, known.hint
+			reason, next = known.reason, known.hint
 			break
 		}
 	}
 
-	text := strings.Join(strings.Fields(err.Error()), " ")
-	if next != "" && !strings.HasSuffix(text, next) {
+	if s.JSON { // a script is calling, not Bitcoin Core
+		return cli.FailAs(reason, err, "%s", next)
+	}
+
+	text := strings.Join(strings.Fields(cli.PlainError(err)), " ")
+	if next != "" {
 		text += "; " + next
 	}
 	_ = s.print(map[string]string{"error": text}) // standard error has the same text
-	return &cli.Failure{Code: code, Err: errors.New(text)}
+	return cli.FailAs(reason, errors.New(text), "")
 }
 
-// signerErrors gives exit codes and hints. The first match counts.
+// signerErrors maps errors to reasons and hints. The first match wins.
 var signerErrors = []struct {
-	err  error
-	code int
-	hint string
+	err    error
+	reason cli.Reason
+	hint   string
 }{
-	{corewallet.ErrMaybeSigned, cli.ExitUnknown, "see 'frostfed sign list'"},
-	{corewallet.ErrNoKey, cli.ExitError, "see 'frostfed key list'"},
-	{corewallet.ErrChain, cli.ExitError, "use a Bitcoin node of the federation's network"},
-	{corewallet.ErrOtherKey, cli.ExitError, "give the --key for which the wallet was made"},
+	{corewallet.ErrMaybeSigned, cli.ReasonOutcomeUnknown, "see 'frostfed sign list'"},
+	{corewallet.ErrNoKey, cli.ReasonNotFound, "see 'frostfed key list'"},
+	{corewallet.ErrChain, cli.ReasonInvalidArgument, "use a Bitcoin node of the federation's network"},
+	{corewallet.ErrOtherKey, cli.ReasonWrongKey, "give the --key for which the wallet was made"},
 }
 
 // signFromStdin reads "signtx PSBT". Bitcoin Core passes PSBTs in this way, because arguments must be short.

@@ -54,7 +54,7 @@ func (s *fileSigning) collect(files []*unsignedFile) error {
 // report writes the signatures that exist already, and prints the other requests.
 func (w *fileWait) report() error {
 	if err := w.check(); err != nil {
-		return w.VoteError(&vote.UncertainError{Err: err})
+		return err
 	}
 
 	var err error

@@ -82,7 +82,11 @@ func exportEvidence(ctx context.Context, a *cli.App, c cli.MemberClient, all []*
 		}
 	}
 	if len(names) != 1 {
-		return cli.Hinted(fmt.Errorf("%d proofs have an ID that begins with %q", len(names), id),
+		reason := cli.ReasonNotFound
+		if len(names) > 1 {
+			reason = cli.ReasonInvalidArgument
+		}
+		return cli.FailAs(reason, fmt.Errorf("%d proofs have an ID that begins with %q", len(names), id),
 			"'frostfed member evidence' lists the IDs")
 	}
 
@@ -91,7 +95,8 @@ func exportEvidence(ctx context.Context, a *cli.App, c cli.MemberClient, all []*
 		return err
 	}
 	if e.VerificationError != "" {
-		return cli.Hinted(fmt.Errorf("the file proves nothing: %s", e.VerificationError), "ask another member for it")
+		return cli.FailAs(cli.ReasonCheckFailed, fmt.Errorf("the file proves nothing: %s", e.VerificationError),
+			"ask another member for it")
 	}
 
 	if out == "" {

@@ -53,7 +53,7 @@ higher --fee-rate. Exit code 3 means that the Bitcoin node is not ready, or, wit
 that an output is still time-locked.
 
 JSON: exits (outpoint, amountSat, validFromHeight, state, error, txid, tx). A state
-is ready, sent, locked, rejected or dust.`,
+is ready, sent, locked, rejected, dust, or unknown if the Bitcoin node didn't answer.`,
 		Example: `  frostfed member exit --to bc1q...
   frostfed member exit --to bc1q... --fee-rate 8.5 --send`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -170,8 +170,10 @@ func newExitResult(exit funds.ExitTx, isSent bool) exitResult {
 		r.State = "dust"
 	case errors.Is(exit.Err, funds.ErrTooEarly):
 		r.State = "locked"
-	case exit.Err != nil:
+	case errors.As(exit.Err, new(*chain.RejectedError)):
 		r.State = "rejected"
+	case exit.Err != nil: // the Bitcoin node didn't answer, but may have received it
+		r.State = "unknown"
 	case isSent:
 		r.State = "sent"
 	}
@@ -200,8 +202,11 @@ func showExits(a *cli.App, exits []funds.ExitTx, send bool) error {
 		results = append(results, r)
 		states[r.State]++
 	}
+	if states["sent"]+states["unknown"] > 0 {
+		a.MarkChanged()
+	}
 
-	err := a.Show(map[string]any{"exits": results}, func(w io.Writer) {
+	err := a.ShowReport(map[string]any{"exits": results}, func(w io.Writer) {
 		for _, r := range results {
 			cli.Fields(w, [][2]string{
 				{"output", r.OutPoint},
@@ -223,6 +228,9 @@ func showExits(a *cli.App, exits []funds.ExitTx, send bool) error {
 	}
 
 	switch {
+	case states["unknown"] > 0:
+		err := fmt.Errorf("the Bitcoin node didn't confirm receiving %d of %d exits", states["unknown"], len(exits))
+		return cli.Fail(cli.ExitUnknown, err, "they may have been sent; check the node, and repeat the same command")
 	case states["rejected"] > 0:
 		return cli.Hinted(fmt.Errorf("the Bitcoin node has rejected %d of %d exits", states["rejected"], len(exits)),
 			"if the reason is the fee, give a higher --fee-rate")

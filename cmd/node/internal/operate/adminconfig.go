@@ -111,6 +111,7 @@ JSON: an empty object.`,
 			if err := datadir.Dir(dir).ChangePassphrase(before, after, workFactor); err != nil {
 				return err
 			}
+			a.MarkChanged()
 			return a.Show(struct{}{}, func(w io.Writer) {
 				fmt.Fprintln(w, "The passphrase is changed. If the daemon reads it from a file, update that file.")
 				fmt.Fprintln(w, "Old backups still open with the old passphrase, so replace them.")

@@ -36,8 +36,11 @@ JSON: an empty object.`,
 				return cli.CallAdmin(ctx, a, cli.AdminClient.Stop, new(pb.StopRequest))
 			})
 			if errno.IsNobodyListening(err) {
-				return cli.NotReady(errors.New("no daemon runs on this data folder"),
+				return cli.FailAs(cli.ReasonUnreachable, errors.New("no daemon runs on this data folder"),
 					"it has stopped already or is still starting; if you meant another member, check --dir")
+			}
+			if errors.Is(err, errDaemonHung) { // it may still act on the request
+				return cli.Fail(cli.ExitUnknown, err, a.Explain(err).Hint)
 			}
 			if err != nil {
 				return err
@@ -50,6 +53,8 @@ JSON: an empty object.`,
 		},
 	}
 }
+
+var errDaemonHung = errors.New("the daemon has not answered in time")
 
 // hungAfter is how much longer than expected a call may take before the daemon counts as hung. It exceeds the default
 // time-out of a health check.
@@ -67,7 +72,7 @@ func callWithTimeout[T any](
 	// The call carries its deadline to the daemon, whose server may report the time-out before ctx expires here.
 	hasExpired := err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
 	if hasExpired || cli.HasReason(err, pb.ErrorInfo_REASON_TIMEOUT) {
-		err = cli.NotReady(errors.New("the daemon has not answered in time"),
+		err = cli.FailAs(cli.ReasonTimeout, errDaemonHung,
 			"its disk or its process hangs; read its log and the system's log, and repair the disk or restart it")
 	}
 	return res, err

@@ -29,7 +29,7 @@ func TestCallGivesUpOnAHungDaemon(t *testing.T) {
 	for hung, call := range calls {
 		synctest.Test(t, func(t *testing.T) {
 			_, err := callWithTimeout(t.Context(), 0, call)
-			if _, _, hint := new(cli.App).Explain(err); !strings.Contains(hint, "disk") {
+			if hint := new(cli.App).Explain(err).Hint; !strings.Contains(hint, "disk") {
 				t.Errorf("with a hung %s the hint is %q, want one that names the disk", hung, hint)
 			}
 		})

@@ -95,8 +95,8 @@ func showPreflight(ctx context.Context, a *cli.App, dir string, phrase cli.Phras
 	report, startErr := preflight(a, dir, phrase)
 	hasPassphrase, phraseErr := checkPassphrase(ctx, a, dir, phrase)
 	withHint := func(problem error) error {
-		if _, text, next := a.Explain(problem); next != "" {
-			return hint.New(text, next)
+		if e := a.Explain(problem); e.Hint != "" {
+			return hint.New(e.Message, e.Hint)
 		}
 		return problem
 	}
@@ -129,7 +129,7 @@ func showReport(a *cli.App, report doctor.Report) error {
 		Warnings: len(report.With(doctor.Warning)),
 	}
 
-	err := a.Show(result, func(w io.Writer) {
+	err := a.ShowReport(result, func(w io.Writer) {
 		for _, c := range report.Checks {
 			fmt.Fprintf(w, "%-8s %s: %s\n", c.Verdict, cli.Clean(c.Title()), cli.Clean(c.Seen))
 			for i, step := range c.Steps {
@@ -149,11 +149,13 @@ func showReport(a *cli.App, report doctor.Report) error {
 
 	switch {
 	case len(problems) == 1 && len(problems[0].Steps) > 0 && !a.JSON:
-		return cli.Hinted(fmt.Errorf("there is a problem: %s", problems[0].Title()), "follow its numbered steps")
+		return cli.FailAs(cli.ReasonCheckFailed, fmt.Errorf("there is a problem: %s", problems[0].Title()),
+			"follow its numbered steps")
 	case len(problems) == 1:
-		return cli.Hinted(fmt.Errorf("there is a problem: %s", problems[0].Title()), "%s", problems[0].Action)
+		return cli.FailAs(cli.ReasonCheckFailed, fmt.Errorf("there is a problem: %s", problems[0].Title()),
+			"%s", problems[0].Action)
 	}
 	titles := strings.Join(slices.Compact(xslices.Map(problems, doctor.Check.Title)), ", ")
-	return cli.Hinted(fmt.Errorf("there are %d problems: %s", len(problems), titles),
+	return cli.FailAs(cli.ReasonCheckFailed, fmt.Errorf("there are %d problems: %s", len(problems), titles),
 		"begin with the first problem, which may cause the later problems")
 }

@@ -118,8 +118,9 @@ JSON: ListTokensResponse of the API.`,
 
 func tokenRevokeCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use:   "revoke NAME",
-		Short: "Revoke a token or a session immediately",
+		Use:         "revoke NAME",
+		Short:       "Revoke a token or a session immediately",
+		Annotations: cli.Revokes(),
 		Long: `Revoke a token or a session immediately, and abort its running calls and streams.
 Its approvals of requests to sign become void, and this member rejects the open proposals
 that it has approved, except cancellations. What the members have decided stays valid;

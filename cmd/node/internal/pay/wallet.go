@@ -66,7 +66,7 @@ func BalanceFields(b *pb.Balance) [][2]string {
 }
 
 func walletAddressCmd(a *cli.App) *cobra.Command {
-	var label, requestID string
+	var label string
 	var list bool
 	cmd := &cobra.Command{
 		Use:   "address",
@@ -86,7 +86,7 @@ JSON: ReceivingAddress of the API, or with --list ListReceivingAddressesResponse
 		Example: "  frostfed wallet address\n  frostfed wallet address --label shop --request-id invoice-12",
 	}
 	cmd.Flags().StringVar(&label, "label", "", "a note, which all members can read")
-	vote.RequestIDFlag(cmd, &requestID, "address")
+	vote.RequestIDFlag(a, cmd, "address")
 	cmd.Flags().BoolVar(&list, "list", false, "list the reserved addresses instead")
 	cmd.MarkFlagsMutuallyExclusive("list", "label")
 	cmd.MarkFlagsMutuallyExclusive("list", "request-id")
@@ -99,14 +99,14 @@ JSON: ReceivingAddress of the API, or with --list ListReceivingAddressesResponse
 
 		if label == "" {
 			// Without a label or a request ID, each run must reserve a new address.
-			requestID = cmp.Or(requestID, rand.Text())
+			a.RequestID = cmp.Or(a.RequestID, rand.Text())
 		}
 		address, err := s.Member.CreateReceivingAddress(s.SubmitCtx, &pb.CreateReceivingAddressRequest{
 			ReceivingAddress: &pb.ReceivingAddress{Label: label},
-			RequestId:        requestID,
+			RequestId:        a.RequestID,
 		})
 		if err != nil {
-			return s.RepeatWith(requestID, vote.IfSent(err))
+			return err
 		}
 		return a.Show(address, func(w io.Writer) { fmt.Fprintln(w, address.Address) })
 	})

@@ -93,7 +93,8 @@ func (f poolFiles) open(ctx context.Context) (pool.Mirror, *pool.Verified, pool.
 	// Former members can still certify a false successor to the key of their time. A key chain that contains the known
 	// key cannot have been forged by members who had left before that key was made.
 	if !verified.Keys.Contains(query.KnownKey) {
-		return nil, nil, query, cli.Hinted(errors.New("the statement's key does not descend from the known address"),
+		return nil, nil, query, cli.FailAs(cli.ReasonCheckFailed,
+			errors.New("the statement's key does not descend from the known address"),
 			"this mirror is out of date or its files are forged: use another mirror")
 	}
 	return mirror, verified, query, nil
@@ -102,7 +103,7 @@ func (f poolFiles) open(ctx context.Context) (pool.Mirror, *pool.Verified, pool.
 // mirrorFailure distinguishes an invalid file from a file that could not be read.
 func mirrorFailure(err error) error {
 	if errors.Is(err, pool.ErrInvalid) {
-		return cli.Hinted(err, "check --federation; if it is right, do not rely on this mirror")
+		return cli.FailAs(cli.ReasonCheckFailed, err, "check --federation; if it is right, do not rely on this mirror")
 	}
 	return cli.NotReady(err, "check --mirror, or try again later or at another mirror")
 }

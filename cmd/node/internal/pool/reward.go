@@ -45,13 +45,13 @@ func findReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Reward,
 
 	switch len(found) {
 	case 0:
-		return nil, cli.Hinted(fmt.Errorf("%w matches %q", errNoReward, id),
+		return nil, cli.FailAs(cli.ReasonNotFound, fmt.Errorf("%w matches %q", errNoReward, id),
 			"see 'frostfed pool rewards'; the rewards of a cancelled payday return after 100 blocks, and "+
 				"paid rewards are "+pastRewardsHint)
 	case 1:
 		return found[0], nil
 	}
-	return nil, cli.Hinted(fmt.Errorf("block %s holds %d rewards", id, len(found)),
+	return nil, cli.FailAs(cli.ReasonInvalidArgument, fmt.Errorf("block %s holds %d rewards", id, len(found)),
 		"name the reward as TXID:INDEX; see 'frostfed pool rewards'")
 }
 

@@ -75,7 +75,8 @@ func readOwners(a *cli.App, file string) ([]*pb.TableRow, error) {
 	}
 
 	bad := func(err error) error {
-		return cli.Hinted(fmt.Errorf("%s: %w", file, err), `write the header "miner,sat", then a row for each miner`)
+		return cli.FailAs(cli.ReasonInvalidArgument, fmt.Errorf("%s: %w", file, err),
+			`write the header "miner,sat", then a row for each miner`)
 	}
 	records, err := csv.NewReader(bytes.NewReader(text)).ReadAll()
 	if err != nil {

@@ -185,7 +185,7 @@ func newBalanceView(r *pool.Report, position *watchtower.Position) balanceView {
 // showBalance prints a report, and returns an error if a check has failed or could not be completed.
 func showBalance(a *cli.App, r *pool.Report, position *watchtower.Position) error {
 	v := newBalanceView(r, position)
-	if err := a.Show(v, v.print); err != nil {
+	if err := a.ShowReport(v, v.print); err != nil {
 		return err
 	}
 
@@ -198,10 +198,11 @@ func showBalance(a *cli.App, r *pool.Report, position *watchtower.Position) erro
 	case position != nil && position.Block == pool.NotChecked:
 		return cli.NotReady(errors.New("your node has not reached the statement's block"), "try again when it has")
 	case position != nil && position.Block == pool.Failed:
-		return cli.Hinted(errors.Join(errors.New("the statement's block is not in your node's best chain"), err),
+		return cli.FailAs(cli.ReasonCheckFailed,
+			errors.Join(errors.New("the statement's block is not in your node's best chain"), err),
 			advice)
 	case hasFailed:
-		return cli.Hinted(err, advice)
+		return cli.FailAs(cli.ReasonCheckFailed, err, advice)
 	case err != nil:
 		return cli.NotReady(err, "this mirror may not have copied all files yet: try again later, or at another mirror")
 	}

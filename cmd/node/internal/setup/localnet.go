@@ -124,7 +124,7 @@ func showLocalnet(a *cli.App, net daemon.Localnet) error {
 	isWanted := view.Network == net.File.Network && slices.Equal(sorted(view.Founders), sorted(net.Names))
 	if err != nil || !isWanted {
 		err := fmt.Errorf("%s exists, and holds no federation of these members on %s", net.Folder, net.File.Network)
-		return cli.Hinted(err, "choose a folder that does not exist yet")
+		return cli.FailAs(cli.ReasonAlreadyExists, err, "choose a folder that does not exist yet")
 	}
 
 	return a.Show(view, func(w io.Writer) {

@@ -96,7 +96,8 @@ JSON: id, offence, peerId, name, summary, federationId.`,
 			}
 			verdict, err := verify.Evidence(id, file)
 			if err != nil {
-				return cli.Hinted(fmt.Errorf("%s: %w", args[0], err), "the file convicts nobody here; ask for it again")
+				return cli.FailAs(cli.ReasonCheckFailed, fmt.Errorf("%s: %w", args[0], err),
+					"the file convicts nobody here; ask for it again")
 			}
 
 			r := verdictResult{
@@ -117,7 +118,8 @@ JSON: id, offence, peerId, name, summary, federationId.`,
 			// Anybody can create a peer ID and cheat with it, so the proof counts only against a known member.
 			switch {
 			case accused != "" && accused != r.PeerID:
-				return cli.Hinted(fmt.Errorf("%s convicts %s, and not %s", args[0], r.PeerID, accused), "check --peer")
+				return cli.FailAs(cli.ReasonCheckFailed,
+					fmt.Errorf("%s convicts %s, and not %s", args[0], r.PeerID, accused), "check --peer")
 			case accused == "" && r.Name == "":
 				return cli.NotReady(fmt.Errorf("%s convicts %s, which is not known to be a member", args[0], r.PeerID),
 					"if 'frostfed verify federation' or a member that you trust shows that peer ID, give it as --peer")

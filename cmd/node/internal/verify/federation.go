@@ -109,7 +109,8 @@ func explainHistory(folder string, err error) error {
 		return cli.NotReady(fmt.Errorf("%s: %w", folder, err),
 			"get newer files from any member; a transition has a proof once it has 6 confirmations")
 	}
-	return cli.Hinted(fmt.Errorf("%s: %w", folder, err), "do not trust these files; get them from another member")
+	return cli.FailAs(cli.ReasonCheckFailed, fmt.Errorf("%s: %w", folder, err),
+		"do not trust these files; get them from another member")
 }
 
 func newHistoryResult(charter *membership.Charter, h *verify.History) historyResult {

@@ -60,7 +60,8 @@ JSON: valid.`,
 				err = verify.Signature(suite, key.raw, message, signature)
 			}
 			if errors.Is(err, verify.ErrSignature) {
-				return cli.Hinted(err, "check the key and the suite; the message must match byte for byte")
+				return cli.FailAs(cli.ReasonCheckFailed, err,
+					"check the key and the suite; the message must match byte for byte")
 			}
 			if err != nil {
 				return cli.Usage(err, "")

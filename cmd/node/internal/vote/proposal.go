@@ -187,8 +187,8 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 
 		r.Print(a.Err)
 		if r.problem != "" && !override {
-			return cli.Fail(cli.ExitRefused, errors.New(r.problem), fmt.Sprintf(
-				"ask its author, or vote against it with 'frostfed proposal reject %s'", cli.IDOf(r.Name)))
+			return cli.FailAs(cli.ReasonPolicy, errors.New(r.problem),
+				"ask its author, or vote against it with 'frostfed proposal reject %s'", cli.IDOf(r.Name))
 		}
 		if err := confirmVote(a, r.Preview, c, "Approve "+r.summary()+"?"); err != nil {
 			return err
@@ -198,18 +198,17 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 		ctx, cancel := s.AfterPrompt()
 		defer cancel()
 		p, err := s.Member.Approve(ctx, &pb.ApproveRequest{Name: r.Name, OverridePolicy: override, Weaken: c.Weaken})
-		if cli.HasReason(err, pb.ErrorInfo_REASON_POLICY) {
-			err = errors.New(cli.PlainError(err))
-			return cli.Fail(cli.ExitRefused, err, fmt.Sprintf("the other members can still approve it. To overrule "+
-				"this member's vote, run 'frostfed proposal approve %s --override'", cli.IDOf(r.Name)))
+		if cli.IsPolicyRefusal(err) {
+			return cli.WithHint(err, "the other members can still approve it. To overrule this member's vote, "+
+				"run 'frostfed proposal approve %s --override'", cli.IDOf(r.Name))
 		}
-		return s.showVote(p, IfSent(err))
+		return s.showVote(p, err)
 	})
 }
 
 func (s *Session) showVote(p *pb.Proposal, err error) error {
 	if err != nil {
-		return s.VoteError(err)
+		return err
 	}
 	if p.State == pb.Proposal_STATE_FAILED {
 		return decisionError(p)
@@ -225,8 +224,9 @@ func (s *Session) showVote(p *pb.Proposal, err error) error {
 
 func proposalRejectCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "reject NUMBER",
-		Short: "Vote against a proposal",
+		Use:         "reject NUMBER",
+		Short:       "Vote against a proposal",
+		Annotations: cli.Revokes(),
 		Long: `Vote against a proposal. While the proposal is open, this also replaces an earlier yes
 vote of yours. The proposal is refused once so many members have voted no that it can no
 longer get t yes votes. Until then, the other members can still approve it. To change
@@ -256,7 +256,7 @@ JSON: Proposal of the API, plus effect; for a request to sign, only effect.`,
 			}
 		}
 		if err != nil {
-			return s.VoteError(IfSent(err))
+			return err
 		}
 		return s.showRejection(p)
 	})
@@ -268,7 +268,7 @@ func (s *Session) showRejection(p *pb.Proposal) error {
 	effect := "In force: this proposal can never take effect."
 	switch p.State {
 	case pb.Proposal_STATE_APPROVED:
-		return cli.Hinted(fmt.Errorf("too late: proposal %s was approved", id),
+		return cli.FailAs(cli.ReasonTooLate, fmt.Errorf("too late: proposal %s was approved", id),
 			"see 'frostfed proposal show %s'; 'frostfed payout cancel' may still stop a payment", id)
 	case pb.Proposal_STATE_UNKNOWN, pb.Proposal_STATE_UNSPECIFIED:
 		return decisionError(p)
@@ -310,11 +310,10 @@ JSON: Proposal of the API.`,
 			return err
 		}
 		p, err := s.Member.WithdrawProposal(s.SubmitCtx, &pb.WithdrawProposalRequest{Name: name})
-		if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_AUTHOR) || cli.HasReason(err, pb.ErrorInfo_REASON_REJECTED) {
-			return cli.Hinted(errors.New(cli.PlainError(err)),
-				"vote against it with 'frostfed proposal reject %s'", cli.IDOf(name))
+		if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_AUTHOR, pb.ErrorInfo_REASON_HAS_APPROVALS) {
+			return cli.WithHint(err, "vote against it with 'frostfed proposal reject %s'", cli.IDOf(name))
 		}
-		return s.showVote(p, IfSent(err))
+		return s.showVote(p, err)
 	})
 }
 

@@ -1,0 +1,220 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"syscall"
+
+	"connectrpc.com/connect"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/base/errno"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/backup"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/internal/member/setup"
+	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/membership/founding"
+	"github.com/frostfed/frostfed/recovery"
+)
+
+// An Explanation is an error as the operator sees it.
+type Explanation struct {
+	Reason  Reason
+	Message string
+	Hint    string // the next step, or ""
+}
+
+// Explain returns the reason, message and hint of an error. If the command may already have changed something, every
+// error except a [Failure] is an unknown outcome.
+func (a *App) Explain(err error) Explanation {
+	if a.outcome.mayHaveChanged && !errors.As(err, new(*Failure)) {
+		err = Uncertain(err)
+	}
+	return a.explain(err)
+}
+
+func (a *App) explain(err error) Explanation {
+	var f *Failure
+	var list *bitcoin.ListError
+	var call *connect.Error
+	switch {
+	case errors.Is(err, membership.ErrOtherVersion): // first, because a command's own hint assumes a damaged file
+		next := "nothing was changed; keep the files, and use the release that wrote them"
+		return Explanation{Reason: reasonInvalidConfig, Message: err.Error(), Hint: next}
+	case errors.As(err, &f):
+		return a.explainFailure(err, f)
+	case errors.As(err, &call):
+		return a.explainCall(call)
+	case errors.Is(err, context.Canceled):
+		return Explanation{Reason: reasonCanceled, Message: "interrupted"}
+	case errors.As(err, &list):
+		message := strings.Replace(err.Error(), list.Error(), list.Message(), 1) // keeps any added context
+		return Explanation{Reason: ReasonInvalidArgument, Message: message, Hint: list.Hint()}
+	}
+
+	e := Explanation{Reason: ReasonFailed, Message: hint.Message(err), Hint: hint.Of(err)}
+	for _, known := range knownErrors {
+		if errors.Is(err, known.err) {
+			e.Reason = known.reason
+			e.Hint = cmp.Or(e.Hint, known.hint)
+			break
+		}
+	}
+	return e
+}
+
+// explainFailure explains err, which is or wraps f.
+func (a *App) explainFailure(err error, f *Failure) Explanation {
+	reason := cmp.Or(f.reason, a.explain(f.Err).Reason)
+	if f.Code != ExitOK {
+		reason = reason.withExitCode(f.Code)
+	}
+
+	next := cmp.Or(f.Hint, hint.Of(err))
+	if f.Code == ExitUnknown && f.reason == "" && f.Hint == "" { // from Uncertain
+		next = a.repeatHint()
+	}
+	return Explanation{Reason: reason, Message: PlainError(err), Hint: next}
+}
+
+// knownErrors maps errors of the library to reasons and hints. The library's own errors mention no commands.
+var knownErrors = []struct {
+	err    error
+	reason Reason
+	hint   string
+}{
+	{frostfed.ErrVersion, reasonInvalidConfig,
+		"keep the folder, and run the other members' release: see docs/run/upgrade.md"},
+	{store.ErrSchema, reasonInvalidConfig,
+		"keep the data folder, and run the release that wrote it: see docs/run/upgrade.md"},
+	{frostfed.ErrDisk, reasonHalted, "check the disk before you start again: see Disk in docs/run/recover.md"},
+	{frostfed.ErrCloned, reasonHalted, "stop the other process first: see Moving a member in docs/run/recover.md"},
+	{frostfed.ErrHalted, reasonHalted, "keep the data folder and the log, and report the error"},
+	{store.ErrCorrupt, reasonInvalidConfig,
+		"check the disk, move state/ away, and rejoin: see Restore in docs/run/recover.md"},
+	{store.ErrOwner, reasonInvalidConfig,
+		"compare charter.toml with another member's, and put this member's own state/ back"},
+	{keystore.ErrDamaged, ReasonFailed, "take that file from the backup: see Disk in docs/run/recover.md"},
+	{frostfed.ErrInitialized, ReasonAlreadyExists, "choose another folder with --dir"},
+	{frostfed.ErrNotInitialized, ReasonNotInitialized,
+		"make a member with 'frostfed init', or name its data folder with --dir"},
+	{frostfed.ErrNoFederation, reasonNotReady, "run 'frostfed found' or 'frostfed join' first"},
+	{frostfed.ErrFederated, ReasonAlreadyExists, "make another member with 'frostfed init --dir NEW'"},
+	{frostfed.ErrDatabaseLost, reasonInvalidConfig,
+		"see docs/run/recover.md for 'frostfed join --restored' and the rescue"},
+	{frostfed.ErrPassphrase, ReasonWrongPassphrase,
+		"check the passphrase; if it is right, take keys/seed.age from the backup; " +
+			"if it is forgotten, see \"A lost member\" in docs/run/recover.md"},
+	{frostfed.ErrLocked, ReasonLocked, "if that process is this member's daemon, 'frostfed admin stop' ends it"},
+	{frostfed.ErrNoNetwork, reasonNotInCharter, "use a federation that was founded with --network"},
+	{funds.ErrRefundAddress, reasonRefundAddress, refundAddressHint},
+	{funds.ErrBirthday, ReasonFailed, "check that the Bitcoin nodes of all founders have synced to the same chain"},
+	{backup.ErrPassphrase, ReasonWrongPassphrase, "give the passphrase that the member had when the backup was made"},
+	{backup.ErrInvalid, ReasonCheckFailed, "use another copy of the backup"},
+	{backup.ErrExists, ReasonAlreadyExists,
+		"choose another name, and delete the old backup only after 'frostfed backup check'"},
+	{backup.ErrNotEmpty, ReasonAlreadyExists,
+		"move the old folder away and keep it, or choose another folder with --dir"},
+	{backup.ErrNoRecovery, ReasonFailed, "give any member's recovery.json with --recovery"},
+	{backup.ErrNotMember, ReasonFailed, "give a recovery file from the time of its membership with --recovery"},
+	{backup.ErrMixed, ReasonFailed, "give the recovery file of this member's federation"},
+	{backup.ErrStale, ReasonFailed, "give the newest recovery file, or leave out --recovery"},
+	{recovery.ErrNotCovered, ReasonCheckFailed,
+		"one of the two files is forged; get the recovery file from another member"},
+	{recovery.ErrInvalid, ReasonCheckFailed,
+		"get the recovery file from another member; all members have the same file"},
+	{config.ErrInvalid, reasonInvalidConfig, "correct it, and run 'frostfed doctor --preflight'"},
+	{datadir.ErrNotFounder, ReasonFailed,
+		"send the output of 'frostfed admin card' to the founder who makes the charter"},
+	{setup.ErrNoWay, reasonNotReady, "ask the first founder, and run 'frostfed found --public-network' or give --seed"},
+	{p2p.ErrNoDHT, reasonNotReady, "check this machine's network, and that the seed nodes are running"},
+	{p2p.ErrNoRelay, reasonNotReady, "in a private network, set lan = true in config.toml; " +
+		"otherwise try again, or forward the port and set announce"},
+	{setup.ErrNoMeeting, reasonNotReady, "check that 'frostfed found' still runs there, and the address after the @; " +
+		"if you share a relay with that founder, enter only the part before the @"},
+	{founding.ErrCode, ReasonInvalidArgument,
+		"ask for the code again; it has 24 characters, and may end with @ and an address"},
+	{founding.ErrEnded, ReasonFailed, "this member is unchanged; start again with a new code"},
+	{client.ErrAddress, ReasonUsage, "give --api the path of a socket, or a URL such as https://192.0.2.1:9472"},
+	{client.ErrPlainHTTP, ReasonUsage, "use https://, and give the member's api.crt as --api-cert"},
+	{client.ErrCertificate, ReasonConnectionFailed, "copy api.crt from the member's data folder"},
+	{funds.ErrNoFunds, reasonNotInCharter, "use a federation with funds"},
+	{fs.ErrExist, ReasonAlreadyExists, "choose another name, or move it away"},
+	{fs.ErrNotExist, ReasonFileAccess, "check the path"},
+	{syscall.ENOTDIR, ReasonFileAccess, "check the path"},
+	{fs.ErrPermission, ReasonFileAccess, "run this as the user who owns the file"},
+}
+
+// explainCall is Explain for a failed call of the API.
+func (a *App) explainCall(err *connect.Error) Explanation {
+	if info := client.ErrorInfo(err); info != nil {
+		return Explanation{Reason: reasonOf(info.Reason), Message: err.Message(), Hint: a.hintFor(info)}
+	}
+	if reason, next := a.explainConnection(err); next != "" {
+		return Explanation{Reason: reason, Message: err.Message(), Hint: next}
+	}
+	if dir, dirErr := a.Dir(); dirErr == nil && errno.IsNobodyListening(err) {
+		return a.explainNoDaemon(dir)
+	}
+
+	if errors.Is(err, io.ErrUnexpectedEOF) { // Connect reports a stream that is cut off as a protocol error.
+		return Explanation{
+			Reason:  ReasonUnreachable,
+			Message: "lost the connection to the member",
+			Hint:    "check that the member is running",
+		}
+	}
+
+	switch err.Code() {
+	case connect.CodeCanceled:
+		return Explanation{Reason: reasonCanceled, Message: "interrupted"}
+	case connect.CodeDeadlineExceeded:
+		return Explanation{Reason: ReasonTimeout, Message: "the member didn't answer in time", Hint: timeoutHint}
+	case connect.CodeUnavailable:
+		return Explanation{Reason: ReasonUnreachable, Message: err.Message(), Hint: "check that the member is running"}
+	}
+	return Explanation{Reason: ReasonFailed, Message: err.Message()}
+}
+
+// explainNoDaemon explains why nothing listens on the socket in a data directory.
+func (a *App) explainNoDaemon(dir string) Explanation {
+	if why := daemon.WhyDown(dir); why != nil {
+		reason := reasonHalted
+		if errors.Is(why, frostfed.ErrDatabaseLost) {
+			reason = reasonInvalidConfig
+		}
+		message := fmt.Sprintf("no daemon runs on %s: %v", dir, why)
+		return Explanation{Reason: reason, Message: message, Hint: hint.Of(why)}
+	}
+
+	next := fmt.Sprintf("start it with '%s'; it answers once it has decrypted its secret seed", a.Next("run"))
+	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
+		next = "that folder does not exist: name your member's folder with --dir, or run 'frostfed init'"
+	}
+	return Explanation{Reason: ReasonUnreachable, Message: "no daemon runs on " + dir, Hint: next}
+}
+
+// PlainError returns the text of an error without the API's status code.
+func PlainError(err error) string {
+	call := new(connect.Error)
+	if !errors.As(err, &call) {
+		return hint.Message(err)
+	}
+	text := strings.Replace(call.Message(), context.DeadlineExceeded.Error(), "the time is up", 1)
+	return strings.Replace(err.Error(), call.Error(), text, 1)
+}

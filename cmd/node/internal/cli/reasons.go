@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"cmp"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+// The exit codes. Scripts and service managers rely on them.
+const (
+	ExitOK       = 0
+	ExitError    = 1
+	ExitUsage    = 2 // the command line is not understood
+	ExitNotReady = 3 // the same command may succeed later
+	ExitRefused  = 4 // this member's policy or the other members have refused
+	ExitHalted   = 5 // the daemon has stopped for safety, and a person must act before it starts again
+	ExitConfig   = 6 // the daemon cannot start until a person corrects its configuration or its files
+	ExitUnknown  = 7 // the command may have taken effect, or still may
+)
+
+// A Reason is the machine-readable cause of a failed command: the name of an ErrorInfo.Reason from the API, or one of
+// the command line's own. Scripts rely on the reasons, which docs/run/reference.md lists.
+type Reason string
+
+// Reasons that the API never returns.
+const (
+	ReasonFailed           Reason = "REASON_FAILED" // no more specific reason applies
+	ReasonUsage            Reason = "REASON_USAGE"
+	ReasonUnreachable      Reason = "REASON_UNREACHABLE"
+	ReasonConnectionFailed Reason = "REASON_CONNECTION_FAILED"
+	ReasonReferenceUsed    Reason = "REASON_REFERENCE_USED"
+	ReasonPayoutCanceled   Reason = "REASON_PAYOUT_CANCELED"
+	ReasonNotConfirmed     Reason = "REASON_NOT_CONFIRMED"
+	ReasonCheckFailed      Reason = "REASON_CHECK_FAILED"
+	ReasonWrongPassphrase  Reason = "REASON_WRONG_PASSPHRASE"
+	ReasonNotInitialized   Reason = "REASON_NOT_INITIALIZED"
+	ReasonAlreadyExists    Reason = "REASON_ALREADY_EXISTS"
+	ReasonLocked           Reason = "REASON_LOCKED"
+	ReasonFileAccess       Reason = "REASON_FILE_ACCESS"
+)
+
+// API reasons that commands also detect themselves.
+var (
+	ReasonAbandoned       = reasonOf(pb.ErrorInfo_REASON_ABANDONED)
+	ReasonEnded           = reasonOf(pb.ErrorInfo_REASON_ENDED)
+	ReasonInvalidArgument = reasonOf(pb.ErrorInfo_REASON_INVALID_ARGUMENT)
+	ReasonNotApproved     = reasonOf(pb.ErrorInfo_REASON_NOT_APPROVED)
+	ReasonNotFound        = reasonOf(pb.ErrorInfo_REASON_NOT_FOUND)
+	ReasonOutcomeUnknown  = reasonOf(pb.ErrorInfo_REASON_OUTCOME_UNKNOWN)
+	ReasonPolicy          = reasonOf(pb.ErrorInfo_REASON_POLICY)
+	ReasonRejected        = reasonOf(pb.ErrorInfo_REASON_REJECTED)
+	ReasonTimeout         = reasonOf(pb.ErrorInfo_REASON_TIMEOUT)
+	ReasonTooLate         = reasonOf(pb.ErrorInfo_REASON_TOO_LATE)
+	ReasonWrongKey        = reasonOf(pb.ErrorInfo_REASON_WRONG_KEY)
+
+	reasonCanceled      = reasonOf(pb.ErrorInfo_REASON_CANCELED)
+	reasonHalted        = reasonOf(pb.ErrorInfo_REASON_HALTED)
+	reasonInvalidConfig = reasonOf(pb.ErrorInfo_REASON_INVALID_CONFIG)
+	reasonNotInCharter  = reasonOf(pb.ErrorInfo_REASON_NOT_IN_CHARTER)
+	reasonNotReady      = reasonOf(pb.ErrorInfo_REASON_NOT_READY)
+	reasonRefundAddress = reasonOf(pb.ErrorInfo_REASON_REFUND_ADDRESS)
+)
+
+// reasonOf converts a reason from the API. One that only a newer release knows becomes ReasonFailed.
+func reasonOf(reason pb.ErrorInfo_Reason) Reason {
+	return cmp.Or(Reason(pb.ErrorInfo_Reason_name[int32(reason)]), ReasonFailed)
+}
+
+// exitCodes lists the reasons whose exit code isn't ExitError.
+var exitCodes = map[Reason]int{
+	ReasonUsage: ExitUsage,
+
+	reasonNotReady:    ExitNotReady,
+	ReasonTimeout:     ExitNotReady,
+	ReasonUnreachable: ExitNotReady,
+
+	reasonOf(pb.ErrorInfo_REASON_BITCOIN_NODE):      ExitNotReady,
+	reasonOf(pb.ErrorInfo_REASON_BUSY):              ExitNotReady,
+	reasonOf(pb.ErrorInfo_REASON_LEDGER_INCOMPLETE): ExitNotReady,
+	reasonOf(pb.ErrorInfo_REASON_STOPPED):           ExitNotReady,
+
+	ReasonAbandoned:      ExitRefused,
+	ReasonNotApproved:    ExitRefused,
+	ReasonPayoutCanceled: ExitRefused,
+	ReasonPolicy:         ExitRefused,
+	ReasonReferenceUsed:  ExitRefused,
+
+	reasonOf(pb.ErrorInfo_REASON_ALREADY_REFUSED):   ExitRefused,
+	reasonOf(pb.ErrorInfo_REASON_DAILY_LIMIT):       ExitRefused,
+	reasonOf(pb.ErrorInfo_REASON_PAYEE_LIMIT):       ExitRefused,
+	reasonOf(pb.ErrorInfo_REASON_PAYEE_NOT_ALLOWED): ExitRefused,
+	reasonOf(pb.ErrorInfo_REASON_SPEND_LIMIT):       ExitRefused,
+	reasonOf(pb.ErrorInfo_REASON_VALIDATOR_REFUSED): ExitRefused,
+
+	reasonHalted:         ExitHalted,
+	reasonInvalidConfig:  ExitConfig,
+	ReasonOutcomeUnknown: ExitUnknown,
+}
+
+// ExitCode returns the exit code of a command that fails for this reason.
+func (r Reason) ExitCode() int { return cmp.Or(exitCodes[r], ExitError) }
+
+// withExitCode returns r if it has the given exit code, and otherwise the most general reason that does. This keeps
+// each reason tied to one exit code, even if a command picks the code itself.
+func (r Reason) withExitCode(code int) Reason {
+	if r.ExitCode() == code {
+		return r
+	}
+	switch code {
+	case ExitUsage:
+		return ReasonUsage
+	case ExitNotReady:
+		return reasonNotReady
+	case ExitRefused:
+		return ReasonNotApproved
+	case ExitHalted:
+		return reasonHalted
+	case ExitConfig:
+		return reasonInvalidConfig
+	case ExitUnknown:
+		return ReasonOutcomeUnknown
+	}
+	return ReasonFailed
+}
+
+// IsPolicyRefusal reports whether err is an API error saying that this member's policy refused a spend.
+func IsPolicyRefusal(err error) bool {
+	return HasReason(err, pb.ErrorInfo_REASON_POLICY, pb.ErrorInfo_REASON_VALIDATOR_REFUSED,
+		pb.ErrorInfo_REASON_PAYEE_LIMIT, pb.ErrorInfo_REASON_SPEND_LIMIT, pb.ErrorInfo_REASON_DAILY_LIMIT,
+		pb.ErrorInfo_REASON_PAYEE_NOT_ALLOWED)
+}
