@@ -6,22 +6,30 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 )
 
-// haltFile holds the reason for which the member has stopped by itself, until its next start. It only informs the
-// operator, so errors in writing and removing it are ignored.
+// haltFile records why the member stopped itself, until its next start. The first line is the cause, and the second is
+// a hint. It only informs the operator, so errors in writing and removing it are ignored.
 const haltFile = "halted.txt"
 
+const (
+	haltHint   = "keep the data folder, and remove the cause before you start it: see docs/run/recover.md"
+	clonedHint = "stop that process for good, and rejoin; if it is not yours, your secret seed is stolen: " +
+		"see Moving a member in docs/run/recover.md"
+)
+
 func noteHalt(dir string, reason error) {
-	text := reason.Error()
+	next := haltHint
 	if errors.Is(reason, frostfed.ErrCloned) {
-		text = frostfed.ErrCloned.Error() // so that WhyDown recognises it
+		next = clonedHint
 	}
-	_ = os.WriteFile(filepath.Join(dir, haltFile), []byte(text), 0o600)
+	cause := strings.ReplaceAll(hint.Message(reason), "\n", "; ")
+	_ = os.WriteFile(filepath.Join(dir, haltFile), []byte(cause+"\n"+next+"\n"), 0o600)
 }
 
 func clearHalt(dir string) { _ = os.Remove(filepath.Join(dir, haltFile)) }
@@ -45,12 +53,9 @@ func WhyDown(dir string) error {
 	return nil
 }
 
-func explainHalt(reason string) error {
-	// A full disk leaves the file empty.
-	err := fmt.Errorf("the member has halted, because %s", cmp.Or(reason, frostfed.ErrDisk.Error()))
-	if reason == frostfed.ErrCloned.Error() {
-		return hint.Add(err, "stop that process for good, and rejoin; if it is not yours, your secret seed is stolen: "+
-			"see Moving a member in docs/run/recover.md")
-	}
-	return hint.Add(err, "keep the data folder, and remove the cause before you start it: see docs/run/recover.md")
+// explainHalt turns the contents of haltFile into an error. A full disk leaves the file empty or truncated.
+func explainHalt(text string) error {
+	cause, next, _ := strings.Cut(strings.TrimSpace(text), "\n")
+	err := fmt.Errorf("the member has halted, because %s", cmp.Or(cause, frostfed.ErrDisk.Error()))
+	return hint.Add(err, "%s", cmp.Or(next, haltHint))
 }
