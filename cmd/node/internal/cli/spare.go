@@ -20,13 +20,19 @@ func RoleText(m *pb.Member) string {
 	return EnumText(m.Role, "ROLE_")
 }
 
+// A PolicyRow describes one of a spare's settings.
+type PolicyRow struct {
+	Name, Text  string
+	NoValidator bool // the row is about a validator, and none is set
+}
+
 // SparePolicy returns rows that describe a spare's validator and limits, or nil if spare is nil. Nothing uses these
 // settings before the spare has its seat, so a mistake in them would otherwise show only then.
-func SparePolicy(ctx context.Context, c MemberClient, spare *pb.Spare) ([][2]string, error) {
+func SparePolicy(ctx context.Context, c MemberClient, spare *pb.Spare) ([]PolicyRow, error) {
 	if spare == nil {
 		return nil, nil
 	}
-	rows := [][2]string{{"validator", validatorText(spare.ValidatesSigning, "request to sign")}}
+	rows := []PolicyRow{validatorRow("validator", spare.ValidatesSigning, "request to sign")}
 
 	limits, err := c.GetLimits(ctx, new(pb.GetLimitsRequest))
 	if HasReason(err, pb.ErrorInfo_REASON_NOT_IN_CHARTER) {
@@ -35,18 +41,16 @@ func SparePolicy(ctx context.Context, c MemberClient, spare *pb.Spare) ([][2]str
 	if err != nil {
 		return nil, err
 	}
-	rows = append(rows, [2]string{"spend validator", validatorText(spare.ValidatesSpends, "payout")})
-	return append(rows, [2]string{"spend limits", limitsText(limits)}), nil
+	rows = append(rows, validatorRow("spend validator", spare.ValidatesSpends, "payout"))
+	return append(rows, PolicyRow{Name: "spend limits", Text: limitsText(limits)}), nil
 }
 
-// NoValidator begins the text of a row of [SparePolicy] about a validator that is missing.
-const NoValidator = "NONE"
-
-func validatorText(isSet bool, subject string) string {
+func validatorRow(name string, isSet bool, subject string) PolicyRow {
 	if isSet {
-		return "set; once seated, this node asks it about each " + subject
+		return PolicyRow{Name: name, Text: "set; once seated, this node asks it about each " + subject}
 	}
-	return NoValidator + "; once seated, this node approves no " + subject + " by itself"
+	text := "NONE; once seated, this node approves no " + subject + " by itself"
+	return PolicyRow{Name: name, Text: text, NoValidator: true}
 }
 
 func limitsText(limits *pb.Limits) string {

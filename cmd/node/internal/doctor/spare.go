@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"strings"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/base/xslices"
@@ -23,11 +22,11 @@ func (e *exam) checkSpare(ctx context.Context) []Check {
 	if err != nil {
 		return failed("spare", err, readLog)
 	}
-	return xslices.Map(rows, func(row [2]string) Check {
-		name, seen := row[0], row[1]
-		if strings.HasPrefix(seen, cli.NoValidator) {
-			return warning(name, seen, "unless you will approve by hand, copy the members' policy.external settings")
+	return xslices.Map(rows, func(row cli.PolicyRow) Check {
+		if row.NoValidator {
+			return warning(row.Name, row.Text,
+				"unless you will approve by hand, copy the members' policy.external settings")
 		}
-		return ok(name, "%s", seen)
+		return ok(row.Name, "%s", row.Text)
 	})
 }
