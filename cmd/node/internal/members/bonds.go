@@ -188,6 +188,13 @@ func (v bondsView) print(w io.Writer) {
 // claimsFile is the name of the exported file for "member exit --claims".
 const claimsFile = "exit.claims"
 
+// exportResult is the JSON output of 'frostfed member bonds --export'.
+type exportResult struct {
+	Folder       string `json:"folder"`
+	FederationID string `json:"federationId"`
+	Proofs       int    `json:"proofs"`
+}
+
 // exportBonds writes the charter, the proof of each transition and the exit claims of all bonds into a folder.
 func exportBonds(ctx context.Context, a *cli.App, c cli.MemberClient, v bondsView, folder string) error {
 	// The API exposes the charter only as a part of an invitation.
@@ -234,7 +241,11 @@ func exportBonds(ctx context.Context, a *cli.App, c cli.MemberClient, v bondsVie
 	}
 
 	id := files.Charter.ID().String()
-	result := map[string]any{"folder": folder, "federationId": id, "proofs": len(files.Proofs)}
+	result := exportResult{
+		Folder:       folder,
+		FederationID: id,
+		Proofs:       len(files.Proofs),
+	}
 	return a.Show(result, func(w io.Writer) {
 		fmt.Fprintf(w, "%s holds the charter and the proofs of all transitions\n", cli.Clean(folder))
 		fmt.Fprintf(w, "next: anybody can run 'frostfed verify federation %s --federation %s'\n", cli.Clean(folder), id)

@@ -192,6 +192,11 @@ func newExitResult(exit funds.ExitTx, isSent bool) exitResult {
 	return r
 }
 
+// exitReport is the JSON output of 'frostfed member exit'.
+type exitReport struct {
+	Exits []exitResult `json:"exits"`
+}
+
 // showExits prints the result of an exit. With send, it returns an error unless all outputs that can pay their fees
 // were sent.
 func showExits(a *cli.App, exits []funds.ExitTx, send bool) error {
@@ -206,7 +211,7 @@ func showExits(a *cli.App, exits []funds.ExitTx, send bool) error {
 		a.MarkChanged()
 	}
 
-	err := a.ShowReport(map[string]any{"exits": results}, func(w io.Writer) {
+	err := a.ShowReport(exitReport{results}, func(w io.Writer) {
 		for _, r := range results {
 			cli.Fields(w, [][2]string{
 				{"output", r.OutPoint},

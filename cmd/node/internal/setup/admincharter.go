@@ -209,6 +209,16 @@ JSON: federation, name, network, founders, threshold, birthday, bonds, pool.`,
 	}
 }
 
+// cardResult is the JSON output of 'frostfed admin card'.
+type cardResult struct {
+	Card          string   `json:"card"`
+	Name          string   `json:"name"`
+	PeerID        string   `json:"peerId"`
+	Addresses     []string `json:"addresses"`
+	Fingerprint   string   `json:"fingerprint"`
+	RefundAddress string   `json:"refundAddress"`
+}
+
 // CardCmd returns the command 'frostfed admin card'.
 func CardCmd(a *cli.App) *cobra.Command {
 	var phrase cli.PhraseFlags
@@ -241,13 +251,13 @@ JSON: card, fingerprint, name, peerId, addresses, refundAddress.`,
 				return err
 			}
 
-			result := map[string]any{
-				"card":          card.String(),
-				"name":          card.Name,
-				"peerId":        peer.ID(card.NodeID()).String(),
-				"addresses":     append([]string{}, card.Addrs...),
-				"fingerprint":   card.Fingerprint(),
-				"refundAddress": card.Refund.Address,
+			result := cardResult{
+				Card:          card.String(),
+				Name:          card.Name,
+				PeerID:        peer.ID(card.NodeID()).String(),
+				Addresses:     append([]string{}, card.Addrs...),
+				Fingerprint:   card.Fingerprint(),
+				RefundAddress: card.Refund.Address,
 			}
 			return a.Show(result, func(w io.Writer) {
 				fmt.Fprintln(w, card)

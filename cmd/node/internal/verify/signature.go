@@ -15,6 +15,11 @@ import (
 // maxVerifiedMessage is in bytes, and is more than a federation signs.
 const maxVerifiedMessage = 16 << 20
 
+// signatureResult is the JSON output of 'frostfed verify signature'.
+type signatureResult struct {
+	Valid bool `json:"valid"`
+}
+
 func verifySignatureCmd(a *cli.App) *cobra.Command {
 	var address, suite, text, file string
 	var key publicKeyFlag
@@ -67,7 +72,7 @@ JSON: valid.`,
 				return cli.Usage(err, "")
 			}
 
-			result := map[string]bool{"valid": true}
+			result := signatureResult{Valid: true}
 			return a.Show(result, func(w io.Writer) { fmt.Fprintln(w, "the signature is valid") })
 		},
 	}
