@@ -178,7 +178,11 @@ JSON: transactions (plan, txid, file), signatures (their files).`,
 			}
 		}
 
-		err = r.Show(map[string]any{"transactions": done, "signatures": signatures}, func(w io.Writer) {
+		result := struct {
+			Transactions []transaction `json:"transactions"`
+			Signatures   []string      `json:"signatures"`
+		}{done, signatures}
+		err = r.ShowReport(result, func(w io.Writer) {
 			for _, path := range signatures {
 				fmt.Fprintf(w, "%s holds the signature of the message.\n", cli.Clean(path))
 			}
