@@ -46,6 +46,11 @@ func (a *App) Dir() (string, error) {
 	if folder == "" {
 		folder = a.Env("FROSTFED_DIR")
 	}
+	if folder == "" && a.Env("FROSTFED_API") != "" && !a.IsRemote() {
+		// The other commands in this shell call the remote member, so the default could well be the wrong one.
+		return "", Usage(errors.New("this command only works locally, but $FROSTFED_API selects a remote member"),
+			"pass --dir to use a member on this machine, or unset FROSTFED_API")
+	}
 	if folder == "" {
 		home := a.Env("HOME")
 		if home == "" {

@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -30,10 +28,6 @@ func (a *App) CheckGlobalFlags(cmd *cobra.Command) error {
 		}
 	}
 
-	if a.remote.certFile != "" && !strings.HasPrefix(strings.ToLower(a.remote.address), "https://") {
-		return Usage(errors.New("--api-cert has no effect unless --api is an https URL"),
-			"give --api https://HOST:PORT, with the port of the member's api.listen")
-	}
 	if a.remote.address != "" {
 		return RefuseFlags(cmd, "with --api", "dir")
 	}

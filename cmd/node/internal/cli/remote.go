@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"connectrpc.com/connect"
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/frostfed/frostfed/api/client"
@@ -26,10 +27,57 @@ import (
 type remoteFlags struct{ address, tokenFile, certFile string }
 
 func (r *remoteFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&r.address, "api", "", "call the member at this `ADDRESS`: HOST:PORT, a URL or a socket's path")
-	flags.StringVar(&r.tokenFile, "token-file", "", "`FILE` with the token for calls to the member")
-	flags.StringVar(&r.certFile, "api-cert", "", "trust only the TLS certificate in this `FILE`, such as its api.crt")
+	flags.StringVar(&r.address, "api", "",
+		"call the member at this `ADDRESS`: HOST:PORT, a URL or a socket's path (default $FROSTFED_API)")
+	flags.StringVar(&r.tokenFile, "token-file", "",
+		"`FILE` with the token for calls to the member (default $FROSTFED_TOKEN_FILE)")
+	flags.StringVar(&r.certFile, "api-cert", "",
+		"trust only the TLS certificate in this `FILE`, such as its api.crt (default $FROSTFED_API_CERT)")
 }
+
+// ApplyRemoteEnv uses environment variables as the defaults for --api, --token-file and --api-cert. Call it only for
+// commands that accept those flags, and after [App.CheckGlobalFlags].
+func (a *App) ApplyRemoteEnv(cmd *cobra.Command) error {
+	given := cmd.Flags().Changed
+
+	if address := a.Env("FROSTFED_API"); address != "" && !given("api") {
+		if given("dir") {
+			return Usage(errors.New("--dir can't be combined with $FROSTFED_API"),
+				"unset FROSTFED_API to use the local member, or leave out --dir to use the remote one")
+		}
+		// Going through the flag expands HOST:PORT.
+		if err := cmd.Flag("api").Value.Set(address); err != nil {
+			return Usage(fmt.Errorf("$FROSTFED_API: %w", err), "")
+		}
+	}
+	if !given("token-file") {
+		a.remote.tokenFile = a.Env("FROSTFED_TOKEN_FILE")
+	}
+
+	// An explicit --api that doesn't use TLS also overrides the certificate that goes with $FROSTFED_API.
+	if !given("api-cert") && (!given("api") || a.remote.usesTLS()) {
+		a.remote.certFile = a.Env("FROSTFED_API_CERT")
+	}
+
+	// The user probably meant to call a remote member, so don't silently use the local socket with full access.
+	if a.remote.certFile != "" && !a.remote.usesTLS() {
+		source := "$FROSTFED_API_CERT"
+		if given("api-cert") {
+			source = "--api-cert"
+		}
+		return Usage(fmt.Errorf("%s has no effect unless --api or $FROSTFED_API is an https URL", source),
+			"give --api https://HOST:PORT, with the port of the member's api.listen")
+	}
+	return nil
+}
+
+func (r *remoteFlags) usesTLS() bool {
+	return strings.HasPrefix(strings.ToLower(r.address), "https://")
+}
+
+// IsRemote reports whether --api or $FROSTFED_API selects the member. If so, the data directory may belong to a
+// different member, and must not be used as a fallback.
+func (a *App) IsRemote() bool { return a.remote.address != "" }
 
 // Client returns a client of the member that the global flags name.
 func (a *App) Client() (MemberClient, error) {

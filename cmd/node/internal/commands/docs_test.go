@@ -62,6 +62,11 @@ names are in lowerCamelCase, amounts are in satoshi, 64-bit numbers are strings,
 One command's output works as another's input. You can pass an ID (~7~) or the ~name~ from JSON (~proposals/7~), and
 a public key or signature in hex or base64. For safety, ~proposal approve --yes~ needs a signing request's full ID.
 
+Commands that accept ~--api~, ~--token-file~ and ~--api-cert~ also read ~FROSTFED_API~, ~FROSTFED_TOKEN_FILE~ and
+~FROSTFED_API_CERT~. A flag overrides its variable. ~FROSTFED_API~ overrides ~FROSTFED_DIR~, but combining it with
+~--dir~ is an error. Commands that only work locally, such as ~run~, ~doctor~ and ~backup~, ignore all three variables,
+but while ~FROSTFED_API~ is set they need ~--dir~ or ~FROSTFED_DIR~. An empty variable counts as unset.
+
 [Failures](reference.md#failures) lists the exit codes, and describes the object that a failed command prints with
 ~--json~.
 

@@ -21,20 +21,38 @@ var (
 	memberlessCommands = []string{"pool count", "verify signature", "rescue", "localnet", "version"}
 )
 
+// setUpGlobalFlags validates the global flags, and applies their environment variables where the flags are accepted.
+func setUpGlobalFlags(a *cli.App, cmd *cobra.Command) error {
+	if err := refuseUnusedFlags(cmd); err != nil {
+		return err
+	}
+	if err := a.CheckGlobalFlags(cmd); err != nil {
+		return err
+	}
+	if isListed(cmd, memberlessCommands) || isListed(cmd, folderCommands) {
+		return nil
+	}
+	return a.ApplyRemoteEnv(cmd)
+}
+
+// isListed reports whether cmd is one of the named commands, or a subcommand of one.
+func isListed(cmd *cobra.Command, names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		return strings.HasPrefix(cmd.CommandPath()+" ", "frostfed "+name+" ")
+	})
+}
+
 // refuseUnusedFlags returns a usage error if a global flag was given that the command would ignore. Otherwise an
 // operator could name one member with --api or --dir, and the command would silently act on another.
 func refuseUnusedFlags(cmd *cobra.Command) error {
-	covers := func(name string) bool {
-		return strings.HasPrefix(cmd.CommandPath()+" ", "frostfed "+name+" ")
-	}
 	onCommand := "on '" + cmd.CommandPath() + "', which "
 
 	switch {
-	case slices.ContainsFunc(memberlessCommands, covers):
+	case isListed(cmd, memberlessCommands):
 		return cli.RefuseFlags(cmd, onCommand+"uses no member", append([]string{"dir"}, cli.RemoteFlags...)...)
 	case cmd.Flags().Changed("dir") && replacesFolder(cmd):
 		return cli.RefuseFlags(cmd, onCommand+"reads no data folder with these flags", "dir")
-	case slices.ContainsFunc(folderCommands, covers):
+	case isListed(cmd, folderCommands):
 		return cli.RefuseFlags(cmd, onCommand+"uses the folder that --dir names on this machine", cli.RemoteFlags...)
 	}
 	return nil

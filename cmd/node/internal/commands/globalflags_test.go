@@ -14,7 +14,8 @@ import (
 // A new command that reads the data folder, or none, fails here until globalflags.go lists it.
 func TestEveryCommandObeysOrRefusesTheAPIFlag(t *testing.T) {
 	complete := strings.NewReplacer("RIGHT", "read", "RATE", "1", "INDEX", "1", "DIFFICULTY", "1",
-		"open", "open --print", "wallet watch", "wallet watch --gap-limit 1")
+		"open", "open --print", "wallet watch", "wallet watch --gap-limit 1",
+		"[FILE] [--to ADDRESS --amount AMOUNT]", "FILE")
 	walk(rootCmd(&cli.App{Env: os.Getenv}), func(c *cobra.Command) {
 		if c.HasSubCommands() {
 			return
@@ -24,6 +25,16 @@ func TestEveryCommandObeysOrRefusesTheAPIFlag(t *testing.T) {
 		if !regexp.MustCompile("--api has no effect|give --api the path").MatchString(o.stdout + o.stderr) {
 			t.Errorf("%v neither dials --api nor refuses it:\n%s%s", args, o.stdout, o.stderr)
 		}
+		if strings.Contains(o.stdout+o.stderr, "--api has no effect") {
+			return
+		}
+
+		// Every command that accepts the flag treats the variable the same way.
+		env := map[string]string{"FROSTFED_API": "ftp://nowhere"}
+		if got := executeWithEnv(t, env, "", args...); got.stdout+got.stderr != o.stdout+o.stderr {
+			t.Errorf("%v with FROSTFED_API printed %q, want %q", args, got.stdout+got.stderr, o.stdout+o.stderr)
+		}
+		executeWithEnv(t, env, "", append(args, "--dir", "x")...).want(t, cli.ExitUsage, "can't be combined")
 	})
 }
 

@@ -39,10 +39,14 @@ type outcome struct {
 
 // execute runs a command in this process, on a data folder. The command is interrupted after a minute.
 func execute(t *testing.T, dir, stdin string, args ...string) outcome {
+	return executeWithEnv(t, map[string]string{"FROSTFED_DIR": dir}, stdin, args...)
+}
+
+// executeWithEnv is like execute, but takes the whole environment.
+func executeWithEnv(t *testing.T, env map[string]string, stdin string, args ...string) outcome {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
-	env := map[string]string{"FROSTFED_DIR": dir}
 	code := run(ctx, args, func(name string) string { return env[name] }, strings.NewReader(stdin), &stdout, &stderr)
 	return outcome{args: args, code: code, stdout: stdout.String(), stderr: stderr.String()}
 }

@@ -89,10 +89,7 @@ error.reason says why; see Failures in docs/run/reference.md.`,
   frostfed found --name pool --members 5    # prints a code; the other founders enter it in 'frostfed found'
   frostfed run`,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			if err := refuseUnusedFlags(cmd); err != nil {
-				return err
-			}
-			return a.CheckGlobalFlags(cmd)
+			return setUpGlobalFlags(a, cmd)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if showsVersion {
