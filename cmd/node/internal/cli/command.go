@@ -123,12 +123,39 @@ func checkSubcommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	cmd.SuggestionsMinimumDistance = min(2, len(args[0])/2) // two edits turn a short word into an unrelated word
 	hint := fmt.Sprintf("run '%s --help'", cmd.CommandPath())
-	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		hint = fmt.Sprintf("did you mean '%s %s'?", cmd.CommandPath(), near[0])
+	if paths := suggestCommands(cmd, args[0]); len(paths) > 0 {
+		hint = "did you mean '" + strings.Join(paths, "' or '") + "'?"
 	}
 	return Usage(fmt.Errorf("unknown command %q", args[0]), "%s", hint)
+}
+
+// suggestCommands returns the commands that an unknown word after cmd may refer to. A nested command with exactly that
+// name, such as 'admin pause' for "pause", is a better guess than a typo.
+func suggestCommands(cmd *cobra.Command, word string) []string {
+	if paths := findNested(cmd, word); len(paths) > 0 {
+		return paths
+	}
+	cmd.SuggestionsMinimumDistance = min(2, len(word)/2) // two edits turn a short word into an unrelated word
+	if near := cmd.SuggestionsFor(word); len(near) > 0 {
+		return []string{cmd.CommandPath() + " " + near[0]}
+	}
+	return nil
+}
+
+// findNested returns the paths of all visible commands below parent that have the given name.
+func findNested(parent *cobra.Command, name string) []string {
+	var paths []string
+	for _, sub := range parent.Commands() {
+		if !sub.IsAvailableCommand() {
+			continue
+		}
+		if sub.Name() == name {
+			paths = append(paths, sub.CommandPath())
+		}
+		paths = append(paths, findNested(sub, name)...)
+	}
+	return paths
 }
 
 // argsFromUsage requires the arguments that a usage line names before its flags. [NAME] is optional, and NAME... can
