@@ -28,7 +28,7 @@ func (a *App) Attach(root *cobra.Command) {
 
 // Execute runs the command that args name below root, prints its error, and returns the exit code.
 func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) int {
-	root.SetArgs(args)
+	root.SetArgs(joinOptionalValues(root, args))
 
 	// Cobra answers a request for help without looking at the arguments. It would print the help of the parent for a
 	// command that does not exist, and succeed.

@@ -3,6 +3,7 @@ package commands
 import (
 	"testing"
 
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 )
 
@@ -18,5 +19,28 @@ func TestUnknownCommandsGetSuggestions(t *testing.T) {
 	}
 	for line, want := range tests {
 		terminal{t, ""}.run(line, cli.ExitUsage, "hint: "+want)
+	}
+}
+
+func TestWaitTakesItsValueAfterASpace(t *testing.T) {
+	// The payout was sent but never confirms, so waiting for a confirmation times out.
+	part := &pb.Payout_Part{State: pb.Payout_STATE_PAYING, RowCount: 1}
+	r := responses{"GetPayout": &pb.Payout{State: pb.Payout_STATE_PAYING, RowCount: 1, Parts: []*pb.Payout_Part{part}}}
+
+	tests := map[string]int{
+		"a --wait":                        cli.ExitOK,
+		"--wait a":                        cli.ExitOK,
+		"a --wait sent":                   cli.ExitOK,
+		"confirmed --wait":                cli.ExitOK, // a payout with this ID
+		"a --wait confirmed --timeout 1s": cli.ExitUnknown,
+		"--wait confirmed a --timeout 1s": cli.ExitUnknown,
+		"a --wait=confirmed --timeout 1s": cli.ExitUnknown,
+		"a --wait mined":                  cli.ExitUsage,
+	}
+	for args, code := range tests {
+		t.Run(args, func(t *testing.T) {
+			t.Parallel()
+			r.execute(t, "", "payout show "+args).want(t, code)
+		})
 	}
 }
