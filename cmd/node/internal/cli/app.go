@@ -27,6 +27,9 @@ type App struct {
 	JSON   bool
 	remote remoteFlags
 
+	// HideDelays suppresses the note on stderr that explains why an API call is blocked.
+	HideDelays bool
+
 	// RequestID and Resource are reported with a failure, so that a script can repeat the command or look up what it
 	// started. A command with --request-id sets RequestID. Resource is the API name of the proposal or signing request
 	// that the command last changed, and is set automatically.

@@ -79,7 +79,8 @@ func (r *remoteFlags) usesTLS() bool {
 // different member, and must not be used as a fallback.
 func (a *App) IsRemote() bool { return a.remote.address != "" }
 
-// Client returns a client of the member that the global flags name.
+// Client returns a client of the member that the global flags name. If a call blocks, the client explains why on
+// stderr.
 func (a *App) Client() (MemberClient, error) {
 	var err error
 	target := client.Target{Address: a.remote.address, CertFile: a.remote.certFile}
@@ -99,7 +100,13 @@ func (a *App) Client() (MemberClient, error) {
 			return nil, err
 		}
 	}
-	return client.New(target, connect.WithInterceptors(connect.UnaryInterceptorFunc(a.trackChanges)))
+
+	explainer := &delayExplainer{app: a}
+	explainer.member, err = client.New(target, connect.WithInterceptors(
+		connect.UnaryInterceptorFunc(a.trackChanges),
+		connect.UnaryInterceptorFunc(explainer.intercept),
+	))
+	return explainer.member, err
 }
 
 // maxTokenFile is in bytes. A token has 26 characters.

@@ -123,6 +123,9 @@ func (s *externalSigner) findKey(ctx context.Context) (*corewallet.Key, error) {
 	if s.key == "" {
 		return nil, cli.Usage(errors.New("--key is missing"), "see 'frostfed key list'")
 	}
+
+	// Bitcoin Core only shows the first line of stderr, so a note about a delay would hide the error.
+	s.HideDelays = true
 	member, err := s.Client()
 	if err != nil {
 		return nil, err

@@ -1,0 +1,31 @@
+package commands
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+func TestCommandsExplainAMissingQuorumWhileTheyWait(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 4, frostfedtest.WithBitcoin(), frostfedtest.WithNames("alice", "bob", "carol", "dave"))
+	alice := terminalsOf(t, c)[0]
+	c.Stop("carol")
+	c.Stop("dave")
+
+	// The long timeout ensures that the explanation comes from a command that's still waiting.
+	var awaits []func(string)
+	for _, args := range [][]string{{"key", "new", "app"}, {"wallet", "address"}} {
+		awaits = append(awaits, inBackground(t, append(args, "--timeout", "1h", "--dir", alice.dir)...))
+	}
+	for _, await := range awaits {
+		await("^frostfed: waiting for a quorum: 3 of 4 members must be online; can't reach carol, dave$")
+	}
+
+	c.Start("carol")
+	for _, await := range awaits {
+		await("^exit 0$")
+	}
+}
