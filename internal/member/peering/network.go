@@ -225,7 +225,8 @@ func MachineAddrs(listen []ma.Multiaddr) ([]ma.Multiaddr, error) {
 		case manet.IsIPUnspecified(a):
 			interfaces, err := manet.InterfaceMultiaddrs()
 			if err != nil {
-				return nil, fmt.Errorf("list the addresses of this machine: %w", err)
+				return nil, hint.Add(fmt.Errorf("list network interfaces: %w", err),
+					"listen on a specific IP address, or let this process list interfaces (AF_NETLINK on Linux)")
 			}
 			resolved, _ := manet.ResolveUnspecifiedAddress(a, interfaces) // fails if the machine lacks that family
 			addrs = append(addrs, resolved...)

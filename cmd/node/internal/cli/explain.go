@@ -72,8 +72,12 @@ func (a *App) explain(err error) Explanation {
 		if errors.Is(err, known.err) {
 			e.Reason = known.reason
 			e.Hint = cmp.Or(e.Hint, known.hint)
-			break
+			return e
 		}
+	}
+	if isFilePermission(err) {
+		e.Reason = ReasonFileAccess
+		e.Hint = cmp.Or(e.Hint, "run this as the user who owns the file")
 	}
 	return e
 }
@@ -157,7 +161,6 @@ var knownErrors = []struct {
 	{fs.ErrExist, ReasonAlreadyExists, "choose another name, or move it away"},
 	{fs.ErrNotExist, ReasonFileAccess, "check the path"},
 	{syscall.ENOTDIR, ReasonFileAccess, "check the path"},
-	{fs.ErrPermission, ReasonFileAccess, "run this as the user who owns the file"},
 }
 
 // explainCall is Explain for a failed call of the API.
@@ -217,4 +220,11 @@ func PlainError(err error) string {
 	}
 	text := strings.Replace(call.Message(), context.DeadlineExceeded.Error(), "the time is up", 1)
 	return strings.Replace(err.Error(), call.Error(), text, 1)
+}
+
+// isFilePermission reports whether access to a file was denied. Sockets and other system calls fail with the same
+// error numbers, but for unrelated reasons.
+func isFilePermission(err error) bool {
+	isFileError := errors.As(err, new(*fs.PathError)) || errors.As(err, new(*os.LinkError))
+	return isFileError && errors.Is(err, fs.ErrPermission)
 }

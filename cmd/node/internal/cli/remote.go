@@ -154,6 +154,8 @@ func (a *App) explainConnection(err error) (reason Reason, hint string) {
 		return ReasonConnectionFailed, "check the host's name in --api, and this machine's DNS"
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
 		return ReasonConnectionFailed, "that port does not speak TLS; give the port of the member's api.listen in --api"
+	case errors.Is(err, syscall.EACCES) && strings.Contains(a.remote.address, "://"):
+		return ReasonConnectionFailed, "check whether a firewall or sandbox blocks this connection"
 	case errors.Is(err, syscall.EACCES):
 		return ReasonConnectionFailed, "run this as the user who runs the daemon"
 	case lacksPort && errors.Is(err, fs.ErrNotExist):

@@ -183,7 +183,7 @@ func failed(name string, err error, action string) []Check {
 	var checks []Check
 	for _, err := range hint.Split(err) {
 		next := hint.Of(err)
-		if next == "" && errors.Is(err, fs.ErrPermission) {
+		if next == "" && errors.Is(err, fs.ErrPermission) && errors.As(err, new(*fs.PathError)) {
 			next = asOwner
 		}
 		checks = append(checks, problem(name, oneLine(err), cmp.Or(next, action)))
