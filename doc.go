@@ -11,9 +11,19 @@
 //			return orders.Check(r) // your own check of key, kind and payload, in your own process
 //		},
 //	})
+//	if err != nil {
+//		return err
+//	}
 //	defer m.Close()
+//
 //	key, err := m.EnsureKey(ctx, "bridge") // the members generate the key if there is none
+//	if err != nil {
+//		return err
+//	}
 //	signed, err := key.SignPSBT(ctx, packet, frostfed.WithContextData(order))
+//	if err != nil {
+//		return err
+//	}
 //
 // This package is stable, except for the names that are marked as experimental.
 //
