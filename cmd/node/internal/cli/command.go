@@ -62,12 +62,12 @@ func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) i
 	cmd, err := root.ExecuteContextC(ctx)
 	err = cmp.Or(err, helpErr)
 	a.command = cmd
-	if err != nil && !a.begun {
-		// An error before the command has begun is a mistake in the command line.
+	if !a.begun || cmd.DisableFlagParsing {
 		a.JSON = a.JSON || asksForJSON(args)
-		if !errors.As(err, new(*Failure)) {
-			err = Usage(err, "")
-		}
+	}
+	if err != nil && !a.begun && !errors.As(err, new(*Failure)) {
+		// An error before the command has begun is a mistake in the command line.
+		err = Usage(err, "")
 	}
 	return a.finish(err)
 }
