@@ -28,6 +28,11 @@ func (c *ChainFlags) Add(cmd *cobra.Command) {
 	f.StringVar(&c.CertFile, "chain-cert-file", "", "TLS certificate of the Bitcoin node")
 }
 
+// IsSet reports whether any of the flags has a value.
+func (c *ChainFlags) IsSet() bool {
+	return cmp.Or(c.URL, c.CookieFile, c.User, c.PasswordFile, c.CertFile) != ""
+}
+
 // ChainConfig returns the node that the flags name. Without flags it returns the data folder's node, or else this
 // user's Bitcoin Core. Flags and file are never mixed, so that a node's credentials are not sent to another node.
 func ChainConfig(a *App, network string, flags ChainFlags) (config.File, error) {

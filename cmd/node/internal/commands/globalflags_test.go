@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 )
 
-// A new command that reads the data folder, or none, fails here until globalflags.go lists it.
+// A new command that reads the data folder, or none, fails here until it has a cli.Scope.
 func TestEveryCommandObeysOrRefusesTheAPIFlag(t *testing.T) {
 	complete := strings.NewReplacer("RIGHT", "read", "RATE", "1", "INDEX", "1", "DIFFICULTY", "1",
 		"open", "open --print", "wallet watch", "wallet watch --gap-limit 1",

@@ -37,16 +37,16 @@ type section struct {
 func helpSections(a *cli.App) []section {
 	return []section{
 		{"Set up a member:", []*cobra.Command{
-			setup.InitCmd(a),
-			setup.FoundCmd(a),
-			setup.JoinCmd(a),
+			cli.Scoped(cli.ScopeDir, setup.InitCmd(a)),
+			cli.Scoped(cli.ScopeDir, setup.FoundCmd(a)),
+			cli.Scoped(cli.ScopeDir, setup.JoinCmd(a)),
 		}},
 		{"Run it:", []*cobra.Command{
-			operate.RunCmd(a),
+			cli.Scoped(cli.ScopeDir, operate.RunCmd(a)),
 			operate.StatusCmd(a),
 			operate.OpenCmd(a),
-			operate.DoctorCmd(a),
-			operate.BackupCmd(a),
+			cli.Scoped(cli.ScopeDir, operate.DoctorCmd(a)),
+			cli.Scoped(cli.ScopeDir, operate.BackupCmd(a)),
 			operate.AdminCmd(a),
 		}},
 		{"Use it:", []*cobra.Command{
@@ -59,12 +59,12 @@ func helpSections(a *cli.App) []section {
 			pool.Cmd(a),
 		}},
 		{"Without a running member:", []*cobra.Command{
-			demoCmd(a),
-			verify.Cmd(a),
-			rescue.Cmd(a),
-			operate.RelayCmd(a),
-			setup.LocalnetCmd(a),
-			operate.VersionCmd(a),
+			cli.Scoped(cli.ScopeDir, demoCmd(a)),
+			cli.Scoped(cli.ScopeDir, verify.Cmd(a)),
+			cli.Scoped(cli.ScopeNone, rescue.Cmd(a)),
+			cli.Scoped(cli.ScopeDir, operate.RelayCmd(a)),
+			cli.Scoped(cli.ScopeNone, setup.LocalnetCmd(a)),
+			cli.Scoped(cli.ScopeNone, operate.VersionCmd(a)),
 		}},
 	}
 }

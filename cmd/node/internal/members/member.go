@@ -18,6 +18,6 @@ func Cmd(a *cli.App) *cobra.Command {
 		memberEvidenceCmd(a),
 		memberBondsCmd(a),
 		memberCloseCmd(a),
-		memberExitCmd(a),
+		cli.Scoped(cli.ScopeDir, memberExitCmd(a)),
 	)
 }

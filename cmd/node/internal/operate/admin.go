@@ -16,10 +16,10 @@ func AdminCmd(a *cli.App) *cobra.Command {
 		forceVotingCmd(a),
 		stopCmd(a),
 		reloadCmd(a),
-		adminConfigCmd(a),
-		adminPassphraseCmd(a),
-		setup.CharterCmd(a),
-		setup.CardCmd(a),
+		cli.Scoped(cli.ScopeDir, adminConfigCmd(a)),
+		cli.Scoped(cli.ScopeDir, adminPassphraseCmd(a)),
+		cli.Scoped(cli.ScopeDir, setup.CharterCmd(a)),
+		cli.Scoped(cli.ScopeDir, setup.CardCmd(a)),
 		tokenCmd(a),
 	)
 }

@@ -18,7 +18,8 @@ import (
 func Cmd(a *cli.App) *cobra.Command {
 	return cli.Group("pool", "Credit and pay the miners of a mining pool",
 		poolStatusCmd(a), poolAddressCmd(a), poolMinerCmd(a),
-		poolRewardsCmd(a), poolCorrectCmd(a), poolCloseCmd(a), poolCountCmd(a), poolWatchtowerCmd(a))
+		poolRewardsCmd(a), poolCorrectCmd(a), poolCloseCmd(a),
+		cli.Scoped(cli.ScopeNone, poolCountCmd(a)), cli.Scoped(cli.ScopeDir, poolWatchtowerCmd(a)))
 }
 
 func poolStatusCmd(a *cli.App) *cobra.Command {

@@ -78,6 +78,7 @@ be read. The output ends with the things that were not checked.`,
 	files.register(cmd)
 	cmd.Flags().BoolVar(&useNode, "node", false, "look up the UTXOs in your own Bitcoin node")
 	node.Add(cmd)
+	cli.RefuseUnusedDir(cmd, func() bool { return node.IsSet() || !useNode })
 	cli.Require(cmd, "mirror", "federation")
 	return cmd
 }

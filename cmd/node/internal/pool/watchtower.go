@@ -60,6 +60,7 @@ but cannot broadcast them. See docs/run/pools.md.`,
 	flags.DurationVar(&f.interval, "interval", 0, "time between two polls (default 20s, and 1s on regtest)")
 	flags.BoolVar(&f.once, "once", false, "copy the files, broadcast the unlocked last wills, and exit")
 	f.node.Add(cmd)
+	cli.RefuseUnusedDir(cmd, f.node.IsSet)
 	cli.Require(cmd, "mirror", "federation")
 	cmd.MarkFlagsMutuallyExclusive("once", "listen")
 	return cmd

@@ -26,6 +26,8 @@ func (f *federationFlags) add(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("federation", "charter")
 }
 
+func (f *federationFlags) isSet() bool { return f.id != "" || f.charter != "" }
+
 // federationOf returns the ID that the flags name, and otherwise the ID of the data folder's federation. The charter is
 // nil if only the ID is known.
 func federationOf(a *cli.App, f federationFlags) (id [32]byte, charter *membership.Charter, err error) {
@@ -129,6 +131,7 @@ JSON: id, offence, peerId, name, summary, federationId.`,
 		},
 	}
 	federation.add(cmd)
+	cli.RefuseUnusedDir(cmd, federation.isSet)
 	cmd.Flags().Var(cli.Members.IDFlag(&accused), "peer",
 		"peer ID of the accused member; needed unless it is in the charter")
 	return cmd

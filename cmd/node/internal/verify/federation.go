@@ -98,6 +98,7 @@ treasuryKey, lockedSat, reserveSat, tipHeight, tipHash, bonds, closed.`,
 	}
 	federation.add(cmd)
 	node.Add(cmd)
+	cli.RefuseUnusedDir(cmd, func() bool { return federation.isSet() && node.IsSet() })
 	return cmd
 }
 

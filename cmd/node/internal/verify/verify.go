@@ -12,7 +12,7 @@ func Cmd(a *cli.App) *cobra.Command {
 	return cli.Group("verify", "Verify a federation's claims without being a member",
 		verifyFederationCmd(a),
 		verifyEvidenceCmd(a),
-		verifySignatureCmd(a),
+		cli.Scoped(cli.ScopeNone, verifySignatureCmd(a)),
 		pool.VerifyBalanceCmd(a),
 	)
 }

@@ -1,0 +1,47 @@
+package cli
+
+import "github.com/spf13/cobra"
+
+// A Scope says what a command operates on, which determines the global flags it accepts.
+type Scope string
+
+const (
+	// ScopeMember is the default. The command calls a member, on this machine or through --api.
+	ScopeMember Scope = ""
+	// ScopeDir is for commands that work on a local directory. They refuse --api and the other [RemoteFlags].
+	ScopeDir Scope = "dir"
+	// ScopeNone is for commands that use neither a daemon nor a data directory. They also refuse --dir.
+	ScopeNone Scope = "none"
+)
+
+const scopeAnnotation = "scope"
+
+// Scoped sets the scope of cmd and its subcommands, unless they have their own. It returns cmd.
+func Scoped(scope Scope, cmd *cobra.Command) *cobra.Command {
+	if cmd.Annotations == nil {
+		cmd.Annotations = make(map[string]string)
+	}
+	cmd.Annotations[scopeAnnotation] = string(scope)
+	return cmd
+}
+
+// ScopeOf returns the scope of a command.
+func ScopeOf(cmd *cobra.Command) Scope {
+	for c := cmd; c != nil; c = c.Parent() {
+		if scope, ok := c.Annotations[scopeAnnotation]; ok {
+			return Scope(scope)
+		}
+	}
+	return ScopeMember
+}
+
+// RefuseUnusedDir makes cmd refuse --dir if isUnused returns true. It's for commands that only take defaults from the
+// data directory, which other flags can replace.
+func RefuseUnusedDir(cmd *cobra.Command, isUnused func() bool) {
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if !isUnused() {
+			return nil
+		}
+		return RefuseFlags(cmd, "on '"+cmd.CommandPath()+"', which reads no data folder with these flags", "dir")
+	}
+}
