@@ -365,7 +365,7 @@ var classes = []class{
 	{
 		code:   connect.CodeFailedPrecondition,
 		reason: pb.ErrorInfo_REASON_REJECTED,
-		hint:   "this isn't possible in the federation's current state; check the member's status",
+		hint:   "this isn't possible in the federation's current state",
 		errors: []error{
 			module.ErrDecided, module.ErrForged, replica.ErrAutomatic, replica.ErrMissingPart, replica.ErrNotNewer,
 			replica.ErrNotAnnounced, membership.ErrHeld, membership.ErrDeparting, membership.ErrTooFew,

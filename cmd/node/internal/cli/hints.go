@@ -58,6 +58,8 @@ func (a *App) hintFor(info *pb.ErrorInfo) string {
 		return a.repeatHint()
 	case reason == pb.ErrorInfo_REASON_INVALID_ARGUMENT:
 		return a.helpHint()
+	case reason == pb.ErrorInfo_REASON_REJECTED:
+		return info.GetHint() + "; see 'frostfed status'"
 	case reason == pb.ErrorInfo_REASON_NOT_FOUND && hasList:
 		return "see '" + list + "'"
 	case reason == pb.ErrorInfo_REASON_NAME_TAKEN && hasList:
