@@ -113,6 +113,8 @@ func TestEveryCommandReportsUsageErrorsAsJSON(t *testing.T) {
 	}
 }
 
+var leadingEvents = regexp.MustCompile(`^(\{"event":.*\n)*`)
+
 // Each command runs with the arguments from its usage line, but without a data directory or any input files.
 func TestEveryCommandReportsFailuresAsJSON(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
@@ -144,7 +146,11 @@ func TestEveryCommandReportsFailuresAsJSON(t *testing.T) {
 		}
 
 		t.Run(strings.TrimPrefix(c.CommandPath(), "frostfed "), func(t *testing.T) {
-			reasons[execute(t, missing, "", append(args, "--json")...).failure(t).Reason]++
+			o := execute(t, missing, "", append(args, "--json")...)
+			if args[0] == "demo" { // demos stream events, and announce their first step before they can fail
+				o.stdout = leadingEvents.ReplaceAllString(o.stdout, "")
+			}
+			reasons[o.failure(t).Reason]++
 		})
 	}
 
