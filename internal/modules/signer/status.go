@@ -2,7 +2,9 @@ package signer
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 
@@ -172,6 +174,9 @@ type Query struct {
 
 	AwaitsOperator bool
 
+	// NewestFirst reverses the order.
+	NewestFirst bool
+
 	// Cursor is 0 for the first page, and else the cursor that List returned with the page before.
 	Cursor uint64
 
@@ -201,35 +206,70 @@ func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64,
 		q.PageSize = MaxPageSize
 	}
 
-	var finished *entry // the next one on the shelf
-	if q.State != Open && (q.Proposer == "" || q.Proposer == local.Self()) {
-		finished, err = r.store.next(q.Cursor)
-	}
-	open := r.open[search(r.open, q.Cursor):]
-
-	// Merge the finished and the open requests by position.
 	var size, skipped int
-	for err == nil && (finished != nil || len(open) > 0) {
-		e := finished
-		if e == nil || (len(open) > 0 && open[0].position < e.position) {
-			e, open = open[0], open[1:]
-		} else {
-			finished, err = r.store.next(e.position + 1)
+	for e, err := range r.entries(local, q) {
+		if err != nil {
+			return page, 0, err
 		}
-
 		if !r.matches(q, e) && skipped < maxSkippedBytes {
 			skipped += max(e.size(), minSkippedBytes)
 			continue
 		}
 		if len(page) == q.PageSize || size >= maxPageBytes || skipped >= maxSkippedBytes {
-			return page, e.position, err
+			return page, e.position, nil
 		}
 
 		status := r.status(local, e)
 		page = append(page, status)
 		size += e.size() + len(status.Result) + len(status.Winner.Payload.Data)
 	}
-	return page, 0, err
+	return page, 0, nil
+}
+
+// entries merges the open and the finished requests by position, starting at the query's cursor. It leaves out the
+// finished requests if none of them can match. An error ends the sequence.
+func (r *Reactor) entries(local module.Local, q Query) iter.Seq2[*entry, error] {
+	start := q.Cursor
+	open := slices.All(r.open[search(r.open, start):])
+	seek := r.store.next
+	advance := func(position uint64) uint64 { return position + 1 }
+	precedes := func(a, b *entry) bool { return a.position < b.position }
+	if q.NewestFirst {
+		start = min(cmp.Or(q.Cursor, r.position), r.position)
+		open = slices.Backward(r.open[:search(r.open, start+1)])
+		seek = r.store.previous
+		advance = func(position uint64) uint64 { return position - 1 } // positions start at 1
+		precedes = func(a, b *entry) bool { return a.position > b.position }
+	}
+
+	return func(yield func(*entry, error) bool) {
+		var finished *entry // the next one on the shelf
+		var err error
+		if q.State != Open && (q.Proposer == "" || q.Proposer == local.Self()) {
+			finished, err = seek(start)
+		}
+
+		// drain yields the finished requests that precede limit, or all of them if limit is nil.
+		drain := func(limit *entry) bool {
+			for err == nil && finished != nil && (limit == nil || precedes(finished, limit)) {
+				if !yield(finished, nil) {
+					return false
+				}
+				finished, err = seek(advance(finished.position))
+			}
+			if err != nil {
+				yield(nil, err)
+			}
+			return err == nil
+		}
+
+		for _, e := range open {
+			if !drain(e) || !yield(e, nil) {
+				return
+			}
+		}
+		drain(nil)
+	}
 }
 
 func (r *Reactor) status(local module.Local, e *entry) Status {

@@ -152,6 +152,33 @@ func (s *store) next(position uint64) (*entry, error) {
 	return s.read(shelfRequest, sortableHex(position))
 }
 
+// previous returns the last finished request at or before position, or nil.
+//
+// The shelf can only seek forward, so this probes backward in doubling steps and then bisects. That takes one read if
+// the position itself is on the shelf, and otherwise O(log n) reads for a gap of n positions.
+func (s *store) previous(position uint64) (*entry, error) {
+	// Invariant: found is the answer, unless there's a finished request in [low, high).
+	var found *entry
+	low, high := uint64(0), position+1
+	step := uint64(1)
+	for low < high {
+		step = min(step, (high-low+1)/2)
+		e, err := s.next(high - step)
+		if err != nil {
+			return nil, err
+		}
+
+		if e != nil && e.position < high {
+			found = e
+			low = e.position + 1
+		} else {
+			high -= step
+			step *= 2
+		}
+	}
+	return found, nil
+}
+
 func (s *store) read(prefix, from string) (*entry, error) {
 	record, err := s.shelf.First(prefix, from)
 	if record.Value == nil {

@@ -3,9 +3,11 @@ package signer
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -115,5 +117,53 @@ func TestPageOfLargeRequestsEndsEarly(t *testing.T) {
 	n := c.nodes[0]
 	if page, next, err := n.reactor.List(n, Query{}); len(page) != want || next == 0 || err != nil {
 		t.Errorf("List = %d requests, cursor %d, %v; want %d and a cursor", len(page), next, err, want)
+	}
+}
+
+// TestListNewestFirst pages backward through finished requests, open requests, and the gaps that other members'
+// finished requests leave on the shelf.
+func TestListNewestFirst(t *testing.T) {
+	// Each letter is one request: f is finished, o is open, and a dash is another member's that has ended.
+	for _, history := range []string{"", "f", "o", "-", "fff", "ofoffo", "---f", "f---------", "ff-----f-o--f---fo-"} {
+		c := newCluster(t, 2, 2)
+		setValidators(hang, c.nodes...)
+		alice, bob := c.nodes[0], c.nodes[1]
+		var want []module.Hash
+		for i, kind := range history {
+			request := hashRequest(fmt.Sprint(i))
+			if kind == '-' {
+				id := bob.propose(request)
+				c.run(2 * hop)
+				bob.cancel(id)
+				c.run(2 * hop)
+				continue
+			}
+			id := alice.propose(request)
+			if kind == 'f' {
+				alice.cancel(id)
+			}
+			want = slices.Insert(want, 0, id)
+		}
+
+		for _, size := range []int{1, 2, MaxPageSize} {
+			var got []module.Hash
+			query := Query{NewestFirst: true, PageSize: size}
+			for range len(history) + 1 {
+				page, next, err := alice.reactor.List(alice, query)
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, status := range page {
+					got = append(got, status.ID)
+				}
+				if next == 0 {
+					break
+				}
+				query.Cursor = next
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("history %q in pages of %d = %v, want %v", history, size, got, want)
+			}
+		}
 	}
 }
