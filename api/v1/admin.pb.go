@@ -102,6 +102,8 @@ const (
 	Token_STATE_EXPIRED Token_State = 3
 	// It was revoked.
 	Token_STATE_REVOKED Token_State = 4
+	// It is a session that called EndSession. Its approvals stay in force unless it is revoked.
+	Token_STATE_LOGGED_OUT Token_State = 5
 )
 
 // Enum value maps for Token_State.
@@ -112,6 +114,7 @@ var (
 		2: "STATE_PENDING",
 		3: "STATE_EXPIRED",
 		4: "STATE_REVOKED",
+		5: "STATE_LOGGED_OUT",
 	}
 	Token_State_value = map[string]int32{
 		"STATE_UNSPECIFIED": 0,
@@ -119,6 +122,7 @@ var (
 		"STATE_PENDING":     2,
 		"STATE_EXPIRED":     3,
 		"STATE_REVOKED":     4,
+		"STATE_LOGGED_OUT":  5,
 	}
 )
 
@@ -666,8 +670,8 @@ func (x *TradeSessionRequest) GetSecret() string {
 // The response of TradeSession.
 type TradeSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The text for the header "Authorization: Bearer". It works for 12 hours, unless the session is revoked, 64 newer
-	// sessions are traded, or the member stops.
+	// The text for the header "Authorization: Bearer". It works for 12 hours, unless the session logs out or is revoked,
+	// 64 newer sessions are traded, or the member stops.
 	Token string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	// The session.
 	Session       *Token `protobuf:"bytes,2,opt,name=session,proto3" json:"session,omitempty"`
@@ -719,6 +723,80 @@ func (x *TradeSessionResponse) GetSession() *Token {
 	return nil
 }
 
+// The request of EndSession.
+type EndSessionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndSessionRequest) Reset() {
+	*x = EndSessionRequest{}
+	mi := &file_frostfed_v1_admin_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndSessionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndSessionRequest) ProtoMessage() {}
+
+func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_admin_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndSessionRequest.ProtoReflect.Descriptor instead.
+func (*EndSessionRequest) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{10}
+}
+
+// The response of EndSession.
+type EndSessionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EndSessionResponse) Reset() {
+	*x = EndSessionResponse{}
+	mi := &file_frostfed_v1_admin_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EndSessionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EndSessionResponse) ProtoMessage() {}
+
+func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_admin_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EndSessionResponse.ProtoReflect.Descriptor instead.
+func (*EndSessionResponse) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{11}
+}
+
 // The request of Reload.
 type ReloadRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -728,7 +806,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[10]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -740,7 +818,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[10]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -753,7 +831,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 // The response of Reload.
@@ -769,7 +847,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[11]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +859,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[11]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -794,7 +872,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -820,7 +898,7 @@ type StopRequest struct {
 
 func (x *StopRequest) Reset() {
 	*x = StopRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[12]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -832,7 +910,7 @@ func (x *StopRequest) String() string {
 func (*StopRequest) ProtoMessage() {}
 
 func (x *StopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[12]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -845,7 +923,7 @@ func (x *StopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopRequest.ProtoReflect.Descriptor instead.
 func (*StopRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 // The response of Stop.
@@ -857,7 +935,7 @@ type StopResponse struct {
 
 func (x *StopResponse) Reset() {
 	*x = StopResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[13]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +947,7 @@ func (x *StopResponse) String() string {
 func (*StopResponse) ProtoMessage() {}
 
 func (x *StopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[13]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,14 +960,14 @@ func (x *StopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopResponse.ProtoReflect.Descriptor instead.
 func (*StopResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 var File_frostfed_v1_admin_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x17frostfed/v1/admin.proto\x12\vfrostfed.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xfc\x02\n" +
+	"\x17frostfed/v1/admin.proto\x12\vfrostfed.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x92\x03\n" +
 	"\x05Token\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x05right\x18\x02 \x01(\x0e2\x12.frostfed.v1.RightR\x05right\x12!\n" +
@@ -898,13 +976,14 @@ const file_frostfed_v1_admin_proto_rawDesc = "" +
 	"\vcreate_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"createTime\x12;\n" +
 	"\vexpire_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"expireTime\"h\n" +
+	"expireTime\"~\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vSTATE_VALID\x10\x01\x12\x11\n" +
 	"\rSTATE_PENDING\x10\x02\x12\x11\n" +
 	"\rSTATE_EXPIRED\x10\x03\x12\x11\n" +
-	"\rSTATE_REVOKED\x10\x04\"\xa2\x01\n" +
+	"\rSTATE_REVOKED\x10\x04\x12\x14\n" +
+	"\x10STATE_LOGGED_OUT\x10\x05\"\xa2\x01\n" +
 	"\x12CreateTokenRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x05right\x18\x02 \x01(\x0e2\x12.frostfed.v1.RightR\x05right\x12!\n" +
@@ -929,7 +1008,9 @@ const file_frostfed_v1_admin_proto_rawDesc = "" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\"Z\n" +
 	"\x14TradeSessionResponse\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12,\n" +
-	"\asession\x18\x02 \x01(\v2\x12.frostfed.v1.TokenR\asession\"\x0f\n" +
+	"\asession\x18\x02 \x01(\v2\x12.frostfed.v1.TokenR\asession\"\x13\n" +
+	"\x11EndSessionRequest\"\x14\n" +
+	"\x12EndSessionResponse\"\x0f\n" +
 	"\rReloadRequest\"O\n" +
 	"\x0eReloadResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x03(\tR\aapplied\x12#\n" +
@@ -942,14 +1023,16 @@ const file_frostfed_v1_admin_proto_rawDesc = "" +
 	"RIGHT_READ\x10\x01\x12\x11\n" +
 	"\rRIGHT_PROPOSE\x10\x02\x12\x11\n" +
 	"\rRIGHT_APPROVE\x10\x03\x12\x0f\n" +
-	"\vRIGHT_ADMIN\x10\x042\xb4\x04\n" +
+	"\vRIGHT_ADMIN\x10\x042\x83\x05\n" +
 	"\fAdminService\x12P\n" +
 	"\vCreateToken\x12\x1f.frostfed.v1.CreateTokenRequest\x1a .frostfed.v1.CreateTokenResponse\x12R\n" +
 	"\n" +
 	"ListTokens\x12\x1e.frostfed.v1.ListTokensRequest\x1a\x1f.frostfed.v1.ListTokensResponse\"\x03\x90\x02\x01\x12G\n" +
 	"\vRevokeToken\x12\x1f.frostfed.v1.RevokeTokenRequest\x1a\x12.frostfed.v1.Token\"\x03\x90\x02\x02\x12V\n" +
 	"\rCreateSession\x12!.frostfed.v1.CreateSessionRequest\x1a\".frostfed.v1.CreateSessionResponse\x12S\n" +
-	"\fTradeSession\x12 .frostfed.v1.TradeSessionRequest\x1a!.frostfed.v1.TradeSessionResponse\x12F\n" +
+	"\fTradeSession\x12 .frostfed.v1.TradeSessionRequest\x1a!.frostfed.v1.TradeSessionResponse\x12M\n" +
+	"\n" +
+	"EndSession\x12\x1e.frostfed.v1.EndSessionRequest\x1a\x1f.frostfed.v1.EndSessionResponse\x12F\n" +
 	"\x06Reload\x12\x1a.frostfed.v1.ReloadRequest\x1a\x1b.frostfed.v1.ReloadResponse\"\x03\x90\x02\x02\x12@\n" +
 	"\x04Stop\x12\x18.frostfed.v1.StopRequest\x1a\x19.frostfed.v1.StopResponse\"\x03\x90\x02\x02B0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
@@ -966,7 +1049,7 @@ func file_frostfed_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_frostfed_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_frostfed_v1_admin_proto_goTypes = []any{
 	(Right)(0),                    // 0: frostfed.v1.Right
 	(Token_State)(0),              // 1: frostfed.v1.Token.State
@@ -980,20 +1063,22 @@ var file_frostfed_v1_admin_proto_goTypes = []any{
 	(*CreateSessionResponse)(nil), // 9: frostfed.v1.CreateSessionResponse
 	(*TradeSessionRequest)(nil),   // 10: frostfed.v1.TradeSessionRequest
 	(*TradeSessionResponse)(nil),  // 11: frostfed.v1.TradeSessionResponse
-	(*ReloadRequest)(nil),         // 12: frostfed.v1.ReloadRequest
-	(*ReloadResponse)(nil),        // 13: frostfed.v1.ReloadResponse
-	(*StopRequest)(nil),           // 14: frostfed.v1.StopRequest
-	(*StopResponse)(nil),          // 15: frostfed.v1.StopResponse
-	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
+	(*EndSessionRequest)(nil),     // 12: frostfed.v1.EndSessionRequest
+	(*EndSessionResponse)(nil),    // 13: frostfed.v1.EndSessionResponse
+	(*ReloadRequest)(nil),         // 14: frostfed.v1.ReloadRequest
+	(*ReloadResponse)(nil),        // 15: frostfed.v1.ReloadResponse
+	(*StopRequest)(nil),           // 16: frostfed.v1.StopRequest
+	(*StopResponse)(nil),          // 17: frostfed.v1.StopResponse
+	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 19: google.protobuf.Duration
 }
 var file_frostfed_v1_admin_proto_depIdxs = []int32{
 	0,  // 0: frostfed.v1.Token.right:type_name -> frostfed.v1.Right
 	1,  // 1: frostfed.v1.Token.state:type_name -> frostfed.v1.Token.State
-	16, // 2: frostfed.v1.Token.create_time:type_name -> google.protobuf.Timestamp
-	16, // 3: frostfed.v1.Token.expire_time:type_name -> google.protobuf.Timestamp
+	18, // 2: frostfed.v1.Token.create_time:type_name -> google.protobuf.Timestamp
+	18, // 3: frostfed.v1.Token.expire_time:type_name -> google.protobuf.Timestamp
 	0,  // 4: frostfed.v1.CreateTokenRequest.right:type_name -> frostfed.v1.Right
-	17, // 5: frostfed.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	19, // 5: frostfed.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
 	2,  // 6: frostfed.v1.CreateTokenResponse.token:type_name -> frostfed.v1.Token
 	2,  // 7: frostfed.v1.ListTokensResponse.tokens:type_name -> frostfed.v1.Token
 	0,  // 8: frostfed.v1.CreateSessionRequest.right:type_name -> frostfed.v1.Right
@@ -1003,17 +1088,19 @@ var file_frostfed_v1_admin_proto_depIdxs = []int32{
 	7,  // 12: frostfed.v1.AdminService.RevokeToken:input_type -> frostfed.v1.RevokeTokenRequest
 	8,  // 13: frostfed.v1.AdminService.CreateSession:input_type -> frostfed.v1.CreateSessionRequest
 	10, // 14: frostfed.v1.AdminService.TradeSession:input_type -> frostfed.v1.TradeSessionRequest
-	12, // 15: frostfed.v1.AdminService.Reload:input_type -> frostfed.v1.ReloadRequest
-	14, // 16: frostfed.v1.AdminService.Stop:input_type -> frostfed.v1.StopRequest
-	4,  // 17: frostfed.v1.AdminService.CreateToken:output_type -> frostfed.v1.CreateTokenResponse
-	6,  // 18: frostfed.v1.AdminService.ListTokens:output_type -> frostfed.v1.ListTokensResponse
-	2,  // 19: frostfed.v1.AdminService.RevokeToken:output_type -> frostfed.v1.Token
-	9,  // 20: frostfed.v1.AdminService.CreateSession:output_type -> frostfed.v1.CreateSessionResponse
-	11, // 21: frostfed.v1.AdminService.TradeSession:output_type -> frostfed.v1.TradeSessionResponse
-	13, // 22: frostfed.v1.AdminService.Reload:output_type -> frostfed.v1.ReloadResponse
-	15, // 23: frostfed.v1.AdminService.Stop:output_type -> frostfed.v1.StopResponse
-	17, // [17:24] is the sub-list for method output_type
-	10, // [10:17] is the sub-list for method input_type
+	12, // 15: frostfed.v1.AdminService.EndSession:input_type -> frostfed.v1.EndSessionRequest
+	14, // 16: frostfed.v1.AdminService.Reload:input_type -> frostfed.v1.ReloadRequest
+	16, // 17: frostfed.v1.AdminService.Stop:input_type -> frostfed.v1.StopRequest
+	4,  // 18: frostfed.v1.AdminService.CreateToken:output_type -> frostfed.v1.CreateTokenResponse
+	6,  // 19: frostfed.v1.AdminService.ListTokens:output_type -> frostfed.v1.ListTokensResponse
+	2,  // 20: frostfed.v1.AdminService.RevokeToken:output_type -> frostfed.v1.Token
+	9,  // 21: frostfed.v1.AdminService.CreateSession:output_type -> frostfed.v1.CreateSessionResponse
+	11, // 22: frostfed.v1.AdminService.TradeSession:output_type -> frostfed.v1.TradeSessionResponse
+	13, // 23: frostfed.v1.AdminService.EndSession:output_type -> frostfed.v1.EndSessionResponse
+	15, // 24: frostfed.v1.AdminService.Reload:output_type -> frostfed.v1.ReloadResponse
+	17, // 25: frostfed.v1.AdminService.Stop:output_type -> frostfed.v1.StopResponse
+	18, // [18:26] is the sub-list for method output_type
+	10, // [10:18] is the sub-list for method input_type
 	10, // [10:10] is the sub-list for extension type_name
 	10, // [10:10] is the sub-list for extension extendee
 	0,  // [0:10] is the sub-list for field type_name
@@ -1030,7 +1117,7 @@ func file_frostfed_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_admin_proto_rawDesc), len(file_frostfed_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

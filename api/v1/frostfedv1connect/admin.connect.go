@@ -47,6 +47,8 @@ const (
 	// AdminServiceTradeSessionProcedure is the fully-qualified name of the AdminService's TradeSession
 	// RPC.
 	AdminServiceTradeSessionProcedure = "/frostfed.v1.AdminService/TradeSession"
+	// AdminServiceEndSessionProcedure is the fully-qualified name of the AdminService's EndSession RPC.
+	AdminServiceEndSessionProcedure = "/frostfed.v1.AdminService/EndSession"
 	// AdminServiceReloadProcedure is the fully-qualified name of the AdminService's Reload RPC.
 	AdminServiceReloadProcedure = "/frostfed.v1.AdminService/Reload"
 	// AdminServiceStopProcedure is the fully-qualified name of the AdminService's Stop RPC.
@@ -73,6 +75,10 @@ type AdminServiceClient interface {
 	// Exchanges the secret of CreateSession for a token. A secret works once, within five minutes. The call needs no
 	// token.
 	TradeSession(context.Context, *v1.TradeSessionRequest) (*v1.TradeSessionResponse, error)
+	// Logs out: ends the session that makes the call, and aborts its running calls and streams. Every session may call
+	// it. Unlike RevokeToken, it leaves the session's approvals in force. It fails with REASON_REJECTED if the caller
+	// isn't a session.
+	EndSession(context.Context, *v1.EndSessionRequest) (*v1.EndSessionResponse, error)
 	// Makes the program reload its configuration. If the call fails, the old configuration stays in effect.
 	Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error)
 	// Asks the program to stop the member, and returns without waiting for that.
@@ -122,6 +128,12 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("TradeSession")),
 			connect.WithClientOptions(opts...),
 		),
+		endSession: connect.NewClient[v1.EndSessionRequest, v1.EndSessionResponse](
+			httpClient,
+			baseURL+AdminServiceEndSessionProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("EndSession")),
+			connect.WithClientOptions(opts...),
+		),
 		reload: connect.NewClient[v1.ReloadRequest, v1.ReloadResponse](
 			httpClient,
 			baseURL+AdminServiceReloadProcedure,
@@ -146,6 +158,7 @@ type adminServiceClient struct {
 	revokeToken   *connect.Client[v1.RevokeTokenRequest, v1.Token]
 	createSession *connect.Client[v1.CreateSessionRequest, v1.CreateSessionResponse]
 	tradeSession  *connect.Client[v1.TradeSessionRequest, v1.TradeSessionResponse]
+	endSession    *connect.Client[v1.EndSessionRequest, v1.EndSessionResponse]
 	reload        *connect.Client[v1.ReloadRequest, v1.ReloadResponse]
 	stop          *connect.Client[v1.StopRequest, v1.StopResponse]
 }
@@ -195,6 +208,15 @@ func (c *adminServiceClient) TradeSession(ctx context.Context, req *v1.TradeSess
 	return nil, err
 }
 
+// EndSession calls frostfed.v1.AdminService.EndSession.
+func (c *adminServiceClient) EndSession(ctx context.Context, req *v1.EndSessionRequest) (*v1.EndSessionResponse, error) {
+	response, err := c.endSession.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // Reload calls frostfed.v1.AdminService.Reload.
 func (c *adminServiceClient) Reload(ctx context.Context, req *v1.ReloadRequest) (*v1.ReloadResponse, error) {
 	response, err := c.reload.CallUnary(ctx, connect.NewRequest(req))
@@ -233,6 +255,10 @@ type AdminServiceHandler interface {
 	// Exchanges the secret of CreateSession for a token. A secret works once, within five minutes. The call needs no
 	// token.
 	TradeSession(context.Context, *v1.TradeSessionRequest) (*v1.TradeSessionResponse, error)
+	// Logs out: ends the session that makes the call, and aborts its running calls and streams. Every session may call
+	// it. Unlike RevokeToken, it leaves the session's approvals in force. It fails with REASON_REJECTED if the caller
+	// isn't a session.
+	EndSession(context.Context, *v1.EndSessionRequest) (*v1.EndSessionResponse, error)
 	// Makes the program reload its configuration. If the call fails, the old configuration stays in effect.
 	Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error)
 	// Asks the program to stop the member, and returns without waiting for that.
@@ -278,6 +304,12 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(adminServiceMethods.ByName("TradeSession")),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServiceEndSessionHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceEndSessionProcedure,
+		svc.EndSession,
+		connect.WithSchema(adminServiceMethods.ByName("EndSession")),
+		connect.WithHandlerOptions(opts...),
+	)
 	adminServiceReloadHandler := connect.NewUnaryHandlerSimple(
 		AdminServiceReloadProcedure,
 		svc.Reload,
@@ -304,6 +336,8 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceCreateSessionHandler.ServeHTTP(w, r)
 		case AdminServiceTradeSessionProcedure:
 			adminServiceTradeSessionHandler.ServeHTTP(w, r)
+		case AdminServiceEndSessionProcedure:
+			adminServiceEndSessionHandler.ServeHTTP(w, r)
 		case AdminServiceReloadProcedure:
 			adminServiceReloadHandler.ServeHTTP(w, r)
 		case AdminServiceStopProcedure:
@@ -335,6 +369,10 @@ func (UnimplementedAdminServiceHandler) CreateSession(context.Context, *v1.Creat
 
 func (UnimplementedAdminServiceHandler) TradeSession(context.Context, *v1.TradeSessionRequest) (*v1.TradeSessionResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.AdminService.TradeSession is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) EndSession(context.Context, *v1.EndSessionRequest) (*v1.EndSessionResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.AdminService.EndSession is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error) {

@@ -115,6 +115,20 @@ func (s adminService) TradeSession(ctx context.Context, r *pb.TradeSessionReques
 	return &pb.TradeSessionResponse{Token: token, Session: session}, nil
 }
 
+func (s adminService) EndSession(ctx context.Context, _ *pb.EndSessionRequest) (*pb.EndSessionResponse, error) {
+	c, ok := ctx.Value(callerKey{}).(caller)
+	if !ok || !strings.HasPrefix(c.Name, sessionPrefix) {
+		return nil, errNotSession
+	}
+	s.tokens.logOut(c.grant)
+
+	// The guard doesn't audit calls that only need the read right. A broken audit log must not prevent a log-out.
+	e := newEntry(c, rpc.AdminServiceEndSessionProcedure, nil)
+	_ = s.audit.begin(e) // the error is logged
+	s.audit.finish(e, nil, nil)
+	return new(pb.EndSessionResponse), nil
+}
+
 func (s adminService) Reload(ctx context.Context, _ *pb.ReloadRequest) (*pb.ReloadResponse, error) {
 	if s.cfg.Reload == nil {
 		return nil, errUnsupported("reload its configuration")

@@ -81,7 +81,7 @@ func TestWithoutAnAuditLogOnlyStopsAndTheOperatorMakeChanges(t *testing.T) {
 		{vote, `{"name": "proposals/1", "proposal": {"cancel": {}}}`}: false,
 	}
 	exempt := strings.Fields("Pause Stop Reload RevokeToken RejectProposal WithdrawProposal CancelSigningRequest " +
-		"CheckHealth TradeSession")
+		"CheckHealth TradeSession EndSession")
 	for procedure, m := range methods() {
 		if requiredRight(procedure) != issue { // no token has that right
 			level := m.Options().(*descriptorpb.MethodOptions).GetIdempotencyLevel()

@@ -44,6 +44,10 @@ var (
 	errRevoked = refuse(badToken, askOperator, "the token was revoked")
 	errSecret  = refuse(badToken, "create another session, and use it at once",
 		"the secret was already used, or is older than five minutes")
+
+	errLoggedOut  = refuse(badToken, askOperator, "the session has logged out")
+	errNotSession = refuse(pb.ErrorInfo_REASON_REJECTED, "to end a token, revoke it", "only a session can log out")
+
 	errOrigin = refuse(wrongSite, "serve the page from the address that it calls; a proxy must pass on the header Host",
 		"a page of another site has made this call")
 	errAudit = refuse(pb.ErrorInfo_REASON_INTERNAL,

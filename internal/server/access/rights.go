@@ -40,6 +40,8 @@ func isDuplex(r *http.Request) bool {
 var requiredRights = map[string]pb.Right{
 	rpc.AdminServiceTradeSessionProcedure: anybody,
 
+	rpc.AdminServiceEndSessionProcedure: read, // only affects the caller
+
 	reflectionV1:      read,
 	reflectionV1Alpha: read,
 

@@ -41,7 +41,7 @@ const (
 )
 
 // A grant gives a right to any caller that presents the secret with the stored hash. Secrets have 128 random bits, so a
-// plain hash cannot be reversed. Only Revoked changes, under the lock of tokens.
+// plain hash cannot be reversed. Only Revoked and loggedOut change, under the lock of tokens.
 type grant struct {
 	Name        string    `json:"name"`
 	Hash        []byte    `json:"sha256"`
@@ -51,7 +51,10 @@ type grant struct {
 	Expires     time.Time `json:"expires"`
 	Revoked     bool      `json:"revoked,omitempty"`
 
-	revokedCh chan struct{} // closed when Revoked is set; nil for callers without a token
+	// loggedOut is set when a session ends itself. It never changes once revokedCh is closed.
+	loggedOut bool
+
+	revokedCh chan struct{} // closed when Revoked or loggedOut is first set; nil for callers without a token
 }
 
 // The grants of callers without a token. No token has a space in its name.
@@ -81,6 +84,8 @@ func (g *grant) check(now time.Time) error {
 	switch {
 	case g.Revoked:
 		return errRevoked
+	case g.loggedOut:
+		return errLoggedOut
 	case !now.Before(g.Expires):
 		return errExpired
 	}
@@ -89,10 +94,10 @@ func (g *grant) check(now time.Time) error {
 
 // end revokes the grant in memory, which ends its calls.
 func (g *grant) end() {
-	if !g.Revoked {
-		g.Revoked = true
+	if !g.Revoked && !g.loggedOut {
 		close(g.revokedCh)
 	}
+	g.Revoked = true
 }
 
 // bindContext returns a context that ends with the grant, because a stream can last for months.
@@ -104,7 +109,11 @@ func (g *grant) bindContext(ctx context.Context) (context.Context, context.Cance
 	go func() {
 		select {
 		case <-g.revokedCh:
-			cancel(errRevoked)
+			if g.loggedOut {
+				cancel(errLoggedOut)
+			} else {
+				cancel(errRevoked)
+			}
 		case <-time.After(time.Until(g.Expires)):
 			cancel(errExpired)
 		case <-ctx.Done():
@@ -340,6 +349,16 @@ func (t *tokens) trade(secret string) (session *pb.Token, token string, err erro
 	return t.describe(g), token, nil
 }
 
+// logOut ends a session and its calls. The session stays listed, so the operator can still revoke its approvals.
+func (t *tokens) logOut(session *grant) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !session.Revoked && !session.loggedOut {
+		session.loggedOut = true
+		close(session.revokedCh)
+	}
+}
+
 // push appends a session. If the list is full it ends the oldest session, because once off the list it could not be
 // revoked.
 func push(sessions []*grant, g *grant) []*grant {
@@ -390,6 +409,8 @@ func (t *tokens) describe(g *grant) *pb.Token {
 	switch {
 	case g.Revoked:
 		state = pb.Token_STATE_REVOKED
+	case g.loggedOut:
+		state = pb.Token_STATE_LOGGED_OUT
 	case g.check(t.now()) != nil:
 		state = pb.Token_STATE_EXPIRED
 	case slices.Contains(t.pending, g):
