@@ -98,12 +98,16 @@ type Balance struct {
 	ImmatureSat int64 `protobuf:"varint,3,opt,name=immature_sat,json=immatureSat,proto3" json:"immature_sat,omitempty"`
 	// The value of the UTXOs that payments have reserved.
 	ReservedSat int64 `protobuf:"varint,4,opt,name=reserved_sat,json=reservedSat,proto3" json:"reserved_sat,omitempty"`
-	// The part of reserved_sat that will return to the treasury as change.
+	// The part of reserved_sat that will return to the treasury as change. It doesn't include sweep_sat.
 	ChangeSat int64 `protobuf:"varint,5,opt,name=change_sat,json=changeSat,proto3" json:"change_sat,omitempty"`
 	// The total of approved payouts that are not in any transaction yet. It can exceed the treasury's balance.
 	QueuedSat int64 `protobuf:"varint,6,opt,name=queued_sat,json=queuedSat,proto3" json:"queued_sat,omitempty"`
 	// All accounts, ordered by name.
-	Accounts      []*Balance_Account `protobuf:"bytes,7,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	Accounts []*Balance_Account `protobuf:"bytes,7,rep,name=accounts,proto3" json:"accounts,omitempty"`
+	// The treasury's funds: the sum of spendable_sat, immature_sat and reserved_sat.
+	TotalSat int64 `protobuf:"varint,8,opt,name=total_sat,json=totalSat,proto3" json:"total_sat,omitempty"`
+	// The part of reserved_sat that unconfirmed sweeps will return to the treasury, after their fees.
+	SweepSat      int64 `protobuf:"varint,9,opt,name=sweep_sat,json=sweepSat,proto3" json:"sweep_sat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -187,6 +191,20 @@ func (x *Balance) GetAccounts() []*Balance_Account {
 	return nil
 }
 
+func (x *Balance) GetTotalSat() int64 {
+	if x != nil {
+		return x.TotalSat
+	}
+	return 0
+}
+
+func (x *Balance) GetSweepSat() int64 {
+	if x != nil {
+		return x.SweepSat
+	}
+	return 0
+}
+
 // The federation's view of the Bitcoin chain, the state of this member's Bitcoin node, and anything that blocks
 // spending.
 type WalletStatus struct {
@@ -223,8 +241,11 @@ type WalletStatus struct {
 	ChainBehind bool `protobuf:"varint,14,opt,name=chain_behind,json=chainBehind,proto3" json:"chain_behind,omitempty"`
 	// A warning to show next to the descriptors. It is only set during the pause after an unknown spend.
 	AddressWarning string `protobuf:"bytes,15,opt,name=address_warning,json=addressWarning,proto3" json:"address_warning,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Whether payers need new addresses: the treasury key has changed, and every reserved address belongs to an old key.
+	// It is false if no address was ever reserved, and while CreateReceivingAddress refuses to hand out addresses.
+	NeedsNewAddresses bool `protobuf:"varint,16,opt,name=needs_new_addresses,json=needsNewAddresses,proto3" json:"needs_new_addresses,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *WalletStatus) Reset() {
@@ -353,6 +374,13 @@ func (x *WalletStatus) GetAddressWarning() string {
 		return x.AddressWarning
 	}
 	return ""
+}
+
+func (x *WalletStatus) GetNeedsNewAddresses() bool {
+	if x != nil {
+		return x.NeedsNewAddresses
+	}
+	return false
 }
 
 // The limits on the receiving addresses that members reserve.
@@ -519,7 +547,10 @@ type ReceivingAddress struct {
 	// The derivation path from treasury_key.
 	Path string `protobuf:"bytes,9,opt,name=path,proto3" json:"path,omitempty"`
 	// Whether that key is retired. Do not give the address out any more: former members may take what it receives.
-	Retired       bool `protobuf:"varint,10,opt,name=retired,proto3" json:"retired,omitempty"`
+	Retired bool `protobuf:"varint,10,opt,name=retired,proto3" json:"retired,omitempty"`
+	// Whether a membership change or a rotation has replaced that key. The members still watch the address, but payers
+	// should get a new one. A retired key is always old.
+	Old           bool `protobuf:"varint,11,opt,name=old,proto3" json:"old,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -620,6 +651,13 @@ func (x *ReceivingAddress) GetPath() string {
 func (x *ReceivingAddress) GetRetired() bool {
 	if x != nil {
 		return x.Retired
+	}
+	return false
+}
+
+func (x *ReceivingAddress) GetOld() bool {
+	if x != nil {
+		return x.Old
 	}
 	return false
 }
@@ -1474,7 +1512,7 @@ var File_frostfed_v1_wallet_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/wallet.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xc6\x02\n" +
+	"\x18frostfed/v1/wallet.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x80\x03\n" +
 	"\aBalance\x12\x16\n" +
 	"\x06height\x18\x01 \x01(\x05R\x06height\x12#\n" +
 	"\rspendable_sat\x18\x02 \x01(\x03R\fspendableSat\x12!\n" +
@@ -1484,10 +1522,13 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"change_sat\x18\x05 \x01(\x03R\tchangeSat\x12\x1d\n" +
 	"\n" +
 	"queued_sat\x18\x06 \x01(\x03R\tqueuedSat\x128\n" +
-	"\baccounts\x18\a \x03(\v2\x1c.frostfed.v1.Balance.AccountR\baccounts\x1a@\n" +
+	"\baccounts\x18\a \x03(\v2\x1c.frostfed.v1.Balance.AccountR\baccounts\x12\x1b\n" +
+	"\ttotal_sat\x18\b \x01(\x03R\btotalSat\x12\x1b\n" +
+	"\tsweep_sat\x18\t \x01(\x03R\bsweepSat\x1a@\n" +
 	"\aAccount\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1b\n" +
-	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xf8\t\n" +
+	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xa8\n" +
+	"\n" +
 	"\fWalletStatus\x12\x16\n" +
 	"\x06height\x18\x01 \x01(\x05R\x06height\x12\x1d\n" +
 	"\n" +
@@ -1504,7 +1545,8 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\rtreasury_keys\x18\f \x03(\v2%.frostfed.v1.WalletStatus.TreasuryKeyR\ftreasuryKeys\x122\n" +
 	"\x15watched_address_count\x18\r \x01(\x05R\x13watchedAddressCount\x12!\n" +
 	"\fchain_behind\x18\x0e \x01(\bR\vchainBehind\x12'\n" +
-	"\x0faddress_warning\x18\x0f \x01(\tR\x0eaddressWarning\x1a\xdc\x01\n" +
+	"\x0faddress_warning\x18\x0f \x01(\tR\x0eaddressWarning\x12.\n" +
+	"\x13needs_new_addresses\x18\x10 \x01(\bR\x11needsNewAddresses\x1a\xdc\x01\n" +
 	"\x04Node\x12\x18\n" +
 	"\afailure\x18\x01 \x01(\tR\afailure\x12\x16\n" +
 	"\x06height\x18\x02 \x01(\x05R\x06height\x12\x1d\n" +
@@ -1539,7 +1581,7 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\tspend_sat\x18\x02 \x01(\x03R\bspendSat\x12\x1b\n" +
 	"\tdaily_sat\x18\x03 \x01(\x03R\bdailySat\x12+\n" +
 	"\x11allowed_addresses\x18\x05 \x03(\tR\x10allowedAddresses\x12$\n" +
-	"\x0edaily_used_sat\x18\x06 \x01(\x03R\fdailyUsedSat\"\xab\x02\n" +
+	"\x0edaily_used_sat\x18\x06 \x01(\x03R\fdailyUsedSat\"\xbd\x02\n" +
 	"\x10ReceivingAddress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
@@ -1553,7 +1595,8 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"paidHeight\x12\x12\n" +
 	"\x04path\x18\t \x01(\tR\x04path\x12\x18\n" +
 	"\aretired\x18\n" +
-	" \x01(\bR\aretired\"\x9c\x02\n" +
+	" \x01(\bR\aretired\x12\x10\n" +
+	"\x03old\x18\v \x01(\bR\x03old\"\x9c\x02\n" +
 	"\x04Utxo\x12\x1a\n" +
 	"\boutpoint\x18\x01 \x01(\tR\boutpoint\x12\x1b\n" +
 	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\x12\x18\n" +

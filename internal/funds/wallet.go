@@ -198,6 +198,9 @@ type ChainStatus struct {
 	UnknownSpends  []wallet.UnknownSpend
 	AddressWarning string // see wallet.Module.AddressWarning
 
+	// NeedsNewAddresses is true if all reserved addresses belong to old keys, and a new one can be reserved.
+	NeedsNewAddresses bool
+
 	// Watched is the number of receiving addresses that the members watch under the current key.
 	Quota   treasury.Quota
 	Watched uint32
@@ -233,6 +236,7 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 			s.CurrentKey = key.PublicKey()
 		}
 
+		s.NeedsNewAddresses = b.Treasury.HasOnlyOldAddresses() && w.checkReceiving() == nil
 		s.IsBehind = b.ChainReactor.Ready() != nil
 		s.Height, s.Hash = b.Chain.Tip()
 		s.FeeRate, _ = b.Chain.FeeRate()

@@ -26,10 +26,12 @@ func (s *fundsService) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) 
 	}
 	out := &pb.Balance{
 		Height:       int32(b.Height),
+		TotalSat:     int64(b.Spendable + b.Immature + b.Reserved),
 		SpendableSat: int64(b.Spendable),
 		ImmatureSat:  int64(b.Immature),
 		ReservedSat:  int64(b.Reserved),
-		ChangeSat:    int64(b.Change),
+		ChangeSat:    int64(b.Change - b.Sweep),
+		SweepSat:     int64(b.Sweep),
 		QueuedSat:    int64(b.Queued),
 	}
 	for _, account := range slices.Sorted(maps.Keys(b.Accounts)) {
@@ -69,6 +71,7 @@ func (s *fundsService) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatu
 			}
 		}),
 		AddressWarning:      c.AddressWarning,
+		NeedsNewAddresses:   c.NeedsNewAddresses,
 		AddressQuota:        newQuota(c.Quota),
 		WatchedAddressCount: clampInt32(c.Watched),
 		TreasuryKeys: xslices.Map(c.Keys, func(key bitcoin.Key) *pb.WalletStatus_TreasuryKey {
@@ -177,6 +180,7 @@ func (r roster) receivingAddress(a treasury.Address) *pb.ReceivingAddress {
 	return &pb.ReceivingAddress{
 		Name:        addressName(a.Number),
 		Path:        bitcoin.Path{Branch: bitcoin.Receive, Index: a.Index}.String(),
+		Old:         a.Old,
 		Retired:     a.Retired,
 		Address:     a.Text,
 		Label:       a.Label,

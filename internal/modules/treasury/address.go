@@ -28,6 +28,9 @@ type Address struct {
 	// Retired is true if Key is retired, so that the address must not be given out any more. It is not stored.
 	Retired bool
 
+	// Old is true if Key is no longer the current treasury key. It is not stored.
+	Old bool
+
 	// Text is the address in bech32m, and script is its scriptPubKey.
 	Text   string
 	script string
@@ -127,8 +130,19 @@ func (m *Module) Reservation(requestID, label string) (Address, bool) {
 // Address returns the reserved address with a number.
 func (m *Module) Address(number uint32) (Address, bool) {
 	address, ok := m.addresses.Get(numberKey(uint64(number)))
-	address.Retired = m.chain.IsRetired(address.Key)
-	return address, ok
+	return m.withKeyStatus(address), ok
+}
+
+// withKeyStatus fills in the fields of an address that aren't stored.
+func (m *Module) withKeyStatus(a Address) Address {
+	a.Retired = m.chain.IsRetired(a.Key)
+	a.Old = a.Key != m.conditions().key
+	return a
+}
+
+// HasOnlyOldAddresses reports whether addresses have been reserved, but none at the current key.
+func (m *Module) HasOnlyOldAddresses() bool {
+	return len(m.byReservation) > 0 && len(m.byKey[m.conditions().key]) == 0
 }
 
 // indexAddress adds the address with the next number to the indexes.
@@ -142,8 +156,7 @@ func (m *Module) indexAddress(a Address) {
 func (m *Module) Addresses(from uint32) iter.Seq[Address] {
 	return func(yield func(Address) bool) {
 		for _, address := range m.addresses.From(numberKey(uint64(from))) {
-			address.Retired = m.chain.IsRetired(address.Key)
-			if !yield(address) {
+			if !yield(m.withKeyStatus(address)) {
 				return
 			}
 		}

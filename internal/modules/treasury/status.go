@@ -104,20 +104,27 @@ type Balance struct {
 	// these payments will return to the treasury.
 	Reserved, Change bitcoin.Sat
 
+	// Sweep is the part of Change that comes from sweeps.
+	Sweep bitcoin.Sat
+
 	// Queued is the sum of the fixed amounts of all rows that wait for a payment. It can exceed the treasury's funds.
 	Queued bitcoin.Sat
 }
 
 // Balance returns the treasury's balance. It visits only the reserved and the recent UTXOs.
 func (m *Module) Balance() Balance {
-	var pending pendingChange
+	var pending, sweeps pendingChange
 	for _, p := range m.wallet.Unconfirmed(Name) {
-		if p.State == wallet.Pending {
-			pending.add(p.ID, p.Newest())
+		if p.State != wallet.Pending {
+			continue
+		}
+		pending.add(p.ID, p.Newest())
+		if isSweep(p) {
+			sweeps.add(p.ID, p.Newest())
 		}
 	}
 
-	balance := Balance{Change: pending.value, Queued: m.book.queuedAmount}
+	balance := Balance{Change: pending.value, Sweep: sweeps.value, Queued: m.book.queuedAmount}
 	for utxo := range m.wallet.Reserved(Name) {
 		balance.Reserved += utxo.Value
 	}

@@ -43,7 +43,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	c.Send(strings.TrimSpace(address), 100_000_000)
 	c.Mine(6)
 	bob.until("status --timeout 1m", `^spendable +1.00000000 BTC`).want(t, cli.ExitOK, "Nothing waits for your vote")
-	bob.run("wallet address --list", cli.ExitOK, `member1 +\d+ +=shop`)
+	bob.run("wallet address --list", cli.ExitOK, `current +member1 +in block \d+ +=shop`, `not yet +other`)
 
 	// The command returns at once, and says what is missing.
 	good := alice.list(25_000_000, 10_000)

@@ -27,44 +27,6 @@ func WalletCmd(a *cli.App) *cobra.Command {
 		walletLimitsCmd(a), walletDescriptorCmd(a), walletWatchCmd(a), walletImportCmd(a), walletAbandonCmd(a))
 }
 
-func walletBalanceCmd(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "balance",
-		Short: "Show the balance",
-		Long: `Show the balance of the treasury, which is the account that funds payouts, and the
-balances of the other accounts. A deposit is counted after one confirmation, and is
-spendable after 6 confirmations. A coinbase output is spendable after 100 confirmations.
-
-JSON: Balance of the API.`,
-		Example: "  frostfed wallet balance",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cli.Ask(cmd, a, cli.MemberClient.GetBalance, &pb.GetBalanceRequest{},
-				func(w io.Writer, b *pb.Balance) {
-					cli.Fields(w, append(BalanceFields(b), [2]string{"at block", cli.Count(b.Height)}))
-				})
-		},
-	}
-}
-
-// BalanceFields returns a balance as rows for [cli.Fields].
-func BalanceFields(b *pb.Balance) [][2]string {
-	noted := func(sat int64, note string) string {
-		return cli.UnlessZero(sat, func(sat int64) string { return cli.Amount(sat) + note })
-	}
-	rows := [][2]string{
-		{"spendable", cli.Amount(b.SpendableSat)},
-		{"immature", noted(b.ImmatureSat, " in deposits with too few confirmations")},
-		{"reserved", noted(b.ReservedSat, " in unconfirmed payments, of which "+cli.Amount(b.ChangeSat)+" is change")},
-		{"queued", noted(b.QueuedSat, " in approved payouts that have not begun")},
-	}
-	for _, account := range b.Accounts {
-		if account.Account != "treasury" {
-			rows = append(rows, [2]string{"account " + account.Account, cli.UnlessZero(account.ValueSat, cli.Amount)})
-		}
-	}
-	return rows
-}
-
 func walletAddressCmd(a *cli.App) *cobra.Command {
 	var label string
 	var list bool
@@ -80,7 +42,8 @@ Get a new address after each change of members. The members watch an old address
 but former members may be able to spend what it receives.
 
 --list reserves nothing. It shows the addresses that any member has reserved, each with the
-block in which it was first paid.
+block in which it was first paid. The column KEY is "current", "old" or "retired". Only
+hand out addresses of the current key.
 
 JSON: ReceivingAddress of the API, or with --list ListReceivingAddressesResponse.`,
 		Example: "  frostfed wallet address\n  frostfed wallet address --label shop --request-id invoice-12",
@@ -108,6 +71,10 @@ JSON: ReceivingAddress of the API, or with --list ListReceivingAddressesResponse
 		if err != nil {
 			return err
 		}
+		if address.Old {
+			a.Warn("this request ID was used before the treasury key changed, so its address is old; " +
+				"use a new request ID to get an address that you can hand out")
+		}
 		return a.Show(address, func(w io.Writer) { fmt.Fprintln(w, address.Address) })
 	})
 }
@@ -121,19 +88,31 @@ func listAddresses(ctx context.Context, a *cli.App, c cli.MemberClient) error {
 
 	var rows [][]string
 	for _, r := range res.ReceivingAddresses {
-		address := r.Address
-		if r.Retired {
-			address += " (retired)"
+		paid := "not yet"
+		if r.Paid {
+			paid = "in block " + cli.Count(r.PaidHeight)
 		}
 		rows = append(rows, []string{
-			cli.IDOf(r.Name),
-			address,
-			r.Member.GetDisplayName(),
-			cli.UnlessZero(r.PaidHeight, cli.Count),
-			r.Label,
+			cli.IDOf(r.Name), r.Address, addressKeyText(r), r.Member.GetDisplayName(), paid, r.Label,
 		})
 	}
-	return a.Show(res, func(w io.Writer) { cli.Table(w, "NUMBER ADDRESS MEMBER PAID LABEL", rows) })
+	return a.Show(res, func(w io.Writer) {
+		cli.Table(w, "NUMBER ADDRESS KEY MEMBER PAID LABEL", rows)
+		if slices.ContainsFunc(res.ReceivingAddresses, (*pb.ReceivingAddress).GetOld) {
+			fmt.Fprintln(w, "\nDon't hand out old or retired addresses: "+
+				"former members may be able to spend what they receive.")
+		}
+	})
+}
+
+func addressKeyText(a *pb.ReceivingAddress) string {
+	switch {
+	case a.Retired:
+		return "retired"
+	case a.Old:
+		return "old"
+	}
+	return "current"
 }
 
 func walletUTXOsCmd(a *cli.App) *cobra.Command {

@@ -1,0 +1,85 @@
+package pay
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+)
+
+// The dashboard uses the same words as this file; see internal/server/web/js/member/wallet.js and sweep.js.
+
+const sweepNote = `A sweep is moving funds to the federation's own current key. This is routine after a membership
+change or key rotation, or to consolidate UTXOs. Only the fee leaves the treasury, and the rest
+is spendable again once the sweep confirms.`
+
+const newAddressesNote = `The treasury key has changed, so give payers new addresses from 'frostfed wallet address'.
+Old addresses still work, but former members may be able to spend what they receive.`
+
+func walletBalanceCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "balance",
+		Short: "Show the balance",
+		Long: `Show the balance of the treasury, which is the account that funds payouts, and the
+balances of the other accounts. A deposit is counted after one confirmation, and is
+spendable after 6 confirmations. A coinbase output is spendable after 100 confirmations.
+
+The total is the sum of the spendable, immature and reserved funds. It doesn't include the
+other accounts, and queued payouts aren't subtracted. The rows "sweep" and "change" show
+how much of the reserved funds will return to the treasury.
+
+JSON: Balance of the API.`,
+		Example: "  frostfed wallet balance",
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			balance, err := c.GetBalance(ctx, &pb.GetBalanceRequest{})
+			if err != nil {
+				return err
+			}
+			status, err := c.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{})
+			if err != nil {
+				return err
+			}
+			return a.Show(balance, func(w io.Writer) {
+				cli.Fields(w, append(BalanceFields(balance), [2]string{"at block", cli.Count(balance.Height)}))
+				PrintBalanceNotes(w, balance, status)
+			})
+		}),
+	}
+}
+
+// BalanceFields returns a balance as rows for [cli.Fields].
+func BalanceFields(b *pb.Balance) [][2]string {
+	noted := func(sat int64, note string) string {
+		return cli.UnlessZero(sat, func(sat int64) string { return cli.Amount(sat) + " " + note })
+	}
+	rows := [][2]string{
+		{"total", cli.Amount(b.TotalSat)},
+		{"spendable", cli.Amount(b.SpendableSat)},
+		{"immature", noted(b.ImmatureSat, "needs more confirmations")},
+		{"reserved", noted(b.ReservedSat, "held by payments in progress")},
+		{"  sweep", noted(b.SweepSat, "moving to the federation's current key")},
+		{"  change", noted(b.ChangeSat, "returns to the treasury")},
+		{"queued", noted(b.QueuedSat, "approved, but not in a transaction yet")},
+	}
+	for _, account := range b.Accounts {
+		if account.Account != "treasury" {
+			rows = append(rows, [2]string{"account " + account.Account, noted(account.ValueSat, "not in the total")})
+		}
+	}
+	return rows
+}
+
+// PrintBalanceNotes explains a sweep in progress, and reminds the operator to hand out new addresses after the
+// treasury key has changed. Each note starts with a blank line.
+func PrintBalanceNotes(w io.Writer, balance *pb.Balance, status *pb.WalletStatus) {
+	if balance.GetSweepSat() > 0 {
+		fmt.Fprintf(w, "\n%s\n", sweepNote)
+	}
+	if status.GetNeedsNewAddresses() {
+		fmt.Fprintf(w, "\n%s\n", newAddressesNote)
+	}
+}
