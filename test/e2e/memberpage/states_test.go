@@ -58,7 +58,7 @@ func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 
 	p.cluster.Stop("alice")
 	p.AwaitText("The member does not answer.", "frostfed doctor")
-	p.await(`[...document.querySelectorAll('#page button')].every(button => button.closest('[inert]'))`)
+	p.await(`[...document.querySelectorAll('main button')].every(button => button.closest('[inert]'))`)
 	p.CheckLayout("down")
 
 	p.cluster.Start("carol")

@@ -32,8 +32,9 @@ func OpenCmd(a *cli.App) *cobra.Command {
 health, the ledger, and the proposals that need your vote.
 
 The login link can be used once, and expires after five minutes. The session lasts for
-12 hours, or until the daemon stops or you revoke the session with
-'frostfed admin token revoke'.
+12 hours, or until you log out, the daemon stops, or you revoke the session with
+'frostfed admin token revoke'. Revoking also takes back the session's approvals;
+logging out doesn't.
 
 By default, only this machine can reach the page; the setting api.page changes that.
 Behind a reverse proxy, pass the proxy's address as --url. From another machine, use

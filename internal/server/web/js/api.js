@@ -8,6 +8,7 @@ const ADMIN = 'frostfed.v1.AdminService/';
 const RIGHTS = ['RIGHT_READ', 'RIGHT_PROPOSE', 'RIGHT_APPROVE', 'RIGHT_ADMIN'];
 
 const TIMEOUT_SECONDS = 20;
+const LOG_OUT_SECONDS = 5;
 
 /** The most elements that one call of a List method returns. */
 export const MAX_PAGE_SIZE = 500;
@@ -92,6 +93,23 @@ export async function logIn() {
   const { token, session } = await post(ADMIN + 'TradeSession', { secret }, TIMEOUT_SECONDS);
   sessionStorage.setItem('token', token);
   sessionStorage.setItem('right', session.right);
+  sessionStorage.setItem('session', session.name);
+}
+
+/**
+ * Ends the session on the node and forgets its token. The token is forgotten even if the call fails, because the
+ * operator may be about to leave this browser. Returns the session's name, and whether the node confirmed its end.
+ */
+export async function logOut() {
+  const session = sessionStorage.getItem('session');
+  const ending = post(ADMIN + 'EndSession', {}, LOG_OUT_SECONDS); // reads the token before it returns
+  sessionStorage.clear();
+  try {
+    await ending;
+    return { session, isConfirmed: true };
+  } catch (e) {
+    return { session, isConfirmed: e.reason === 'REASON_BAD_TOKEN' }; // the session had already ended
+  }
 }
 
 /** Reports whether the session has a right, such as "RIGHT_APPROVE". It only hides buttons: the member checks. */

@@ -1,7 +1,7 @@
 // The member's page. Each section is a function of the state; see member/state.js.
 import { html, render } from '../third_party/lit-html/lit-html.js';
 import { dateTime, int, plural, sentence } from './format.js';
-import { logIn, may } from './api.js';
+import { logIn, logOut, may } from './api.js';
 import { isMember, isStale, start, state } from './member/state.js';
 import { badge, foreign } from './member/parts.js';
 import { problems, staleAdvice, verdict, waits } from './member/health.js';
@@ -18,6 +18,28 @@ const denied = () => alone('This page has no session.', html`
   <p class="soft">${sentence(state.denied.message)}</p>
   <p>Run <code>frostfed open</code> on the member’s machine to start a session. Its link works once, and the session
     ends after 12 hours or when the member stops.</p>`);
+
+async function endSession() {
+  state.logOut = 'pending';
+  draw();
+  state.logOut = await logOut();
+  draw();
+}
+
+function loggedOut() {
+  if (state.logOut === 'pending') return alone(html`<span class="soft">Logging out…</span>`);
+
+  const { session, isConfirmed } = state.logOut;
+  if (isConfirmed) {
+    return alone('You’re logged out.', html`
+      <p>Your votes and approvals still count. To log in again, run <code>frostfed open</code> on the node’s
+        machine.</p>`);
+  }
+  return alone(html`<span class="warn">The node didn’t confirm the log-out.</span>`, html`
+    <p>This browser has forgotten the session, but it may stay valid until it expires or the node stops. To end it now
+      and take back its approvals, run this on the node’s machine:</p>
+    <p><code>frostfed admin token revoke ${session}</code></p>`);
+}
 
 /** Says what waits for the operator. */
 function inboxSummary() {
@@ -56,7 +78,7 @@ function rights() {
 }
 
 function overview() {
-  const { federationDisplayName, self, network } = state.status;
+  const { federationDisplayName, self, network, libraryVersion } = state.status;
   const stale = isStale();
   return html`
     <a class="skip" href="#inbox">Skip to the proposals</a>
@@ -65,17 +87,20 @@ function overview() {
       <span class="soft">${foreign(self.displayName)}</span>
       ${network && network !== 'mainnet' ? html`<span class="tag">${network}</span>` : ''}
       ${may('RIGHT_PROPOSE') ? '' : badge('read-only')}
-      <span class="tip soft num">${state.wallet ? `block ${int(state.wallet.height)}` : ''}</span>
+      <span class="tip"><span class="soft num">${state.wallet ? `block ${int(state.wallet.height)}` : ''}</span>
+        <button class="link" @click=${endSession}>Log out</button></span>
     </header>
     <main class="grid">
       <div class="now">${headline()}${rights()}<div ?inert=${stale}>${problems()}${proposals()}${waits()}</div></div>
       <div class="books" ?inert=${stale}>${payouts()}${ledger()}</div>
       <div class="side" ?inert=${stale}>
         ${balance()}${receive()}${members()}${selection()}${bonds()}${signing()}${backup()}${keys()}</div>
-    </main>`;
+    </main>
+    <footer class="bottom soft">frostfed ${libraryVersion}</footer>`;
 }
 
 function view() {
+  if (state.logOut) return loggedOut();
   if (state.denied) return denied();
   if (state.status) return overview();
   if (isStale()) {
@@ -85,7 +110,7 @@ function view() {
 }
 
 function title() {
-  if (state.denied) return 'No session · frostfed';
+  if (state.logOut || state.denied) return 'No session · frostfed';
   if (isStale()) return 'No answer · frostfed';
   if (!state.status) return 'frostfed';
 
