@@ -89,14 +89,14 @@ func lostAnswerReservesOneAddress(p page) {
 }
 
 func badListIsNotProposed(p page) {
-	p.Click("New payout")
+	p.Click("Pay a list")
 	p.CheckLayout("form")
 	p.fill("textarea", list(p.t, "week 46", 1, 5000)+"\nbc1qnonsense,7000")
 	p.Click("Check the list")
 	p.AwaitText("Nothing was proposed", "Line 3:", "Line 5:")
 	p.CheckLayout("form-problems")
 	p.fill("textarea", list(p.t, "week 46", 5000))
-	p.fill("#list-id", "week 45")
+	p.fill("#payout-id", "week 45")
 	p.Click("Check the list")
 	p.AwaitText("The list has the payout ID “week 46”, and the form has “week 45”")
 	p.confirm("Close")
@@ -108,7 +108,7 @@ func badListIsNotProposed(p page) {
 // checkFile chooses a file in the form for a payout, and has it checked.
 func (p page) checkFile(content string) {
 	p.t.Helper()
-	p.Click("New payout")
+	p.Click("Pay a list")
 	p.run(`const chosen = new DataTransfer(), field = document.querySelector('input[type=file]');
 		chosen.items.add(new File([%q], 'list.csv'));
 		field.files = chosen.files;
@@ -272,6 +272,6 @@ func readOnlySessionOffersNoChange(p page) {
 	p.propose("bob", payout(p.t, "week 48", 2_000_000))
 	p.logIn("alice", pb.Right_RIGHT_READ)
 	p.AwaitText("Read-only", "Pay “week 48”", "Download CSV")
-	p.WantNoText("Review and approve", "Reject", "New payout", "New address", "Pause signing")
+	p.WantNoText("Review and approve", "Reject", "Pay a", "New address", "Pause signing")
 	p.CheckLayout("read-only")
 }

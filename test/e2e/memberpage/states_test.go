@@ -119,7 +119,7 @@ func TestOperatorAdmitsANewcomer(t *testing.T) {
 	p.cluster.Start("frank")
 	p.logIn("frank", pb.Right_RIGHT_ADMIN)
 	p.AwaitText("This node is not admitted yet.")
-	p.WantNoText("New payout")
+	p.WantNoText("Pay a")
 	p.CheckLayout("outsider")
 
 	p.cluster.Stop("dave") // the newcomer then stays an applicant
@@ -142,7 +142,7 @@ func TestOperatorAdmitsANewcomer(t *testing.T) {
 
 	p.logIn("frank", pb.Right_RIGHT_ADMIN)
 	p.AwaitText("admitted, but not a member yet.")
-	p.WantNoText("New payout", "Pause signing")
+	p.WantNoText("Pay a", "Pause signing")
 	p.CheckLayout("applicant")
 }
 

@@ -22,6 +22,9 @@ export function show(title, view) {
   return redraw;
 }
 
+/** Whether the dialog is open with this view. */
+export const isShown = view => dialog.open && current === view;
+
 export const close = () => dialog.close();
 
 /** An Attempt makes a call that changes something, and remembers how it has failed. */

@@ -1,17 +1,34 @@
-// The form for a payout list. The member parses and checks the list; the operator then confirms what the member read.
+// The forms for a payout. The member parses and checks the list; the operator then confirms what the member read. A
+// payment to one address is sent as a list with one row, so both forms share everything after the input.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, plural, sentence } from '../format.js';
 import { call, fundsService, may, newRequestId } from '../api.js';
 import { state } from './state.js';
 import { enumText, facts, foreign, idOf, payeeTable, quoted, sum, until } from './parts.js';
-import { Attempt, closeButton, show } from './dialog.js';
+import { Attempt, closeButton, isShown, show } from './dialog.js';
 import { conflict } from './inbox.js';
 
 const MAX_FILE = 1 << 20; // bitcoin.MaxListFile
 const EXAMPLE = 'id,week 47\naddress,btc\nbc1q…,0.25';
 
-/** Asks for a list. draft keeps the input while the operator goes back and forth. */
-export function newPayout(draft = { payoutId: '', text: '' }) {
+/** Returns the one-row list for an address and an amount with a unit. It throws if either is missing. */
+function oneRowList({ address, amount }) {
+  if (!address.trim()) throw new Error('enter the address to pay');
+
+  const [, number, unit] = /^(\d+(?:\.\d+)?) ?(btc|sats?)$/.exec(amount.trim().toLowerCase()) ?? [];
+  if (!unit) throw new Error('the amount needs a number and a unit, such as “0.25 btc” or “25000 sat”');
+  if (Number(number) === 0) throw new Error('the amount is zero');
+
+  // The quotes keep a comma in the address from adding a column.
+  return `address,${unit === 'btc' ? 'btc' : 'sats'}\n"${address.trim().replaceAll('"', '""')}",${number}`;
+}
+
+/** Opens the form for a payout. kind is 'address' or 'list'. */
+export const newPayout = kind => edit({ kind, payoutId: '', text: '', address: '', amount: '' });
+
+/** Asks for the payees. draft keeps the input while the operator goes back and forth. */
+function edit(draft) {
+  const isList = draft.kind === 'list';
   let problems = [];
   let busy = false;
 
@@ -37,11 +54,11 @@ export function newPayout(draft = { payoutId: '', text: '' }) {
 
     try {
       const { order, payoutId: inFile, problems: found = [] } =
-        await fundsService.call('ParsePayoutList', { text: draft.text });
+        await fundsService.call('ParsePayoutList', { text: isList ? draft.text : oneRowList(draft) });
       const typed = draft.payoutId.trim();
       const payoutId = typed || inFile;
 
-      problems = found;
+      problems = isList ? found : found.map(p => ({ ...p, line: 0 }));
       if (order && !payoutId) problems = [{ description: 'the payout needs an ID' }];
       if (typed && inFile && typed !== inFile) {
         problems = [{ description: `the list has the payout ID “${inFile}”, and the form has “${typed}”` }];
@@ -50,7 +67,7 @@ export function newPayout(draft = { payoutId: '', text: '' }) {
       if (!problems.length) {
         const checked = await fundsService.call('CheckPayout', { payoutId, order });
         // The operator may have closed the form during the calls.
-        const isStillOpen = document.getElementById('list-text')?.checkVisibility();
+        const isStillOpen = isShown(view);
         if (isStillOpen) review(draft, { payoutId, order }, checked);
       }
     } catch (e) {
@@ -61,19 +78,34 @@ export function newPayout(draft = { payoutId: '', text: '' }) {
     redraw();
   }
 
-  const redraw = show('New payout', () => html`
-    <label>Payout ID <small>The name under which it is paid at most once. The list may contain it instead.</small>
-      <input id="list-id" autofocus maxlength="64" .value=${draft.payoutId}
-        @input=${e => draft.payoutId = e.target.value}></label>
+  const idField = note => html`
+    <label>Payout ID <small>The name under which it is paid at most once. ${note}</small>
+      <input id="payout-id" ?autofocus=${isList} maxlength="64" .value=${draft.payoutId}
+        @input=${e => draft.payoutId = e.target.value}></label>`;
+  const listFields = () => html`
+    ${idField('The list may contain it instead.')}
     <label>List <small>CSV or JSON. Paste it, or choose a file.</small>
       <textarea id="list-text" rows="7" spellcheck="false" placeholder=${EXAMPLE} .value=${draft.text}
         @input=${e => draft.text = e.target.value}></textarea></label>
-    <input type="file" aria-label="File with the list" accept=".csv,.json,.txt" @change=${read}>
+    <input type="file" aria-label="File with the list" accept=".csv,.json,.txt" @change=${read}>`;
+  const addressFields = () => html`
+    <label>Address
+      <input id="payee-address" autofocus autocomplete="off" autocapitalize="off" spellcheck="false"
+        .value=${draft.address} @input=${e => draft.address = e.target.value}></label>
+    <label>Amount <small>Include the unit: btc or sat. The federation pays the fee on top.</small>
+      <input id="payee-amount" autocomplete="off" autocapitalize="off" placeholder="0.25 btc"
+        .value=${draft.amount} @input=${e => draft.amount = e.target.value}></label>
+    ${idField('An invoice number works well.')}`;
+
+  const view = () => html`
+    ${isList ? listFields() : addressFields()}
     ${problems.length ? html`<div class="note bad-box" role="alert"><h3>Nothing was proposed</h3>
       <ul>${problems.map(p => html`<li>${p.line ? html`<b>Line ${p.line}:</b>` : ''} ${foreign(sentence(p.description))}
         ${p.hint ? html`<span class="soft">${sentence(p.hint)}</span>` : ''}</li>`)}</ul></div>` : ''}
     <div class="row">${closeButton(false)}
-      <button class="main" aria-disabled=${busy} @click=${check}>Check the list</button></div>`);
+      <button class="main" aria-disabled=${busy} @click=${check}>Check the ${isList ? 'list' : 'payout'}</button>
+    </div>`;
+  const redraw = show(isList ? 'Pay a list' : 'Pay an address', view);
 }
 
 /** Says why the list cannot or need not be proposed, or returns nothing. */
@@ -137,7 +169,7 @@ function review(draft, createPayout, checked) {
       ${checked.ownWait ? html`<p class="warn">This member cannot vote at once. ${until(checked.ownWait)}</p>` : ''}`}
     ${attempt.view('Trying again is safe. Never send this list under another payout ID: both could be paid.')}
     <div class="row">
-      ${attempt.busy || attempt.uncertain ? '' : html`<button @click=${() => newPayout(draft)}>Back</button>`}
+      ${attempt.busy || attempt.uncertain ? '' : html`<button @click=${() => edit(draft)}>Back</button>`}
       ${closeButton()}
       ${canSend ? attempt.button(verb, () => attempt.run(redraw, send)) : ''}</div>`);
 }

@@ -1,0 +1,85 @@
+package memberpage
+
+import (
+	"testing"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+)
+
+// checkPayment fills in the form for one address, and submits it for checking.
+func (p page) checkPayment(payoutID, address, amount string) {
+	p.t.Helper()
+	p.Click("Pay an address")
+	p.fill("#payee-address", address)
+	p.fill("#payee-amount", amount)
+	p.fill("#payout-id", payoutID)
+	p.Click("Check the payout")
+}
+
+func TestOperatorPaysOneAddress(t *testing.T) {
+	limit := frostfedtest.WithFunds(func(_ string, cfg *funds.Config) { cfg.Limits.Spend = 50_000_000 })
+	p := newPage(t, frostfedtest.WithBitcoin(), limit)
+	p.cluster.Fund(100_000_000)
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("Spendable 1.00000000")
+	payee := address(t, 0)
+
+	const mainnet = "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4"
+	badInputs := []struct{ id, address, amount, want string }{
+		{"rent", payee, "0.25", "needs a number and a unit"},
+		{"rent", payee, "0,25 btc", "needs a number and a unit"},
+		{"rent", payee, "-1 btc", "needs a number and a unit"},
+		{"rent", payee, "rest btc", "needs a number and a unit"},
+		{"rent", payee, "0 btc", "The amount is zero"},
+		{"rent", payee, "600.000 sat", "whole number"},
+		{"rent", payee, "0.123456789 btc", "at most 8 decimals"},
+		{"rent", payee, "1 sat", "dust"},
+		{"rent", "", "1 btc", "Enter the address"},
+		{"rent", payee + `",1`, "1 btc", "address"},
+		{"", payee, "0.25 btc", "needs an ID"},
+		{"rent", mainnet, "0.25 btc", "mainnet"},
+	}
+	for _, input := range badInputs {
+		p.checkPayment(input.id, input.address, input.amount)
+		p.await(`document.querySelector('dialog [role=alert]')?.innerText.includes("` + input.want + `")`)
+		p.WantNoText("Line 2", "Propose and approve")
+	}
+	p.CheckLayout("pay-address-problem")
+	p.checkPayment("rent", payee, "0.6btc")
+	p.AwaitText("This member refuses")
+	p.WantNoText("Propose and approve")
+	if open := p.openProposals(); len(open) != 0 {
+		t.Fatalf("bad input opened proposals: %v", open)
+	}
+
+	p.checkPayment("rent", " "+payee+" ", "0.25 BTC")
+	p.AwaitText("Pay “rent”?")
+	p.Click("Back")
+	p.CheckLayout("pay-address")
+	p.Click("Check the payout")
+	p.AwaitText("Pay “rent”?", "0.25000000 BTC to 1 address", payee)
+	p.CheckLayout("pay-address-review")
+	p.loseAnswer("Approve")
+	p.Click("Propose and approve")
+	p.AwaitText("The outcome is unknown")
+	p.Click("Try again")
+	p.AwaitText("is paid once 3 members have approved")
+	p.confirm("Close")
+
+	// A list with the same row votes on the same proposal.
+	open := p.openProposals()
+	if len(open) != 1 {
+		t.Fatalf("two attempts opened %d proposals, want 1", len(open))
+	}
+	p.cluster.Settle()
+	if got := p.propose("bob", payout(t, "rent", 25_000_000)); got != open[0].Name {
+		t.Fatalf("bob's list voted on %s, want %s", got, open[0].Name)
+	}
+	p.approve(open[0].Name, "carol")
+	p.cluster.AwaitBroadcast()
+	p.checkPayment("rent", payee, "25000000sat")
+	p.AwaitText("It is not paid again")
+	p.WantNoText("Propose and approve")
+}
