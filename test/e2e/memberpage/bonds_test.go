@@ -24,16 +24,16 @@ func TestPageShowsDepositsAndReturns(t *testing.T) {
 	p.check("join", frostfed.Join(cfg, invitation))
 	p.cluster.Start("erin")
 	p.logIn("erin", pb.Right_RIGHT_READ)
-	p.AwaitText("Locked", "Deposit missing", "0.01050000")
+	p.AwaitText("Locked", "erin Missing", "0.01050000")
 
 	shown := browser.Eval[string](p.Browser, `document.querySelector('.bonds .mono').textContent`)
 	p.cluster.Send(shown, terms.Amount)
 	p.cluster.Mine(1)
-	p.AwaitText("Deposit missing", "sat short", p.cluster.FundsConfig("erin").RefundAddress, "enough confirmations")
+	p.AwaitText("erin Missing", "sat short", p.cluster.FundsConfig("erin").RefundAddress, "enough confirmations")
 	p.CheckLayout("bonds")
 
 	p.cluster.Send(shown, terms.Amount+terms.EntryFee)
 	p.cluster.Mine(1)
-	p.AwaitText("Deposit arrived")
+	p.AwaitText("erin Deposited")
 	p.WantNoText(shown)
 }

@@ -50,8 +50,10 @@ func TestOperatorCancelsASweep(t *testing.T) {
 	p.cluster.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Rotate(ctx, 1) })
 	p.cluster.AwaitBroadcast()
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.AwaitText("sweep of 2 UTXOs")
-	p.Click("Cancel")
+	p.AwaitText("Sweep of 2 UTXOs")
+	p.run(`document.querySelector('#sweeps summary').click()`)
+	p.Click("Cancel the sweep")
+	p.AwaitText("at risk from former members")
 	p.confirm("Propose to cancel")
 	p.AwaitText("Cancel payment 1")
 	p.approve(p.openProposals()[0].Name, "bob", "carol")
@@ -59,7 +61,8 @@ func TestOperatorCancelsASweep(t *testing.T) {
 	p.CheckLayout("cancelling")
 	p.cluster.AwaitBroadcast()
 	p.cluster.Mine(1)
-	p.AwaitText("Cancellation confirmed")
+	p.AwaitText("Replaced Cancellation confirmed")
+	p.WantNoText("A sweep is moving funds")
 }
 
 func lostAnswerReservesOneAddress(p page) {
@@ -137,7 +140,7 @@ func lostAnswerProposesOnce(p page) {
 	}
 	p.approve(open[0].Name, "bob", "carol")
 	p.cluster.AwaitBroadcast()
-	p.AwaitText("Paying", "Leaving")
+	p.AwaitText("Paying", "Reserved", "Change returns to the treasury")
 	p.CheckLayout("paying")
 }
 
@@ -158,7 +161,7 @@ func changeIsNotIncome(p page) {
 	if got := column("Fee"); !strings.HasPrefix(got[0], "0.000") || got[1] != "" {
 		p.t.Errorf("the column Fee is %q, want a small fee for the payout alone", got)
 	}
-	p.AwaitText("Balance 2.749")
+	p.AwaitText("Total balance 2.749")
 }
 
 func paidListIsNotPaidAgain(p page) {

@@ -32,7 +32,7 @@ func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 	p.cluster.EnsureKey("orders")
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
 	p.AwaitText("Healthy.", "4 of 4 online", "orders", "Recovery file", "regtest")
-	p.WantNoText("Balance", "Ledger", "Payouts", "treasury/") // this federation holds no bitcoin
+	p.WantNoText("Total balance", "Ledger", "Payouts", "treasury/") // this federation holds no bitcoin
 	p.CheckLayout("without-bitcoin")
 
 	api := p.cluster.Server("alice").Client()
@@ -86,7 +86,7 @@ func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 		Cause:   "the log stands still",
 		Action:  "the operator of bob must run 'frostfed status'",
 	}}})
-	p.AwaitText("online, not voting", "2 of 4 voting", "through bob", "by a relay")
+	p.AwaitText("online, not voting", "2 of 4 voting", "forwarded by bob", "relayed")
 	p.await(`['direct', 'relayed', 'forwarded', 'idle'].every(c => document.querySelector('.routes > svg .' + c))`)
 	p.CheckLayout("stalled")
 }

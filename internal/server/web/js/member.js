@@ -8,9 +8,11 @@ import { problems, staleAdvice, verdict, waits } from './member/health.js';
 import { inbox, notices, proposals } from './member/inbox.js';
 import { payouts } from './member/payouts.js';
 import { ledger } from './member/ledger.js';
-import { balance, receive, signing } from './member/wallet.js';
+import { balance, signing } from './member/wallet.js';
+import { newAddressesNote, receive } from './member/receive.js';
 import { backup, keys, members, selection } from './member/federation.js';
 import { bonds } from './member/bonds.js';
+import { sweeps } from './member/sweep.js';
 
 const alone = (title, body) => html`<main class="alone"><h1>${title}</h1>${body}</main>`;
 
@@ -91,7 +93,8 @@ function overview() {
         <button class="link" @click=${endSession}>Log out</button></span>
     </header>
     <main class="grid">
-      <div class="now">${headline()}${rights()}<div ?inert=${stale}>${problems()}${proposals()}${waits()}</div></div>
+      <div class="now">${headline()}${rights()}
+        <div ?inert=${stale}>${problems()}${sweeps()}${newAddressesNote()}${proposals()}${waits()}</div></div>
       <div class="books" ?inert=${stale}>${payouts()}${ledger()}</div>
       <div class="side" ?inert=${stale}>
         ${balance()}${receive()}${members()}${selection()}${bonds()}${signing()}${backup()}${keys()}</div>

@@ -4,11 +4,9 @@ import { btc, capital } from '../format.js';
 import { state } from './state.js';
 import { badge, enumText, foreign, mono, sum } from './parts.js';
 
-const STAGES = { STAGE_MISSING: 'deposit missing', STAGE_DEPOSITED: 'deposit arrived' };
-
 const bondRow = (b, deposit) => html`<li>
   <span class="grow"><b>${foreign(b.member.displayName)}</b>
-    ${badge(STAGES[b.stage] ?? enumText(b.stage), b.stage === 'STAGE_MISSING' ? 'act' : '')}
+    ${badge(enumText(b.stage), b.stage === 'STAGE_MISSING' ? 'act' : '')}
     ${b.depositAddress ? html`<small>Must pay ${btc(deposit, false)} BTC in one output to
       ${mono(b.depositAddress)}</small>` : ''}</span>
   ${b.outpoint ? btc(b.valueSat) : ''}</li>`;

@@ -1,22 +1,16 @@
-// The payouts that the members have approved: all that are under way, and the newest finished payouts. Sweeps
-// and paydays are listed too while they can be cancelled, and until a cancellation is final.
+// Approved payouts: all that are in progress, and the latest finished ones.
+// Paydays are listed too while they can be cancelled, and until a cancellation is final.
 import { html, nothing } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural, short } from '../format.js';
-import { call, may } from '../api.js';
+import { may } from '../api.js';
 import { isMember, refresh, state } from './state.js';
 import { badge, enumText, foreign, idOf, moreButton, quoted, sum, until } from './parts.js';
-import { confirm } from './dialog.js';
+import { cancellation, isReplaced, mayCancel, paymentBadges, proposeCancellation } from './cancel.js';
 import { newPayout } from './newpayout.js';
+import { isSweep } from './sweep.js';
 
 const STEPS = ['Approval', 'Transaction', 'Broadcast', 'Confirmation'];
 const TONES = { STATE_QUEUED: 'act', STATE_PAYING: 'act', STATE_CONFIRMED: 'good', STATE_PAID: 'good' };
-const CANCELLATIONS = {
-  CANCELLATION_PENDING: ['being cancelled, may still be paid', 'warn'],
-  CANCELLATION_SUCCEEDED: ['cancellation confirmed', 'good'],
-  CANCELLATION_FAILED: ['cancelled too late', 'bad'],
-  CANCELLATION_PARTIAL: ['only some rows cancelled', 'warn'],
-};
-const cancellation = p => (p.cancellation in CANCELLATIONS ? badge(...CANCELLATIONS[p.cancellation]) : '');
 const isUnderWay = p => ['STATE_QUEUED', 'STATE_PAYING'].includes(p.state);
 
 /** Returns the step of a payout's slowest part. A part counts as broadcast once this member's node has accepted it. */
@@ -46,28 +40,16 @@ function part(x) {
       : ''}</p>`;
 }
 
-function cancel(p) {
-  confirm({
-    title: html`Cancel ${p.purpose || quoted(idOf(p.name))}?`,
-    verb: 'Propose to cancel',
-    style: 'danger',
-    body: html`<p class="soft">${state.status.committee.threshold} members must approve. Payees that are already in a
-      transaction may still be paid, so do not pay them again before the cancellation is final.</p>`,
-    change: () => call('Approve', { proposal: { cancel: { target: p.name } } }),
-  });
-}
+/** Shows a payday. Sweeps don't pay anybody, so they have their own section. */
+const payday = p => html`<li class="payout">
+  <div class="title"><span class="grow"><b>${p.purpose}</b> ${paymentBadges(p)}</span></div>
+  ${p.wait?.endingEvent ? html`<p>${until(p.wait)}</p>` : ''}
+  ${mayCancel(p) ? html`<p>${cancelButton(p)}</p>` : ''}</li>`;
 
 function cancelButton(p) {
-  if (cancellation(p) || !may('RIGHT_APPROVE') || !isMember()) return '';
-  const isProposed = state.proposals.some(open => open.cancel?.target === p.name);
-  if (isProposed) return '';
-  return html`<p><button class="link" @click=${() => cancel(p)}>Cancel…</button></p>`;
-}
-
-function payment(p) {
-  return html`<li class="payout">
-    <div class="title"><span class="grow"><b>${p.purpose}</b> ${cancellation(p) || badge('Paying', 'act')}</span></div>
-    ${p.wait?.endingEvent ? html`<p>${until(p.wait)}</p>` : ''}${cancelButton(p)}</li>`;
+  const cancel = () => proposeCancellation(p, p.purpose || quoted(idOf(p.name)), `Payees that are already in a
+    transaction may still be paid, so do not pay them again before the cancellation is final.`);
+  return html`<button class="link" @click=${cancel}>Cancel…</button>`;
 }
 
 function payout(p) {
@@ -79,12 +61,12 @@ function payout(p) {
 
   return html`<li class="payout">
     <div class="title"><span class="grow"><b>${foreign(idOf(p.name))}</b>
-      ${badge(enumText(p.state), TONES[p.state] ?? '')}
+      ${p.state === 'STATE_PAYING' && isReplaced(p) ? badge('replaced') : badge(enumText(p.state), TONES[p.state])}
       ${unpaid ? '' : cancellation(p)}</span>
       ${unpaid ? html`<s class="soft">${btc(amount)}</s>` : btc(amount)}</div>
     ${isUnderWay(p) && !cancellation(p) ? steps(p) : ''}${p.parts.map(part)}
     ${p.waits.map(w => html`<p>${until(w)}</p>`)}
-    ${isUnderWay(p) ? cancelButton(p) : ''}</li>`;
+    <p class="links">${isUnderWay(p) && mayCancel(p) ? cancelButton(p) : ''}</p></li>`;
 }
 
 function showRows(count) {
@@ -98,7 +80,8 @@ export function payouts() {
   const underWay = state.openPayouts.filter(isUnderWay).reverse();
   const finished = state.payouts.payouts.filter(p => !underWay.some(u => u.name === p.name));
   const all = [...underWay, ...finished];
-  const items = [...state.payments.filter(p => p.purpose).map(payment), ...all.map(payout)];
+  const paydays = state.payments.filter(p => p.purpose && !isSweep(p));
+  const items = [...paydays.map(payday), ...all.map(payout)];
 
   return html`<section id="payouts" aria-labelledby="payouts-title">
     <div class="head"><h2 id="payouts-title">Payouts</h2>

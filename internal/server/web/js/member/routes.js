@@ -20,9 +20,9 @@ export function mark(m) {
   return 'on';
 }
 
-export const PATHS = { direct: 'direct', relayed: 'by a relay', forwarded: 'through members' };
+const PATHS = ['direct', 'relayed', 'forwarded'];
 
-/** Returns a key of PATHS, which is also a CSS class. */
+/** Returns one of PATHS, which is also a CSS class. */
 export function pathOf(m) {
   if (m.reachability === 'REACHABILITY_FORWARDED') return 'forwarded';
   if (m.connection?.path === 'PATH_RELAYED') return 'relayed';
@@ -49,7 +49,7 @@ export function drawing(members) {
   }));
   const reached = nodes.slice(1).filter(answers);
   const isNamed = nodes.length <= MAX_NAMED;
-  const usedPaths = Object.keys(PATHS).filter(path => reached.some(m => pathOf(m) === path));
+  const usedPaths = PATHS.filter(path => reached.some(m => pathOf(m) === path));
 
   const line = m => {
     // A forwarded route is drawn from its first forwarder, because that one has its own line to this member.
@@ -65,7 +65,7 @@ export function drawing(members) {
       <text x=${x} y=${isInUpperHalf ? y - 12 : y + 21}>${isNamed ? name : ''}</text>`;
   };
   const legend = path => html`<span><svg viewBox="0 0 22 8"><polyline class=${path} points="1 4 21 4"></polyline></svg>
-    ${PATHS[path]}</span>`;
+    ${path}</span>`;
 
   return html`<div class="routes" aria-hidden="true">
     <svg viewBox="0 0 340 144">${reached.map(line)}${nodes.map(node)}</svg>

@@ -1,10 +1,10 @@
-// The balance, receiving addresses, and this member's pause.
+// The balance, and this member's pause.
 import { html, svg } from '../../third_party/lit-html/lit-html.js';
 import { btc, int } from '../format.js';
-import { call, fundsService, may, newRequestId } from '../api.js';
-import { ADDRESS_PREFIX, isMember, isPaused, state } from './state.js';
-import { copyButton, foreign, idOf, mono, quoted, sum } from './parts.js';
-import { Attempt, closeButton, confirm, show } from './dialog.js';
+import { call, may } from '../api.js';
+import { isMember, isPaused, state } from './state.js';
+import { foreign, sum } from './parts.js';
+import { confirm } from './dialog.js';
 
 export const ACCOUNTS = { treasury: 'Treasury', bonds: 'Bonds and their fee reserve', hub: 'Mining pool' };
 
@@ -23,72 +23,27 @@ export function balance() {
   const b = state.balance;
   if (!b) return '';
 
-  const change = Number(b.changeSat);
+  // `frostfed wallet balance` uses the same words; see cmd/node/internal/pay/balance.go.
   const parts = [
     { key: 'spendable', label: 'Spendable', amount: Number(b.spendableSat) },
     { key: 'immature', label: 'Immature', note: 'needs more confirmations', amount: Number(b.immatureSat) },
-    { key: 'change', label: 'Change', note: 'returns with a payment', amount: change },
-    { key: 'leaving', label: 'Leaving', note: 'in unconfirmed payments', amount: Number(b.reservedSat) - change },
+    { key: 'reserved', label: 'Reserved', note: 'held by payments in progress', amount: Number(b.reservedSat) },
   ].filter(p => p.amount > 0);
-  const others = b.accounts.filter(a => a.account !== 'treasury' && Number(a.valueSat));
+  const others = b.accounts.filter(a => a.account !== 'treasury');
+  const row = (label, note, amount, style = '') => !Number(amount) ? '' : html`
+    <dt class=${style}>${label}${note ? html`<small>${note}</small>` : ''}</dt><dd>${btc(amount, false)}</dd>`;
 
   return html`<section class="balance" aria-labelledby="balance-title">
-    <div class="head"><h2 id="balance-title">Balance</h2></div>
-    <p class="total">${btc(sum(parts.map(p => p.amount)))}</p>
+    <div class="head"><h2 id="balance-title">Total balance</h2></div>
+    <p class="total">${btc(b.totalSat)}</p>
     ${parts.length ? bar(parts) : ''}
     <dl class="sums">
-      ${parts.map(p => html`<dt class="key ${p.key}">${p.label}${p.note ? html`<small>${p.note}</small>` : ''}</dt>
-        <dd>${btc(p.amount, false)}</dd>`)}
-      ${Number(b.queuedSat) ? html`<dt>Queued<small>approved, and not paid yet</small></dt>
-        <dd>${btc(-b.queuedSat, false)}</dd>` : ''}
-      ${others.map(a => html`<dt>${ACCOUNTS[a.account] ?? a.account}<small>not part of the balance</small></dt>
-        <dd>${btc(a.valueSat, false)}</dd>`)}
+      ${parts.map(p => row(p.label, p.note, p.amount, `key ${p.key}`))}
+      ${row('Sweep', 'moving to the federation’s current key', b.sweepSat, 'within')}
+      ${row('Change', 'returns to the treasury', b.changeSat, 'within')}
+      ${row('Queued', 'approved, but not in a transaction yet', b.queuedSat)}
+      ${others.map(a => row(ACCOUNTS[a.account] ?? a.account, 'not in the total', a.valueSat))}
     </dl></section>`;
-}
-
-function newAddress() {
-  const attempt = new Attempt();
-  const requestId = ADDRESS_PREFIX + newRequestId();
-  let label = '';
-  let reserved;
-  const reserve = async () => {
-    reserved = await fundsService.call('CreateReceivingAddress', { receivingAddress: { label }, requestId });
-  };
-
-  const result = () => html`
-    <p class="address" role="status">${mono(reserved.address)}</p>
-    <p class="soft">Before a large payment, have another member confirm that its own
-      <code>frostfed wallet address --list</code> lists this address.</p>
-    <div class="row">${copyButton('Copy', reserved.address)}${closeButton()}</div>`;
-  const form = redraw => html`
-    <label>Label <small>Optional. All members can read it, and the ledger shows it with each payment.</small>
-      <input autofocus maxlength="128" ?readonly=${attempt.busy || attempt.uncertain}
-        @input=${e => label = e.target.value}></label>
-    ${attempt.view('Trying again returns the same address.')}
-    <div class="row">${closeButton(false)}
-      ${attempt.button('Reserve the address', () => attempt.run(redraw, reserve))}</div>`;
-
-  show('New address', redraw => reserved ? result() : form(redraw));
-}
-
-export function receive() {
-  const a = state.address;
-  const mayReserve = may('RIGHT_PROPOSE') && isMember();
-  if (!state.balance) return '';
-  if (state.wallet.unknownSpends?.length) {
-    return html`<section class="receive" aria-labelledby="receive-title">
-      <div class="head"><h2 id="receive-title">Receive</h2></div>
-      <p class="bad">Don’t pay this federation until the operators resume. Its keys may be stolen.</p></section>`;
-  }
-  if (!a && !mayReserve) return '';
-
-  return html`<section class="receive" aria-labelledby="receive-title">
-    <div class="head"><h2 id="receive-title">Receive</h2></div>
-    ${a ? html`<p class="address">${mono(a.address)}</p>
-      <p class="foot">Address ${idOf(a.name)}${a.label ? html`, labelled ${quoted(a.label)}` : ''}. Not paid yet.</p>`
-    : html`<p class="soft">Reserve a new address for each payment.</p>`}
-    <div class="row">${a ? copyButton('Copy', a.address) : ''}
-      ${mayReserve ? html`<button @click=${newAddress}>New address…</button>` : ''}</div></section>`;
 }
 
 function pause() {

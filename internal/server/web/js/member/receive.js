@@ -1,0 +1,105 @@
+// Receiving addresses: the one to hand out next, and the list of all of them.
+import { html } from '../../third_party/lit-html/lit-html.js';
+import { int, sentence } from '../format.js';
+import { fundsService, may, newRequestId } from '../api.js';
+import { ADDRESS_PREFIX, isMember, state } from './state.js';
+import { badge, copyButton, foreign, idOf, mono, quoted, scrolling, who } from './parts.js';
+import { Attempt, closeButton, show } from './dialog.js';
+
+const LIST_ROWS = 100;
+
+const mayReserve = () => may('RIGHT_PROPOSE') && isMember();
+
+/** Reminds the operator that the addresses given to payers are out of date. */
+export const newAddressesNote = () => !state.wallet?.needsNewAddresses ? '' : html`
+  <section id="new-addresses" class="note warn-box" aria-labelledby="new-addresses-title">
+    <h2 id="new-addresses-title">The treasury key has changed, so give payers new addresses</h2>
+    <p>Old addresses still work, but former members may be able to spend what they receive.</p>
+    ${mayReserve() ? html`<div class="row"><button @click=${newAddress}>New address…</button></div>` : ''}</section>`;
+
+function keyBadge(address) {
+  if (address.retired) return badge('retired', 'warn');
+  return address.old ? badge('old', 'warn') : badge('current', 'good');
+}
+
+const listRow = a => html`<li class="event">
+  <div class="title"><span class="grow">${mono(a.address)}</span>${keyBadge(a)}</div>
+  <p>Address ${idOf(a.name)} by ${who([a.member])}${a.label ? html`, labelled ${quoted(a.label)}` : ''}.
+    ${a.paid ? `Paid in block ${int(a.paidHeight)}.` : 'Not paid yet.'}</p></li>`;
+
+/** Lists the addresses that any member has reserved, oldest first. */
+function listAddresses() {
+  const addresses = [];
+  let page = null; // the last one that was loaded
+  let error = null;
+  let busy = false;
+
+  async function loadMore() {
+    if (busy) return;
+    busy = true;
+    try {
+      page = await fundsService.call('ListReceivingAddresses', { pageSize: LIST_ROWS, pageToken: page?.nextPageToken });
+      addresses.push(...page.receivingAddresses);
+      error = null;
+    } catch (e) {
+      error = e;
+    }
+    busy = false;
+    redraw();
+  }
+
+  const redraw = show('Receiving addresses', () => html`
+    ${page?.addressWarning ? html`<p class="note bad-box">${foreign(sentence(page.addressWarning))}</p>` : ''}
+    ${addresses.some(a => a.old) ? html`<p class="note warn-box">Don’t hand out old or retired addresses: former
+      members may be able to spend what they receive.</p>` : ''}
+    ${addresses.length ? scrolling('Addresses', html`<ul>${addresses.map(listRow)}</ul>`) : ''}
+    ${page && !addresses.length ? html`<p class="soft">No addresses have been reserved yet.</p>` : ''}
+    ${error ? html`<p class="bad" role="alert">Couldn’t load the addresses. ${sentence(error.message)}</p>` : ''}
+    <div class="row">${page?.nextPageToken ? html`<button @click=${loadMore}>Show more</button>` : ''}
+      ${closeButton()}</div>`);
+  loadMore();
+}
+
+function newAddress() {
+  const attempt = new Attempt();
+  const requestId = ADDRESS_PREFIX + newRequestId();
+  let label = '';
+  let reserved;
+  const reserve = async () => {
+    reserved = await fundsService.call('CreateReceivingAddress', { receivingAddress: { label }, requestId });
+  };
+
+  const result = () => html`
+    <p class="address" role="status">${mono(reserved.address)}</p>
+    <p class="soft">Before a large payment, have another member confirm that its own
+      <code>frostfed wallet address --list</code> lists this address.</p>
+    <div class="row">${copyButton('Copy', reserved.address)}${closeButton()}</div>`;
+  const form = redraw => html`
+    <label>Label <small>Optional. All members can read it, and the ledger shows it with each payment.</small>
+      <input autofocus maxlength="128" ?readonly=${attempt.busy || attempt.uncertain}
+        @input=${e => label = e.target.value}></label>
+    ${attempt.view('Trying again returns the same address.')}
+    <div class="row">${closeButton(false)}
+      ${attempt.button('Reserve the address', () => attempt.run(redraw, reserve))}</div>`;
+
+  show('New address', redraw => reserved ? result() : form(redraw));
+}
+
+export function receive() {
+  const a = state.address;
+  if (!state.balance) return '';
+  if (state.wallet.unknownSpends?.length) {
+    return html`<section class="receive" aria-labelledby="receive-title">
+      <div class="head"><h2 id="receive-title">Receive</h2></div>
+      <p class="bad">Don’t pay this federation until the operators resume. Its keys may be stolen.</p></section>`;
+  }
+
+  return html`<section class="receive" aria-labelledby="receive-title">
+    <div class="head"><h2 id="receive-title">Receive</h2>
+      <button class="link" @click=${listAddresses}>All addresses…</button></div>
+    ${a ? html`<p class="address">${mono(a.address)}</p>
+      <p class="foot">Address ${idOf(a.name)}${a.label ? html`, labelled ${quoted(a.label)}` : ''}. Not paid yet.</p>`
+    : html`<p class="soft">${mayReserve() ? 'Reserve a new address for each payment.' : 'No address to show.'}</p>`}
+    <div class="row">${a ? copyButton('Copy', a.address) : ''}
+      ${mayReserve() ? html`<button @click=${newAddress}>New address…</button>` : ''}</div></section>`;
+}

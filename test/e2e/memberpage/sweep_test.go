@@ -1,0 +1,46 @@
+package memberpage
+
+import (
+	"testing"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+)
+
+func TestSweepIsExplainedAndOldAddressesAreMarked(t *testing.T) {
+	const (
+		sweepNote   = "A sweep is moving funds to the federation’s own current key"
+		addressNote = "give payers new addresses"
+	)
+	p := newPage(t, frostfedtest.WithBitcoin())
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("New address")
+	paid := p.reserveAddress("shop")
+	p.confirm("Close")
+	unpaid := p.reserveAddress("donations")
+	p.confirm("Close")
+	p.cluster.Send(paid, 1_000_000_000)
+	p.cluster.Mine(6)
+	p.AwaitText("Spendable 10.00000000", unpaid)
+	p.WantNoText(sweepNote, addressNote)
+
+	p.cluster.Add()
+	p.cluster.AwaitBroadcast()
+	p.AwaitText(sweepNote, addressNote, "Sweep of 1 UTXO Pending", "Total balance 10.00000000",
+		"Sweep moving to the federation’s current key 9.9999", "No payout has been approved yet",
+		"Reserve a new address for each payment")
+	p.WantNoText("Cancel", "Change returns", unpaid)
+	p.CheckLayout("sweep")
+
+	// The reminder outlasts the sweep, and ends with the first new address.
+	p.cluster.Mine(1)
+	p.AwaitText("Spendable 9.9999", addressNote)
+	p.await(`!document.querySelector('#sweeps')`)
+	fresh := p.reserveAddress("shop, new")
+	p.confirm("Close")
+	p.await(`!document.querySelector('#new-addresses')`)
+
+	p.Click("All addresses")
+	p.AwaitText(paid+" Old", unpaid+" Old", fresh+" Current", "Paid in block", "Don’t hand out old")
+	p.CheckLayout("addresses")
+}
