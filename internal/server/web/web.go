@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-//go:embed *.html favicon.svg css js all:third_party/@* third_party/lit-html
+//go:embed *.html favicon.svg css js all:third_party/@* third_party/lit-html third_party/qr
 var files embed.FS
 
 // Policy is the content security policy of every page. A page repeats it in a <meta> element, in case a proxy drops

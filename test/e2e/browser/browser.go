@@ -171,17 +171,18 @@ func (b *Browser) Focus() string {
 	return Eval[string](b, `(e => e.innerText?.trim() || e.id)(document.activeElement)`)
 }
 
+// views are the devices that the tests emulate.
+var views = []struct {
+	name, scheme string
+	width        int64
+}{
+	{name: "desk", scheme: "light", width: 1280},
+	{name: "phone", scheme: "dark", width: 390},
+}
+
 // CheckLayout checks the page at desktop and phone sizes, and saves screenshots if they were requested.
 func (b *Browser) CheckLayout(name string) {
 	b.t.Helper()
-	views := []struct {
-		name, scheme string
-		width        int64
-	}{
-		{name: "desk", scheme: "light", width: 1280},
-		{name: "phone", scheme: "dark", width: 390},
-	}
-
 	for _, view := range views {
 		b.call("Emulate", map[string]any{"Width": view.width, "Scheme": view.scheme}, nil)
 		if Eval[bool](b, `document.documentElement.scrollWidth > innerWidth`) {
@@ -237,17 +238,20 @@ func (b *Browser) accessible(where string) {
 const axeVersion = "4.14.1"
 
 // axe installs axe-core on first use, and returns its source.
-var axe = sync.OnceValues(func() (string, error) {
-	dir, err := os.MkdirTemp("", "axe-")
+var axe = sync.OnceValues(func() (string, error) { return npmFile("axe-core", axeVersion, "axe.min.js") })
+
+// npmFile installs an npm package in a temporary directory, and returns the contents of one of its files.
+func npmFile(name, version, file string) (string, error) {
+	dir, err := os.MkdirTemp("", "npm-")
 	if err != nil {
 		return "", err
 	}
 	defer os.RemoveAll(dir)
 
-	install := exec.Command("npm", "install", "--prefix", dir, "--ignore-scripts", "axe-core@"+axeVersion)
+	install := exec.Command("npm", "install", "--prefix", dir, "--ignore-scripts", name+"@"+version)
 	if out, err := install.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("npm install axe-core: %w: %s", err, out)
+		return "", fmt.Errorf("npm install %s: %w: %s", name, err, out)
 	}
-	text, err := os.ReadFile(filepath.Join(dir, "node_modules/axe-core/axe.min.js"))
+	text, err := os.ReadFile(filepath.Join(dir, "node_modules", name, file))
 	return string(text), err
-})
+}

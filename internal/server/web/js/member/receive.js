@@ -5,6 +5,7 @@ import { fundsService, may, newRequestId } from '../api.js';
 import { ADDRESS_PREFIX, isMember, state } from './state.js';
 import { badge, copyButton, foreign, idOf, mono, quoted, scrolling, who } from './parts.js';
 import { Attempt, closeButton, show } from './dialog.js';
+import { qrCode } from './qr.js';
 
 const LIST_ROWS = 100;
 
@@ -70,6 +71,7 @@ function newAddress() {
   };
 
   const result = () => html`
+    ${qrCode(reserved.address)}
     <p class="address" role="status">${mono(reserved.address)}</p>
     <p class="soft">Before a large payment, have another member confirm that its own
       <code>frostfed wallet address --list</code> lists this address.</p>
@@ -97,7 +99,7 @@ export function receive() {
   return html`<section class="receive" aria-labelledby="receive-title">
     <div class="head"><h2 id="receive-title">Receive</h2>
       <button class="link" @click=${listAddresses}>All addresses…</button></div>
-    ${a ? html`<p class="address">${mono(a.address)}</p>
+    ${a ? html`${qrCode(a.address)}<p class="address">${mono(a.address)}</p>
       <p class="foot">Address ${idOf(a.name)}${a.label ? html`, labelled ${quoted(a.label)}` : ''}. Not paid yet.</p>`
     : html`<p class="soft">${mayReserve() ? 'Reserve a new address for each payment.' : 'No address to show.'}</p>`}
     <div class="row">${a ? copyButton('Copy', a.address) : ''}

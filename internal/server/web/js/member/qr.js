@@ -1,0 +1,13 @@
+// QR codes, drawn in the browser so that they work offline.
+import { html } from '../../third_party/lit-html/lit-html.js';
+import { encodeQR } from '../../third_party/qr/index.js';
+
+const QUIET_ZONE = 4; // the margin in modules that ISO/IEC 18004 requires
+
+/** Draws an address as a QR code. The library's own SVG is a string of markup, which the page's policy forbids. */
+export function qrCode(address) {
+  const modules = encodeQR(address, 'raw', { border: QUIET_ZONE });
+  const squares = modules.flatMap((row, y) => row.map((isDark, x) => isDark ? `M${x} ${y}h1v1h-1z` : ''));
+  return html`<svg class="qr" viewBox="0 0 ${modules.length} ${modules.length}" role="img"
+    aria-label="QR code of the address"><path d=${squares.join('')}></path></svg>`;
+}
