@@ -1,6 +1,7 @@
 package memberpage
 
 import (
+	"slices"
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -82,4 +83,44 @@ func TestOperatorPaysOneAddress(t *testing.T) {
 	p.checkPayment("rent", payee, "25000000sat")
 	p.AwaitText("It is not paid again")
 	p.WantNoText("Propose and approve")
+}
+
+func TestFinishedPayoutShowsItsPayeesOrItsTransactions(t *testing.T) {
+	p := newPage(t, frostfedtest.WithBitcoin())
+	p.cluster.Fund(100_000_000)
+	pay := func(id string, amounts ...int64) (txid string) {
+		p.approve(p.propose("bob", payout(t, id, amounts...)), "carol", "dave")
+		txid = p.cluster.AwaitBroadcast()[0].TxID()
+		p.cluster.Mine(1)
+		return txid
+	}
+	// open shows the payees of the nth newest payout.
+	open := func(n int) { p.run(`document.querySelectorAll('#payouts .links')[%d].firstElementChild.click()`, n) }
+
+	// The node doesn't keep a finished proposal of this size.
+	longTxID := pay("payroll", slices.Repeat([]int64{10_000}, 200)...)
+	txid := pay("week 47", 2_150_000, 1_412_000)
+	p.logIn("alice", pb.Right_RIGHT_READ)
+	p.AwaitText("week 47 Confirmed")
+	open(1)
+	p.AwaitText(address(t, 199), longTxID)
+	p.confirm("Close")
+
+	p.cluster.Mine(100)
+	p.AwaitText("week 47 Paid", "payroll Paid")
+	open(0)
+	p.AwaitText(address(t, 0)+" 0.02150000", address(t, 1)+" 0.01412000", txid)
+	p.CheckLayout("payees")
+	p.confirm("Close")
+	open(1)
+	p.AwaitText("it was too long", longTxID)
+	p.WantNoText(address(t, 0))
+	p.confirm("Close")
+
+	// Pruning takes a week, so point the payout at a proposal that the node doesn't have.
+	p.overlay("GetPayout", &pb.Payout{Proposal: "proposals/9999"})
+	open(0)
+	p.AwaitText("has been pruned", txid)
+	p.WantNoText(address(t, 0))
+	p.CheckLayout("payees-pruned")
 }

@@ -4,13 +4,13 @@ import { html, nothing } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural, short } from '../format.js';
 import { may } from '../api.js';
 import { isMember, refresh, state } from './state.js';
-import { badge, enumText, foreign, idOf, moreButton, quoted, sum, until } from './parts.js';
+import { badge, foreign, idOf, moreButton, quoted, sum, until } from './parts.js';
 import { cancellation, isReplaced, mayCancel, paymentBadges, proposeCancellation } from './cancel.js';
 import { newPayout } from './newpayout.js';
+import { payoutBadge, showPayees } from './payees.js';
 import { isSweep } from './sweep.js';
 
 const STEPS = ['Approval', 'Transaction', 'Broadcast', 'Confirmation'];
-const TONES = { STATE_QUEUED: 'act', STATE_PAYING: 'act', STATE_CONFIRMED: 'good', STATE_PAID: 'good' };
 const isUnderWay = p => ['STATE_QUEUED', 'STATE_PAYING'].includes(p.state);
 
 /** Returns the step of a payout's slowest part. A part counts as broadcast once this member's node has accepted it. */
@@ -61,12 +61,13 @@ function payout(p) {
 
   return html`<li class="payout">
     <div class="title"><span class="grow"><b>${foreign(idOf(p.name))}</b>
-      ${p.state === 'STATE_PAYING' && isReplaced(p) ? badge('replaced') : badge(enumText(p.state), TONES[p.state])}
+      ${p.state === 'STATE_PAYING' && isReplaced(p) ? badge('replaced') : payoutBadge(p.state)}
       ${unpaid ? '' : cancellation(p)}</span>
       ${unpaid ? html`<s class="soft">${btc(amount)}</s>` : btc(amount)}</div>
     ${isUnderWay(p) && !cancellation(p) ? steps(p) : ''}${p.parts.map(part)}
     ${p.waits.map(w => html`<p>${until(w)}</p>`)}
-    <p class="links">${isUnderWay(p) && mayCancel(p) ? cancelButton(p) : ''}</p></li>`;
+    <p class="links"><button class="link" @click=${() => showPayees(p.name)}>Payees…</button>
+      ${isUnderWay(p) && mayCancel(p) ? cancelButton(p) : ''}</p></li>`;
 }
 
 function showRows(count) {

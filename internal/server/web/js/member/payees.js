@@ -1,0 +1,69 @@
+// The dialog with the payees and transactions of a payout.
+import { html } from '../../third_party/lit-html/lit-html.js';
+import { btc, int, plural, sentence } from '../format.js';
+import { call, fundsService } from '../api.js';
+import { badge, enumText, facts, idOf, mono, payeeTable, quoted, who } from './parts.js';
+import { closeButton, show } from './dialog.js';
+
+const TONES = { STATE_QUEUED: 'act', STATE_PAYING: 'act', STATE_CONFIRMED: 'good', STATE_PAID: 'good' };
+
+/** Shows the state of a payout, or of one of its parts. */
+export const payoutBadge = state => badge(enumText(state), TONES[state]);
+
+/**
+ * Returns the payout with its order, or with the reason why the order is missing. A payout drops its order once it's
+ * final. After that, only its proposal has the order, until the node prunes the proposal.
+ */
+async function load(name) {
+  const payout = await fundsService.call('GetPayout', { name });
+  if (payout.order) return { payout, order: payout.order };
+
+  try {
+    const order = (await call('GetProposal', { name: payout.proposal })).createPayout?.order;
+    if (order) return { payout, order };
+    return { payout, missing: 'This node didn’t keep the list: it was too long, or the node missed the vote.' };
+  } catch (e) {
+    if (e.reason !== 'REASON_NOT_FOUND') throw e;
+    return { payout, missing: 'The payout’s proposal has been pruned, so this node no longer has the list.' };
+  }
+}
+
+/** Shows the given rows of an order. Rows are numbered from 0, and the address for the rest is the last row. */
+function rowTable(label, { payees = [], restAddress }, includes) {
+  const selected = payees.filter((_, row) => includes(row));
+  const rest = includes(payees.length) ? restAddress : '';
+  return selected.length || rest ? payeeTable(label, selected, rest) : '';
+}
+
+const contains = (part, row) => part.firstRow <= row && row < part.firstRow + part.rowCount;
+
+function partView(part, order) {
+  const hasTransaction = part.txid && part.state !== 'STATE_CANCELLED';
+  const label = `Payees from row ${part.firstRow + 1}`;
+  return html`<div class="part">
+    <p>${payoutBadge(part.state)} ${btc(part.amountSat)} to ${plural(part.rowCount, 'address', 'addresses')}</p>
+    ${hasTransaction ? facts(['Transaction', mono(part.txid)], part.height && ['Block', int(part.height)]) : ''}
+    ${order ? rowTable(label, order, row => contains(part, row)) : ''}</div>`;
+}
+
+function details({ payout, order, missing }) {
+  const queued = order && rowTable('Queued payees', order, row => !payout.parts.some(part => contains(part, row)));
+  const hasTransactions = payout.parts.some(part => part.txid && part.state !== 'STATE_CANCELLED');
+  return html`
+    <p class="soft">Proposal ${idOf(payout.proposal)}${payout.author ? html` by ${who([payout.author])}` : ''}</p>
+    ${missing ? html`<p class="note" role="status">${missing}
+      ${hasTransactions ? 'Look up the transactions below to see who was paid.' : 'Nobody was paid.'}</p>` : ''}
+    ${payout.parts.map(part => partView(part, order))}
+    ${queued ? html`<div class="part"><p>${payoutBadge('STATE_QUEUED')}</p>${queued}</div>` : ''}`;
+}
+
+export async function showPayees(name) {
+  let body = html`<p class="soft">Loading…</p>`;
+  const redraw = show(html`Payout ${quoted(idOf(name))}`, () => html`${body}<div class="row">${closeButton()}</div>`);
+  try {
+    body = details(await load(name));
+  } catch (e) {
+    body = html`<p class="bad" role="alert">Couldn’t load the payout. ${sentence(e.message)}</p>`;
+  }
+  redraw();
+}
