@@ -205,6 +205,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 
 	for i, proposal := range all {
 		proposal.Name = "proposals/" + strconv.Itoa(i+1)
+		proposal.State = pb.Proposal_STATE_OPEN
 		proposal.AwaitsOperator = true
 		proposal.Author = &pb.MemberRef{Name: "members/y", DisplayName: "bob"}
 	}

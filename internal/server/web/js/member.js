@@ -12,6 +12,7 @@ import { balance, signing } from './member/wallet.js';
 import { newAddressesNote, receive } from './member/receive.js';
 import { backup, keys, members, selection } from './member/federation.js';
 import { bonds } from './member/bonds.js';
+import { activity } from './member/activity.js';
 import { sweeps } from './member/sweep.js';
 
 const alone = (title, body) => html`<main class="alone"><h1>${title}</h1>${body}</main>`;
@@ -95,7 +96,7 @@ function overview() {
     <main class="grid">
       <div class="now">${headline()}${rights()}
         <div ?inert=${stale}>${problems()}${sweeps()}${newAddressesNote()}${proposals()}${waits()}</div></div>
-      <div class="books" ?inert=${stale}>${payouts()}${ledger()}</div>
+      <div class="books" ?inert=${stale}>${payouts()}${activity()}${ledger()}</div>
       <div class="side" ?inert=${stale}>
         ${balance()}${receive()}${members()}${selection()}${bonds()}${signing()}${backup()}${keys()}</div>
     </main>

@@ -19,11 +19,15 @@ function member(name) {
   return foreign(known?.displayName ?? idOf(name));
 }
 
+const hasEnded = proposal => proposal.state !== 'STATE_OPEN';
+
 const LOOKUP_INTERVAL_MS = 60000;
 const lookups = new Map(); // by the name of a proposal: the view of its look-up, and when that began
 
 /** Shows the result of a further call for a proposal. The call is repeated each minute, as the chain moves. */
 function lookUp(proposal, view) {
+  if (hasEnded(proposal)) return ''; // only its title is shown
+
   const entry = lookups.get(proposal.name) ?? { view: html`<span class="soft">Looking it up…</span>`, began: 0 };
   if (Date.now() - entry.began > LOOKUP_INTERVAL_MS) {
     entry.began = Date.now();
@@ -176,8 +180,8 @@ const CHANGES = {
   raiseAddressQuota: c => ({
     title: 'Raise the limits on receiving addresses',
     body: facts(
-      ['Watched ahead', `${int(c.gapLimit)}, now ${int(state.wallet.addressQuota.gapLimit)}`],
-      ['Unpaid per member', `${int(c.unpaid)}, now ${int(state.wallet.addressQuota.unpaid)}`]),
+      ['Watched ahead', `${int(c.gapLimit)}, now ${int(state.wallet?.addressQuota.gapLimit)}`],
+      ['Unpaid per member', `${int(c.unpaid)}, now ${int(state.wallet?.addressQuota.unpaid)}`]),
   }),
   sweep: c => ({
     title: `Sweep ${plural(c.outpoints.length, 'UTXO')} to the current key`,
@@ -197,6 +201,14 @@ const CHANGES = {
   }),
 };
 
+const kindOf = proposal => Object.keys(CHANGES).find(field => proposal[field]);
+
+/** Returns the title of an open or finished proposal, or null if the node or the page can't read its content. */
+export function titleOf(proposal) {
+  const kind = kindOf(proposal);
+  return kind ? CHANGES[kind](proposal[kind], proposal).title : null;
+}
+
 function forgetEndedLookups() {
   for (const name of lookups.keys()) {
     if (!state.proposals.some(p => p.name === name)) lookups.delete(name);
@@ -214,7 +226,7 @@ function forgetEndedLookups() {
 export function describe(proposal) {
   forgetEndedLookups();
 
-  const kind = Object.keys(CHANGES).find(field => proposal[field]);
+  const kind = kindOf(proposal);
   if (kind) return CHANGES[kind](proposal[kind], proposal);
   return {
     title: html`A proposal to the module ${quoted(proposal.module)}`,

@@ -15,7 +15,7 @@ function kind(r) {
 
 const namespaces = new Map([['file', 'a file'], ['git', 'a git tag or commit']]);
 const subject = r => namespaces.get(r.decoded?.sshsig?.namespace) ?? kind(r);
-const title = r => html`Sign ${subject(r)} with the key ${quoted(idOf(r.key))}`;
+export const requestTitle = r => html`Sign ${subject(r)} with the key ${quoted(idOf(r.key))}`;
 
 const origin = r => html`<p class="soft">Request ${idOf(r.name).slice(0, 12)} by ${who([r.proposer])}, open until
   ${dateTime(r.expireTime)}</p>`;
@@ -44,7 +44,7 @@ function approve(group) {
   const copies = distinct(alike, other => other.proposer.name);
 
   confirm({
-    title: html`Approve: ${title(r)}`,
+    title: html`Approve: ${requestTitle(r)}`,
     verb: 'Approve',
     style: warnings(group).length ? 'danger' : 'main',
     body: html`${copies.map(origin)}${content(r)}${warnings(group)}
@@ -61,7 +61,7 @@ const shortfalls = {
 };
 
 const reject = r => confirm({
-  title: html`Reject: ${title(r)}`,
+  title: html`Reject: ${requestTitle(r)}`,
   verb: 'Reject',
   style: 'danger',
   body: html`${origin(r)}${isFile([r]) ? content(r) : ''}
@@ -100,7 +100,7 @@ function card(group) {
   const [r] = group;
   const others = group.filter(other => other.proposer.name !== r.proposer.name);
   return html`<article class="card ${waits(group) ? 'yours' : ''}">
-    <header><div class="head"><h2>${title(r)}</h2>${waits(group) ? '' : badge('you approved', 'good')}</div>
+    <header><div class="head"><h2>${requestTitle(r)}</h2>${waits(group) ? '' : badge('you approved', 'good')}</div>
       ${origin(r)}</header>
     ${warnings(group)}${isLong(r) ? scrolling('The request', content(r)) : content(r)}
     <p>${others.length ? html`The same signature is requested by ${proposers(others)}.` : ''} ${approvals(group)}.</p>
