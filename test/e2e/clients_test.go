@@ -1,9 +1,8 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
-	"errors"
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,127 +11,126 @@ import (
 	"testing"
 	"time"
 
-	"github.com/frostfed/frostfed"
-	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-const clientsPage = "../../docs/run/integrating.md"
+const (
+	installPage = "../../docs/run/install.md"
+	clientsPage = "../../docs/run/integrating.md"
+)
 
 var (
 	fence       = regexp.MustCompile("(?s)\n```(\\w+)\n(.*?)```")
 	programName = regexp.MustCompile("This program, `([a-z]+\\.[a-z]+)`")
 	socketLine  = regexp.MustCompile("`(channel = [^`]*)`")
 	command     = regexp.MustCompile(`(?m)^\$ (.*(?:\n  .*)*)`)
+
+	signedAndRefused = regexp.MustCompile(`(?ms)^[0-9a-f]{128}$.*^exit code 4$`)
 )
 
-// A reader follows the page in a folder, on the machine of the member alice.
+// A reader pastes the code blocks of a guide into a shell. Each block runs in a new process, which inherits the
+// previous one's variables, functions and working directory.
 type reader struct {
-	cluster *frostfedtest.Cluster
-	folder  string
-	env     []string
-	names   *strings.Replacer // turns the addresses and paths of the page into those of the test
+	state  string // script that restores the shell's state
+	folder string // the trial's directory
+	env    []string
+	names  *strings.Replacer // replaces the guides' ports with free ones
 }
 
-// TestClientsWorkAsWritten runs the commands and programs of clientsPage against a federation in this process.
+// TestClientsWorkAsWritten starts the one-machine trial with real daemons, and follows the integration guide on it.
 func TestClientsWorkAsWritten(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	r := newReader(t)
-	r.follow(t, section(t, "Rights"))
-	t.Run("curl", func(t *testing.T) { r.wantPaid(t, "week 47", r.follow(t, section(t, "With curl"))) })
-	t.Run("Python", func(t *testing.T) {
-		text := section(t, "In Python")
-		r.run(t, "python3 -m venv venv")
-		r.wantPaid(t, "week 48", r.follow(t, text))
-		r.wantPaid(t, "week 48", r.run(t, "python3 pay.py")) // it pays nothing more
+	r := startTrial(t)
+	follow := func(heading string) string {
+		t.Helper()
+		return r.follow(t, section(t, clientsPage, heading))
+	}
 
-		program, err := os.ReadFile(filepath.Join(r.folder, "pay.py"))
-		must.Do(t, err)
-		line := []byte(r.names.Replace(socketLine.FindStringSubmatch(text)[1]))
-		program = regexp.MustCompile(`(?m)^channel = .*$`).ReplaceAllLiteral(program, line)
-		program = bytes.ReplaceAll(program, []byte("week 48"), []byte("by socket"))
-		must.Do(t, os.WriteFile(filepath.Join(r.folder, "pay.py"), program, 0o600))
-		r.wantPaid(t, "by socket", r.run(t, "python3 pay.py"))
-	})
-	t.Run("TypeScript", func(t *testing.T) { r.wantPaid(t, "week 49", r.follow(t, section(t, "In TypeScript"))) })
+	follow("Before you start")
+	r.wantPaid(t, "week 47", follow("With curl"))
+	follow("Rights")
 
-	r.cluster.EnsureKey("releases", frostfed.WithSuite(frostfed.Ed25519))
-	for _, heading := range []string{"A validator in Python", "A validator in TypeScript"} {
-		t.Run(heading, func(t *testing.T) {
-			if output := r.follow(t, section(t, heading)); !signedAndRefused.MatchString(output) {
-				t.Errorf("the commands print\n%s\nwant a signature, and then a refusal", output)
-			}
-		})
+	r.wantPaid(t, "week 48", follow("In Python"))
+	r.wantPaid(t, "week 48", r.run(t, "python3 pay.py")) // it doesn't pay again
+	script := filepath.Join(r.folder, "pay.py")
+	line := socketLine.FindStringSubmatch(section(t, clientsPage, "In Python"))[1]
+	bySocket := regexp.MustCompile(`(?m)^channel = .*$`).ReplaceAllLiteralString(string(readFile(t, script)), line)
+	must.Do(t, os.WriteFile(script, []byte(strings.ReplaceAll(bySocket, "week 48", "by socket")), 0o600))
+	r.wantPaid(t, "by socket", r.run(t, "python3 pay.py & approve 'by socket'; wait $!"))
+
+	r.wantPaid(t, "week 49", follow("In TypeScript"))
+	if books := follow("In Go, and keeping books"); !strings.Contains(books, `"treasury"`) {
+		t.Errorf("the ledger example printed\n%s\nwant the treasury's balance", books)
+	}
+
+	for _, heading := range []string{"Write a validator", "A validator in Python", "A validator in TypeScript"} {
+		if output := follow(heading); !signedAndRefused.MatchString(output) {
+			t.Errorf("%s: the commands printed\n%s\nwant a signature, and then a refusal", heading, output)
+		}
 	}
 	t.Run("the validators notice a power cut", r.testPowerCut)
 }
 
-var signedAndRefused = regexp.MustCompile(`(?ms)^[0-9a-f]{128}$.*^exit code 4$`)
-
-// refuseToSign is dave's validator. It leaves the decision about each request to sign to alice's program.
-func refuseToSign(context.Context, frostfed.Request) error {
-	return errors.New("dave signs no messages")
-}
-
-func newReader(t *testing.T) *reader {
-	root, err := os.MkdirTemp("", "clients") // the path of a socket has at most 103 bytes
-	must.Do(t, err)
-	t.Cleanup(func() { must.Do(t, os.RemoveAll(root)) })
-	binary, err := program()
-	must.Do(t, err)
-
-	_, port, _ := strings.Cut(kit.FreeAddress(t), ":")
-	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithBitcoin(), frostfedtest.WithDir(root),
-		frostfedtest.WithNames("alice", "bob", "carol", "dave"),
-		frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-			switch name {
-			case "dave":
-				cfg.Validator = refuseToSign
-			case "alice":
-				cfg.Validator = nil
-			}
-		}),
-		frostfedtest.WithFunds(func(name string, cfg *funds.Config) {
-			if name != "alice" { // validators take the place of the other operators
-				cfg.Validator = func(context.Context, funds.Spend) error { return nil }
-			}
-		}),
-		frostfedtest.WithServer(func(name string, cfg *server.Config) {
-			cfg.Socket = true
-			if name == "alice" {
-				cfg.Listen = "127.0.0.1:" + port
-			}
-		}))
-	for range 4 {
-		c.Fund(1_000_000)
+// startTrial runs the block that starts the trial, and schedules the block that ends it.
+func startTrial(t *testing.T) *reader {
+	bitcoind, err := kit.FindBitcoind()
+	if err != nil {
+		t.Skip(err)
+	}
+	var ports []string
+	for _, port := range []string{"9600", "9601", "9602", "9603", "9604", "9605", "9472"} {
+		_, free, _ := strings.Cut(kit.FreeAddress(t), ":")
+		ports = append(ports, port, free)
+	}
+	path := []string{
+		filepath.Dir(must.Get(program())),
+		must.Get(filepath.Abs("testdata")),
+		filepath.Dir(bitcoind),
+		os.Getenv("PATH"),
 	}
 	r := &reader{
-		cluster: c, folder: t.TempDir(),
-		names: strings.NewReplacer("192.0.2.1:9472", "127.0.0.1:"+port, "/tmp/demo", root),
+		state: filepath.Join(t.TempDir(), "state"),
+		env:   append(os.Environ(), "PATH="+strings.Join(path, ":"), "TMPDIR="+scratch),
+		names: strings.NewReplacer(ports...),
 	}
-	path := strings.Join([]string{filepath.Join(r.folder, "venv", "bin"), filepath.Dir(binary), os.Getenv("PATH")}, ":")
-	r.env = append(os.Environ(), "PATH="+path, "FROSTFED_DIR="+c.Config("alice").Dir)
-	must.Do(t, os.CopyFS(filepath.Join(r.folder, "proto"), os.DirFS("../../api/proto")))
-	r.run(t, `cp "$FROSTFED_DIR/api.crt" .`)
+	must.Do(t, os.WriteFile(r.state, []byte("cd ../..\n"), 0o600))
+
+	blocks := fence.FindAllStringSubmatch(section(t, installPage, "Try it on one machine"), -1)
+	t.Cleanup(func() {
+		// Like an interactive shell, continue after an error. Erin's node may be stopped already.
+		r.run(t, "set +e\n"+consoleCommands(blocks[len(blocks)-1][2]))
+		if _, err := os.Stat(r.folder); err == nil {
+			t.Errorf("%s still exists after the trial", r.folder)
+		}
+	})
+	if status := r.run(t, r.names.Replace(blocks[0][2])); !regexp.MustCompile(`(?m)^health +ok`).MatchString(status) {
+		t.Fatalf("the trial printed\n%s\nwant a healthy status", status)
+	}
+	r.folder = r.run(t, `printf %s "$TRIAL"`)
 	return r
 }
 
-// section returns the text below a heading of the page.
-func section(t *testing.T, heading string) string {
+// section returns the text below a heading of a page.
+func section(t *testing.T, page, heading string) string {
 	t.Helper()
-	text, err := os.ReadFile(clientsPage)
-	must.Do(t, err)
-	_, rest, found := strings.Cut(string(text), "\n## "+heading+"\n")
+	_, rest, found := strings.Cut(string(readFile(t, page)), "\n## "+heading+"\n")
 	if !found {
-		t.Fatalf("%s has no section %q", clientsPage, heading)
+		t.Fatalf("%s has no section %q", page, heading)
 	}
 	rest, _, _ = strings.Cut(rest, "\n## ")
 	return rest
+}
+
+// consoleCommands returns the commands in a console block, without their prompts and sample output.
+func consoleCommands(block string) string {
+	var script []string
+	for _, line := range command.FindAllStringSubmatch(block, -1) {
+		script = append(script, line[1])
+	}
+	return strings.Join(script, "\n")
 }
 
 // follow saves the program of a section, and runs its commands. It returns the output of the last block of commands.
@@ -140,60 +138,60 @@ func (r *reader) follow(t *testing.T, text string) (output string) {
 	t.Helper()
 	text = r.names.Replace(text)
 	for _, block := range fence.FindAllStringSubmatch(text, -1) {
-		if language := block[1]; language != "console" {
+		switch block[1] {
+		case "console":
+			output = r.run(t, consoleCommands(block[2]))
+		case "python", "typescript":
 			file := filepath.Join(r.folder, programName.FindStringSubmatch(text)[1])
 			must.Do(t, os.WriteFile(file, []byte(block[2]), 0o600))
-			continue
 		}
-		var script []string
-		for _, line := range command.FindAllStringSubmatch(block[2], -1) {
-			script = append(script, line[1])
-		}
-		output = r.run(t, strings.Join(script, "\n"))
 	}
 	return output
 }
 
-// run runs a script, and mines a block each second until the script has ended.
+// command returns a shell that restores the reader's state and then runs script.
+func (r *reader) command(ctx context.Context, script string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "bash", "-ec", `. "$0"`+"\n"+script, r.state)
+	cmd.Env = r.env
+	return cmd
+}
+
+// run runs a script that must succeed, saves the shell's state, and returns the script's output.
 func (r *reader) run(t *testing.T, script string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	const saveState = `trap '{ export -p; declare -f; printf "cd %q\n" "$PWD"; } > "$0"' EXIT; set -a` + "\n"
+
+	// This also runs during cleanup, when the test's context is already canceled.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 10*time.Minute)
 	defer cancel()
-	var output bytes.Buffer
-	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
-	cmd.Dir = r.folder
-	cmd.Env = r.env
-	cmd.Stdout = &output
-	cmd.Stderr = &output
-	cmd.WaitDelay = time.Second
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Run() }()
-	for blocks := time.Tick(time.Second); ; {
-		select {
-		case <-blocks:
-			_, err := r.cluster.Regtest().Mine(1, []byte{0x51})
-			must.Do(t, err)
-		case err := <-ended:
-			if err != nil {
-				t.Fatalf("running the script\n%s\nfailed: %v\n%s", script, err, &output)
-			}
-			return output.String()
-		}
+
+	// Background processes would keep a pipe open, so the output goes to a file.
+	log := must.Get(os.CreateTemp(filepath.Dir(r.state), "output"))
+	defer log.Close()
+	cmd := r.command(ctx, saveState+script)
+	cmd.Stdout = log
+	cmd.Stderr = log
+	err := cmd.Run()
+
+	output := string(readFile(t, log.Name()))
+	if err != nil {
+		t.Fatalf("running the script\n%s\nfailed: %v\n%s", script, err, output)
 	}
+	t.Logf("%s\n%s", script, output)
+	return output
 }
 
 // wantPaid checks that a client has reported a confirmed payout with its true txid.
 func (r *reader) wantPaid(t *testing.T, payoutID, output string) {
 	t.Helper()
-	member := r.cluster.Member("alice")
-	isMined := func(p funds.Payout) bool {
-		return p.State == funds.PayoutConfirmed || p.State == funds.PayoutPaid
+	var shown struct {
+		Payout struct{ Parts []struct{ Txid string } }
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), kit.Patience)
-	defer cancel()
-	payout, err := funds.WalletOf(member).Await(ctx, payoutID, isMined)
-	if err != nil || len(payout.TxIDs) != 1 || !strings.Contains(output, payout.TxIDs[0].String()) {
-		t.Fatalf("payout %q = %+v (error %v), want one transaction that the client names:\n%s",
-			payoutID, payout, err, output)
+	text := r.run(t, "fed alice payout show '"+payoutID+"' --json")
+	must.Do(t, json.Unmarshal([]byte(text), &shown))
+
+	parts := shown.Payout.Parts
+	if len(parts) != 1 || !strings.Contains(output, "CONFIRMED") || !strings.Contains(output, parts[0].Txid) {
+		t.Fatalf("payout %q = %s, want one confirmed transaction that the client names:\n%s", payoutID, text, output)
 	}
 }

@@ -22,7 +22,7 @@ func (r *reader) testPowerCut(t *testing.T) {
 	level.Need(t, level.Long)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	member := r.names.Replace("192.0.2.1:9472")
+	member := r.names.Replace("127.0.0.1:9472")
 
 	var validators []*exec.Cmd
 	for file, interpreter := range map[string]string{"validator.py": "python3", "validator.mts": "node --import tsx"} {
@@ -31,15 +31,13 @@ func (r *reader) testPowerCut(t *testing.T) {
 		program := bytes.ReplaceAll(readFile(t, path), []byte(member), []byte(link.address))
 		must.Do(t, os.WriteFile(path, program, 0o600))
 
-		validator := exec.CommandContext(ctx, "bash", "-c", "exec "+interpreter+" "+file)
-		validator.Dir = r.folder
-		validator.Env = r.env
+		validator := r.command(ctx, "exec "+interpreter+" "+file)
 		validator.Stderr = t.Output()
 		must.Do(t, validator.Start())
 		validators = append(validators, validator)
 
 		// The signature needs this validator's approval, and so shows that its stream is open.
-		r.run(t, "frostfed sign message 'release "+file+"' --key releases --token-file shop.token")
+		r.run(t, "fed alice sign message 'release "+file+"' --key releases --token-file shop.token")
 		link.isCut.Store(true)
 	}
 
