@@ -19,7 +19,14 @@ import (
 // delayCheckInterval is how long a call may block before we ask the member why, and how often we ask again.
 const delayCheckInterval = 2 * time.Second
 
-// unexplainedCalls belong to commands that report the member's health or their own progress anyway.
+// slowNote is printed if a change is still blocked after slowChecks checks that found no cause. A member that freezes
+// or loses power doesn't close its connections, so it takes the others about ten seconds to notice.
+const (
+	slowNote   = "still waiting for the other members to respond"
+	slowChecks = 2
+)
+
+// unexplainedCalls don't get a note, because their commands already report the member's health or their own progress.
 var unexplainedCalls = []string{
 	frostfedv1connect.MemberServiceGetStatusProcedure,
 	frostfedv1connect.MemberServiceCheckHealthProcedure,
@@ -32,7 +39,7 @@ var unexplainedCalls = []string{
 type delayExplainer struct {
 	app       *App
 	member    MemberClient // set before the first call
-	explained atomic.Bool  // a command prints at most one explanation
+	explained atomic.Bool  // a command prints at most one cause
 }
 
 func (d *delayExplainer) intercept(next connect.UnaryFunc) connect.UnaryFunc {
@@ -44,7 +51,7 @@ func (d *delayExplainer) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 		// The watcher stops before the call returns, so it can't write to stderr at the same time as the command.
 		watchCtx, stop := context.WithCancel(ctx)
 		var watcher sync.WaitGroup
-		watcher.Go(func() { d.watch(watchCtx) })
+		watcher.Go(func() { d.watch(watchCtx, hasSideEffects(req)) })
 		defer watcher.Wait()
 		defer stop()
 		return next(ctx, req)
@@ -52,8 +59,8 @@ func (d *delayExplainer) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 }
 
 // watch polls the member until it reports a cause for the delay, or ctx ends.
-func (d *delayExplainer) watch(ctx context.Context) {
-	for !d.explained.Load() && repeat.Pause(ctx, delayCheckInterval) {
+func (d *delayExplainer) watch(ctx context.Context, isChange bool) {
+	for checks := 1; !d.explained.Load() && repeat.Pause(ctx, delayCheckInterval); checks++ {
 		status, err := d.member.GetStatus(ctx, &pb.GetStatusRequest{})
 		if err != nil {
 			return // the blocked call will report its own error
@@ -61,6 +68,9 @@ func (d *delayExplainer) watch(ctx context.Context) {
 		cause, ok := delayCause(status)
 		if ok && d.explained.CompareAndSwap(false, true) {
 			fmt.Fprintf(d.app.Err, "frostfed: %s\n", Clean(cause))
+		}
+		if !ok && isChange && checks == slowChecks {
+			fmt.Fprintf(d.app.Err, "frostfed: %s\n", slowNote)
 		}
 	}
 }

@@ -1,11 +1,37 @@
 package commands
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"path"
 	"testing"
 
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
+
+const slowNote = "frostfed: still waiting for the other members to respond"
+
+func TestCommandsReportADelayBeforeItsCauseIsKnown(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	release := make(chan struct{})
+	member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if path.Base(req.URL.Path) == "CreateReceivingAddress" {
+			select {
+			case <-release:
+			case <-t.Context().Done():
+			}
+		}
+		w.Header().Set("Content-Type", "application/proto")
+	}))
+	t.Cleanup(member.Close)
+
+	await := inBackground(t, "wallet", "address", "--timeout", "1h", "--api", member.URL)
+	await("^" + slowNote + "$")
+	close(release)
+	await("^exit 0$")
+}
 
 func TestCommandsExplainAMissingQuorumWhileTheyWait(t *testing.T) {
 	level.Need(t, level.CI)

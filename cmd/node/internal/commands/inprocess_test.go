@@ -48,7 +48,10 @@ func executeWithEnv(t *testing.T, env map[string]string, stdin string, args ...s
 	defer cancel()
 	var stdout, stderr bytes.Buffer
 	code := run(ctx, args, func(name string) string { return env[name] }, strings.NewReader(stdin), &stdout, &stderr)
-	return outcome{args: args, code: code, stdout: stdout.String(), stderr: stderr.String()}
+
+	// Whether this note appears depends on the machine's load.
+	notes := strings.ReplaceAll(stderr.String(), slowNote+"\n", "")
+	return outcome{args: args, code: code, stdout: stdout.String(), stderr: notes}
 }
 
 // want fails the test unless the command has ended with an exit code, and its output matches all patterns.
