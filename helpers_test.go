@@ -205,3 +205,20 @@ func vote(t *testing.T, c *frostfedtest.Cluster, name string, p *pb.Proposal, vo
 func validators(of func(name string) frostfed.Validator) frostfedtest.Option {
 	return frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) { cfg.Validator = of(name) })
 }
+
+// wantRefusals checks that err contains a RefusedError with exactly these refusals, which must be sorted by member.
+func wantRefusals(t *testing.T, err error, want ...frostfed.Refusal) {
+	t.Helper()
+	refused, ok := errors.AsType[*frostfed.RefusedError](err)
+	if !ok {
+		t.Fatalf("error = %v, want a RefusedError", err)
+	}
+	if refused.Request == "" {
+		t.Error("the RefusedError has no request ID")
+	}
+
+	byMember := func(a, b frostfed.Refusal) int { return strings.Compare(a.Member, b.Member) }
+	if got := slices.SortedFunc(slices.Values(refused.Refusals), byMember); !slices.Equal(got, want) {
+		t.Errorf("refusals = %+v, want %+v", got, want)
+	}
+}

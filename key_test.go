@@ -309,6 +309,9 @@ func TestValidators(t *testing.T) {
 		if text := fmt.Sprint(err); !strings.Contains(text, "member3: member3 dislikes it") {
 			t.Errorf("error = %v, want the reason of member3", err)
 		}
+		wantRefusals(t, err,
+			frostfed.Refusal{Member: "member2", Cause: frostfed.CauseValidator, Reason: "member2 dislikes it"},
+			frostfed.Refusal{Member: "member3", Cause: frostfed.CauseValidator, Reason: "member3 dislikes it"})
 	})
 
 	t.Run("a validator that returns Later is asked again", func(t *testing.T) {

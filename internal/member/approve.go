@@ -146,7 +146,7 @@ func (a *approvalCall) step(t Turn) (done bool, err error) {
 				a.objection = e.Err
 			}
 		case replica.Ended:
-			if a.hasContent(e.Proposal) && outcomeError(e) == nil {
+			if a.hasContent(e.Proposal) && t.outcomeError(e, nil) == nil {
 				a.backed = e.ID
 				return true, nil
 			}
@@ -270,7 +270,7 @@ func (a *approvalCall) support(isSpend bool) replica.Support {
 // outcome returns the result of a call whose proposal has ended. A failure is certain only if no other proposal has
 // the same content: a caller that is told of a failed payout may pay it in another way.
 func (a *approvalCall) outcome(t Turn, ended replica.Ended) error {
-	err := outcomeError(ended)
+	err := t.outcomeError(ended, a.objection)
 	if err == nil {
 		return nil
 	}

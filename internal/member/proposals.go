@@ -107,13 +107,14 @@ func endOf(t Turn, id module.ProposalID) (replica.Ended, bool) {
 	return replica.Ended{}, false
 }
 
-// outcomeError returns nil if a proposal has taken effect, and otherwise the reason why it has not.
-func outcomeError(e replica.Ended) error {
+// outcomeError returns nil if a proposal has taken effect, and otherwise the reason why it has not. objection is why
+// this member voted against it, or nil.
+func (v view) outcomeError(e replica.Ended, objection error) error {
 	switch e.Outcome {
 	case replica.Approved:
 		return e.Err
 	case replica.Refused:
-		return fmt.Errorf("%w: proposal %d has %d votes against it", ErrRefused, e.ID, len(e.No))
+		return v.proposalRefused(e.Proposal, objection)
 	case replica.Lapsed:
 		return fmt.Errorf("proposal %d has lapsed: %w", e.ID, membership.ErrLapsed)
 	case replica.Withdrawn, replica.Orphaned:

@@ -215,9 +215,10 @@ func TestPromiseNamesTheTypesThatStablePackagesTakeFromOthers(t *testing.T) {
 // A program cannot name an internal type, and go doc does not show the fields behind an alias.
 func TestPublicPackagesNeedNoInternalType(t *testing.T) {
 	level.Need(t, level.CI)
-	// Only this module calls the Layout functions, to write the values into its own formats. The error is an alias
-	// because the layers below the root create it, and its comment lists the fields.
-	exempt := regexp.MustCompile(`^(bond\.\w+\.Layout|bitcoin\.Layout[A-Z]\w*|frostfed\.UnknownOutcomeError)$`)
+	// Only this module calls the Layout functions, to write the values into its own formats. The errors and their
+	// parts are aliases because the layers below the root create them, and their comments list the fields.
+	exempt := regexp.MustCompile(`^(bond\.\w+\.Layout|bitcoin\.Layout[A-Z]\w*|` +
+		`frostfed\.(UnknownOutcomeError|RefusedError|Refusal|RefusalCause|Cause[A-Z]\w*))$`)
 	for dir, pkg := range loadPublic(t) {
 		for typ, through := range surfaceOf(pkg, exempt.MatchString) {
 			if from, ours := folderOf(typ); ours && isInternal(from) {
