@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -44,11 +45,20 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	}
 	for _, key := range r.state.keys {
 		if !key.Usable {
-			until := fmt.Sprintf("the committee has signed with the new key %q", key.Name)
+			until := "the committee has signed with " + describeNewKey(key.Name)
 			waits = append(waits, module.Wait{Reason: WaitKeyProof, Until: until})
 		}
 	}
 	return waits
+}
+
+// describeNewKey names a key for use in a wait. Every committee generates a treasury key, even in a federation without
+// funds, where a name like "treasury/1" would mean nothing to the operator.
+func describeNewKey(name string) string {
+	if number, ok := strings.CutPrefix(name, TreasuryPrefix); ok {
+		return "the key for committee " + number
+	}
+	return fmt.Sprintf("the key %q", name)
 }
 
 // Owing returns the nodes for whose messages the running ceremony is waiting, as far as this node can see, in ascending
@@ -77,8 +87,8 @@ func (r *Reactor) ceremonyWaits(committee module.Committee) []module.Wait {
 	var waits []module.Wait
 	if c.record == noBlob {
 		wait := module.Wait{Reason: WaitGeneration}
-		wait.Until = fmt.Sprintf("all participants of ceremony %d have generated the key %q, or the operators "+
-			"replace or remove those that block it", c.number, c.order.Name)
+		wait.Until = fmt.Sprintf("all participants of ceremony %d have generated %s, or the operators "+
+			"replace or remove those that block it", c.number, describeNewKey(c.order.Name))
 		if g := r.currentGeneration(); g != nil {
 			excused, _ := g.blockedByRestored(committee)
 			isExcused := func(id module.MemberID) bool { return slices.Contains(excused, id) }
