@@ -145,7 +145,7 @@ func (ps *pass) flush() {
 }
 
 // begin makes a payment, and reports whether the wallet has accepted it. The wallet refuses it if too many payments are
-// unconfirmed.
+// unconfirmed. Errors are not returned, because Reactor.queueWait repeats these steps and shows them to the operator.
 func (ps *pass) begin(portions []portion, utxos []chainstate.Output) bool {
 	m := ps.m
 	f := ps.funds

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -19,6 +20,7 @@ const (
 	WaitUTXOsBusy = "utxos_busy" // change must confirm, or a sweep must consolidate the UTXOs
 	WaitTooSmall  = "too_small"  // the fee would exceed half of the amount
 	WaitReplaced  = "replaced"   // the newest or the confirmed attempt does not pay these rows
+	WaitWallet    = "wallet"     // the transaction can't be built, or the wallet rejects it
 )
 
 // Waits returns one wait for each reason that holds for open spends and queued payouts, with the details of the oldest.
@@ -147,16 +149,20 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	rows := p.queued[0]
 	found := f.admit(p, selection{})
 	missing := f.missing(neededToBegin(p))
+	var inputs []chainstate.Output
 	switch {
 	case found != noObstacle: // The payout cannot even begin.
 	case r.m.isBehindBlocker(p):
-		return waitUntil(WaitUTXOsBusy, "the older payout %q gets its UTXOs, once payment %d confirms",
-			r.m.book.get(r.m.blocker).id, f.pending.oldest)
+		return r.blockerWait(f)
 	case p.isRest(rows):
-		found = r.m.restFunds(f).admitRest()
+		rest := r.m.restFunds(f)
+		found = rest.admitRest()
+		inputs = rest.restInputs()
 		missing = f.restMissing()
 	default:
-		_, _, found = f.fitPayees(r.m.book.list(p.number).Payees[rows.from:rows.to])
+		var count int
+		count, inputs, found = f.fitPayees(r.m.book.list(p.number).Payees[rows.from:rows.to])
+		rows.to = rows.from + count
 	}
 
 	switch found {
@@ -169,7 +175,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	case tooSmall, noObstacle:
 	}
 	if found == noObstacle && f.isDue(p) {
-		return waitUntil(WaitUTXOsBusy, "the queue is processed again after the next block")
+		return r.dueWait(p, rows, inputs)
 	}
 
 	amount := p.queuedAmount
@@ -181,6 +187,34 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	affordable := bitcoin.SatPerKWU(amount/2) * bitcoin.PerVByte(1) / bitcoin.SatPerKWU(weight.VBytes())
 	return waitUntil(WaitTooSmall, "the fee rate falls from %v to %v, or further payouts share the fee",
 		f.rate, affordable)
+}
+
+// dueWait explains queued rows that nothing seems to be holding up. The queue doesn't store why a payment failed to
+// begin, so we build the transaction again to find out.
+func (r *Reactor) dueWait(p *payout, rows span, inputs []chainstate.Output) module.Wait {
+	part := portion{number: p.number, span: rows}
+	if !p.isRest(rows) {
+		part.amount, _ = measure(r.m.book.list(p.number).Payees[rows.from:rows.to])
+	}
+
+	attempt, err := r.m.firstAttempt(note{portions: []portion{part}, split: r.funds.hasFewUTXOs()}, inputs)
+	if err == nil {
+		err = r.m.wallet.CheckBegin(terms, attempt)
+	}
+	if err != nil {
+		return waitUntil(WaitWallet, "its transaction can be created: %v", err)
+	}
+	return waitUntil(WaitUTXOsBusy, "the queue is processed again after the next block")
+}
+
+// blockerWait explains a payout that is queued behind the one at which the last pass stopped.
+func (r *Reactor) blockerWait(f *funds) module.Wait {
+	blocker := r.m.book.get(r.m.blocker).id
+	if f.pending.oldest == 0 { // The blocker isn't waiting for change, so its own wait has the cause.
+		return waitUntil(WaitUTXOsBusy, "the older payout %q is paid or cancelled", blocker)
+	}
+	return waitUntil(WaitUTXOsBusy, "the older payout %q gets its UTXOs, once payment %d confirms",
+		blocker, f.pending.oldest)
 }
 
 // isBehindBlocker reports whether the last pass stopped before it reached a queued payout.

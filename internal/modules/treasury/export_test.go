@@ -1,0 +1,16 @@
+package treasury
+
+import (
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+)
+
+// RejectNewPayments makes the wallet reject every new payment, by demanding a conflict input that none of them spends.
+// It changes a global, so the test must not be parallel. It returns a function that undoes the change.
+func RejectNewPayments(t testing.TB) (undo func()) {
+	terms.Conflict = wire.OutPoint{Index: 1}
+	undo = func() { terms.Conflict = wire.OutPoint{} }
+	t.Cleanup(undo)
+	return undo
+}
