@@ -104,6 +104,21 @@ func (m *Module) prepareCancel(id PaymentID) (func(module.Env), error) {
 	}, nil
 }
 
+// needsCancellation reports whether p was cancelled while it was orphaned, and now needs the attempt that cancels it.
+func (p Payment) needsCancellation() bool {
+	return p.isCancelled && !p.Newest().Cancels && p.State.IsUnconfirmed() && p.State != Orphaned
+}
+
+// cancellationError returns the error that keeps resumeCancellation from cancelling p, if any.
+func (m *Module) cancellationError(p Payment) error {
+	owner, ok := m.owners[p.Owner].(Canceller)
+	if !ok || !p.needsCancellation() {
+		return nil
+	}
+	_, err := m.prepareCancellation(owner, p)
+	return err
+}
+
 // resumeCancellation adds the attempt that cancels a payment whose conflict input has returned.
 func (m *Module) resumeCancellation(env module.Env, p Payment) {
 	owner, ok := m.owners[p.Owner].(Canceller)
@@ -112,7 +127,7 @@ func (m *Module) resumeCancellation(env module.Env, p Payment) {
 	}
 	add, err := m.prepareCancellation(owner, p)
 	if err != nil {
-		return // EndEntry tries again when the wallet has changed.
+		return // EndEntry tries again when the wallet has changed. Meanwhile, the status shows the error.
 	}
 	add(env)
 }

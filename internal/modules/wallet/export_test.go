@@ -51,3 +51,22 @@ var (
 	EncodeAttempt, DecodeAttempt = encodeAttempt, decodeAttempt
 	EncodePayment, DecodePayment = encodePayment, decodePayment
 )
+
+// failingCanceller is an owner whose cancellations can't be built.
+type failingCanceller struct {
+	Owner
+	err error
+}
+
+func (failingCanceller) Purpose(Payment) string                   { return "test payment" }
+func (failingCanceller) Cancelled(Payment)                        {}
+func (c failingCanceller) Cancel(Payment, Quote) (Attempt, error) { return Attempt{}, c.err }
+
+// FailCancellation marks a payment as cancelled, and makes its owner return err instead of the cancelling attempt. It
+// only changes one member's state, so no entry may follow.
+func (m *Module) FailCancellation(id PaymentID, err error) {
+	p, _ := m.Payment(id)
+	p.isCancelled = true
+	m.put(p)
+	m.owners[p.Owner] = failingCanceller{Owner: m.owners[p.Owner], err: err}
+}

@@ -242,7 +242,7 @@ func (m *Module) EndEntry(env module.Env) {
 
 	for _, p := range m.AllUnconfirmed() {
 		switch {
-		case p.isCancelled && !p.Newest().Cancels && p.State != Orphaned:
+		case p.needsCancellation():
 			m.resumeCancellation(env, p)
 		case p.State == Broken:
 			// After an error the payment stays broken, and its status shows why.

@@ -319,3 +319,17 @@ func TestUnknownSpendPausesEverybody(t *testing.T) {
 	w.wantPaid("alice", 300_000)
 	w.wantBalanced("at the end")
 }
+
+// TestStatusShowsWhyCancellationCannotBeBuilt checks rules W16 and W20.
+func TestStatusShowsWhyCancellationCannotBeBuilt(t *testing.T) {
+	w := newSmallWorld(t)
+	w.fund(shop, 1_000_000)
+	id := w.pay("alice", 300_000)
+	m := w.Members[0]
+
+	m.App.wallet.FailCancellation(id, errors.New("no change address"))
+
+	if wait := w.status(m, id).Wait; !strings.Contains(wait.Until, "cancellation can't be built: no change address") {
+		t.Errorf("the payment waits until %q, want the cancellation's error", wait.Until)
+	}
+}

@@ -98,6 +98,9 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 // obstacles, because the other members' nodes may accept the payment.
 func (r *Reactor) waitsOf(local module.Local, p Payment) []module.Wait {
 	wait := r.wait(local, p)
+	if err := r.module.cancellationError(p); err != nil {
+		wait.Until += "; the original may still confirm, because its cancellation can't be built: " + err.Error()
+	}
 	if p.State != Pending || !r.progressOf(p).isRejected() {
 		return []module.Wait{wait}
 	}
