@@ -2,6 +2,7 @@ package hub_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -46,6 +47,28 @@ func TestClosedPoolOwesNoUnpayableCarry(t *testing.T) {
 	w.skipTo(w.hub().NextPayday())
 	if after := w.hub().Owed(); before != 1800 || after != 0 || len(w.hub().UTXOs()) != 1 {
 		t.Errorf("the pool owes %v and then %v of %+v, want its carry and then nothing", before, after, w.hub().UTXOs())
+	}
+}
+
+// TestPlanningErrorDoesNotWriteOffTheCarry checks rule B14: only a payday that is too small ends the pool's debt.
+func TestPlanningErrorDoesNotWriteOffTheCarry(t *testing.T) {
+	w := newWorld(t, setup{founders: 2, unchecked: true})
+	w.reward(btc, weights{"alice": uint64(btc) - 10_000, "bob": 5000, "carol": 5000})
+	w.skip(99)
+	w.mine(2)
+	w.MustDecide(hub.Name, hub.CloseProposal())
+	carry := w.hub().UTXOs()[0].OutPoint
+	for _, m := range w.Members {
+		m.App.hub.CorruptValue(carry)
+	}
+
+	w.skipTo(w.hub().NextPayday())
+
+	if owed := w.hub().Owed(); owed < 10_000 {
+		t.Errorf("the pool owes %v, want its carry", owed)
+	}
+	if wait := w.wantWait(0, hub.WaitWallet); !strings.Contains(wait.Until, carry.String()) {
+		t.Errorf("the pool waits until %q, want the error about %v", wait.Until, carry)
 	}
 }
 

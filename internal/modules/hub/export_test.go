@@ -52,6 +52,13 @@ func (m *Module) UseUpRevisions(op wire.OutPoint) {
 	m.putReward(w)
 }
 
+// CorruptValue changes the recorded value of a UTXO, so that its table no longer adds up.
+func (m *Module) CorruptValue(op wire.OutPoint) {
+	r, _ := m.record(op)
+	r.value++
+	m.putRecord(r)
+}
+
 func RenewalObservation(utxo wire.OutPoint) []byte { return encode(&renewal{utxo}) }
 
 func CertificateStatement(generation int) []byte {

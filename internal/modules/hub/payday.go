@@ -61,6 +61,7 @@ const (
 	skipOverhead            // the other fees are too high for the total that would be paid
 	skipLimit               // the members' limits have cut the payday down, or allow none
 	skipRefused             // the members have refused the draft
+	skipInvalid             // planning failed for another reason, such as a table that doesn't match its UTXO
 )
 
 // closeDraft ends the current draft if the members have refused it, if an input has changed, or if it is a day old
@@ -107,11 +108,7 @@ func (m *Module) draftPayday(env module.Env) {
 	}
 
 	m.skipped = notSkipped
-	p := payday{paydayDraft: paydayDraft{height: now}}
-	for _, r := range m.paydayInputs() {
-		p.inputs = append(p.inputs, r.outPoint)
-		p.tables = append(p.tables, r.table)
-	}
+	p := m.newPayday(now)
 	if len(p.inputs) == 0 {
 		return
 	}
@@ -127,10 +124,7 @@ func (m *Module) draftPayday(env module.Env) {
 		return
 	}
 	if err != nil {
-		m.skipped = skipNoPayees
-		if errors.Is(err, pool.ErrOverhead) {
-			m.skipped = skipOverhead
-		}
+		m.skipped = skipReasonOf(err)
 		return
 	}
 
@@ -154,6 +148,41 @@ func (m *Module) draftPayday(env module.Env) {
 	m.paydays.Set(paydayKey(p.proposal), p)
 	m.splits[p.proposal] = plan
 	env.Emit(PaydayDrafted{Payday: p.export()})
+}
+
+// newPayday returns a payday that spends the current inputs and has no payees yet.
+func (m *Module) newPayday(now bitcoin.Height) payday {
+	p := payday{paydayDraft: paydayDraft{height: now}}
+	for _, r := range m.paydayInputs() {
+		p.inputs = append(p.inputs, r.outPoint)
+		p.tables = append(p.tables, r.table)
+	}
+	return p
+}
+
+// skipReasonOf classifies an error of pool.PlanPayday. An unexpected error must not count as a payday that is too
+// small, because a closed pool writes those balances off (see Owed).
+func skipReasonOf(err error) skipReason {
+	switch {
+	case errors.Is(err, pool.ErrNoPayees):
+		return skipNoPayees
+	case errors.Is(err, pool.ErrOverhead):
+		return skipOverhead
+	default:
+		return skipInvalid
+	}
+}
+
+// planningError explains skipInvalid. The state doesn't store the error, so it plans the payday again. If the inputs
+// have changed since, it can only return pool.ErrTable.
+func (m *Module) planningError() error {
+	p := m.newPayday(m.chain.MaxHeight())
+	rate, _ := m.chain.FeeRate() // There is a rate, or no payday would have been planned.
+	_, err := pool.PlanPayday(m.draftedUTXOs(p, p.inputs), rate, p.height, m.paydayTerms(), pool.Limit{})
+	if len(p.inputs) == 0 || err == nil || skipReasonOf(err) != skipInvalid {
+		return pool.ErrTable
+	}
+	return err
 }
 
 // awaitsPayday reports whether a payday may spend a UTXO in this state.

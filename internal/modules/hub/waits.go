@@ -197,6 +197,8 @@ func (r *Reactor) paydayWaits(local module.Local, l *waitList) {
 		l.addf(WaitLimit, limited,
 			"the paydays from block %d on pay what limits have held back; operators can raise their limits",
 			m.nextPayday)
+	case m.skipped == skipInvalid:
+		l.addf(WaitWallet, nil, "a payday can be planned; the last attempt failed: %v", m.planningError())
 	case m.isTooSmall() && l.count[WaitPayday] > 0:
 		cause := pool.ErrNoPayees
 		if m.skipped == skipOverhead {
