@@ -25,6 +25,9 @@ type Reactor struct {
 
 	// founder is this member's index among the founders, or -1.
 	founder int
+
+	// endorsementErr is why the last call of endorse failed to sign, or nil.
+	endorsementErr error
 }
 
 var _ interface {
@@ -56,6 +59,7 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 
 // endorse signs the first descriptors that lack this member's endorsement.
 func (r *Reactor) endorse(self module.MemberID) (statements [][]byte) {
+	r.endorsementErr = nil
 	if r.founder < 0 || r.state.founders[r.founder] != self {
 		return nil
 	}
@@ -64,10 +68,13 @@ func (r *Reactor) endorse(self module.MemberID) (statements [][]byte) {
 			continue
 		}
 		// Without auxiliary randomness (BIP 340 allows that), each call returns the same statement.
-		if signature, err := r.cfg.Host.Sign(bond.EndorsementMessage(descriptor), [32]byte{}); err == nil {
-			e := endorsement{descriptor, signature}
-			statements = append(statements, codec.Write(e.layout))
+		signature, err := r.cfg.Host.Sign(bond.EndorsementMessage(descriptor), [32]byte{})
+		if err != nil {
+			r.endorsementErr = err
+			continue
 		}
+		e := endorsement{descriptor, signature}
+		statements = append(statements, codec.Write(e.layout))
 	}
 	return statements
 }

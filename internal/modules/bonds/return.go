@@ -171,7 +171,10 @@ func (m *Module) planReturn(r Return) (first wallet.Attempt, until string, canBe
 	}
 
 	quote, err := m.wallet.Quote(r.OutPoint)
-	if err != nil || !r.isWorthItsFee(script, quote.Rate) {
+	if err != nil {
+		return wallet.Attempt{}, fmt.Sprintf("the federation has a fee rate: %v", err), false
+	}
+	if !r.isWorthItsFee(script, quote.Rate) {
 		return wallet.Attempt{}, fmt.Sprintf("the fee falls to %v", bond.MaxReturnFee(r.Value)), false
 	}
 

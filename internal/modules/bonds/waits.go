@@ -84,14 +84,25 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 			m.describeDonationAddress(), reserve.Value+reserve.Donations, reserve.needed())
 	}
 
-	if first := m.record(0); first != nil {
-		have := len(m.endorsementsOf(first.Descriptor.Hash()))
-		need := m.federation.Endorsers()
-		if have < need {
-			add(WaitEndorsements, nil, "%d founders have endorsed the first descriptor; %d have so far", need, have)
-		}
+	return append(waits, r.endorsementWaits()...)
+}
+
+func (r *Reactor) endorsementWaits() []module.Wait {
+	first := r.state.record(0)
+	if first == nil {
+		return nil
 	}
-	return waits
+	have := len(r.state.endorsementsOf(first.Descriptor.Hash()))
+	need := r.state.federation.Endorsers()
+	if have >= need {
+		return nil
+	}
+
+	until := fmt.Sprintf("%d founders have endorsed the first descriptor; %d have so far", need, have)
+	if r.endorsementErr != nil {
+		until += fmt.Sprintf("; this member failed to sign its endorsement: %v", r.endorsementErr)
+	}
+	return []module.Wait{{Reason: WaitEndorsements, Until: until}}
 }
 
 // describeDonationAddress returns the donation address, with a warning if its key may be stolen. We can't hide it in
