@@ -271,6 +271,7 @@ func (g *generation) routeMachine(now protocols.Time, e dkg.Effects, out *module
 			effects, err := g.broadcast.Broadcast(now, b.Topic, b.Payload)
 			if err != nil {
 				g.err = fmt.Errorf("key generation: %w", err)
+				continue
 			}
 			g.routeBroadcast(now, effects, out)
 		}

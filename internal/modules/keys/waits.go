@@ -144,7 +144,7 @@ func (r *Reactor) failure() error {
 	}
 	var err error
 	if g := r.currentGeneration(); g != nil {
-		err = g.err
+		err = cmp.Or(g.err, g.machine.Err())
 	}
 	for _, p := range role.parts {
 		err = cmp.Or(err, p.dealing.failure(), p.response.failure())

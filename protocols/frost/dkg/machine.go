@@ -62,6 +62,9 @@ type Machine struct {
 
 	// record is nil until all participants have signed.
 	record []byte
+
+	// err is the local failure that keeps this node from signing or complaining, or nil. Only respond sets it.
+	err error
 }
 
 // A participant holds the broadcasts of one participant and the verdicts on them. Each field is set at most once.
@@ -167,6 +170,11 @@ func (m *Machine) Done(jobID string, result any) Effects {
 
 // Record returns the record, or nil until all participants have signed. The caller must not modify it.
 func (m *Machine) Record() []byte { return m.record }
+
+// Err returns the local failure that keeps this node from finishing the ceremony, or nil. It wraps
+// [chilldkg.ErrOwnMessage] if a different dealing was broadcast in this node's name, which suggests that another
+// process is using its identity.
+func (m *Machine) Err() error { return m.err }
 
 // Waiting returns the participants that block the ceremony, in order. A participant blocks the ceremony from the time
 // at which it has all inputs for its next message until it has broadcast a valid message. A convicted participant is

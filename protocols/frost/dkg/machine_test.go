@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
@@ -48,6 +49,28 @@ func TestOnlyTheSilentParticipantsOwe(t *testing.T) {
 		c.run().wantBlocked(1, 5)
 		c.wantNoFaults()
 	}
+}
+
+func TestDealingByAnotherProcessIsReported(t *testing.T) {
+	eachSuite(t, func(t *testing.T, suite Suite) {
+		const victim = 1
+		c := newCeremony(t, testParams(suite, 3), 1)
+		secret := hostSecret(victim)
+		other := must.Get(c.scheme.Deal(secret[:], c.id, bytes.Repeat([]byte{1}, 32)))
+		c.replace(victim, partDealing, func([]byte) []byte { return other })
+
+		c.run().wantBlocked(victim)
+
+		for i, nd := range c.nodes {
+			var want error
+			if i == victim {
+				want = chilldkg.ErrOwnMessage
+			}
+			if err := nd.Err(); !errors.Is(err, want) {
+				t.Errorf("node %d: Err = %v, want %v", i, err, want)
+			}
+		}
+	})
 }
 
 func TestEverybodyOwesADealingAtTheStart(t *testing.T) {

@@ -127,6 +127,7 @@ func (m *Machine) respond(e *Effects) {
 	type response struct {
 		part    part
 		payload []byte // nil if this node can neither sign nor complain
+		err     error  // set if that's because of a local problem
 	}
 
 	s := m.session
@@ -143,15 +144,23 @@ func (m *Machine) respond(e *Effects) {
 
 		sig, err := total.round.Certify(secret[:], own, aux[:])
 		if bad, ok := errors.AsType[*chilldkg.BadSharesError](err); ok {
-			return response{partComplaint, complain(total.round, notary, secret[:], aux[:], bad.Dealers, dealings)}
+			complaint := complain(total.round, notary, secret[:], aux[:], bad.Dealers, dealings)
+			return response{part: partComplaint, payload: complaint}
 		}
-		if err != nil || len(total.unusable) > 0 {
-			return response{} // a public share is unusable, or another process has dealt in this node's name
+		if errors.Is(err, chilldkg.ErrOwnMessage) {
+			return response{err: fmt.Errorf("another process dealt in this node's name: %w", err)}
 		}
-		return response{partSignature, sig[:]}
+		if len(total.unusable) > 0 {
+			return response{} // Waiting names the owner of the unusable share.
+		}
+		if err != nil {
+			return response{err: fmt.Errorf("certify the key: %w", err)}
+		}
+		return response{part: partSignature, payload: sig[:]}
 	}
 
 	startJob(m, "respond", e, run, func(r response, e *Effects) {
+		m.err = r.err
 		if r.payload != nil {
 			m.send(r.part, r.payload, e)
 		}
