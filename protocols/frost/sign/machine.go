@@ -57,6 +57,7 @@ const (
 	ReasonInvalid      = "invalid_items"   // no items, too many items, or an item that the key cannot sign
 	ReasonInconsistent = "inconsistent"    // other members computed different items for this request
 	ReasonFaulty       = "too_many_faulty" // more than n-t members broke the protocol
+	ReasonNoNonces     = "no_nonces"       // Config.Rand failed or gave unusable bytes; we retry if asked again
 )
 
 // Wanted reports that a peer is working on a request which this machine does not know. This member may not have
