@@ -481,7 +481,8 @@ func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, e *entry,
 
 	result, err := e.review.plan.result(signatures)
 	if err != nil {
-		r.finish(local, fx, e, Failed, "the signed PSBT cannot be encoded")
+		// The error is truncated because a stored reason is limited to 255 bytes.
+		r.finish(local, fx, e, Failed, fmt.Sprintf("the signed PSBT cannot be encoded: %.200v", err))
 		return
 	}
 
