@@ -56,7 +56,10 @@ func newKey(suite Suite, t int, public *publicKeys) (*Key, error) {
 
 	libraryMu.Lock()
 	defer libraryMu.Unlock()
-	return k, k.config.Init()
+	if err := k.config.Init(); err != nil {
+		return nil, err
+	}
+	return k, nil
 }
 
 // Suite returns the key's ciphersuite.

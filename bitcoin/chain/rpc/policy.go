@@ -78,8 +78,11 @@ func (c *Client) btcdFeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU
 	}
 
 	rate, err := feeRate(estimate)
-	if rate == 0 {
+	if err != nil {
 		return 0, err
+	}
+	if rate == 0 {
+		return 0, nil
 	}
 	return max(rate, bitcoin.MinFeeRate), nil
 }

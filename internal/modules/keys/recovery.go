@@ -34,9 +34,12 @@ func (m *Module) retire(i int) {
 // must not modify the data.
 func RecoveryData(view module.View, key Key) (data []byte, isReshared bool, err error) {
 	r, err := loadRecord(view, key.Record)
+	if err != nil {
+		return nil, false, err
+	}
 	isReshared = r.generation == nil
-	if err != nil || isReshared || key.Suite != Bitcoin {
-		return r.data, isReshared, err
+	if isReshared || key.Suite != Bitcoin {
+		return r.data, isReshared, nil
 	}
 
 	// Strip this project's additional data from the end, so that other implementations of ChillDKG can read the

@@ -135,8 +135,11 @@ func (m *Module) Quote(inputs ...wire.OutPoint) (Quote, error) {
 // matters which attempt confirms, so the new one does not wait for a spike to end.
 func (m *Module) quoteAgain(p Payment) (Quote, error) {
 	quote, err := m.Quote(xslices.Map(p.Newest().Inputs, func(in Input) wire.OutPoint { return in.OutPoint })...)
+	if err != nil {
+		return Quote{}, err
+	}
 	quote.racesOriginal = p.outbidFee != 0
-	return quote, err
+	return quote, nil
 }
 
 // QuoteReplacement returns the quote for an attempt that will be passed to AddAttempt. Such an attempt pays at least
@@ -144,18 +147,24 @@ func (m *Module) quoteAgain(p Payment) (Quote, error) {
 // budget allows (W16). The only possible error is ErrNoFeeRate.
 func (m *Module) QuoteReplacement(p Payment) (Quote, error) {
 	quote, err := m.quoteRBF(p.withOutbidFee())
+	if err != nil {
+		return Quote{}, err
+	}
 	payees, _ := p.Newest().payees()
 	quote.outbidsChild = len(payees) > 0
-	return quote, err
+	return quote, nil
 }
 
 // quoteRBF returns the quote for an attempt that must outbid the newest attempt.
 func (m *Module) quoteRBF(p Payment) (Quote, error) {
 	quote, err := m.quoteAgain(p)
+	if err != nil {
+		return Quote{}, err
+	}
 	quote.replacedFee = p.Newest().Fee()
 	quote.replacedWeight = p.Newest().Weight()
 	quote.outbidFee = p.outbidFee
-	return quote, err
+	return quote, nil
 }
 
 // Fee returns the fee of an attempt with this weight. budget is the largest fee that the owner will pay, such as the
