@@ -122,7 +122,7 @@ func (r *Reactor) selectionWaits(view module.View) []module.Wait {
 		return []module.Wait{{Reason: WaitSelection, Until: until}}
 	case s.Proposed != nil:
 		missing := r.state.members.filter(func(n *Node) bool { return !slices.Contains(s.Supporters, n.ID) }).ids()
-		until := "enough of these members select the same next committee: " + r.names(missing...)
+		const until = "enough of these members select the same next committee"
 		return []module.Wait{{Reason: WaitSelectionVotes, Until: until, Members: missing}}
 	case s.Lost != nil:
 		until := "the applications select a committee without " + r.names(s.Lost...)

@@ -42,9 +42,9 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	}
 	m := r.state
 
-	if ids, names := m.nodes(m.shouldPayDeposit); len(ids) > 0 {
-		add(WaitDeposit, ids, "a block holds a deposit of at least %v from each of: %s%s",
-			m.params.Deposit(), names, m.unusableDeposits())
+	if ids, _ := m.nodes(m.shouldPayDeposit); len(ids) > 0 {
+		add(WaitDeposit, ids, "a block holds a deposit of at least %v from each of these nodes%s",
+			m.params.Deposit(), m.unusableDeposits())
 	}
 	isPending := func(a *account) bool { return m.isUnspent(a.deposit) && m.needsBond(a) }
 	if ids, names := m.nodes(isPending); len(ids) > 0 {

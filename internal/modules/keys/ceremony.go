@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/reshare"
@@ -52,7 +51,7 @@ func (c *ceremony) layout(cd *codec.Codec) {
 	codec.List(cd, 2, &c.sessions, func(s **session) { codec.New(cd, s).layout(cd) })
 }
 
-func (c *ceremony) isReconfiguration() bool { return strings.HasPrefix(c.order.Name, TreasuryPrefix) }
+func (c *ceremony) isReconfiguration() bool { return c.reconfiguration != 0 }
 
 // serves reports whether the ceremony belongs to the reconfiguration change.
 func (c *ceremony) serves(change membership.Reconfiguration) bool {

@@ -39,6 +39,14 @@ var (
 	ErrAtLimit   = errors.New("wallet: the fee is at its limit")
 )
 
+// A limitError is an ErrAtLimit with a description of the limit.
+type limitError struct{ limit string }
+
+func atLimit(format string, args ...any) error { return &limitError{fmt.Sprintf(format, args...)} }
+
+func (e *limitError) Error() string { return fmt.Sprintf("%v: %s", ErrAtLimit, e.limit) }
+func (e *limitError) Unwrap() error { return ErrAtLimit }
+
 // A Quote computes the fee that an attempt must pay (W13). The fee depends on the weight, and a higher fee may require
 // more inputs, so the owner calls Fee repeatedly while it builds the attempt.
 type Quote struct {
@@ -104,12 +112,12 @@ func (q Quote) CheckMarket(weight bitcoin.Weight, budget bitcoin.Sat) error {
 	// that. Counted here, that extra amount would let a small cancellation pay a market rate far above fee_max.
 	q.outbidFee = 0
 	if limit, name := q.limit(weight, budget); limit < q.Rate.Fee(weight) {
-		return fmt.Errorf("%w: %s allows %v, but the market asks for %v at %v",
-			ErrAtLimit, name, max(limit, 0), q.Rate.Fee(weight), q.Rate)
+		return atLimit("%s allows %v, but the market asks for %v at %v",
+			name, max(limit, 0), q.Rate.Fee(weight), q.Rate)
 	}
 	if q.waitsOutSpike && !q.racesOriginal {
-		return fmt.Errorf("%w: %v is a spike, so the fee stays within %v until higher rates have lasted for %d blocks",
-			ErrAtLimit, q.Rate, q.spikeRate, SpikeBlocks)
+		return atLimit("%v is a spike, so the fee stays within %v until higher rates have lasted for %d blocks",
+			q.Rate, q.spikeRate, SpikeBlocks)
 	}
 	return nil
 }
@@ -204,7 +212,7 @@ func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, erro
 
 	limit, name := q.limit(weight, budget)
 	if least := q.leastFee(weight); limit < least {
-		return 0, fmt.Errorf("%w: %s allows %v, but nodes require %v", ErrAtLimit, name, max(limit, 0), least)
+		return 0, atLimit("%s allows %v, but nodes require %v", name, max(limit, 0), least)
 	}
 	return min(max(fee, q.leastFee(weight)), limit), nil
 }

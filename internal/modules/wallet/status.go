@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
@@ -203,7 +202,10 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	case !isDue && p.Newest().Fee() >= r.module.chain.MarketRate().Fee(p.Newest().Weight()):
 		// The attempt pays the market's rate and should need no bump, so the obstacle is not worth reporting yet.
 	case err != nil:
-		limit := strings.TrimPrefix(err.Error(), ErrAtLimit.Error()+": ") // the reason says that already
+		limit := err.Error()
+		if fee, ok := errors.AsType[*limitError](err); ok {
+			limit = fee.limit // WaitAtLimit already says the rest.
+		}
 		return module.Wait{Reason: WaitAtLimit, Until: until + ", or this changes: " + limit}
 	case signErr != nil:
 		return r.blockedWait(local, signErr)
