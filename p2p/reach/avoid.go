@@ -135,7 +135,7 @@ func (m *Manager) blameRelay(member peer.ID, addrs []ma.Multiaddr, err error) {
 	switch {
 	case peers.IsTimeout(err):
 		m.blame(circuit{relay, member}, silent)
-	case strings.HasPrefix(err.Error(), "error opening relay circuit"):
+	case isRelayRefusal(err):
 		// The relay gave a proper refusal, usually because the member has no reservation there.
 	default:
 		m.blame(circuit{relay, member}, garbled)
@@ -184,4 +184,10 @@ func (m *Manager) leaveSlow(c circuit) bool {
 	m.blame(c, slow)
 	m.cfg.Host.Network().ClosePeer(c.member)
 	return true
+}
+
+// isRelayRefusal reports whether a circuit dial failed because the relay answered with an error status. libp2p doesn't
+// export a type for this, so we match its text. A test checks the match against a real relay.
+func isRelayRefusal(err error) bool {
+	return strings.HasPrefix(err.Error(), "error opening relay circuit")
 }
