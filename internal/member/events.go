@@ -29,7 +29,7 @@ func (m *Member) handle(event module.Event) {
 		m.startValidation(e)
 		return
 	case signer.ValidationCancelled:
-		m.InterruptValidator(e.Ticket)
+		m.InterruptValidator(Ticket{Module: signer.Name, Number: uint64(e.Ticket)})
 		return
 	case signer.Finished:
 		m.SigningMetrics.countOutcome(m.view, e.Status)

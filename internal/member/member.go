@@ -186,7 +186,10 @@ func restore(cfg LoopConfig) (*Member, error) {
 	m.SigningMetrics = NewSigningMetrics()
 	m.limitedLog = logging.Limit(cfg.Log)
 	m.prober = prober{m: m, started: time.Now()}
-	m.validations = validations{cancels: make(map[any]context.CancelFunc), failed: make(map[any]bool)}
+	m.validations = validations{
+		cancels: make(map[Ticket]context.CancelFunc),
+		failed:  make(map[ValidationTarget]bool),
+	}
 	m.disk.approvals = make(chan pendingApproval)
 	m.disk.isFull.Store(cfg.IsDiskFull())
 	m.clock = clock{wall: cfg.Core.Date, now: m.now, peers: make(map[module.MemberID]int64)}

@@ -14,19 +14,38 @@ import (
 // request. Each call has a goroutine of its own, and ctx ends when the verdict is no longer needed.
 type Validator func(ctx context.Context, v signer.Validate, proposer string) signer.Verdict
 
+// A Ticket identifies one validator call. Each module numbers its calls independently.
+type Ticket struct {
+	Module string
+	Number uint64 // a signer.Ticket or a policy.Ticket
+}
+
+// A ValidationTarget is what a validator is asked about. Exactly one field is set.
+type ValidationTarget struct {
+	Request  module.Hash       // a signing request
+	Proposal module.ProposalID // a spend
+}
+
+// String returns the request's ID or the proposal's number.
+func (v ValidationTarget) String() string {
+	if v.Proposal != 0 {
+		return fmt.Sprint(v.Proposal)
+	}
+	return v.Request.String()
+}
+
 // validations tracks the validators that run beside the loop.
 type validations struct {
-	// cancels holds a function that interrupts the validator for each request that has no verdict yet. Each key is a
-	// signer.Ticket or a policy.Ticket.
-	cancels map[any]context.CancelFunc
+	// cancels holds a function that interrupts the validator for each request that has no verdict yet.
+	cancels map[Ticket]context.CancelFunc
 
 	// failed holds the requests and proposals whose last validation has failed. One that has ended stays until the
 	// next validation, so that the operator still sees the failure.
-	failed map[any]bool
+	failed map[ValidationTarget]bool
 }
 
 // InterruptValidator ends the context of a ticket's validator, if it still runs. Only the loop may call it.
-func (m *Member) InterruptValidator(ticket any) {
+func (m *Member) InterruptValidator(ticket Ticket) {
 	if cancel := m.validations.cancels[ticket]; cancel != nil {
 		cancel()
 	}
@@ -67,7 +86,9 @@ func (m *Member) startValidation(v signer.Validate) {
 		return hasFailed
 	}
 
-	m.RunValidator(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
+	ticket := Ticket{Module: signer.Name, Number: uint64(v.Ticket)}
+	target := ValidationTarget{Request: v.Request.ID}
+	m.RunValidator(ticket, target, ask, func(local module.Local) (module.Effects, error) {
 		if hasFailed {
 			m.SigningMetrics.countFailure(m.view, v.Request.Key)
 		}
@@ -75,14 +96,14 @@ func (m *Member) startValidation(v signer.Validate) {
 	})
 }
 
-// RunValidator calls ask beside the loop, and then has the loop call deliver for the reactor of a module, even if ask
-// panics. ticket must be comparable, and request is the ID of a request or a proposal. Only the loop may call it.
+// RunValidator calls ask beside the loop, and then has the loop call deliver for the reactor of ticket.Module, even if
+// ask panics. Only the loop may call it.
 //
 // Nothing waits for the goroutine, so a validator that hangs blocks neither the loop nor Close. The reactors bound the
 // number of unanswered tickets, and therefore the number of goroutines.
 func (m *Member) RunValidator(
-	ticket, request any, ask func(context.Context) (hasFailed bool),
-	moduleName string, deliver func(module.Local) (module.Effects, error),
+	ticket Ticket, target ValidationTarget, ask func(context.Context) (hasFailed bool),
+	deliver func(module.Local) (module.Effects, error),
 ) {
 	ctx, cancel := context.WithCancel(m.ctx)
 	m.validations.cancels[ticket] = cancel
@@ -96,15 +117,15 @@ func (m *Member) RunValidator(
 		defer func() {
 			if value := recover(); value != nil {
 				m.cfg.Log.Error("the validator has panicked",
-					"request", request, "panic", value, "stack", string(debug.Stack()))
+					"request", target.String(), "panic", value, "stack", string(debug.Stack()))
 			}
 
 			_ = m.do(m.ctx, func(t Turn) error { // fails only if the member has stopped
 				delete(m.validations.cancels, ticket)
 				if isConclusive {
-					m.noteValidation(request, hasFailed)
+					m.noteValidation(target, hasFailed)
 				}
-				effects, err := t.Call(t.Now, moduleName, deliver)
+				effects, err := t.Call(t.Now, ticket.Module, deliver)
 				t.Effects.Append(effects)
 				return err
 			})
@@ -116,13 +137,18 @@ func (m *Member) RunValidator(
 }
 
 // noteValidation updates validations.failed. An answer about one request must not hide that another still fails.
-func (m *Member) noteValidation(request any, hasFailed bool) {
-	maps.DeleteFunc(m.validations.failed, func(other any, _ bool) bool {
-		id, _ := other.(module.Hash)
-		number, _ := other.(module.ProposalID)
-		return other == request || (!m.core.Signer.IsUndecided(id) && !m.archive.IsOpen(number))
+func (m *Member) noteValidation(target ValidationTarget, hasFailed bool) {
+	maps.DeleteFunc(m.validations.failed, func(other ValidationTarget, _ bool) bool {
+		return other == target || !m.isUndecided(other)
 	})
 	if hasFailed {
-		m.validations.failed[request] = true
+		m.validations.failed[target] = true
 	}
+}
+
+func (m *Member) isUndecided(target ValidationTarget) bool {
+	if target.Proposal != 0 {
+		return m.archive.IsOpen(target.Proposal)
+	}
+	return m.core.Signer.IsUndecided(target.Request)
 }
