@@ -1,6 +1,7 @@
 package funds
 
 import (
+	"fmt"
 	"log/slog"
 
 	"github.com/frostfed/frostfed/internal/member"
@@ -20,80 +21,94 @@ var (
 	alarm   = member.NoticeAt(slog.LevelError)
 )
 
+var noSubject member.Subject
+
+// paymentSubject returns the subject for a payment. Payments are numbered from 1, so 0 means no subject.
+func paymentSubject(id wallet.PaymentID) member.Subject {
+	if id == 0 {
+		return noSubject
+	}
+	return member.Subject{Kind: member.SubjectPayment, ID: fmt.Sprint(uint64(id))}
+}
+
 func (hooks) Describe(event module.Event) member.Notice {
 	switch e := event.(type) {
 	case chainstate.Extended:
-		return detail("blocks_read", nil, "the tip is block %d, %v", e.Height, e.Hash)
+		return detail("blocks_read", noSubject, "the tip is block %d, %v", e.Height, e.Hash)
 	case chainstate.Rewound:
-		return warning("chain_reorganised", nil,
+		return warning("chain_reorganised", noSubject,
 			"a reorganisation has removed the blocks %d to %d", e.Height+1, e.From)
 	case chainstate.ImportEnded:
 		if !e.Found {
-			return info("import_ended", e.Proposal, "%v is spent, or does not pay that address", e.OutPoint)
+			return info("import_ended", member.ProposalSubject(e.Proposal),
+				"%v is spent, or does not pay that address", e.OutPoint)
 		}
-		return info("import_ended", e.Proposal, "%v has been imported", e.OutPoint)
+		return info("import_ended", member.ProposalSubject(e.Proposal), "%v has been imported", e.OutPoint)
 	case chainstate.OutputsIgnored:
-		return warning("outputs_ignored", nil,
+		return warning("outputs_ignored", noSubject,
 			"ignored %d small payments, %v in total, in block %d during a flood", e.Count, e.Total, e.Height)
 	case wallet.Booked:
-		return detail("ledger_changed", nil,
+		return detail("ledger_changed", noSubject,
 			"the account %s has the new ledger entry %s", e.Entry.Account, e.Entry.ID)
 	case wallet.Unbooked:
-		return detail("ledger_changed", nil, "the account %s has reversed the ledger entry %s",
+		return detail("ledger_changed", noSubject, "the account %s has reversed the ledger entry %s",
 			e.Entry.Account, e.Entry.ID)
 	case wallet.AttemptAdded:
 		p := e.Payment
-		return info("payment_changed", p.ID,
+		return info("payment_changed", paymentSubject(p.ID),
 			"payment %d of %s has the new transaction %v, with a fee of %v",
 			p.ID, p.Owner, p.Newest().TxID, p.Newest().Fee())
 	case wallet.StateChanged:
-		return info("payment_changed", e.Payment.ID, "payment %d is %v", e.Payment.ID, e.Payment.State)
+		return info("payment_changed", paymentSubject(e.Payment.ID), "payment %d is %v", e.Payment.ID, e.Payment.State)
 	case wallet.Rejected:
-		return warning("payment_changed", e.Payment,
+		return warning("payment_changed", paymentSubject(e.Payment),
 			"the Bitcoin node won't relay %v of payment %d: %v; check its relay policy (Knots needs corepolicy=1), "+
 				"and see 'FrostfedTransactionRejected' in docs/run/monitoring.md", e.TxID, e.Payment, e.Err)
 	case wallet.UnknownSpendSeen:
-		return alarm("unknown_spend", nil,
+		return alarm("unknown_spend", noSubject,
 			"the unknown transaction %v has spent UTXOs, so all members pause; it spends from %s, so assume a stolen "+
 				"key, and follow 'FrostfedUnknownSpend' in docs/run/monitoring.md", e.Spend.TxID, e.Spend.Key)
 	case chainstate.RetiredKeyPaid:
-		return alarm("retired_key_used", nil,
+		return alarm("retired_key_used", noSubject,
 			"retired keys have received %v, including %v for the account %s; give the payer a current address",
 			e.Total, e.Largest.OutPoint, e.Largest.Owner)
 	case wallet.RetiredKeySpent:
-		return alarm("retired_key_used", nil,
+		return alarm("retired_key_used", noSubject,
 			"the unknown transaction %v has spent from a retired key; the ledger shows the loss", e.Spend.TxID)
 	case wallet.Resumed:
-		return info("spending_resumed", nil, "the operators have resumed spending")
+		return info("spending_resumed", noSubject, "the operators have resumed spending")
 	case treasury.Reserved:
-		return detail("address_reserved", e.Address, "%s is reserved", e.Address.Text)
+		subject := member.Subject{Kind: member.SubjectAddress, ID: fmt.Sprint(e.Address.Number)}
+		return detail("address_reserved", subject, "%s is reserved", e.Address.Text)
 	case treasury.PayoutChanged:
-		return detail("payout_changed", e.Payout, "the payout %q is %v", e.Payout.ID, e.Payout.State)
+		subject := member.Subject{Kind: member.SubjectPayout, ID: e.Payout.ID}
+		return detail("payout_changed", subject, "the payout %q is %v", e.Payout.ID, e.Payout.State)
 	case bonds.TransitionBuilt:
-		return detail("bonds_changed", e.Payment, "the bond transition %v was built", e.TxID)
+		return detail("bonds_changed", paymentSubject(e.Payment), "the bond transition %v was built", e.TxID)
 	case bonds.TransitionConfirmed:
-		return info("bonds_changed", nil, "the bond transition %v is in block %d", e.TxID, e.Height)
+		return info("bonds_changed", noSubject, "the bond transition %v is in block %d", e.TxID, e.Height)
 	case bonds.TransitionUnconfirmed:
-		return warning("bonds_changed", nil, "a reorganisation has removed the bond transition %v", e.TxID)
+		return warning("bonds_changed", noSubject, "a reorganisation has removed the bond transition %v", e.TxID)
 	case bonds.Exited:
-		return warning("bonds_changed", nil,
+		return warning("bonds_changed", noSubject,
 			"%s has withdrawn its bond in the transaction %v", e.Bond.Name, e.TxID)
 	case hub.TableDecided:
-		return info("reward_decided", e.Reward,
+		subject := member.Subject{Kind: member.SubjectReward, ID: e.Reward.String()}
+		return info("reward_decided", subject,
 			"the reward %v is divided among %d miners", e.Reward, e.Accounts)
 	case hub.TableMissing:
 		reason := "this member " + e.Problem.String()
 		if e.Err != nil {
 			reason = e.Err.Error()
 		}
-		return warning("pool_changed", nil,
+		return warning("pool_changed", noSubject,
 			"cannot divide the reward of block %d: %s; see 'frostfed pool rewards %d'", e.Height, reason, e.Height)
 	case hub.AddressCertified:
-		return info("pool_changed", nil, "the pool's blocks should now pay %s", e.Address)
+		return info("pool_changed", noSubject, "the pool's blocks should now pay %s", e.Address)
 	case hub.Published:
-		return detail("pool_changed", nil, "this member has published a statement")
+		return detail("pool_changed", noSubject, "this member has published a statement")
 	case hub.WillExecuted:
-		return warning("will_executed", nil,
+		return warning("will_executed", noSubject,
 			"the transaction %v executes the last will of %v", e.TxID, e.UTXO)
 	}
 	return member.Notice{}

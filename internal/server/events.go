@@ -6,17 +6,10 @@ import (
 	"strings"
 
 	"connectrpc.com/connect"
-	"github.com/btcsuite/btcd/wire/v2"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/modules/keys"
-	"github.com/frostfed/frostfed/internal/modules/signer"
-	"github.com/frostfed/frostfed/internal/modules/treasury"
-	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols/evidence"
-	"github.com/frostfed/frostfed/protocols/module"
 )
 
 func (s *service) StreamEvents(
@@ -72,29 +65,32 @@ func eventOf(n member.Notice) *pb.Event {
 	return newEvent(typ, resourceName(n.Subject), n.Text)
 }
 
-// resourceName returns the name of a notice's subject.
-func resourceName(subject any) string {
-	switch s := subject.(type) {
-	case module.ProposalID:
-		return proposalName(s)
-	case module.MemberID:
-		return memberName(s)
-	case wallet.PaymentID:
-		return paymentName(s)
-	case keys.Key:
-		return keyCollection + s.Name
-	case signer.Status:
-		return signingCollection + s.ID.String()
-	case evidence.Verdict:
-		return evidenceCollection + s.ID.String()
-	case treasury.Address:
-		return addressName(s.Number)
-	case treasury.Payout:
-		return payoutCollection + s.ID
-	case wire.OutPoint:
-		return rewardName(s)
+// resourceName returns the name of a notice's subject, or "" if it has none.
+func resourceName(subject member.Subject) string {
+	var collection string
+	switch subject.Kind { // There is no default case, so that the linter reports a missing kind.
+	case member.SubjectNone:
+		return ""
+	case member.SubjectProposal:
+		collection = proposalCollection
+	case member.SubjectMember:
+		collection = memberCollection
+	case member.SubjectKey:
+		collection = keyCollection
+	case member.SubjectSigningRequest:
+		collection = signingCollection
+	case member.SubjectEvidence:
+		collection = evidenceCollection
+	case member.SubjectAddress:
+		collection = addressCollection
+	case member.SubjectPayout:
+		collection = payoutCollection
+	case member.SubjectPayment:
+		collection = paymentCollection
+	case member.SubjectReward:
+		collection = rewardCollection
 	}
-	return ""
+	return collection + subject.ID
 }
 
 func newEvent(typ pb.Event_Type, resource, description string) *pb.Event {
