@@ -109,7 +109,7 @@ func (s *service) ListAddresses(
 			Index:   int32(index),
 			Script:  derived.Script,
 		}
-		if !p.add(index, address) {
+		if !p.add(positionCursor(index), address) {
 			break
 		}
 	}

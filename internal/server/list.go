@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"encoding/base64"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -89,8 +88,11 @@ func (p *page[T]) position() (uint64, error) {
 	return position, nil
 }
 
+// positionCursor returns the cursor that [page.position] parses.
+func positionCursor(position uint64) string { return strconv.FormatUint(position, 10) }
+
 // add offers the next item, and reports whether the page has room for more.
-func (p *page[T]) add(cursor any, item T) bool {
+func (p *page[T]) add(cursor string, item T) bool {
 	if !p.filter.matches(item) {
 		return true
 	}
@@ -122,7 +124,7 @@ func fillPage[S any, T proto.Message](
 		}
 		for _, element := range fetched.Items {
 			item, next := convert(element)
-			if !p.add(from, item) {
+			if !p.add(positionCursor(from), item) {
 				return nil
 			}
 			from = next
@@ -134,8 +136,8 @@ func fillPage[S any, T proto.Message](
 }
 
 // continueAt sets the token of the next page.
-func (p *page[T]) continueAt(cursor any) {
-	p.next = base64.RawURLEncoding.EncodeToString(fmt.Append([]byte(p.tokenPrefix), cursor))
+func (p *page[T]) continueAt(cursor string) {
+	p.next = base64.RawURLEncoding.EncodeToString([]byte(p.tokenPrefix + cursor))
 }
 
 // addByName offers a whole collection, whose cursors are the names.

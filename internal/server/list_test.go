@@ -45,7 +45,7 @@ func TestLargeItemsEndAPageEarly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := 0; p.add(i, &pb.Evidence{Pem: make([]byte, maxPageBytes/2)}); i++ {
+	for i := uint64(0); p.add(positionCursor(i), &pb.Evidence{Pem: make([]byte, maxPageBytes/2)}); i++ {
 	}
 	next, err := newPage[*pb.Evidence](&pb.ListEvidenceRequest{PageToken: p.next}, "")
 	if err != nil || len(p.items) != 2 || next.from != "2" {
@@ -60,7 +60,7 @@ func FuzzPage(f *testing.F) {
 		request := &pb.ListProposalsRequest{Filter: filter, PageToken: token}
 		p, err := newPage[*pb.Proposal](request, noScope, proposalFields...)
 		if err == nil {
-			p.add(1, new(pb.Proposal))
+			p.add("1", new(pb.Proposal))
 		} else if !errors.Is(err, errInvalid) {
 			t.Errorf("newPage = %v, want success or an invalid argument", err)
 		}

@@ -234,7 +234,7 @@ func (s *service) ListCommittees(
 		if uint64(c.Number) < from {
 			continue
 		}
-		if !p.add(c.Number, item) {
+		if !p.add(positionCursor(uint64(c.Number)), item) {
 			break
 		}
 	}

@@ -256,7 +256,7 @@ func (s *fundsService) ListPayments(
 		if id < from {
 			continue
 		}
-		if !p.add(id, r.payment(payment)) {
+		if !p.add(positionCursor(id), r.payment(payment)) {
 			break
 		}
 	}

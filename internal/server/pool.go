@@ -207,7 +207,7 @@ func (s *fundsService) ListTableRows(
 	}
 
 	for i := from; i < uint64(len(table)); i++ {
-		if !p.add(i, r.tableRow(table[i])) {
+		if !p.add(positionCursor(i), r.tableRow(table[i])) {
 			break
 		}
 	}

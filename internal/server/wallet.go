@@ -214,7 +214,7 @@ func (s *fundsService) ListUtxos(ctx context.Context, request *pb.ListUtxosReque
 			return nil, err
 		}
 		for _, u := range fetched.Items {
-			if !p.add(after, r.utxo(u)) {
+			if !p.add(after.String(), r.utxo(u)) {
 				break
 			}
 			after = u.OutPoint
