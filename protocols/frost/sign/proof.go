@@ -167,12 +167,12 @@ func layoutProof(c *codec.Codec, info, statement *[]byte, sig *[64]byte) {
 // members, because the proof contains the public part of the key, signed by the culprit. Errors wrap [ErrProof]. A
 // proof whose partial signatures are valid is an error too.
 func VerifyProof(committee [32]byte, proof []byte, verify protocols.Verify) (Conviction, error) {
-	fail := func(why any) (Conviction, error) { return Conviction{}, fmt.Errorf("%w: %v", ErrProof, why) }
+	fail := func(why error) (Conviction, error) { return Conviction{}, fmt.Errorf("%w: %w", ErrProof, why) }
 
 	var info, body []byte
 	var sig [64]byte
 	if !codec.Read(proof, func(c *codec.Codec) { layoutProof(c, &info, &body, &sig) }) {
-		return fail("malformed")
+		return fail(errors.New("malformed"))
 	}
 
 	var st statement
@@ -180,13 +180,13 @@ func VerifyProof(committee [32]byte, proof []byte, verify protocols.Verify) (Con
 		return fail(malformed("statement"))
 	}
 	if st.committee != committee {
-		return fail("it belongs to another committee")
+		return fail(errors.New("it belongs to another committee"))
 	}
 	if st.group != memberkey.Hash(groupTag, info) {
-		return fail("the key does not match the statement")
+		return fail(errors.New("the key does not match the statement"))
 	}
 	if !verify(st.signer, st.preimage(), sig[:]) {
-		return fail("the attestation is invalid")
+		return fail(errors.New("the attestation is invalid"))
 	}
 
 	participants, key, err := parseInfo(info)
