@@ -140,6 +140,16 @@ tests:
             exp_annotations: {summary: 'a has no current copy of its recovery file'}
   - interval: 1m
     input_series:
+      - {series: 'frostfed_diagnosis{instance="a", kind="no_backup"}', values: '1x90'}
+      - {series: 'frostfed_diagnosis{instance="b", kind="no_backup"}', values: '1x30 stale'}
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: FrostfedNoBackup
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: 'a holds keys and has no recorded backup'}
+  - interval: 1m
+    input_series:
       - {series: 'frostfed_bonds_reserve_low{instance="a"}', values: '1x90'}
       - {series: 'frostfed_bonds_reserve_low{instance="b"}', values: '0x90'}
     alert_rule_test:

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -159,6 +161,28 @@ func TestMetricsShowASpareThatIsNotReadyUntilTheClosing(t *testing.T) {
 func TestMemberWithoutBitcoinIsReady(t *testing.T) {
 	t.Parallel()
 	await(t, frostfedtest.NewCluster(t, 2, withMetrics).Server("member1"), "/readyz", http.StatusOK, "[]")
+}
+
+func TestMissingBackupIsReportedButDoesNotAffectReadiness(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, withMetrics)
+	c.EnsureKey("login")
+	c.Restart("member1") // so that the first sample is fresh
+	s := c.Server("member1")
+	await(t, s, "/metrics", http.StatusOK, "frostfed_last_backup_timestamp_seconds 0\n", `kind="no_backup"`)
+	await(t, s, "/readyz", http.StatusOK, "[]")
+
+	must.Do(t, frostfed.Backup(c.Config("member1"), filepath.Join(t.TempDir(), "backup")))
+	c.Restart("member1")
+	s = c.Server("member1")
+	status, err := s.Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
+	must.Do(t, err)
+	made := status.LastBackup.GetCreateTime().AsTime()
+	if age := time.Since(made); age < 0 || age > time.Hour {
+		t.Fatalf("the last backup is from %v, want now", made)
+	}
+	await(t, s, "/metrics", http.StatusOK,
+		fmt.Sprintf("frostfed_last_backup_timestamp_seconds %g\n", float64(made.Unix())))
 }
 
 // description matches a prometheus.Desc, which has no accessors.

@@ -108,6 +108,11 @@ func (d Dir) Init(
 		return nil, err
 	}
 
+	// A record left behind by a previous member of this directory says nothing about the new seed.
+	if err := os.Remove(d.path(backupRecordFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("remove the old backup record: %w", err)
+	}
+
 	// The seed comes last, because a folder with a seed counts as a member.
 	if err := durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600); err != nil {
 		return nil, fmt.Errorf("write the card: %w", err)

@@ -12,7 +12,7 @@
 //	restored.txt     a mark that the member has rejoined after a restore; the next start removes it
 //	paused.txt       a mark that the member is paused, with the reason; it outlasts the database
 //	halted.txt       why the member of a daemon has stopped by itself; the next start removes it
-//	backup.txt       the date of the last backup
+//	backup.txt       the time of the last backup, and the serial number of the recovery file in it
 //	recovery.json    the recovery file, which a rescue needs beside the seeds; it holds no secret
 //	state/state.db   the log, the member's votes and requests, and the addresses of peers; it holds no secret key
 //	state/old.txt    a mark that the database is an old copy; the member does not start until it has rejoined

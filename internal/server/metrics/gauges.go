@@ -47,6 +47,8 @@ var (
 	recoverySerial = gauge("recovery_serial", "The serial number of the recovery file, or 0 if there is none.")
 	recoveryStale  = gauge("recovery_copy_stale", "1 if the copy of the recovery file is stale, or not configured.")
 
+	lastBackup = gauge("last_backup_timestamp_seconds", "Unix time of the last backup, or 0 if none is recorded.")
+
 	height     = gauge("chain_height", "The newest block that the federation has read.")
 	nodeHeight = gauge("chain_node_height", "The tip of this member's Bitcoin node.")
 	lag        = gauge("chain_lag_blocks", "The node's tip minus the federation's; negative if the node is behind.")
@@ -141,6 +143,7 @@ func (s *sample) collectStatus(ch chan<- prometheus.Metric) {
 	set(ch, paused, len(status.Pauses))
 	set(ch, recoverySerial, status.Recovery.GetSerial())
 	setFlag(ch, recoveryStale, status.Recovery.GetCopyFailure() != "")
+	set(ch, lastBackup, status.LastBackup.GetCreateTime().GetSeconds())
 	set(ch, applied, status.Log.GetAppliedCount())
 	set(ch, committed, status.Log.GetCommittedCount())
 	set(ch, lastCommand, status.Log.GetLastCommandTime().GetSeconds())

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -14,6 +15,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
@@ -50,7 +52,16 @@ func newPageOf(t *testing.T, names []string, options ...frostfedtest.Option) pag
 		}
 	})
 	cluster := frostfedtest.NewCluster(t, len(names), append(options, serve, frostfedtest.WithNames(names...))...)
-	return page{Browser: browser.New(t), t: t, cluster: cluster}
+	p := page{Browser: browser.New(t), t: t, cluster: cluster}
+	for _, name := range names {
+		p.backUp(name) // or the backup warning would replace "Healthy." as the headline
+	}
+	return p
+}
+
+func (p page) backUp(member string) {
+	p.t.Helper()
+	p.check("back up "+member, frostfed.Backup(p.cluster.Config(member), filepath.Join(p.t.TempDir(), "backup")))
 }
 
 // newLink starts a session at a member, and returns its link.

@@ -23,6 +23,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/test/testutil/kit"
@@ -76,6 +77,58 @@ func rotateShares(t *testing.T, c *frostfedtest.Cluster, committee uint32) {
 		_, err := m.Await(ctx, func(s frostfed.Status) bool { return s.Committee > committee })
 		return err
 	})
+}
+
+func TestStatusReportsTheLastBackup(t *testing.T) {
+	t.Parallel()
+	const warning = "holds keys and has no recorded backup"
+	c := newCluster(t, 2)
+	all := terminalsOf(t, c)
+	alice, bob := all[0], all[1]
+	wantStatus := func(term terminal, backup string, wantWarning bool) {
+		t.Helper()
+		out := term.until("status --timeout 1m", "^backup +"+backup+"$").want(t, cli.ExitOK).stdout
+		if strings.Contains(out, warning) != wantWarning {
+			t.Errorf("want backup warning = %t, got:\n%s", wantWarning, out)
+		}
+	}
+
+	// The warning starts with the first key, and never changes the exit code.
+	wantStatus(alice, "none recorded", false)
+	c.EnsureKey("first")
+	wantStatus(alice, "none recorded", true)
+
+	// Failed backups aren't recorded.
+	cfg := c.Config("member1")
+	phrase := filepath.Join(t.TempDir(), "passphrase")
+	taken := safe{t: t, backup: phrase, phrase: phrase} // any existing file will do
+	must.Do(t, os.WriteFile(taken.phrase, cfg.Passphrase, 0o600))
+	taken.run(cfg.Dir, "create", "--work-factor", "10").want(t, cli.ExitError, "never replaces a file")
+	if err := frostfed.Backup(cfg, taken.backup); err == nil {
+		t.Fatal("Backup replaced an existing file")
+	}
+	wantStatus(alice, "none recorded", true)
+
+	// A running node notices its backup immediately. Each node has its own record.
+	s := newSafe(t, cfg)
+	wantStatus(alice, `last made \S+`, false)
+	wantStatus(bob, "none recorded", true)
+
+	// The library records its backups too, even while the node is stopped.
+	c.Stop("member2")
+	must.Do(t, frostfed.Backup(c.Config("member2"), filepath.Join(t.TempDir(), "backup")))
+	c.Start("member2")
+	c.Settle()
+	wantStatus(bob, `last made \S+`, false)
+
+	c.EnsureKey("second")
+	wantStatus(alice, `last made \S+; a rescue also needs the current recovery file.*`, false)
+
+	restored := filepath.Join(t.TempDir(), "restored")
+	s.run(restored, "restore", "--work-factor", "10").want(t, cli.ExitOK, "Make a new backup")
+	if record, found := datadir.Dir(restored).LastBackup(); found {
+		t.Errorf("the restored directory has the backup record %v, want none", record)
+	}
 }
 
 func TestBackupOpensItsSharesAfterEveryDataFolderIsGone(t *testing.T) {

@@ -27,6 +27,7 @@ func TestSparesAreSeatedAndReported(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 4)
 	c.EnsureKey("orders")
+	newSafe(t, c.Config("member1")) // so that Alice's status has no backup warning
 	all := terminalsOf(t, c)
 	alice := all[0]
 	voters := all[:3]

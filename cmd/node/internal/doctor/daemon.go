@@ -95,7 +95,14 @@ func (e *exam) checkHealth(ctx context.Context) []Check {
 			return failed("health", err, readLog)
 		}
 	}
-	return xslices.Map(cli.Diagnoses(health), rateDiagnosis)
+
+	// checkBackup reports a missing backup, and works without the daemon too.
+	isNoBackup := func(d *pb.Diagnosis) bool { return d.Kind == "no_backup" }
+	diagnoses := slices.DeleteFunc(slices.Clone(cli.Diagnoses(health)), isNoBackup)
+	if len(diagnoses) == 0 {
+		return []Check{ok("health", "the node is healthy")}
+	}
+	return xslices.Map(diagnoses, rateDiagnosis)
 }
 
 func rateDiagnosis(d *pb.Diagnosis) Check {
