@@ -806,7 +806,10 @@ type CheckPayoutRequest struct {
 	// Required: as in Proposal.CreatePayout.
 	PayoutId string `protobuf:"bytes,1,opt,name=payout_id,json=payoutId,proto3" json:"payout_id,omitempty"`
 	// Required: the order.
-	Order         *Order `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
+	Order *Order `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
+	// Whether the caller intends to call Approve rather than CreateProposal. If so, the check fails like Approve unless
+	// the caller has RIGHT_APPROVE.
+	Approve       bool `protobuf:"varint,3,opt,name=approve,proto3" json:"approve,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -853,6 +856,13 @@ func (x *CheckPayoutRequest) GetOrder() *Order {
 		return x.Order
 	}
 	return nil
+}
+
+func (x *CheckPayoutRequest) GetApprove() bool {
+	if x != nil {
+		return x.Approve
+	}
+	return false
 }
 
 // The response of CheckPayout. It describes the current state, and does not guarantee the result of a later
@@ -1749,10 +1759,11 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"NodeAnswer\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\tR\x04txid\x12\x18\n" +
 	"\arefusal\x18\x02 \x01(\tR\arefusal\x12#\n" +
-	"\raccepted_txid\x18\x03 \x01(\tR\facceptedTxid\"[\n" +
+	"\raccepted_txid\x18\x03 \x01(\tR\facceptedTxid\"u\n" +
 	"\x12CheckPayoutRequest\x12\x1b\n" +
 	"\tpayout_id\x18\x01 \x01(\tR\bpayoutId\x12(\n" +
-	"\x05order\x18\x02 \x01(\v2\x12.frostfed.v1.OrderR\x05order\"\xa4\x03\n" +
+	"\x05order\x18\x02 \x01(\v2\x12.frostfed.v1.OrderR\x05order\x12\x18\n" +
+	"\aapprove\x18\x03 \x01(\bR\aapprove\"\xa4\x03\n" +
 	"\x13CheckPayoutResponse\x12*\n" +
 	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v1.PayeeR\x06payees\x12\x1d\n" +
 	"\n" +

@@ -141,6 +141,9 @@ func (g guard) restrict(ctx context.Context, c caller, request any) error {
 	if r, ok := request.(*pb.CreateSigningRequestRequest); ok && r.Approve && c.Right < approve {
 		return errRight("approving the request", approve)
 	}
+	if r, ok := request.(*pb.CheckPayoutRequest); ok && r.Approve && c.Right < approve {
+		return errRight("approving the payout", approve)
+	}
 	if r, ok := request.(*pb.ApproveRequest); ok && c.Right < admin {
 		return g.checkVote(ctx, r)
 	}

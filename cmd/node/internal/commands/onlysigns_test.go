@@ -30,7 +30,7 @@ func TestEveryCommandForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 		"member close " + address,
 		"member exit --to " + address,
 		"member remove member2 --fine",
-		"payout add - --dry-run",
+		"payout add - --id a --dry-run",
 		"payout cancel --payment 1",
 		"wallet history --csv",
 		"payout bump --payment 1 --fee-rate 30",

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -16,7 +18,9 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (
@@ -106,7 +110,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	dave.run("wallet descriptor", cli.ExitOK, `^tr\(`)
 	dave.wantJSON("status", "wallet balance", "wallet address --list", "wallet utxos", "wallet history",
 		"wallet limits", "wallet descriptor", "wallet address", "payout list --all", `payout show "week 47"`, add,
-		"payout add --dry-run "+good, "proposal list --all", "proposal show "+number)
+		"payout add --dry-run --id other "+good, "proposal list --all", "proposal show "+number)
 
 	// Operators who add a list at the same moment do not split their votes. The list lacks funds, and is cancelled.
 	large := "payout add --id large " + alice.list(500_000_000, 10_000)
@@ -179,6 +183,48 @@ func TestPayoutToASingleAddress(t *testing.T) {
 	// Repeating the command doesn't pay again, and the ID can't be reused for another amount.
 	alice.run(add+" --wait", cli.ExitOK, txid)
 	alice.run("payout add --id rent --amount 0.26btc "+to, cli.ExitError, "payout ID is taken")
+}
+
+func TestDryRunFailsLikeTheRealPayout(t *testing.T) {
+	t.Parallel()
+	listen := frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Listen = "127.0.0.1:0" })
+	limit := frostfedtest.WithFunds(func(_ string, cfg *funds.Config) { cfg.Limits.Payee = 50_000 })
+	c := newCluster(t, 2, limit, listen)
+	c.Fund(1_000_000)
+	all := terminalsOf(t, c)
+	alice := all[0]
+	add := "payout add --to " + firstPayee
+	together(all, add+" --id paid --amount 10000sat --wait", "has accepted it")
+
+	url, _ := c.Server("member1").URLs()
+	token := filepath.Join(t.TempDir(), "token")
+	secret := alice.run("admin token new shop --right propose", cli.ExitOK).stdout
+	must.Do(t, os.WriteFile(token, []byte(secret), 0o600))
+	asShop := fmt.Sprintf(" --api %s --api-cert %s --token-file %s", url, filepath.Join(alice.dir, "api.crt"), token)
+	run := func(line string) outcome {
+		if strings.Contains(line, "--api") {
+			return execute(t, "", "", strings.Fields(line)...)
+		}
+		return execute(t, alice.dir, "", strings.Fields(line)...)
+	}
+
+	failures := []struct{ args, want string }{
+		{" --amount 20000sat", "has no ID"},
+		{" --amount 20000sat --id paid", "payout ID is taken"},
+		{" --amount 50001sat --id new", "limit"},
+		{" --amount 20000sat --id new" + asShop, "right approve"},
+	}
+	for _, f := range failures {
+		actual := run(add + f.args)
+		if actual.code == cli.ExitOK {
+			t.Fatalf("%s succeeded, want an error", add+f.args)
+		}
+		run(add+f.args+" --dry-run").want(t, actual.code, f.want)
+	}
+
+	// A token that may only propose passes with --no-vote. Warnings are shown too.
+	run(add+" --amount 10000sat --id new --no-vote --dry-run"+asShop).want(t, cli.ExitOK, `"paid" has the same amount`)
+	alice.run("proposal list", cli.ExitOK, "No proposal")
 }
 
 // A fullMempool refuses the first transaction that any member sends.

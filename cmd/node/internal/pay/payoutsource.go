@@ -76,7 +76,7 @@ func (src *payoutSource) parseArgs(args []string) error {
 	return nil
 }
 
-// read returns the payout in the form that the API uses. Its payout ID may be empty.
+// read returns the payout in the form that the API uses.
 func (src *payoutSource) read(a *cli.App, networkName string) (*pb.Proposal_CreatePayout, error) {
 	network, err := bitcoin.ParseNetwork(networkName)
 	if errors.Is(err, bitcoin.ErrNoNetwork) {
@@ -96,11 +96,17 @@ func (src *payoutSource) read(a *cli.App, networkName string) (*pb.Proposal_Crea
 		return nil, err
 	}
 
+	id := cmp.Or(src.id, list.PayoutID)
+	if id == "" {
+		return nil, cli.Usage(errors.New("the payout has no ID"),
+			"name it with --id; all operators must give the same ID, and each ID is paid once")
+	}
+
 	order, err := orderOf(list)
 	if err != nil {
 		return nil, err
 	}
-	return &pb.Proposal_CreatePayout{PayoutId: cmp.Or(src.id, list.PayoutID), Order: order}, nil
+	return &pb.Proposal_CreatePayout{PayoutId: id, Order: order}, nil
 }
 
 // singlePayee returns the one-row list that --to and --amount describe.
