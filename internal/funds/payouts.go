@@ -161,6 +161,25 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 	})
 }
 
+// An Estimate is what paying a list would cost in the current state.
+type Estimate struct {
+	Fee     bitcoin.Sat // of the first attempt; 0 if the members haven't reported a fee rate yet
+	Missing bitcoin.Sat // additional funds needed to pay the list after all queued payouts
+}
+
+// Estimates returns an estimate for each list, with the same figures as [Payouts.Forecast]. The lists are estimated
+// independently of each other.
+func (ps Payouts) Estimates(ctx context.Context, lists []bitcoin.PayoutList) ([]Estimate, error) {
+	return queryMoney(ctx, ps.f, func(t turn) ([]Estimate, error) {
+		estimate := t.Bitcoin.Treasury.Estimator()
+		estimates := make([]Estimate, len(lists))
+		for i, list := range lists {
+			estimates[i].Fee, estimates[i].Missing = estimate(list)
+		}
+		return estimates, nil
+	})
+}
+
 // payout adds this member's view to a payout.
 func (t turn) payout(p treasury.Payout) Payout {
 	payout := Payout{Payout: p, Broadcasts: make([]wallet.Broadcast, len(p.Parts))}

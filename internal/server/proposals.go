@@ -10,7 +10,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/server/access"
@@ -138,7 +140,7 @@ func (s *service) ListProposals(
 		return nil, err
 	}
 
-	err = s.addConflicts(ctx, r, p.items...)
+	err = s.addPayoutDetails(ctx, r, p.items...)
 	return &pb.ListProposalsResponse{Proposals: p.items, NextPageToken: p.next}, err
 }
 
@@ -208,26 +210,41 @@ func (s *service) proposal(ctx context.Context, id module.ProposalID) (*pb.Propo
 		return nil, err
 	}
 	out := r.proposal(p, s.self())
-	err = s.addConflicts(ctx, r, out)
+	err = s.addPayoutDetails(ctx, r, out)
 	return out, err
 }
 
-// addConflicts gives each open proposal of a payout its conflicts with the other open proposals.
-func (s *service) addConflicts(ctx context.Context, r roster, proposals ...*pb.Proposal) error {
+// addPayoutDetails gives each open payout proposal its estimate and its conflicts with other open proposals.
+func (s *service) addPayoutDetails(ctx context.Context, r roster, proposals ...*pb.Proposal) error {
 	isOpenOrder := func(p *pb.Proposal) bool { return p.State == pb.Proposal_STATE_OPEN && p.GetCreatePayout() != nil }
 	if !slices.ContainsFunc(proposals, isOpenOrder) {
 		return nil
 	}
 
 	open, err := s.openOrders(ctx)
+	if err != nil {
+		return err
+	}
+
+	var payouts []*pb.Proposal
+	var lists []bitcoin.PayoutList
 	for _, p := range proposals {
 		rivals := open[p.GetCreatePayout().GetPayoutId()]
 		i := slices.IndexFunc(rivals, func(o openOrder) bool { return proposalName(o.proposal.ID) == p.Name })
 		if i >= 0 {
 			p.Conflicts = r.appendConflicts(nil, rivals[i].content, rivals[i].proposal.Body, rivals)
+			payouts = append(payouts, p)
+			lists = append(lists, rivals[i].content.List)
 		}
 	}
-	return err
+
+	// The error is ignored because proposals must stay readable while the treasury's state isn't, such as on a node
+	// that's still catching up.
+	estimates, _ := funds.Of(s.member).Payouts().Estimates(ctx, lists)
+	for i, e := range estimates {
+		payouts[i].PayoutEstimate = &pb.PayoutEstimate{FeeSat: int64(e.Fee), MissingSat: int64(e.Missing)}
+	}
+	return nil
 }
 
 func (r roster) proposal(p member.Proposal, self module.MemberID) *pb.Proposal {

@@ -213,8 +213,18 @@ func (m *Module) restFunds(f *funds) *funds {
 // Estimate returns the fee that list would bid now (W13), and the amount that the treasury would lack for list after
 // paying all queued rows. The fee assumes a single transaction with change.
 func (m *Module) Estimate(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
+	return m.Estimator()(list)
+}
+
+// Estimator returns a function like [Module.Estimate] that collects and sorts the UTXOs only once for any number of
+// lists. It's valid until the state changes.
+func (m *Module) Estimator() func(bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
 	rate, _ := m.chain.FeeRate() // Until members have reported a rate, fees count as 0 here.
 	f := m.fundsAt(rate, math.MaxInt)
+	return func(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) { return m.estimate(f, list) }
+}
+
+func (m *Module) estimate(f *funds, list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
 	amount, weight := measure(list.Payees)
 	feeWith := func(inputs int) bitcoin.Sat { return f.rate.Fee(txWeight(max(1, inputs), weight+changeWeight)) }
 

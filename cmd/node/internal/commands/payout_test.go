@@ -114,7 +114,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 
 	// Operators who add a list at the same moment do not split their votes. The list lacks funds, and is cancelled.
 	large := "payout add --id large " + alice.list(500_000_000, 10_000)
-	together(all[:3], large, "the treasury lacks")
+	together(all[:3], large, "the treasury is .* short")
 	alice.until("payout show large", "^waits +until a further .* deposited")
 	alice.timesOut("payout show large --wait", "stopped waiting")
 	tooEarly := alice.run("payout bump large --fee-rate 5", cli.ExitError)
@@ -225,6 +225,31 @@ func TestDryRunFailsLikeTheRealPayout(t *testing.T) {
 	// A token that may only propose passes with --no-vote. Warnings are shown too.
 	run(add+" --amount 10000sat --id new --no-vote --dry-run"+asShop).want(t, cli.ExitOK, `"paid" has the same amount`)
 	alice.run("proposal list", cli.ExitOK, "No proposal")
+}
+
+func TestApproversSeeTheProposersEstimate(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithBitcoin())
+	c.Fund(1_000_000)
+	all := terminalsOf(t, c)
+	alice, bob := all[0], all[1]
+
+	for _, amount := range []string{"0.001btc", "5btc"} {
+		add := fmt.Sprintf("payout add --to %s --amount %s --id %[2]s", firstPayee, amount)
+		check := alice.until(add+" --dry-run", "^estimated fee").stdout
+		want := []string{"^estimated fee +" + alice.capture(check, `^estimated fee +(.*)`)}
+		isCovered := amount == "0.001btc"
+		if !isCovered {
+			want = append(want, "WARNING: the treasury is "+alice.capture(check, `^missing funds +(.*)`)+" short")
+		}
+
+		number := alice.proposalOf(alice.run(add, cli.ExitOK, want...))
+		shown := bob.until("proposal show "+number, "^state +open").want(t, cli.ExitOK, want...).stdout
+		if isCovered && strings.Contains(shown, "WARNING") {
+			t.Errorf("got a warning for a payout that the treasury covers:\n%s", shown)
+		}
+		bob.exec("n\n", "proposal approve "+number).want(t, cli.ExitError, want...)
+	}
 }
 
 // A fullMempool refuses the first transaction that any member sends.

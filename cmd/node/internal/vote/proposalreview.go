@@ -185,6 +185,9 @@ func (r *Review) Print(w io.Writer) {
 	PrintOrder(w, r.GetCreatePayout().GetOrder())
 	PrintPreview(w, r.Preview)
 	PrintConflicts(w, r.Conflicts) // last, so that a long list does not hide them
+	if missing := r.PayoutEstimate.GetMissingSat(); missing > 0 {
+		fmt.Fprintf(w, "\nWARNING: %s\n", MissingFundsText(missing))
+	}
 	for _, warning := range r.warnings {
 		fmt.Fprintf(w, "\nWARNING: %s.\n", cli.Clean(warning))
 	}

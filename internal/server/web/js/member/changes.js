@@ -67,6 +67,14 @@ function lookAlikes(own, total) {
     The amount is the same, or the payout ID is similar. Both can be paid.`];
 }
 
+/** Returns the row for a payout's estimated fee, if there is one. Proposers and approvers see the same text. */
+export const feeFact = ({ feeSat } = {}) => Number(feeSat) &&
+  ['Fee', html`about ${btc(feeSat)} at first, paid by the federation`];
+
+/** Warns if the treasury can't cover a payout yet. */
+export const missingFunds = ({ missingSat } = {}) => !Number(missingSat) ? '' : html`<p class="warn">The treasury is
+  ${btc(missingSat)} short of covering this payout and all queued payouts. If approved, it may wait for funds.</p>`;
+
 function payout({ payoutId, order = {} }, p) {
   const payees = order.payees ?? [];
   const total = sum(payees.map(x => x.amountSat));
@@ -74,12 +82,14 @@ function payout({ payoutId, order = {} }, p) {
     title: html`Pay ${quoted(payoutId)}`,
     isSpend: true,
     effect: 'A payment cannot be taken back once it is signed.',
-    body: facts(
+    body: html`${facts(
       order.context && ['Context', bytes(order.context)], // first, so that it cannot push the amount out of view
       ['Amount', html`<b>${btc(total)}</b> to ${plural(payees.length, 'address', 'addresses')}`],
       order.restAddress && ['And', html`<b class="warn">all the rest of the treasury</b>
         to ${mono(order.restAddress)}`],
-      lookAlikes(payoutId, total)),
+      feeFact(p.payoutEstimate),
+      lookAlikes(payoutId, total))}
+      ${missingFunds(p.payoutEstimate)}`,
     rows: payeeTable(`The payees of ${p.name}`, payees, order.restAddress),
   };
 }

@@ -6,6 +6,7 @@ import { call, fundsService, may, newRequestId } from '../api.js';
 import { state } from './state.js';
 import { enumText, facts, foreign, idOf, payeeTable, quoted, sum, until } from './parts.js';
 import { Attempt, closeButton, isShown, show } from './dialog.js';
+import { feeFact, missingFunds } from './changes.js';
 import { conflict } from './inbox.js';
 
 const MAX_FILE = 1 << 20; // bitcoin.MaxListFile
@@ -158,14 +159,12 @@ function review(draft, createPayout, checked) {
       ['Amount', html`<b>${btc(sum(payees.map(p => p.amountSat)))}</b>
         to ${plural(payees.length, 'address', 'addresses')}`],
       order.restAddress && ['And', html`<b class="warn">all the rest of the treasury</b>`],
-      !blocked && Number(checked.feeSat) &&
-        ['Fee', html`about ${btc(checked.feeSat)} at first, paid by the federation`])}
+      !blocked && feeFact(checked))}
     ${payeeTable('Payees', payees, order.restAddress)}
     ${checked.conflicts.map(conflict)}
     ${blocked ?? html`
       ${checked.proposal ? html`<p>Proposal ${idOf(checked.proposal)} has exactly this list.</p>` : ''}
-      ${Number(checked.missingSat) ? html`<p class="warn">The treasury lacks ${btc(checked.missingSat)} for this payout
-        and all queued payouts together. If the members approve, the payout may wait for funds.</p>` : ''}
+      ${missingFunds(checked)}
       ${checked.ownWait ? html`<p class="warn">This member cannot vote at once. ${until(checked.ownWait)}</p>` : ''}`}
     ${attempt.view('Trying again is safe. Never send this list under another payout ID: both could be paid.')}
     <div class="row">
