@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -140,6 +141,12 @@ func (src *payoutSource) readFile(a *cli.App, network bitcoin.Network) (bitcoin.
 	if src.id != "" && list.PayoutID != "" && src.id != list.PayoutID {
 		err := fmt.Errorf("--id is %q, and %s has the payout ID %q", src.id, src.file, list.PayoutID)
 		return bitcoin.PayoutList{}, cli.Usage(err, "leave out --id, or correct the file")
+	}
+
+	// Quoting a label also exposes a thousands separator: "600,000" parses as the amount 600 with the label "000".
+	if i := slices.IndexFunc(list.Payees, func(p bitcoin.Payee) bool { return p.Label != "" }); i >= 0 {
+		fmt.Fprintf(a.Err, "frostfed: note: labels such as %.40q are ignored; approvers won't see them\n",
+			list.Payees[i].Label)
 	}
 	return list, nil
 }

@@ -85,7 +85,7 @@ function edit(draft) {
         @input=${e => draft.payoutId = e.target.value}></label>`;
   const listFields = () => html`
     ${idField('The list may contain it instead.')}
-    <label>List <small>CSV or JSON. Paste it, or choose a file.</small>
+    <label>List <small>CSV or JSON. Paste it, or choose a file. Labels are ignored.</small>
       <textarea id="list-text" rows="7" spellcheck="false" placeholder=${EXAMPLE} .value=${draft.text}
         @input=${e => draft.text = e.target.value}></textarea></label>
     <input type="file" aria-label="File with the list" accept=".csv,.json,.txt" @change=${read}>`;
