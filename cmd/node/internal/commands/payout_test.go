@@ -167,6 +167,8 @@ func TestPayoutToASingleAddress(t *testing.T) {
 		{to + " --amount 1btc " + list, "combined with a list"},
 		{"--amount 1btc " + list, "combined with a list"},
 		{to + " --amount 1btc --to " + secondPayee + " --amount 2btc", "only be used once"},
+		{to + " --amount 1btc --id --dry-run", "--id needs a payout ID"},
+		{list + " --id --no-vote", "--id needs a payout ID"},
 	}
 	for _, m := range mistakes {
 		alice.run("payout add --id rent "+m.args, cli.ExitUsage, m.want)

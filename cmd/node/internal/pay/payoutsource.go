@@ -45,6 +45,11 @@ func (src *payoutSource) parseArgs(args []string) error {
 	if err := bitcoin.CheckPayoutID(src.id); err != nil {
 		return cli.Usage(err, "")
 	}
+	// If $ID is unset, "--id $ID --dry-run" would otherwise make a real payout named "--dry-run".
+	if strings.HasPrefix(src.id, "--") {
+		return cli.Usage(fmt.Errorf("--id needs a payout ID, but is followed by %q", src.id),
+			"pass a payout ID that doesn't look like a flag")
+	}
 
 	hasPayee := len(src.to) > 0 || len(src.amount) > 0
 	switch {
