@@ -20,7 +20,7 @@ import (
 const answerPrefix = "answer/"
 
 // A Subject identifies what a request would sign. Two requests are equivalent if they have the same subject, even if
-// their proposers, contexts or deadlines differ. The spec calls such requests "equal" (spec G18).
+// their proposers, contexts or deadlines differ (spec G18).
 type Subject struct {
 	Key, Reference string
 	Digest         module.Hash

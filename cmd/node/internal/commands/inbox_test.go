@@ -139,7 +139,7 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 	alice.run("sign show "+id, cli.ExitOK, "^state +refused", "^member2 +refuse +refused by the operator",
 		"^signs +.no longer stored")
 
-	// The rejection also blocks identical requests until he overrides it.
+	// The rejection also blocks equivalent requests until he overrides it.
 	alice.run(hash, cli.ExitRefused)
 	bob.run(hash, cli.ExitRefused, "already refused the request or an equivalent one: "+id, "hint: .*--override")
 	bob.run("proposal approve --override --yes "+id, cli.ExitOK, "was lifted")
