@@ -157,7 +157,7 @@ node votes as soon as it's allowed to, even after a restart.
 
 If you pass a signing request ID instead of a number, the command shows what would be signed
 and approves it. --yes requires the full 64-digit ID. For a signing request, --override doesn't
-skip any checks. It only lifts your earlier rejection of that request and identical ones, so
+skip any checks. It only lifts your earlier rejection of that request and equivalent ones, so
 that you or your validator can decide again.
 
 JSON: the API's Proposal. For a signing request, it's an object with only effect (a description
