@@ -149,8 +149,8 @@ func FuzzSession(f *testing.F) {
 	})
 }
 
-// FuzzPartialSig has a signer send an arbitrary partial signature. Only the honest one is valid, in any encoding. For
-// all others, aggregation must fail or blame the signer.
+// FuzzPartialSig has a signer send an arbitrary partial signature. Only the honest one's exact bytes are valid. For
+// anything else, aggregation must fail or blame the signer.
 func FuzzPartialSig(f *testing.F) {
 	d := deal(f, 2, 3, 14)
 	ids := []int{2, 0}

@@ -69,7 +69,7 @@ func TestReorganizationOf100BlocksIsAVisibleWait(t *testing.T) {
 	c.wantTip(c.chain)
 }
 
-// TestFinalBlocksStayFinalAfterARewind checks rule C11: finality is measured from the highest block seen.
+// TestFinalBlocksStayFinalAfterARewind checks rule C11: finality is measured from the state's highest tip so far.
 func TestFinalBlocksStayFinalAfterARewind(t *testing.T) {
 	c := newCluster(t)
 	original := c.chain.mineEmpty(110)
