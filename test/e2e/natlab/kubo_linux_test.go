@@ -167,7 +167,7 @@ func TestFiveMembersAtHomeNeedOnlyStockKubo(t *testing.T) {
 		}
 	}
 
-	f.step("the members found the federation", func() {
+	f.step("the members create the federation", func() {
 		if code := f.CreateByCode(); strings.Contains(code, "@") {
 			t.Errorf("the code is %s, want no address in it, because nobody can dial the first founder", code)
 		}

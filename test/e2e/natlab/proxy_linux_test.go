@@ -76,7 +76,7 @@ func TestMembersBehindAProxyLeakNoPacketAndNoAddress(t *testing.T) {
 		f.initInside(m, "--seed", seeds[m.Name]+id)
 	}
 
-	f.step("the members found the federation", func() { f.CreateByCode() })
+	f.step("the members create the federation", func() { f.CreateByCode() })
 	for _, m := range hidden {
 		m.Launch(m.Command("doctor"))
 		if _, report := m.Ended(); !strings.Contains(report, "responded at /dns4/"+relayName) {

@@ -57,8 +57,8 @@ func TestPaymentsContinueDuringEveryChange(t *testing.T) {
 	}
 
 	w.Holds.Ceremonies = true
-	w.payOut("beside the transition", 10_000)
-	w.payOut("while the transition gets deeper", 10_000)
+	w.payOut("alongside the bond tx", 10_000)
+	w.payOut("while the bond tx gets deeper", 10_000)
 	w.mine(4)
 	w.payOut("during the ceremony", 10_000)
 
