@@ -142,8 +142,8 @@ func runInput(p *PSBT, i int, witness wire.TxWitness, spent ...*wire.TxOut) erro
 	return runScripts(tx, i, spent[i], txscript.NewTxSigHashes(tx, prevouts), prevouts, nil)
 }
 
-// TestEveryPathThatNamesTheKeyIsSigned checks rule G12 with the script engine: key paths and leaves, of the root and of
-// its children, with each sighash type, beside another owner's input.
+// TestEveryPathThatNamesTheKeyIsSigned checks rule G12 with the script engine. It signs key paths and leaves for the
+// root key and its children, using each sighash type, alongside another owner's input.
 func TestEveryPathThatNamesTheKeyIsSigned(t *testing.T) {
 	child, path := derivation(86, 0, 7)
 	derived := func(in psbt.PInput) psbt.PInput {

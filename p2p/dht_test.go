@@ -154,7 +154,7 @@ func TestSeedByNameFails(t *testing.T) {
 	})
 }
 
-// A node that has joined the DHT before needs no seed node, because it remembers the servers that it has used.
+// A node that has joined the DHT before doesn't need a seed node, because it remembers the servers it used.
 func TestServersAreRemembered(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)

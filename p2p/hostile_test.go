@@ -431,8 +431,8 @@ func TestFullQueueDrops(t *testing.T) {
 	})
 }
 
-// If the caller reads no events, backpressure fills the sender's queue, and no buffer in between grows. One member's
-// flood does not block another member.
+// If the caller doesn't read events, backpressure fills the sender's queue without growing the buffers in between. One
+// member's flood does not block another member.
 func TestFloodHoldsBackOnlyTheFlooder(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 3)

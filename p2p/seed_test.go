@@ -30,7 +30,7 @@ func configOfSeed(t *testing.T) Config {
 	return cfg
 }
 
-// holdDHTStreams opens as many DHT streams as a non-member may, and sends no request.
+// holdDHTStreams opens as many DHT streams as a non-member is allowed, without sending any requests.
 func (c *crowd) holdDHTStreams(conn *rawpeer.Conn) {
 	for range nonMemberStreams - 1 { // the seed opens a stream too
 		_, _ = conn.Open(c.ctx, discovery.Protocol)

@@ -48,8 +48,8 @@ type supervisor struct {
 	post              func(context.Context, *link, Event) bool
 	reportFault       func(ctx context.Context, l *link, kind, detail string)
 
-	// The remaining fields need no lock. They belong to the goroutine that calls run, except that dialMember uses away
-	// while runDial waits for it.
+	// The remaining fields don't need a lock. They belong to the goroutine that calls run, except that dialMember uses
+	// away while runDial waits for it.
 	away      absence
 	pings     outbound // the heartbeat stream
 	misses    int      // consecutive timeouts during which nothing arrived; see countMiss

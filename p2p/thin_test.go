@@ -167,8 +167,8 @@ func overfillThinCircuit(t *testing.T) {
 	internetOf(t).Forget()
 }
 
-// A member that sends keep-alives, reads no gossip and never answers holds a round of gossip for maxPongWait, and the
-// connection for maxUnanswered.
+// A member that sends keep-alives but never reads gossip or responds delays a gossip round for maxPongWait, and stays
+// connected for maxUnanswered.
 func TestKeepAlivesAloneDoNotKeepAConnection(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)

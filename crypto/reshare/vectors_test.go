@@ -256,7 +256,7 @@ func runCeremony(t *testing.T, v vectorCeremony) {
 	}
 }
 
-// TestRecordVectors checks rule D9: damaged records and foreign host keys give no share.
+// TestRecordVectors checks rule D9: damaged records and foreign host keys don't produce a share.
 func TestRecordVectors(t *testing.T) {
 	records := readVectors(t).Records
 	if len(records) != 7 {

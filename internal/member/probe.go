@@ -26,7 +26,7 @@ const (
 	probeTimeout protocols.Time = 5_000
 )
 
-// dialingTime is how long after startup a missing quorum can be put down to the member still dialing its peers.
+// dialingTime is how long after startup a missing quorum can be explained by the member still dialing its peers.
 const dialingTime = 10 * time.Second
 
 var errNoQuorum = errors.New("too few members are online")

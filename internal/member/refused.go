@@ -83,8 +83,8 @@ func (s Signing) refusedError(status signer.Status) *RefusedError {
 	return refused
 }
 
-// proposalRefused returns the error for a proposal that was voted down. Votes in the log carry no reasons, so the only
-// one we know is our own objection, which may be nil.
+// proposalRefused returns the error for a proposal that was voted down. Votes in the log don't include reasons, so the
+// only one we know is our own objection, which may be nil.
 func (v view) proposalRefused(p replica.Proposal, objection error) *RefusedError {
 	names := v.names(p.No)
 	refused := &RefusedError{

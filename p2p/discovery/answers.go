@@ -70,7 +70,7 @@ type requestSender struct {
 	host       host.Host
 	protos     []protocol.ID
 	filter     addrFilter
-	anyKey     bool          // peers need not have Ed25519 keys
+	anyKey     bool          // accept peers with any key type, not just Ed25519
 	timeout    time.Duration // timeout for one request
 	badAnswers func()        // counts responses that exceed a limit
 

@@ -724,7 +724,7 @@ func greedy(t testing.TB, seconds protocols.Time) (bytes int) {
 	return bytes
 }
 
-// No member can saturate the uplink of an honest member.
+// A peer can't saturate an honest member's uplink.
 func TestUploadIsBounded(t *testing.T) {
 	const seconds = 600
 	const want = sendBurst + seconds*sendRate
@@ -746,7 +746,7 @@ func BenchmarkUpload(b *testing.B) {
 	}
 }
 
-// A quiet message causes no acknowledgement frame and starts no timer. The next frame in the other direction
+// A quiet message doesn't trigger an acknowledgement frame or start a timer. The next frame in the other direction
 // acknowledges it.
 func TestQuiet(t *testing.T) {
 	p := newPair(t)

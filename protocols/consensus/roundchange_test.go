@@ -99,7 +99,7 @@ func TestSilentLeadersAreReplaced(t *testing.T) {
 }
 
 // TestMembersMayDisagreeAboutWhoIsDown checks rule A6. The first two of seven leaders are silent, and each honest
-// member considers some subset of them down. No combination costs more than waiting for both leaders would.
+// member considers some subset of them down. This must never take longer than waiting for both leaders.
 func TestMembersMayDisagreeAboutWhoIsDown(t *testing.T) {
 	const most = baseTimeout + 2*baseTimeout + 3*baseTimeout/4 + 8*oneWay
 	for opinions := 0; opinions < 1<<10; opinions += level.Pick(11, 3, 3) {

@@ -145,8 +145,8 @@ func TestForkStopsVotingForever(t *testing.T) {
 }
 
 // TestPeerThatLeftGetsAStatusMessageAfterCatchingUp checks rule A8: a peer's ROUND-CHANGE counts even if this member
-// was far behind when it arrived. The peer runs no timer, and may have no other honest member to learn the decision
-// from.
+// was far behind when it arrived. The peer isn't running a timer, and may have no other honest member to learn the
+// decision from.
 func TestPeerThatLeftGetsAStatusMessageAfterCatchingUp(t *testing.T) {
 	const slot = 7
 	n := alone(t)

@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/echo"
 )
 
-// Alice broadcasts a payload to four members. The network is a queue, and the example stores no records. A real caller
-// writes Effects.Persist to disk before it sends any message.
+// Alice broadcasts a payload to four members. The network is a queue, and the example doesn't store records. A real
+// caller writes Effects.Persist to disk before it sends any message.
 func Example() {
 	members := []protocols.NodeID{"alice", "bob", "carol", "dave"}
 	public := make(map[protocols.NodeID]ed25519.PublicKey)

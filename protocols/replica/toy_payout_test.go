@@ -168,7 +168,7 @@ func (m *toyPayouts) layout(c *codec.Codec) {
 // payoutReactor is a member's policy for payouts. It implements [module.Reactor].
 type payoutReactor struct {
 	state *toyPayouts
-	limit uint64 // largest total that needs no operator, in satoshis
+	limit uint64 // largest total that's approved automatically, in satoshis
 }
 
 // newPayoutReactor returns a reactor that approves any list totaling at most limit satoshis, and leaves larger ones to

@@ -106,7 +106,8 @@ func (v *toyVault) EndEntry(env module.Env) {
 	v.withdraw = 0
 }
 
-// A vaultReactor does what the test says. By default it desires nothing and leaves proposals to the operator.
+// A vaultReactor does what the test says. By default it doesn't submit any operations, and leaves proposals to the
+// operator.
 type vaultReactor struct {
 	desired func() (directOps, observations [][]byte)
 	review  func(proposal module.Motion) error

@@ -33,7 +33,7 @@ func TestCommandsCrossEachLinkOnce(t *testing.T) {
 	c.startAll()
 	clear(c.sent)
 	until := c.Now + 4*second
-	c.drop = func(_, to int, m message) bool { // Member 3 gets no precommits, and at first nobody does.
+	c.drop = func(_, to int, m message) bool { // Drop all precommits at first, then only those to member 3.
 		return m.kind == msgConsensus && m.body[0] == 2 && (c.Now < until || to == 3)
 	}
 	var last Ticket
@@ -196,7 +196,7 @@ func TestEquivocatingAuthorSpoilsNoRound(t *testing.T) {
 	}
 	c.startAll()
 	c.faulty[bad] = true
-	c.drop = func(from, _ int, m message) bool { // It casts no votes.
+	c.drop = func(from, _ int, m message) bool { // It never votes.
 		return from == bad && m.kind == msgConsensus && m.body[0] <= 2
 	}
 
@@ -305,7 +305,7 @@ func TestLogAdvancesOnSlowUplinks(t *testing.T) {
 	}
 }
 
-// TestEquivocatingAuthorOnSlowUplinks checks rule R8. A faulty member with a fast link casts no votes, and keeps trying
+// TestEquivocatingAuthorOnSlowUplinks checks rule R8. A faulty member with a fast link never votes, and keeps trying
 // to make the leaders upload its large commands.
 func TestEquivocatingAuthorOnSlowUplinks(t *testing.T) {
 	level.Need(t, level.CI)

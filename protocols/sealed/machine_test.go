@@ -210,7 +210,7 @@ func TestContext(t *testing.T) {
 	}
 }
 
-// A repeated first message gets the same answer and creates no second session. An older first message is refused.
+// A repeated first message gets the same answer and doesn't create a second session. An older first message is refused.
 // Neither makes the responder send data.
 func TestRepeatedFirstMessage(t *testing.T) {
 	w := newWorld(t, 2)
@@ -284,7 +284,7 @@ func TestBadAnswers(t *testing.T) {
 	w.nodes[bob].expect(alice, "one")
 }
 
-// Invalid first messages change no state either.
+// Invalid first messages don't change any state either.
 func TestBadFirstMessages(t *testing.T) {
 	w := newWorld(t, 2)
 	w.nodes[alice].send(bob, "one")
@@ -734,7 +734,7 @@ func TestInterleavedPiecesStayWithinTheBound(t *testing.T) {
 		return completed
 	}
 
-	const fitting = maxPartialBytes / (MaxMessage - maxPiece) // a last piece needs no room
+	const fitting = maxPartialBytes / (MaxMessage - maxPiece) // the last piece doesn't need buffer space
 	if got := interleave(fitting); got != fitting {
 		t.Errorf("%d messages were completed, want all %d", got, fitting)
 	}

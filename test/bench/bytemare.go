@@ -9,7 +9,7 @@ import (
 )
 
 // Bytemare is the implementation of RFC 9591 on secp256k1 in github.com/bytemare/frost. It has two advantages in the
-// comparison: it receives decoded points, and its signatures need not follow BIP 340.
+// comparison: it receives decoded points, and its signatures don't have to follow BIP 340.
 const Bytemare = "bytemare"
 
 // bytemare holds the same key and signers as session, in that library's types.

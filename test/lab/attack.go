@@ -418,7 +418,7 @@ func (f thief) DH(private, public []byte) ([]byte, error) {
 }
 
 // stolenKey is key compromise impersonation: mallory has stolen bob's key, and connects to bob as another member. She
-// also tries the attacks that need no stolen key.
+// also tries the attacks that don't need a stolen key.
 func stolenKey(t *trial) {
 	body := note{number: 1 << 40, author: "alice", text: forged}.encode()
 	if t.pattern.plain {

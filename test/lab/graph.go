@@ -204,7 +204,7 @@ func (g graph) disjoint(a, b, k int, excluded []bool) [][]int {
 		for s := entry(b); s != exit(a); s = parent[s] {
 			from, to := parent[s]/2, s/2
 			switch {
-			case from == to: // a step inside a vertex uses no link
+			case from == to: // a step inside a vertex doesn't use a link
 			case s == entry(to):
 				add = append(add, [2]int{from, to})
 			default:

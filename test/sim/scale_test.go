@@ -170,7 +170,7 @@ func (s *spoiler) Step(now Time, from module.MemberID, p protocols.Protocol, fra
 		if m, ok := parseSigning(p, message); ok {
 			s.isDeaf = s.isDeaf || (m.kind == wiretap.Sign && s.spoils(string(m.rest[sha256.Size:])))
 			if s.isDeaf && m.kind != wiretap.Done {
-				frame[bytes.Index(frame, message)+committeeSize+1]++ // It now names an unknown request.
+				frame[bytes.Index(frame, message)+committeeSize+1]++ // It now refers to an unknown request.
 			}
 		}
 	}

@@ -99,7 +99,7 @@ func (u *unattended) upgradeWithout(old *Node) {
 			u.restart(n)
 		}
 	}
-	if old.IsMember() { // It announces no new version, so the operators must decide (U2).
+	if old.IsMember() { // It doesn't announce the new version, so the operators must decide (U2).
 		u.Propose(u.Author(), replica.Name, replica.UpgradeProposal(replica.ModuleVersion{Name: boardName, Version: 2}))
 	}
 	u.Until("the upgrade is in force", 2*shortDay, func() bool { return u.ledger.version == 2 })

@@ -20,8 +20,8 @@ func (w *world) approveWithCoordinator(id requestID, items []Item, coordinator i
 	}
 }
 
-// The named coordinator has the signatures after READY, SIGN and PSIG. A dead member costs no time, even though nobody
-// knows that it is dead.
+// The named coordinator has the signatures after READY, SIGN and PSIG. A dead member doesn't cause a delay, even though
+// the others don't know it's dead.
 func TestNamedCoordinatorSignsInThreeHops(t *testing.T) {
 	for coordinator := range 4 {
 		w := newWorld(t, 1, 3, 4, nil)

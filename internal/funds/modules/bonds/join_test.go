@@ -102,7 +102,7 @@ func TestDepositIsCheckedAgainWithinAnEntry(t *testing.T) {
 				must.Do(w.t, err)
 				_ = m.Submit(membership.Name, directOp)
 			}
-			_ = w.Observe(bonds.Name, make([]byte, 36)) // the first bond transaction spends no state output
+			_ = w.Observe(bonds.Name, make([]byte, 36)) // the first bond transaction doesn't spend a state output
 		})
 
 		p, ok := m.App.wallet.ReservedBy(deposit.OutPoint)

@@ -43,7 +43,7 @@ func (w *world) convict(m *member, offense string) {
 }
 
 // TestDepartedMemberIsRefundedAfterHandover checks rules B5 and B13: the refund waits for the handover and the new key,
-// the handover doesn't wait for Bitcoin, and the refund reaches the wallet of a departing member that is offline.
+// the handover doesn't wait for Bitcoin, and the refund reaches a departing member's wallet while it's offline.
 func TestDepartedMemberIsRefundedAfterHandover(t *testing.T) {
 	w := newBonded(t, 5)
 	leaver := w.Members[4]

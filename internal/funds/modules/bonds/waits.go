@@ -22,7 +22,8 @@ const (
 	// WaitTransaction means that a bond transaction is due but can't start yet.
 	WaitTransaction = "bond_transaction_due"
 
-	// WaitClosing means that the federation can't finish closing until the treasury, the pool or a return is paid out.
+	// WaitClosing means that the federation can't finish closing until the treasury, the pool or a [Return] is paid
+	// out.
 	WaitClosing = "closing"
 
 	// WaitReserve means that the fee reserve is low or can't pay for a bond transaction. Someone needs to donate.

@@ -249,7 +249,7 @@ func TestLargestListIsPaidInParts(t *testing.T) {
 	t.Logf("%d rows were paid by %d transactions in %d blocks", len(l.Payees), len(parts), blocks)
 }
 
-// TestRestEmptiesTheTreasury checks rule T3: the rest waits for other payments, and leaves no UTXO.
+// TestRestEmptiesTheTreasury checks rule T3: a payout of "the rest" waits for other payments, then spends every UTXO.
 func TestRestEmptiesTheTreasury(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	w.fund(btc, btc/2, btc/4)

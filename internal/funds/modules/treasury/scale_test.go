@@ -92,7 +92,7 @@ func TestLimitOfUnconfirmedPaymentsIsNamed(t *testing.T) {
 	w.Unchecked = true
 	w.fund(repeat(1000, wallet.MaxUnconfirmed+10)...)
 	for _, m := range w.Members {
-		m.HoldsJobs = true // The payments need no signatures yet.
+		m.HoldsJobs = true // The payments don't need signatures yet.
 	}
 	for i := range wallet.MaxUnconfirmed + 1 {
 		w.pay(list(fmt.Sprint(i), 600))

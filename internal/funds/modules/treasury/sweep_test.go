@@ -137,7 +137,7 @@ func TestRefusedSweepWaitsOnlyForTheOperators(t *testing.T) {
 			m.Cosponsor(sweeps[1])
 		}
 		w.step(1)
-		w.Rotate() // Nothing was left to sweep, so the next sweep needs no operator.
+		w.Rotate() // Nothing was left to sweep, so the next sweep doesn't need operator approval.
 		w.step(1)
 		w.wantAllAtCurrentKey(1)
 	}

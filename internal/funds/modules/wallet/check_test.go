@@ -336,8 +336,8 @@ func TestBadBumpsAreRefused(t *testing.T) {
 	w.wantPaid("alice", 300_000)
 }
 
-// TestBumpIsCheckedForEveryPayee checks fee bumps of a payment with two payees. No spending policy reviews a bump, so
-// it must not redirect funds (spec W5).
+// TestBumpIsCheckedForEveryPayee checks fee bumps of a payment with two payees. Bumps bypass the spending policy, so
+// they must not redirect funds (spec W5).
 func TestBumpIsCheckedForEveryPayee(t *testing.T) {
 	w := newSmallWorld(t)
 	w.fund(shop, 1_000_000)

@@ -45,7 +45,8 @@ func (m *Module) ForgeEndorsement() error {
 	return early.Apply(nil, m.founders.Members[0], encode(new(endorsement)))
 }
 
-// UseUpRevisions makes one member believe that a reward has used up its table revisions. No entry may follow.
+// UseUpRevisions makes one member believe that a reward has used up its table revisions. The test must not apply any
+// more entries afterward.
 func (m *Module) UseUpRevisions(op wire.OutPoint) {
 	w, _ := m.reward(op)
 	w.revision = MaxRevisions

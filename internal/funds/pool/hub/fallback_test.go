@@ -44,7 +44,7 @@ func (w *world) wantNoUnrecognizedSpend() {
 	}
 }
 
-// rootTxOf returns the signed root transaction of a UTXO, which need not be open yet.
+// rootTxOf returns the signed root transaction of a UTXO, even if its timelock hasn't expired yet.
 func (wt *watchtower) rootTxOf(op wire.OutPoint) *wire.MsgTx {
 	wt.w.t.Helper()
 	future := wt.w.market.Fork()

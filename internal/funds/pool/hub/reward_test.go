@@ -85,8 +85,8 @@ func TestWorkersAreAddedUpAndJunkLoginsEarnNothing(t *testing.T) {
 	}
 }
 
-// TestUnnamedPoolFeeIsNotTakenFromSmallMiners checks rule P3: weights that contradict the coinbase get no vote, and the
-// status names the output.
+// TestUnnamedPoolFeeIsNotTakenFromSmallMiners checks rule P3: members don't vote for weights that contradict the
+// coinbase, and the status identifies the output.
 func TestUnnamedPoolFeeIsNotTakenFromSmallMiners(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(49_000_000,
