@@ -163,7 +163,7 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 
 // An Estimate is what paying a list would cost in the current state.
 type Estimate struct {
-	Fee     bitcoin.Sat // of the first attempt; 0 if the members haven't reported a fee rate yet
+	Fee     bitcoin.Sat // fee for the first attempt; 0 if the members haven't reported a fee rate yet
 	Missing bitcoin.Sat // additional funds needed to pay the list after all queued payouts
 }
 

@@ -89,7 +89,7 @@ func TestOneHonestHubIsEnoughOnSlowLinks(t *testing.T) {
 	tests := []struct {
 		nodes    int
 		size     int
-		rate     int // of each uplink, in kB/s
+		rate     int // bandwidth of each uplink, in kB/s
 		hopDelay protocols.Time
 		within   protocols.Time
 	}{

@@ -420,7 +420,7 @@ type world struct {
 	decided  map[uint64][]byte
 
 	hasParts  bool                                  // commands are large
-	maxDelay  int                                   // of a message, in milliseconds
+	maxDelay  int                                   // maximum message delay, in milliseconds
 	lossOneIn int                                   // one in this many quiet messages is lost; 0 for none
 	cut       [][]bool                              // the links that are down
 	held      []drivetest.Event                     // messages waiting for their link

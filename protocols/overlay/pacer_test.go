@@ -34,7 +34,7 @@ func TestPacerAdaptsToTheRoundTrip(t *testing.T) {
 	tests := []struct {
 		name       string
 		fillTime   protocols.Time // between the window's first and last write
-		excess     protocols.Time // of the round trip over leastRTT
+		excess     protocols.Time // round-trip time minus leastRTT
 		wantWindow int64
 		wantRest   protocols.Time
 		wantProbe  bool
@@ -80,7 +80,7 @@ func TestPacerSeparatesExternalDelayFromItsOwn(t *testing.T) {
 	const size = 10_000
 	type window struct {
 		fillTime   protocols.Time // between the first and last write
-		excess     protocols.Time // of the round trip over leastRTT
+		excess     protocols.Time // round-trip time minus leastRTT
 		arrivalGap protocols.Time
 		otherBytes int64 // written to other links or protocols
 		noProbe    bool

@@ -52,7 +52,7 @@ const autoLimit = 1_000_000
 type cluster struct {
 	*drivetest.World[*Replica, module.Event]
 	founders   module.Committee
-	ackTimeout protocols.Time // of the roster's reactors
+	ackTimeout protocols.Time // timeout for the roster's reactors
 	members    []*member      // the founders, then the other nodes
 
 	configure func(i int, cfg *Config)           // if set, adjusts the configuration at each start

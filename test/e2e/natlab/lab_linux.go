@@ -31,7 +31,7 @@ type site struct {
 	Site
 	index        int
 	router, host *Node
-	network      int // of the link to the backbone; see outside
+	network      int // network number of the backbone link; see uplink
 }
 
 // maxSites is the number of sites that fit in the address plan.
