@@ -46,8 +46,7 @@ func readPacket(data []byte) (*psbt.Packet, error) {
 	}
 
 	r := bytes.NewReader(data)
-	const isBase64 = false
-	packet, err := psbt.NewFromRawBytes(r, isBase64)
+	packet, err := psbt.NewFromRawBytes(r, false) // binary, not base64
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", locateField(data, inputs, r.Len()), err)
 	}
