@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // crowdedStore is a Store that holds a hundred non-member DHT servers.
@@ -23,5 +24,15 @@ func (crowdedStore) Save(protocols.NodeID, []string) error { return nil }
 func TestServersAreBounded(t *testing.T) {
 	if n := len(newOfflineFinder(t, crowdedStore{t}, newPeerID(t)).servers()); n != maxServers {
 		t.Errorf("%d servers are remembered, want %d", n, maxServers)
+	}
+}
+
+func TestSeedsWorkWithoutKnownAddresses(t *testing.T) {
+	const addr = "/ip4/192.0.2.1/tcp/1"
+	seed := newPeerID(t)
+	f, err := New(Config{Self: newPeerID(t), Seeds: []string{addr + "/p2p/" + seed.String()}})
+	must.Do(t, err)
+	if got := f.Addrs(seed); len(got) != 1 || got[0].String() != addr {
+		t.Errorf("the seed node's addresses are %v, want only %s", got, addr)
 	}
 }

@@ -138,6 +138,9 @@ type Finder struct {
 
 // New returns a Finder initialized with the configured and stored addresses. It doesn't use the network.
 func New(cfg Config) (*Finder, error) {
+	if cfg.Known == nil {
+		cfg.Known = make(map[peer.ID][]ma.Multiaddr)
+	}
 	f := &Finder{
 		cfg:            cfg,
 		started:        time.Now(),
