@@ -93,7 +93,7 @@ func ParseKey(b []byte) (*Key, error) {
 	public := &publicKeys{usable: make([]bool, n), shares: make([]*ecc.Element, n)}
 	var err error
 	if public.key, err = suite.element(b[keyHeadSize:][:size]); err != nil {
-		return nil, err
+		return nil, malformed("public key is %v", err)
 	}
 	for i := range n {
 		share := b[keyHeadSize+size*(1+i):][:size]
@@ -101,7 +101,7 @@ func ParseKey(b []byte) (*Key, error) {
 			continue
 		}
 		if public.shares[i], err = suite.element(share); err != nil {
-			return nil, err
+			return nil, malformed("public share %d is %v", i, err)
 		}
 		public.usable[i] = true
 	}

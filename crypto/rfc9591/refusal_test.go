@@ -101,6 +101,8 @@ func TestKeysRefuseWithTheReason(t *testing.T) {
 		{"an encoded unknown suite", parseChanged(0, 99), chilldkg.ErrMalformed.Error()},
 		{"an encoded threshold of 1", parseChanged(1, 1), "1 of 3"},
 		{"an encoded threshold above n", parseChanged(1, 4), "4 of 3"},
+		{"an invalid encoded public key", parseChanged(3, 1), chilldkg.ErrMalformed.Error()}, // odd values are invalid
+		{"an invalid encoded public share", parseChanged(3+suite.PublicKeySize(), 1), chilldkg.ErrMalformed.Error()},
 		{"a negative participant", refusal.Of(key.NewShare(-1, secret)), ErrShare.Error()},
 		{"an unknown participant", refusal.Of(key.NewShare(3, secret)), ErrShare.Error()},
 		{"another participant's secret", refusal.Of(key.NewShare(1, secret)), ErrShare.Error()},
