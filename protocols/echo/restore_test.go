@@ -187,3 +187,20 @@ func TestSenderIsNotHeldUpByItself(t *testing.T) {
 		}
 	}
 }
+
+// Dave's broadcast is one echo short of a quorum. Erin is a guest, so her echo wouldn't help, and neither would that of
+// mallory, who isn't a member.
+func TestSenderIsOnlyHeldUpByVoters(t *testing.T) {
+	c := newCluster(t, 5, "erin")
+	c.mute["dave"] = true
+	for _, i := range []int{bob, carol} {
+		c.step(i, "dave", sendOf("dave", "topic", "one"))
+	}
+	c.Run(10_000)
+
+	for lostState, want := range map[protocols.NodeID]int{"alice": 1, "erin": 0, "mallory": 0} {
+		if got := c.machines[bob].HeldUpBy([]protocols.NodeID{lostState}); len(got) != want {
+			t.Errorf("%s holds up %q, want %d senders", string(lostState), got, want)
+		}
+	}
+}
