@@ -113,8 +113,8 @@ func proposalShowCmd(a *cli.App) *cobra.Command {
 		Short: "Show the details of a proposal",
 		Long: `Show the details of a proposal. For a payout, this lists every payee, along with differences
 from any other list that has the same payout ID. For an admission, it shows the new member's
-card and fingerprint, and checks its deposit against your own Bitcoin node. If you pass a
-signing request ID instead of a number, this is the same as 'frostfed sign show'.
+card and fingerprint. If you pass a signing request ID instead of a number, this is the same as
+'frostfed sign show'.
 
 JSON: an object with proposal (the API's Proposal), problem (a reason not to approve it),
 warnings (about similar-looking payouts or new members) and details (each with label and text).`,
