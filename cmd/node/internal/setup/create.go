@@ -86,7 +86,8 @@ JSON, one object per event: event (code, compare, created), code, verificationCo
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && len(f.cards) == 0 {
 				return cli.Usage(errors.New("create only takes arguments with --cards"),
-					"the setup code is secret; run 'frostfed create' without arguments and enter it at the prompt")
+					"pass a charter with --charter FILE; to use a setup code, which is secret, "+
+						"run 'frostfed create' without arguments and enter it at the prompt")
 			}
 			f.cards = append(f.cards, args...)
 			if err := f.check(cmd); err != nil {
