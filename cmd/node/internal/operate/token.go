@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -77,10 +78,15 @@ JSON: the API's CreateTokenResponse.`,
 }
 
 func parseAccessLevel(text string) (pb.AccessLevel, error) {
+	const advice = "use --access read, propose, approve or admin"
+	if text == "" {
+		return pb.AccessLevel_ACCESS_LEVEL_UNSPECIFIED, cli.Usage(errors.New("--access is required"), advice)
+	}
+
 	access := pb.AccessLevel(pb.AccessLevel_value[cli.EnumName("ACCESS_LEVEL_", text)])
 	if access == pb.AccessLevel_ACCESS_LEVEL_UNSPECIFIED {
 		err := fmt.Errorf("--access %q is not an access level", text)
-		return pb.AccessLevel_ACCESS_LEVEL_UNSPECIFIED, cli.Usage(err, "use --access read, propose, approve or admin")
+		return pb.AccessLevel_ACCESS_LEVEL_UNSPECIFIED, cli.Usage(err, advice)
 	}
 	return access, nil
 }
