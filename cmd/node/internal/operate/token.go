@@ -147,8 +147,8 @@ JSON: the API's Token.`,
 				fmt.Fprintf(w, "Revoked %s.\nIn force: it can't make any more calls, and its approvals are revoked.\n"+
 					"See 'frostfed proposal list', 'frostfed sign list' and 'frostfed payout list' "+
 					"for what it opened and what was already decided.\n"+
-					"A payload that has already won its reference will still be signed, "+
-					"unless you refuse the request or pause.\n"+
+					"With double-sign protection, a payload that's already bound to its reference "+
+					"will still be signed unless you reject the request or pause.\n"+
 					"Its open signing requests can block yours until you cancel them with 'frostfed sign cancel'.\n"+
 					"So can its proposals, until you withdraw them with 'frostfed proposal withdraw'.\n"+
 					"Its other actions, such as rejections and reward corrections, still stand; "+
