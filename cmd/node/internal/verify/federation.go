@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/spf13/cobra"
@@ -165,7 +166,7 @@ func newHistoryResult(charter *membership.Charter, h *verify.History) historyRes
 }
 
 func (r historyResult) print(w io.Writer) {
-	committee := fmt.Sprintf("%d at that time, with members %v", r.Committee, r.Members)
+	committee := fmt.Sprintf("%d at that time, with members %s", r.Committee, strings.Join(r.Members, ", "))
 	if r.Closed {
 		committee = fmt.Sprintf("%d closed the federation", r.Committee)
 	}
