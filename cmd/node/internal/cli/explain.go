@@ -222,6 +222,7 @@ func PlainError(err error) string {
 		return hint.Message(err)
 	}
 	text := strings.Replace(call.Message(), context.DeadlineExceeded.Error(), "timed out", 1)
+	text = strings.Replace(text, context.Canceled.Error(), "interrupted", 1)
 	return strings.Replace(err.Error(), call.Error(), text, 1)
 }
 
