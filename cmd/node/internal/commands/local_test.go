@@ -101,6 +101,13 @@ func TestLocalFederationDoesWhatItPrintsAndResumes(t *testing.T) {
 	parent, commands := startLocal(t, dir)
 	refused("already running")
 	awaitOutput(t, filepath.Join(dir, "alice"), "recovery copy: .* is current", "doctor")
+	for _, name := range []string{"alice", "erin"} {
+		backups := must.Get(filepath.Glob(filepath.Join(dir, name+"-*.backup")))
+		if len(backups) != 1 {
+			t.Fatalf("%s has backups %q, want one", name, backups)
+		}
+		awaitOutput(t, filepath.Join(dir, name), "^ok +backup: ", "doctor")
+	}
 	out := paste(t, commands, paid, "(?s)"+signature+".*kill -9.*"+signature, "signature is valid",
 		"in place of dave", "erin is a member").stdout
 	if n := strings.Count(out, "WARNING"); n > 3 {

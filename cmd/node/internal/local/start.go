@@ -14,7 +14,10 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 )
 
 const (
@@ -62,7 +65,32 @@ func (f *federation) start(runCtx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	for _, name := range names {
+		if err := f.backUp(ctx, name); err != nil {
+			return fmt.Errorf("back up %s: %w", name, err)
+		}
+	}
 	return f.Show(g, func(w io.Writer) { g.print(w, f.dir) })
+}
+
+// backUp saves a backup next to the named node's data directory, unless one is already recorded.
+func (f *federation) backUp(ctx context.Context, name string) error {
+	dir := f.dir.path(name)
+	if _, found := datadir.Dir(dir).LastBackup(); found {
+		return nil
+	}
+
+	source := cli.PassphraseFlags{File: f.dir.path(name, daemon.LocalnetPassphrase), FD: -1}
+	passphrase, err := f.Passphrase(ctx, source, cli.ExistingPassphrase)
+	if err != nil {
+		return err
+	}
+	defer clear(passphrase)
+
+	// The timestamp avoids a collision with an unrecorded backup from an interrupted start.
+	path := dir + "-" + time.Now().Format("20060102-150405") + ".backup"
+	return frostfed.Backup(frostfed.Config{Dir: dir, Passphrase: passphrase, WorkFactor: keystore.WorkFast}, path)
 }
 
 // await retries each step until it succeeds. It gives up if ctx ends or a member exits.
