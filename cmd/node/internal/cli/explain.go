@@ -211,8 +211,20 @@ func (a *App) explainNoDaemon(dir string) Explanation {
 	next := fmt.Sprintf("start it with '%s'; it responds once it has decrypted the master seed", a.Next("run"))
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		next = "that directory doesn't exist; specify your data directory with --dir, or run 'frostfed init'"
+	} else if needsFederation(datadir.Dir(dir)) {
+		next = fmt.Sprintf("this node isn't in a federation yet; run '%s' or '%s' first",
+			a.Next("create"), a.Next("join"))
 	}
 	return Explanation{Reason: ReasonUnreachable, Message: "no daemon is running for " + dir, Hint: next}
+}
+
+// needsFederation reports whether the node in dir is initialized but hasn't created or joined a federation.
+func needsFederation(dir datadir.Dir) bool {
+	if _, err := dir.Card(); err != nil {
+		return false
+	}
+	_, err := dir.Charter()
+	return errors.Is(err, frostfed.ErrNoFederation)
 }
 
 // PlainError returns err's message without the API status code.
