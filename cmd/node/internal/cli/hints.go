@@ -65,8 +65,16 @@ func (a *App) hintFor(info *pb.ErrorInfo) string {
 		return "see '" + list + "'"
 	case reason == pb.ErrorInfo_REASON_NAME_TAKEN && hasList:
 		return info.GetHint() + "; see '" + list + "'"
+	case reason == pb.ErrorInfo_REASON_INSUFFICIENT_ACCESS && a.canSkipVote():
+		return "if the token can create proposals, add --no-vote to propose without voting; otherwise " + info.GetHint()
 	}
 	return cmp.Or(reasonHints[info.GetReason()], info.GetHint())
+}
+
+// canSkipVote reports whether the running command has a --no-vote flag that isn't set.
+func (a *App) canSkipVote() bool {
+	noVote, err := a.command.Flags().GetBool("no-vote")
+	return err == nil && !noVote
 }
 
 // listCommand returns the nearest "list" command, which shows the names that the running command accepts.

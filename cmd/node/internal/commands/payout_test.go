@@ -229,6 +229,13 @@ func TestDryRunFailsLikeTheRealPayout(t *testing.T) {
 	run(create+" --amount 10000sat --id new --no-vote --dry-run"+asShop).
 		want(t, cli.ExitOK, `"paid" has the same amount`)
 	alice.run("proposal list", cli.ExitOK, "No open proposals")
+
+	// The hint suggests --no-vote, but only for commands that have it.
+	for _, line := range []string{create + " --amount 20000sat --id new", "key create notes"} {
+		run(line+asShop).want(t, cli.ExitError, "hint: .*add --no-vote")
+		run(line+" --no-vote"+asShop).want(t, cli.ExitOK)
+	}
+	run("admin token list"+asShop).want(t, cli.ExitError, "hint: use a token")
 }
 
 func TestApproversSeeTheProposersEstimate(t *testing.T) {
