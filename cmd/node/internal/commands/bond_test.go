@@ -110,3 +110,17 @@ func TestAClosingFederationHandsOutNoAddress(t *testing.T) {
 	all[0].run("wallet address", cli.ExitError, "have closed the federation")
 	all[0].run("wallet address --label shop", cli.ExitError, "have closed the federation")
 }
+
+func TestJoinExplainsHowToAddARefundAddress(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	alice := terminalsOf(t, newCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000))))[0]
+	erin := terminal{t, filepath.Join(t.TempDir(), "erin")}
+	phrase := " --passphrase-file " + erin.file("a long enough passphrase")
+	erin.run("init --name erin --network regtest --listen 127.0.0.1:9470 --lan --work-factor 10"+phrase, cli.ExitOK)
+	join := "join " + erin.file(alice.until("member invite", ".").stdout)
+
+	refused := erin.run(join, cli.ExitError, "hint: run .* your own wallet")
+	erin.run(strings.Replace(erin.hintOf(refused), "ADDRESS", rescueAddress, 1)+phrase, cli.ExitOK)
+	erin.run(join, cli.ExitOK)
+}
