@@ -46,13 +46,7 @@ func (w *consentWalk) step(name string) {
 
 	switch name {
 	case "approve":
-		w.bob.until("sign show "+r.ID, "^digest ")
-		if w.model.IsBarred(r) {
-			w.bob.exec("y\n", "proposal approve "+cli.Short(r.ID)).want(w.t, cli.ExitError, "is paused|already refused")
-			break
-		}
-		w.bob.exec("y\n", "proposal approve "+cli.Short(r.ID)).want(w.t, cli.ExitOK)
-		w.model.Approve(consent.Approval{Request: r})
+		w.approve(r)
 	case "stand":
 		if !w.model.IsBarred(r) {
 			r = w.open(w.bob, r.Content, "")
@@ -82,6 +76,22 @@ func (w *consentWalk) step(name string) {
 	}
 
 	w.checkList()
+}
+
+// approve has Bob approve r, which must fail if he's paused or has rejected its content.
+func (w *consentWalk) approve(r consent.Request) {
+	w.bob.until("sign show "+r.ID, "^digest ")
+	result := w.bob.exec("y\n", "proposal approve "+cli.Short(r.ID))
+
+	switch {
+	case w.model.IsRejected(r):
+		result.want(w.t, cli.ExitRefused, "already refused")
+	case w.model.IsPaused():
+		result.want(w.t, cli.ExitError, "is paused")
+	default:
+		result.want(w.t, cli.ExitOK)
+		w.model.Approve(consent.Approval{Request: r})
+	}
 }
 
 // reject rejects the first request that has a listed approval, and sometimes lifts the rejection again.
@@ -171,7 +181,7 @@ func TestCommandsSignAndListExactlyWhatHasConsent(t *testing.T) {
 
 	// Listing a step several times makes it more likely.
 	steps := strings.Fields("approve approve stand stand cancel cancel cancel reject reject-withheld pause resume")
-	for round := range level.Pick(0, 12, 100) {
+	for round := range level.Pick(0, 16, 100) {
 		w.hers, w.his = nil, nil
 		for _, content := range []string{"a", "a", "b"} {
 			w.hers = append(w.hers, w.open(w.alice, fmt.Sprint(content, round), asProposer))
