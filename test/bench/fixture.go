@@ -111,7 +111,7 @@ func newSession(size Size) (*session, error) {
 	return s, nil
 }
 
-// nonce generates a nonce for signer id, using all optional inputs.
+// nonce generates a nonce for signer id, using all optional inputs except Msg and Extra.
 func (s *session) nonce(id int) (*bip445.SecNonce, bip445.PubNonce, error) {
 	xonly := s.key.XonlyPK()
 	return bip445.NonceGen(rand.Reader, bip445.NonceInput{

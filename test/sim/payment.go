@@ -253,7 +253,8 @@ func (a *audit) checkSigned(tx *wire.MsgTx) {
 	}
 }
 
-// mayBeSigned reports whether enough members have been unpaused to sign at any point since the attempt was created.
+// mayBeSigned reports whether pauses allowed the attempt to be signed at some point since it was created. Pauses don't
+// block exempt payments, cancellations, or attempts that only drop payees from one that may be signed.
 func (t *attempt) mayBeSigned() bool {
 	a := t.payment.audit
 	signers := xslices.Count(a.world.Members(), func(n *Node) bool { return !a.clients.wasPaused(n, t.entry) })

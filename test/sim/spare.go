@@ -51,7 +51,7 @@ func (w *World) recordPromotion(spare, replaced *Node) {
 	}
 }
 
-// checkSpares checks that spares don't get shares before they're promoted (spec M12). If only spares are joining, it
+// checkSpares checks that spares don't get shares before they're promoted (spec M12). With [Config.OnlySpares], it
 // also checks that each takes exactly the seat it was promoted to. The guarantee depends on this, and counting faulty
 // seats can't verify it in a world with only f faulty nodes.
 func (w *World) checkSpares(targetCommittee []*Node) {

@@ -114,8 +114,8 @@ var GrabAddresses = Tactic{Name: "grab addresses", command: func(a *agent, cmd *
 	cmd.Ops = append(cmd.Ops, newDirectOp(pause.Name, pauseOrder))
 }}
 
-// Embezzle opens well-formed proposals that few or no honest members approve, and repeats proposals that have already
-// been paid.
+// Embezzle opens well-formed proposals that only some honest members approve, or none do. It also repeats proposals
+// that have already been paid.
 var Embezzle = Tactic{Name: "embezzle", command: func(a *agent, cmd *command) {
 	if a.takesChance() && len(a.world.economy.audit.keys) > 0 {
 		cmd.Ops = append(cmd.Ops, a.theftOp())
