@@ -2,6 +2,7 @@ package rawpeer
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/netip"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 // A real libp2p host accepts the connection, and receives the data that is sent on it.
@@ -46,13 +48,18 @@ func TestRealHostAcceptsARawPeer(t *testing.T) {
 	}
 	defer c.Close()
 
-	known, err := c.Protocols(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !slices.Contains(known, "/echo") || !slices.Contains(known, "/ipfs/id/1.0.0") {
-		t.Errorf("protocols = %v, want /echo and identify among them", known)
-	}
+	// Identify updates its protocol list in the background, so the first response may not include /echo yet.
+	kit.Eventually(t, "the host advertises its protocols", func(ctx context.Context) error {
+		known, err := c.Protocols(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.Contains(known, "/echo") || !slices.Contains(known, "/ipfs/id/1.0.0") {
+			return fmt.Errorf("protocols = %v, want /echo and identify among them", known)
+		}
+		return nil
+	})
+
 	s, err := c.Open(ctx, "/echo")
 	if err != nil {
 		t.Fatal(err)
