@@ -200,7 +200,8 @@ func (n *Node) finishSigning(status signer.Status) {
 		// The request is allowed to fail: either the world doesn't guarantee progress or the deadline really has
 		// passed.
 	case n.IsHonest() && s.Message[0] == everybody && s.isPossible():
-		w.failf("a unanimously approved signing request ended on %v as %v: %s", n, s.State, status.Reason)
+		w.failf("a signing request that every validator would approve ended on %v as %v: %s",
+			n, s.State, status.Reason)
 	}
 }
 
