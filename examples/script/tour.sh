@@ -35,6 +35,17 @@ run_others() {
 
 get() { jq -er "$1" <<<"$out"; }
 
+# answer_others approve|reject REQUEST [FLAG] has the other operators answer a signing request until it ends.
+answer_others() {
+  while run "$first" sign show "$2" && [[ $(get .state) == STATE_OPEN ]]; do
+    for dir in "${others[@]}"; do
+      # A member won't find the request if it hasn't arrived yet, or if earlier answers have already ended it.
+      try "$dir" proposal "$@"
+      [[ $reason == OK || $reason == REASON_NOT_FOUND ]] || { echo "frostfed proposal $1: $out" >&2; exit 1; }
+    done
+  done
+}
+
 # report prints how an application should handle the last command's result.
 report() {
   case $reason in
@@ -56,10 +67,12 @@ run_others "${create_key[@]}" --wait
 run "$first" key show orders
 public_key=$(get .key.publicKey)
 
-# Sign and verify. Asking for a signature also approves it.
+# Sign and verify. Asking for a signature also approves it, and the other operators approve the same request.
 sign=(sign message --key orders)
-run_others "${sign[@]}" 'ship 5 crates' --reference 1 --no-wait
-run "$first" "${sign[@]}" 'ship 5 crates' --reference 1
+order=("${sign[@]}" 'ship 5 crates' --reference 1 --request-id order-1)
+run "$first" "${order[@]}" --no-wait
+answer_others approve "$(get .name)" --yes
+run "$first" "${order[@]}"
 out=$(frostfed --json verify signature "$(get .result)" --suite ed25519 --public-key "$public_key" \
   --text 'ship 5 crates')
 echo "signature valid: $(get .valid)"
@@ -73,14 +86,7 @@ echo "paid: $(get '.payout.parts[0].txid')"
 # The other operators reject an order.
 order=("${sign[@]}" 'ship everything' --reference 2 --request-id order-2)
 run "$first" "${order[@]}" --no-wait
-request=$(get .name)
-while run "$first" sign show "$request" && [[ $(get .state) == STATE_OPEN ]]; do
-  for dir in "${others[@]}"; do
-    # A member won't find the request if it hasn't arrived yet, or if earlier rejections have already ended it.
-    try "$dir" proposal reject "$request"
-    [[ $reason == OK || $reason == REASON_NOT_FOUND ]] || { echo "frostfed proposal reject: $out" >&2; exit 1; }
-  done
-done
+answer_others reject "$(get .name)"
 try "$first" "${order[@]}"
 report
 
@@ -101,6 +107,6 @@ order=("${sign[@]}" 'ship 2 crates' --reference 4)
 try "$first" "${order[@]}" --timeout 5s
 report
 request_id=$(get .error.requestId)
-run_others "${order[@]}" --no-wait
+answer_others approve "$(get .error.resource)" --yes
 try "$first" "${order[@]}" --request-id "$request_id"
 report

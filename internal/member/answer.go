@@ -9,20 +9,19 @@ import (
 
 // Answer records the operator's verdict on a signing request and returns once it's on disk (spec G18). See
 // [signer.Reactor.Answer] for the errors.
-func (s Signing) Answer(ctx context.Context, id module.Hash, p signer.AnswerParams) (signer.StopStatus, error) {
-	var stop signer.StopStatus
+func (s Signing) Answer(ctx context.Context, id module.Hash, p signer.AnswerParams) error {
 	var isAnswered bool
 	err := s.m.do(ctx, func(lc LoopContext) error {
 		return lc.callSigner(func(local module.Local) (effects module.Effects, err error) {
-			stop, effects, err = lc.Signer.Answer(local, id, p)
+			effects, err = lc.Signer.Answer(local, id, p)
 			isAnswered = err == nil
 			return effects, err
 		})
 	})
 	if err != nil && isAnswered {
-		return 0, &UnknownOutcomeError{Request: id.String(), Err: err}
+		return &UnknownOutcomeError{Request: id.String(), Err: err}
 	}
-	return stop, err
+	return err
 }
 
 // NextQuestion waits for a request that needs the operator's answer. See [signer.Reactor.NextQuestion].

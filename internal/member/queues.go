@@ -23,7 +23,7 @@ func (q *waitQueue) first() *loopTask {
 // waitQueues contains all of a member's queues. Only the loop uses them.
 type waitQueues struct {
 	// requests contains the tasks waiting for room in this member's signing request quota (spec G6).
-	requests map[requestClass]*waitQueue
+	requests map[string]*waitQueue
 
 	// These tasks are waiting for room in this member's proposal quota and in the queue of pending operations,
 	// respectively. Votes and withdrawals free up quota, so they must not wait behind proposals.
@@ -34,24 +34,16 @@ type waitQueues struct {
 	outcomes map[module.Hash]*waitQueue
 }
 
-// A requestClass identifies the signing requests that share a queue. Operator-approved requests can use a reserved part
-// of the quota, so they must not wait behind the others (spec G6).
-type requestClass struct {
-	key          string
-	isByOperator bool
-}
-
 func newWaitQueues() *waitQueues {
-	return &waitQueues{requests: make(map[requestClass]*waitQueue), outcomes: make(map[module.Hash]*waitQueue)}
+	return &waitQueues{requests: make(map[string]*waitQueue), outcomes: make(map[module.Hash]*waitQueue)}
 }
 
 // forRequest returns the queue for a signing request. serveQueues deletes the queue once it's empty.
-func (w *waitQueues) forRequest(p signer.RequestParams) *waitQueue {
-	class := requestClass{key: p.Key, isByOperator: p.IsByOperator()}
-	if w.requests[class] == nil {
-		w.requests[class] = new(waitQueue)
+func (w *waitQueues) forRequest(key string) *waitQueue {
+	if w.requests[key] == nil {
+		w.requests[key] = new(waitQueue)
 	}
-	return w.requests[class]
+	return w.requests[key]
 }
 
 // forOutcome returns the queue of tasks waiting for an open request to end. serveQueues deletes it when the request
@@ -85,10 +77,10 @@ func (task *loopTask) move() {
 
 // serveQueues runs the queued tasks that may be able to continue after a batch.
 func (l *loop) serveQueues(lc LoopContext) {
-	for class, q := range lc.queues.requests { // Map order is random, so the same key isn't always served last.
+	for key, q := range lc.queues.requests { // Map order is random, so the same key isn't always served last.
 		l.serve(q, lc)
 		if q.Len() == 0 {
-			delete(lc.queues.requests, class)
+			delete(lc.queues.requests, key)
 		}
 	}
 

@@ -84,7 +84,7 @@ func TestRequestsWaitInOrder(t *testing.T) {
 			t.Fatalf("%d queued calls returned, want none", ended)
 		}
 		var waiting int
-		f.onLoop(n, func(l *loop) { waiting = l.view.queues.requests[requestClass{key: "key"}].Len() })
+		f.onLoop(n, func(l *loop) { waiting = l.view.queues.requests["key"].Len() })
 		if waiting != 2 {
 			t.Fatalf("%d calls are queued, want 2", waiting)
 		}

@@ -32,7 +32,7 @@ func TestRevocationWaitsForBindingVotes(t *testing.T) {
 		})
 		approve := func(n *testNode, id module.Hash) {
 			yes := signer.AnswerParams{Verdict: signer.Verdict{Vote: signer.Approve}, Credential: "thief"}
-			must.Get(n.Signing().Answer(f.context(), id, yes))
+			must.Do(t, n.Signing().Answer(f.context(), id, yes))
 			f.pass()
 		}
 		requestAndMuteBob := func(reference string) module.Hash {
@@ -79,5 +79,31 @@ func TestRevocationWaitsForBindingVotes(t *testing.T) {
 		revoke("in the log")
 		approve(carol, id)
 		wantState(id, signer.Open)
+	})
+}
+
+// TestProposeOnlyCallerCannotUndoAnApproval checks rule G20.
+func TestProposeOnlyCallerCannotUndoAnApproval(t *testing.T) {
+	approveByHand := func(cfg *LoopConfig) {
+		cfg.Core.HasValidator = false
+		cfg.Validator = nil
+	}
+	inFederationWith(t, nil, approveByHand, func(t *testing.T, f *federation) {
+		signing := f.nodes[0].Signing()
+		p := f.messageRequest([]byte("message"))
+		equivalent := must.Get(signing.Request(f.context(), p))
+		p.Approve = true
+		approved := must.Get(signing.Request(f.context(), p))
+
+		if _, err := signing.CancelUnlessApproved(f.context(), approved.ID); !errors.Is(err, ErrApproved) {
+			t.Errorf("canceling the approved request: %v, want %v", err, ErrApproved)
+		}
+		if got, err := signing.CancelUnlessApproved(f.context(), equivalent.ID); got.State != signer.Canceled {
+			t.Errorf("canceling an equivalent request = %v, %v; want it canceled", got.State, err)
+		}
+
+		if !must.Get(signing.Get(f.context(), approved.ID)).IsOperatorApproved {
+			t.Error("the operator's approval has ended")
+		}
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/modules/signer/answers"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/test/testutil/must"
@@ -45,7 +45,7 @@ func TestForgottenVoteEndsOldConsent(t *testing.T) {
 				return nil
 			})
 
-			approvals, err := query(f.context(), n.Member, func(lc LoopContext) ([]signer.Answer, error) {
+			approvals, err := query(f.context(), n.Member, func(lc LoopContext) ([]answers.Answer, error) {
 				return lc.Signer.Approvals(), nil
 			})
 			if !errors.Is(err, test.wantErr) {

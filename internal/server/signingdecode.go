@@ -32,14 +32,6 @@ func (s *service) decodedRequest(ctx context.Context, status signer.Status) (*pb
 		network, _ := bitcoin.ParseNetwork(s.member.Charter.Network)
 		out.Decoded, err = decodedPayload(network, status.Payload, status.Decoded)
 	}
-	if f := fileOf(out); f != nil && out.Decoded != nil {
-		out.Decoded.Sshsig = &pb.DecodedPayload_Sshsig{
-			Namespace:     f.Namespace,
-			HashAlgorithm: f.Algorithm,
-			Hash:          f.Hash,
-			GitObject:     f.GitObject,
-		}
-	}
 	return out, err
 }
 

@@ -36,7 +36,7 @@ var (
 	machine     = "protocols crypto/... "
 	application = machine + "protocols/module "
 
-	signingCore = signingModules("keys pause signer") + "protocols/... crypto/... bitcoin recovery "
+	signingCore = signingModules("keys pause signer signer/answers") + "protocols/... crypto/... bitcoin recovery "
 	member      = signingCore + "bitcoin/bond p2p/... internal/member/... "
 	server      = member + "api/... internal/server/... "
 
@@ -51,7 +51,6 @@ var (
 var layers = map[string]layer{
 	// The signing half, from the bottom up.
 	"internal/base/codec":      {pure: true},
-	"internal/base/signedfile": {pure: true},
 	"crypto":                   {pure: true, imports: "crypto/..."},
 	"crypto/internal/memcheck": {imports: "crypto/..."},
 	"bitcoin":                  {pure: true, imports: "crypto/... bitcoin"},
@@ -66,15 +65,16 @@ var layers = map[string]layer{
 	"protocols/replica":    {pure: true, imports: application + "protocols/consensus"},
 	"protocols/membership": {pure: true, imports: application + "protocols/evidence protocols/membership"},
 
-	"internal/modules/blobmap": {pure: true, imports: application},
-	"internal/modules/pause":   {pure: true, imports: application},
+	"internal/modules/blobmap":        {pure: true, imports: application},
+	"internal/modules/signer/answers": {pure: true, imports: application},
+	"internal/modules/pause":          {pure: true, imports: application},
 	"internal/modules/keys": {
 		pure:    true,
 		imports: application + "bitcoin protocols/echo protocols/evidence protocols/frost/... protocols/membership",
 	},
 	"internal/modules/signer": {
 		pure:    true,
-		imports: application + signingModules("blobmap keys") + "bitcoin internal/base/signedfile",
+		imports: application + signingModules("blobmap keys") + "bitcoin internal/modules/signer/answers",
 	},
 
 	"internal/member/core":    {pure: true, imports: signingCore},

@@ -50,20 +50,30 @@ func TestRefusalsHoldAgainstAFaultyLeader(t *testing.T) {
 			w.Corrupt(w.Nodes[3], append(tactics, collect)...)
 			w.Run(10 * Second)
 
-			seen := make(map[signer.StopStatus]int)
+			seen := make(map[refusalStage]int)
 			for delay := Time(60); delay < 460; delay += 20 {
 				hasRival := delay%60 == 0
-				for _, status := range raceRefusals(w, delay, hasRival, partials) {
-					seen[status]++
+				for _, stage := range raceRefusals(w, delay, hasRival, partials) {
+					seen[stage]++
 				}
 			}
 			t.Logf("outcomes: %v", seen)
-			if seen[signer.InForce] == 0 || seen[signer.Pending] == 0 || len(partials) == 0 {
+			if seen[beforeVote] == 0 || seen[afterVote] == 0 || len(partials) == 0 {
 				t.Errorf("got outcomes %v and %d partial signatures; some stages were missed", seen, len(partials))
 			}
 		})
 	}
 }
+
+// A refusalStage is how far a request had come when a member refused it.
+type refusalStage int
+
+const (
+	notOpen    refusalStage = iota // the request hadn't arrived, or had ended
+	beforeVote                     // the member had no vote for the binding in the log or in flight
+	afterVote
+	afterBinding
+)
 
 // A contribution identifies a member's partial signature for a request.
 type contribution struct {
@@ -71,8 +81,8 @@ type contribution struct {
 	request module.Hash
 }
 
-// raceRefusals has Bob and Carol refuse a new request of Mallory's after a delay, and returns what they reported.
-func raceRefusals(w *World, delay Time, hasRival bool, partials map[contribution]bool) []signer.StopStatus {
+// raceRefusals has Bob and Carol refuse a new request of Mallory's after a delay, and returns when each did so.
+func raceRefusals(w *World, delay Time, hasRival bool, partials map[contribution]bool) []refusalStage {
 	alice, refusers, mallory := w.Nodes[0], w.Nodes[1:3], w.Nodes[3]
 	key, _ := w.Key("once")
 
@@ -90,11 +100,23 @@ func raceRefusals(w *World, delay Time, hasRival bool, partials map[contribution
 	w.Run(delay)
 
 	id := request.requests[0]
-	statuses := make([]signer.StopStatus, len(refusers)) // 0 if the request hasn't arrived or has ended
+	stages := make([]refusalStage, len(refusers))
 	for i, n := range refusers {
 		err := n.callSigner(func(local module.Local) (fx module.Effects, err error) {
 			no := signer.AnswerParams{Verdict: signer.Verdict{Vote: signer.Refuse}}
-			statuses[i], fx, err = n.Core.Signer.Answer(local, id, no)
+			isThis := func(task module.SigningTask) bool { return task.ID == id }
+			isBound := slices.ContainsFunc(n.Core.Signer.Signing(local), isThis) || n.Core.Signer.Signatures(id) != nil
+			fx, err = n.Core.Signer.Answer(local, id, no)
+			switch {
+			case err != nil:
+				stages[i] = notOpen
+			case isBound:
+				stages[i] = afterBinding
+			case len(n.Core.Signer.StaleVotes(local)) > 0:
+				stages[i] = afterVote
+			default:
+				stages[i] = beforeVote
+			}
 			return fx, err
 		})
 		if err != nil && !errors.Is(err, signer.ErrUnknownRequest) {
@@ -104,17 +126,17 @@ func raceRefusals(w *World, delay Time, hasRival bool, partials map[contribution
 	w.Until("Alice's request has ended", 5*Minute, func() bool { return honest.State != signer.Open })
 	w.Run(10 * Second)
 
-	// A refusal is only in force or pending if the member's state doesn't show the binding. So it can't have sent a
-	// partial signature before the refusal, and mustn't send one afterward.
+	// A member that hadn't seen the binding can't have sent a partial signature before the refusal, and mustn't send
+	// one afterward.
 	for i, n := range refusers {
-		isInTime := statuses[i] == signer.InForce || statuses[i] == signer.Pending
+		isInTime := stages[i] == beforeVote || stages[i] == afterVote
 		if isInTime && partials[contribution{n.ID, id}] {
-			w.failf("G20: %v reported %v after %d ms, but sent a partial signature", n, statuses[i], delay)
+			w.failf("G20: %v refused before the binding, after %d ms, but sent a partial signature", n, delay)
 		}
 	}
-	isInForce := statuses[0] == signer.InForce && statuses[1] == signer.InForce
-	if isInForce && (request.hasPartial || honest.State != signer.Signed) {
-		w.failf("G20: the request won its reference although both refusals were in force after %d ms", delay)
+	areBothEarly := stages[0] == beforeVote && stages[1] == beforeVote
+	if areBothEarly && (request.hasPartial || honest.State != signer.Signed) {
+		w.failf("G20: the request won its reference although both members refused before voting, after %d ms", delay)
 	}
-	return statuses
+	return stages
 }

@@ -273,11 +273,11 @@ type MemberServiceClient interface {
 	// Approves or refuses an open signing request, and returns once the answer is on disk.
 	//
 	// A refusal replaces any approval, including a validator's. Until it's overridden, it applies to every request with
-	// the same key, reference and digest.
+	// the same key, reference and digest. A signature may already exist, even if the refusal succeeds.
 	//
 	// An approval fails with FAILED_PRECONDITION if this member has a validator, is paused or has already refused. The
 	// call fails with NOT_FOUND if the request has ended, which happens as soon as enough other members have answered.
-	// Only the proposer still accepts a refusal after that, and reports whether it came too late.
+	// Only the proposer still accepts a refusal after that.
 	AnswerSigningRequest(context.Context, *v1.AnswerSigningRequestRequest) (*v1.AnswerSigningRequestResponse, error)
 	// Cancels one of this member's open signing requests. Other members may already have signed it. If the request has
 	// already ended, it's returned unchanged.
@@ -903,11 +903,11 @@ type MemberServiceHandler interface {
 	// Approves or refuses an open signing request, and returns once the answer is on disk.
 	//
 	// A refusal replaces any approval, including a validator's. Until it's overridden, it applies to every request with
-	// the same key, reference and digest.
+	// the same key, reference and digest. A signature may already exist, even if the refusal succeeds.
 	//
 	// An approval fails with FAILED_PRECONDITION if this member has a validator, is paused or has already refused. The
 	// call fails with NOT_FOUND if the request has ended, which happens as soon as enough other members have answered.
-	// Only the proposer still accepts a refusal after that, and reports whether it came too late.
+	// Only the proposer still accepts a refusal after that.
 	AnswerSigningRequest(context.Context, *v1.AnswerSigningRequestRequest) (*v1.AnswerSigningRequestResponse, error)
 	// Cancels one of this member's open signing requests. Other members may already have signed it. If the request has
 	// already ended, it's returned unchanged.

@@ -9,7 +9,6 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestProtectedKeyObeysPauses checks rules G14 and G17, with a payload that enters the log in several parts.
@@ -68,8 +67,8 @@ func TestPauseTakesBackAVoteForABinding(t *testing.T) {
 	f.setPaused(1, true) // its operator has noticed that the validator is wrong
 	f.setPaused(2, false)
 	m := f.Nodes[1].M
-	if got := must.Get(m.Signer.Get(m.Replica.Local(f.Now, signer.Name), id)).StopStatus; got != signer.InForce {
-		t.Errorf("the pause is %v, want %v", got, signer.InForce)
+	if stale := m.Signer.StaleVotes(m.Replica.Local(f.Now, signer.Name)); len(stale) > 0 {
+		t.Errorf("the votes on %v still count after the pause", stale)
 	}
 
 	asked := f.validations

@@ -58,8 +58,8 @@ func TestRefusalNamesTheClockOnlyIfAnHonestMemberDoes(t *testing.T) {
 	}
 }
 
-// TestApprovalsOutlastAWeekend checks rules G5, G10 and G21. One member approves on Friday, another sleeps until
-// Monday, and the first comes back for the signature after its week is up.
+// TestApprovalsOutlastAWeekend checks rules G5 and G10. One member opens and approves a request on Friday, another
+// sleeps until Monday, and the first comes back for the signature after its week is up.
 func TestApprovalsOutlastAWeekend(t *testing.T) {
 	const day = 24 * hour
 	for _, isUnconfirmed := range []bool{false, true} {
@@ -83,7 +83,7 @@ func TestApprovalsOutlastAWeekend(t *testing.T) {
 		skip(3 * day)
 		first.unconfirmed = isUnconfirmed
 		first.restart()
-		monday := approve(last)
+		last.answer(friday, Approve, nil)
 		unapproved := first.propose(hashRequest("b"))
 		first.cancel(unapproved)
 
@@ -93,7 +93,10 @@ func TestApprovalsOutlastAWeekend(t *testing.T) {
 		awake := approve(sleeper)
 		byDefault := sleeper.propose(hashRequest("c"))
 		c.run(minute)
-		last.wantState(monday, Signed)
+		sleeper.answer(friday, Approve, nil)
+		first.answer(awake, Approve, nil)
+		last.answer(awake, Approve, nil)
+		c.run(minute)
 		sleeper.wantState(awake, Signed)
 		sleeper.wantState(byDefault, Open)
 
@@ -125,59 +128,5 @@ func TestSleepDoesNotShortenAnApproval(t *testing.T) {
 				t.Errorf("after sleeping %d ms, the approval lasted %d ms, want %d", sleep, got, want)
 			}
 		}
-	}
-}
-
-// TestApprovalLastsNoLongerThanAsked checks rule G21 for a request that another caller opened with a one-week deadline.
-func TestApprovalLastsNoLongerThanAsked(t *testing.T) {
-	for asked, want := range map[int64]int64{0: 24 * hour, hour: hour, MaxLifetime + minute: MaxLifetime} {
-		c := newManualCluster(t)
-		p := hashRequest("a")
-		n := c.nodes[0]
-		start := n.Date()
-		p.IdempotencyKey = "a"
-		p.Deadline = start + MaxLifetime + minute
-		n.propose(p)
-
-		for range 2 {
-			p.Approve = true
-			p.Deadline = 0
-			if asked != 0 {
-				p.Deadline = n.Date() + asked
-			}
-			n.propose(p)
-			c.run(second)
-		}
-
-		if got := n.reactor.Approvals(); len(got) != 1 || got[0].Deadline != start+want {
-			t.Errorf("after asking for %d ms the approvals are %+v, want one until %d", asked, got, start+want)
-		}
-	}
-}
-
-// TestRevokedApprovalDoesNotProlongAnother checks rule G18 for a member that is behind in the log and therefore doesn't
-// advance.
-func TestRevokedApprovalDoesNotProlongAnother(t *testing.T) {
-	c := newManualCluster(t)
-	p := hashRequest("a")
-	n := c.nodes[0]
-	p.IdempotencyKey = "a"
-	p.Approve = true
-	p.Credential = "long"
-	p.Deadline = n.Date() + hour
-	n.propose(p)
-	p.Credential = "short"
-	p.Deadline = n.Date() + minute
-	n.propose(p)
-	c.run(second)
-
-	n.reactor.Revoke("long")
-	if got := len(n.reactor.Signing(n)); got != 1 {
-		t.Fatalf("the member has %d signing tasks during the short approval, want 1", got)
-	}
-
-	n.skew += minute
-	if got := len(n.reactor.Signing(n)); got != 0 {
-		t.Errorf("the member has %d signing tasks after the short approval, want 0", got)
 	}
 }

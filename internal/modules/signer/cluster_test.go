@@ -356,7 +356,7 @@ func (n *node) propose(p RequestParams) module.Hash {
 
 func (n *node) cancel(id module.Hash) {
 	n.cluster.Helper()
-	_, fx, err := n.reactor.Cancel(n, id)
+	_, fx, err := n.reactor.CancelAndRevoke(n, id)
 	if err != nil {
 		n.cluster.Fatalf("canceling at %s: %v", n.id, err)
 	}

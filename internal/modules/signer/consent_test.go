@@ -27,8 +27,8 @@ type walk struct {
 }
 
 // walkSteps repeats the steps that have to be frequent for anything to get signed.
-var walkSteps = strings.Fields(`ask ask resend resend end open stand approve approve approve validate validate validate
-	reject reject-one override override cancel cancel withdraw pause resume resume resume revoke restore restart wait
+var walkSteps = strings.Fields(`ask ask resend resend end open open-approved approve approve approve validate validate
+	validate reject reject-one override override cancel cancel pause resume resume resume revoke restore restart wait
 	reject-undecoded abandon`)
 
 func modeled(r Request) consent.Request {
@@ -60,10 +60,10 @@ func (w *walk) tell(m message) {
 	w.apply(w.reactor.Handle(w, module.Message{From: w.faulty, Body: codec.Write(m.layout)}))
 }
 
-func (w *walk) operatorSays(r Request, p AnswerParams) (StopStatus, bool) {
-	stop, fx, err := w.reactor.Answer(w, r.ID, p)
+func (w *walk) operatorSays(r Request, p AnswerParams) bool {
+	fx, err := w.reactor.Answer(w, r.ID, p)
 	w.apply(fx)
-	return stop, err == nil
+	return err == nil
 }
 
 // step takes a step, which may involve request r, and updates the model if it succeeds.
@@ -71,7 +71,7 @@ func (w *walk) step(name string, r Request) {
 	w.trace = append(w.trace, fmt.Sprintf("%s %.4s/%.1x", name, r.ID, r.Payload.Data))
 	p := hashRequest(fmt.Sprint(w.rng.IntN(2)))
 	p.Deadline = w.Date() + int64(1+w.rng.IntN(5))*minute
-	p.Credential = fmt.Sprint(w.rng.IntN(2))
+	credential := fmt.Sprint(w.rng.IntN(2))
 	m := modeled(r)
 
 	switch name {
@@ -92,26 +92,26 @@ func (w *walk) step(name string, r Request) {
 			w.tell(message{typ: msgRequest, request: r})
 		}
 	case "end":
-		if s, _ := w.reactor.Get(w, r.ID); s.Decoded != nil && r.Proposer == w.faulty {
+		if w.reactor.byID[r.ID] != nil && r.Proposer == w.faulty {
 			w.model.End(m)
 		}
 		w.tell(message{typ: msgEnd, id: r.ID})
-	case "open", "stand":
-		p.Approve = name == "stand" && !w.cfg.HasValidator
+	case "open", "open-approved":
+		p.Approve = name == "open-approved" && !w.cfg.HasValidator
+		p.Credential = credential
 		if s, fx, err := w.reactor.Request(w, p); err == nil {
 			w.known = append(w.known, s.Request)
 			w.apply(fx)
 			if p.Approve {
-				w.model.Approve(
-					consent.Approval{Request: modeled(s.Request), Credential: p.Credential, IsStanding: true})
+				w.model.Approve(consent.Approval{Request: modeled(s.Request), Credential: credential})
 			}
 		}
 	case "approve":
-		if _, ok := w.operatorSays(r, AnswerParams{Verdict: Verdict{Vote: Approve}, Credential: p.Credential}); ok {
-			w.model.Approve(consent.Approval{Request: m, Credential: p.Credential})
+		if w.operatorSays(r, AnswerParams{Verdict: Verdict{Vote: Approve}, Credential: credential}) {
+			w.model.Approve(consent.Approval{Request: m, Credential: credential})
 		}
 	case "override":
-		if _, ok := w.operatorSays(r, AnswerParams{Verdict: Verdict{Vote: Approve}, Override: true}); ok {
+		if w.operatorSays(r, AnswerParams{Verdict: Verdict{Vote: Approve}, Override: true}) {
 			w.model.Override(m)
 		}
 	case "validate":
@@ -127,7 +127,7 @@ func (w *walk) step(name string, r Request) {
 	case "wait":
 		w.cluster.now += minute
 	default:
-		w.revokeAnswers(name, r, p.Credential)
+		w.revokeAnswers(name, r, credential)
 	}
 	w.model.TakeBack(func(a consent.Approval) bool { return a.Deadline <= w.Date() })
 }
@@ -143,27 +143,19 @@ func (w *walk) revokeAnswers(name string, r Request, credential string) {
 			w.step(step, r)
 		}
 	case "reject-one":
-		if _, ok := w.operatorSays(r, AnswerParams{Verdict: Verdict{Vote: Refuse}, OnlyThis: true}); ok {
-			w.model.TakeBack(func(a consent.Approval) bool {
-				return a.ID == m.ID || (a.IsStanding && a.Content == m.Content)
-			})
+		if w.operatorSays(r, AnswerParams{Verdict: Verdict{Vote: Refuse}, OnlyThis: true}) {
+			w.model.End(m)
 		}
 	case "cancel":
-		_, fx, err := w.reactor.Cancel(w, r.ID)
+		_, fx, err := w.reactor.CancelAndRevoke(w, r.ID)
 		w.apply(fx)
 		if (err == nil) != (r.Proposer == w.id) {
 			w.fatalf("Cancel of a request of %s: %v", r.Proposer, err)
 		} else if err == nil {
 			w.model.Cancel(m)
 		}
-	case "withdraw": // doesn't end any of the operator's approvals
-		_, fx, err := w.reactor.Withdraw(w, r.ID)
-		w.apply(fx)
-		if err == nil && w.cfg.HasValidator {
-			w.model.End(m)
-		}
 	case "abandon":
-		_, fx, err := w.reactor.Abandon(w, r.ID)
+		_, fx, err := w.reactor.Cancel(w, r.ID)
 		w.apply(fx)
 		if err == nil {
 			w.model.End(m)
@@ -189,11 +181,11 @@ func (w *walk) reject(r Request) {
 	isListed := slices.Contains(w.model.IDs(), m.ID)
 	before, _ := w.reactor.Get(w, r.ID)
 
-	stop, ok := w.operatorSays(r, AnswerParams{Verdict: Verdict{Vote: Refuse}})
+	ok := w.operatorSays(r, AnswerParams{Verdict: Verdict{Vote: Refuse}})
 	switch {
-	case isListed && !ok, before.Decoded != nil && stop != InForce:
-		w.fatalf("the rejection reported %v", stop)
-	case isListed || stop == InForce:
+	case !ok && (isListed || before.Decoded != nil):
+		w.fatalf("the rejection failed")
+	case isListed || before.Digest != module.Hash{}:
 		w.model.Reject(m)
 	case ok:
 		// The member may not know the content, in which case it also ends the key's other approvals.
@@ -225,7 +217,7 @@ func (w *walk) advance() {
 	// If a rejected request hadn't been decoded yet, the rejection takes effect now.
 	w.apply(fx)
 	if slices.ContainsFunc(fx.Persist, func(r protocols.Record) bool {
-		return strings.HasPrefix(r.Key, lazyRefusal)
+		return strings.HasPrefix(r.Key, lazyPrefix+"n/")
 	}) {
 		w.acceptLosses()
 	}
@@ -248,7 +240,7 @@ func (w *walk) check(hasSettled bool) int {
 	for _, r := range w.known {
 		signs := slices.ContainsFunc(tasks, func(task module.SigningTask) bool { return task.ID == r.ID })
 		s, _ := w.reactor.Get(w, r.ID)
-		may := w.model.Allows(modeled(r)) && w.Date() < r.Deadline && s.Decoded != nil && s.StopStatus == 0
+		may := w.model.Allows(modeled(r)) && w.Date() < r.Deadline && s.Decoded != nil
 		if signs && !may {
 			w.fatalf("the member is signing %.4s, want it not to", r.ID)
 		}

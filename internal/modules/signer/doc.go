@@ -17,11 +17,11 @@
 // Only the proposer persists a request and its result. Other members keep the request in memory while it's open, and
 // the proposer resends it whenever they may have lost it.
 //
-// A standing approval is one that the operator gives when opening a request. It also covers equivalent requests (those
-// with the same [Subject]) from any other member, until the request's deadline or until something like a refusal or
-// pause ends it (spec G21). The confirmed date is the last wall clock reading that another member's clock agreed with,
-// plus the monotonic time elapsed since then. The driver is the code that feeds this package its inputs and carries out
-// its effects: a running member, the simulator or a test.
+// A member without a validator asks its operator, whose answers and refusals are stored by package answers.
+//
+// The confirmed date is the last wall clock reading that another member's clock agreed with, plus the monotonic time
+// elapsed since then. The driver is the code that feeds this package its inputs and carries out its effects: a running
+// member, the simulator or a test.
 //
 // The reactor emits [Validate], [ValidationCanceled] and [Finished] events. The protocol is specified in
 // docs/spec/signer.md, which also covers what validators need to check. See also docs/spec/keys.md and

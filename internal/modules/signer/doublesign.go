@@ -218,3 +218,28 @@ func (r *Reactor) isUnwanted(local module.Local, motion module.Motion) bool {
 
 // Retractions implements [module.Retractor].
 func (r *Reactor) Retractions() []module.ProposalID { return r.retractions }
+
+// mayHaveVoted reports whether this member's yes vote on a proposal is in the log or could still get there. A signed
+// command stays valid until the log applies another one from the same member (spec R6).
+func (r *Reactor) mayHaveVoted(local module.Local, open module.OpenProposal) bool {
+	votedAt, hasVoted := r.votedAt[open.ID]
+	mayBeInFlight := local.LastCommand() == protocols.Never || (hasVoted && local.LastCommand() <= votedAt)
+	return mayBeInFlight || slices.Contains(open.Yes, local.Self())
+}
+
+// StaleVotes returns the open proposals to bind a reference where this member's yes vote may still count, even though
+// it no longer approves the request. A proposal drops off the list once the log records the retraction or decides the
+// reference.
+func (r *Reactor) StaleVotes(local module.Local) []module.ProposalID {
+	if !local.Committee().Has(local.Self()) {
+		return nil
+	}
+
+	var stale []module.ProposalID
+	for _, open := range local.Proposals() {
+		if r.mayHaveVoted(local, open) && r.isUnwanted(local, open.Motion) {
+			stale = append(stale, open.ID)
+		}
+	}
+	return stale
+}

@@ -373,9 +373,6 @@ func TestRequestWithTooOldReferenceEnds(t *testing.T) {
 			if (got.Reason == ErrReferenceTooOld.Error()) != (want == ReferenceTooOld) {
 				t.Errorf("reason = %q in state %v, want ErrReferenceTooOld exactly when too old", got.Reason, want)
 			}
-			if (got.StopStatus == TooLate) != (want == Canceled) {
-				t.Errorf("stop status = %v in state %v, want too_late if and only if canceled", got.StopStatus, want)
-			}
 
 			for _, late := range []RequestParams{order("7", "a"), rival, order("8", "a"), order("9", "a")} {
 				n.wantState(n.propose(late), ReferenceTooOld)
@@ -580,7 +577,7 @@ func TestDigestCoversExactlyWhatIsSigned(t *testing.T) {
 	}
 }
 
-// TestDigestCoversAllOfALongMessage checks rules G14 and G21. An approval applies to every payload with the same
+// TestDigestCoversAllOfALongMessage checks rules G14 and G18. A refusal applies to every payload with the same
 // digest.
 func TestDigestCoversAllOfALongMessage(t *testing.T) {
 	for kind, key := range map[Kind]keys.Key{BIP322: testKeys()["app"], RFC9591: {Suite: rfc9591.Ed25519}} {
@@ -656,7 +653,7 @@ func TestAdvanceReportsVoteChanges(t *testing.T) {
 	n.apply(n.reactor.Handle(n, module.Message{From: peer.id, Body: codec.Write(approval.layout)}))
 	wantOneChange("reaching a quorum")
 
-	_, fx, err := n.reactor.Answer(n, id, AnswerParams{Verdict: Verdict{Vote: Refuse}})
+	fx, err := n.reactor.Answer(n, id, AnswerParams{Verdict: Verdict{Vote: Refuse}})
 	must.Do(t, err)
 	n.apply(fx)
 	wantOneChange("the operator's refusal")

@@ -2,9 +2,9 @@ package signer
 
 import (
 	"bytes"
-	"strconv"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/modules/signer/answers"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
@@ -36,6 +36,7 @@ func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
 		return n.cfg.Module.Check(nil, motion)
 	}
 	start := func(records ...protocols.Record) error { return NewReactor(n.cfg).Start(records) }
+	answerKey := answers.Prefix + "00"
 	stored := protocols.Record{Key: id, Value: n.disk[id]}
 	otherKey := bytes.Replace(motion.Body, []byte("app"), []byte("xyz"), 1)
 	large := &Request{Payload: Payload{Data: make([]byte, MaxOpenBytes+1)}}
@@ -53,7 +54,7 @@ func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
 		{"too many bytes", n.reactor.checkQuota(large), "can total at most"},
 		{"a missing blob", incomplete.Load(emptyView{}), "is missing"},
 		{"a misplaced record", start(protocols.Record{Key: "00", Value: stored.Value}), "unexpected request"},
-		{"a damaged answer", start(protocols.Record{Key: answerPrefix + "00", Value: []byte{1}}), answerPrefix + "00"},
+		{"a damaged answer", start(protocols.Record{Key: answerKey, Value: []byte{1}}), answerKey},
 		{"a repeated serial number", start(stored, stored), "duplicate serial number"},
 	})
 }
@@ -67,22 +68,13 @@ func TestAnswersAreRefusedWithTheReason(t *testing.T) {
 	ended := n.propose(hashRequest("a"))
 	n.cancel(ended)
 	answer := func(p AnswerParams) error { return refusal.Of(n.reactor.Answer(n, ended, p)) }
-	params := hashRequest("b")
-	params.Approve = true
-	approve := func() error { return refusal.Of(n.reactor.Request(n, params)) }
-	for i := range MaxStanding {
-		subject := Subject{Reference: strconv.Itoa(i)}
-		n.reactor.addAnswer(Answer{Subject: subject, verdict: Verdict{Vote: Approve}, isStanding: true})
-	}
 
 	refusal.Check(t, refusal.Table{
 		{"an ended request alone", answer(AnswerParams{Verdict: Verdict{Vote: Refuse}, OnlyThis: true}), "has ended"},
-		{"a standing approval too many", approve(), "standing approvals"},
 	})
 
 	isPaused = true
 	refusal.Check(t, refusal.Table{
 		{"an override in a pause", answer(AnswerParams{Verdict: Verdict{Vote: Approve}, Override: true}), "is paused"},
-		{"a standing approval in a pause", approve(), "is paused"},
 	})
 }

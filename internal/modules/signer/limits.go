@@ -46,8 +46,8 @@ const (
 	MaxOpen      = 256
 	MaxOpenBytes = 2 << 20
 
-	// A proposer can only exceed SharedOpen and SharedBytes for a request that comes with the operator's approval, or
-	// for a key with no open requests. The latter keeps one key's backlog from blocking the other keys.
+	// A proposer can only exceed SharedOpen and SharedBytes for a key with no open requests. This keeps one key's
+	// backlog from blocking the other keys.
 	SharedOpen  = MaxOpen - keys.MaxKeys
 	SharedBytes = MaxOpenBytes - MaxPayload
 
@@ -58,9 +58,6 @@ const (
 // maxEarlyProposal is the maximum size, in bytes, of a proposal to bind a reference that can be opened before t members
 // have approved the request (spec G15).
 const maxEarlyProposal = 4 << 10
-
-// MaxStanding is the maximum number of standing approvals per member (spec G21).
-const MaxStanding = 4096
 
 // Errors returned by [Reactor] methods. A method that returns an error doesn't change anything.
 var (

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/signer/answers"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -41,36 +44,30 @@ type AnswerParams struct {
 }
 
 // Answer records the operator's verdict on a request (spec G18). It's idempotent. An approval takes effect at the same
-// point a validator's would, and returns a StopStatus of 0. A refusal replaces any approval and applies to all
-// equivalent requests.
+// point a validator's would. A refusal replaces any approval and blocks all equivalent requests.
 //
 // It can return ErrInvalid or ErrUnknownRequest. An approval can also fail with ErrHasValidator, ErrAnswered or
 // ErrPaused.
-func (r *Reactor) Answer(local module.Local, id module.Hash, p AnswerParams) (StopStatus, module.Effects, error) {
-	var (
-		stop StopStatus
-		fx   module.Effects
-		err  error
-	)
+func (r *Reactor) Answer(local module.Local, id module.Hash, p AnswerParams) (fx module.Effects, err error) {
+	p.Verdict = p.printable()
 	switch {
 	case p.Vote == Refuse:
-		p.Cause = CauseOperator
 		p.Reason = cmp.Or(p.Reason, "refused by the operator")
-		stop, err = r.refuse(local, &fx, id, p)
+		err = r.refuse(&fx, id, p)
 	case p.Vote == Approve && p.Override:
 		err = r.override(local, &fx, id)
 	case p.Vote == Approve:
-		err = r.approve(local, &fx, id, p.Credential)
+		err = r.approve(local, &fx, id, p)
 	default:
 		err = fmt.Errorf("%w: the answer must be approve or refuse", ErrInvalid)
 	}
-	return stop, fx, err
+	return fx, err
 }
 
 // approve stores the operator's approval of one open request.
-func (r *Reactor) approve(local module.Local, fx *module.Effects, id module.Hash, credential string) error {
+func (r *Reactor) approve(local module.Local, fx *module.Effects, id module.Hash, p AnswerParams) error {
 	e := r.byID[id]
-	if e != nil && r.operatorVote(e) == Refuse {
+	if e != nil && r.operatorVerdict(e).Vote == Refuse {
 		return fmt.Errorf("%w: %v", ErrAnswered, id)
 	}
 	if r.cfg.HasValidator {
@@ -79,57 +76,117 @@ func (r *Reactor) approve(local module.Local, fx *module.Effects, id module.Hash
 	if e == nil {
 		return errNotOpen
 	}
-	if r.isPaused(local) {
+	if r.freeze(local).isPaused {
 		return ErrPaused
 	}
 	if e.review.plan == nil {
 		return fmt.Errorf("%w: this member has not confirmed that it is valid", ErrInvalid)
 	}
 
-	r.saveAnswer(fx, r.newAnswer(e, Verdict{Vote: Approve}, credential))
+	r.answers.Put(fx, r.newAnswer(e, p))
 	return nil
 }
 
-// refuse stores the operator's refusal of a request, which may have already ended, and reports its effect.
-func (r *Reactor) refuse(local module.Local, fx *module.Effects, id module.Hash, p AnswerParams) (StopStatus, error) {
-	e, err := r.findAnswerable(fx, id)
-	if err != nil {
-		return 0, err
+// approveOwn approves one of this member's requests if p asks for that (spec G21). It doesn't change anything if it
+// fails. It must run before a new request is sent, because the other members might sign a payload that the operator has
+// refused.
+func (r *Reactor) approveOwn(local module.Local, fx *module.Effects, e *entry, p RequestParams) error {
+	if !p.Approve {
+		return nil
+	}
+	if refusal, isBlocked := r.answers.BlockOf(fx, e.subject()); isBlocked {
+		return fmt.Errorf("%w: %v", ErrAnswered, refusal.Request)
+	}
+	if r.operatorVerdict(e).Vote == Refuse {
+		return fmt.Errorf("%w: %v", ErrAnswered, e.ID)
+	}
+	if r.freeze(local).isPaused {
+		return ErrPaused
+	}
+	if r.cfg.HasValidator {
+		return nil // The validator is asked instead.
 	}
 
-	a := r.newAnswer(e, p.Verdict, p.Credential)
-	if p.OnlyThis {
-		if e.review == nil || e.review.plan == nil {
-			return 0, errNotOpen
-		}
-		r.revokeAnswers(fx, a.Subject, func(earlier Answer) bool { return earlier.isStanding || earlier.Request == id })
-		r.saveAnswer(fx, a)
-		e.review.voidApproval(fx)
-	} else {
-		if !a.hasDigest() && (e.review == nil || !e.review.isDecided()) {
-			// We haven't decoded the payload, so any approval with this key and reference could be for it. Revoke them
-			// all now, because the proposer could end the request before we know the digest (spec G20).
-			r.endApprovals(fx, func(s Subject) bool { return s.Key == a.Key && s.Reference == a.Reference })
-		}
-		r.saveRefusal(fx, a)
-	}
-
-	if e.review == nil && e.own == nil {
-		return Pending, nil // We no longer have the request, so we can't tell what happened to it.
-	}
-	return r.stopStatus(local, e), nil
+	r.answers.Put(fx, r.newAnswer(e, AnswerParams{Verdict: Verdict{Vote: Approve}, Credential: p.Credential}))
+	return nil
 }
 
-// override lifts the operator's refusal of a request and any equivalent requests.
-func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Hash) error {
+// refuse stores the operator's refusal of a request, which may have already ended.
+func (r *Reactor) refuse(fx *module.Effects, id module.Hash, p AnswerParams) error {
 	e, err := r.findAnswerable(fx, id)
 	if err != nil {
 		return err
 	}
-	if r.isPaused(local) {
+
+	a := r.newAnswer(e, p)
+	if p.OnlyThis {
+		if e.review == nil || e.review.plan == nil {
+			return errNotOpen
+		}
+		r.answers.Put(fx, a)
+		e.review.voidApproval(fx)
+		return nil
+	}
+
+	if !a.HasDigest() && (e.review == nil || !e.review.isDecided()) {
+		// We haven't decoded the payload, so any approval with this key and reference could be for it. Revoke them all
+		// now, because the proposer could end the request before we know the digest (spec G20).
+		r.endApprovals(fx, func(s answers.Subject) bool { return s.Key == a.Key && s.Reference == a.Reference })
+	}
+	r.block(fx, a)
+	return nil
+}
+
+// block stores a refusal, replacing all answers for its subject, and applies it to the open requests.
+func (r *Reactor) block(fx *module.Effects, refusal answers.Answer) {
+	r.answers.Block(fx, refusal)
+	r.revoke(fx, func(a answers.Answer) bool { return a.Subject == refusal.Subject })
+	for _, e := range r.open {
+		if e.isEquivalent(refusal.Request, refusal.Subject) {
+			e.applyBlock(fx, refusal)
+		}
+	}
+}
+
+// applyStoredBlock applies an earlier refusal to a request whose digest has just become known.
+func (r *Reactor) applyStoredBlock(fx *module.Effects, e *entry) {
+	if a, ok := r.answers.RefusalOf(fx, e.ID); ok && !a.HasDigest() {
+		// The operator refused this request before it was decoded. Now we can block the equivalent requests too.
+		r.block(fx, r.newAnswer(e, AnswerParams{Verdict: Verdict{Reason: a.Reason}, Credential: a.Credential}))
+	} else if a, ok := r.answers.BlockOf(fx, e.subject()); ok {
+		e.applyBlock(fx, a)
+	}
+}
+
+func (e *entry) applyBlock(fx *module.Effects, refusal answers.Answer) {
+	reason := refusal.Reason
+	if e.ID != refusal.Request {
+		reason = fmt.Sprintf("equivalent request %v was refused: %s", refusal.Request, reason)
+	}
+	e.review.voidApproval(fx)
+	e.review.refusal = Verdict{Vote: Refuse, Cause: CauseOperator, Reason: reason}.printable()
+}
+
+// override lifts the operator's refusal of a request and any equivalent requests, which are then reviewed again.
+func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Hash) error {
+	refused, err := r.findAnswerable(fx, id)
+	if err != nil {
+		return err
+	}
+	if r.freeze(local).isPaused {
 		return ErrPaused
 	}
-	r.liftRefusal(fx, Answer{Subject: e.subject(), Request: e.ID})
+
+	subject := refused.subject()
+	for _, e := range r.open {
+		if e.isEquivalent(id, subject) && r.operatorVerdict(e).Vote == Refuse {
+			e.review.refusal = Verdict{}
+			e.review.verdict = Verdict{}
+			e.review.question = 0
+		}
+	}
+	r.answers.Unblock(fx, id, subject)
+	r.revoke(fx, func(a answers.Answer) bool { return a.Subject == subject && !a.IsApproval })
 	return nil
 }
 
@@ -138,64 +195,132 @@ func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Has
 // and the operator must be able to revoke an answer before then (spec G20).
 func (r *Reactor) findAnswerable(fx *module.Effects, id module.Hash) (*entry, error) {
 	e, err := r.find(id)
-	hasDigest := e != nil && e.subject().hasDigest()
-	if answered := r.entryFromAnswer(id); answered != nil && !hasDigest {
-		return answered, nil
+	hasDigest := e != nil && e.subject().HasDigest()
+	if a, ok := r.answers.Get(id); ok && !hasDigest {
+		return entryOf(a), nil
 	}
 	if !errors.Is(err, ErrUnknownRequest) {
 		return e, err
 	}
 
-	if a, ok := r.readRefusal(fx, lazyRefusedID+id.String()); ok {
-		return a.entry(), nil
+	if a, ok := r.answers.RefusalOf(fx, id); ok {
+		return entryOf(a), nil
 	}
 	return nil, errNotOpen
 }
 
-// entryFromAnswer reconstructs a request that hasn't been resent since startup from a stored answer, or returns nil.
-func (r *Reactor) entryFromAnswer(id module.Hash) *entry {
-	if found := r.findAnswers(func(a Answer) bool { return a.Request == id }); found != nil {
-		return found[0].entry()
-	}
-	return nil
-}
-
-func (a *Answer) entry() *entry {
+func entryOf(a answers.Answer) *entry {
 	request := Request{ID: a.Request, Proposer: a.Proposer, Key: a.Key, Reference: a.Reference, Deadline: a.Deadline}
 	return &entry{Request: request, digest: a.Digest}
 }
 
-// approveOwn adds a standing approval if p asks for one (spec G21). It doesn't change anything if it fails.
-func (r *Reactor) approveOwn(local module.Local, fx *module.Effects, e *entry, p RequestParams) error {
-	if !p.Approve {
-		return nil
+func (r *Reactor) newAnswer(e *entry, p AnswerParams) answers.Answer {
+	return answers.Answer{
+		Subject:     e.subject(),
+		Request:     e.ID,
+		Proposer:    e.Proposer,
+		Deadline:    e.Deadline,
+		IsApproval:  p.Vote == Approve,
+		Reason:      p.Reason,
+		Credential:  p.Credential,
+		PauseSerial: r.cfg.pauseSerial(),
 	}
-	if err := r.checkRefusal(fx, e.subject()); err != nil {
-		return err
-	}
-	if r.cfg.HasValidator {
-		return nil // The validator is asked instead.
-	}
-	if r.isPaused(local) {
-		return ErrPaused
+}
+
+func (e *entry) subject() answers.Subject {
+	return answers.Subject{Key: e.Key, Reference: e.Reference, Digest: e.digest}
+}
+
+// isEquivalent reports whether e is the given request, or is known to have the same subject.
+func (e *entry) isEquivalent(id module.Hash, s answers.Subject) bool {
+	return e.ID == id || (s.HasDigest() && e.subject() == s)
+}
+
+// operatorVerdict returns the operator's verdict on a request, or the zero value.
+func (r *Reactor) operatorVerdict(e *entry) Verdict {
+	if e.review != nil && e.review.refusal.Vote != noVote {
+		return e.review.refusal
 	}
 
-	a := r.newAnswer(e, Verdict{Vote: Approve}, p.Credential)
-	a.isStanding = true
-	a.label = e.label()
-	// A different caller may have opened the request, and it mustn't control how long the operator's approval lasts.
-	a.Deadline = min(a.Deadline, r.askedDeadline(local, p))
+	a, ok := r.answers.Get(e.ID)
+	switch {
+	case ok && !a.IsApproval:
+		return Verdict{Vote: Refuse, Cause: CauseOperator, Reason: a.Reason}
+	case ok && r.isValidApproval(a):
+		return Verdict{Vote: Approve, Cause: CauseOperator}
+	}
+	return Verdict{}
+}
 
-	approvals := r.findAnswers(func(a Answer) bool { return a.isStanding && r.isValidApproval(a) })
-	isRepeated := func(earlier Answer) bool { return earlier.Request == e.ID && earlier.Credential == p.Credential }
-	if slices.ContainsFunc(approvals, isRepeated) {
-		return nil
+// isValidApproval reports whether a is an approval that still counts, meaning that the member hasn't paused since (spec
+// G17) and doesn't have a validator.
+func (r *Reactor) isValidApproval(a answers.Answer) bool {
+	return a.IsApproval && a.PauseSerial == r.cfg.pauseSerial() && !r.cfg.HasValidator
+}
+
+// Approvals returns all approvals that still count (spec G20). The operator's come first, sorted by deadline, followed
+// by one for each open request approved by the validator or a binding.
+func (r *Reactor) Approvals() []answers.Answer {
+	list := slices.DeleteFunc(r.answers.All(), func(a answers.Answer) bool { return !r.isValidApproval(a) })
+	for _, e := range r.open {
+		isApproved := e.review.verdict.Vote == Approve && r.pauseSerial == r.cfg.pauseSerial()
+		if isApproved && r.operatorVerdict(e).Vote == noVote {
+			list = append(list, r.newAnswer(e, AnswerParams{Verdict: e.review.verdict}))
+		}
 	}
-	if len(approvals) >= MaxStanding {
-		return fmt.Errorf("%w: a member can have at most %d standing approvals", ErrLimit, MaxStanding)
+	return list
+}
+
+// revoke deletes the matching answers and voids the approvals that depended on them.
+func (r *Reactor) revoke(fx *module.Effects, matches func(answers.Answer) bool) {
+	for _, a := range r.answers.All() {
+		if !matches(a) {
+			continue
+		}
+		r.answers.Delete(fx, a.Request)
+		if e := r.byID[a.Request]; e != nil && r.isValidApproval(a) {
+			e.review.voidApproval(fx)
+			e.review.question = 0 // so that NextQuestion returns the request again
+		}
 	}
-	r.saveAnswer(fx, a)
-	return nil
+}
+
+// endApprovals revokes all approvals for the matching subjects, whether from the operator or the validator (spec G20).
+func (r *Reactor) endApprovals(fx *module.Effects, matches func(answers.Subject) bool) {
+	r.revoke(fx, func(a answers.Answer) bool { return a.IsApproval && matches(a.Subject) })
+	for _, e := range r.open {
+		if matches(e.subject()) {
+			e.review.voidApproval(fx)
+		}
+	}
+}
+
+// Revoke revokes all approvals given with a credential (spec G18). If an approval has already led this member to vote
+// for binding a reference to a payload, that vote can still count for as long as [Reactor.StaleVotes] lists it.
+func (r *Reactor) Revoke(credential string) module.Effects {
+	var fx module.Effects
+	r.revoke(&fx, func(a answers.Answer) bool { return a.IsApproval && a.Credential == credential })
+	return fx
+}
+
+// RevokeAll revokes all approvals. The driver calls it after a restore, because an old copy of the disk may contain
+// approvals that have since been revoked (spec G18).
+func (r *Reactor) RevokeAll() module.Effects {
+	var fx module.Effects
+	r.revoke(&fx, func(a answers.Answer) bool { return a.IsApproval })
+	return fx
+}
+
+// pruneAnswers deletes expired answers and returns the time at which it should be called again.
+func (r *Reactor) pruneAnswers(local module.Local, fx *module.Effects) protocols.Time {
+	date := local.ConfirmedDate()
+	if r.answers.FirstDeadline() <= date {
+		r.revoke(fx, func(a answers.Answer) bool { return a.Deadline <= date })
+	}
+	if first := r.answers.FirstDeadline(); first != math.MaxInt64 && date != 0 {
+		return clockAt(local, first)
+	}
+	return protocols.Never
 }
 
 // askOperator stands in for the validator on a valid request that the operator hasn't answered.
@@ -203,18 +328,11 @@ func (r *Reactor) askOperator(fx *module.Effects, e *entry) {
 	if e.review.question == 0 {
 		r.lastQuestion++
 		e.review.question = r.lastQuestion
-		e.review.label = e.label()
 		request := Request{ID: e.ID, Proposer: e.Proposer, Key: e.Key, Deadline: e.Deadline}
 		fx.Out = append(fx.Out, Asked{Status{Request: request, State: Open}})
 	}
 
-	verdict := Verdict{Vote: RetryLater, Cause: CauseOperator, Reason: "waiting for the operator"}
-	approved := r.labels[labelUse{e.review.label, r.cfg.pauseSerial()}]
-	if len(e.Context) > 0 && len(approved) > 0 {
-		// These must be for other payloads, since an approval for this one would have answered the request.
-		verdict = rivalVerdict(approved)
-	}
-	setVerdict(fx, e, verdict)
+	setVerdict(fx, e, Verdict{Vote: RetryLater, Cause: CauseOperator, Reason: "waiting for the operator"})
 }
 
 // awaitsOperator reports whether the operator has been asked about a request and an answer is still needed.
@@ -223,7 +341,7 @@ func (r *Reactor) awaitsOperator(e *entry) bool {
 	if !wasAsked || e.review.isDecided() {
 		return false
 	}
-	return r.operatorVote(e) == noVote && r.bindingState(e) != lost
+	return r.operatorVerdict(e).Vote == noVote && r.bindingState(e) != lost
 }
 
 // NextQuestion returns the first request after the cursor that's still waiting for the operator, in the order they

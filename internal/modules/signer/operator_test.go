@@ -3,14 +3,13 @@ package signer
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
-	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // newManualCluster returns four members without validators.
@@ -30,7 +29,7 @@ func (n *node) answer(id module.Hash, vote Vote, want error) {
 
 func (n *node) give(id module.Hash, p AnswerParams, want error) {
 	n.cluster.Helper()
-	_, fx, err := n.reactor.Answer(n, id, p)
+	fx, err := n.reactor.Answer(n, id, p)
 	if !errors.Is(err, want) {
 		n.cluster.Fatalf("the answer %v at %s: %v, want %v", p.Vote, n.id, err, want)
 	}
@@ -77,7 +76,7 @@ func TestOperatorsApproveMinutesApart(t *testing.T) {
 		if len(n.disk) > 0 {
 			t.Errorf("%s kept %d records after the request ended, want none", n.id, len(n.disk))
 		}
-		if len(n.reactor.answers) > 0 {
+		if len(n.reactor.answers.All()) > 0 {
 			t.Errorf("%s kept answers %v after the request ended, want none", n.id, n.reactor.answers)
 		}
 		if !n.asked[0].ByOperator {
@@ -163,7 +162,7 @@ func TestAProposerCannotEraseARefusal(t *testing.T) {
 	}
 }
 
-// TestAnswerScope checks rules G18 and G21 by testing each kind of answer against a second request after the
+// TestAnswerScope checks rule G18 by testing each kind of answer against a second request after the
 // first has ended.
 func TestAnswerScope(t *testing.T) {
 	first := hashRequest("a")
@@ -172,18 +171,16 @@ func TestAnswerScope(t *testing.T) {
 	first.Context = []byte("a name")
 	yes, no := Verdict{Vote: Approve}, Verdict{Vote: Refuse}
 	cases := map[string]struct {
-		isStanding, hasValidator, isEarly bool
-		answers                           []AnswerParams
-		want, wantLater                   Vote // for an equivalent request: immediately, and after the first deadline
+		isEarly         bool
+		answers         []AnswerParams
+		want, wantLater Vote // for an equivalent request: immediately, and after the first deadline
 	}{
 		"approval": {
 			answers:   []AnswerParams{{Verdict: yes}},
 			want:      RetryLater,
 			wantLater: RetryLater,
 		},
-		"standing":                    {isStanding: true, want: Approve, wantLater: RetryLater},
-		"standing beside a validator": {isStanding: true, hasValidator: true, want: RetryLater, wantLater: RetryLater},
-		"refusal":                     {answers: []AnswerParams{{Verdict: no}}, want: Refuse, wantLater: Refuse},
+		"refusal": {answers: []AnswerParams{{Verdict: no}}, want: Refuse, wantLater: Refuse},
 		"refusal before decoding": {
 			isEarly:   true,
 			answers:   []AnswerParams{{Verdict: no}},
@@ -191,16 +188,14 @@ func TestAnswerScope(t *testing.T) {
 			wantLater: Refuse,
 		},
 		"refusal of one": {
-			isStanding: true,
-			answers:    []AnswerParams{{Verdict: no, OnlyThis: true}},
-			want:       RetryLater,
-			wantLater:  RetryLater,
+			answers:   []AnswerParams{{Verdict: no, OnlyThis: true}},
+			want:      RetryLater,
+			wantLater: RetryLater,
 		},
 		"lifted refusal": {
-			isStanding: true,
-			answers:    []AnswerParams{{Verdict: no}, {Verdict: yes, Override: true}},
-			want:       RetryLater,
-			wantLater:  RetryLater,
+			answers:   []AnswerParams{{Verdict: no}, {Verdict: yes, Override: true}},
+			want:      RetryLater,
+			wantLater: RetryLater,
 		},
 	}
 	for name, row := range cases {
@@ -209,24 +204,17 @@ func TestAnswerScope(t *testing.T) {
 			p := first
 			n, peer := c.nodes[0], c.nodes[1]
 			setValidators(always(RetryLater, ""), c.nodes...)
-			n.cfg.HasValidator = row.hasValidator
-			if !row.hasValidator {
-				n.validator = always(Approve, "")
-			}
+			n.cfg.HasValidator = false
+			n.validator = always(Approve, "")
 			n.restart()
 			ended := n.propose(p)
 			n.cancel(ended)
 
-			// The operator answers the first request.
-			proposer := peer
 			known := n.keys
-			p.Approve = row.isStanding
-			if p.Approve {
-				proposer = n
-			} else if row.isEarly {
+			if row.isEarly {
 				n.keys = nil // Without the key, the member cannot decode the request.
 			}
-			id := proposer.propose(p)
+			id := peer.propose(p)
 			c.run(2 * hop)
 			for _, answer := range row.answers {
 				n.give(id, answer, nil)
@@ -240,19 +228,12 @@ func TestAnswerScope(t *testing.T) {
 			// None of these events may change how far the answer reaches.
 			n.receiveMessage(peer, message{typ: msgEnd, id: id})
 			n.do(n.reactor.Revoke("another token"))
-			_, fx, err := n.reactor.Withdraw(n, ended)
+			_, fx, err := n.reactor.Cancel(n, ended)
+			must.Do(t, err)
 			n.do(fx)
-			var wantErr error
-			if row.want == Approve {
-				wantErr = ErrApproved
-			}
-			if !errors.Is(err, wantErr) {
-				t.Errorf("withdrawing an equivalent request: %v, want %v", err, wantErr)
-			}
 			n.restart()
 
 			// The peer opens one equivalent request and two different ones, all with a different context.
-			p.Approve = false
 			p.Deadline = startDate + 2*hour
 			p.Context = []byte("another context")
 			otherReference := p
@@ -260,17 +241,8 @@ func TestAnswerScope(t *testing.T) {
 			otherPayload := p
 			otherPayload.Payload = hashRequest("b").Payload
 			later := []module.Hash{peer.propose(p), peer.propose(otherReference), peer.propose(otherPayload)}
-
-			// A rival has the same reference and context as the first request, but a different payload.
-			otherReference.Context = first.Context
-			otherPayload.Context = first.Context
-			rival := peer.propose(otherPayload)
-			unrelated := []module.Hash{later[2], peer.propose(otherReference)}
 			c.run(2 * hop)
 
-			isTold := func(id module.Hash) bool {
-				return verdictOf(peer.wantState(id, Open), n).NamesRival(nil)
-			}
 			vote := func(id module.Hash) Vote { return verdictOf(n.wantState(id, Open), n).Vote }
 			for _, want := range []Vote{row.want, row.wantLater} {
 				if got := xslices.Map(later, vote); !slices.Equal(got, []Vote{want, RetryLater, RetryLater}) {
@@ -278,13 +250,7 @@ func TestAnswerScope(t *testing.T) {
 						got, want)
 				}
 				if list := n.reactor.Approvals(); (len(list) == 1) != (want == Approve) {
-					t.Errorf("standing approvals = %v while the vote is %v", list, want)
-				}
-				if got := isTold(rival); got != (want == Approve) {
-					t.Errorf("rival was told about the approval = %t, while the vote is %v", got, want)
-				}
-				if got := xslices.Map(unrelated, isTold); slices.Contains(got, true) {
-					t.Errorf("unrelated requests were told about the approval: %v, want none", got)
+					t.Errorf("approvals = %v while the vote is %v", list, want)
 				}
 				c.run(hour)
 			}
@@ -292,88 +258,7 @@ func TestAnswerScope(t *testing.T) {
 	}
 }
 
-// TestAForgedTagCannotBlockTheGenuineOne checks rule G13.
-func TestAForgedTagCannotBlockTheGenuineOne(t *testing.T) {
-	c := newManualCluster(t)
-	tag := []byte("object 1")
-	c.addSuiteKey(rfc9591.Ed25519)
-	payload := Payload{Kind: RFC9591, Data: signedfile.Message(signedfile.Git, sha256Sum(tag))}
-	id := c.nodes[0].propose(RequestParams{Key: rfc9591.Ed25519.String(), Payload: payload, Context: tag})
-	c.run(hop)
-
-	n, forger := c.nodes[1], c.nodes[2]
-	for _, context := range []string{"", "object 2"} {
-		forged := n.wantState(id, Open).Request
-		forged.Proposer = forger.id
-		forged.Context = []byte(context)
-		forged.ID = forged.hash(n.committee.Federation)
-		n.receiveMessage(forger, message{typ: msgRequest, request: forged})
-		if got := verdictOf(n.wantState(forged.ID, Open), n); got.Reason != errGitObject.Error() {
-			t.Errorf("context %q got %+v, want %v", context, got, errGitObject)
-		}
-		n.answer(forged.ID, Refuse, nil)
-		n.answer(id, Approve, nil)
-	}
-}
-
-// TestSimultaneousCommandsDoNotSplit checks rules G5 and G21.
-func TestSimultaneousCommandsDoNotSplit(t *testing.T) {
-	c := newManualCluster(t)
-	p := hashRequest("a")
-	p.Approve = true
-	requests := []module.Hash{c.nodes[0].propose(p), c.nodes[1].propose(p)}
-	c.run(23 * hour)
-	requests = append(requests, c.nodes[2].propose(p))
-	c.run(minute)
-	requests = append(requests, c.nodes[3].propose(hashRequest("a")))
-	c.run(minute)
-
-	for i, id := range requests {
-		c.nodes[i].wantState(id, Signed)
-	}
-	n := c.nodes[0]
-	if len(n.asked) != len(requests) {
-		t.Errorf("%d uses of the approval were recorded, want %d", len(n.asked), len(requests))
-	}
-
-	n.cancel(requests[0])
-	if len(n.reactor.Approvals()) > 0 {
-		t.Error("the approval survived the cancellation of its signed request")
-	}
-
-	n.answer(requests[0], Refuse, nil)
-	for kind, want := range map[Kind]string{BIP340: requests[0].String(), PSBT: "must be reviewed"} {
-		p.Payload.Kind = kind
-		_, fx, err := n.reactor.Request(n, p)
-		if !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("approving a payload of kind %v: %v, want %q", kind, err, want)
-		}
-		if len(fx.Persist) > 0 {
-			t.Errorf("approving a payload of kind %v wrote %d records, want none", kind, len(fx.Persist))
-		}
-	}
-}
-
-// TestProposersOfAMemberCannotCrowdOutItsOperator checks rule G6.
-func TestProposersOfAMemberCannotCrowdOutItsOperator(t *testing.T) {
-	n := newManualCluster(t).nodes[0]
-	p := hashRequest("a")
-	for range SharedOpen {
-		n.propose(p)
-	}
-
-	for _, isApproved := range []bool{false, true} {
-		p.Approve = isApproved
-		if got := n.reactor.HasQuota(n, p); got != isApproved {
-			t.Errorf("approved = %t: HasQuota = %t, want %t", isApproved, got, isApproved)
-		}
-		if _, _, err := n.reactor.Request(n, p); (err == nil) != isApproved {
-			t.Errorf("approved = %t: Request = %v, want success if and only if approved", isApproved, err)
-		}
-	}
-}
-
-// TestRefusalOfOneRequestOverridesApprovals checks rule G18 against a validator and against a later standing approval.
+// TestRefusalOfOneRequestOverridesApprovals checks rule G18 against a validator and against a later approval.
 // Revoking approvals must not remove the refusal.
 func TestRefusalOfOneRequestOverridesApprovals(t *testing.T) {
 	for _, hasValidator := range []bool{false, true} {
@@ -422,26 +307,89 @@ func TestStoredApprovalAfterARestart(t *testing.T) {
 	}
 }
 
-// TestStandingApprovalsExpireSeparately checks rule G21 with approvals that expire in a different order than they were
-// given.
-func TestStandingApprovalsExpireSeparately(t *testing.T) {
+// TestApprovalOnCreationOnlyCoversItsRequest checks rule G21.
+func TestApprovalOnCreationOnlyCoversItsRequest(t *testing.T) {
 	c := newManualCluster(t)
-	n := c.nodes[0]
-	for _, lifetime := range []int64{3 * second, second, 2 * second} {
-		p := hashRequest(fmt.Sprint(lifetime))
-		c.nodes[1].propose(p) // This equivalent request outlasts the approval.
-		p.Approve = true
-		p.Deadline = n.Date() + lifetime
-		n.propose(p)
-	}
+	alice, bob := c.nodes[0], c.nodes[1]
+	p := hashRequest("a")
+	equivalent := bob.propose(p)
 
-	for _, want := range []int{2, 1, 0} {
-		c.run(second)
-		if got := len(n.reactor.Approvals()); got != want {
-			t.Errorf("after %d ms: %d approvals, want %d", c.now, got, want)
-		}
-		if got := len(n.tasks); got != 2*want {
-			t.Errorf("after %d ms: %d signing tasks, want %d", c.now, got, 2*want)
-		}
+	p.Approve = true
+	own := alice.propose(p)
+	c.run(minute)
+
+	if !alice.tasks[own] {
+		t.Error("the member isn't signing the request that its operator opened and approved")
+	}
+	if !alice.wantState(equivalent, Open).AwaitsOperator {
+		t.Error("the operator isn't asked about another member's equivalent request")
+	}
+}
+
+// TestFailedApprovalOnCreationChangesNothing checks rule G21. If the request were sent anyway, the other members could
+// sign it.
+func TestFailedApprovalOnCreationChangesNothing(t *testing.T) {
+	params := hashRequest("a")
+	params.IdempotencyKey = "retry"
+	refuseAnother := func(n *node) {
+		id := n.cluster.nodes[1].propose(hashRequest("a"))
+		n.cluster.run(hop)
+		n.answer(id, Refuse, nil)
+	}
+	pause := func(n *node) {
+		n.cfg.PauseOf = func(module.MemberID) (string, bool) { return "audit", true }
+		n.restart()
+	}
+	tests := map[string]struct {
+		isPSBT bool
+		setUp  func(n *node)
+		want   error
+	}{
+		"PSBT":                       {isPSBT: true, setUp: func(*node) {}, want: ErrInvalid},
+		"refused equivalent request": {setUp: refuseAnother, want: ErrAnswered},
+		"refused despite a validator": {want: ErrAnswered, setUp: func(n *node) {
+			n.cfg.HasValidator = true
+			n.restart()
+			refuseAnother(n)
+		}},
+		"retry of a refused request": {want: ErrAnswered, setUp: func(n *node) {
+			n.answer(n.propose(params), Refuse, nil)
+		}},
+		"retry of a request refused on its own": {want: ErrAnswered, setUp: func(n *node) {
+			n.give(n.propose(params), AnswerParams{Verdict: Verdict{Vote: Refuse}, OnlyThis: true}, nil)
+		}},
+		"paused": {want: ErrPaused, setUp: pause},
+		"paused with a validator": {want: ErrPaused, setUp: func(n *node) {
+			n.cfg.HasValidator = true
+			pause(n)
+		}},
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			n := newManualCluster(t).nodes[0]
+			test.setUp(n)
+			open := len(n.reactor.open)
+			p := params
+			p.Approve = true
+			if test.isPSBT {
+				data, _ := keyPathPSBT(1)
+				p.Payload = Payload{Kind: PSBT, Data: data}
+			}
+
+			_, fx, err := n.reactor.Request(n, p)
+
+			if !errors.Is(err, test.want) {
+				t.Errorf("Request = %v, want %v", err, test.want)
+			}
+			if !reflect.DeepEqual(fx, module.Effects{}) {
+				t.Errorf("effects = %+v, want none", fx)
+			}
+			if got := len(n.reactor.open); got != open {
+				t.Errorf("%d requests are open, want %d", got, open)
+			}
+			if got := n.reactor.Approvals(); len(got) > 0 && !n.cfg.HasValidator {
+				t.Errorf("approvals = %+v, want none", got)
+			}
+		})
 	}
 }

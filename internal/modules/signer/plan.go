@@ -10,7 +10,6 @@ import (
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -20,20 +19,6 @@ const tagDigest = "frostfed/v1/signer/digest"
 
 var errProtectedTweak = errors.New(
 	"a key with double-sign protection cannot use a Merkle root, or a path or tweak with a raw hash")
-
-var errGitObject = errors.New("the context is not the git tag or commit with this hash")
-
-// checkGitObject rejects an SSH signature request for git if its context isn't the object being signed. The digest
-// doesn't cover the context, so an operator who refused a forged copy would also refuse the real request (spec G13).
-func checkGitObject(p Payload, context []byte) error {
-	if p.Kind != RFC9591 {
-		return nil
-	}
-	if f := signedfile.Parse(p.Data, context); f != nil && f.Namespace == signedfile.Git && len(f.GitObject) == 0 {
-		return errGitObject
-	}
-	return nil
-}
 
 // checkNetwork rejects payloads that involve addresses if the charter doesn't specify a Bitcoin network (spec G12).
 func (r *Reactor) checkNetwork(p Payload) error {

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/signer/answers"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -34,17 +34,13 @@ type RequestParams struct {
 	// limited to MaxIdempotencyKey bytes and isn't sent to other members.
 	IdempotencyKey string
 
-	// Approve adds the operator's standing approval, unless the member has a validator (spec G21). It isn't allowed for
-	// PSBTs. Credential is the same as in [AnswerParams].
+	// Approve adds the operator's approval, unless the member has a validator (spec G21). It isn't allowed for PSBTs.
+	// Credential is the same as in [AnswerParams].
 	Approve    bool
 	Credential string
 
 	prepared *preparation // set by Prepare
 }
-
-// IsByOperator reports whether the request includes an approval that didn't come from a token or session. These
-// requests can always use the reserved part of the quota (spec G6).
-func (p *RequestParams) IsByOperator() bool { return p.Approve && p.Credential == "" }
 
 // A preparation caches the result of newPlan for a particular public key.
 type preparation struct {
@@ -71,10 +67,6 @@ type ownRequest struct {
 	idempotencyKey string
 	state          State
 	reason         string // why the request ended without a signature
-
-	// isCanceledLate is set if the request was canceled after its payload had won the reference. It's stored because
-	// a restarted member may not have caught up to the binding yet (spec G20).
-	isCanceledLate bool
 
 	// created and finished are in Unix milliseconds. finished is 0 while the request is open.
 	created, finished int64
@@ -147,7 +139,7 @@ func (r *Reactor) Request(local module.Local, p RequestParams) (Status, module.E
 	}
 
 	r.add(e)
-	r.applyStoredRefusal(&fx, e)
+	r.applyStoredBlock(&fx, e)
 	r.store.save(&fx, e)
 	send(&fx, message{typ: msgRequest, request: e.Request}, otherMembers(local)...)
 	return r.status(local, e), fx, nil
@@ -156,16 +148,16 @@ func (r *Reactor) Request(local module.Local, p RequestParams) (Status, module.E
 // HasQuota reports whether [Reactor.Request] can handle p right now without returning ErrLimit.
 func (r *Reactor) HasQuota(local module.Local, p RequestParams) bool {
 	request := Request{Proposer: local.Self(), Key: p.Key, Payload: p.Payload, Context: p.Context}
-	return p.check() != nil || r.checkOwnQuota(&request, p.IsByOperator()) == nil
+	return p.check() != nil || r.checkOwnQuota(&request) == nil
 }
 
-// checkOwnQuota is like checkQuota, but also enforces the reserve for other keys and the operator (spec G6). Receivers
-// don't check the reserve, since it only protects the proposer.
-func (r *Reactor) checkOwnQuota(request *Request, isByOperator bool) error {
+// checkOwnQuota is like checkQuota, but also enforces the reserve for other keys (spec G6). Receivers don't check the
+// reserve, since it only protects the proposer.
+func (r *Reactor) checkOwnQuota(request *Request) error {
 	used := r.quotas[request.Proposer]
 	needsReserve := used.open >= SharedOpen || used.bytes+request.size() > SharedBytes
 	isKeyBusy := r.keyQuotas[proposerKey{request.Proposer, request.Key}].open > 0
-	if needsReserve && isKeyBusy && !isByOperator {
+	if needsReserve && isKeyBusy {
 		return fmt.Errorf("%w: the rest of this member's quota is reserved for other keys", ErrLimit)
 	}
 	return r.checkQuota(request)
@@ -252,9 +244,6 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 	if err := checkReference(key, p.Reference); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if err := checkGitObject(p.Payload, p.Context); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
 
 	request := Request{
 		Proposer:  local.Self(),
@@ -266,7 +255,7 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 		Deadline:  min(deadline, latestDate(local)+MaxLifetime),
 		serial:    r.position + 1,
 	}
-	if err := r.checkOwnQuota(&request, p.IsByOperator()); err != nil {
+	if err := r.checkOwnQuota(&request); err != nil {
 		return nil, err
 	}
 	request = request.clone()
@@ -293,24 +282,10 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 }
 
 // Cancel ends one of this member's open requests and asks the other members to stop signing it. They may have already
-// produced a signature (spec G8). It also revokes all approvals of equivalent requests, even if the request has already
-// ended (spec G20).
+// produced a signature (spec G8). It doesn't affect equivalent requests.
 //
 // It can return ErrUnknownRequest or ErrNotProposer.
 func (r *Reactor) Cancel(local module.Local, id module.Hash) (Status, module.Effects, error) {
-	return r.cancel(local, id, requestAndApprovals)
-}
-
-// A cancelScope determines what a cancellation affects.
-type cancelScope uint8
-
-const (
-	requestOnly         cancelScope = iota
-	requestAndApprovals             // also revokes all approvals of equivalent requests
-)
-
-// cancel ends one of this member's requests if it's still open, along with anything else in scope.
-func (r *Reactor) cancel(local module.Local, id module.Hash, scope cancelScope) (Status, module.Effects, error) {
 	var fx module.Effects
 	e, err := r.findAnswerable(&fx, id)
 	if err != nil {
@@ -324,40 +299,21 @@ func (r *Reactor) cancel(local module.Local, id module.Hash, scope cancelScope) 
 		reason := "the proposer canceled the request"
 		if r.bindingState(e) == won {
 			reason += ", but the reference stays bound to its payload"
-			e.own.isCanceledLate = true
 		}
 		r.finish(local, &fx, e, Canceled, reason)
 	}
-	if scope == requestAndApprovals {
-		r.endApprovals(&fx, func(other Subject) bool { return other == e.subject() })
-	}
-
-	s := r.status(local, e)
-	s.StopStatus = r.stopStatus(local, e)
-	return s, fx, nil
+	return r.status(local, e), fx, nil
 }
 
-// ErrApproved is returned by [Reactor.Withdraw].
-var ErrApproved = errors.New("the operator already approved the request or an equivalent one")
-
-// Withdraw is like [Reactor.Cancel], but for callers that aren't allowed to revoke approvals (spec G20). It returns
-// ErrApproved while the operator's approval of an equivalent request is in effect, and doesn't touch the validator's
-// approvals of equivalent requests.
-//
-// The check has to be part of this call, because an approval could arrive between a separate check and the
-// cancellation. A caller could hit that window by repeatedly canceling a finished request.
-func (r *Reactor) Withdraw(local module.Local, id module.Hash) (Status, module.Effects, error) {
-	e, err := r.findAnswerable(new(module.Effects), id)
-	if err == nil && slices.ContainsFunc(r.answers[e.subject()], r.isValidApproval) {
-		return Status{}, module.Effects{}, ErrApproved
+// CancelAndRevoke is like Cancel, but also revokes all approvals of equivalent requests, even if the request has
+// already ended (spec G20).
+func (r *Reactor) CancelAndRevoke(local module.Local, id module.Hash) (Status, module.Effects, error) {
+	s, fx, err := r.Cancel(local, id)
+	if err == nil {
+		subject := answers.Subject{Key: s.Key, Reference: s.Reference, Digest: s.Digest}
+		r.endApprovals(&fx, func(other answers.Subject) bool { return other == subject })
 	}
-	return r.Abandon(local, id)
-}
-
-// Abandon is like [Reactor.Cancel], but for callers that have stopped waiting. It only ends the request itself, since
-// no one has objected to its content.
-func (r *Reactor) Abandon(local module.Local, id module.Hash) (Status, module.Effects, error) {
-	return r.cancel(local, id, requestOnly)
+	return s, fx, err
 }
 
 // announce sends all of this member's open requests to nodes that may be missing them (spec G1). It sends the list of
@@ -508,7 +464,7 @@ func (r *Reactor) finish(local module.Local, fx *module.Effects, e *entry, state
 	maps.DeleteFunc(own.verdicts, func(id module.MemberID, _ Verdict) bool { return !committee.Has(id) })
 
 	var notBefore int64
-	if r.operatorVote(e) == Approve { // A person may not come back for the result until the deadline.
+	if r.operatorVerdict(e).Vote == Approve { // A person may not come back for the result until the deadline.
 		notBefore = e.Deadline
 	}
 	r.remove(fx, e)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/signer/answers"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -64,13 +65,7 @@ type Reactor struct {
 	tickets    map[Ticket]*entry
 	lastTicket Ticket
 
-	// answers contains the operator's answers, except for refusals of an entire subject, which are loaded lazily. None
-	// of them expires before nextAnswerExpiry.
-	answers          map[Subject][]Answer
-	nextAnswerExpiry int64
-
-	// labels counts the entries in answers by digest, so that Advance doesn't have to search them for each request.
-	labels map[labelUse]map[module.Hash]int
+	answers *answers.Book
 
 	// lastQuestion is the highest review.question so far.
 	lastQuestion uint64
@@ -141,8 +136,7 @@ func NewReactor(cfg Config) *Reactor {
 		byID:      make(map[module.Hash]*entry),
 		quotas:    make(map[module.MemberID]quotaUse),
 		keyQuotas: make(map[proposerKey]quotaUse),
-		answers:   make(map[Subject][]Answer),
-		labels:    make(map[labelUse]map[module.Hash]int),
+		answers:   answers.New(cfg.LazyRecords, lazyPrefix),
 		tickets:   make(map[Ticket]*entry),
 		jobs:      make(map[string]func(module.Local, *module.Effects, any)),
 		votedAt:   make(map[module.ProposalID]protocols.Time),
@@ -286,7 +280,7 @@ func (r *Reactor) remove(fx *module.Effects, e *entry) {
 	e.review.cancelValidation(fx)
 	e.review = nil
 	r.open = without(r.open, e)
-	r.deleteAnswers(fx, e.subject(), func(a Answer) bool { return a.Request == e.ID && !a.isStanding })
+	r.answers.Delete(fx, e.ID)
 	r.charge(e, quotaUse{open: -1, bytes: -e.size()})
 	delete(r.byID, e.ID)
 }

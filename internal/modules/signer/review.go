@@ -22,19 +22,12 @@ type review struct {
 	// the request isn't queued yet.
 	question uint64
 
-	// label caches entry.label once question is set.
-	label module.Hash
-
 	// verdict is the last verdict this member sent to the proposer. Once it's Approve or Refuse, only a binding or the
 	// operator can change it, except that Approve is cleared when the operator's approval ends.
 	verdict Verdict
 
 	// refusal is the operator's refusal of this request and any equivalent ones, or the zero value.
 	refusal Verdict
-
-	// approvedUntil is the deadline of the operator's approval as of the last Advance, or 0. A standing approval can
-	// expire before the request does.
-	approvedUntil int64
 
 	// retryAt is when the validator can be called again, and backoff is the delay used to compute it.
 	retryAt, backoff protocols.Time
@@ -135,8 +128,7 @@ func (r *Reactor) advanceReview(local *frozenLocal, fx *module.Effects, e *entry
 	}
 
 	// Check the operator's refusal first, because it applies even if this payload is bound (spec G18).
-	byOperator, approvedUntil := r.answerTo(e)
-	v.approvedUntil = approvedUntil
+	byOperator := r.operatorVerdict(e)
 	if byOperator.Vote == Refuse && v.plan != nil && r.bindingState(e) != lost {
 		if v.verdict != byOperator {
 			setVerdict(fx, e, byOperator)
@@ -202,10 +194,7 @@ func (r *Reactor) checkRequest(key *keys.Key, e *entry) error {
 	if err := r.checkNetwork(e.Payload); err != nil {
 		return err
 	}
-	if err := checkReference(*key, e.Reference); err != nil {
-		return err
-	}
-	return checkGitObject(e.Payload, e.Context)
+	return checkReference(*key, e.Reference)
 }
 
 // decode computes the plan for a request whose key is known, or refuses the request. PSBTs are decoded in a job, with
@@ -232,7 +221,7 @@ func (r *Reactor) decode(local *frozenLocal, fx *module.Effects, e *entry) {
 		}
 		e.review.plan = d.plan
 		e.digest = d.plan.digest
-		r.applyStoredRefusal(fx, e)
+		r.applyStoredBlock(fx, e)
 	}
 
 	if e.Payload.Kind != PSBT {
@@ -313,14 +302,9 @@ func resendReply(fx *module.Effects, e *entry) {
 
 // isApproved reports whether this member has approved an open request and can currently act on that approval.
 func (f *frozenLocal) isApproved(e *entry) bool {
-	deadline := e.Deadline
-	if e.review.approvedUntil != 0 {
-		deadline = min(deadline, e.review.approvedUntil)
-	}
-
 	// Check the deadline here too, because Advance isn't called while we're catching up with the log. Include the wall
 	// clock, because the confirmed date doesn't advance while the machine is suspended.
-	if max(f.date, f.confirmedDate) >= deadline {
+	if max(f.date, f.confirmedDate) >= e.Deadline {
 		return false
 	}
 	return e.review.verdict.Vote == Approve && !f.hasStaleApprovals && !f.hasObstacle(e)
@@ -382,4 +366,28 @@ func (r *Reactor) Signatures(task module.Hash) [][]byte {
 		return e.review.signatures
 	}
 	return nil
+}
+
+func (c *Config) pauseSerial() uint64 {
+	if c.PauseSerial == nil {
+		return 0
+	}
+	return c.PauseSerial()
+}
+
+// voidApprovals revokes all approvals after this member is paused or resumed (spec G17). It relies on
+// Config.PauseSerial, because a pause can start and end between calls to Advance.
+func (r *Reactor) voidApprovals(local *frozenLocal, fx *module.Effects) {
+	if !local.hasStaleApprovals {
+		return
+	}
+
+	r.pauseSerial = r.cfg.pauseSerial()
+	local.hasStaleApprovals = false
+	for _, e := range r.open {
+		e.review.voidApproval(fx)
+		if !local.isPaused {
+			e.review.question = 0 // so that NextQuestion returns the request again
+		}
+	}
 }

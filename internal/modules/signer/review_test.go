@@ -14,25 +14,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestApprovalEndsBeforeALongerRequest checks rule G21 for a machine that wakes up after the approval's deadline.
-func TestApprovalEndsBeforeALongerRequest(t *testing.T) {
-	c := newManualCluster(t)
-	n := c.nodes[0]
-	brief := hashRequest("a")
-	brief.Approve = true
-	brief.Deadline = n.Date() + minute
-	n.propose(brief)
-	c.nodes[1].propose(hashRequest("a"))
-	c.run(second)
-
-	for jump, want := range map[int64]int{0: 2, minute: 0} {
-		n.jump = jump
-		if got := len(n.reactor.Signing(n)); got != want {
-			t.Errorf("%d ms later the member was signing %d requests, want %d", jump, got, want)
-		}
-	}
-}
-
 // TestLateVerdictDoesNotAnswerANewerValidation checks rule G17 for a validator that runs throughout a pause.
 func TestLateVerdictDoesNotAnswerANewerValidation(t *testing.T) {
 	n := newCluster(t, 2, 2).nodes[0]
@@ -58,7 +39,7 @@ func TestUnreadableRefusalStillRefuses(t *testing.T) {
 		c := newCluster(t, 2, 2)
 		n := c.nodes[1]
 		n.cfg.LazyRecords = func(from string) (protocols.Record, error) {
-			if strings.HasPrefix(from, lazyRefusal) {
+			if strings.HasPrefix(from, lazyPrefix+"n/") {
 				return protocols.Record{Key: from, Value: []byte("damaged")}, readErr
 			}
 			return n.disk.Seek(from)

@@ -96,12 +96,8 @@ type Status struct {
 	// AwaitsOperator is true while this member is waiting for a call to [Reactor.Answer] for the request.
 	AwaitsOperator bool
 
-	// IsOperatorApproved is true while an approval from this member's operator covers the request or an equivalent one.
+	// IsOperatorApproved is true while an approval from this member's operator covers the request.
 	IsOperatorApproved bool
-
-	// StopStatus is set in the result of Cancel and for canceled requests. It's also set for an open request if this
-	// member is paused or its operator refused it.
-	StopStatus StopStatus
 
 	// Decoded is only set by Get, and only for an open request whose payload this member has found to be valid.
 	Decoded *Decoded
@@ -129,10 +125,9 @@ type MemberVerdict struct {
 func (r *Reactor) Get(local module.Local, id module.Hash) (Status, error) {
 	e, err := r.find(id)
 	if err != nil {
-		e = r.entryFromAnswer(id)
-		if e != nil {
+		if a, ok := r.answers.Get(id); ok {
 			wait := module.Wait{Reason: WaitProposer, Until: "the proposer sends the request again"}
-			return Status{Request: e.Request, State: Open, Wait: wait}, nil
+			return Status{Request: entryOf(a).Request, State: Open, Wait: wait}, nil
 		}
 		return Status{}, err
 	}
@@ -274,13 +269,11 @@ func (r *Reactor) entries(local module.Local, q Query) iter.Seq2[*entry, error] 
 }
 
 func (r *Reactor) status(local module.Local, e *entry) Status {
-	s := Status{Request: e.clone(), State: Open, Digest: e.digest, IsOperatorApproved: r.operatorVote(e) == Approve}
+	s := Status{Request: e.clone(), State: Open, Digest: e.digest}
+	s.IsOperatorApproved = r.operatorVerdict(e).Vote == Approve
 	if e.review != nil {
 		s.Wait = r.wait(local, e)
 		s.AwaitsOperator = r.awaitsOperator(e)
-	}
-	if r.isStopped(local, e) {
-		s.StopStatus = r.stopStatus(local, e)
 	}
 
 	own := e.own

@@ -16,7 +16,6 @@ import (
 type drillCase struct {
 	stage                             string // how far the request has progressed by the first step
 	isProtected, isByHand, isProposer bool
-	isStanding                        bool // the operator approves by opening an equivalent request
 
 	// between is what follows each step: "advance", "restart", or "nothing" (as when a member is behind in the log).
 	between string
@@ -65,15 +64,7 @@ func newDrill(t *testing.T, dc drillCase) *drill {
 	d.params = params
 	d.run(2 * hop)
 
-	if dc.isStanding {
-		params.Approve = true
-		params.Credential = "token"
-		if own := n.propose(params); own != d.id { // The others refuse it, and the approval stands.
-			for _, other := range d.nodes[1:] {
-				n.receiveMessage(other, message{typ: msgVerdict, id: own, verdict: Verdict{Vote: Refuse}})
-			}
-		}
-	} else if dc.stage != "asked" {
+	if dc.stage != "asked" {
 		d.consent(nil)
 	}
 
@@ -108,9 +99,8 @@ func (d *drill) consent(want error) {
 	}
 }
 
-// step performs one operator action and returns the reported status.
-func (d *drill) step(name string) StopStatus {
-	var status Status
+// step performs one operator action.
+func (d *drill) step(name string) {
 	var fx module.Effects
 	var err error
 	n := d.n
@@ -118,13 +108,12 @@ func (d *drill) step(name string) StopStatus {
 	case "pause", "resume":
 		d.isPaused = name == "pause"
 		d.serial++
-		status, err = n.reactor.Get(n, d.id)
 	case "revoke":
 		fx = n.reactor.Revoke("token")
 	case "reject":
-		status.StopStatus, fx, err = n.reactor.Answer(n, d.id, AnswerParams{Verdict: Verdict{Vote: Refuse}})
+		fx, err = n.reactor.Answer(n, d.id, AnswerParams{Verdict: Verdict{Vote: Refuse}})
 	case "cancel":
-		status, fx, err = n.reactor.Cancel(n, d.id)
+		_, fx, err = n.reactor.CancelAndRevoke(n, d.id)
 	}
 	if err != nil && !errors.Is(err, ErrUnknownRequest) {
 		d.Fatalf("%s: %v", name, err)
@@ -143,7 +132,6 @@ func (d *drill) step(name string) StopStatus {
 		d.n.lastCommand = protocols.Never
 		d.run(2 * hop)
 	}
-	return status.StopStatus
 }
 
 // advanceLog applies n's vote or retraction. The peer always votes yes, and nobody withdraws a proposal.
@@ -193,30 +181,13 @@ func (d *drill) wantSigned(when string, want bool) {
 	}
 }
 
-// wantedStopStatus returns the status that the last step should report.
-func (d *drill) wantedStopStatus(steps []string) StopStatus {
-	switch {
-	case steps[len(steps)-1] == "revoke":
-		return 0 // It is not about one request.
-	case d.stage == "signed" && (!d.isProposer || steps[len(steps)-1] == "pause"):
-		return 0 // The request is gone, or shows its signature.
-	case d.stage == "signed" || d.stage == "bound":
-		return TooLate
-	case d.stage == "voting" || d.stage == "voted" || slices.Contains(steps, "cancel"):
-		return Pending
-	}
-	return InForce
-}
-
 func (d *drill) check(steps []string) {
 	n := d.n
 	cursor := new(uint64)
 	n.questions(cursor)
 	running := n.hanging
-	for i, step := range steps {
-		if got, want := d.step(step), d.wantedStopStatus(steps[:i+1]); got != want {
-			d.Errorf("step %s reported %v, want %v", step, got, want)
-		}
+	for _, step := range steps {
+		d.step(step)
 	}
 
 	isRejected := slices.Contains(steps, "reject")
@@ -227,17 +198,13 @@ func (d *drill) check(steps []string) {
 	}
 	if !isFinal && d.isByHand && d.isPaused {
 		yes := AnswerParams{Verdict: Verdict{Vote: Approve}}
-		if _, _, err := n.reactor.Answer(n, d.id, yes); !errors.Is(err, ErrPaused) {
+		if _, err := n.reactor.Answer(n, d.id, yes); !errors.Is(err, ErrPaused) {
 			d.Errorf("an approval during the pause: %v, want %v", err, ErrPaused)
 		}
 	}
 
 	if d.between != "nothing" {
 		d.wantSigned("after the steps", false)
-		isHeld := (d.isPaused || isRejected) && d.stage != "bound" && !isCanceled
-		if got := must.Get(n.reactor.Get(n, d.id)).StopStatus; isHeld && got != InForce {
-			d.Errorf("status after the log advanced = %v, want %v", got, InForce)
-		}
 	}
 
 	if d.isPaused {
@@ -314,7 +281,6 @@ func sequences(steps ...string) (all [][]string) {
 
 // drillCases returns every combination of approval method, role, stage and what follows each step.
 func drillCases() []drillCase {
-	waysToApprove := []drillCase{{}, {isByHand: true}, {isByHand: true, isStanding: true}}
 	stages := []drillCase{
 		{stage: "signed"},
 		{stage: "asked", isProtected: true},
@@ -326,12 +292,11 @@ func drillCases() []drillCase {
 	}
 
 	var cases []drillCase
-	for _, way := range waysToApprove {
+	for _, isByHand := range []bool{false, true} {
 		for _, isProposer := range []bool{false, true} {
 			for _, dc := range stages {
 				for _, between := range []string{"advance", "restart", "nothing"} {
-					dc.isByHand = way.isByHand
-					dc.isStanding = way.isStanding
+					dc.isByHand = isByHand
 					dc.isProposer = isProposer
 					dc.between = between
 					cases = append(cases, dc)
@@ -342,7 +307,7 @@ func drillCases() []drillCase {
 	return cases
 }
 
-// TestEveryStopHolds checks rules G15, G17, G18, G20 and G21 in the cases that the consent model doesn't cover: with a
+// TestEveryStopHolds checks rules G15, G17, G18 and G20 in the cases that the consent model doesn't cover: with a
 // binding, and after signing. Only the long test level runs every combination.
 func TestEveryStopHolds(t *testing.T) {
 	stride := level.Pick(23, 3, 1)
@@ -350,146 +315,10 @@ func TestEveryStopHolds(t *testing.T) {
 	for _, dc := range drillCases() {
 		for _, steps := range dc.orders() {
 			cell++
-			if cell%stride != 0 || (dc.isStanding && dc.stage == "asked") {
+			if cell%stride != 0 {
 				continue
 			}
 			t.Run(fmt.Sprintf("%+v%v", dc, steps), func(t *testing.T) { newDrill(t, dc).check(steps) })
 		}
-	}
-}
-
-// TestCancellationIsTooLateOnceAnEqualRequestIsBound checks rule G20 for a request that ended before the binding.
-func TestCancellationIsTooLateOnceAnEqualRequestIsBound(t *testing.T) {
-	statuses := map[string]StopStatus{"same": TooLate, "other": Pending}
-	for payload, want := range statuses {
-		c := newProtectedCluster(t, 4)
-		alice, bob := c.nodes[0], c.nodes[1]
-		canceled := alice.propose(order("7", "same"))
-		_, fx, err := alice.reactor.Cancel(alice, canceled)
-		must.Do(t, err)
-		alice.do(fx)
-
-		bob.propose(order("7", payload))
-		c.run(minute)
-		c.decide(bob.motion(), c.nodes...)
-
-		if got := must.Get(alice.reactor.Get(alice, canceled)).StopStatus; got != want {
-			t.Errorf("stop status with the %s payload bound = %v, want %v", payload, got, want)
-		}
-	}
-}
-
-// TestRefusalReportsWhatMayStillBeSigned checks rule G20. Operators act on the outcome, so it must not claim that a
-// refusal is in force while the member's signature or vote may still count.
-func TestRefusalReportsWhatMayStillBeSigned(t *testing.T) {
-	// In each case n refuses the request behind the first motion. The second motion is for a rival.
-	tests := map[string]struct {
-		setUp func(n *node, motion, rival module.Motion)
-		want  StopStatus
-	}{
-		"vote in flight": {want: Pending, setUp: func(n *node, motion, _ module.Motion) {
-			n.proposals = []module.OpenProposal{{Motion: motion}}
-			must.Do(n.cluster, n.reactor.Review(n, motion))
-		}},
-		"no vote yet": {want: InForce, setUp: func(n *node, motion, _ module.Motion) {
-			n.proposals = []module.OpenProposal{{Motion: motion}}
-		}},
-		"voted for the rival": {want: InForce, setUp: func(n *node, _, rival module.Motion) {
-			n.proposals = []module.OpenProposal{{Motion: rival, Yes: ids(n)}}
-		}},
-		"voted for an equivalent request": {want: Pending, setUp: func(n *node, _, _ module.Motion) {
-			n.propose(order("7", "a"))
-			n.cluster.run(2 * hop)
-			n.proposals = []module.OpenProposal{{Motion: n.motion(), Yes: ids(n)}}
-		}},
-		"voted for the payload under another reference": {want: InForce, setUp: func(n *node, _, _ module.Motion) {
-			n.propose(order("8", "a"))
-			n.cluster.run(2 * hop)
-			n.proposals = []module.OpenProposal{{Motion: n.motion(), Yes: ids(n)}}
-		}},
-		"voted for both": {want: Pending, setUp: func(n *node, motion, rival module.Motion) {
-			n.proposals = []module.OpenProposal{{Motion: rival, Yes: ids(n)}, {Motion: motion, Yes: ids(n)}}
-		}},
-		"voted, but the rival won": {want: InForce, setUp: func(n *node, motion, rival module.Motion) {
-			n.proposals = []module.OpenProposal{{Motion: motion, Yes: ids(n)}}
-			n.cluster.decide(rival, n)
-		}},
-		"won, but not decoded": {want: TooLate, setUp: func(n *node, motion, _ module.Motion) {
-			n.cluster.decide(motion, n)
-			n.keys = nil // Without the key, the member can't decode the request after the restart.
-			n.restart()
-			n.cluster.run(hop)
-		}},
-	}
-	for name, test := range tests {
-		t.Run(name, func(t *testing.T) {
-			c := newProtectedCluster(t, 3)
-			n, alice, bob := c.nodes[0], c.nodes[1], c.nodes[2]
-			id := alice.propose(order("7", "a"))
-			bob.propose(order("7", "b"))
-			n.lastCommand = c.now
-			c.run(2 * hop)
-			test.setUp(n, alice.motion(), bob.motion())
-
-			n.answer(id, Refuse, nil)
-
-			if got := n.wantState(id, Open).StopStatus; got != test.want {
-				t.Errorf("stop status = %v, want %v", got, test.want)
-			}
-		})
-	}
-}
-
-// TestPauseIsPendingIfAnUndecodedRequestMayHaveWon checks rule G20.
-func TestPauseIsPendingIfAnUndecodedRequestMayHaveWon(t *testing.T) {
-	c := newProtectedCluster(t, 2)
-	n, proposer := c.nodes[0], c.nodes[1]
-	c.decide(bindMotion(7, hashRequest("a").Payload), n)
-	n.keys = nil // Without the key, the member can't decode requests.
-	n.cfg.PauseOf = func(module.MemberID) (string, bool) { return "audit", true }
-	n.restart()
-
-	for reference, want := range map[string]StopStatus{"7": Pending, "8": InForce} {
-		id := proposer.propose(order(reference, "a"))
-		c.run(hop)
-		if got := n.wantState(id, Open).StopStatus; got != want {
-			t.Errorf("reference %s: stop status = %v, want %v", reference, got, want)
-		}
-	}
-}
-
-// TestRefusalIsTooLateOnceSignaturesExist checks rule G20 for a request that stays open while its proposer is offline.
-func TestRefusalIsTooLateOnceSignaturesExist(t *testing.T) {
-	c := newCluster(t, 3, 3)
-	proposer, n := c.nodes[0], c.nodes[1]
-	id := proposer.propose(hashRequest("a"))
-	c.run(hop)
-	proposer.disconnect()
-	c.run(minute)
-	if got := len(n.reactor.Signatures(id)); got != 1 {
-		t.Fatalf("got %d signatures, want 1", got)
-	}
-
-	n.answer(id, Refuse, nil)
-
-	if got := n.wantState(id, Open).StopStatus; got != TooLate {
-		t.Errorf("stop status = %v, want %v", got, TooLate)
-	}
-}
-
-// TestLateCancellationStaysTooLate checks rule G20 for a member that restarts with a state from before the binding.
-func TestLateCancellationStaysTooLate(t *testing.T) {
-	c := newProtectedCluster(t, 2)
-	n := c.nodes[0]
-	id := n.propose(order("7", "a"))
-	c.run(2 * hop)
-	c.decide(n.motion(), n)
-	n.cancel(id)
-
-	n.cfg.Module = New(n, 0)
-	n.restart()
-
-	if got := n.wantState(id, Canceled).StopStatus; got != TooLate {
-		t.Errorf("stop status = %v, want %v", got, TooLate)
 	}
 }

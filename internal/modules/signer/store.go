@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/signer/answers"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -244,8 +245,8 @@ func (r *Reactor) Start(records []protocols.Record) error {
 			serial = binary.BigEndian.Uint64(record.Value)
 			continue
 		}
-		if strings.HasPrefix(record.Key, answerPrefix) {
-			if err := r.loadAnswer(record); err != nil {
+		if strings.HasPrefix(record.Key, answers.Prefix) {
+			if err := r.answers.Load(record); err != nil {
 				return err
 			}
 			continue
@@ -298,7 +299,6 @@ func (e *entry) layoutRecord(c *codec.Codec) {
 	codec.Int(c, 1, &own.state)
 	c.Check(own.state >= Open && own.state <= ReferenceTooOld)
 	codec.Bytes(c, 1, &own.reason)
-	c.Bool(&own.isCanceledLate)
 
 	voters := slices.Sorted(maps.Keys(own.verdicts))
 	codec.List(c, 1, &voters, func(id *module.MemberID) {

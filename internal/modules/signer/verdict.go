@@ -72,7 +72,6 @@ const (
 	CauseValidator       Cause = iota // the validator answered
 	CauseValidatorFailed              // the validator panicked or its program failed
 	CauseOperator                     // the operator answered or, with RetryLater, hasn't answered yet
-	CauseRival                        // the operator hasn't answered yet, but has approved a rival (spec G21)
 	CauseDeadline                     // the deadline is out of range by this member's clock (spec G5)
 	CauseInvalid                      // the request is malformed or isn't valid for its key (spec G2)
 	CauseBinding                      // the log has already bound the reference (spec G16)
@@ -83,7 +82,6 @@ var causeNames = []string{
 	CauseValidator:       "validator",
 	CauseValidatorFailed: "validator_failed",
 	CauseOperator:        "operator",
-	CauseRival:           "rival",
 	CauseDeadline:        "deadline",
 	CauseInvalid:         "invalid",
 	CauseBinding:         "binding",
@@ -101,10 +99,6 @@ type Verdict struct {
 	// Reason is human-readable text that code must never branch on. It's sent to the proposer, so it must not contain
 	// secrets. It's truncated to MaxReason bytes, and unprintable characters become spaces.
 	Reason string
-
-	// rivals is only set with CauseRival. It concatenates the first rivalDigestSize bytes of each rival's digest, or is
-	// empty if there are more than maxNamedRivals. Using a string keeps Verdict comparable.
-	rivals string
 }
 
 func (v *Verdict) layout(c *codec.Codec) {
@@ -112,10 +106,6 @@ func (v *Verdict) layout(c *codec.Codec) {
 	codec.Int(c, 1, &v.Cause)
 	codec.Bytes(c, 2, &v.Reason)
 	c.Check(v.Vote >= Approve && v.Vote <= RetryLater && len(v.Reason) <= MaxReason)
-	if v.Cause == CauseRival {
-		codec.Bytes(c, 1, &v.rivals)
-		c.Check(len(v.rivals)%rivalDigestSize == 0 && len(v.rivals) <= maxNamedRivals*rivalDigestSize)
-	}
 }
 
 // printable returns the verdict with its reason sanitized for display in a terminal or log.

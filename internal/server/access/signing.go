@@ -72,7 +72,6 @@ func (g *grant) redact(response any) {
 			Reference:      r.Reference,
 			Failure:        r.Failure,
 			AwaitsOperator: r.AwaitsOperator,
-			StopStatus:     r.StopStatus,
 			CreateTime:     r.CreateTime,
 			ExpireTime:     r.ExpireTime,
 			EndTime:        r.EndTime,

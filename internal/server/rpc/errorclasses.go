@@ -268,7 +268,7 @@ var SigningClasses = Classes{
 		Code:   connect.CodePermissionDenied,
 		Reason: pb.ErrorInfo_REASON_INSUFFICIENT_ACCESS,
 		Hint:   "use a token with approve access",
-		Errors: []error{signer.ErrApproved},
+		Errors: []error{member.ErrApproved},
 	},
 	{
 		Name:   ClassPaused,

@@ -2,7 +2,6 @@ package dashboard
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"strings"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
@@ -76,22 +74,11 @@ func TestOperatorAnswersSigningRequests(t *testing.T) {
 	}
 	p.AwaitText("1 request waiting for you.")
 	p.Click("Reject")
+	p.AwaitText("A signature may already exist")
 	p.confirm("Reject")
 	p.AwaitText("No pending approvals.")
 
-	tag := []byte("object 1234\n\n<b>Release</b>\u202e\n")
-	sum := sha256.Sum256(tag)
-	message := &pb.SigningRequest_Rfc9591{Message: signedfile.Message(signedfile.Git, sum[:])}
-	_, err = bob.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{SigningRequest: &pb.SigningRequest{
-		Key: "keys/releases", Context: tag, Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: message},
-	}})
-	p.check("ask to sign a tag", err)
-	p.AwaitText("Sign a git tag or commit", `"object 1234"`, `"<b>Release</b>\u202e"`)
-	p.Click("Review and approve")
-	p.confirm("Approve")
-	p.AwaitText("No pending approvals.")
 	aProposerHidesNothing(p)
-	eachFileHasOneRow(p)
 	pauseAndResume(p)
 }
 
@@ -104,33 +91,6 @@ func (p page) ask(member string, message []byte, claim string) {
 	create := &pb.CreateSigningRequestRequest{SigningRequest: r}
 	_, err := p.cluster.Server(member).Client().CreateSigningRequest(p.t.Context(), create)
 	p.check("open a request", err)
-}
-
-// eachFileHasOneRow checks rule G11. Two files are already waiting.
-func eachFileHasOneRow(p page) {
-	for i := range 10 {
-		name := fmt.Sprintf("app-1.4-part%d.tar.gz", i)
-		sum := sha256.Sum256([]byte(name))
-		message := signedfile.Message(signedfile.File, sum[:])
-		p.ask("bob", message, name)
-		p.ask("carol", message, name)
-		if i == 0 {
-			p.ask("alice", message, "<b>notes</b>   \u202e")
-		}
-	}
-	p.await(`document.body.innerText.match(/gz" from (bob and carol|carol and bob)/g)?.length === 10`)
-	p.AwaitText("12 requests waiting for you.", "Sign 12 files",
-		"<b>notes</b> ␣␣\ufffd\" from alice", "2 known approvals")
-	p.await(`document.body.innerText.match(/No known approvals/g).length === 11`)
-	p.CheckLayout("files")
-	p.Click("Review")
-	p.WantNoText("Digest")
-	p.confirm("Approve")
-	p.AwaitText("Sign 11 files")
-	p.Click("Reject")
-	p.AwaitText("Name (unverified)")
-	p.confirm("Reject")
-	p.AwaitText("Sign 10 files")
 }
 
 // aProposerHidesNothing checks rule G13.
@@ -146,12 +106,4 @@ func aProposerHidesNothing(p page) {
 	}
 	p.CheckLayout("long-request")
 	p.confirm("Approve")
-
-	// The first file's card is on the page before the conflicting request arrives.
-	for _, member := range []string{"bob", "carol"} {
-		sum := sha256.Sum256([]byte(member))
-		p.ask(member, signedfile.Message(signedfile.File, sum[:]), "app.tar")
-		p.AwaitText(fmt.Sprintf("%.8x", sum[:]))
-	}
-	p.AwaitText("bob is signing a different hash", "carol is signing a different hash")
 }

@@ -125,7 +125,7 @@ func (f *protectedFederation) onSigning(observe func(from int, kind byte, reques
 func (f *protectedFederation) refuse(member int, id module.Hash) {
 	f.callSigner(member, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
 		// The request may not have arrived yet, or may have ended.
-		_, fx, _ := r.Answer(local, id, signer.AnswerParams{Verdict: signer.Verdict{Vote: signer.Refuse}})
+		fx, _ := r.Answer(local, id, signer.AnswerParams{Verdict: signer.Verdict{Vote: signer.Refuse}})
 		return fx, nil
 	})
 }

@@ -113,7 +113,6 @@ func (f *protectedFederation) signerLocal(member int) module.Local {
 func (f *protectedFederation) approveRequest(member int, id module.Hash, credential string) {
 	yes := signer.AnswerParams{Verdict: signer.Verdict{Vote: signer.Approve}, Credential: credential}
 	f.callSigner(member, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
-		_, fx, err := r.Answer(local, id, yes)
-		return fx, err
+		return r.Answer(local, id, yes)
 	})
 }

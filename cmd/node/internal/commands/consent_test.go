@@ -47,16 +47,16 @@ func (w *consentWalk) step(name string) {
 	switch name {
 	case "approve":
 		w.approve(r)
-	case "stand":
+	case "open":
 		if !w.model.IsBarred(r) {
 			r = w.open(w.bob, r.Content, "")
 			w.his = append(w.his, r)
-			w.model.Approve(consent.Approval{Request: r, IsStanding: true})
+			w.model.Approve(consent.Approval{Request: r})
 		}
 	case "cancel":
 		if len(w.his) > 0 {
 			r = w.pick(w.his)
-			w.bob.run("sign cancel "+cli.Short(r.ID), cli.ExitOK, "has stopped signing the request")
+			w.bob.run("sign cancel "+cli.Short(r.ID), cli.ExitOK, "^state +canceled", "may already exist")
 			w.model.Cancel(r)
 		}
 	case "reject":
@@ -105,7 +105,7 @@ func (w *consentWalk) reject(requests []consent.Request) {
 	if slices.Contains(w.hers, r) {
 		w.bob.run("sign cancel "+cli.Short(r.ID), cli.ExitError, "hint: .*proposal reject "+r.ID+".*admin pause")
 	}
-	w.bob.run("proposal reject "+cli.Short(r.ID), cli.ExitOK, "has stopped signing the request")
+	w.bob.run("proposal reject "+cli.Short(r.ID), cli.ExitOK, `may\salready\sexist`)
 	w.model.Reject(r)
 
 	if w.rng.IntN(2) == 0 {
@@ -180,7 +180,7 @@ func TestCommandsSignAndListExactlyWhatHasConsent(t *testing.T) {
 	asProposer := " --token-file " + w.alice.file(token)
 
 	// Listing a step several times makes it more likely.
-	steps := strings.Fields("approve approve stand stand cancel cancel cancel reject reject-withheld pause resume")
+	steps := strings.Fields("approve approve open open cancel cancel cancel reject reject-withheld pause resume")
 	for round := range level.Pick(0, 16, 100) {
 		w.hers, w.his = nil, nil
 		for _, content := range []string{"a", "a", "b"} {

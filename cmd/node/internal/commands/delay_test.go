@@ -1,10 +1,16 @@
 package commands
 
 import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"path"
+	"regexp"
 	"testing"
+	"time"
 
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -53,5 +59,30 @@ func TestCommandsExplainAMissingQuorumWhileTheyWait(t *testing.T) {
 	c.Start("carol")
 	for _, await := range awaits {
 		await("^exit 0$")
+	}
+}
+
+// inBackground starts a command. await reads its output up to the first matching line. The last line is "exit CODE".
+func inBackground(t *testing.T, args ...string) (await func(pattern string)) {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	r, w := io.Pipe()
+	t.Cleanup(func() { r.Close() })
+	go func() {
+		defer cancel()
+		defer w.Close()
+		code := runInProcess(ctx, args, noEnv, nil, w, w)
+		fmt.Fprintln(w, "exit", code)
+	}()
+
+	lines := bufio.NewScanner(r)
+	return func(pattern string) {
+		t.Helper()
+		for lines.Scan() {
+			t.Log(lines.Text())
+			if regexp.MustCompile(pattern).Match(lines.Bytes()) {
+				return
+			}
+		}
+		t.Fatalf("the command exited without printing %q", pattern)
 	}
 }

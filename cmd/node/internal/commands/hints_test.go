@@ -41,26 +41,6 @@ func TestHintsLeadToSuccess(t *testing.T) {
 		alice.run(sign+" --reference 1", cli.ExitOK)
 	})
 
-	t.Run("git is given a key with double-sign protection", func(t *testing.T) {
-		all := terminalsOf(t, c)
-		alice := all[0]
-		tag := alice.file("object 1")
-
-		refused := alice.run("-Y sign -n git -f orders "+tag, cli.ExitError, "git can't supply a reference")
-		together(all, strings.Replace(alice.hintOf(refused), "NAME", "tags", 1)+" --wait")
-		together(all, "-Y sign -n git -f tags "+tag)
-	})
-
-	t.Run("git is configured with variables instead of flags", func(t *testing.T) {
-		all := terminalsOf(t, c)
-		sign := "-Y sign -n git -f releases " + all[0].file("object 2")
-		lost := all[0]
-		lost.dir = filepath.Join(t.TempDir(), "missing")
-
-		lost.run(sign, cli.ExitNotReady, `hint: .*with --dir`, `note: .*set \$FROSTFED_DIR`)
-		together(all, sign) // These terminals have the right directories in that variable.
-	})
-
 	t.Run("a token's name is taken", func(t *testing.T) {
 		alice := terminalsOf(t, c)[0]
 		const create = "admin token create shop --access read"

@@ -90,8 +90,8 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 
 	// A pause voids his approval too.
 	bob.run("proposal approve --yes "+id, cli.ExitOK)
-	bob.run("admin pause", cli.ExitOK, "Too few unpaused members remain", `are now void\.$`)
-	bob.run("proposal approve --yes "+id, cli.ExitError, "^stop +in force", "is paused")
+	bob.run("admin pause", cli.ExitOK, "Too few unpaused members remain", "are now void", `may\salready\sexist`)
+	bob.run("proposal approve --yes "+id, cli.ExitError, "is paused")
 	bob.run("admin resume", cli.ExitOK)
 	if !stream.Receive() || cli.IDOf(stream.Msg().Name) != id {
 		t.Fatalf("after the pause the stream has {%v}, %v; want the request %s again", stream.Msg(), stream.Err(), id)
@@ -101,7 +101,7 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 	bob.run("proposal approve --yes "+id, cli.ExitOK)
 	alice.run("proposal approve --yes "+id, cli.ExitOK)
 	alice.run(pay, cli.ExitOK, "^cHNi")
-	alice.run("proposal reject "+id, cli.ExitOK, "too late")
+	alice.run("proposal reject "+id, cli.ExitOK, `may\salready\sexist`)
 	bob.run("sign list", cli.ExitOK, "APPROVED$", "^"+id[:12]+" +bridge +member1 ") // from the record (G19)
 
 	// For a key with double-sign protection, the list and the review show the reference.
@@ -131,7 +131,7 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 	record := filepath.Join(bob.dir, "approvals.jsonl")
 	must.Do(t, os.Remove(record))
 	must.Do(t, os.Symlink(record, record))
-	bob.run("proposal reject "+id[:12], cli.ExitOK, "in force")
+	bob.run("proposal reject "+id[:12], cli.ExitOK, "You rejected")
 	must.Do(t, os.Remove(record))
 	_, err = c.Server("member1").Client().WaitSigningRequest(t.Context(),
 		&pb.WaitSigningRequestRequest{Name: stream.Msg().Name})
@@ -143,5 +143,31 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 	alice.run(hash, cli.ExitRefused)
 	bob.run(hash, cli.ExitRefused, "already refused the request or an equivalent one: "+id, "hint: .*--override")
 	bob.run("proposal approve --override --yes "+id, cli.ExitOK, "was lifted")
-	bob.run(hash, cli.ExitOK) // Alice's approval still stands (G21).
+	id = open(hash)
+	bob.run("proposal approve --yes "+id, cli.ExitOK)
+	alice.until("sign show "+id, "^state +signed")
+}
+
+func TestNewRequestDoesNotAwaitTheOperatorWhoApprovedIt(t *testing.T) {
+	alice := &pb.MemberRef{Name: "a", DisplayName: "alice"}
+	bob := &pb.MemberRef{Name: "b", DisplayName: "bob"}
+	cases := []struct {
+		isApproved bool
+		verdicts   []*pb.Verdict
+		want       string
+	}{
+		{true, nil, "bob"},
+		{false, nil, "alice, bob"},
+		{true, []*pb.Verdict{{Member: bob, Answer: pb.Verdict_ANSWER_RETRY_LATER}}, "alice"}, // her node is slow
+	}
+	for _, c := range cases {
+		request := &pb.SigningRequest{
+			Proposer:         alice,
+			OperatorApproved: c.isApproved,
+			Verdicts:         c.verdicts,
+			Wait:             &pb.Wait{Reason: pb.Wait_REASON_SIGNER_APPROVALS, Members: []*pb.MemberRef{alice, bob}},
+		}
+		member := responses{"CreateSigningRequest": request}
+		member.execute(t, "", "sign message hi --key k --no-wait").want(t, cli.ExitOK, "no answer from "+c.want+"$")
+	}
 }

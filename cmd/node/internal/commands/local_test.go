@@ -141,7 +141,7 @@ func TestLocalFederationDoesWhatItPrintsAndResumes(t *testing.T) {
 	}
 
 	parent, commands = startLocal(t, dir)
-	paste(t, commands[:2], signature, "^Wrote .*frostfed.sig$")
+	paste(t, commands[:2], signature, "signature is valid")
 	awaitOutput(t, filepath.Join(dir, "erin"), "try-101 .*confirmed", "payout", "list")
 
 	must.Do(t, parent.Process.Kill())

@@ -38,7 +38,6 @@ func TestEnvironmentSelectsTheMemberAndToken(t *testing.T) {
 		"FROSTFED_API_CERT":   bobCert,
 		"FROSTFED_TOKEN_FILE": newToken(bob, "read"),
 	}
-	gitSign := []string{"-Y", "sign", "-n", "git", "-f", "tags", "object"}
 	tests := []struct {
 		name string
 		env  env // in addition to Alice's FROSTFED_DIR
@@ -61,8 +60,6 @@ func TestEnvironmentSelectsTheMemberAndToken(t *testing.T) {
 			true, `^this node +bob`,
 		},
 		{"certificate without address", env{"FROSTFED_API_CERT": bobCert}, []string{"status"}, false, "has no effect"},
-		{"git with an address", env{"FROSTFED_API": "ftp://nowhere"}, gitSign, false, "set --api to a socket path"},
-		{"git with only a certificate", env{"FROSTFED_API_CERT": bobCert}, gitSign, false, "has no effect"},
 		{"local command", remoteBob, []string{"admin", "charter", "--dir", alice.dir}, true, "^founders"},
 	}
 	for _, test := range tests {

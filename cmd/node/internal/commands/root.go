@@ -20,9 +20,6 @@ import (
 
 // run runs a command line and returns the exit code.
 func run(ctx context.Context, a *cli.App, args []string) int {
-	if len(args) > 1 && args[0] == "-Y" { // git is invoking us in place of ssh-keygen
-		return keys.RunForGit(ctx, a, args)
-	}
 	return a.Execute(ctx, rootCmd(a), args)
 }
 

@@ -135,13 +135,15 @@ func TestApplicationKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	slow := "sign message hello --key releases --context slow"
 	id := alice.capture(alice.timesOut(slow, "stopped waiting").stderr, `'--request-id (\w+)'`)
 	request := alice.capture(alice.run(slow+" --no-wait --request-id "+id, cli.ExitOK).stdout, `^request +(\w{8})`)
-	alice.run("sign cancel "+request, cli.ExitOK, "^state +canceled", "^stop +pending")
+	alice.run("sign cancel "+request, cli.ExitOK, "^state +canceled", "may already exist")
 	alice.run(slow+" --request-id "+id, cli.ExitUnknown, "a signature may exist")
 	noRequest := alice.run("sign show xyz", cli.ExitError, "only the proposer")
 	alice.followHint(noRequest, request)
 	alice.wantJSON("key list", "key show bridge", "key create bridge", "sign list", "sign show "+request)
 
-	testSignFile(t, alice, bob)
+	// The signed data of an SSH signature stands for bytes that the operator hasn't seen (G21).
+	sshsig := alice.file("SSHSIG\x00\x00\x00\x04file")
+	alice.run("sign message --key releases --file "+sshsig, cli.ExitError, "signature for another file")
 
 	alice.run("key retire releases", cli.ExitError, "WARNING: Later committees won't be able to sign", "not confirmed")
 	together(all, "key retire releases --yes --wait", "approved")

@@ -10,7 +10,6 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/internal/base/signedfile"
 )
 
 // version is the request format version. Later versions may add fields, but never change existing ones.
@@ -36,9 +35,6 @@ type request struct {
 	PublicKey string   `json:"publicKey,omitempty"`
 	Path      []uint32 `json:"path,omitempty"`
 
-	// For the raw kind, if the message is the signed data of an SSH signature.
-	SSHSig *sshsig `json:"sshsig,omitempty"`
-
 	// For the psbt kind.
 	*transaction
 
@@ -51,13 +47,6 @@ type request struct {
 
 	// All outputs of a PSBT, or the outputs of a spend that leave the wallet.
 	Outputs []output `json:"outputs,omitempty"`
-}
-
-type sshsig struct {
-	Namespace     string `json:"namespace"`
-	HashAlgorithm string `json:"hashAlgorithm"`
-	Hash          string `json:"hash"`
-	GitObject     string `json:"gitObject,omitempty"`
 }
 
 type transaction struct {
@@ -106,14 +95,6 @@ func newRequest(r frostfed.Request, network bitcoin.Network) (request, error) {
 		Message:   hex.EncodeToString(r.Message),
 		PublicKey: hex.EncodeToString(r.PublicKey),
 		Path:      r.Path,
-	}
-	if f := signedfile.Parse(r.Message, r.Context); f != nil && r.Kind == frostfed.KindRaw {
-		out.SSHSig = &sshsig{
-			Namespace:     f.Namespace,
-			HashAlgorithm: f.Algorithm,
-			Hash:          hex.EncodeToString(f.Hash),
-			GitObject:     hex.EncodeToString(f.GitObject),
-		}
 	}
 	if r.PSBT == nil {
 		return out, nil

@@ -213,10 +213,6 @@ func (f workDir) install() error {
 		}
 	}
 
-	// 'sign file' would refuse to overwrite a signature from an earlier run. There usually isn't one, so ignore the
-	// error.
-	_ = os.Remove(f.binaryPath() + ".sig")
-
 	if _, err := os.Stat(f.path(payoutFile)); err == nil {
 		return nil // the user may have edited it
 	}

@@ -43,7 +43,7 @@ Each access level includes the ones before it:
 JSON: the API's CreateTokenResponse.`,
 		Example: `  (umask 077; frostfed admin token create dashboard --access read > dashboard.token)
   frostfed admin token create shop --access propose --expires 90d
-  frostfed admin token create releases --access propose --key releases`,
+  frostfed admin token create shop --access propose --key bridge`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			level, err := parseAccessLevel(access)
 			if err != nil {
@@ -145,6 +145,7 @@ JSON: the API's Token.`,
 			}
 			return a.Show(res, func(w io.Writer) {
 				fmt.Fprintf(w, "Revoked %s.\nIn force: it can't make any more calls, and its approvals are revoked.\n"+
+					"A signature may already exist for any request that it approved.\n"+
 					"See 'frostfed proposal list', 'frostfed sign list' and 'frostfed payout list' "+
 					"for what it opened and what was already decided.\n"+
 					"With double-sign protection, a payload that's already bound to its reference "+

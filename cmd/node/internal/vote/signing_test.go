@@ -15,7 +15,7 @@ func TestSummaryShowsTheReference(t *testing.T) {
 		"\u043e1": `for "\u043e1": message "pay"`,
 	}
 	for reference, want := range summaries {
-		if got := signingSummary(&pb.SigningRequest{Reference: reference, Payload: message}); got != want {
+		if got := SigningSummary(&pb.SigningRequest{Reference: reference, Payload: message}); got != want {
 			t.Errorf("summary = %s, want %s", got, want)
 		}
 	}

@@ -7,7 +7,6 @@ const LOAD_GAP_MS = 500; // minimum time between loads
 const RECONNECT_MS = 2000; // delay before reopening the event stream
 const ROWS = 8; // initial number of rows in the payout, ledger and activity lists
 const CARDS = 3; // signing requests shown per proposer, so that one proposer can't crowd out the others
-const FILES = 24; // the same limit for files, which only take up one row each
 const OVERTAKING_PROPOSALS = 50; // extra proposals to load, in case an older one finished after newer ones
 
 /** Prefix of the request_id for receiving addresses reserved through the dashboard. */
@@ -19,8 +18,8 @@ export const state = {
   members: [],
   keys: [],
   proposals: [],
-  requests: [], // the groups of equivalent signing requests to show
-  requestCount: 0, // number of groups waiting for the operator, including those not shown
+  requests: [], // the signing requests to show
+  requestCount: 0, // number of requests waiting for the operator, including those not shown
   ownRequestCount: 0, // number of open requests made by this node
   wallet: null, // null without bitcoin
   balance: null, // null without bitcoin
@@ -102,60 +101,33 @@ async function loadFunds(status) {
   return { wallet, balance, openPayouts, payments, payouts, ledger, address, bondStatus, bonds };
 }
 
-/** Whether a request is for an OpenSSH file signature, which has the prefix "SSHSIG" and the namespace "file". */
-const isForFile = r => atob(r.rfc9591?.message.slice(0, 20) ?? '').startsWith('SSHSIG\0\0\0\x04file');
-
-/** Whether two equivalent requests also look the same to the operator. */
-export const readsAlike = (a, b) => ['context', 'bip340', 'bip322', 'psbt', 'rfc9591'].every(field =>
-  JSON.stringify(a[field]) === JSON.stringify(b[field]));
-
-/** Returns a request with its preview, reusing one from an equivalent request or the previous load if possible. */
-async function decode(r, equals) {
-  // This node's own requests have extra warnings, so they can't reuse another request's preview.
-  const isOwn = Boolean(r.createTime);
-  const twin = isOwn ? undefined : equals.find(other => readsAlike(r, other));
-
-  // The warnings for an SSH signature depend on the other requests, so its earlier preview may be out of date.
-  const known = twin
-    ?? state.requests.flat().find(other => other.name === r.name && other.decoded && !other.decoded.sshsig);
-  const { decoded, preview } = known ?? await call('GetSigningRequest', { name: r.name });
-  return { ...r, decoded, preview };
+/** Returns a request with its preview, reusing the one from the previous load if possible. */
+async function withPreview(r) {
+  const known = state.requests.find(other => other.name === r.name && other.preview);
+  const { preview } = known ?? await call('GetSigningRequest', { name: r.name });
+  return { ...r, preview };
 }
 
-/** Loads and groups open requests: first those waiting for the operator, then those the operator has approved. */
+/** Loads the open requests: first those waiting for the operator, then those the operator has approved. */
 async function loadRequests() {
   const open = await listAll('ListSigningRequests', 'signingRequests', { filter: 'state = STATE_OPEN' });
-  const subject = r => r.digest ? JSON.stringify([r.key, r.reference, r.digest]) : r.name;
   const waiting = open.filter(r => r.awaitsOperator);
   const approved = open.filter(r => r.operatorApproved);
 
-  // Each proposer has one quota for files and one for other requests; see FILES and CARDS.
-  const usage = new Map(); // by quota
-  const groups = new Map(); // by subject
+  const requests = [];
   for (const r of [...waiting, ...approved]) {
-    const isFile = isForFile(r);
-    const quota = `${r.proposer.name} ${isFile}`;
-    const used = usage.get(quota) ?? 0;
-    if (used >= (isFile ? FILES : CARDS)) continue;
+    const fromProposer = requests.filter(other => other.proposer.name === r.proposer.name);
+    if (fromProposer.length >= CARDS) continue;
 
-    const equals = groups.get(subject(r)) ?? [];
     try {
-      const request = await decode(r, equals);
-      // A malformed file request is shown as a full card, so it uses a card's worth of the quota.
-      const isMalformed = isFile && !request.decoded?.sshsig;
-      usage.set(quota, used + (isMalformed ? FILES / CARDS : 1));
-      groups.set(subject(r), [...equals, request]);
+      requests.push(await withPreview(r));
     } catch (e) {
       // If the request wasn't found, it ended after we listed it.
       if (e.reason !== 'REASON_NOT_FOUND') throw e;
     }
   }
 
-  return {
-    requests: [...groups.values()],
-    requestCount: new Set(waiting.map(subject)).size,
-    ownRequestCount: open.filter(r => r.createTime).length,
-  };
+  return { requests, requestCount: waiting.length, ownRequestCount: open.filter(r => r.createTime).length };
 }
 
 /**

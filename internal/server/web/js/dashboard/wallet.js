@@ -53,8 +53,8 @@ function pause() {
     verb: 'Pause',
     change: () => call('Pause', { reason }),
     body: html`<p class="soft">While paused, this node won’t sign payments or requests, or vote for spends, even after
-        a restart. The other members can still sign if enough of them agree, and transactions that are already signed
-        can still confirm.</p>
+        a restart. The other members can still sign if enough of them agree. A signature for an open request may already
+        exist, and transactions that are already signed can still confirm.</p>
       <label>Reason <small>Optional. All members can see it.</small>
         <input maxlength="200" @input=${e => reason = e.target.value}></label>`,
   });
