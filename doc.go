@@ -48,8 +48,7 @@
 // matching proposal, opening one if necessary, and blocks until it's decided. In other words, t members must make the
 // same call, in any order. If the change has already been decided, the call returns immediately.
 //
-// Operators can also vote on other members' proposals through package server. With [Config.SelectCommittee], members
-// instead vote for the committee their application selects.
+// Operators can also vote on other members' proposals through package server.
 //
 // # Errors
 //

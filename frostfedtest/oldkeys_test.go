@@ -2,9 +2,7 @@ package frostfedtest_test
 
 import (
 	"context"
-	"path/filepath"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,14 +24,7 @@ func TestFormerMembersGetNoCredit(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 
-	var selection atomic.Value
-	selection.Store([]frostfed.Card(nil))
-	selects := frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
-		cfg.SelectCommittee = func(context.Context, frostfed.Status) ([]frostfed.Card, error) {
-			return selection.Load().([]frostfed.Card), nil
-		}
-	})
-	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithBitcoin(), selects)
+	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithBitcoin())
 	shop := c.Member("member4")
 	wallet := funds.WalletOf(shop)
 	wantCredits := func(when string, want ...bitcoin.Sat) {
@@ -58,41 +49,40 @@ func TestFormerMembersGetNoCredit(t *testing.T) {
 	c.Mine(1)
 	wantCredits("before the theft", 10_000)
 
-	// The first theft pauses spending, credits and selection. The thieves save a second deposit for later. A third goes
-	// to an unreserved address, like those a watch-only wallet hands out.
+	card := must.Get(frostfed.Init(c.Config("zoe"), "zoe"))
+	must.Do(t, frostfed.Join(c.Config("zoe"), must.Get(shop.Invite(ctx))))
+	c.Start("zoe")
+	committee := must.Get(shop.Status(ctx)).Committee
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.AdmitSpare(ctx, committee, card) })
+
+	// The first theft pauses spending, credits and promotions. The thieves save a second deposit for later. A third
+	// goes to an unreserved address, like those a watch-only wallet hands out.
 	unreserved := must.Get(thieves.Root.Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: 3})).Address
 	c.Send(unreserved, 5_000)
 	kept := c.Send(old, 30_000)
 	theft := thieves.Steal(t, c.Send(old, 20_000), 20_000)
 	wantCredits("during the pause")
 
-	joiner := frostfed.Config{
-		Dir:        filepath.Join(t.TempDir(), "zoe"),
-		Passphrase: []byte("only for tests"),
-		WorkFactor: 10,
-	}
-	list := []frostfed.Card{must.Get(frostfed.Init(joiner, "zoe"))}
-	for _, peer := range must.Get(shop.Status(ctx)).Members {
-		list = append(list, peer.Card)
-	}
-	selection.Store(list)
+	must.Do(t, c.Member("member7").Leave(ctx))
 	isHeld := func(wait frostfed.Wait) bool { return wait.Reason == "changes_held" }
+	isPromoted := func(s frostfed.Status) bool { return s.Changing || s.Committee > committee }
 	for _, m := range c.Members() {
 		status := must.Get(m.Await(ctx, func(s frostfed.Status) bool {
-			return slices.ContainsFunc(s.Waits, isHeld) || len(s.PendingMembers) > 0
+			return slices.ContainsFunc(s.Waits, isHeld) || isPromoted(s)
 		}))
-		if len(status.PendingMembers) > 0 {
-			t.Fatal("the members selected a new member during the pause")
+		if isPromoted(status) {
+			t.Fatal("the members promoted a spare during the pause")
 		}
 	}
 
-	// The operators act on the alert, and selection resumes.
+	// The operators act on the alert, and the spare takes the seat.
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return funds.WalletOf(m).RetireKey(ctx, 2) })
 	resume := &pb.Proposal_ResumeSpending_{ResumeSpending: &pb.Proposal_ResumeSpending{Txid: theft.TxID()}}
 	for _, name := range c.Names()[:3] {
 		must.Get(c.Server(name).Client().Approve(ctx, &pb.ApproveRequest{Proposal: &pb.Proposal{Change: resume}}))
 	}
-	must.Get(shop.Await(ctx, func(s frostfed.Status) bool { return len(s.PendingMembers) > 0 }))
+	must.Get(shop.Await(ctx, func(s frostfed.Status) bool { return s.Committee > committee }))
+	c.Stop("member7")
 
 	// Later thefts don't pause anyone, whether the deposits were made before or after the key was retired.
 	thieves.Steal(t, kept, 30_000)

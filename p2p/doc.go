@@ -39,7 +39,7 @@
 // Any peer with an Ed25519 identity can connect, use identify, the DHT and AutoNAT, and relay a small amount of traffic
 // through this node. If a non-member opens a stream on a members-only protocol, it's reset with StreamGated before
 // anything is read. However, any peer can send a query, which is a single rate-limited request with one response. Nodes
-// use queries to create a federation, join one, or catch up on membership changes they missed (queries.go).
+// use queries to create a federation or to catch up on membership changes they missed (queries.go).
 //
 // Members and seed nodes have a dedicated quota of connections, streams and memory that other peers can't exhaust
 // (quotas.go). Founders don't know each other yet and seed nodes have no members, so both use a lobby instead: a fixed

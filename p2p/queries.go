@@ -39,9 +39,6 @@ const (
 	// protocols, because its former peers may no longer list it and it doesn't list the new members.
 	HistoryProtocol protocols.Protocol = "history/1"
 
-	// JoinProtocol is used by a joining node that doesn't have an invitation yet.
-	JoinProtocol protocols.Protocol = "join/1"
-
 	// MaxQuery is the maximum size of a query body. It's large enough for a member card.
 	MaxQuery = 4 << 10
 	// MaxAnswer is the maximum size of an answer body.

@@ -183,7 +183,7 @@ func TestNobodyUsesUpAMembersQueries(t *testing.T) {
 			bob.awaitUp(honest...)
 
 			var open atomic.Int32
-			alice.HandleQueries(JoinProtocol, func(_ context.Context, from protocols.NodeID, _ []byte) []byte {
+			alice.HandleQueries(HistoryProtocol, func(_ context.Context, from protocols.NodeID, _ []byte) []byte {
 				if from != bob.ID() {
 					open.Add(1)
 					<-t.Context().Done()
@@ -198,14 +198,14 @@ func TestNobodyUsesUpAMembersQueries(t *testing.T) {
 				must.Do(t, err)
 				defer c.Close()
 				for range queriesPerIP {
-					s, err := c.Open(t.Context(), wireID(JoinProtocol))
+					s, err := c.Open(t.Context(), wireID(HistoryProtocol))
 					must.Do(t, err)
 					must.Do(t, writeBody(s, []byte("?")))
 				}
 			}
 			eventually(t, "their queries are open", func() bool { return open.Load() == maxQueries })
 
-			if _, err := bob.Ask(t.Context(), alice.ID(), nil, JoinProtocol, []byte("?")); err != nil {
+			if _, err := bob.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err != nil {
 				t.Errorf("attacked by %s: Ask = %v, want an answer", kind, err)
 			}
 		})

@@ -131,10 +131,6 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	h := history{m}
 	r.Host.HandleQueries(p2p.HistoryProtocol, h.answer)
 	m.wg.Go(h.follow)
-	r.Host.HandleQueries(p2p.JoinProtocol, m.Members().answerJoin)
-	if cfg.SelectCommittee != nil {
-		m.wg.Go(func() { m.followSelection(cfg.SelectCommittee) })
-	}
 	if r.extension != nil {
 		r.extension.Start()
 	}

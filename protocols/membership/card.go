@@ -306,10 +306,6 @@ func (c *Card) layout(k *codec.Codec) {
 	k.Fixed(c.identitySig[:], c.hostSig[:], c.bondSig[:])
 }
 
-func cardsLayout(k *codec.Codec, cards *[]*Card) {
-	codec.List(k, 1, cards, func(card **Card) { codec.New(k, card).layout(k) })
-}
-
 // isMultiaddr is only a rough syntax check. Package p2p does the real parsing and ignores addresses it can't parse.
 func isMultiaddr(s string, maxSize int) bool { return strings.HasPrefix(s, "/") && isWord(s, maxSize) }
 

@@ -129,7 +129,7 @@ func (c *Charter) layout(k *codec.Codec) {
 	k.Const(charterVersion)
 	codec.Bytes(k, 1, &c.Name)
 	codec.Bytes(k, 1, &c.Network)
-	cardsLayout(k, &c.Founders)
+	codec.List(k, 1, &c.Founders, func(card **Card) { codec.New(k, card).layout(k) })
 	codec.List(k, 1, &c.Modules, func(spec *ModuleSpec) {
 		codec.Bytes(k, 1, &spec.Name)
 		codec.Int(k, 4, &spec.Version)

@@ -121,7 +121,7 @@ func byUrgency(a, b Notice) int {
 // unreplaced returns the members that would stay even if all pending members other than idle spares joined. The
 // operators haven't made a decision about them yet.
 func (m *Module) unreplaced() nodes {
-	if (len(m.pending) == 0 && m.selection == nil) || m.isInSetupWithBonds() {
+	if len(m.pending) == 0 || m.isInSetupWithBonds() {
 		return m.staying()
 	}
 	next := m.chooseTargetCommittee(m.entering())

@@ -212,20 +212,6 @@ func TestPromotedSpareStillNeedsItsBond(t *testing.T) {
 	b.wantTargetCommittee(0, 2, 3, erin)
 }
 
-// TestSparesAndSelectionsExcludeEachOther checks rules M8, M10 and M12: admitting a spare cancels a selection, as its
-// preview warns, and no selection is decided while a spare waits.
-func TestSparesAndSelectionsExcludeEachOther(t *testing.T) {
-	b := newBench(t, 4)
-	b.decide(b.choose(0, 1, 2, 4))
-	if p, err := b.m.Preview(b.admitSpare(erin)); err != nil || !p.CancelsSelection {
-		t.Errorf("the preview has CancelsSelection = %t and the error %v, want a warning", p.CancelsSelection, err)
-	}
-
-	b.decide(b.admitSpare(erin))
-	b.wantTargetCommittee(0, 1, 2, 3)
-	b.wantRefusal("a selection beside a spare", b.choose(0, 1, 2, erin), ErrByHand)
-}
-
 // hearReport delivers the report of a spare that has applied a number of entries.
 func (o *observer) hearReport(spare int, entries uint64) {
 	o.reactor.Handle(o, module.Message{From: idOf(spare), Body: binary.BigEndian.AppendUint64(nil, entries)})
@@ -274,6 +260,9 @@ func TestMemberPairsSparesWithSilentAndWaitingMembers(t *testing.T) {
 
 	o.reactor.isPaused = func() bool { return true }
 	o.wantPromotions("during a pause")
+
+	o.reactor.isPaused = func() bool { return false }
+	o.wantPromotions("after the pause", "node9 for node1")
 }
 
 // TestLastSpareGoesToTheWaitingMemberThatBlocks checks rule M12. Nodes 0 and 1 have left, and keep running.

@@ -27,7 +27,7 @@ func TestVoteHoldsForOneCommittee(t *testing.T) {
 	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, 6)
-			b.decide(b.choose(0, 1, 2, 3, 4, 5, 6))
+			b.decide(b.admit(6))
 			b.complete()
 			b.m.SetGate(&fakeEscrow{})
 

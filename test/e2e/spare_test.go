@@ -6,37 +6,47 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestSparesCarryAFederationThroughADeathAndThreeLeaves checks rule M12. After the admissions, the operators don't
-// vote: one member proposes the payouts, and the validators approve them.
-func TestSparesCarryAFederationThroughADeathAndThreeLeaves(t *testing.T) {
+// TestSparesReplaceAllFoundersUnattended checks rule M12 with a death and four leaves. After the admissions, the
+// operators don't vote on members or payouts: one member proposes the payouts, and the validators approve them.
+func TestSparesReplaceAllFoundersUnattended(t *testing.T) {
 	level.Need(t, level.Long)
 	t.Parallel()
-	h := createHubs(t, "abcde", "xyz", map[string]string{"member_timeout": `"30s"`, "policy.validator_spends": "true"})
+	h := createHubs(t, "abcde", "wxyz", map[string]string{"member_timeout": `"30s"`, "policy.validator_spends": "true"})
 	h.front = h.nodes['e']
 	h.newKey("first")
-	for _, name := range "xyz" {
+	for _, name := range "wxyz" {
 		h.admitSpare(name)
 	}
 	h.Members = h.Members[4:] // only e
-	h.workUntil("the spares are ready", func() bool { return h.readySpares() == 3 })
+	h.workUntil("the spares are ready", func() bool { return h.readySpares() == 4 })
 
 	h.nodes['a'].Kill()
 	h.awaitSuccessor('a')
+	h.newKey("after-a-death")
 
 	h.nodes['b'].Run("member", "leave", "--yes")
 	h.awaitSeats(strings.ReplaceAll(h.seated, "b", "")) // Four members don't need a spare.
-	h.workUntil("two spares still wait", func() bool { return h.readySpares() == 2 })
+	h.workUntil("three spares still wait", func() bool { return h.readySpares() == 3 })
 
 	for _, leaver := range "cd" {
 		h.nodes[leaver].Run("member", "leave", "--yes")
 		h.awaitSuccessor(leaver)
 	}
 
-	if c := h.status(h.front).Committee; h.seated != "exyz" || c.Number != 5 {
-		t.Errorf("committee %d is %s, want exyz as committee 5", c.Number, h.seated)
+	// The clients switch to a former spare, so that the last founder can leave too.
+	h.front = h.nodes[rune(h.seated[1])]
+	h.Members = []*daemons.Member{h.front}
+	h.nodes['e'].Run("member", "leave", "--yes")
+	h.awaitSuccessor('e')
+	h.newKey("after-the-founders")
+	h.work()
+
+	if c := h.status(h.front).Committee; h.seated != "wxyz" || c.Number != 6 {
+		t.Errorf("committee %d is %s, want wxyz as committee 6", c.Number, h.seated)
 	}
 	h.mineUntilSettled()
 	h.WantPaidOnce(h.payouts...)

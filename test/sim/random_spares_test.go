@@ -81,11 +81,6 @@ func (s *spareScenario) play() {
 	s.finish()
 }
 
-// stock returns the spares that have neither left nor been switched off for good.
-func (s *spareScenario) stock() []*Node {
-	return filter(s.Nodes, func(n *Node) bool { return n.isSpare && !n.isGone && !s.ledger.hasLeft(n) })
-}
-
 // restock admits spares until two are waiting. The adversary gets as many as the guarantee allows.
 func (s *spareScenario) restock() {
 	for len(s.stock()) < 2 {

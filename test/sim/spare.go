@@ -74,3 +74,7 @@ func (w *World) checkSpares(targetCommittee []*Node) {
 		w.failf("M12: the next committee is %v, want %v from the promotions", targetCommittee, want)
 	}
 }
+
+func sameNodes(a, b []*Node) bool {
+	return len(a) == len(b) && !slices.ContainsFunc(a, func(n *Node) bool { return !slices.Contains(b, n) })
+}

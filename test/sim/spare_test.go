@@ -134,6 +134,10 @@ func TestSparesReplaceLostMembers(t *testing.T) {
 			u.Run(shortDay)
 			u.Leave(bob)
 		}},
+		"two leaves": {4, 2, func(u *unattended, alice, bob *Node) {
+			u.Leave(alice)
+			u.Leave(bob)
+		}},
 		"a leave and a cheat": {4, 2, func(u *unattended, alice, bob *Node) {
 			u.Corrupt(alice, CheatInKeyGeneration)
 			u.Leave(bob)
@@ -299,6 +303,29 @@ func TestSparesWaitAfterAnUnrecognizedSpendUnlessPromotedManually(t *testing.T) 
 	u.wantReplaced(leaver)
 }
 
+// Two members vote for the promotion, which isn't enough. Their standing votes mustn't make the log grow (spec R6).
+func TestSparesWaitWhileTooManyMembersArePaused(t *testing.T) {
+	u := newUnattended(t, 4, 1, new(Funds))
+	leaver := u.founders[0]
+	for _, n := range u.founders[2:] {
+		u.Pause(n, shortDay)
+	}
+	u.Run(shortHour)
+
+	u.Leave(leaver)
+	u.wantNoPromotion(shortHour)
+	u.wantWait(u.founders[1], membership.WaitPromotionVotes)
+
+	// Each member still sends its heartbeat.
+	before := u.Entries()
+	u.wantNoPromotion(u.cfg.Tuning.Heartbeat)
+	if added := u.Entries() - before; added > len(u.founders) {
+		t.Errorf("the log grew by %d entries, want at most one for each member", added)
+	}
+
+	u.wantReplaced(leaver)
+}
+
 func TestSparesReplaceAStallerOnlyByAVote(t *testing.T) {
 	for _, tactic := range []Tactic{NeverAcknowledge, BroadcastToFew} {
 		t.Run(tactic.Name, func(t *testing.T) {
@@ -353,4 +380,9 @@ func TestSparesCanBeRedirectedToTheSeatThatBlocks(t *testing.T) {
 
 	u.PromoteManually(spare, dead)
 	u.wantReplaced(dead)
+}
+
+// stock returns the spares that have neither left nor been switched off for good.
+func (w *World) stock() []*Node {
+	return filter(w.Nodes, func(n *Node) bool { return n.isSpare && !n.isGone && !w.ledger.hasLeft(n) })
 }

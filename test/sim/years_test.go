@@ -37,15 +37,16 @@ const (
 	// simulate.
 	proposalLifetime = 16 * blockInterval
 
-	// operatorDelay is how long the operators take to respond to an alert. An unblocked selection takes seconds.
+	// operatorDelay is how long the operators take to respond to an alert. An unblocked promotion takes seconds.
 	operatorDelay = 4 * blockInterval
 
 	// yearsFeeRate is so low that some of a stranger's dust is worth sweeping.
 	yearsFeeRate = bitcoin.MinFeeRate
 )
 
-// TestYears checks rules K8, M10, T11 and W10 in a federation whose applications replace the oldest of five bonded
-// members each week. The operators act only on alerts. With -v it prints the figures of docs/performance.md.
+// TestYears checks rules K8, M10, M12, T11 and W10 in a federation of four bonded members. Each week, the oldest asks
+// to leave and a spare takes its seat. (With five, it could leave without a promotion.) Apart from admitting spares,
+// the operators act only on alerts. With -v it prints the figures of docs/performance.md.
 func TestYears(t *testing.T) {
 	level.Need(t, level.Long)
 	total := cmp.Or(*weeks, 7*quarter)
@@ -72,8 +73,9 @@ func TestYears(t *testing.T) {
 
 		if y.week()%quarter == 0 {
 			t.Logf("week %d: %d entries; in bytes: %v", y.week(), y.Entries(), y.sizes())
-			y.seated[1].Stop()
-			y.seated[1].Start()
+			restarted := y.Members()[1]
+			restarted.Stop()
+			restarted.Start()
 			y.Settle()
 		}
 	}
@@ -96,9 +98,8 @@ func TestChangesWaitForAnExpiredSweep(t *testing.T) {
 type years struct {
 	*advised
 
-	// seated lists the members, oldest first. joiner is the node that the applications want next, or nil.
-	seated []*Node
-	joiner *Node
+	// leaver is the member that has asked to leave and still has its seat, or nil.
+	leaver *Node
 
 	// outdatedAt is the height at which each past treasury key's committee ended. changeMembers appends to it.
 	outdatedAt []bitcoin.Height
@@ -111,39 +112,53 @@ func newYears(t *testing.T) *years {
 	// A real week has a thousand blocks, so members only keep about two weeks of entries, and new members need
 	// snapshots.
 	tuning := core.Tuning{ProposalLifetime: proposalLifetime, KeepEntries: 120, KeepTime: Minute}
-	w := funded(t, Config{Founders: 5, IgnoreAlerts: true, Tuning: tuning}, Funds{Bonds: true})
+	w := funded(t, Config{Founders: 4, IgnoreAlerts: true, Tuning: tuning}, Funds{Bonds: true})
 	w.SetFeeRate(yearsFeeRate)
 	w.NewKey("a", keys.Bitcoin, keys.Options{})
 	w.NewKey("b", keys.Bitcoin, keys.Options{DoubleSignProtection: true})
 	w.NewKey("c", rfc9591.Ed25519, keys.Options{Majority: true})
 	w.Settle()
-	return &years{advised: advise(w), seated: w.Members()}
+
+	y := &years{advised: advise(w)}
+	y.admitSpares()
+	y.Mine(chainstate.SafeDepth)
+	return y
+}
+
+// admitSpares tops up the spares to two, since silenceValidators needs one more change than usual. They have to lock
+// their bonds before any trouble starts: nobody can pay a deposit after a theft (spec W10), and the members only report
+// a hold while a spare is ready.
+func (y *years) admitSpares() {
+	for len(y.stock()) < 2 {
+		y.Spare()
+		y.Settle()
+	}
 }
 
 // week returns the number of changes so far, which is also the index of the current treasury key.
 func (y *years) week() int { return len(y.outdatedAt) }
 
-// selectJoiner has the applications replace the oldest member, unless they've already chosen to.
-func (y *years) selectJoiner() {
-	if y.joiner == nil {
-		y.joiner = y.Candidate()
-		y.Select(y.Members(), append(slices.Clone(y.seated[1:]), y.joiner))
+// askToLeave has the oldest member ask to leave, unless it already has.
+func (y *years) askToLeave() {
+	if y.leaver == nil {
+		y.leaver = y.Members()[0]
+		y.Leave(y.leaver)
 	}
 }
 
 func (y *years) changeMembers() {
-	y.selectJoiner()
+	y.askToLeave()
 	y.Until("the ceremony begins", Hour, func() bool { return y.ledger.targetCommittee != nil })
 	before := y.Bytes
-	y.Until("the new member has a seat", Hour, y.joiner.IsMember)
+	y.Until("a spare has the seat", Hour, func() bool { return !y.leaver.IsMember() })
 
 	y.handoverBytes = y.Bytes - before
 	y.outdatedAt = append(y.outdatedAt, y.Market().Height())
-	y.seated = append(y.seated[1:], y.joiner)
-	y.joiner = nil
+	y.leaver = nil
 }
 
-// doBusiness waits for the sweeps, and then plays a deposit, a signature and seven payouts until they are final.
+// doBusiness waits for the sweeps, and then plays new spares, a deposit, a signature and seven payouts until they are
+// final.
 func (y *years) doBusiness() {
 	y.Settle()
 	audit := &y.economy.audit
@@ -156,6 +171,7 @@ func (y *years) doBusiness() {
 		return isSwept
 	})
 
+	y.admitSpares()
 	y.DepositToNewAddress(y.Author(), BTC/10)
 	y.Sign(y.Author(), []string{"a", "b", "c"}[y.week()%3])
 	for range 7 {
@@ -231,20 +247,20 @@ func (y *years) stealFromRetiredKey() {
 }
 
 func (y *years) pauseTwoMembers() {
-	for _, n := range y.seated[:2] {
+	for _, n := range y.Members()[:2] {
 		y.Pause(n, 2*operatorDelay)
 	}
 	y.wantNoChange()
 	y.wantWarnings("paused")
 }
 
-// wantNoChange checks that the log does not decide the selection that all applications want.
+// wantNoChange checks that no spare is promoted, although a member is waiting to leave.
 func (y *years) wantNoChange() {
 	y.t.Helper()
-	y.selectJoiner()
+	y.askToLeave()
 	y.Run(operatorDelay)
-	if y.joiner.isAdmitted {
-		y.failf("M10: %v is selected in week %d, before the operators have acted", y.joiner, y.week())
+	if !y.leaver.IsMember() || y.ledger.targetCommittee != nil {
+		y.failf("M10: %v is replaced in week %d, before the operators have acted", y.leaver, y.week())
 	}
 }
 
@@ -301,7 +317,7 @@ func (y *years) checkDelays() {
 
 // sizes measures what can grow with the changes, in bytes at the oldest member.
 func (y *years) sizes() map[string]int {
-	n := y.seated[0]
+	n := y.Members()[0]
 	b := wiring.Of(n.Core)
 	snapshots := slices.Concat(n.Core.Keys.Snapshot(), n.Core.Membership.Snapshot(),
 		b.Chain.Snapshot(), b.Wallet.Snapshot(), b.Treasury.Snapshot(), b.Bonds.Snapshot())

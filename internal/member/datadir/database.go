@@ -63,14 +63,6 @@ func (d Dir) CheckDatabase() error {
 	return err
 }
 
-// CheckStopped returns store.ErrLocked if the member is running. Any other database problem is left for Open to report.
-func (d Dir) CheckStopped() error {
-	if _, err := store.Read(d.path(stateDir)); errors.Is(err, store.ErrLocked) {
-		return err
-	}
-	return nil
-}
-
 // markStarted records that the member has a database. The marker lives outside the database directory.
 func (d Dir) markStarted() error {
 	if d.hasStarted() {

@@ -147,7 +147,7 @@ func (r report) diagnoseIssuer() Diagnosis {
 		return r.render(levelWarning, "issuer", "this node is waiting for the log from any of {members}",
 			steps(
 				"if this takes more than a few minutes, stop your daemon; the invitation may be outdated or fake",
-				"then run 'frostfed join' with a new invitation or with --federation",
+				"then run 'frostfed join' with a new invitation",
 			), r.HealthWait.Members...)
 	}
 

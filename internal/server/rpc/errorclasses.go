@@ -329,8 +329,7 @@ var SigningClasses = Classes{
 		Errors: []error{
 			module.ErrDecided, module.ErrForged, replica.ErrAutomatic, replica.ErrMissingPart, replica.ErrNotNewer,
 			replica.ErrNotAnnounced, membership.ErrHeld, membership.ErrDeparting, membership.ErrTooFew,
-			membership.ErrNotSlashable, membership.ErrOutdated, membership.ErrTooNew, membership.ErrExcluded,
-			membership.ErrByHand, keys.ErrStale, keys.ErrInUse, signer.ErrReferenceTooOld,
+			membership.ErrNotSlashable, membership.ErrOutdated, keys.ErrStale, keys.ErrInUse, signer.ErrReferenceTooOld,
 		},
 	},
 }

@@ -31,7 +31,6 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
-	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/cmd/node/internal/hooks"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
@@ -79,10 +78,6 @@ func testUnknownInFiles(t *testing.T, member string) {
 		"token file": {string(tokenFile([]byte("[]"))), loadTokens},
 		"tokens": {`[{"name":"shop","access_level":1},{"name":"bank","access_level":2}]`, func(text []byte) error {
 			return loadTokens(tokenFile(text))
-		}},
-		"selection": {`{"after": 1, "cards": ["a"]}`, func(text []byte) error {
-			write("next.json", text)
-			return refusal.Of(daemon.ReadSelection(dir, config.File{SelectionFile: "next.json"}))
 		}},
 		"validator's answer": {`{"allow": true}`, func(text []byte) error {
 			program := hooks.New(hooks.Config{

@@ -124,6 +124,13 @@ func (w *world) mine(blocks int) {
 	w.sync()
 }
 
+// mineRounds adds six blocks at a time, so that each round can confirm one bond transaction.
+func (w *world) mineRounds(rounds int) {
+	for range rounds {
+		w.mine(6)
+	}
+}
+
 // idle adds blocks that leave the mempool alone.
 func (w *world) idle(blocks int) {
 	w.t.Helper()

@@ -10,7 +10,7 @@ import { payouts } from './dashboard/payouts.js';
 import { ledger } from './dashboard/ledger.js';
 import { balance, signing } from './dashboard/wallet.js';
 import { newAddressesNote, receive } from './dashboard/receive.js';
-import { backup, keys, members, selection } from './dashboard/federation.js';
+import { backup, keys, members } from './dashboard/federation.js';
 import { bonds } from './dashboard/bonds.js';
 import { activity } from './dashboard/activity.js';
 import { sweeps } from './dashboard/sweep.js';
@@ -100,7 +100,7 @@ function overview() {
         <div ?inert=${stale}>${problems()}${sweeps()}${newAddressesNote()}${proposals()}${waits()}</div></div>
       <div class="books" ?inert=${stale}>${payouts()}${activity()}${ledger()}</div>
       <div class="side" ?inert=${stale}>
-        ${balance()}${receive()}${members()}${selection()}${bonds()}${signing()}${backup()}${keys()}</div>
+        ${balance()}${receive()}${members()}${bonds()}${signing()}${backup()}${keys()}</div>
     </main>
     <footer class="bottom soft">frostfed ${libraryVersion}</footer>`;
 }

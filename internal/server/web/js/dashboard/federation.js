@@ -58,24 +58,6 @@ export function members() {
   </section>`;
 }
 
-export function selection() {
-  const s = state.status.selection;
-  if (!s) return '';
-
-  const row = (term, nodes, tone = '') => nodes.length && [term, html`<span class=${tone}>${who(nodes)}</span>`];
-  return html`<section aria-labelledby="selection-title">
-    <div class="head"><h2 id="selection-title">Next committee</h2></div>
-    ${facts(
-      row('Selected', s.decidedMembers),
-      row('Unreachable', s.absentMembers, 'warn'),
-      row('No deposit', s.unpaidMembers, 'warn'),
-      row('Dropped out', s.lostMembers, 'bad'),
-      row('Your list', s.proposedMembers),
-      row('Supported by', s.supporters),
-      s.newCards.length && ['New cards', foreign(s.newCards.join(', '))],
-      s.problem && ['Problem with your list', html`<span class="bad">${foreign(s.problem)}</span>`])}</section>`;
-}
-
 function copyStatus(path, failure) {
   if (!path) return html`<span class="warn">none; set recovery_copy</span>`;
   if (failure) return html`<span class="bad">stale</span>`;

@@ -16,11 +16,9 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -40,56 +38,6 @@ type hubs struct {
 	keys     []*pb.Key
 	payouts  []string
 	deposits map[string]rune // payers, keyed by deposit script
-}
-
-// TestSelectionReplacesAllFoundersUnattended checks M10 and M11. Nobody votes on a member or passes on an invitation:
-// the test only writes each node's selection file, starts the joining nodes and pays their deposits.
-func TestSelectionReplacesAllFoundersUnattended(t *testing.T) {
-	level.Need(t, level.Long)
-	t.Parallel()
-	h := createHubs(t, "abcd", "efghijklx", map[string]string{"selection_file": `"next.json"`})
-	h.newKey("first")
-	h.change("abcde")
-
-	h.nodes['a'].Kill()
-	h.change("bcde")
-	h.newKey("after-a-death")
-
-	// x never pays, so f doesn't get a seat even though its bond is locked. It keeps that bond for the next list.
-	h.list("bcdefx")
-	h.arrive('f')
-	h.arrive('x')
-	h.deposit('f')
-	h.workUntil("only x is at the gate", func() bool {
-		return slices.ContainsFunc(h.status(h.front).Waits, func(w *pb.Wait) bool {
-			return w.Reason == pb.Wait_REASON_PENDING_MEMBER_AT_GATE && letters(w.Members) == "x"
-		})
-	})
-	h.work()
-	if c := h.status(h.front).Committee; letters(c.Members) != "bcde" || len(c.NextMembers) > 0 {
-		t.Fatalf("only part of the list got shares: %v", c)
-	}
-	h.nodes['x'].Kill()
-	h.change("bcdef")
-	h.change("cdef")
-
-	h.nodes['c'].Run("member", "leave", "--yes")
-	h.change("defg")
-
-	h.nodes['d'].Kill()
-	h.change("efgh")
-	h.newKey("after-the-founders")
-
-	for _, list := range []string{"efghij", "ghijk", "hijk", "ijkl"} {
-		h.change(list)
-	}
-	if number := h.status(h.front).Committee.Number; number != 11 {
-		t.Errorf("the last committee is number %d, want 11", number)
-	}
-	h.work()
-	h.mineUntilSettled()
-	h.WantPaidOnce(h.payouts...)
-	h.auditBonds()
 }
 
 // createHubs starts the founders and prepares the joining nodes. They all get a validator and the given TOML settings.
@@ -143,65 +91,10 @@ func (h *hubs) status(m *daemons.Member) *pb.Status {
 	return status
 }
 
-// list gives each node its own selection file. From then on, Members only contains the members that stay.
-func (h *hubs) list(next string) {
-	var cards []string
-	h.Members = nil
-	for _, name := range next {
-		cards = append(cards, h.nodes[name].Card().String())
-		if strings.ContainsRune(h.seated, name) {
-			h.Members = append(h.Members, h.nodes[name])
-		}
-	}
-	h.front = h.Members[len(h.Members)-1]
-	h.mineUntilSwept()
-
-	text := must.Get(json.Marshal(map[string]any{"after": h.status(h.front).Committee.Number, "cards": cards}))
-	for _, name := range h.seated + next {
-		h.check("write the list", durable.Replace(filepath.Join(h.nodes[name].Dir, "next.json"), text, 0o600))
-	}
-}
-
-// mineUntilSwept mines until the treasury is at the current key, because the next selection waits for that.
-func (h *hubs) mineUntilSwept() {
-	kit.Eventually(h.T, "the treasury is at the current key", func(ctx context.Context) error {
-		status, err := h.front.API.GetWalletStatus(ctx, new(pb.GetWalletStatusRequest))
-		h.check("read the wallet's status", err)
-		listed, err := h.front.API.ListUtxos(ctx, new(pb.ListUtxosRequest))
-		h.check("list the UTXOs", err)
-
-		current := status.TreasuryKeys[len(status.TreasuryKeys)-1].PublicKey
-		for _, utxo := range listed.Utxos {
-			if !slices.Equal(utxo.TreasuryKey, current) {
-				h.Mine(1)
-				return fmt.Errorf("%s is at an older key", utxo.Outpoint)
-			}
-		}
-		return nil
-	})
-}
-
-func (h *hubs) arrive(name rune) {
-	h.nodes[name].Run("join", "--federation", h.status(h.front).FederationId)
-	h.nodes[name].Start()
-}
-
 func (h *hubs) deposit(name rune) {
 	address := h.nodes[name].Await(`^pay to +(\w+)`, "bond", "status")[1]
 	h.check("pay a deposit", h.Node.Call(h.T.Context(), new(any), "sendtoaddress", address, (hubBond+hubEntryFee)/1e8))
 	h.deposits[string(must.Get(bitcoin.ParseAddress(bitcoin.Regtest, address)))] = name
-}
-
-// change seats a list.
-func (h *hubs) change(next string) {
-	h.list(next)
-	for _, name := range next {
-		if h.nodes[name].Process == nil {
-			h.arrive(name)
-			h.deposit(name)
-		}
-	}
-	h.awaitSeats(next)
 }
 
 // awaitSeats keeps working until the nodes form the committee, then shuts down the former members.
