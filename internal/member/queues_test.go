@@ -96,7 +96,7 @@ func TestRequestsWaitInOrder(t *testing.T) {
 }
 
 // A sink is a module that accepts everything, and whose reactor leaves proposals to the operator.
-type sink struct{}
+type sink struct{ module.Passive }
 
 func (sink) Name() string                                    { return "sink" }
 func (sink) Apply(module.Env, module.MemberID, []byte) error { return nil }
@@ -105,8 +105,6 @@ func (sink) Decide(module.Env, module.Motion) error          { return nil }
 func (sink) EndEntry(module.Env)                             {}
 func (sink) Snapshot() []byte                                { return nil }
 func (sink) Restore([]byte) error                            { return nil }
-func (sink) Desired(module.Local) (_, _ [][]byte)            { return nil, nil }
-func (sink) Review(module.Local, module.Motion) error        { return module.ErrUndecided }
 
 // sinkExtension and sinkWiring add a sink to a member.
 type (

@@ -9,10 +9,10 @@
 //
 // Only the Module and Reactor interfaces are required. The rest are optional:
 //
-//   - A module may implement [HandoverObserver], [Host], [RemovalTracker], [BlobOwner], [BlobCache], [Automatic] or
-//     [Versioned]. The membership module is the [Reconfigurer].
-//   - A reactor may implement [Timer], [Service], [Signer], [Preparer], [Proposer], [Retractor], [Describer] or
-//     [Waiter].
+//   - A module may implement [HandoverObserver], [Host], [BlobOwner], [BlobCache], [Automatic] or [Versioned]. The
+//     membership module is the [Reconfigurer].
+//   - A reactor may implement [Service], [Signer], [Preparer] or [Proposer]. It can embed [Passive] instead of
+//     implementing the Reactor methods that it has no use for.
 //
 // These methods are called by the driver, which in practice is internal/member/core. They're all called from a single
 // goroutine and must not block.

@@ -48,9 +48,7 @@ func (r *registry) Decide(env module.Env, p module.Motion) error {
 type granted string
 
 // registrar is one member's reactor. Its policy approves any long name.
-type registrar struct{}
-
-func (registrar) Desired(module.Local) (directOps, observations [][]byte) { return nil, nil }
+type registrar struct{ module.Passive }
 
 func (registrar) Review(_ module.Local, proposal module.Motion) error {
 	if len(proposal.Body) < 4 {

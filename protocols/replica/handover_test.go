@@ -258,13 +258,17 @@ func TestHandoverUnderAttack(t *testing.T) {
 	}
 }
 
-// TestTimerFiresInIdleLog checks rule R6: a module's reactor is asked again at its deadline. Here it drops a pending
+// TestRefreshWakesAnIdleLog checks rule R6: a module's reactor is asked again after a refresh. Here it drops a pending
 // member that never starts.
-func TestTimerFiresInIdleLog(t *testing.T) {
+func TestRefreshWakesAnIdleLog(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	c.change(admitProposal(idOf(c.addNode()), idOf(0)), 1, 2, 3)
-	c.Run(ackTimeout + timeLimit)
+	c.Run(ackTimeout + second)
+	for _, n := range c.Nodes[:4] {
+		n.M.Refresh(c.Now)
+	}
+	c.Run(timeLimit)
 	want := module.Committee{Number: 1, Members: c.founders.Members}
 	if got := c.Nodes[0].M.state.committee; got.Number != want.Number || !slices.Equal(got.Members, want.Members) {
 		t.Errorf("committee %d = %q, want committee %d = %q", got.Number, got.Members, want.Number, want.Members)

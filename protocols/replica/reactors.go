@@ -57,9 +57,6 @@ func (rs *reactorSet) consult(now protocols.Time, problems *problemSet) desiredO
 		err := catchPanic(func() error {
 			reactor := rs.byName[v.Name]
 			local := rs.local(now, v.Name)
-			if timer, ok := reactor.(module.Timer); ok {
-				d.deadline = min(d.deadline, timer.Tick(local))
-			}
 			directOps, observations = reactor.Desired(local)
 			if proposer, ok := reactor.(module.Proposer); ok && rs.state.isAutomatic(v.Name) {
 				for _, p := range proposer.Proposing(local) {
@@ -158,12 +155,8 @@ func (rs *reactorSet) review(now protocols.Time, p *proposal) (objection, panick
 func (rs *reactorSet) waits(now protocols.Time) []module.Wait {
 	var waits []module.Wait
 	for _, v := range rs.state.versions.inForce {
-		waiter, ok := rs.byName[v.Name].(module.Waiter)
-		if !ok {
-			continue
-		}
 		err := catchPanic(func() error {
-			waits = append(waits, waiter.Waits(rs.local(now, v.Name))...)
+			waits = append(waits, rs.byName[v.Name].Waits(rs.local(now, v.Name))...)
 			return nil
 		})
 		if err != nil {

@@ -139,13 +139,8 @@ func (rv *reviewer) retractions(problems *problemSet) []Op {
 	var ops []Op
 	rs := rv.reactors
 	for _, v := range rs.state.versions.inForce {
-		retractor, ok := rs.byName[v.Name].(module.Retractor)
-		if !ok {
-			continue
-		}
-
 		err := catchPanic(func() error {
-			for _, id := range retractor.Retractions() {
+			for _, id := range rs.byName[v.Name].Retractions() {
 				if p := rs.state.proposals.find(id); p != nil && p.votes[rs.self] == OpYes {
 					ops = append(ops, p.op(OpRetract))
 				}

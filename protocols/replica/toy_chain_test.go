@@ -184,6 +184,8 @@ type chainNode interface {
 
 // chainReactor votes for what a member's node shows. It implements [module.Reactor].
 type chainReactor struct {
+	module.Passive
+
 	state *toyChain
 	self  module.MemberID
 	node  chainNode

@@ -167,6 +167,8 @@ func (m *toyPayouts) layout(c *codec.Codec) {
 
 // payoutReactor is a member's policy for payouts. It implements [module.Reactor].
 type payoutReactor struct {
+	module.Passive
+
 	state *toyPayouts
 	limit uint64 // largest total that's approved automatically, in satoshis
 }
@@ -176,9 +178,6 @@ type payoutReactor struct {
 func newPayoutReactor(state *toyPayouts, limit uint64) *payoutReactor {
 	return &payoutReactor{state: state, limit: limit}
 }
-
-// Desired returns nothing, because the module has neither direct operations nor observations.
-func (r *payoutReactor) Desired(module.Local) (directOps, observations [][]byte) { return nil, nil }
 
 // Review approves a list that is within the limit.
 func (r *payoutReactor) Review(_ module.Local, proposal module.Motion) error {

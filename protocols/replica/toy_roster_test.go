@@ -302,16 +302,16 @@ func (m *toyRoster) layout(c *codec.Codec) {
 	codec.Int(c, 8, &m.admissions, &m.ceremony)
 }
 
-// rosterReactor acknowledges ceremonies and reports the nodes that don't. It implements [module.Reactor] and
-// [module.Timer].
+// rosterReactor acknowledges ceremonies and reports the nodes that don't.
 type rosterReactor struct {
+	module.Passive
+
 	state      *toyRoster
 	self       module.MemberID
 	ackTimeout protocols.Time // how long a node may take to acknowledge, in milliseconds
 
-	ceremony  uint64         // the newest ceremony that this process has seen
-	dueAt     protocols.Time // when the time for that ceremony runs out
-	isOverdue bool           // whether it had run out at the last Tick
+	ceremony uint64         // the newest ceremony that this process has seen
+	dueAt    protocols.Time // when the time for that ceremony runs out
 }
 
 // newRosterReactor returns the reactor of node self. It gives others ackTimeout milliseconds to acknowledge a ceremony.
@@ -319,36 +319,23 @@ func newRosterReactor(state *toyRoster, self module.MemberID, ackTimeout protoco
 	return &rosterReactor{state: state, self: self, ackTimeout: ackTimeout}
 }
 
-// Tick returns when the running ceremony becomes overdue.
-func (r *rosterReactor) Tick(local module.Local) protocols.Time {
-	now := local.Now()
+// Desired returns this node's acknowledgement if it is owed, and an observation for each other node that is overdue.
+func (r *rosterReactor) Desired(local module.Local) (directOps, observations [][]byte) {
 	if r.ceremony != r.state.ceremony {
 		r.ceremony = r.state.ceremony
-		r.dueAt = now + r.ackTimeout
+		r.dueAt = local.Now() + r.ackTimeout
 	}
-	r.isOverdue = now >= r.dueAt
-	if r.isOverdue || len(r.state.targetCommittee) == 0 {
-		return protocols.Never
-	}
-	return r.dueAt
-}
-
-// Desired returns this node's acknowledgement if it is owed, and an observation for each other node that is overdue.
-func (r *rosterReactor) Desired(module.Local) (directOps, observations [][]byte) {
 	for _, id := range r.state.targetCommittee {
 		switch {
 		case !r.state.owesAck(id):
 		case id == r.self:
 			directOps = append(directOps, rosterMessage{op: opAck, occasion: r.ceremony}.encode())
-		case r.isOverdue:
+		case local.Now() >= r.dueAt:
 			observations = append(observations, rosterMessage{op: opOverdue, node: id, occasion: r.ceremony}.encode())
 		}
 	}
 	return directOps, observations
 }
-
-// Review leaves every proposal to the operator.
-func (r *rosterReactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
 
 // A rosterOp is the first byte of a message. The values are part of the wire format.
 type rosterOp uint8
@@ -392,3 +379,6 @@ func removeProposal(id module.MemberID) []byte { return rosterMessage{op: opRemo
 func (m *toyRoster) Leave(self module.MemberID) []byte {
 	return rosterMessage{op: opLeave, occasion: m.admission(self)}.encode()
 }
+
+// RemovedAt implements [module.Reconfigurer]. The roster forgets the guests that it removes.
+func (m *toyRoster) RemovedAt(module.MemberID) (uint64, bool) { return 0, false }

@@ -109,6 +109,8 @@ func (v *toyVault) EndEntry(env module.Env) {
 // A vaultReactor does what the test says. By default it doesn't submit any operations, and leaves proposals to the
 // operator.
 type vaultReactor struct {
+	module.Passive
+
 	desired func() (directOps, observations [][]byte)
 	review  func(proposal module.Motion) error
 	retract []module.ProposalID

@@ -232,8 +232,11 @@ func (t *versionTable) layout(c *codec.Codec) {
 	})
 }
 
-// A versionReactor is the built-in module's reactor.
+// A versionReactor is the built-in module's reactor. It leaves upgrade proposals to the operator, because an upgrade
+// halts any member whose release doesn't support the new version.
 type versionReactor struct {
+	module.Passive
+
 	table *versionTable
 	own   announcement // sorted by name
 }
@@ -268,10 +271,6 @@ func (r *versionReactor) Desired(local module.Local) (directOps, observations []
 	}
 	return directOps, observations
 }
-
-// Review leaves upgrade proposals to the operator, because an upgrade halts any member whose release doesn't support
-// the new version.
-func (r *versionReactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
 
 // Waits reports each next version that this release supports or that more than f members have announced. That tells a
 // member on the older release that the upgrade is waiting for it, and whether it's the last one left. We ignore

@@ -107,6 +107,8 @@ type newsDecided struct{ observation []byte }
 
 // A boardReactor is the node-local half of the board.
 type boardReactor struct {
+	module.Passive
+
 	board *board
 	node  *Node
 }

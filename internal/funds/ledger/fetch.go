@@ -49,7 +49,7 @@ func (m *message) sendTo(id module.MemberID, out *module.Effects) {
 }
 
 // A Fetcher fills the gap in a journal and serves requests from other members' fetchers (spec W23). It implements
-// [module.Service] and [module.Waiter].
+// [module.Service].
 //
 // After restarting or loading a snapshot, a member knows the ledger's head but hasn't verified the rows before it. The
 // fetcher works backward from that head, one chunk at a time. It checks the local file first, and asks other members
@@ -307,7 +307,7 @@ func (f *Fetcher) serve(local module.Local, out *module.Effects) (deadline proto
 	return protocols.Never
 }
 
-// Waits implements [module.Waiter]. It reports a wait reason while the file is missing rows.
+// Waits reports a wait reason while the file is missing rows.
 func (f *Fetcher) Waits(local module.Local) []module.Wait {
 	_, rows := f.journal.missing()
 	if rows == 0 || f.notFound.Rows == 0 {

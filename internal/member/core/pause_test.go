@@ -12,13 +12,14 @@ import (
 
 // A stamp is a module that signs one hash and is unaware of pauses.
 type stamp struct {
+	module.Passive
+
 	module.Module // any state will do
 	key           []byte
 	signatures    [][]byte
 }
 
 func (*stamp) Name() string                             { return "stamp" }
-func (*stamp) Desired(module.Local) (_, _ [][]byte)     { return nil, nil }
 func (*stamp) Review(module.Local, module.Motion) error { return nil }
 func (s *stamp) Signatures(module.Hash) [][]byte        { return s.signatures }
 

@@ -30,8 +30,11 @@ type ReactorConfig struct {
 	IsRestored func() bool
 }
 
-// A Reactor runs key ceremonies for one node and keeps that node's secret shares in memory.
+// A Reactor runs key ceremonies for one node and keeps that node's secret shares in memory. It leaves every proposal to
+// the operator or the application (spec K7, K8).
 type Reactor struct {
+	module.Passive
+
 	state *Module
 	cfg   ReactorConfig
 
@@ -60,8 +63,6 @@ var _ interface {
 	module.Reactor
 	module.Service
 	module.Signer
-	module.Waiter
-	module.Describer
 } = (*Reactor)(nil)
 
 // A role is this node's local state for one ceremony.
@@ -237,9 +238,6 @@ func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte)
 	}
 	return slices.Concat(directOps, large), observations
 }
-
-// Review leaves every proposal to the operator or the application (spec K7, K8).
-func (r *Reactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
 
 // Describe returns a one-line summary of a proposal.
 func (r *Reactor) Describe(body []byte) string {

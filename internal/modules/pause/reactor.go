@@ -14,6 +14,8 @@ var ErrReason = errors.New("invalid pause reason")
 
 // A Reactor persists this member's pause setting and publishes it to the log. It implements [module.Service].
 type Reactor struct {
+	module.Passive
+
 	state *Module
 	self  module.MemberID
 

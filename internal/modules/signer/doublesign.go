@@ -216,7 +216,7 @@ func (r *Reactor) isUnwanted(local module.Local, motion module.Motion) bool {
 	return e == nil || !r.freeze(local).isApproved(e)
 }
 
-// Retractions implements [module.Retractor].
+// Retractions implements [module.Reactor].
 func (r *Reactor) Retractions() []module.ProposalID { return r.retractions }
 
 // mayHaveVoted reports whether this member's yes vote on a proposal is in the log or could still get there. A signed

@@ -42,11 +42,12 @@ type Config struct {
 }
 
 // A Reactor handles signing requests for one member. It proposes that member's own requests, and reviews and signs
-// requests from all members. It implements [module.Service], [module.Signer], [module.Preparer], [module.Proposer],
-// [module.Retractor] and [module.Waiter].
+// requests from all members. It implements [module.Service], [module.Signer], [module.Preparer] and [module.Proposer].
 //
 // The driver must call Advance and Signing after every input, including Request, Cancel and Verdict.
 type Reactor struct {
+	module.Passive
+
 	cfg Config
 
 	// byID and open contain the open requests, with open sorted by position. Only add and remove modify them.

@@ -23,7 +23,6 @@ var (
 	_ module.Service  = (*Reactor)(nil)
 	_ module.Signer   = (*Reactor)(nil)
 	_ module.Preparer = (*Reactor)(nil)
-	_ module.Waiter   = (*Reactor)(nil)
 )
 
 // wantSignature checks that a BIP340 request ended with a valid signature from the key "app".

@@ -351,8 +351,8 @@ func (o *ownRequest) wait(committee module.Committee, t int) module.Wait {
 	return module.Wait{Reason: WaitApprovals, Until: until, Members: undecided}
 }
 
-// Waits implements [module.Waiter]. It returns each wait reason once. Use Get or List to see what an individual request
-// is waiting for.
+// Waits implements [module.Reactor]. It returns each wait reason once. Use Get or List to see what an individual
+// request is waiting for.
 func (r *Reactor) Waits(local module.Local) []module.Wait {
 	var waits []module.Wait
 	if slices.ContainsFunc(r.open, r.awaitsOperator) {

@@ -81,6 +81,8 @@ func (n *notary) Restore(snapshot []byte) error {
 }
 
 type testReactor struct {
+	module.Passive
+
 	state      *notary
 	keys       *moduletest.Keys
 	signatures map[module.Hash][][]byte

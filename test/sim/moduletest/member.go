@@ -57,7 +57,7 @@ type process struct {
 	// isDirty is true if the modules' reactors must be queried again for their operations.
 	isDirty bool
 
-	// timerAt and serviceAt are the earliest deadlines of the timers and the services, on the process's clock.
+	// timerAt and serviceAt are the earliest deadlines of the operations and services, on the process's clock.
 	timerAt, serviceAt protocols.Time
 
 	// retryAt is when each refused direct operation may be resent.
@@ -177,8 +177,8 @@ func (m *Member[T]) Check(name string, kind module.Kind, body []byte) error {
 // Waits returns what all of the node's module reactors are waiting for.
 func (m *Member[T]) Waits() []module.Wait {
 	var waits []module.Wait
-	for name, waiter := range reactors[module.Waiter](m.process.state) {
-		waits = append(waits, waiter.Waits(m.Local(name))...)
+	for name, reactor := range reactors[module.Reactor](m.process.state) {
+		waits = append(waits, reactor.Waits(m.Local(name))...)
 	}
 	return waits
 }

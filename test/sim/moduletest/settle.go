@@ -179,9 +179,6 @@ func (m *Member[T]) consult() (cmd command, isNeeded bool) {
 	p.timerAt = protocols.Never
 	for name, reactor := range reactors[module.Reactor](p.state) {
 		local := m.Local(name)
-		if timer, ok := reactor.(module.Timer); ok {
-			p.timerAt = min(p.timerAt, timer.Tick(local))
-		}
 
 		directOps, observations := reactor.Desired(local)
 		for _, directOp := range directOps {
@@ -251,8 +248,8 @@ func (m *Member[T]) review() []op {
 	}
 
 	for _, instance := range m.process.instances {
-		if retractor, ok := instance.Reactor.(module.Retractor); ok {
-			for _, id := range retractor.Retractions() {
+		if instance.Reactor != nil {
+			for _, id := range instance.Reactor.Retractions() {
 				votes = append(votes, op{kind: opRetract, from: m.ID, proposal: id})
 			}
 		}

@@ -323,7 +323,7 @@ const pollName = "poll"
 var routine = []byte("routine")
 
 // A poll is a stateless module whose proposals do nothing. It's its own reactor.
-type poll struct{}
+type poll struct{ module.Passive }
 
 func (poll) Name() string                                    { return pollName }
 func (poll) Apply(module.Env, module.MemberID, []byte) error { return nil }
@@ -332,7 +332,6 @@ func (poll) Decide(module.Env, module.Motion) error          { return nil }
 func (poll) EndEntry(module.Env)                             {}
 func (poll) Snapshot() []byte                                { return nil }
 func (poll) Restore([]byte) error                            { return nil }
-func (poll) Desired(module.Local) (_, _ [][]byte)            { return nil, nil }
 
 func (poll) Review(_ module.Local, p module.Motion) error {
 	if bytes.HasPrefix(p.Body, routine) {

@@ -20,6 +20,8 @@ type ReactorConfig struct {
 
 // Reactor is a member's local counterpart to the [Module]. It doesn't use records, messages or jobs.
 type Reactor struct {
+	module.Passive
+
 	state *Module
 	cfg   ReactorConfig
 
@@ -30,11 +32,7 @@ type Reactor struct {
 	endorsementErr error
 }
 
-var _ interface {
-	module.Reactor
-	module.Describer
-	module.Waiter
-} = (*Reactor)(nil)
+var _ module.Reactor = (*Reactor)(nil)
 
 // NewReactor returns a member's Reactor for state.
 func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
@@ -78,9 +76,6 @@ func (r *Reactor) endorse(self module.MemberID) (directOps [][]byte) {
 	}
 	return directOps
 }
-
-// Review leaves the decision to close the federation up to the operator.
-func (r *Reactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
 
 // Describe returns a one-line summary of a proposal.
 func (r *Reactor) Describe(proposal []byte) string {

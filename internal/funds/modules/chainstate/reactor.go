@@ -38,6 +38,8 @@ type ReactorConfig struct {
 // A Reactor compares a member's Bitcoin node with the state, and votes for the blocks, reorgs and imported outputs that
 // the node reports. It runs one job at a time and doesn't persist anything.
 type Reactor struct {
+	module.Passive
+
 	state *Module
 	cfg   ReactorConfig
 	cache *addressCache
@@ -72,8 +74,6 @@ type Reactor struct {
 var _ interface {
 	module.Reactor
 	module.Service
-	module.Waiter
-	module.Describer
 } = (*Reactor)(nil)
 
 // A lookahead contains consecutive blocks above the state's tip that this member has filtered in advance.
@@ -274,9 +274,6 @@ func (r *Reactor) startLookup() module.Effects {
 		}
 	})
 }
-
-// Review leaves all import decisions to the operator.
-func (r *Reactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
 
 // Describe returns a one-line summary of a proposal.
 func (r *Reactor) Describe(body []byte) string {

@@ -78,7 +78,7 @@ func (r *Reactor) priorityCorrection(rev *review) (correction bitcoin.Sat) {
 	return correction
 }
 
-// Retractions implements [module.Retractor]. If a spend would fit within the daily limit if not for this member's yes
+// Retractions implements [module.Reactor]. If a spend would fit within the daily limit if not for this member's yes
 // votes on newer spends, it retracts those votes, newest first, until there's room.
 //
 // For example, suppose the limit only allows one of two spends, and half the members voted for each. Neither would get

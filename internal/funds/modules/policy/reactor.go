@@ -64,6 +64,8 @@ type ReactorConfig struct {
 // count against a limit come from the replicated state, so restarting or restoring an old backup doesn't reset a limit
 // (spec V3).
 type Reactor struct {
+	module.Passive
+
 	cfg ReactorConfig
 
 	// queues contains the functions registered with AddQueue. Each returns the amount that a module has decided to pay
@@ -368,14 +370,11 @@ func (r *Reactor) forgetEnded(view module.View) {
 	})
 }
 
-// Tick implements [module.Timer]. It runs before the reactors of higher modules review their proposals.
-func (r *Reactor) Tick(local module.Local) protocols.Time {
+// Desired only forgets the reviews of ended proposals. It runs before the other reactors review their proposals.
+func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte) {
 	r.forgetEnded(local)
-	return protocols.Never
+	return nil, nil
 }
-
-// Desired implements [module.Reactor].
-func (r *Reactor) Desired(module.Local) (directOps, observations [][]byte) { return nil, nil }
 
 // Review implements [module.Reactor]. This module has no proposals of its own; see [Reactor.ReviewSpend].
 func (r *Reactor) Review(module.Local, module.Motion) error { return errNotInLog }
@@ -400,7 +399,7 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 	return fx, changed, deadline
 }
 
-// Waits implements [module.Waiter]. It lists the spends that this member hasn't voted on.
+// Waits implements [module.Reactor]. It lists the spends that this member hasn't voted on.
 func (r *Reactor) Waits(local module.Local) []module.Wait {
 	var waits []module.Wait
 	for _, rev := range r.reviews {

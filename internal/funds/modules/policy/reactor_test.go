@@ -10,7 +10,6 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -19,6 +18,8 @@ import (
 
 // A spender is a module whose proposals are decimal amounts. Its direct operation opens one as a system proposal.
 type spender struct {
+	module.Passive
+
 	policy.Module
 	name   string
 	queued bitcoin.Sat
@@ -58,11 +59,9 @@ func (s *spender) Decide(_ module.Env, p module.Motion) error {
 	return nil
 }
 
-func (s *spender) Desired(module.Local) (directOps, observations [][]byte) { return nil, nil }
-
-func (s *spender) Tick(local module.Local) protocols.Time {
+func (s *spender) Desired(local module.Local) (directOps, observations [][]byte) {
 	s.policy.CountVotes(local, spendOf)
-	return protocols.Never
+	return nil, nil
 }
 
 func (s *spender) Review(local module.Local, p module.Motion) error {

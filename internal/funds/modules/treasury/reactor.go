@@ -6,7 +6,6 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -19,6 +18,8 @@ type ReactorConfig struct {
 // A Reactor submits treasury spends to a member's policy and explains why proposals and payouts are delayed. It doesn't
 // persist anything.
 type Reactor struct {
+	module.Passive
+
 	m   *Module
 	cfg ReactorConfig
 
@@ -31,12 +32,7 @@ type Reactor struct {
 	unavailableText string
 }
 
-var _ interface {
-	module.Reactor
-	module.Timer
-	module.Describer
-	module.Waiter
-} = (*Reactor)(nil)
+var _ module.Reactor = (*Reactor)(nil)
 
 // NewReactor returns a member's reactor and registers the payout queue with that member's daily limit.
 func NewReactor(m *Module, cfg ReactorConfig) *Reactor {
@@ -44,13 +40,11 @@ func NewReactor(m *Module, cfg ReactorConfig) *Reactor {
 	return &Reactor{m: m, cfg: cfg}
 }
 
-// Desired returns nothing. The only direct operation is submitted by the application; see [ReserveOp].
-func (r *Reactor) Desired(module.Local) (directOps, observations [][]byte) { return nil, nil }
-
-// Tick counts this member's open votes against its daily limit.
-func (r *Reactor) Tick(local module.Local) protocols.Time {
+// Desired only counts this member's open votes against its daily limit. The only direct operation is submitted by the
+// application; see [ReserveOp].
+func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte) {
 	r.cfg.Policy.CountVotes(local, r.spendOf)
-	return protocols.Never
+	return nil, nil
 }
 
 // Review passes lists and sweeps to the member's policy. It leaves Cancel and Watch to the operator.

@@ -53,8 +53,10 @@ type Hold func(local module.Local, p Payment) error
 func (r *Reactor) SetHold(owner string, hold Hold) { r.holds[owner] = hold }
 
 // A Reactor does one member's work for all payments: it signs, broadcasts and votes for fee bumps. It implements
-// [module.Service], [module.Signer], [module.Describer] and [module.Waiter].
+// [module.Reactor], [module.Service] and [module.Signer], and leaves every proposal to the operator.
 type Reactor struct {
+	module.Passive
+
 	module *Module
 	cfg    ReactorConfig
 	holds  map[string]Hold
@@ -75,8 +77,6 @@ var _ interface {
 	module.Reactor
 	module.Service
 	module.Signer
-	module.Describer
-	module.Waiter
 } = (*Reactor)(nil)
 
 // noAttempt is used in place of an attempt index if this member doesn't have the signatures for any attempt.
@@ -172,9 +172,6 @@ func (r *Reactor) checkBumpLimits(p Payment) error {
 	}
 	return prog.bumpError
 }
-
-// Review leaves every proposal to the operator.
-func (r *Reactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
 
 // Describe returns a one-line summary of a proposal, including any warning for the operator.
 func (r *Reactor) Describe(proposal []byte) string {

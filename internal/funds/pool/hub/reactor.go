@@ -89,6 +89,8 @@ type ReactorConfig struct {
 // A Reactor is a member's local counterpart to the [Module]. It doesn't persist anything. On startup, it recomputes all
 // fallback payouts and either fetches their signatures from the other members or signs them again.
 type Reactor struct {
+	module.Passive
+
 	state *Module
 	cfg   ReactorConfig
 
@@ -126,11 +128,8 @@ type Reactor struct {
 
 var _ interface {
 	module.Reactor
-	module.Timer
 	module.Service
 	module.Signer
-	module.Describer
-	module.Waiter
 } = (*Reactor)(nil)
 
 // NewReactor returns a member's Reactor for state, and registers it with the wallet and policy reactors.
@@ -205,6 +204,8 @@ func (r *Reactor) findRenewals() {
 // Desired returns this member's reports and signatures that aren't in the state yet. The observations are the renewals
 // that are due and the next chunk of each table the member is voting for.
 func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte) {
+	r.cfg.Policy.CountVotes(local, r.spendOfPayday) // toward this member's daily limit
+
 	self := local.Self()
 	directOps = slices.Concat(r.keyChainOps(self), r.reports(self), r.limitOps(self))
 
@@ -220,12 +221,6 @@ func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte)
 	}
 	observations = append(observations, r.credits(local.Committee().Threshold())...)
 	return directOps, observations
-}
-
-// Tick counts this member's payday votes toward its daily limit.
-func (r *Reactor) Tick(local module.Local) protocols.Time {
-	r.cfg.Policy.CountVotes(local, r.spendOfPayday)
-	return protocols.Never
 }
 
 // Review checks a payday against this member's limits and validator (spec P9).
