@@ -61,12 +61,18 @@ func ErrorInfo(err error) *pb.ErrorInfo {
 }
 
 // OutcomeUnknown reports whether the call that returned err may have taken effect, or may still do so. This is the case
-// if the member returned REASON_OUTCOME_UNKNOWN or its response never arrived. It's safe to retry such a call with the
+// for every error, unless the member itself gave a reason that rules it out. It's safe to retry such a call with the
 // same request_id.
 func OutcomeUnknown(err error) bool {
 	if err == nil {
 		return false
 	}
-	info := ErrorInfo(err)
-	return info == nil || info.GetReason() == pb.ErrorInfo_REASON_OUTCOME_UNKNOWN
+
+	switch reason := ErrorInfo(err).GetReason(); reason {
+	case pb.ErrorInfo_REASON_UNSPECIFIED, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN, pb.ErrorInfo_REASON_INTERNAL:
+		return true
+	default:
+		_, isRecognized := pb.ErrorInfo_Reason_name[int32(reason)]
+		return !isRecognized
+	}
 }

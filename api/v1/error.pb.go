@@ -27,8 +27,9 @@ type ErrorInfo_Reason int32
 const (
 	// Not used.
 	ErrorInfo_REASON_UNSPECIFIED ErrorInfo_Reason = 0
-	// UNKNOWN. The call started, and may have taken effect or may still do so. Any other reason means that the
-	// requested change wasn't made, although the call may have opened a proposal or cast a vote.
+	// UNKNOWN. The call started, and may have taken effect or may still do so. Any other reason except
+	// REASON_INTERNAL means that the requested change wasn't made, although the call may have opened a proposal or cast
+	// a vote.
 	ErrorInfo_REASON_OUTCOME_UNKNOWN ErrorInfo_Reason = 1
 	// INVALID_ARGUMENT. A field is missing, malformed or too large.
 	ErrorInfo_REASON_INVALID_ARGUMENT ErrorInfo_Reason = 2
@@ -83,13 +84,14 @@ const (
 	ErrorInfo_REASON_HAS_APPROVALS ErrorInfo_Reason = 50
 	// FAILED_PRECONDITION. The payout or payment can no longer be canceled.
 	ErrorInfo_REASON_TOO_LATE ErrorInfo_Reason = 51
-	// FAILED_PRECONDITION. The member's configuration has a problem.
+	// FAILED_PRECONDITION. The member's configuration or files have a problem.
 	ErrorInfo_REASON_INVALID_CONFIG ErrorInfo_Reason = 52
 	// DEADLINE_EXCEEDED. The deadline expired before the call changed anything.
 	ErrorInfo_REASON_TIMEOUT ErrorInfo_Reason = 13
 	// CANCELED. The caller canceled the call before it changed anything.
 	ErrorInfo_REASON_CANCELED ErrorInfo_Reason = 14
-	// INTERNAL. The member has a local problem, such as an unreadable file, or hit an unexpected error.
+	// INTERNAL. The member has a local problem, such as an unreadable file, or hit an unexpected error. The call may
+	// have taken effect.
 	ErrorInfo_REASON_INTERNAL ErrorInfo_Reason = 15
 	// FAILED_PRECONDITION. The call needs a Bitcoin network, funds, bonds or a pool, and the federation was created
 	// without it. These are fixed by the charter and can't be added later.

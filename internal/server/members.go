@@ -148,7 +148,7 @@ func (s *service) Leave(ctx context.Context, request *pb.LeaveRequest) (*pb.Leav
 	}
 
 	if err := s.member.Members().Leave(ctx); err != nil {
-		return nil, rpc.ExplainOutcome(err, rpc.NoCollection, rpc.NoRequestID)
+		return nil, err
 	}
 	return new(pb.LeaveResponse), nil
 }
@@ -160,7 +160,7 @@ func (s *service) ForceVoting(
 		return nil, err
 	}
 	err := s.member.ForceVoting(ctx)
-	return new(pb.ForceVotingResponse), rpc.ExplainOutcome(err, rpc.NoCollection, rpc.NoRequestID)
+	return new(pb.ForceVotingResponse), err
 }
 
 func (s *service) checkSelf(name string) error {

@@ -5,17 +5,16 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/server/rpc"
 )
 
 func (s *service) Pause(ctx context.Context, request *pb.PauseRequest) (*pb.PauseResponse, error) {
 	err := s.member.Pause(ctx, request.GetReason())
-	return new(pb.PauseResponse), rpc.ExplainOutcome(err, rpc.NoCollection, rpc.NoRequestID)
+	return new(pb.PauseResponse), err
 }
 
 func (s *service) Resume(ctx context.Context, _ *pb.ResumeRequest) (*pb.ResumeResponse, error) {
 	err := s.member.Resume(ctx)
-	return new(pb.ResumeResponse), rpc.ExplainOutcome(err, rpc.NoCollection, rpc.NoRequestID)
+	return new(pb.ResumeResponse), err
 }
 
 func (conv converter) pauses(members []member.Peer) []*pb.Status_Pause {

@@ -283,11 +283,11 @@ func (s *Service) CorrectReward(ctx context.Context, request *pb.CorrectRewardRe
 	}
 
 	if err := s.funds.Pool().Correct(ctx, op, table); err != nil {
-		return nil, rpc.ExplainOutcome(err, rpc.NoCollection, rpc.NoRequestID)
+		return nil, err
 	}
 	reward, err := s.reward(ctx, request.Name)
 	if err != nil {
-		return nil, rpc.ExplainOutcome(rpc.AsUnknownOutcome(err, 0), rpc.NoCollection, rpc.NoRequestID)
+		return nil, rpc.AsUnknownOutcome(err, 0)
 	}
 	return r.reward(reward), nil
 }
@@ -318,5 +318,5 @@ func (s *Service) WithdrawCorrection(
 		return nil, err
 	}
 	err = s.funds.Pool().WithdrawCorrection(ctx, op)
-	return new(pb.WithdrawCorrectionResponse), rpc.ExplainOutcome(err, rpc.NoCollection, rpc.NoRequestID)
+	return new(pb.WithdrawCorrectionResponse), err
 }

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/types/descriptorpb"
 
+	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
@@ -107,6 +108,9 @@ func TestWithoutAnAuditLogOnlyStopsAndTheOperatorMakeChanges(t *testing.T) {
 		if strings.Contains(body, errAudit.text) == want {
 			t.Errorf("%v: %s; want let through = %v", c, body, want)
 		}
+	}
+	if client.OutcomeUnknown(toStatus(errAudit)) {
+		t.Error("a call that wasn't executed has an unknown outcome, want a refusal")
 	}
 	wantOK(t, "the operator's vote", errorOf(f.operator.Approve(t.Context(), new(pb.ApproveRequest))))
 	redeem := &pb.RedeemSessionRequest{Secret: f.session(approve).Secret}

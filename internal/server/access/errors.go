@@ -52,7 +52,7 @@ var (
 
 	errOrigin = refuse(wrongSite, "serve the page from the API's origin; proxies must forward the Host header",
 		"cross-origin requests are not allowed")
-	errAudit = refuse(pb.ErrorInfo_REASON_INTERNAL,
+	errAudit = refuse(pb.ErrorInfo_REASON_INVALID_CONFIG,
 		"ask the operator to repair "+AuditDir+"/ in the data directory; see the node's log for the cause",
 		"failed to write the audit log, so the call was not executed")
 	errIssue = refuse(insufficientAccess, "use the socket in the node's data directory, without a token",

@@ -122,9 +122,9 @@ func (guard) WrapStreamingClient(next connect.StreamingClientFunc) connect.Strea
 // explainEndedToken replaces a call's error if its token expired or was revoked during the call. An unknown-outcome
 // error matters more to the caller, so it's kept.
 func explainEndedToken(ctx context.Context, err error) error {
+	reportsUnknown := client.ErrorInfo(err) != nil && client.OutcomeUnknown(err)
 	var ended *refusal
-	if err != nil && errors.As(context.Cause(ctx), &ended) &&
-		client.ErrorInfo(err).GetReason() != pb.ErrorInfo_REASON_OUTCOME_UNKNOWN {
+	if err != nil && errors.As(context.Cause(ctx), &ended) && !reportsUnknown {
 		return toStatus(ended)
 	}
 	return err

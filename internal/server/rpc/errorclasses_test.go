@@ -36,6 +36,7 @@ func TestErrorsThatNeedDifferentReactionsHaveDifferentReasons(t *testing.T) {
 		{member.ErrNoResult, pb.ErrorInfo_REASON_NO_RESULT},
 		{member.ErrObjection, pb.ErrorInfo_REASON_POLICY},
 		{module.Decided(keys.ErrExists), pb.ErrorInfo_REASON_NAME_TAKEN},
+		{&member.UnknownOutcomeError{Err: member.ErrClosed}, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN},
 		{errors.New("a surprise"), pb.ErrorInfo_REASON_INTERNAL},
 	}
 	for _, test := range tests {

@@ -28,6 +28,7 @@ func Invalid(format string, args ...any) error {
 
 // ToStatus converts err to a Connect error with a status code and an ErrorInfo.
 func (cs Classes) ToStatus(ctx context.Context, err error) error {
+	err = ExplainOutcome(err, NoCollection, NoRequestID)
 	if status := new(connect.Error); errors.As(err, &status) {
 		return err
 	}
@@ -48,8 +49,7 @@ const (
 // Other errors are returned unchanged. collection is the affected resource's collection, and requestID is the ID of the
 // call that creates it.
 //
-// Every handler that changes state must pass its error through ExplainOutcome, because any other status promises that
-// nothing changed.
+// A handler only needs to call ExplainOutcome to supply those details. Otherwise, [Classes.ToStatus] does it.
 func ExplainOutcome(err error, collection, requestID string) error {
 	unknown := new(member.UnknownOutcomeError)
 	if !errors.As(err, &unknown) {
@@ -66,7 +66,7 @@ func ExplainOutcome(err error, collection, requestID string) error {
 	case requestID != "":
 		info.Hint = fmt.Sprintf("retry the call with request_id %q", requestID)
 	}
-	if unknown.Request != "" {
+	if collection != NoCollection && unknown.Request != "" {
 		info.Resource = collection + unknown.Request
 	}
 	return newStatus(connect.CodeUnknown, err, info)
