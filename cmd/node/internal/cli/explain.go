@@ -39,13 +39,18 @@ type Explanation struct {
 	Hint    string // the next step, or ""
 }
 
-// Explain returns the reason, message and hint for err. If the command may already have changed something, any error
-// other than a [Failure] is reported as an unknown outcome.
+// Explain returns the reason, message and hint for err. If the command may already have changed something, the reason
+// is an unknown outcome, and the hint says how to repeat the command unless it has chosen its own.
 func (a *App) Explain(err error) Explanation {
-	if a.outcome.mayHaveChanged && !errors.As(err, new(*Failure)) {
-		err = Uncertain(err)
+	if !a.outcome.isUnknown(err) {
+		return a.explain(err)
 	}
-	return a.explain(err)
+
+	e := Explanation{Reason: ReasonOutcomeUnknown, Message: PlainError(err), Hint: a.repeatHint()}
+	if f, ok := errors.AsType[*Failure](err); ok && (f.Hint != "" || f.reason == ReasonOutcomeUnknown) {
+		e.Hint = f.Hint
+	}
+	return e
 }
 
 func (a *App) explain(err error) Explanation {
@@ -88,12 +93,7 @@ func (a *App) explainFailure(err error, f *Failure) Explanation {
 	if f.Code != ExitOK {
 		reason = reason.withExitCode(f.Code)
 	}
-
-	next := cmp.Or(f.Hint, hint.Of(err))
-	if f.Code == ExitUnknown && f.reason == "" && f.Hint == "" { // from Uncertain
-		next = a.repeatHint()
-	}
-	return Explanation{Reason: reason, Message: PlainError(err), Hint: next}
+	return Explanation{Reason: reason, Message: PlainError(err), Hint: cmp.Or(f.Hint, hint.Of(err))}
 }
 
 // knownErrors maps library errors to reasons and hints, since the library's own errors don't mention CLI commands.

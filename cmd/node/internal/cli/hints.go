@@ -116,7 +116,7 @@ func (a *App) withPauseHint(err error, e Explanation) string {
 	switch {
 	case e.Reason.ExitCode() == ExitError && e.Hint == "":
 		return "to stop this node from signing, run '" + pause + "'"
-	case e.Reason.ExitCode() == ExitError:
+	case e.Reason.ExitCode() == ExitError, HasReason(err, pb.ErrorInfo_REASON_INTERNAL):
 		return e.Hint + "; to stop this node from signing, run '" + pause + "'"
 	case errno.IsNobodyListening(err) && e.Reason != ReasonOutcomeUnknown:
 		return "the node can sign as soon as it starts, so first run '" + pause + "' on its machine; then " + e.Hint

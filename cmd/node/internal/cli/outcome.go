@@ -1,13 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
-	"net"
-	"net/http"
+	"net/http/httptrace"
 	"os"
 	"os/signal"
+	"sync/atomic"
 	"syscall"
 
 	"connectrpc.com/connect"
@@ -16,11 +16,10 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-// An outcome tracks whether the running command may have changed anything. Once it may have, an error no longer means
-// that nothing happened, and [App.Explain] reports an unknown outcome unless the command knows better.
+// An outcome tracks whether the running command may have changed anything, which decides how its errors are reported.
 type outcome struct {
-	// mayHaveChanged is set by MarkChanged, and by an API call with side effects unless that call certainly failed.
-	// Only the latest such call counts, so that a member's definite refusal keeps its reason.
+	// mayHaveChanged is set by MarkChanged, and by an API call with side effects unless it was never sent or the member
+	// refused it. It's never cleared, because refusing one call doesn't undo an earlier one.
 	mayHaveChanged bool
 
 	// interrupt cancels the command's context. It is nil outside Execute.
@@ -30,8 +29,16 @@ type outcome struct {
 	releaseSignals func()
 }
 
-// MarkChanged records that a command has changed something locally, so that failing to print the result doesn't look
-// like failing to make the change. Changes made through [App.Client] are recorded automatically.
+// isUnknown reports whether a command that fails with err has an unknown outcome. Once something may have changed, any
+// other exit code would tell a script that it's safe to make the change again. The only exception is [NoEffect].
+func (o *outcome) isUnknown(err error) bool {
+	f, isFailure := errors.AsType[*Failure](err)
+	hadNoEffect := isFailure && f.hadNoEffect
+	return o.mayHaveChanged && !hadNoEffect
+}
+
+// MarkChanged records a change that the command didn't send through [App.Client], which records its own. That's either
+// a local change, or one that was already under way when the command started.
 func (a *App) MarkChanged() {
 	a.outcome.catchSignals()
 	a.outcome.mayHaveChanged = true
@@ -44,11 +51,17 @@ func (a *App) trackChanges(next connect.UnaryFunc) connect.UnaryFunc {
 			return next(ctx, request)
 		}
 
+		// An error's type doesn't show whether the request was sent: a handshake and a response can fail the same way.
+		var hasConnected atomic.Bool
+		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { hasConnected.Store(true) }}
+
 		a.outcome.catchSignals()
-		response, err := next(ctx, request)
-		a.outcome.mayHaveChanged = err == nil || (client.OutcomeUnknown(err) && !neverConnected(err))
+		response, err := next(httptrace.WithClientTrace(ctx, trace), request)
+		if err == nil || (hasConnected.Load() && client.OutcomeUnknown(err)) {
+			a.outcome.mayHaveChanged = true
+		}
 		if err != nil {
-			a.Resource = client.ErrorInfo(err).GetResource()
+			a.Resource = cmp.Or(client.ErrorInfo(err).GetResource(), a.Resource)
 			return nil, err
 		}
 
@@ -70,15 +83,6 @@ func hasSideEffects(request connect.AnyRequest) bool {
 		return !message.GetPreviewOnly()
 	}
 	return request.Spec().IdempotencyLevel != connect.IdempotencyNoSideEffects
-}
-
-// neverConnected reports whether a call failed while dialing or during the TLS handshake, before it could be sent.
-func neverConnected(err error) bool {
-	if netErr, ok := errors.AsType[*net.OpError](err); ok && netErr.Op == "dial" {
-		return true
-	}
-	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(tls.RecordHeaderError)) ||
-		errors.Is(err, http.ErrSchemeMismatch)
 }
 
 // catchSignals keeps a closed terminal or pipe from killing the command before it can report its outcome: SIGHUP

@@ -117,8 +117,6 @@ func (r Reason) withExitCode(code int) Reason {
 		return reasonHalted
 	case ExitConfig:
 		return reasonInvalidConfig
-	case ExitUnknown:
-		return ReasonOutcomeUnknown
 	}
 	return ReasonFailed
 }

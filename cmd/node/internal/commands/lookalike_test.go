@@ -167,7 +167,7 @@ func TestAPartialCancellationIsNotTakenForAPayment(t *testing.T) {
 	member := responses{"Approve": new(pb.Proposal), "GetPayout": payout}
 
 	member.execute(t, "", "payout show a").want(t, cli.ExitOK, "in time for ONLY SOME ROWS")
-	member.execute(t, "", "payout cancel a").want(t, cli.ExitError, "in time for only some rows")
+	member.execute(t, "", "payout cancel a").want(t, cli.ExitUnknown, "in time for only some rows")
 
 	payout.Cancellation = pb.Cancellation_CANCELLATION_FAILED
 	member.execute(t, "", "payout cancel a").want(t, cli.ExitError, "too late")

@@ -117,7 +117,7 @@ func TestApplicationKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	text, err = packet.B64Encode()
 	must.Do(t, err)
 	partly := "sign psbt --key bridge " + alice.file(text)
-	incomplete := alice.run(partly, cli.ExitError, "input 1 has no signature")
+	incomplete := alice.run(partly, cli.ExitUnknown, "input 1 has no signature")
 	alice.followHint(incomplete, "^result +cHNi")
 	alice.run(partly+" --partial", cli.ExitOK, "^cHNi")
 

@@ -50,7 +50,8 @@ has stopped; a working federation returns your funds automatically.
 You'll need the data directory, the passphrase and a Bitcoin node. Without --send, the signed
 transactions are printed but not broadcast. If the fee was too low, rerun the command with a
 higher --fee-rate. Exit code 3 means that the Bitcoin node isn't ready or, with --send, that
-an output is still timelocked.
+an output is still timelocked. If any transaction may have been sent, a failure exits with
+code 7 instead.
 
 JSON: an object with a list of exits, each with outpoint, amountSat, validFromHeight, state,
 error, txid and tx. The state is ready, sent, locked, rejected, dust, or unknown if the Bitcoin
@@ -239,7 +240,7 @@ func showExits(a *cli.App, exits []funds.ExitTx, send bool) error {
 	switch {
 	case states["unknown"] > 0:
 		err := fmt.Errorf("the Bitcoin node didn't confirm receiving %d of %d exits", states["unknown"], len(exits))
-		return cli.Fail(cli.ExitUnknown, err, "they may have been sent; check the node and rerun the same command")
+		return cli.Hinted(err, "they may have been sent; check the node and rerun the same command")
 	case states["rejected"] > 0:
 		return cli.Hinted(fmt.Errorf("the Bitcoin node rejected %d of %d exits", states["rejected"], len(exits)),
 			"if the fee was too low, use a higher --fee-rate")

@@ -39,9 +39,6 @@ JSON: an empty object.`,
 				return cli.FailAs(cli.ReasonUnreachable, errors.New("no daemon is running for this data directory"),
 					"it has already stopped or is still starting; if you meant a different node, check --dir")
 			}
-			if errors.Is(err, errDaemonHung) { // it may still act on the request
-				return cli.Fail(cli.ExitUnknown, err, a.Explain(err).Hint)
-			}
 			if err != nil {
 				return err
 			}
@@ -88,8 +85,7 @@ func awaitStop(ctx context.Context, a *cli.App) error {
 			return nil
 		}
 	}
-	return cli.Fail(cli.ExitUnknown, errors.New("the daemon was asked to stop but is still responding"),
-		"check the daemon's log")
+	return cli.Hinted(errors.New("the daemon was asked to stop but is still responding"), "check the daemon's log")
 }
 
 func reloadCmd(a *cli.App) *cobra.Command {

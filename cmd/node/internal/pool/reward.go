@@ -220,11 +220,5 @@ Your vote stands until you withdraw it, the members agree on a table, or the dae
 func correctReward(ctx context.Context, c cli.MemberClient, request *pb.CorrectRewardRequest) (*pb.Reward, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	r, err := c.CorrectReward(ctx, request)
-	stoppedWaiting := err != nil && ctx.Err() != nil
-	if stoppedWaiting || cli.HasReason(err, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN) {
-		return nil, cli.Fail(cli.ExitUnknown, errors.New("the vote isn't decided yet"),
-			fmt.Sprintf("run 'frostfed pool rewards %s' to see who has voted", cli.IDOf(request.Name)))
-	}
-	return r, err
+	return c.CorrectReward(ctx, request)
 }

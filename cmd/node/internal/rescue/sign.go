@@ -97,6 +97,7 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 		if err != nil {
 			return err
 		}
+		r.MarkChanged()
 		return r.showSigned(jobs, "Signed. Pass the directory to whoever will run 'frostfed rescue finish'.")
 	})
 }

@@ -253,6 +253,9 @@ JSON: an object with card, fingerprint, name, peerId, addresses and refundAddres
 			if err != nil {
 				return err
 			}
+			if refund != "" {
+				a.MarkChanged()
+			}
 
 			result := cardResult{
 				Card:          card.String(),

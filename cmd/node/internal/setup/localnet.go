@@ -51,6 +51,7 @@ JSON: same as 'frostfed admin charter'.`,
 				if err := createLocalnet(cmd.Context(), a, net, timeout); err != nil {
 					return err
 				}
+				a.MarkChanged()
 			}
 			return showLocalnet(a, net)
 		},

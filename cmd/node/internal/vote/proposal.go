@@ -273,7 +273,7 @@ func (s *Session) showRejection(p *pb.Proposal) error {
 	effect := "In force: this proposal can never take effect."
 	switch p.State {
 	case pb.Proposal_STATE_APPROVED:
-		return cli.FailAs(cli.ReasonTooLate, fmt.Errorf("too late: proposal %s was approved", id),
+		return cli.NoEffect(cli.ReasonTooLate, fmt.Errorf("too late: proposal %s was approved", id),
 			"see 'frostfed proposal show %s'; 'frostfed payout cancel' may still stop a payment", id)
 	case pb.Proposal_STATE_UNKNOWN, pb.Proposal_STATE_UNSPECIFIED:
 		return decisionError(p)
