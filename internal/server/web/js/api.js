@@ -26,19 +26,31 @@ function headers(type) {
 
 /** An API error. code is undefined if the node didn't respond, and reason comes from the ErrorInfo detail. */
 export class CallError extends Error {
-  constructor(status = {}) {
-    const info = status.details?.find(d => d.type === 'frostfed.v1.ErrorInfo')?.debug ?? {};
-    super(status.message || 'the node didn’t respond');
-    this.code = status.code;
+  constructor(status) {
+    const info = status?.details?.find(d => d.type === 'frostfed.v1.ErrorInfo')?.debug ?? {};
+    super(status?.message || 'the node didn’t respond');
+    this.code = status?.code;
     this.reason = info.reason;
     this.hint = info.hint;
   }
+}
 
-  /** Whether the call may have taken effect. Only a typed error from the node itself proves that nothing changed. */
-  get outcomeUnknown() {
-    const isDenied = ['unauthenticated', 'permission_denied'].includes(this.code);
-    return this.reason ? this.reason === 'REASON_OUTCOME_UNKNOWN' : !isDenied;
-  }
+/** Whether an error is the node's own statement that a call had no effect. This matches Go's client.OutcomeUnknown. */
+const isRefusal = e => Boolean(e.reason) && !['REASON_OUTCOME_UNKNOWN', 'REASON_INTERNAL'].includes(e.reason);
+
+/** Matches the methods that only read. Any other method counts as a change. */
+const READS = /^(Get|List|Check|Parse)[A-Z]/;
+
+/** A promise for each change that this page has sent, which resolves to whether it may have taken effect. */
+const changes = [];
+
+/**
+ * Returns a function that reports whether any change sent from now on may have taken effect. It first waits for the
+ * calls that are still running.
+ */
+export function watchChanges() {
+  const start = changes.length;
+  return async () => (await Promise.all(changes.slice(start))).includes(true);
 }
 
 async function post(path, message, seconds) {
@@ -63,7 +75,11 @@ async function post(path, message, seconds) {
 
 function service(prefix) {
   /** Calls a method. Throws a CallError on failure. */
-  const call = (method, message = {}, seconds = TIMEOUT_SECONDS) => post(prefix + method, message, seconds);
+  function call(method, message = {}, seconds = TIMEOUT_SECONDS) {
+    const answer = post(prefix + method, message, seconds);
+    if (!READS.test(method)) changes.push(answer.then(() => true, e => !isRefusal(e)));
+    return answer;
+  }
 
   /** Fetches every page of a List method and returns the items in the given field. */
   async function listAll(method, field, message = {}) {

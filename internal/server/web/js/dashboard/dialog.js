@@ -2,7 +2,7 @@
 // Confirmations open with "Close" focused, so a stray key press can't change anything.
 import { html, render } from '../../third_party/lit-html/lit-html.js';
 import { sentence } from '../format.js';
-import { CallError } from '../api.js';
+import { CallError, watchChanges } from '../api.js';
 import { isStale, refresh } from './state.js';
 
 const dialog = document.getElementById('dialog');
@@ -27,11 +27,15 @@ export const isShown = view => dialog.open && current === view;
 
 export const close = () => dialog.close();
 
-/** An Attempt makes a state-changing call and remembers how it failed. */
+/**
+ * An Attempt makes a change and remembers how it failed. It only says that nothing was changed if the node refused
+ * every call that it sent, including those of earlier tries.
+ */
 export class Attempt {
   busy = false;
   error = null;
-  uncertain = false; // set once any call has an unknown outcome, since a later refusal doesn't undo it
+  uncertain = false; // set by an error after any call that may have taken effect
+  #mayHaveChanged = watchChanges();
 
   async run(redraw, change) {
     if (this.busy) return;
@@ -46,9 +50,9 @@ export class Attempt {
     try {
       await change();
     } catch (e) {
-      if (!(e instanceof CallError)) throw e;
+      if (!(e instanceof CallError)) console.error(e);
+      this.uncertain = await this.#mayHaveChanged();
       this.error = e;
-      this.uncertain ||= e.outcomeUnknown;
     } finally {
       this.busy = false;
       redraw();
