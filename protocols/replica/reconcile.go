@@ -71,8 +71,14 @@ func (r *Replica) reconcileMember(now protocols.Time, d desiredOps, problems *pr
 	heartbeatAt := after(r.reactors.lastCommand, r.cfg.Heartbeat)
 	isHeartbeatDue := r.seat.pending == nil && now >= heartbeatAt
 	if r.needsCommand(d.observations, needed) || isHeartbeatDue {
-		err := r.sendCommand(now, d, ops, out)
-		problems.add(Name, "signature", err)
+		size := int64((&Command{Observations: d.observations, Ops: ops}).size())
+		isAllowed := r.seat.pending == nil || r.seat.revisions.Take(now, size)
+		if isAllowed {
+			err := r.sendCommand(now, d, ops, out)
+			problems.add(Name, "signature", err)
+		} else {
+			deadline = min(deadline, r.seat.revisions.When(size))
+		}
 	}
 	if now < heartbeatAt {
 		deadline = min(deadline, heartbeatAt)

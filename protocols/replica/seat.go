@@ -23,6 +23,9 @@ type seat struct {
 	// pending is the newest command signed by this process, or nil if its sequence number has been used.
 	pending *Command
 
+	// revisions limits the bytes spent on replacing pending, which other members can provoke at will (spec R6).
+	revisions protocols.Bucket
+
 	// hasRevisedLarge is true if an earlier version of pending was large.
 	hasRevisedLarge bool
 
@@ -109,6 +112,7 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 		committee: committee,
 		self:      slices.Index(committee.Members, r.cfg.Self),
 		consensus: machine,
+		revisions: protocols.Bucket{Rate: authorRate, Burst: keptVersionBytes},
 		proposeAt: protocols.Never,
 		joined:    make(map[module.MemberID]bool),
 		resentTo:  make(map[module.MemberID]bool),

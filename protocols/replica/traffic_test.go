@@ -96,6 +96,37 @@ func TestLargeCommandIsRevisedOnlyToTakeBackAVote(t *testing.T) {
 	}
 }
 
+// TestRevisionsAreRateLimited checks rule R6. A reactor changes its mind every millisecond while the log is stalled.
+func TestRevisionsAreRateLimited(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	c.waitIdle()
+	var sent int
+	var last []byte
+	c.drop = func(from, to int, m message) bool {
+		if from == 0 && to == 1 && m.kind == msgCommand {
+			sent += len(m.body)
+			last = m.body
+		}
+		return true
+	}
+
+	var directOp string
+	for i := range 1000 {
+		directOp = fmt.Sprint(vaultClear, i, strings.Repeat("x", 4000))
+		c.setDesiredOp(0, directOp)
+		c.Run(1)
+	}
+	c.Run(second)
+
+	if limit := keptVersionBytes + 3*authorRate; sent > limit {
+		t.Errorf("the member sent %d bytes of commands to one peer, want at most %d", sent, limit)
+	}
+	if !strings.Contains(string(last), directOp) {
+		t.Error("the member never sent its last change")
+	}
+}
+
 // setDesiredOp makes a member's reactor want one direct operation to the vault.
 func (c *cluster) setDesiredOp(i int, directOp string) {
 	c.members[i].vaultReactor.desired = func() (_, _ [][]byte) { return [][]byte{[]byte(directOp)}, nil }
