@@ -71,6 +71,13 @@ func (r *Replica) reconcileMember(now protocols.Time, d desiredOps, problems *pr
 	heartbeatAt := after(r.reactors.lastCommand, r.cfg.Heartbeat)
 	isHeartbeatDue := r.seat.pending == nil && now >= heartbeatAt
 	if r.needsCommand(d.observations, needed) || isHeartbeatDue {
+		// A proposal's author can make a reactor take back its vote, and a large command that keeps changing may never
+		// be proposed (spec R8). So when we replace one, the reactors' yes votes wait for the next command.
+		if r.seat.pending != nil && r.seat.pending.isLarge() {
+			isReactorYes := func(op Op) bool { return op.Kind == OpYes && !slices.Contains(pendingOps, op) }
+			ops = slices.DeleteFunc(ops, isReactorYes)
+		}
+
 		size := int64((&Command{Observations: d.observations, Ops: ops}).size())
 		isAllowed := r.seat.pending == nil || r.seat.revisions.Take(now, size)
 		if isAllowed {
@@ -114,11 +121,14 @@ func (r *Replica) needsCommand(observations []module.Hash, ops []Op) bool {
 	isNew := func(observation module.Hash) bool { return !slices.Contains(sent.Observations, observation) }
 	adds := !isSubsequence(ops, sent.Ops) || slices.ContainsFunc(observations, isNew)
 
+	// A yes vote that we no longer want must not stay in the pending command, which we resend on every reconnection.
+	if r.takesBackVote(sent, ops) {
+		return true
+	}
+
 	// A new version would upload all operations to every member again, so additions to a large command wait for the
-	// next one. We make an exception for taking back a yes vote, but only once per sequence number, because a
-	// proposal's author can cause a reactor to take back its vote.
-	mustWait := sent.isLarge() && (r.seat.hasRevisedLarge || !r.takesBackVote(sent, ops))
-	if adds && !mustWait {
+	// next one.
+	if adds && !sent.isLarge() {
 		return true
 	}
 
@@ -130,15 +140,26 @@ func (r *Replica) needsCommand(observations []module.Hash, ops []Op) bool {
 	return slices.ContainsFunc(sent.Observations, isRetracted)
 }
 
-// takesBackVote reports whether sent contains a yes vote on an open proposal that's missing from ops.
+// takesBackVote reports whether sent votes yes on an open proposal, but ops doesn't.
 func (r *Replica) takesBackVote(sent *Command, ops []Op) bool {
 	return slices.ContainsFunc(sent.Ops, func(op Op) bool {
 		if op.Kind != OpYes {
 			return false
 		}
-		_, _, err := r.state.proposals.resolve(op)
-		return err == nil && !slices.Contains(ops, op)
+		_, p, err := r.state.proposals.resolve(op)
+		return err == nil && votesYes(sent.Ops, p) && !votesYes(ops, p)
 	})
+}
+
+// votesYes reports whether the last vote on p in ops is a yes. An operator's yes stays queued even if a no follows it.
+func votesYes(ops []Op, p *proposal) bool {
+	yes, no := p.op(OpYes), p.op(OpNo)
+	for _, op := range slices.Backward(ops) {
+		if op == yes || op == no {
+			return op == yes
+		}
+	}
+	return false
 }
 
 // isSubsequence reports whether whole contains the operations in part, in the same order. Order matters because a later
@@ -175,7 +196,6 @@ func (r *Replica) sendCommand(now protocols.Time, d desiredOps, ops []Op, out *E
 		blobs.put(blobs.listed, observation, d.blobs[observation], out)
 	}
 
-	s.hasRevisedLarge = s.pending != nil && (s.hasRevisedLarge || s.pending.isLarge())
 	s.pending = cmd
 	r.mempool.add(now, cmd, true) // we're the author
 

@@ -26,9 +26,6 @@ type seat struct {
 	// revisions limits the bytes spent on replacing pending, which other members can provoke at will (spec R6).
 	revisions protocols.Bucket
 
-	// hasRevisedLarge is true if an earlier version of pending was large.
-	hasRevisedLarge bool
-
 	// hasFreshCommand is true once a command from this process has been applied in this committee. Until then, a
 	// command signed by an earlier process may still be valid (spec R6).
 	hasFreshCommand bool

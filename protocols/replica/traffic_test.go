@@ -127,6 +127,139 @@ func TestRevisionsAreRateLimited(t *testing.T) {
 	}
 }
 
+// TestUnsentVoteIsTakenBack checks rule R6. A member votes yes while it's cut off, and changes its mind before it
+// reconnects. Its vote is the only one that the proposal still needs.
+func TestUnsentVoteIsTakenBack(t *testing.T) {
+	const voter = 0
+	for refused, position := range []string{"first", "middle", "last"} {
+		t.Run(position, func(t *testing.T) {
+			c := newCluster(t, 4, 1)
+			c.startAll()
+			ids := c.cutOffDecidingVoter(voter)
+			reactor := c.members[voter].vaultReactor
+			reactor.review = func(module.Motion) error { return nil }
+			c.Nodes[voter].M.Refresh(c.Now)
+			c.Run(second)
+
+			reactor.review = func(motion module.Motion) error {
+				if motion.ID == ids[refused] {
+					return module.ErrUndecided
+				}
+				return nil
+			}
+			c.Nodes[voter].M.Refresh(c.Now)
+			c.Run(second)
+			c.drop = nil
+			c.reconnect()
+			c.waitIdle()
+
+			for i, id := range ids {
+				_, hasEnded := c.members[1].ended[id]
+				if want := i != refused; hasEnded != want {
+					t.Errorf("proposal %d ended = %t, want %t", id, hasEnded, want)
+				}
+			}
+		})
+	}
+}
+
+// TestEveryUnsentVoteIsTakenBack checks rule R6 when the operator rejects several proposals in turn, whoever cast the
+// yes votes and however large the waiting command is.
+func TestEveryUnsentVoteIsTakenBack(t *testing.T) {
+	const voter = 0
+	tests := map[string]struct {
+		padding    int
+		isOperator bool
+	}{
+		"a reactor's votes in a small command":    {padding: 1},
+		"a reactor's votes in a large command":    {padding: largeSize},
+		"the operator's votes in a small command": {padding: 1, isOperator: true},
+		"the operator's votes in a large command": {padding: largeSize, isOperator: true},
+	}
+
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 4, 1)
+			c.startAll()
+			ids := c.cutOffDecidingVoter(voter)
+			if test.isOperator {
+				for _, id := range ids {
+					c.vote(id, true, voter)
+				}
+			} else {
+				c.members[voter].vaultReactor.review = func(module.Motion) error { return nil }
+			}
+			c.submitPadded(voter, test.padding)
+			c.Run(second)
+
+			for _, id := range ids {
+				c.vote(id, false, voter)
+				c.Run(second)
+			}
+			c.drop = nil
+			c.reconnect()
+			c.waitIdle()
+
+			for _, id := range ids {
+				if _, hasEnded := c.members[1].ended[id]; hasEnded {
+					t.Errorf("proposal %d passed with a vote that was taken back", id)
+				}
+			}
+		})
+	}
+}
+
+// TestChangingVotesDoNotStarveALargeCommand checks rules R6 and R8. Member 2 gets the command late, so it switches
+// versions at different times from member 1. If the versions kept coming, the two would never hold the same one.
+func TestChangingVotesDoNotStarveALargeCommand(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	ids := []module.ProposalID{c.open(1, vaultName, []byte("a")), c.open(1, vaultName, []byte("b"))}
+	c.waitIdle()
+	lateUntil := c.Now + minHoldTime/2
+	c.drop = func(from, to int, m message) bool {
+		return (from == 3 && m.kind == msgHold) || (to == 2 && m.kind == msgCommand && c.Now < lateUntil)
+	}
+
+	step := 0
+	c.members[0].vaultReactor.review = func(motion module.Motion) error {
+		if motion.ID == ids[step%2] {
+			return nil
+		}
+		return module.ErrUndecided
+	}
+	c.submitPadded(0, largeMessage)
+	for ; step < 60 && len(c.Nodes[0].M.operator.queue) > 0; step++ {
+		c.Nodes[0].M.Refresh(c.Now)
+		c.Run(second / 2)
+		if c.Now == lateUntil {
+			c.reconnect()
+		}
+	}
+
+	if len(c.Nodes[0].M.operator.queue) > 0 {
+		t.Error("the large command never got into the log")
+	}
+}
+
+// cutOffDecidingVoter opens three proposals that only need voter's yes vote, and then drops all of voter's messages.
+func (c *cluster) cutOffDecidingVoter(voter int) []module.ProposalID {
+	var ids []module.ProposalID
+	for i := range byte(3) {
+		id := c.open(1, vaultName, []byte{i})
+		c.vote(id, true, 1, 2)
+		ids = append(ids, id)
+	}
+	c.waitIdle()
+	for c.status(voter).Leader == idOf(voter) { // Its own entry would carry the vote.
+		c.addEntries(1, 1)
+		c.waitIdle()
+	}
+
+	c.drop = func(from, to int, _ message) bool { return from == voter || to == voter }
+	return ids
+}
+
 // setDesiredOp makes a member's reactor want one direct operation to the vault.
 func (c *cluster) setDesiredOp(i int, directOp string) {
 	c.members[i].vaultReactor.desired = func() (_, _ [][]byte) { return [][]byte{[]byte(directOp)}, nil }
