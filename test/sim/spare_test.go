@@ -326,6 +326,21 @@ func TestSparesWaitWhileTooManyMembersArePaused(t *testing.T) {
 	u.wantReplaced(leaver)
 }
 
+// The second member leaves right at the handover, before the new treasury key is usable (M10).
+func TestSparesWaitForTheSweepAfterAHandover(t *testing.T) {
+	u := newUnattended(t, 4, 2, new(Funds))
+	alice, bob := u.founders[0], u.founders[1]
+	u.economy.clients.areValidatorsSilent = true // No one approves the sweep.
+
+	u.Leave(alice)
+	u.wantReplaced(alice)
+	u.Leave(bob)
+
+	u.spares = filter(u.spares, func(n *Node) bool { return n.isSpare })
+	u.wantNoPromotion(shortDay)
+	u.wantWait(u.founders[2], membership.WaitHeld)
+}
+
 func TestSparesReplaceAStallerOnlyByAVote(t *testing.T) {
 	for _, tactic := range []Tactic{NeverAcknowledge, BroadcastToFew} {
 		t.Run(tactic.Name, func(t *testing.T) {

@@ -70,6 +70,17 @@ func (m *Module) CurrentKey() (bitcoin.Key, bool) {
 	return m.Key(m.treasury[len(m.treasury)-1].public)
 }
 
+// NewestKey returns the treasury key that the current committee generated, or false until the first handover. Unlike
+// [Module.CurrentKey], it changes at the handover, without waiting for the key to become usable (spec K6).
+func (m *Module) NewestKey() (keys.Key, bool) {
+	for _, key := range slices.Backward(m.keys.Keys()) {
+		if key.Kind == keys.Treasury {
+			return key, true
+		}
+	}
+	return keys.Key{}, false
+}
+
 // TreasuryKeys returns the public keys of the usable treasury keys, including retired ones, oldest first.
 func (m *Module) TreasuryKeys() [][33]byte {
 	publics := make([][33]byte, len(m.treasury))

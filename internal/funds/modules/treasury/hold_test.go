@@ -91,6 +91,25 @@ func TestEachObstacleToASweepHoldsChangesUntilItIsCured(t *testing.T) {
 	}
 }
 
+// TestHoldBeginsAtTheHandover checks rule M10 while the new key isn't usable yet, so the old one is still current.
+func TestHoldBeginsAtTheHandover(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	w.fund(btc)
+
+	w.Holds.KeyProofs = true
+	w.Rotate()
+	if w.node().treasury.CheckSweeps() == nil {
+		t.Error("CheckSweeps before the new key is usable = nil, want a hold")
+	}
+
+	w.Holds.KeyProofs = false
+	w.Settle()
+	w.step(1)
+	if err := w.node().treasury.CheckSweeps(); err != nil {
+		t.Errorf("CheckSweeps after the sweep = %v, want nil", err)
+	}
+}
+
 // TestWaitingPayoutDoesNotEndAHold checks rules M10 and T11. A refused or expired sweep proposal isn't replaced while a
 // payout is waiting for change, which any customer can cause.
 func TestWaitingPayoutDoesNotEndAHold(t *testing.T) {

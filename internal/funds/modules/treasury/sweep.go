@@ -66,24 +66,30 @@ func (m *Module) CheckSweeps() error {
 		return wallet.ErrUnrecognizedSpend
 	}
 
-	behind := m.valueAtOlderKeys()
-	_, arrived := m.chain.Total(Name, m.conditions().key, 0)
+	// Just after a handover, the current key is still the previous committee's, so its funds would look safe.
+	key, ok := m.chain.NewestKey()
+	if !ok {
+		return nil
+	}
+	newest := [33]byte(key.Public)
+
+	behind := m.valueAtOlderKeys(newest)
+	_, arrived := m.chain.Total(Name, newest, 0)
 	if behind > max((behind+arrived)/leftBehindDivisor, negligibleValue) {
 		return errors.New("more than a tenth of the treasury is still at older keys")
 	}
 	return nil
 }
 
-// valueAtOlderKeys returns the value at older keys, ignoring UTXOs that aren't worth sweeping. Retired keys don't
-// count, because former members could cause a hold for free by paying one and taking the payment back.
-func (m *Module) valueAtOlderKeys() bitcoin.Sat {
+// valueAtOlderKeys returns the value at keys other than newest, ignoring UTXOs that aren't worth sweeping. Retired keys
+// don't count, because former members could cause a hold for free by paying one and taking the payment back.
+func (m *Module) valueAtOlderKeys(newest [33]byte) bitcoin.Sat {
 	rate, _ := m.chain.FeeRate()          // Fees count as 0 until members report a rate.
 	rate = min(rate, m.wallet.CalmRate()) // A fee spike must not make real funds look like dust.
-	current := m.conditions().key
 
 	var behind bitcoin.Sat
 	for _, key := range m.chain.TreasuryKeys() {
-		if key == current || m.chain.IsRetired(key) {
+		if key == newest || m.chain.IsRetired(key) {
 			continue
 		}
 		count, sum := m.chain.Total(Name, key, SweepFactor*bitcoin.InputFee(rate))
