@@ -417,6 +417,7 @@ func TestOperatorsResumeAfterAnUnrecognizedSpend(t *testing.T) {
 		if err := b.refusal(wallet.Name, wallet.ResumeProposal(chainhash.Hash{1})); !errors.Is(err, wallet.ErrStale) {
 			t.Errorf("Resume after another transaction = %v, want ErrStale", err)
 		}
+		b.each(b.founders, func(ctx context.Context, n *testNode) error { return n.Wallet().RetireKey(ctx, 1) })
 		b.decide(wallet.Name, wallet.ResumeProposal(theft.TxHash()))
 		if status, err := b.nodes[0].Wallet().ChainStatus(b.context()); err != nil || status.Held != nil {
 			t.Errorf("ChainStatus after Resume = %+v, %v; want nothing held", status, err)

@@ -106,6 +106,14 @@ func (m *Module) IsRetired(public [33]byte) bool {
 	return key != nil && key.isRetired
 }
 
+// IsOldAndUnretired reports whether the named treasury key is from a past committee and hasn't been retired.
+func (m *Module) IsOldAndUnretired(name string) bool {
+	if newest, ok := m.NewestKey(); !ok || newest.Name == name {
+		return false
+	}
+	return slices.ContainsFunc(m.keys.Keys(), func(key keys.Key) bool { return key.Name == name && !key.Retired })
+}
+
 // NewestKeyOf returns the name of the newest treasury key that controls any of the outputs, or "" if there isn't one.
 func (m *Module) NewestKeyOf(outputs []Output) string {
 	for _, key := range slices.Backward(m.keys.Keys()) {

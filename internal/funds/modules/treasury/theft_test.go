@@ -70,8 +70,8 @@ func TestNoAddressUntilTheOperatorsResume(t *testing.T) {
 				t.Errorf("reservation during the pause: got %v, want %v", err, wallet.ErrUnrecognizedSpend)
 			}
 
-			spends := w.node().wallet.UnrecognizedSpends()
-			w.MustDecide(wallet.Name, wallet.ResumeProposal(spends[len(spends)-1].TxID))
+			w.retire(int(w.Committee().Number) - 1)
+			w.MustDecide(wallet.Name, w.resumeProposal())
 			_, err := w.reserve(w.Members[0])
 			must.Succeed(t, "reserve an address after resuming", err)
 		})

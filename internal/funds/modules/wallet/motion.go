@@ -193,6 +193,15 @@ func (m *Module) prepareResume(txid chainhash.Hash) (func(module.Env), error) {
 	if m.unrecognized[len(m.unrecognized)-1].TxID != txid {
 		return nil, fmt.Errorf("%w: %v is not the latest unrecognized spend", ErrStale, txid)
 	}
+
+	// After resuming, only a key's retirement keeps applications from crediting the deposits that were stolen from it.
+	// A faulty member could otherwise vote to resume, but not to retire the key (spec W10).
+	for _, spend := range m.unrecognized {
+		if m.chain.IsOldAndUnretired(spend.Key) {
+			return nil, fmt.Errorf("%w from %s, so that key must be retired first", ErrUnrecognizedSpend, spend.Key)
+		}
+	}
+
 	return func(env module.Env) {
 		m.unrecognized = nil
 		m.revision++
