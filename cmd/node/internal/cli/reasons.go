@@ -53,6 +53,8 @@ var (
 	ReasonTooLate         = reasonOf(pb.ErrorInfo_REASON_TOO_LATE)
 	ReasonWrongKey        = reasonOf(pb.ErrorInfo_REASON_WRONG_KEY)
 
+	ReasonUnrecognizedSpend = reasonOf(pb.ErrorInfo_REASON_UNRECOGNIZED_SPEND)
+
 	reasonCanceled      = reasonOf(pb.ErrorInfo_REASON_CANCELED)
 	reasonHalted        = reasonOf(pb.ErrorInfo_REASON_HALTED)
 	reasonInvalidConfig = reasonOf(pb.ErrorInfo_REASON_INVALID_CONFIG)

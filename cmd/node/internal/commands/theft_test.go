@@ -9,11 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
@@ -48,6 +51,7 @@ func TestEveryAddressIsWithheldOrFlaggedAfterATheft(t *testing.T) {
 	theft := thief.New(c, c.Names()).Steal(t, c.Fund(50_000), 50_000)
 	alice.run("wallet address", cli.ExitError, "FrostfedUnrecognizedSpend")
 	wantWarnings(true)
+	alice.run("status", cli.ExitError, "FrostfedUnrecognizedSpend")
 
 	options := daemon.Options{Dir: t.TempDir(), File: config.Default("regtest")}
 	options.File.Pool.AddressFile = "address.json"
@@ -65,5 +69,31 @@ func TestEveryAddressIsWithheldOrFlaggedAfterATheft(t *testing.T) {
 		operator.run("admin resume --after "+theft.TxID(), cli.ExitOK)
 	}
 	alice.until("wallet address", "^bcrt1")
+	alice.run("status", cli.ExitOK)
 	wantWarnings(false)
+}
+
+// The log keeps working after a theft, so the health check alone would pass.
+func TestStatusFailsAfterATheft(t *testing.T) {
+	tests := map[string]struct {
+		kind string
+		want int
+	}{
+		"an unrecognized spend":    {kind: wallet.WaitUnrecognizedSpend, want: cli.ExitError},
+		"a spend of the reserve":   {kind: bonds.WaitStateSpent, want: cli.ExitError},
+		"a problem without a loss": {kind: "validator_failed", want: cli.ExitOK},
+	}
+
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			problem := &pb.Diagnosis{Level: pb.Diagnosis_LEVEL_PROBLEM, Kind: test.kind, Cause: "the cause"}
+			status := &pb.Status{Healthy: true, Diagnoses: []*pb.Diagnosis{problem}}
+			r := responses{"CheckHealth": &pb.CheckHealthResponse{Healthy: true, Status: status}}
+
+			for _, line := range []string{"status", "status --json"} {
+				got, _ := r.record(t, "", line)
+				got.want(t, test.want, "the cause")
+			}
+		})
+	}
 }
