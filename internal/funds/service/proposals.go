@@ -24,6 +24,11 @@ func (*Service) Preview(p *pb.Proposal) *pb.Preview {
 	case *pb.Proposal_AbandonPayment_:
 		return rpc.WarningOnly("The payees will be paid again. If the lost input ever confirms again, they could be " +
 			"paid twice.")
+	case *pb.Proposal_ResumeSpending_:
+		return rpc.WarningOnly("Only resume if the operators signed every unrecognized transaction, or former " +
+			"members could have. Anything else, such as a theft from the current key, means that the thief can " +
+			"take the rest too. In that case, reject this proposal and immediately follow 'If the keys are stolen' " +
+			"in docs/operations/rescue.md.")
 	}
 	return nil
 }

@@ -66,7 +66,10 @@ func TestEveryAddressIsWithheldOrFlaggedAfterATheft(t *testing.T) {
 	})
 
 	for _, operator := range all {
-		operator.run("admin resume --after "+theft.TxID(), cli.ExitOK)
+		got := operator.run("admin resume --after "+theft.TxID(), cli.ExitOK).stderr
+		if !strings.Contains(got, "If the keys are stolen") {
+			t.Errorf("admin resume --after printed %q on stderr, want a warning", got)
+		}
 	}
 	alice.until("wallet address", "^bcrt1")
 	alice.run("status", cli.ExitOK)

@@ -165,9 +165,7 @@ const CHANGES = {
   },
   resumeSpending: c => ({
     title: 'Resume spending after an unrecognized spend',
-    body: html`${facts(['Transaction', mono(c.txid)])}
-      <p class="warn">Only approve if you know who signed this transaction and why. Otherwise, rescue the funds
-        immediately: see “If the keys are stolen” in docs/operations/rescue.md.</p>`,
+    body: facts(['Transaction', mono(c.txid)]),
   }),
   abandonPayment: c => ({
     title: `Abandon payment ${idOf(c.payment)}`,
