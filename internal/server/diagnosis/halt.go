@@ -200,7 +200,7 @@ func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 	case isOld && len(r.Stuck[kind]) > 0:
 		return r.render(levelProblem, "deadlock", "the log is stalled, and "+old, r.deadlockAdvice(absent), absent...)
 	case isOld && len(absent) > 0 && isVoteNeeded:
-		action := steps(bringBack, r.forkRiskStep(), refuseOldOrders, "see 'frostfed admin force-voting --help'")
+		action := steps(bringBack, r.forkRiskStep(), followGuide, "see 'frostfed admin force-voting --help'")
 		return r.render(levelProblem, kind, old, action, absent...)
 	case isOld:
 		return r.render(levelProblem, kind, old,
@@ -226,8 +226,8 @@ func (r report) diagnoseSeatedRestoredSpare(absent []module.MemberID) Diagnosis 
 
 // Steps to take before forced voting.
 const (
-	bringBack       = "{operators} must start the daemon; continue only if that's impossible"
-	refuseOldOrders = "everyone must stop applications and have validators refuse orders that may have been signed"
+	bringBack   = "{operators} must start the daemon; continue only if that's impossible"
+	followGuide = "everyone must pause and stop their applications; follow 'Force voting' in docs/operations/recover.md"
 )
 
 // forkRiskStep returns the step that explains when forced voting can fork the log (spec A11).
@@ -247,7 +247,7 @@ func (r report) deadlockAdvice(absent []module.MemberID) string {
 		fmt.Sprintf("ask everyone who hasn't restored whether their log is also stalled at %d entries", r.Log.Slot),
 		"if not, or if everyone has restored, stop here and see 'Force voting' in docs/operations/recover.md",
 		r.forkRiskStep(),
-		refuseOldOrders,
+		followGuide,
 		"the operator of one restored member must run 'frostfed admin force-voting'",
 		"force the next member only if that one's votes don't get the log moving",
 	)

@@ -4,7 +4,7 @@ package cli
 // conditionally because a node can't tell whether the others' databases are outdated too.
 const RollbackWarning = `The latest log entries can be lost if you force voting while restored, offline, slow and
 malicious members add up to two-thirds of the federation, or if every member was rolled back.
-This can happen even if everyone is honest. It breaks double-sign protection: any protected
-key, or its successor, can sign a second message for each forgotten reference. A payout can
-also be paid twice. In either case, read "Force voting" in docs/operations/recover.md first, and
-keep your applications stopped until the validators refuse every order that may have been signed.`
+This can happen even if everyone is honest. A payout can then be paid twice or despite being
+canceled, and a key with double-sign protection can sign twice. Validators can't always prevent
+this. In either case, first pause every member and follow "Force voting" in
+docs/operations/recover.md, which explains when you need a rescue instead.`

@@ -85,7 +85,7 @@ func TestForceVotingNamesTheUnreachableMembers(t *testing.T) {
 
 		r.execute(t, "n\n", "admin force-voting").want(t, cli.ExitError, question, "not confirmed")
 		r.execute(t, "", "admin force-voting --yes").want(t, cli.ExitOK, warning, "some rounds", "key rotate",
-			`restored, offline, slow and\s+malicious`, `validators\s+refuse`)
+			`restored, offline, slow and\s+malicious`, `pause every member`)
 	}
 }
 
