@@ -9,7 +9,8 @@ import (
 // A Cancellation is the result of [Wallet.CancelPayout] or [Wallet.CancelPayment].
 //
 // Warning: a reorg can change the result for 100 blocks. Don't pay a payout's payees some other way until its state is
-// [PayoutCanceled].
+// [PayoutCanceled]. Even then, an unrecognized spend may have paid them; see "Pay another way" in
+// docs/operations/paying.md.
 type Cancellation string
 
 // Cancellation results.

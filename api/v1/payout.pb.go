@@ -102,7 +102,8 @@ const (
 	Payout_STATE_PAID Payout_State = 4
 	// Some rows have 100 confirmations, and the rest were canceled.
 	Payout_STATE_PARTLY_PAID Payout_State = 5
-	// None of the rows were paid, and none ever will be.
+	// The wallet hasn't paid any of the rows, and never will. The operators also cancel a payout if an unrecognized
+	// spend has paid it, so find out why it was canceled before paying again.
 	Payout_STATE_CANCELED Payout_State = 6
 )
 

@@ -74,7 +74,7 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 		rpc.Class{
 			Code:   connect.CodeAlreadyExists,
 			Reason: pb.ErrorInfo_REASON_PAYOUT_ID_USED,
-			Hint:   "check the existing payout before using a new ID",
+			Hint:   "check the existing payout; only use a new ID for a different payment, never for a retry",
 			Errors: []error{treasury.ErrPayoutIDUsed, treasury.ErrDuplicate},
 		},
 		rpc.Class{

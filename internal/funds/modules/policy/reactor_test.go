@@ -247,7 +247,7 @@ func TestOversizedSweepsAndPaydaysWait(t *testing.T) {
 	}
 }
 
-// TestRefusedSpendIsNotPaidWhenTheLimitIsLifted checks rule V2: a caller who is refused may pay some other way.
+// TestRefusedSpendIsNotPaidWhenTheLimitIsLifted checks rule V2: a refusal stands even if the limit is lifted.
 func TestRefusedSpendIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 	w := newWorld(t, policy.Limits{Payee: 600}, always(policy.Approve))
 	refused := w.open("a", 1000)

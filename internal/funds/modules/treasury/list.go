@@ -40,7 +40,7 @@ func (m *Module) checkPayoutID(proposal *decodedProposal) error {
 	state := m.status(earlier).State
 	switch {
 	case state == Canceled:
-		return fmt.Errorf("%w: %q was canceled without paying anyone; give the list a new ID",
+		return fmt.Errorf("%w: %q was canceled; ask the operators why before you pay its payees again",
 			ErrPayoutIDUsed, proposal.PayoutID)
 	case earlier.cancelApproved:
 		return fmt.Errorf("%w: %q was canceled, but it has paid or may still pay its payees",

@@ -2,14 +2,17 @@ package treasury_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// These tests check when rule W10 lets the operators resume after an unrecognized spend.
+// These tests cover resuming after an unrecognized spend (rule W10).
 
 // stealDeposit pays script and mines an unrecognized spend of that payment.
 func (w *world) stealDeposit(script []byte) {
@@ -88,5 +91,34 @@ func TestLateVoteDoesNotResumeAfterAHandover(t *testing.T) {
 			w.retire(1)
 			w.MustDecide(wallet.Name, w.resumeProposal())
 		})
+	}
+}
+
+// TestRetryDoesNotCallACanceledPayoutUnpaid covers a payout that the operators cancel because an unrecognized spend has
+// already paid it. An application that repeats its order must not be told to pay again.
+func TestRetryDoesNotCallACanceledPayoutUnpaid(t *testing.T) {
+	w := newWorld(t, options{})
+	deposit := w.fund(btc)
+	l := w.pay(list("a", 50_000))
+	payment := w.payment("a").ID
+	signed, _ := w.node().walletReactor.Transaction(payment)
+
+	// A reorg removes the deposit, the operators abandon the payment, and then both confirm after all.
+	must.Do(t, w.market.Reorg(wallet.DepositDepth))
+	w.sync()
+	w.MustDecide(wallet.Name, wallet.AbandonProposal(payment))
+	w.mineTx(deposit)
+	w.mineTx(signed)
+	w.wantPaid(l)
+
+	w.cancel("a")
+	w.MustDecide(wallet.Name, wallet.ResumeProposal(signed.TxHash()))
+
+	err := w.Decide(treasury.Name, proposal(l)).Err
+	if !errors.Is(err, treasury.ErrPayoutIDUsed) {
+		t.Fatalf("retry = %v, want %v", err, treasury.ErrPayoutIDUsed)
+	}
+	if text := err.Error(); strings.Contains(text, "without paying anyone") || strings.Contains(text, "new ID") {
+		t.Errorf("retry = %v, want no advice to pay again", err)
 	}
 }

@@ -121,7 +121,7 @@ function obstacle(checked) {
     return html`<div class="note bad-box" role="alert"><h3>This node refuses the list</h3>
       <p>${foreign(sentence(checked.refusal))}</p>
       ${isProposed ? html`<p>The other members
-        can still pay this payout ID. Don’t pay it any other way while a proposal is using it.</p>` : ''}</div>`;
+        can still pay this payout ID. Don’t pay it any other way.</p>` : ''}</div>`;
   }
   if (open?.ownVote === 'VOTE_YES') {
     return html`<div class="note" role="status"><h3>You already approved this list</h3>
