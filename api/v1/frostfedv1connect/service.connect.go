@@ -222,9 +222,8 @@ type MemberServiceClient interface {
 	// the federation tolerates.
 	//
 	// Warning: the log can fork if restored, offline, slow and malicious members add up to a quorum, even if everyone is
-	// honest. A key with double-sign protection can then sign twice, and a payout can be paid twice. Before you call
-	// this, bring back as many members as you can, stop the applications, and make the validators refuse every order that
-	// may already have been signed.
+	// honest. The federation can then pay or sign twice, and validators can't always prevent it. Only call this as part
+	// of "Force voting" in docs/operations/recover.md, which explains the risks and when you need a rescue instead.
 	ForceVoting(context.Context, *v1.ForceVotingRequest) (*v1.ForceVotingResponse, error)
 	// Approves a change or an existing proposal on the operator's behalf, and returns the proposal once the approval is
 	// committed to the log.
@@ -852,9 +851,8 @@ type MemberServiceHandler interface {
 	// the federation tolerates.
 	//
 	// Warning: the log can fork if restored, offline, slow and malicious members add up to a quorum, even if everyone is
-	// honest. A key with double-sign protection can then sign twice, and a payout can be paid twice. Before you call
-	// this, bring back as many members as you can, stop the applications, and make the validators refuse every order that
-	// may already have been signed.
+	// honest. The federation can then pay or sign twice, and validators can't always prevent it. Only call this as part
+	// of "Force voting" in docs/operations/recover.md, which explains the risks and when you need a rescue instead.
 	ForceVoting(context.Context, *v1.ForceVotingRequest) (*v1.ForceVotingResponse, error)
 	// Approves a change or an existing proposal on the operator's behalf, and returns the proposal once the approval is
 	// committed to the log.
