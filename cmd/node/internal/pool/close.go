@@ -17,7 +17,8 @@ func poolCloseCmd(a *cli.App) *cobra.Command {
 
 A payday (the daily payment to miners) normally skips a miner if the fee for paying them would
 be more than 1% of their balance. Closing the pool raises that limit to 10% for every miner, so
-that smaller balances get paid too.`,
+that smaller balances get paid too. Including their share of the transaction's other fees, a
+miner can lose up to about 15% of their balance.`,
 		Example: "  frostfed pool close",
 	}
 	cli.AddYesFlag(cmd, &c.Yes)
