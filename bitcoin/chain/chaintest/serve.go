@@ -80,6 +80,7 @@ const (
 	codeInvalidParam = -8
 	codeDecodeFailed = -22
 	codeTxRejected   = -26
+	codeWarmup       = -28
 	codeNoMethod     = -32601
 )
 
@@ -211,8 +212,8 @@ func sendRawTransaction(ctx context.Context, b chain.Backend, args params) (any,
 	if errors.As(err, &rejected) {
 		return nil, &rpcError{codeTxRejected, rejected.Reason}
 	}
-	if err != nil {
-		return nil, err
+	if err != nil { // clients treat other codes as rejections
+		return nil, &rpcError{codeWarmup, err.Error()}
 	}
 	return tx.TxHash().String(), nil
 }

@@ -182,21 +182,21 @@ func (c *Client) spender(ctx context.Context, op wire.OutPoint) (*chainhash.Hash
 
 // Submit implements chain.Backend.
 func (c *Client) Submit(ctx context.Context, tx *wire.MsgTx) error {
-	var id hash
-	// Disable the node's fee rate limit, which a small transaction can exceed when it replaces a large one.
-	err := c.ask(ctx, &id, "sendrawtransaction", encodeTx(tx), noFeeRateLimit)
-	var answer *rpcError
-	if !errors.As(err, &answer) {
-		return err
-	}
+	return c.retry(ctx, func() error {
+		// Disable the node's fee rate limit, which a small transaction can exceed when it replaces a large one.
+		err := c.call(ctx, new(hash), "sendrawtransaction", encodeTx(tx), noFeeRateLimit)
+		answer, ok := errors.AsType[*rpcError](err)
+		if !ok || answer.Code == codeWarmup {
+			return err
+		}
+		if answer.Code == codeTxKnown {
+			return nil
+		}
 
-	switch answer.Code {
-	case codeTxKnown:
-		return nil
-	case codeTxMissing, codeTxRejected:
+		// Any other error is a rejection, whatever its code. A node that refuses to broadcast may answer all other
+		// calls, so nothing else would tell the operator (spec W15).
 		return c.rejection(answer.Message)
-	}
-	return err
+	})
 }
 
 // maxFeeRate is Bitcoin Core's default fee rate limit for testmempoolaccept, in BTC per 1,000 vB. btcd requires it to

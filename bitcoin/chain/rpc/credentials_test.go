@@ -63,7 +63,7 @@ func TestErrorsOmitSecrets(t *testing.T) {
 		"fails":               rpcError(codeInternal),
 		"does not find":       rpcError(codeNotFound),
 		"warms up":            rpcError(codeWarmup),
-		"rejects":             rpcError(codeTxRejected),
+		"rejects":             rpcError(codeMisc),
 		"would reject": func(w http.ResponseWriter, echo string) {
 			_ = json.NewEncoder(w).Encode(map[string]any{"result": []any{map[string]any{"reject-reason": echo}}})
 		},

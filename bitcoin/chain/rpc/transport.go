@@ -33,8 +33,6 @@ const (
 	codeMisc         = -1 // btcd: height out of range
 	codeNotFound     = -5
 	codeInvalidParam = -8 // Core: height out of range
-	codeTxMissing    = -25
-	codeTxRejected   = -26
 	codeTxKnown      = -27
 	codeWarmup       = -28
 	codeNoMethod     = -32601
