@@ -31,6 +31,9 @@ type Chain interface {
 	// Mine mines blocks containing the transactions in the mining node's mempool. The coinbases pay to the script
 	// payTo.
 	Mine(blocks int, payTo []byte) ([]chainhash.Hash, error)
+
+	// Pending reports whether a transaction is in the mining node's mempool.
+	Pending(txid chainhash.Hash) bool
 }
 
 // embeddedChain is an in-process chain shared by all members.
@@ -218,15 +221,12 @@ func (c *Cluster) Sync() {
 // Experimental: this may change along with package funds.
 func (c *Cluster) AwaitBroadcast() []*wire.MsgTx {
 	c.t.Helper()
-	miner := c.miner()
+	c.miner() // fails the test if the cluster has no chain
 	member := c.oldest()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
 
-	isMissing := func(tx *wire.MsgTx) bool {
-		spent, err := miner.Output(ctx, tx.TxIn[0].PreviousOutPoint)
-		return err != nil || spent.Spender == nil || *spent.Spender != tx.TxHash()
-	}
+	isMissing := func(tx *wire.MsgTx) bool { return !c.chain.Pending(tx.TxHash()) }
 	for {
 		txs, err := funds.WalletOf(member).Unconfirmed(c.t.Context())
 		c.check("list the unconfirmed payments", err)

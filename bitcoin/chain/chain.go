@@ -43,9 +43,6 @@ type Output struct {
 	Confirmations int32  // 1 if the output is in the block AsOf
 	Coinbase      bool   // coinbase outputs are immature for 100 blocks
 
-	// Spender is the ID of the transaction in the node's mempool that spends this output, or nil if there isn't one.
-	Spender *chainhash.Hash
-
 	// AsOf is the hash of the node's tip when it responded. Don't combine results with different AsOf values in a
 	// single decision.
 	AsOf chainhash.Hash
@@ -79,7 +76,7 @@ type Backend interface {
 	Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock, error)
 
 	// Output returns a UTXO in the best chain. It returns ErrNotFound if the output doesn't exist, is unconfirmed or
-	// was spent in a block. An output that's only spent in the mempool is still returned, with Spender set.
+	// was spent in a block. An output that's only spent in the mempool is still returned.
 	Output(ctx context.Context, op wire.OutPoint) (Output, error)
 
 	// Submit sends a transaction to the node for relay. It is idempotent: it also returns nil if the transaction is

@@ -167,6 +167,11 @@ func (m *market) Mine(blocks int, payTo []byte) ([]chainhash.Hash, error) {
 	return hashes, nil
 }
 
+// Pending reports whether a transaction is in the node's mempool.
+func (m *market) Pending(txid chainhash.Hash) bool {
+	return m.node.InMempool(m.t.Context(), txid.String()) == nil
+}
+
 // winners returns the txids for the next block, parents first.
 func (m *market) winners() []string {
 	var mempool map[string]struct {

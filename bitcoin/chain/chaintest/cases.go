@@ -78,7 +78,7 @@ func (s *suite) testFunding(t *testing.T) {
 	for depth := int32(1); depth <= 3; depth++ {
 		s.mine(t, 1)
 		got := must(s.output(t, funded))(t)
-		if got.Value != value || !bytes.Equal(got.PkScript, script) || got.Coinbase || got.Spender != nil {
+		if got.Value != value || !bytes.Equal(got.PkScript, script) || got.Coinbase {
 			t.Errorf("Output = %+v, want an unspent non-coinbase output with the funded value and script", got)
 		}
 		if got.Confirmations != depth || got.AsOf != s.tip(t).Hash {
@@ -117,8 +117,8 @@ func (s *suite) testSubmit(t *testing.T) {
 	if err := b.Test(ctx, tx); err != nil {
 		t.Errorf("test a transaction that's already in the mempool: %v", err)
 	}
-	if got := must(s.output(t, c))(t); got.Spender == nil || *got.Spender != tx.TxHash() {
-		t.Errorf("spender is %v, want %v", got.Spender, tx.TxHash())
+	if _, err := s.output(t, c); err != nil {
+		t.Errorf("look up an output that's only spent in the mempool: %v", err)
 	}
 
 	block := must(b.Block(ctx, s.mine(t, 1)[0]))(t)

@@ -108,8 +108,6 @@ func serve(ctx context.Context, b chain.Backend, method string, args params) (an
 		return getBlock(ctx, b, args)
 	case "gettxout":
 		return getTxOut(ctx, b, args)
-	case "gettxspendingprevout":
-		return getTxSpendingPrevout(ctx, b, args)
 	case "sendrawtransaction":
 		return sendRawTransaction(ctx, b, args)
 	case "estimatesmartfee":
@@ -178,27 +176,6 @@ func getTxOut(ctx context.Context, b chain.Backend, args params) (any, error) {
 		"value":         inBTC(out.Value),
 		"scriptPubKey":  map[string]string{"hex": hex.EncodeToString(out.PkScript)},
 	}, err
-}
-
-func getTxSpendingPrevout(ctx context.Context, b chain.Backend, args params) (any, error) {
-	var query []struct {
-		TxID string
-		Vout uint32
-	}
-	if err := args.decode(0, &query); err != nil || len(query) != 1 {
-		return nil, &rpcError{codeInvalidParam, "one output at a time"}
-	}
-	txid, err := chainhash.NewHashFromStr(query[0].TxID)
-	if err != nil {
-		return nil, &rpcError{codeInvalidParam, err.Error()}
-	}
-
-	result := map[string]any{"txid": query[0].TxID, "vout": query[0].Vout}
-	out, err := b.Output(ctx, wire.OutPoint{Hash: *txid, Index: query[0].Vout})
-	if err == nil && out.Spender != nil {
-		result["spendingtxid"] = out.Spender.String()
-	}
-	return []any{result}, nil
 }
 
 func sendRawTransaction(ctx context.Context, b chain.Backend, args params) (any, error) {

@@ -95,10 +95,6 @@ func (c *Chain) Output(ctx context.Context, op wire.OutPoint) (out chain.Output,
 			Coinbase:      entry.IsCoinBase(),
 			AsOf:          best.Hash,
 		}
-		if spender := c.pool.CheckSpend(op); spender != nil {
-			hash := *spender.Hash()
-			out.Spender = &hash
-		}
 		return nil
 	})
 	return out, err

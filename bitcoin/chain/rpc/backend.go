@@ -146,38 +146,13 @@ func (c *Client) Output(ctx context.Context, op wire.OutPoint) (chain.Output, er
 	if err != nil || answer.Confirmations < 1 || answer.Best == (hash{}) {
 		return chain.Output{}, fmt.Errorf("output %v is malformed: %w", op, chain.ErrUnavailable)
 	}
-
-	spender, err := c.spender(ctx, op)
-	if err != nil {
-		return chain.Output{}, err
-	}
 	return chain.Output{
 		Value:         value,
 		PkScript:      answer.Script.Hex,
 		Confirmations: answer.Confirmations,
 		Coinbase:      answer.Coinbase,
-		Spender:       spender,
 		AsOf:          chainhash.Hash(answer.Best),
 	}, nil
-}
-
-// spender returns the ID of the mempool transaction that spends op, or nil if there isn't one.
-func (c *Client) spender(ctx context.Context, op wire.OutPoint) (*chainhash.Hash, error) {
-	type outpoint struct {
-		TxID string `json:"txid"`
-		Vout uint32 `json:"vout"`
-	}
-	var spends []struct {
-		Spender *hash `json:"spendingtxid"`
-	}
-	query := []outpoint{{op.Hash.String(), op.Index}}
-	if err := c.ask(ctx, &spends, "gettxspendingprevout", query); err != nil {
-		return nil, err
-	}
-	if len(spends) != 1 {
-		return nil, fmt.Errorf("node returned %d spends for one output: %w", len(spends), chain.ErrUnavailable)
-	}
-	return (*chainhash.Hash)(spends[0].Spender), nil
 }
 
 // Submit implements chain.Backend.

@@ -15,7 +15,7 @@ import (
 var (
 	methods = []string{
 		"estimatesmartfee", "getblock", "getblockchaininfo", "getblockhash", "getblockheader", "getmempoolinfo",
-		"getnetworkinfo", "gettxout", "gettxspendingprevout", "sendrawtransaction", "testmempoolaccept",
+		"getnetworkinfo", "gettxout", "sendrawtransaction", "testmempoolaccept",
 	}
 
 	// prunedMethods are only called on pruned nodes, to refetch a pruned block.
