@@ -233,35 +233,30 @@ func (c *Client) FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, er
 	}
 
 	if estimate.Rate == "" {
-		estimate.Rate, err = c.mempoolFloor(ctx)
-		if err != nil {
-			return 0, fmt.Errorf("fee estimate for %d blocks: %w", target, err)
-		}
+		return c.mempoolFloor(ctx)
 	}
 	return feeRate(estimate.Rate)
 }
 
-// mempoolFloor returns the mempool's minimum fee rate in BTC per 1,000 vB if the mempool is full or the node's operator
-// has raised the minimum. Otherwise, it returns chain.ErrNotFound. It's a fallback for nodes that haven't been running
-// long enough to estimate fees.
-func (c *Client) mempoolFloor(ctx context.Context) (json.Number, error) {
+// mempoolFloor returns the mempool's minimum fee rate if it's above bitcoin.MinFeeRate, because the mempool is full or
+// the node's operator has raised the minimum. Otherwise, it returns chain.ErrNotFound. It's a fallback for nodes that
+// haven't been running long enough to estimate fees.
+func (c *Client) mempoolFloor(ctx context.Context) (bitcoin.SatPerKWU, error) {
 	var pool struct {
 		Floor json.Number `json:"mempoolminfee"`
-		Relay json.Number `json:"minrelaytxfee"`
 	}
 	if err := c.ask(ctx, &pool, "getmempoolinfo"); err != nil {
-		return "", err
+		return 0, err
 	}
 
-	relay, err := satoshis(cmp.Or(pool.Relay, "0"))
+	floor, err := feeRate(cmp.Or(pool.Floor, "0"))
 	if err != nil {
-		return "", fmt.Errorf("minimum relay fee is malformed: %w", chain.ErrUnavailable)
+		return 0, err
 	}
-	isUsual := pool.Floor == pool.Relay && bitcoin.SatPerKWU(relay/4) <= bitcoin.MinFeeRate
-	if pool.Floor == "" || isUsual {
-		return "", chain.ErrNotFound
+	if floor <= bitcoin.MinFeeRate {
+		return 0, fmt.Errorf("fee estimate: %w", chain.ErrNotFound)
 	}
-	return pool.Floor, nil
+	return floor, nil
 }
 
 // isPruned reports whether err means that the node has pruned the requested block.
