@@ -54,6 +54,13 @@ func (e *RejectedError) Permanent() bool {
 	return e.Kind == RejectInvalid || e.Kind == RejectNonstandard || e.Kind == RejectOther
 }
 
+// IsAboutVersion reports whether the node rejected the transaction because it doesn't relay its version.
+func (e *RejectedError) IsAboutVersion() bool {
+	isCore := e.Reason == "version"
+	isBtcd := strings.Contains(e.Reason, "is not standard: transaction version")
+	return isCore || isBtcd
+}
+
 // maxReason limits the length of a node's message, which ends up in logs.
 const maxReason = 400
 

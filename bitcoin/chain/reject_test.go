@@ -107,6 +107,23 @@ func TestRoutineRejectionsAreNotPermanent(t *testing.T) {
 	}
 }
 
+func TestOnlyTheTransactionsVersionCountsAsAVersionRejection(t *testing.T) {
+	reasons := map[string]bool{
+		"version": true,
+		"transaction 11 is not standard: transaction version 3 is not in the valid range of 1-2": true,
+
+		"TRUC-violation, version=3 tx 11 (wtxid=22) is too big: 10001 > 10000 virtual bytes": false,
+		"non-mandatory-script-verify-flag (Witness version reserved for soft-fork upgrades)": false,
+		"transaction 11 is not standard: transaction output 0: payment is dust: 100":         false,
+		"unsupported JSON-RPC version": false,
+	}
+	for reason, want := range reasons {
+		if got := (&RejectedError{Reason: reason}).IsAboutVersion(); got != want {
+			t.Errorf("%q: IsAboutVersion = %t, want %t", reason, got, want)
+		}
+	}
+}
+
 func TestNames(t *testing.T) {
 	for k := RejectOther; k <= RejectChainLimit; k++ {
 		if k.String() == "unknown" {

@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
+	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
@@ -274,9 +275,41 @@ func TestPermanentRejectionWarnsUntilTheNodeAccepts(t *testing.T) {
 	})
 }
 
+// TestRejectedVersionOnlyWarnsIfTooFewNodesRelayIt checks rule W15.
+func TestRejectedVersionOnlyWarnsIfTooFewNodesRelayIt(t *testing.T) {
+	const btcd = "transaction 11 is not standard: transaction version 3 is not in the valid range of 1-2"
+	node := &rejectingNode{reason: btcd}
+	inBank(t, nil, node.configure, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		b.payByAll(b.list("rent", 100_000))
+		b.settle()
+		b.wantDiagnoses(t, 0, "OK all.*\nOK a payment is waiting for confirmation")
+		if got := node.warningsAbout(btcd); got != 0 {
+			t.Errorf("logged %d warnings, want none", got)
+		}
+		if got := b.wantPayout("rent", treasury.Paying, 0).Broadcasts[0]; got != (wallet.Broadcast{}) {
+			t.Errorf("broadcast = %+v, want it to be neither accepted nor refused", got)
+		}
+
+		// Other reasons still count, but a rejected version doesn't keep their warning alive.
+		node.rejectWith("tokens-olga")
+		b.mine(1)
+		b.wantDiagnoses(t, 0, rejectionWarning)
+		node.rejectWith(btcd)
+		b.mine(1)
+		b.wantDiagnoses(t, 0, "OK all.*\nOK a payment is waiting for confirmation")
+
+		// Every member switches to btcd.
+		b.change(func(*market.Market) { b.node.NoTRUC = true })
+		b.mine(1)
+		b.mine(1)
+		b.wantDiagnoses(t, 0, rejectionWarning)
+	})
+}
+
 // TestPermanentlyRejectedCancellationDoesNotAskForABump checks rule W20.
 func TestPermanentlyRejectedCancellationDoesNotAskForABump(t *testing.T) {
-	node := &rejectingNode{reason: "version"}
+	node := &rejectingNode{reason: "tokens-olga"}
 	inBank(t, nil, node.configure, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
 		b.payByAll(b.list("wrong", 100_000))

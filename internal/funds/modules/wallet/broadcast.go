@@ -29,6 +29,7 @@ type Broadcast struct {
 type rejection interface {
 	error
 	Permanent() bool
+	IsAboutVersion() bool
 }
 
 // isRejected reports whether the node permanently rejected the last submitted transaction.
@@ -118,6 +119,11 @@ func (r *Reactor) recordSubmissions(batch []submission) []module.Event {
 			continue
 		}
 
+		if r.isLeftToOthers(s) {
+			prog.Broadcast = Broadcast{Sent: prog.Accepted, Accepted: prog.Accepted}
+			continue
+		}
+
 		wasReported := prog.Sent == s.txid && prog.isRejected()
 		prog.Sent = s.txid
 		prog.Refusal = s.refusal
@@ -129,4 +135,11 @@ func (r *Reactor) recordSubmissions(batch []submission) []module.Event {
 		}
 	}
 	return events
+}
+
+// isLeftToOthers reports whether the node only rejected a transaction for having version 3, as btcd always does, while
+// enough other members can broadcast it. That's expected, and doesn't need the operator's attention (spec W15).
+func (r *Reactor) isLeftToOthers(s submission) bool {
+	rejected, ok := errors.AsType[rejection](s.refusal)
+	return ok && rejected.IsAboutVersion() && s.tx.Version == 3 && r.module.chain.RelaysTRUC()
 }

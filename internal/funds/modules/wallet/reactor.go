@@ -30,8 +30,8 @@ type ChainReactor interface {
 
 // A Node broadcasts transactions. Every chainstate.Node is a Node. It's only called from jobs.
 type Node interface {
-	// Submit returns nil if the node accepted the transaction or already has it. If the error has a Permanent method
-	// that returns true, the reactor warns the operator.
+	// Submit returns nil if the node accepted the transaction or already has it. If the error is a permanent
+	// chain.RejectedError, the reactor warns the operator.
 	Submit(tx *wire.MsgTx) error
 }
 
