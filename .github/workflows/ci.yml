@@ -54,7 +54,9 @@ jobs:
       - run: >-
           gotestsum --jsonfile=/tmp/events -- -timeout=30m
           ./bitcoin/... ./cmd/node/internal/commands ./internal/rescue ./pool/... ./test/e2e
-      - run: go run ./test/lint/skips .ci/skips </tmp/events
+      - run: |
+          echo 'bitcoin/chain/rpc:TestChainThatSplitOff needs Bitcoin Knots' | cat .ci/skips - >/tmp/skips
+          go run ./test/lint/skips /tmp/skips </tmp/events
       - run: go test -C examples/bridge ./...
   govulncheck:
     runs-on: ubuntu-latest

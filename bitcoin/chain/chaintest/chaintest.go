@@ -14,6 +14,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
@@ -30,6 +31,10 @@ type Node struct {
 
 	// EnforcesTRUC is true if the node uses Bitcoin Core 28's relay policy, in which case the suite tests that policy.
 	EnforcesTRUC bool
+
+	// MinIncrement is the lowest fee rate that the node might require a replacement to pay for its own size. The suite
+	// expects it to reject anything less, and to accept 1 sat/vB. It's only needed if EnforcesTRUC is true.
+	MinIncrement bitcoin.SatPerKWU
 
 	// Stop stops the node. It doesn't return until Backend has noticed that the node is gone.
 	Stop func() error

@@ -81,13 +81,19 @@ func (s *suite) testTRUCLimits(t *testing.T) {
 	s.wantMined(t, ordinary)
 }
 
+// tooLittleToReplace returns the highest fee at which a 111 vB transaction can't evict transactions that pay evicted.
+func (s *suite) tooLittleToReplace(evicted int64) int64 {
+	const weight = 4 * 111
+	return evicted + int64(s.MinIncrement.Fee(weight)) - 1
+}
+
 func (s *suite) testSiblingEviction(t *testing.T) {
 	parent := truc(t, s.mature(t), 2000, padding(1)...)
 	s.submit(t, parent)
 	s.submit(t, truc(t, outputOf(parent, 0), 2000))
 
-	// The sibling must cover the evicted child's fee, plus 1 sat/vB for its own 111 vB.
-	s.wantRejected(t, truc(t, outputOf(parent, 1), 2110), chain.RejectConflict)
+	// The sibling must cover the evicted child's fee, plus the increment for its own 111 vB.
+	s.wantRejected(t, truc(t, outputOf(parent, 1), s.tooLittleToReplace(2000)), chain.RejectConflict)
 	sibling := truc(t, outputOf(parent, 1), 2111)
 	s.submit(t, sibling)
 	s.wantMined(t, parent, sibling)
@@ -100,13 +106,13 @@ func (s *suite) testPinnedReplacement(t *testing.T) {
 	s.submit(t, parent)
 	s.submit(t, pin)
 
-	// The replacement must cover the fees of both parent and child, plus 1 sat/vB for its own 111 vB.
-	s.wantRejected(t, truc(t, c, 10_110), chain.RejectConflict)
+	// The replacement must cover the fees of both parent and child, plus the increment for its own 111 vB.
+	s.wantRejected(t, truc(t, c, s.tooLittleToReplace(10_000)), chain.RejectConflict)
 	replacement := truc(t, c, 10_111)
 	if err := s.Backend.Test(testContext(t), replacement); err != nil {
 		t.Errorf("test a replacement that pays for parent, child and itself: %v", err)
 	}
-	s.wantRejected(t, truc(t, c, 10_110), chain.RejectConflict) // neither check evicted anything
+	s.wantRejected(t, truc(t, c, s.tooLittleToReplace(10_000)), chain.RejectConflict) // neither check evicted anything
 	s.submit(t, replacement)
 	s.wantMined(t, replacement)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 )
@@ -25,6 +26,7 @@ func TestConformance(t *testing.T) {
 					Stop:       c.Close,
 
 					EnforcesTRUC: true,
+					MinIncrement: bitcoin.MinFeeRate,
 				}
 			})
 		})

@@ -13,6 +13,11 @@
 // sibling eviction, full RBF and P2A anchors. It differs from Core in three ways: it never fills up, it doesn't limit
 // chains of unconfirmed version 1 and 2 transactions, and it rejects outputs with future witness versions.
 //
+// Current releases of Core differ in more ways. They relay fee rates and replacement increments down to 0.1 sat/vB,
+// where this mempool requires 1 sat/vB. They also accept large OP_RETURN outputs, and replacements with new unconfirmed
+// inputs. But they reject a replacement whose fee rate is below that of the original and its child taken together,
+// which this mempool accepts.
+//
 // # Durability
 //
 // btcd's block database buffers writes for minutes and can't be flushed, so it's only used as a cache. [Open] rebuilds

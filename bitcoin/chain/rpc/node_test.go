@@ -48,6 +48,7 @@ func TestBitcoind(t *testing.T) {
 	chaintest.Run(t, func(t *testing.T) *chaintest.Node {
 		node := startBitcoind(t, binary)
 		node.EnforcesTRUC = true
+		node.MinIncrement = bitcoin.LowestFeeRate // current releases of Core; Knots and Core 28 require 1 sat/vB
 		return node
 	})
 }
