@@ -83,15 +83,6 @@ func (f *Federation) BondParts(partSize uint32, extra ...[32]byte) ([]Part, erro
 	return f.labeledParts(Bonds, descriptors, partSize)
 }
 
-// NeedsParts reports whether a target is too large for a single scantxoutset call with the default settings.
-func (f *Federation) NeedsParts(target Target) bool {
-	if target == Bonds {
-		return len(f.File.BondLocks()) > maxDescriptors
-	}
-	parts, err := split(f.fundDescriptors(DefaultGapLimit), MaxPartSize)
-	return err != nil || len(parts) > 1
-}
-
 // fundDescriptors returns one descriptor for each branch of each key. The newest keys come first, because they usually
 // hold most of the funds.
 func (f *Federation) fundDescriptors(gapLimit uint32) []Descriptor {

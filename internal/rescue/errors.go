@@ -25,7 +25,7 @@ var (
 
 // Reasons why a rescue can't be planned or signed.
 var (
-	ErrScan      = errors.New("not a complete scantxoutset result")
+	ErrScan      = errors.New("not a valid scan file")
 	ErrPlan      = errors.New("invalid plan")
 	ErrRecovery  = errors.New("the plan was made with a different recovery file")
 	ErrSigners   = errors.New("wrong signers")
@@ -33,7 +33,7 @@ var (
 	ErrInUse     = errors.New("the directory contains another rescue")
 )
 
-// Reasons why a scan in parts is rejected. Each means that the scan may have missed funds.
+// Reasons why a scan is rejected. Each means that the scan may have missed funds.
 var (
 	ErrParts     = errors.New("the scan is incomplete")
 	ErrOtherList = errors.New("the scan used the wrong descriptors")

@@ -225,12 +225,20 @@ func scanText(utxos ...UTXO) []byte {
 	return must.Get(json.MarshalIndent(result, "", "  "))
 }
 
+// onlyPart is the test federation's descriptor list with the default settings.
+var onlyPart = sync.OnceValue(func() Part { return must.Get(federation().FundParts(DefaultGapLimit, MaxPartSize))[0] })
+
+// parseResult reads the result of scanning onlyPart.
+func parseResult(result []byte) (*Scan, error) {
+	return federation().ReadScan(slices.Concat(lineOf(onlyPart()), result), Funds)
+}
+
 func order(operators []string) SweepOptions {
 	return SweepOptions{Address: destination, FeeRate: bitcoin.PerVByte(10), Operators: operators}
 }
 
 func sweep(operators []string, utxos ...UTXO) *Sweep {
-	return must.Get(federation().Sweep(must.Get(ParseScan(scanText(utxos...))), order(operators)))
+	return must.Get(federation().Sweep(must.Get(parseResult(scanText(utxos...))), order(operators)))
 }
 
 func newDir(t *testing.T, jobs ...*Job) Dir {

@@ -43,7 +43,7 @@ func FuzzPlan(f *testing.F) {
 func FuzzScan(f *testing.F) {
 	f.Add(scanText(utxoAt(currentKey, bitcoin.Pool, 0, 1e8), utxoAt(retiredKey, bitcoin.Receive, 1, 1e8)))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		scan, err := ParseScan(text)
+		scan, err := parseResult(text)
 		if err != nil {
 			return
 		}

@@ -128,7 +128,7 @@ func TestMessagePlansThatAreRefused(t *testing.T) {
 // This test checks rule X2.
 func TestEachThresholdGetsItsOwnPlan(t *testing.T) {
 	f := mixedFederation()
-	scan := must.Get(ParseScan(scanText(utxoOf(f.Keys[0], 0, 0, 1e6), utxoOf(f.Keys[1], 0, 0, 1e6))))
+	scan := must.Get(parseResult(scanText(utxoOf(f.Keys[0], 0, 0, 1e6), utxoOf(f.Keys[1], 0, 0, 1e6))))
 	for operators, want := range map[int][]int{5: {3, 4}, 3: {3}} {
 		s := must.Get(f.Sweep(scan, order(five[:operators])))
 		var got []int

@@ -16,8 +16,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
-// The result of scantxoutset doesn't say what was scanned, so one empty result looks like any other. A scan in parts is
-// therefore saved as a transcript, with each part followed by its result, and each part carries a label (spec X8).
+// The result of scantxoutset doesn't say what was scanned, so the result for one part looks like a complete scan. Every
+// scan is therefore saved as a transcript, with each part followed by its result, and each part has a label (spec X8).
 
 // A label identifies a part and the descriptor list that it belongs to. It's encoded as the descriptor of an OP_RETURN
 // script, which is a valid scan object but is never in the UTXO set.
@@ -95,21 +95,13 @@ func (f *Federation) labeledParts(target Target, descriptors []Descriptor, partS
 	return parts, nil
 }
 
-// ReadScan reads a complete scan for a target. text is either a transcript, in which each [Part] is followed by its
-// result from scantxoutset, or a single result on its own, which is rejected if [Federation.NeedsParts] is true.
+// ReadScan reads a complete scan for a target. text is a transcript, in which each [Part] is followed by its result
+// from scantxoutset.
 //
-// A transcript must include every part of one list exactly once, in any order, all scanned successfully at the same
-// block. The list must have been generated for this target from this recovery file. ReadScan returns ErrScan, ErrParts,
+// It must include every part of one list exactly once, in any order, all scanned successfully at the same block. The
+// list must have been generated for this target from this recovery file. ReadScan returns ErrScan, ErrParts,
 // ErrOtherList or ErrTipMoved on failure.
 func (f *Federation) ReadScan(text []byte, target Target) (*Scan, error) {
-	if !IsTranscript(text) {
-		if f.NeedsParts(target) {
-			return nil, fmt.Errorf("%w: this federation must be scanned in parts, but the file doesn't begin with one",
-				ErrParts)
-		}
-		return ParseScan(text)
-	}
-
 	parts, err := readTranscript(text)
 	if err != nil {
 		return nil, err
@@ -124,13 +116,9 @@ func (f *Federation) ReadScan(text []byte, target Target) (*Scan, error) {
 	return merge(parts)
 }
 
-// ReadPartialScan is like [Federation.ReadScan], but accepts a transcript with missing parts, and any single result.
-// The scan may therefore miss funds.
+// ReadPartialScan is like [Federation.ReadScan], but accepts a transcript with missing parts. The scan may therefore
+// miss funds.
 func (f *Federation) ReadPartialScan(text []byte, target Target) (*Scan, error) {
-	if !IsTranscript(text) {
-		return ParseScan(text)
-	}
-
 	parts, err := readTranscript(text)
 	if err != nil {
 		return nil, err
@@ -141,9 +129,6 @@ func (f *Federation) ReadPartialScan(text []byte, target Target) (*Scan, error) 
 	return merge(parts)
 }
 
-// IsTranscript reports whether text begins with a part rather than a result.
-func IsTranscript(text []byte) bool { return bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) }
-
 // A scannedPart is one entry of a transcript.
 type scannedPart struct {
 	label
@@ -153,6 +138,9 @@ type scannedPart struct {
 
 // readTranscript returns at least one part, each with a successful result.
 func readTranscript(text []byte) ([]scannedPart, error) {
+	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("[")) {
+		return nil, fmt.Errorf("%w: it doesn't start with the descriptors that were scanned", ErrScan)
+	}
 	if err := checkDensity(text); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrScan, err)
 	}

@@ -111,11 +111,28 @@ func TestOldFederationIsScannedInPartsFromTheNewestKey(t *testing.T) {
 	if _, err := old.ReadScan(transcriptOf(parts...), Funds); err != nil {
 		t.Errorf("all parts: %v", err)
 	}
-	if _, err := old.ReadScan(scanText(), Funds); !errors.Is(err, ErrParts) {
-		t.Errorf("a single result: got %v, want %v", err, ErrParts)
+}
+
+// This test checks rule X8. With a small part size, even a young federation is scanned in parts, so a result on its own
+// could be any one of them.
+func TestResultWithoutItsPartIsRejected(t *testing.T) {
+	b := newBonded()
+	result := scanText(utxoAt(appKey, bitcoin.Receive, 0, 1000))
+	lists := map[Target][]Part{
+		Funds: must.Get(b.FundParts(DefaultGapLimit, MaxPartSize)),
+		Bonds: must.Get(b.BondParts(MaxPartSize)),
 	}
-	if _, err := federation().ReadScan(scanText(), Funds); err != nil {
-		t.Errorf("a single result for a young federation: %v", err)
+	readers := map[string]func([]byte, Target) (*Scan, error){"complete": b.ReadScan, "partial": b.ReadPartialScan}
+
+	for target, parts := range lists {
+		for name, read := range readers {
+			if _, err := read(result, target); !errors.Is(err, ErrScan) {
+				t.Errorf("%s scan of target %d without the part: got %v, want %v", name, target, err, ErrScan)
+			}
+			if _, err := read(slices.Concat(lineOf(parts[0]), result), target); err != nil {
+				t.Errorf("%s scan of target %d with its only part: %v", name, target, err)
+			}
+		}
 	}
 }
 
@@ -236,6 +253,7 @@ func TestOnlyACompleteTranscriptIsAccepted(t *testing.T) {
 		{"no block hash", strings.ReplaceAll(one+two+three, tipHash, ""), ErrParts, "bestblock"},
 		{"part twice", one + two + two + three, ErrParts, "part 2 of 3 appears twice"},
 		{"part twice in place of another", one + two + two, ErrParts, "part 2 of 3 appears twice"},
+		{"all parts before one result", line(0) + line(1) + line(2) + empty, ErrParts, "part 1 of 3: it has no result"},
 		{"result twice", one + two + empty + three, ErrParts, "expected descriptors"},
 		{"another part's result", one + line(1) + firstResult + three, ErrParts, "listed twice"},
 		{"results without their parts", firstResult + empty + empty, ErrScan, ""},
@@ -294,7 +312,7 @@ func TestPartialScanMustBeAskedFor(t *testing.T) {
 	}{
 		{"first part", first, Funds, nil},
 		{"first and last part", slices.Concat(first, transcriptOf(parts[2])), Funds, nil},
-		{"result on its own", result, Funds, nil},
+		{"result on its own", result, Funds, ErrScan},
 		{"call failed", lineOf(parts[0]), Funds, ErrParts},
 		{"part twice", slices.Concat(first, first), Funds, ErrParts},
 		{"wrong target", first, Bonds, ErrOtherList},

@@ -3,7 +3,6 @@ package rescue
 import (
 	"bytes"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -22,7 +21,7 @@ type Scan struct {
 	Height bitcoin.Height // height of the node's chain tip
 	UTXOs  []UTXO
 
-	block string // hex-encoded hash of the block at Height; empty if the node didn't report it
+	block string // hex-encoded hash of the block at Height
 }
 
 // Total returns the sum of the UTXOs.
@@ -46,35 +45,6 @@ type UTXO struct {
 
 	// Descriptor is the node's descriptor for the output, which includes the key fingerprint and derivation path.
 	Descriptor string
-}
-
-// ParseScan parses the output of one "bitcoin-cli scantxoutset start". That output doesn't say which descriptors were
-// scanned, so use [Federation.ReadScan] for a file from an operator. It returns ErrScan on failure.
-func ParseScan(text []byte) (*Scan, error) {
-	scan, err := parseScan(text)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrScan, err)
-	}
-	return scan, nil
-}
-
-func parseScan(text []byte) (*Scan, error) {
-	if err := checkDensity(text); err != nil {
-		return nil, err
-	}
-	var result resultJSON
-	if err := json.Unmarshal(text, &result); err != nil {
-		return nil, err
-	}
-
-	scan, err := result.toScan()
-	if err != nil {
-		return nil, err
-	}
-	if err := scan.checkUTXOs(); err != nil {
-		return nil, err
-	}
-	return scan, nil
 }
 
 // checkDensity limits the number of list elements, since each one takes memory no matter how short its text is. Real

@@ -93,7 +93,7 @@ func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 	for _, c := range cases {
 		o := order(trio)
 		o.ExcludePool = true
-		scan := must.Get(ParseScan(scanText(utxoAt(appKey, bitcoin.Receive, 0, 1e6), c.utxo)))
+		scan := must.Get(parseResult(scanText(utxoAt(appKey, bitcoin.Receive, 0, 1e6), c.utxo)))
 		s := must.Get(federation().Sweep(scan, o))
 
 		var reason error
@@ -135,7 +135,7 @@ func TestManyUTXOsMakeSeveralPlansWithTheLargestFirst(t *testing.T) {
 
 func TestAMistakenOrderIsRefused(t *testing.T) {
 	const onMainnet = "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4"
-	scan := must.Get(ParseScan(scanText(utxoAt(currentKey, bitcoin.Receive, 0, 1e8))))
+	scan := must.Get(parseResult(scanText(utxoAt(currentKey, bitcoin.Receive, 0, 1e8))))
 	for name, c := range map[string]struct {
 		change func(*SweepOptions)
 		want   error
@@ -183,11 +183,12 @@ func TestUnusualFeesAreNoticed(t *testing.T) {
 func TestABadScanIsRefused(t *testing.T) {
 	u := utxoAt(currentKey, bitcoin.Receive, 0, 2_099_999_997_690_001)
 	good := scanText(u)
-	if got := must.Get(ParseScan(good)).UTXOs[0]; got.Amount != u.Amount || got.OutPoint != u.OutPoint || got.Coinbase {
+	got := must.Get(parseResult(good)).UTXOs[0]
+	if got.Amount != u.Amount || got.OutPoint != u.OutPoint || got.Coinbase {
 		t.Errorf("read %+v, want %+v", got, u)
 	}
 	replace := func(old, text string) []byte { return bytes.Replace(good, []byte(old), []byte(text), 1) }
-	if !must.Get(ParseScan(replace(`"coinbase": false,`, ""))).UTXOs[0].Coinbase {
+	if !must.Get(parseResult(replace(`"coinbase": false,`, ""))).UTXOs[0].Coinbase {
 		t.Error("an output without a coinbase field wasn't treated as a coinbase")
 	}
 	small := utxoAt(currentKey, bitcoin.Receive, 0, 1000)
@@ -201,12 +202,12 @@ func TestABadScanIsRefused(t *testing.T) {
 		"listed twice":        scanText(small, small),
 		"too large an amount": scanText(u, utxoAt(currentKey, bitcoin.Receive, 1, 1e8)),
 	} {
-		if _, err := ParseScan(text); !errors.Is(err, ErrScan) {
-			t.Errorf("%s: got %v, want %v", name, err, ErrScan)
+		if _, err := parseResult(text); !errors.Is(err, ErrParts) {
+			t.Errorf("%s: got %v, want %v", name, err, ErrParts)
 		}
 	}
-	_, err := ParseScan([]byte(`{"result":` + string(good) + `,"error":null}`))
-	if !errors.Is(err, ErrScan) || !strings.Contains(err.Error(), `only the "result" field`) {
+	_, err := parseResult([]byte(`{"result":` + string(good) + `,"error":null}`))
+	if !errors.Is(err, ErrParts) || !strings.Contains(err.Error(), `only the "result" field`) {
 		t.Errorf("a whole JSON-RPC reply: got %v, want advice to save only the result", err)
 	}
 }

@@ -157,7 +157,7 @@ func (d *drill) decrypt(path string) []byte {
 func (d *drill) rescueTreasury() {
 	g := d.guide("rescue.md", rescuers...)
 	g.follow("^frostfed rescue descriptors")
-	g.follow("scantxoutset .* scan.json")
+	g.scan("scan.json")
 	g.run(d.planCommand(g, "^frostfed rescue plan"))
 	d.sign(g, "^frostfed rescue sign")
 	g.follow("^frostfed rescue finish")
@@ -169,7 +169,7 @@ func (d *drill) rescueTreasury() {
 func (d *drill) refundBonds(withheld string) {
 	g := d.guide("rescue.md", rescuers...)
 	g.follow("^frostfed rescue bond descriptors")
-	g.follow("scantxoutset .* bond-scan.json")
+	g.scan("bond-scan.json")
 	var planned struct {
 		Plans []struct{ Name, Owner string }
 	}
@@ -216,7 +216,7 @@ func (d *drill) sign(g *guide, pattern string) {
 func (d *drill) exit(owner string) error {
 	g := d.guide("rescue.md", owner)
 	g.follow("^frostfed rescue bond descriptors .*--backup", "--backup", owner+".backup")
-	g.follow("scantxoutset .* own-scan.json")
+	g.scan("own-scan.json")
 	g.follow("^frostfed rescue bond exit", "--backup", owner+".backup", "--to", daemons.Payee(owner),
 		"--fee-rate", strconv.Itoa(rescueFeeRate))
 	_, err := g.try(g.command("exits/.*sendrawtransaction"))

@@ -8,6 +8,13 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
+// scan follows the guide's commands for a scan with only one part, which leave the node connected.
+func (g *guide) scan(file string) {
+	g.t.Helper()
+	g.follow("^cp .* " + file)
+	g.follow("scantxoutset .* " + file)
+}
+
 // scanInParts follows the guide's section "Scan in parts" for the funds and the bonds, with a small part size (X8). It
 // doesn't broadcast anything, but mines two blocks.
 func (d *drill) scanInParts() {
@@ -30,13 +37,18 @@ func (d *drill) scanInParts() {
 		}
 
 		g.run(descriptors)
-		g.follow("scantxoutset .* " + scanFile)
+		g.scan(scanFile)
 		want := d.plannedTotals(g.run(plan))
 
 		notice := g.run("exec 3>&1; " + descriptors + " --part-size 400 2>&3")
 		if !strings.Contains(notice, "SCAN IN PARTS") {
 			d.t.Fatalf("%s printed %q, want it to ask for a scan in parts", descriptors, notice)
 		}
+
+		// Only the first part is scanned, and it isn't saved with its result.
+		g.run("head -n 1 " + target.prefix + "descriptors.json | bitcoin-cli -stdin scantxoutset start > " + scanFile)
+		wantRejected("doesn't start with the descriptors")
+
 		g.follow("setnetworkactive false")
 		g.run(loop)
 		g.follow("setnetworkactive true")

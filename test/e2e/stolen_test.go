@@ -50,7 +50,7 @@ func TestOperatorsSaveTheRestFromAThief(t *testing.T) {
 	d.destination = "treasury"
 	d.rescueTreasury()
 	g.follow("^frostfed rescue bond descriptors")
-	g.follow("scantxoutset .* bond-scan.json")
+	g.scan("bond-scan.json")
 	g.run(d.planCommand(g, "^frostfed rescue bond plan"))
 	d.sign(g, "^frostfed rescue sign bonds")
 	g.follow("^frostfed rescue finish bonds")

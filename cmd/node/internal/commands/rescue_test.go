@@ -129,10 +129,11 @@ func newLostFederation(t *testing.T) (lostFederation, *wire.TxOut) {
 	must.Do(t, err)
 	pool, err := root.Derive(bitcoin.Path{Branch: bitcoin.Pool})
 	must.Do(t, err)
-	scan := fmt.Sprintf(`{"success": true, "height": 100, "unspents": [{"txid": "%064x", "vout": 0,
+	result := fmt.Sprintf(`{"success": true, "height": 100, "bestblock": "aa", "unspents": [{"txid": "%064x", "vout": 0,
 		"scriptPubKey": "%x", "desc": "tr([%x/5/0]%x)", "amount": 1.0, "coinbase": true, "height": 1}]}`,
 		1, pool.Script, root.Fingerprint(), pool.InternalKey)
-	must.Do(t, os.WriteFile(w.path("scan.json"), []byte(scan), 0o600))
+	must.Do(t, os.WriteFile(w.path("result.json"), []byte(result), 0o600))
+	must.Do(t, os.WriteFile(w.path("scan.json"), []byte(w.run("", "descriptors").stdout+result), 0o600))
 	return w, wire.NewTxOut(1e8, pool.Script)
 }
 
@@ -228,6 +229,13 @@ func TestPlanRejectsAnIncompleteScan(t *testing.T) {
 	w.run("", "descriptors --part-size 0").want(t, cli.ExitUsage, "from 1 to 1500000")
 	w.run("", "descriptors --part-size 1 --gap-limit 100000").want(t, cli.ExitError, "raise --part-size")
 
+	// Even a young federation can be scanned in parts, so a result on its own may not be the whole scan.
+	funded := string(must.Get(os.ReadFile(w.path("result.json"))))
+	w.run("", "descriptors --part-size 400").want(t, cli.ExitOK, "^SCAN IN PARTS")
+	for _, flags := range []string{"", " --partial-scan"} {
+		plan(funded, flags).want(t, cli.ExitError, "doesn't start with the descriptors", "step 3")
+	}
+
 	// The recovery file now lists more addresses than fit into one part.
 	file := must.Get(recovery.Parse(must.Get(os.ReadFile(w.path("recovery.json")))))
 	file.Keys[0].Branches[0].Count = 1 << 21
@@ -237,13 +245,11 @@ func TestPlanRejectsAnIncompleteScan(t *testing.T) {
 	parts := strings.SplitAfter(listed.stdout, "\n")
 
 	const empty = `{"success": true, "height": 100, "bestblock": "aa", "unspents": []}`
-	funded := strings.Replace(string(must.Get(os.ReadFile(w.path("scan.json")))), "{", `{"bestblock": "aa", `, 1)
 	plan(parts[0]+funded+parts[1]+empty, "").want(t, cli.ExitOK, `found 1\.00000000 BTC in 1 UTXOs at block 100`)
 	plan(parts[0]+funded, "").want(t, cli.ExitError, "part 2 of 2 is missing", "Scan in parts")
 	plan(parts[0]+funded+parts[1]+strings.Replace(empty, "aa", "bb", 1), "").
 		want(t, cli.ExitError, "different blocks", "setnetworkactive false")
-	plan(funded, "").want(t, cli.ExitError, "must be scanned in parts")
-	plan(funded, " --partial-scan").want(t, cli.ExitOK, "WARNING: this is a partial scan")
+	plan(parts[0]+funded, " --partial-scan").want(t, cli.ExitOK, "WARNING: this is a partial scan")
 }
 
 func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
@@ -252,7 +258,7 @@ func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
 	w, _ := newLostFederation(t)
 	w.run("", "descriptors --own @recovery.json").want(t, cli.ExitOK, `^checksum +\w{32}`)
 	w.run("", "plan @plans --scan @scan.json --signers alice,bob --fee-rate 10 --to "+rescueAddress).
-		want(t, cli.ExitOK, "result of a single scan")
+		want(t, cli.ExitOK, "The scan found")
 
 	// The forged file claims to be newer, and hides the addresses of the first key.
 	own, err := os.ReadFile(w.path("recovery.json"))

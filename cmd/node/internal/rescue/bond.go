@@ -42,7 +42,8 @@ was admitted after the recovery file was written, pass --backup to find its depo
 
 ` + partsHelp,
 		Example: `  frostfed rescue bond descriptors --recovery recovery.json > bond-descriptors.json
-  bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < bond-descriptors.json > bond-scan.json`,
+  cp bond-descriptors.json bond-scan.json
+  bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < bond-descriptors.json >> bond-scan.json`,
 	}
 	r.addBackupFlags(cmd, "your backup `FILE`, to include your own deposits")
 	addPartSizeFlag(cmd, &partSize)
@@ -70,7 +71,7 @@ was admitted after the recovery file was written, pass --backup to find its depo
 			return err
 		}
 		printRecoveryFile(r.Err, federation.File)
-		return r.printParts(federation, rescue.Bonds, parts)
+		return r.printParts(parts)
 	})
 }
 

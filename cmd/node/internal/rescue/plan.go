@@ -30,7 +30,8 @@ secrets. They won't find bonds, since those outputs also have a script path.
 Someone else's recovery file may have been altered to look newer than it is. If you use
 another operator's file, pass your own with --own so that the command can check it.`,
 		Example: `  frostfed rescue descriptors --recovery recovery.json > descriptors.json
-  bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < descriptors.json > scan.json`,
+  cp descriptors.json scan.json
+  bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < descriptors.json >> scan.json`,
 	}
 	cmd.Flags().Uint32Var(&gapLimit, "gap-limit", rescue.DefaultGapLimit,
 		"number of addresses to search beyond those in the recovery file")
@@ -66,7 +67,7 @@ another operator's file, pass your own with --own so that the command can check 
 		if err != nil {
 			return err
 		}
-		return r.printParts(federation, rescue.Funds, parts)
+		return r.printParts(parts)
 	})
 }
 

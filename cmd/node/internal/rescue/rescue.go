@@ -142,7 +142,7 @@ func (r *rescuer) printWaiting(waiting []*rescue.FileError) {
 const (
 	planAgain = "have all signers stop, and have the planner rerun 'frostfed rescue plan' with a new directory"
 	copyAgain = "copy the file again from its author's directory"
-	scanAgain = `scan all parts as described under "Scan in parts" in docs/operations/rescue.md`
+	scanAgain = `scan again as in step 3 of docs/operations/rescue.md (see "Scan in parts" if there are several)`
 )
 
 // rescueHints lists the exit code and hint for each known error. The first match wins.
@@ -159,7 +159,7 @@ var rescueHints = []struct {
 	{rescue.ErrCheated, cli.ExitError, planAgain + ", leaving this member out of --signers"},
 	{rescue.ErrTwoNonces, cli.ExitError, planAgain + "; each signer must only run 'frostfed rescue sign' once"},
 	{rescue.ErrInterrupted, cli.ExitError, "nothing is lost; unless that command is still running, " + planAgain},
-	{rescue.ErrScan, cli.ExitError, "let scantxoutset finish, and save its output as in docs/operations/rescue.md"},
+	{rescue.ErrScan, cli.ExitError, scanAgain},
 	{rescue.ErrParts, cli.ExitError, scanAgain},
 	{rescue.ErrOtherList, cli.ExitError, "print the descriptors again from this recovery file, then " + scanAgain},
 	{rescue.ErrTipMoved, cli.ExitError, "run 'bitcoin-cli setnetworkactive false', then " + scanAgain},

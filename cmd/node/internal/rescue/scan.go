@@ -29,9 +29,9 @@ func checkPartSize(partSize uint32) error {
 	return nil
 }
 
-// printParts prints one line of JSON per part, and tells the operator if a plain scan won't be enough.
-func (r *rescuer) printParts(federation *rescue.Federation, target rescue.Target, parts []rescue.Part) error {
-	if len(parts) > 1 || federation.NeedsParts(target) {
+// printParts prints one line of JSON per part, and tells the operator if there's more than one.
+func (r *rescuer) printParts(parts []rescue.Part) error {
+	if len(parts) > 1 {
 		fmt.Fprintf(r.Err, "\nSCAN IN PARTS (%d in all). There are too many addresses for the usual scan command.\n"+
 			"Follow \"Scan in parts\" in docs/operations/rescue.md.\n", len(parts))
 	}
@@ -52,12 +52,13 @@ type scanFlags struct {
 }
 
 func (s *scanFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&s.file, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
+	cmd.Flags().StringVar(&s.file, "scan", "",
+		"`FILE` with the descriptors and the output of 'bitcoin-cli scantxoutset'")
 	cmd.Flags().BoolVar(&s.isPartial, "partial-scan", false,
 		"accept a scan that covers only some of the addresses")
 }
 
-// readScan reads the output of scantxoutset and prints the total, which a scan in parts doesn't otherwise report.
+// readScan reads a scan file and prints the total, which a scan in parts doesn't otherwise report.
 func (r *rescuer) readScan(flags scanFlags, federation *rescue.Federation, target rescue.Target) (*rescue.Scan, error) {
 	text, err := r.ReadText(flags.file, maxScanSize)
 	if err != nil {
@@ -78,9 +79,6 @@ func (r *rescuer) readScan(flags scanFlags, federation *rescue.Federation, targe
 		cli.Amount(int64(scan.Total())), len(scan.UTXOs), scan.Height)
 	if flags.isPartial {
 		fmt.Fprintln(r.Err, "WARNING: this is a partial scan, so there may be more funds. Scan all parts afterward.")
-	} else if !rescue.IsTranscript(text) {
-		fmt.Fprintln(r.Err, "This is the result of a single scan. If your descriptor file has more than one line,\n"+
-			"funds may be missing: "+scanAgain+".")
 	}
 	return scan, nil
 }
