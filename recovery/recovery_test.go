@@ -108,6 +108,27 @@ func TestBondsAreSoughtUnderTreasuryKeysOnly(t *testing.T) {
 	}
 }
 
+// Only the blockchain knows which version of the newest bond transaction confirmed, so each may have been renewed.
+func TestEveryVersionOfTheNewestBondTransactionIsRenewed(t *testing.T) {
+	f := mustParse(t, "recovery.json")
+	newest := len(f.Bonds.States) - 1
+	for i := range 2 {
+		version := *f.Bonds.States[newest].Descriptor
+		version.Bonds = version.Bonds[i : i+1]
+		f.Bonds.States = append(f.Bonds.States, bond.State{Descriptor: &version})
+	}
+
+	locks := f.BondLocks()
+	for i, version := range f.Bonds.States[newest:] {
+		renewal := bond.State{Descriptor: version.Descriptor.Renewal()}
+		for _, output := range f.BondFederation().Outputs(&renewal) {
+			if !slices.Contains(locks, output.Lock) {
+				t.Errorf("version %d: output %d of its renewal is missing from the locks", i, output.OutPoint.Index)
+			}
+		}
+	}
+}
+
 func TestFilesAreOrderedByAge(t *testing.T) {
 	older := mustParse(t, "older.json")
 	newer := mustParse(t, "recovery.json")

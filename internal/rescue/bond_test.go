@@ -153,6 +153,48 @@ func TestSignersRefuseToPayABondToAnybodyElse(t *testing.T) {
 	}
 }
 
+// A refund pays its owner the whole transaction, so any other input would be a gift to that owner.
+func TestSignersRefuseARefundWithOtherInputs(t *testing.T) {
+	b := newBonded()
+	refundOf := func(utxo UTXO) *Plan { return must.Get(b.Refunds(scanOf(utxo), order(trio))).Jobs[0].Plan }
+	others := map[string]Input{
+		"frank's bond":     refundOf(b.frank).Inputs[0],
+		"her own deposit":  refundOf(b.deposit("alice", bondValue)).Inputs[0],
+		"the state output": refundOf(b.state).Inputs[0],
+		"treasury funds":   inputAt(currentKey, 50_000),
+	}
+
+	for name, other := range others {
+		for position := range 2 {
+			plan := refundOf(b.alice)
+			plan.Inputs = slices.Insert(plan.Inputs, position, other)
+			plan.Outputs[0].Amount += other.Amount
+
+			if _, err := b.Check(plan); !errors.Is(err, ErrPlan) || !strings.Contains(err.Error(), "without refund") {
+				t.Errorf("alice's refund with %s as input %d: got %v, want %v", name, position, err, ErrPlan)
+			}
+		}
+	}
+}
+
+// The file can list an owner several times, but only an address that the owner signed counts.
+func TestRefundIgnoresAForgedAddressInAnyPosition(t *testing.T) {
+	b := newBonded()
+	genuine := b.File.Bonds.Holders[1]
+	forged := genuine
+	forged.Refund = b.File.Bonds.Holders[0].Refund
+
+	for position := range 3 {
+		b.File.Bonds.Holders = slices.Repeat([]bond.Owner{forged}, 3)
+		b.File.Bonds.Holders[position] = genuine
+
+		_, script, err := b.refundScript(genuine.BondKey)
+		if err != nil || !bytes.Equal(script, walletOf("frank")) {
+			t.Errorf("genuine holder %d: the refund pays %x (error: %v), want frank's address", position, script, err)
+		}
+	}
+}
+
 func TestForgedRecoveryFileCannotRedirectARefund(t *testing.T) {
 	b := newBonded()
 	plan := must.Get(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan

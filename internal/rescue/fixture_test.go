@@ -241,6 +241,19 @@ func sweep(operators []string, utxos ...UTXO) *Sweep {
 	return must.Get(federation().Sweep(must.Get(parseResult(scanText(utxos...))), order(operators)))
 }
 
+// inputAt returns an input that spends a new UTXO at one of a key's receiving addresses.
+func inputAt(key int, amount bitcoin.Sat) Input {
+	in, _ := federation().inputOf(utxoAt(key, bitcoin.Receive, 0, amount))
+	return in
+}
+
+// threeInputJob returns a new job with three inputs and two keys. It has the same signers as smallRescue.
+func threeInputJob() *Job {
+	inputs := []Input{inputAt(currentKey, 50_000), inputAt(appKey, 50_000), inputAt(currentKey, 50_000)}
+	outputs := []Output{{Script: must.Get(bitcoin.ParseAddress(bitcoin.Regtest, destination)), Amount: 148_000}}
+	return must.Get(federation().NewJob(trio, inputs, outputs))
+}
+
 func newDir(t *testing.T, jobs ...*Job) Dir {
 	dir := Dir(t.TempDir())
 	check(dir.Create(jobs))

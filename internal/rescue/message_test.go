@@ -99,10 +99,18 @@ func TestThreeOfFiveSignAMessageInEverySuite(t *testing.T) {
 		}
 
 		files, _ := dir.collect(j, signatureFile)
-		files[1].body[len(files[1].body)-16] ^= 1
-		dir.put(j.fileName(signatureFile, 1), must.Get(signatureFile.seal(j.id, operators[1].host, files[1].body)))
-		if _, _, err := dir.Finish(j); !blames(err, "carol", ErrCheated) {
-			t.Errorf("%s: Finish with a bad partial signature = %v, want carol blamed", key.Name, err)
+		for signer, o := range operators {
+			put := func(body []byte) {
+				dir.put(j.fileName(signatureFile, signer), must.Get(signatureFile.seal(j.id, o.host, body)))
+			}
+			bad := slices.Clone(files[signer].body)
+			bad[len(bad)-16] ^= 1
+
+			put(bad)
+			if _, _, err := dir.Finish(j); !blames(err, o.Name, ErrCheated) {
+				t.Errorf("%s: Finish with a bad partial signature = %v, want %s blamed", key.Name, err, o.Name)
+			}
+			put(files[signer].body)
 		}
 	}
 }
