@@ -211,6 +211,17 @@ func TestOlderForgottenVoteDoesNotShortenTheAbstention(t *testing.T) {
 	}
 }
 
+// TestLaterForgottenVoteExtendsTheAbstention checks rule A10 when the peers show different votes.
+func TestLaterForgottenVoteExtendsTheAbstention(t *testing.T) {
+	n := newWorld(t, 1, 4).nodes[1]
+	n.start()
+	n.do(n.M.Step(0, name(0), statusMessage(0, hash{}, signed(1, kindPrecommit, 2, 0, entryA.hash)).encode()))
+	n.do(n.M.Step(0, name(2), statusMessage(0, hash{}, signed(1, kindPrecommit, 5, 0, entryA.hash)).encode()))
+
+	n.learn(4)
+	wantAbstains(t, n, "in the slot of the later vote", ErrMissingVote)
+}
+
 // restartAlone restarts member 1 of four in slot 0. Its peers send status messages that don't show any of its votes.
 func (n *node) restartAlone() {
 	n.stop()
@@ -364,4 +375,18 @@ func TestDoubleVoterIsShownItsFirstVote(t *testing.T) {
 	if want := votes[:1]; !slices.Equal(got, want) {
 		t.Errorf("shown votes = %v, want %v", got, want)
 	}
+}
+
+// TestForcedVotingDoesNotClearAFork checks rule A13 for a restored member, where ForceVoting has an abstention to end.
+func TestForcedVotingDoesNotClearAFork(t *testing.T) {
+	n := newWorld(t, 1, 4).nodes[1]
+	n.startAs(true)
+	n.connectAlone()
+	n.learn(0)
+	n.do(n.receive(0, decision(0, withCertificate(entryB, kindPrecommit, 0, 5, 0, 2, 3))))
+	wantAbstains(t, n, "after a second decision", ErrForked)
+
+	n.forceVoting()
+	n.learn(3)
+	wantAbstains(t, n, "after ForceVoting", ErrForked)
 }

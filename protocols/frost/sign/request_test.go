@@ -157,6 +157,38 @@ func TestCancelDiscardsRunningSignature(t *testing.T) {
 	}
 }
 
+// Batches finish in any order, so Cancel must also stop the ones that follow a signed batch.
+func TestCancelAfterASignedBatchDiscardsRunningSignature(t *testing.T) {
+	d := newDuel(t, dealBitcoin(1, 2, 3, all(3)), 1)
+	w := newKeyWorld(t, 1, d.keys, nil)
+	w.approveAll(reqID(9), d.items)
+	w.Run(1_000)
+	signatures := slices.Repeat(w.nodes[0].signed[reqID(9)], maxBatch)
+
+	// The first of two batches is signed.
+	d.signer.inlineLimit = 1 << 20
+	d.signer.Approve(d.Now, d.id, d.keys[1].ID, slices.Repeat(d.items, maxBatch+1), name(0))
+	d.ask(0, message{kind: kindDone, batch: batchID{d.id, 0}, list: signatures})
+	if left := d.signer.requests[d.id].left; left != 1 {
+		t.Fatalf("%d batches are left, want 1", left)
+	}
+
+	// The second one's partial signature is still being computed.
+	ready, _ := d.ask(0, message{kind: kindNeed, batch: batchID{d.id, maxBatch}})
+	d.signer.inlineLimit = 0
+	msg := d.craft(ready[0])
+	signing := d.signer.Step(d.Now, name(0), msg.encode())
+	if len(signing.Work) != 1 {
+		t.Fatalf("SIGN started %d jobs, want 1", len(signing.Work))
+	}
+
+	d.signer.Cancel(d.Now, d.id)
+
+	if got, _ := d.answers(0, signing); len(got) > 0 {
+		t.Errorf("answers = %v, want none", kinds(got))
+	}
+}
+
 // A batch that was signed before a cancellation isn't signed again after a new approval. If it counted twice, the
 // request would complete with signatures missing.
 func TestNewApprovalSkipsSignedBatches(t *testing.T) {

@@ -1,11 +1,18 @@
 package commands
 
 import (
+	"net/http"
+	"net/http/httptest"
+	"path"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestACopyOfAPayoutUnderAnotherPayoutIDGetsAWarning(t *testing.T) {
@@ -65,6 +72,41 @@ func TestARefusalIsUncertainWhileAnyProposalHasThePayoutID(t *testing.T) {
 	member := responses{"GetStatus": &pb.Status{Network: "regtest"}, "CheckPayout": check}
 	for _, line := range []string{"payout create - --id a", "payout create - --id a --dry-run"} {
 		member.execute(t, "address,sats\n"+rescueAddress+",5000\n", line).want(t, cli.ExitUnknown, "through proposal 7")
+	}
+}
+
+// Another proposal may pay the same ID, so a refusal is only definite once the member has ruled that out.
+func TestARefusalIsUncertainIfTheSecondCheckFails(t *testing.T) {
+	refused := &pb.Proposal{Name: "proposals/7", State: pb.Proposal_STATE_REFUSED}
+	member := responses{"GetStatus": &pb.Status{Network: "regtest"}, "Approve": refused, "GetProposal": refused}
+	list := "address,sats\n" + rescueAddress + ",5000\n"
+	tests := []struct {
+		name          string
+		workingChecks int32
+		want          int
+	}{
+		{name: "both checks work", workingChecks: 2, want: cli.ExitRefused},
+		{name: "the second check fails", workingChecks: 1, want: cli.ExitUnknown},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			var checks atomic.Int32
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+				method := path.Base(req.URL.Path)
+				if method == "CheckPayout" {
+					if count := checks.Add(1); count > test.workingChecks {
+						w.WriteHeader(http.StatusInternalServerError)
+						return
+					}
+				}
+				w.Header().Set("Content-Type", "application/proto")
+				_, _ = w.Write(must.Get(proto.Marshal(member[method]))) // the command reports a broken connection
+			}))
+			defer server.Close()
+
+			execute(t, "", list, "payout", "create", "-", "--id", "a", "--api", server.URL).
+				want(t, test.want, "proposal 7 was refused")
+		})
 	}
 }
 

@@ -270,6 +270,46 @@ func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 	}
 }
 
+// TestReplacementOfAPartlySignedAttemptWaitsForAPause checks rule W16. The original has inputs at two keys, but only
+// one key has signed, so it can't confirm. Signing a replacement that only spends from that key would release funds.
+func TestReplacementOfAPartlySignedAttemptWaitsForAPause(t *testing.T) {
+	w := newWorldWith(t, moduletest.Config{Founders: 2, Unchecked: true}, false)
+	atOldKey := w.fund(shop, 500_000)[0]
+	w.Rotate()
+	atNewKey := w.fund(shop, 400_000)[0]
+
+	w.Members[1].RefusesToSign = true
+	kept := order{payee: "alice", amount: 100_000}
+	must.Do(t, w.decide(func(t *toy, env module.Env) error {
+		first := must.Get(t.build(kept, []wallet.Input{t.input(atOldKey)}, must.Get(t.wallet.Quote())))
+		both := t.wallet.NewAttempt(append(first.Inputs, t.input(atNewKey)),
+			append(first.Tx.TxOut, market.Output(market.Script("wrong"), 399_000)))
+		both.Change = first.Change
+		both.Note = first.Note
+		return t.begin(env, wallet.Terms{Owner: shop}, both)
+	}))
+
+	// Only the old key signs before everyone pauses.
+	oldKeyTask := w.Members[0].Signing()[0]
+	signatures := [][]byte{moduletest.Sign(moduletest.TreasurySecret(1), oldKeyTask.Items[0])}
+	for _, m := range w.Members {
+		must.Do(t, m.Call(wallet.Name, func(local module.Local) (module.Effects, error) {
+			return m.App.reactor.Signed(local, oldKeyTask.ID, signatures), nil
+		}))
+	}
+	w.pause(w.Members...)
+	w.Members[1].RefusesToSign = false
+
+	p := w.payment(1)
+	must.Do(t, w.decide(func(t *toy, env module.Env) error {
+		quote := must.Get(t.wallet.QuoteReplacement(p))
+		return t.addAttempt(env, 1, must.Get(t.build(kept, p.Newest().Inputs[:1], quote)))
+	}))
+	w.mine(2)
+
+	w.wantPaid("alice") // nothing
+}
+
 // TestPauseActsBeforeTheLogHasIt checks rule W11.
 func TestPauseActsBeforeTheLogHasIt(t *testing.T) {
 	w := newWorld(t)
