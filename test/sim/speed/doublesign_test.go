@@ -24,7 +24,7 @@ const protectedKeyName = "once"
 // committeeHeader starts every signing message of committee 1.
 var committeeHeader = []byte{0, 0, 0, 1}
 
-// A protectedFederation has five members and a key with double-sign protection.
+// A protectedFederation has a key with double-sign protection.
 type protectedFederation struct {
 	*federation
 
@@ -34,25 +34,23 @@ type protectedFederation struct {
 	ended map[module.Hash]signer.Status // by request ID
 }
 
+// newProtectedFederation returns a protectedFederation with five members.
 func newProtectedFederation(t *testing.T) *protectedFederation {
+	return withProtectedKey(newFederation(t, 5, 1, core.Tuning{}))
+}
+
+func withProtectedKey(base *federation) *protectedFederation {
 	f := &protectedFederation{
-		federation: newFederation(t, 5, 1, core.Tuning{}),
+		federation: base,
 		validator:  func(int, string) signer.Vote { return signer.Approve },
 		ended:      make(map[module.Hash]signer.Status),
 	}
-	f.approve(keys.Name, keys.NewKeyProposal(protectedKeyName, keys.Bitcoin, keys.Options{DoubleSignProtection: true}))
-	f.await("the key", func() bool { key, _ := f.Nodes[0].M.Keys.Key(protectedKeyName); return key.Usable })
-	f.rest()
+	f.createProtectedKey(protectedKeyName)
 
 	f.Out = func(i int, event module.Event) {
 		switch event := event.(type) {
 		case signer.Validate:
-			verdict := signer.Verdict{Vote: f.validator(i, event.Request.Reference)}
-			f.After(0, i, func() {
-				f.callSigner(i, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
-					return r.Verdict(local, event.Ticket, verdict), nil
-				})
-			})
+			f.giveVerdict(i, event.Ticket, f.validator(i, event.Request.Reference))
 		case signer.Finished:
 			f.ended[event.Status.ID] = event.Status
 		default:
@@ -60,6 +58,21 @@ func newProtectedFederation(t *testing.T) *protectedFederation {
 		}
 	}
 	return f
+}
+
+func (f *protectedFederation) createProtectedKey(name string) {
+	f.approve(keys.Name, keys.NewKeyProposal(name, keys.Bitcoin, keys.Options{DoubleSignProtection: true}))
+	f.await("the key", func() bool { key, _ := f.Nodes[0].M.Keys.Key(name); return key.Usable })
+	f.rest()
+}
+
+// giveVerdict schedules a member's validator to answer, without any delay.
+func (f *protectedFederation) giveVerdict(member int, ticket signer.Ticket, vote signer.Vote) {
+	f.After(0, member, func() {
+		f.callSigner(member, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
+			return r.Verdict(local, ticket, signer.Verdict{Vote: vote}), nil
+		})
+	})
 }
 
 // approve opens a proposal and casts everyone's vote for it. It doesn't wait for the decision.

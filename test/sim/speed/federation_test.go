@@ -127,6 +127,7 @@ func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, t
 			Date:         func() int64 { return int64(f.Now) },
 			Tuning:       tuning,
 			Extension:    treasury.config(),
+			LazyRecords:  f.Nodes[i].Disk.Seek,
 		}, records)
 		if err != nil {
 			tb.Fatalf("start member %d: %v", i, err)
