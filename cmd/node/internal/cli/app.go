@@ -52,6 +52,9 @@ func (a *App) Dir() (string, error) {
 	dir := a.DirFlag
 	if dir == "" {
 		dir = a.Env("FROSTFED_DIR")
+		if err := RefuseDash("$FROSTFED_DIR", dir); err != nil {
+			return "", err
+		}
 	}
 	if dir == "" && a.Env("FROSTFED_API") != "" && !a.IsRemote() {
 		// Other commands in this shell talk to the remote node, so the default directory may well be the wrong one.

@@ -20,7 +20,7 @@ func (a *App) Attach(root *cobra.Command) {
 	root.SetErr(a.Err)
 
 	flags := root.PersistentFlags()
-	flags.StringVar(&a.DirFlag, "dir", "", "data directory (default $FROSTFED_DIR or ~/.frostfed)")
+	flags.StringVar(&a.DirFlag, "dir", "", "use `DIR` as the data directory (default $FROSTFED_DIR or ~/.frostfed)")
 	flags.BoolVar(&a.JSON, "json", false, "print the result or error as one line of JSON, or one line per event")
 	a.remote.register(flags)
 	a.prepare(root)
@@ -86,6 +86,9 @@ func (a *App) prepare(c *cobra.Command) {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		a.started = true
 		a.command = cmd
+		if err := refuseDashForDirectories(cmd, args); err != nil {
+			return err
+		}
 		return work(cmd, args)
 	}
 
@@ -158,13 +161,19 @@ func findNested(parent *cobra.Command, name string) []string {
 	return paths
 }
 
-// argsFromUsage returns a validator for the positional arguments that a usage line lists before its flags. [NAME] is
-// optional, and NAME... can be repeated.
-func argsFromUsage(use string) cobra.PositionalArgs {
+// argumentNames returns the positional arguments that a usage line lists before its flags.
+func argumentNames(use string) []string {
 	names := strings.Fields(use)[1:]
 	if i := slices.IndexFunc(names, func(name string) bool { return strings.Contains(name, "--") }); i >= 0 {
-		names = names[:i]
+		return names[:i]
 	}
+	return names
+}
+
+// argsFromUsage returns a validator for the positional arguments in a usage line. [NAME] is optional, and NAME... can
+// be repeated.
+func argsFromUsage(use string) cobra.PositionalArgs {
+	names := argumentNames(use)
 	lastRepeats := len(names) > 0 && strings.HasSuffix(names[len(names)-1], "...")
 
 	return func(_ *cobra.Command, args []string) error {

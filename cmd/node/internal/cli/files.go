@@ -7,6 +7,9 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/textfile"
@@ -58,4 +61,49 @@ func WriteNew(path string, body []byte) error {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
+}
+
+// AddOutFlag adds --out, which names a new file for the command's result. The name "-" means stdout, so it leaves path
+// empty, just like omitting the flag.
+func AddOutFlag(cmd *cobra.Command, path *string) {
+	cmd.Flags().VarP(outValue{path}, "out", "o", "write the result to this new `FILE` (default -, for standard output)")
+}
+
+type outValue struct{ path *string }
+
+func (v outValue) String() string { return *v.path }
+func (v outValue) Type() string   { return "string" }
+
+func (v outValue) Set(text string) error {
+	if text == "-" {
+		text = ""
+	}
+	*v.path = text
+	return nil
+}
+
+// RefuseDash returns a usage error if path is "-". Use it for any output that can't go to stdout, or the command would
+// report success after writing to a file named "-". name says where the path came from, such as "--dir".
+func RefuseDash(name, path string) error {
+	if path != "-" {
+		return nil
+	}
+	return Usage(fmt.Errorf("%s can't be standard input or output", name),
+		"specify a path instead of -, or ./- if that really is its name")
+}
+
+// refuseDashForDirectories calls [RefuseDash] for each argument and flag that the command's help calls DIR.
+func refuseDashForDirectories(cmd *cobra.Command, args []string) error {
+	var problems []error
+	for i, name := range argumentNames(cmd.Use) {
+		if name == "DIR" && i < len(args) {
+			problems = append(problems, RefuseDash(name, args[i]))
+		}
+	}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if name, _ := pflag.UnquoteUsage(f); name == "DIR" {
+			problems = append(problems, RefuseDash("--"+f.Name, f.Value.String()))
+		}
+	})
+	return hint.Join(problems...)
 }

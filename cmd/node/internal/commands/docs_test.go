@@ -60,6 +60,8 @@ Run ~frostfed COMMAND --help~ for a command's description, flags and examples. T
 Results go to standard output, and errors and hints to standard error. See [Failures](reference.md#failures) for the
 exit codes and the JSON error format.
 
+~--out -~ means standard output. Backups and directories need a real path, so ~-~ is an error there.
+
 With ~--json~, a command prints its result as one line of JSON, or one line per event. Field names are in
 lowerCamelCase, amounts are in satoshis, 64-bit numbers are strings, and zeros and empty lists are included. In help
 text, "the API's Proposal" means the message of that name in ~api/proto~.

@@ -69,7 +69,7 @@ deposit, or null). With --export, the fields are dir, federationId and proofs.`,
 			return a.Show(result, v.print)
 		}),
 	}
-	cmd.Flags().StringVar(&dir, "export", "", "directory to write the public files to")
+	cmd.Flags().StringVar(&dir, "export", "", "write the public files to `DIR`")
 	return cmd
 }
 

@@ -45,7 +45,7 @@ added. If you pass an ID, the output is just that item.`,
 			return exportEvidence(ctx, a, c, all.Evidence, cli.Evidence.ID(args[0]), out)
 		}),
 	}
-	cmd.Flags().StringVarP(&out, "out", "o", "", "output file, which must not exist (default standard output)")
+	cli.AddOutFlag(cmd, &out)
 	return cmd
 }
 
