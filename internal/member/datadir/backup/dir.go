@@ -29,7 +29,7 @@ var (
 
 // Create backs up the member in dir to a new file, encrypted with the member's passphrase using an scrypt cost of
 // 2^workFactor. It then reads the file back with [Open] and returns the result. It's safe to call while the member is
-// running.
+// running. The caller must warn the operator if filemode.Exposed reports that other users can read the file.
 func Create(dir, path string, passphrase []byte, workFactor int) (*Backup, error) {
 	files := make(map[string][]byte)
 	for _, name := range []string{cardFile, charterFile, invitationFile, configFile, recoveryFile} {
@@ -58,7 +58,7 @@ func Create(dir, path string, passphrase []byte, workFactor int) (*Backup, error
 	if err != nil {
 		return nil, err
 	}
-	err = durable.Create(path, sealed, 0o600)
+	err = durable.CreateLenient(path, sealed, 0o600)
 	if errors.Is(err, fs.ErrExist) {
 		return nil, fmt.Errorf("%w: %s exists", ErrExists, path)
 	}

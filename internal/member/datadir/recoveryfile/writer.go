@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/recovery"
 )
 
@@ -78,7 +79,7 @@ type Writer struct {
 // NewWriter returns a Writer for a data directory. copyPath is the optional path of the copy. The caller must call
 // Close.
 func NewWriter(dir, copyPath string, log *slog.Logger) *Writer {
-	return newWriter(dir, copyPath, log, durable.Replace)
+	return newWriter(dir, copyPath, log, durable.ReplaceLenient)
 }
 
 func newWriter(dir, copyPath string, log *slog.Logger, replace replaceFunc) *Writer {
@@ -203,6 +204,7 @@ func (w *Writer) keepCopy(path string) {
 	defer ticker.Stop()
 
 	isFailing := false
+	hasWarned := false
 	for {
 		copyDone := make(chan struct{})
 		select {
@@ -221,6 +223,12 @@ func (w *Writer) keepCopy(path string) {
 			w.log.Info("recovery file copy is up to date again", "file", path)
 		}
 		isFailing = err != nil
+
+		if !hasWarned && filemode.Exposed(path) {
+			w.log.Warn("other users can read the recovery file copy, which reveals the federation's addresses",
+				"file", path)
+			hasWarned = true
+		}
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -197,6 +198,30 @@ func TestMemberThatHasCaughtUpIsNotBehind(t *testing.T) {
 		save(t, dir, copyPath, file)
 		if IsBehind(dir) != (file == older) {
 			t.Errorf("after save %d: IsBehind = %t, want the opposite", i, IsBehind(dir))
+		}
+	}
+}
+
+func TestCopyThatOthersCanReadIsReportedOnce(t *testing.T) {
+	for mode, want := range map[fs.FileMode]int{0o700: 0, 0o755: 1} {
+		withFixedMode := func(path string, body []byte, _ fs.FileMode) error {
+			return durable.Replace(path, body, mode)
+		}
+		var log bytes.Buffer
+		copyPath := filepath.Join(t.TempDir(), "copy.json")
+		w := newWriter(t.TempDir(), copyPath, slog.New(slog.NewTextHandler(&log, nil)), withFixedMode)
+		_, file := load(t, "recovery.json")
+
+		must.Do(t, w.Save(file))
+		for range 2 {
+			passed := make(chan struct{})
+			w.wake <- passed
+			<-passed
+		}
+		w.Close()
+
+		if got := strings.Count(log.String(), "other users can read"); got != want {
+			t.Errorf("a copy with mode %o caused %d warnings, want %d:\n%s", mode, got, want, &log)
 		}
 	}
 }
