@@ -83,7 +83,9 @@ func lostAnswerReservesOneAddress(p page) {
 		p.t.Fatalf("two attempts reserved %d addresses, want 1", n)
 	}
 	address := reserved.ReceivingAddresses[0].Address
+	p.Click("All addresses")
 	p.AwaitText(address, "Not paid yet")
+	p.confirm("Close")
 	p.cluster.Send(address, 300_000_000)
 	p.cluster.Mine(1)
 	p.AwaitText("Immature", "Deposit “first funding”", "Reserve a new address for each payment")

@@ -21,8 +21,8 @@ func TestSweepIsExplainedAndOldAddressesAreMarked(t *testing.T) {
 	p.confirm("Close")
 	p.cluster.Send(paid, 1_000_000_000)
 	p.cluster.Mine(6)
-	p.AwaitText("Spendable 10.00000000", unpaid)
-	p.WantNoText(sweepNote, addressNote)
+	p.AwaitText("Spendable 10.00000000")
+	p.WantNoText(sweepNote, addressNote, unpaid)
 
 	p.cluster.Add()
 	p.cluster.AwaitBroadcast()

@@ -1,8 +1,9 @@
-// Receiving addresses: the next one to hand out, and the full list.
+// Receiving addresses. They're only shown on request, because a reserved address may already belong to a payer, who
+// would be credited with anyone else's payment to it.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { int, sentence } from '../format.js';
 import { fundsService, may, newRequestId } from '../api.js';
-import { ADDRESS_PREFIX, isMember, state } from './state.js';
+import { isMember, state } from './state.js';
 import { badge, copyButton, foreign, idOf, mono, quoted, scrolling, who } from './parts.js';
 import { Attempt, closeButton, show } from './dialog.js';
 import { qrCode } from './qr.js';
@@ -63,7 +64,7 @@ function listAddresses() {
 
 function newAddress() {
   const attempt = new Attempt();
-  const requestId = ADDRESS_PREFIX + newRequestId();
+  const requestId = newRequestId();
   let label = '';
   let reserved;
   const reserve = async () => {
@@ -88,7 +89,6 @@ function newAddress() {
 }
 
 export function receive() {
-  const a = state.address;
   if (!state.balance) return '';
   if (state.wallet.unrecognizedSpends?.length) {
     return html`<section class="receive" aria-labelledby="receive-title">
@@ -99,9 +99,6 @@ export function receive() {
   return html`<section class="receive" aria-labelledby="receive-title">
     <div class="head"><h2 id="receive-title">Receive</h2>
       <button class="link" @click=${listAddresses}>All addresses…</button></div>
-    ${a ? html`${qrCode(a.address)}<p class="address">${mono(a.address)}</p>
-      <p class="foot">Address ${idOf(a.name)}${a.label ? html`, labeled ${quoted(a.label)}` : ''}. Not paid yet.</p>`
-    : html`<p class="soft">${mayReserve() ? 'Reserve a new address for each payment.' : 'No address to show.'}</p>`}
-    <div class="row">${a ? copyButton('Copy', a.address) : ''}
-      ${mayReserve() ? html`<button @click=${newAddress}>New address…</button>` : ''}</div></section>`;
+    <p class="soft">${mayReserve() ? 'Reserve a new address for each payment.' : 'No address to show.'}</p>
+    ${mayReserve() ? html`<div class="row"><button @click=${newAddress}>New address…</button></div>` : ''}</section>`;
 }

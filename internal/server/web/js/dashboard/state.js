@@ -9,9 +9,6 @@ const ROWS = 8; // initial number of rows in the payout, ledger and activity lis
 const CARDS = 3; // signing requests shown per proposer, so that one proposer can't crowd out the others
 const OVERTAKING_PROPOSALS = 50; // extra proposals to load, in case an older one finished after newer ones
 
-/** Prefix of the request_id for receiving addresses reserved through the dashboard. */
-export const ADDRESS_PREFIX = 'dashboard-';
-
 export const state = {
   // API responses. Only refresh writes these, and it updates them all together.
   status: null,
@@ -23,7 +20,6 @@ export const state = {
   ownRequestCount: 0, // number of open requests made by this node
   wallet: null, // null without bitcoin
   balance: null, // null without bitcoin
-  address: null, // see findAddress
   openPayouts: [],
   payments: [],
   payouts: {}, // the newest page of ListPayouts
@@ -51,19 +47,7 @@ export const isMember = () => ['ROLE_MEMBER', 'ROLE_LEAVING'].includes(state.sta
 export const isPaused = (m = state.status.self) => state.status.pauses.some(p => p.member.name === m.name);
 
 let onChange; // draws the page; set by start
-let addressIsDue = true; // finding the address may take many calls, so only events trigger it
-let activityIsDue = true; // likewise, because finished signing requests include their payloads
-
-/**
- * Returns the newest unpaid address that the dashboard reserved under the current key. Addresses reserved by other
- * clients may belong to invoices, so they aren't offered.
- */
-async function findAddress(self, wallet) {
-  const key = wallet.treasuryKeys.find(k => k.current)?.publicKey;
-  const unpaid = await fundsService.listAll('ListReceivingAddresses', 'receivingAddresses',
-    { filter: `paid = false AND member.name = "${self.name}"` });
-  return unpaid.findLast(a => a.treasuryKey === key && a.requestId.startsWith(ADDRESS_PREFIX)) ?? null;
-}
+let activityIsDue = true; // finished signing requests include their payloads, so only events trigger loading them
 
 async function loadLedger() {
   try {
@@ -76,7 +60,7 @@ async function loadLedger() {
 
 const loadBonds = () => Promise.all([fundsService.call('GetBondStatus'), fundsService.listAll('ListBonds', 'bonds')]);
 
-async function loadFunds(status) {
+async function loadFunds() {
   let wallet;
   try {
     wallet = await fundsService.call('GetWalletStatus');
@@ -85,20 +69,17 @@ async function loadFunds(status) {
     throw e;
   }
 
-  const due = addressIsDue;
-  addressIsDue = false;
-  const [balance, openPayouts, payments, payouts, ledger, address] = await Promise.all([
+  const [balance, openPayouts, payments, payouts, ledger] = await Promise.all([
     fundsService.call('GetBalance'),
     fundsService.listAll('ListPayouts', 'payouts', { filter: 'ended = false' }),
     fundsService.listAll('ListPayments', 'payments'),
     fundsService.call('ListPayouts', { newestFirst: true, pageSize: state.payoutRows }),
     loadLedger(),
-    due ? findAddress(status.self, wallet) : state.address,
   ]);
 
   const hasBonds = balance.accounts.some(a => a.account === 'bonds');
   const [bondStatus, bonds] = hasBonds ? await loadBonds() : [null, []];
-  return { wallet, balance, openPayouts, payments, payouts, ledger, address, bondStatus, bonds };
+  return { wallet, balance, openPayouts, payments, payouts, ledger, bondStatus, bonds };
 }
 
 /** Returns a request with its preview, reusing the one from the previous load if possible. */
@@ -177,7 +158,7 @@ async function load() {
     isOld ? [] : loadKeys(),
     listAll('ListProposals', 'proposals', { filter: 'state = STATE_OPEN' }),
     loadRequests(),
-    loadFunds(status),
+    loadFunds(),
   ]);
 
   let { activity } = state;
@@ -211,7 +192,6 @@ export async function refresh() {
       } else {
         state.failure = e;
       }
-      addressIsDue = true;
       activityIsDue = true;
     }
     onChange();
@@ -225,7 +205,6 @@ async function follow() {
   while (!state.denied) {
     try {
       for await (const event of events()) {
-        addressIsDue ||= /STARTED|MISSED|ADDRESS|LEDGER|KEY|COMMITTEE/.test(event.type);
         activityIsDue ||= /STARTED|MISSED|PROPOSAL_ENDED|SIGNING_REQUEST_ENDED/.test(event.type);
         refresh();
       }
@@ -233,7 +212,6 @@ async function follow() {
       // If the node is down or the session has ended, the refresh below will report it.
     }
 
-    addressIsDue = true;
     activityIsDue = true;
     refresh();
     await delay(RECONNECT_MS);
