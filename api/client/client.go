@@ -5,9 +5,13 @@
 package client
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"strings"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
@@ -42,6 +46,34 @@ func New(t Target, options ...connect.ClientOption) (*Client, error) {
 		FundsServiceClient:  frostfedv1connect.NewFundsServiceClient(c, url, options...),
 		AdminServiceClient:  frostfedv1connect.NewAdminServiceClient(c, url, options...),
 	}, nil
+}
+
+// Pause calls MemberService.Pause. It repairs a reason that couldn't be sent, rather than fail.
+func (c *Client) Pause(ctx context.Context, request *pb.PauseRequest) (*pb.PauseResponse, error) {
+	if request.GetReason() != "" {
+		request = proto.CloneOf(request)
+		request.Reason = sendable(request.Reason)
+	}
+	return c.MemberServiceClient.Pause(ctx, request)
+}
+
+// AnswerSigningRequest calls MemberService.AnswerSigningRequest. It repairs an explanation that couldn't be sent,
+// rather than fail.
+func (c *Client) AnswerSigningRequest(
+	ctx context.Context, request *pb.AnswerSigningRequestRequest,
+) (*pb.AnswerSigningRequestResponse, error) {
+	if request.GetExplanation() != "" {
+		request = proto.CloneOf(request)
+		request.Explanation = sendable(request.Explanation)
+	}
+	return c.MemberServiceClient.AnswerSigningRequest(ctx, request)
+}
+
+// sendable makes a note valid UTF-8, as protobuf requires, and short enough for any request size limit. That's still
+// more than the member keeps.
+func sendable(note string) string {
+	const maxRunes = 1000
+	return fmt.Sprintf("%.*s", maxRunes, strings.ToValidUTF8(note, "\ufffd"))
 }
 
 // ErrorInfo extracts the error details from an error returned by a remote or in-process client. It returns nil if the

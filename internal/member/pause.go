@@ -12,27 +12,25 @@ import (
 )
 
 // Pause stops this member from signing and from voting for spends (spec G17). It returns once the pause is on this
-// member's disk. If the reason is invalid, the error is pause.ErrReason.
+// member's disk. It accepts any reason; see [pause.Reactor.Pause].
 func (m *Member) Pause(ctx context.Context, reason string) error {
-	return m.changePause(ctx, func(lc LoopContext, local module.Local) (module.Effects, error) {
+	return m.changePause(ctx, func(lc LoopContext, local module.Local) module.Effects {
 		return lc.Pauses.Pause(local, reason)
 	})
 }
 
 // Resume unpauses this member and returns once the change is on disk.
 func (m *Member) Resume(ctx context.Context) error {
-	return m.changePause(ctx, func(lc LoopContext, local module.Local) (module.Effects, error) {
-		return lc.Pauses.Resume(local), nil
+	return m.changePause(ctx, func(lc LoopContext, local module.Local) module.Effects {
+		return lc.Pauses.Resume(local)
 	})
 }
 
-func (m *Member) changePause(
-	ctx context.Context, change func(LoopContext, module.Local) (module.Effects, error),
-) error {
+func (m *Member) changePause(ctx context.Context, change func(LoopContext, module.Local) module.Effects) error {
 	var isChanged bool
 	err := m.do(ctx, func(lc LoopContext) error {
 		effects, err := lc.Call(lc.Now, pause.Name, func(l module.Local) (module.Effects, error) {
-			return change(lc, l)
+			return change(lc, l), nil
 		})
 		lc.Effects.Append(effects)
 		isChanged = err == nil
@@ -59,10 +57,7 @@ func (l *loop) restorePause() {
 
 	// Call only fails if the core has stopped, in which case it won't sign anything.
 	effects, _ := l.core.Call(l.member.now(), pause.Name, func(local module.Local) (module.Effects, error) {
-		if fx, err := l.core.Pauses.Pause(local, reason); err == nil {
-			return fx, nil
-		}
-		return l.core.Pauses.Pause(local, "") // The stored reason is invalid, so pause without one.
+		return l.core.Pauses.Pause(local, reason), nil
 	})
 	l.batch.Append(effects)
 }

@@ -1,13 +1,17 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
+	"regexp"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protopath"
 	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
 )
 
 // strictJSON is the server's JSON codec. Unlike Connect's default, it rejects unknown fields, so a misspelled
@@ -30,10 +34,30 @@ func (strictJSON) Unmarshal(data []byte, message any) error {
 	if !ok {
 		return fmt.Errorf("%T is not a protobuf message", message)
 	}
+	switch m.(type) {
+	case *pb.PauseRequest, *pb.AnswerSigningRequestRequest: // a garbled note must not prevent a stop (spec G17)
+		data = repairUnicode(data)
+	}
 	if err := protojson.Unmarshal(data, m); err != nil {
 		return err
 	}
 	return checkKnown(m) // protojson accepts any number for an enum.
+}
+
+// jsonEscape matches a surrogate pair, a lone surrogate, or the start of any other escape sequence.
+var jsonEscape = regexp.MustCompile(
+	`\\u[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F][[:xdigit:]]{2}|\\u[dD][89a-fA-F][[:xdigit:]]{2}|\\.`)
+
+// repairUnicode replaces invalid UTF-8 and lone surrogates in JSON text with U+FFFD. Clients produce those when they
+// paste text in another encoding, or truncate it in the middle of a character.
+func repairUnicode(data []byte) []byte {
+	replacement := []byte("\ufffd")
+	return jsonEscape.ReplaceAllFunc(bytes.ToValidUTF8(data, replacement), func(escape []byte) []byte {
+		if isLoneSurrogate := len(escape) == len(`\ud800`); isLoneSurrogate {
+			return replacement
+		}
+		return escape
+	})
 }
 
 // strictProto is the server's binary codec. Unlike Connect's default, it rejects unknown fields.

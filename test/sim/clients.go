@@ -269,7 +269,7 @@ func (w *World) Pause(n *Node, d Time) {
 			var fx module.Effects
 			_, isPaused := n.Core.Pauses.Of(n.ID)
 			if isDue && !isPaused {
-				fx, _ = n.Core.Pauses.Pause(local, "a drill") // Can't fail: the reason is valid.
+				fx = n.Core.Pauses.Pause(local, "a drill")
 			} else if !isDue && (isPaused || !c.resumed[n]) {
 				fx = n.Core.Pauses.Resume(local)
 				c.resumed[n] = true

@@ -220,7 +220,6 @@ func (b *bank) testLimits(t *testing.T) {
 
 func (b *bank) testPause(t *testing.T) {
 	next := rpctest.Stream(t, b.one, "type = TYPE_PAUSE_CHANGED")
-	rpctest.RefuseInvalid(t, b.one.Pause, &pb.PauseRequest{Reason: strings.Repeat("x", 201)})
 
 	rpctest.Call(t, b.one.Pause, &pb.PauseRequest{Reason: "audit"})
 	next(pb.Event_TYPE_PAUSE_CHANGED)

@@ -39,7 +39,7 @@ func (f *federation) setPaused(i int, isPaused bool) {
 	m := f.Nodes[i].M
 	f.Do(i, must.Get(m.Call(f.Now, pause.Name, func(local module.Local) (module.Effects, error) {
 		if isPaused {
-			return m.Pauses.Pause(local, "audit")
+			return m.Pauses.Pause(local, "audit"), nil
 		}
 		return m.Pauses.Resume(local), nil
 	})))

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/pause"
@@ -98,8 +99,31 @@ func TestReasonDoesNotDependOnTheGoRelease(t *testing.T) {
 			t.Errorf("an operation with reason %+q: %v, want %v", reason, err, want)
 		}
 	}
-	if _, err := m.Pauses.Pause(m.Local(pause.Name), "\x1b[2J"); !errors.Is(err, pause.ErrReason) {
-		t.Errorf("pausing with an escape sequence as the reason: %v, want %v", err, pause.ErrReason)
+}
+
+// TestAnyReasonPausesTheMember checks rule G17.
+func TestAnyReasonPausesTheMember(t *testing.T) {
+	longest := strings.Repeat("x", pause.MaxReasonSize)
+	tests := map[string]string{
+		"":                "",
+		"two\nlines":      "two lines",
+		"\x1b[2J":         " [2J",
+		"a\u202eb":        "a b",
+		"vol\xe9":         "vol\ufffd",
+		longest:           longest,
+		longest + "x":     longest,
+		longest[1:] + "é": longest[1:],
+	}
+	for reason, want := range tests {
+		c := newCluster(t)
+		alice, bob := c.Members[0], c.Members[1]
+
+		alice.Pause(reason)
+		c.Settle()
+
+		if got, isPaused := bob.Pauses.Of(alice.ID); !isPaused || got != want {
+			t.Errorf("after Pause(%q), another member sees %q, %t; want %q, true", reason, got, isPaused, want)
+		}
 	}
 }
 

@@ -1,16 +1,14 @@
 package pause
 
 import (
-	"errors"
 	"fmt"
+	"strings"
+	"unicode/utf8"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
-
-// ErrReason is returned if a pause reason is too long or contains unprintable characters.
-var ErrReason = errors.New("invalid pause reason")
 
 // A Reactor persists this member's pause setting and publishes it to the log. It implements [module.Service].
 type Reactor struct {
@@ -66,12 +64,25 @@ func Describe(name, reason string) string {
 	return fmt.Sprintf("%s paused (reason: %q)", name, reason)
 }
 
-// Pause pauses this member, or updates the reason if it's already paused. Errors wrap [ErrReason].
-func (r *Reactor) Pause(local module.Local, reason string) (module.Effects, error) {
-	if !isValidReason(reason) {
-		return module.Effects{}, fmt.Errorf("%w: must be printable text of at most %d bytes", ErrReason, MaxReasonSize)
+// Pause pauses this member, or updates the reason if it's already paused. A bad reason must never prevent a pause, so
+// Pause truncates it to MaxReasonSize and replaces control characters with spaces (spec G17).
+func (r *Reactor) Pause(local module.Local, reason string) module.Effects {
+	return r.store(local, setting{paused: true, reason: cleanReason(reason)})
+}
+
+// cleanReason turns any text into a valid reason.
+func cleanReason(text string) string {
+	var reason strings.Builder
+	for _, r := range text { // invalid UTF-8 becomes U+FFFD
+		if !module.IsPlainText(string(r)) {
+			r = ' '
+		}
+		if reason.Len()+utf8.RuneLen(r) > MaxReasonSize {
+			break
+		}
+		reason.WriteRune(r)
 	}
-	return r.store(local, setting{paused: true, reason: reason}), nil
+	return reason.String()
 }
 
 // Resume unpauses this member if it's paused.

@@ -153,6 +153,7 @@ func (g *grant) checkMethod(procedure string) error {
 const (
 	anonymousBody    = 1 << 10  // fits a session secret
 	smallBody        = 16 << 10 // for requests without a file or a list
+	noteBody         = 1 << 20  // lets a pause or refusal succeed even if a whole log was pasted as its reason
 	orderBody        = 2 << 20  // fits the largest payout order, even as JSON
 	signingBody      = 3 << 20  // fits the largest signing request, even as JSON
 	balanceTableBody = 8 << 20  // fits a balance table of 50,000 miners; larger ones need the operator's socket
@@ -160,9 +161,11 @@ const (
 
 // largeBodies lists the methods that need more than smallBody.
 var largeBodies = map[string]int64{
+	frostfedv1connect.MemberServiceAnswerSigningRequestProcedure: noteBody,
 	frostfedv1connect.MemberServiceApproveProcedure:              orderBody,
 	frostfedv1connect.MemberServiceCreateProposalProcedure:       orderBody,
 	frostfedv1connect.MemberServiceCreateSigningRequestProcedure: signingBody,
+	frostfedv1connect.MemberServicePauseProcedure:                noteBody,
 	frostfedv1connect.FundsServiceCheckPayoutProcedure:           orderBody,
 	frostfedv1connect.FundsServiceCorrectRewardProcedure:         balanceTableBody,
 	frostfedv1connect.FundsServiceParsePayoutListProcedure:       orderBody,

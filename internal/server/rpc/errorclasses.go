@@ -134,7 +134,7 @@ var SigningClasses = Classes{
 		Hint:   "fix the input described in the error; retrying it unchanged won't help",
 		Errors: []error{
 			ErrInvalid, signer.ErrInvalid, keys.ErrName, keys.ErrSuite, keys.ErrOptions, member.ErrSuite,
-			replica.ErrTooLarge, replica.ErrMalformed, pause.ErrReason, keys.ErrMalformed, membership.ErrMalformed,
+			replica.ErrTooLarge, replica.ErrMalformed, keys.ErrMalformed, membership.ErrMalformed,
 			pause.ErrMalformed, membership.ErrCard, membership.ErrCardSignature, bitcoin.ErrAddress, bitcoin.ErrNetwork,
 			bitcoin.ErrAmount, bitcoin.ErrDust, bitcoin.ErrDuplicatePayee, bitcoin.ErrTooManyPayees,
 			bitcoin.ErrNoPayees, bitcoin.ErrFormat, bitcoin.ErrRest, bitcoin.ErrPath, bitcoin.ErrIndex, bitcoin.ErrPSBT,

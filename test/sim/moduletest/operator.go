@@ -9,7 +9,6 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // ErrPending is the result of an operation that isn't in the log yet. This happens inside [Cluster.Together] and
@@ -186,7 +185,7 @@ func (c *Cluster[T]) track(events []module.Event) {
 // Pause pauses the member. The reason must be valid. The cluster doesn't filter signing tasks, so pausing only stops
 // reactors that consult Base.Pauses.
 func (m *Member[T]) Pause(reason string) {
-	m.route(pause.Name, must.Get(m.Pauses.Pause(m.Local(pause.Name), reason)))
+	m.route(pause.Name, m.Pauses.Pause(m.Local(pause.Name), reason))
 }
 
 // Resume ends the member's pause. Like Pause, it reaches the log at the next Settle.

@@ -147,7 +147,7 @@ func (f *protectedFederation) setPaused(member int, isPaused bool) {
 	m := f.Nodes[member].M
 	f.Do(member, must.Get(m.Call(f.Now, pause.Name, func(local module.Local) (module.Effects, error) {
 		if isPaused {
-			return m.Pauses.Pause(local, "audit")
+			return m.Pauses.Pause(local, "audit"), nil
 		}
 		return m.Pauses.Resume(local), nil
 	})))
