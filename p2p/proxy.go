@@ -19,6 +19,7 @@ import (
 	"golang.org/x/net/proxy"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/redact"
 	"github.com/frostfed/frostfed/internal/base/textfile"
 )
 
@@ -77,7 +78,7 @@ func (p Proxy) dialer() (proxy.ContextDialer, error) {
 	if p.User != "" {
 		text, err := textfile.Read(p.PasswordFile, maxPasswordFile)
 		if err != nil {
-			return nil, hint.Add(fmt.Errorf("%w: read password: %w", ErrProxy, err),
+			return nil, hint.Add(fmt.Errorf("%w: read password: %w", ErrProxy, redact.Path(err)),
 				"specify the full path to a file with the password on its first line")
 		}
 		line, _, _ := strings.Cut(string(text), "\n")

@@ -43,7 +43,7 @@ func (c *Client) credentials(ctx context.Context) (login, error) {
 	}
 	password, err := read(c.cfg.PasswordFile)
 	if err != nil {
-		return login{}, fmt.Errorf("read node password: %w", err)
+		return login{}, fmt.Errorf("read node password: %w", redact.Path(err))
 	}
 	return login{c.cfg.User, password}, nil
 }

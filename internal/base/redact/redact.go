@@ -7,6 +7,7 @@ package redact
 import (
 	"cmp"
 	"errors"
+	"io/fs"
 	"net/url"
 	"slices"
 	"strconv"
@@ -47,6 +48,15 @@ func URL(address string) string {
 		return origin + "/" + hidden
 	}
 	return address
+}
+
+// Path hides the path in an error from opening a file that holds a secret, since people sometimes configure the secret
+// itself instead of its file. The caller should name the setting instead. Other errors are returned unchanged.
+func Path(err error) error {
+	if failure, ok := errors.AsType[*fs.PathError](err); ok {
+		return &fs.PathError{Op: failure.Op, Path: hidden, Err: failure.Err}
+	}
+	return err
 }
 
 // Secrets is a list of strings to hide. It matches each secret as sent, decoded, or Go-quoted. A server that knows a

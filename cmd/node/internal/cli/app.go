@@ -44,6 +44,9 @@ type App struct {
 	started    bool           // whether the command line has been accepted
 	outcome    outcome
 	heldReport any // the result that ShowReport hasn't printed yet, or nil
+
+	// passphraseSource is the flag or variable that named the existing passphrase's file, once it has been read.
+	passphraseSource string
 }
 
 // Dir returns the data directory as an absolute path, so that hints work from any working directory. It also checks the

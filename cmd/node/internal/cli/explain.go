@@ -77,6 +77,9 @@ func (a *App) explain(err error) Explanation {
 		if errors.Is(err, known.err) {
 			e.Reason = known.reason
 			e.Hint = cmp.Or(e.Hint, known.hint)
+			if e.Reason == ReasonWrongPassphrase && a.passphraseSource != "" {
+				e.Message += " (read from " + a.passphraseSource + ")"
+			}
 			return e
 		}
 	}
@@ -157,7 +160,7 @@ var knownErrors = []struct {
 	{setupcode.ErrCode, ReasonInvalidArgument,
 		"ask for the setup code again; it's 24 characters long, optionally followed by @ and an address"},
 	{setupcode.ErrEnded, ReasonFailed, "nothing was changed on this node; start over with a new setup code"},
-	{client.ErrAddress, ReasonUsage, "set --api to a socket path or a URL such as https://192.0.2.1:9472"},
+	{client.ErrAddress, ReasonUsage, "use a socket path or a URL such as https://192.0.2.1:9472"},
 	{client.ErrPlainHTTP, ReasonUsage, "use https:// and pass the node's api.crt with --api-cert"},
 	{client.ErrCertificate, ReasonConnectionFailed, "copy api.crt from the node's data directory"},
 	{funds.ErrNoFunds, reasonNotInCharter, "a wallet can't be added later; create a new federation with a wallet"},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/redact"
 	"github.com/frostfed/frostfed/internal/base/textfile"
 )
 
@@ -48,6 +49,15 @@ func (a *App) ReadText(name string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return text, nil
+}
+
+// secretFileError explains a failure to read a secret from the file that a flag or variable names.
+func secretFileError(secret, source string, err error) error {
+	err = fmt.Errorf("read %s from %s: %w", secret, source, redact.Path(err))
+	if errors.As(err, new(*fs.PathError)) {
+		return hint.Add(err, "set %s to the path of a file that you can read, not to the %s itself", source, secret)
+	}
+	return err
 }
 
 // WriteNew writes a file atomically. It never replaces an existing file.

@@ -46,9 +46,6 @@ var reasonHints = map[pb.ErrorInfo_Reason]string{
 
 	pb.ErrorInfo_REASON_INVALID_REFERENCE: "pass --reference NUMBER if the key has double-sign protection, " +
 		"and omit it otherwise",
-
-	pb.ErrorInfo_REASON_BAD_TOKEN: "create a token with 'frostfed admin token create' on the node's machine, " +
-		"save it to a file, and pass that with --token-file",
 }
 
 // hintFor returns the hint for an API error.
@@ -65,10 +62,23 @@ func (a *App) hintFor(info *pb.ErrorInfo) string {
 		return "see '" + list + "'"
 	case reason == pb.ErrorInfo_REASON_NAME_TAKEN && hasList:
 		return info.GetHint() + "; see '" + list + "'"
-	case reason == pb.ErrorInfo_REASON_INSUFFICIENT_ACCESS && a.canSkipVote():
-		return "if the token can create proposals, add --no-vote to propose without voting; otherwise " + info.GetHint()
+	case reason == pb.ErrorInfo_REASON_BAD_TOKEN:
+		return a.badTokenHint()
+	case reason == pb.ErrorInfo_REASON_INSUFFICIENT_ACCESS:
+		return a.accessHint(info.GetHint())
 	}
 	return cmp.Or(reasonHints[info.GetReason()], info.GetHint())
+}
+
+// accessHint extends the node's hint for a call that the token doesn't allow.
+func (a *App) accessHint(next string) string {
+	if a.canSkipVote() {
+		next = "if the token can create proposals, add --no-vote to propose without voting; otherwise " + next
+	}
+	if a.remote.tokenFile != "" {
+		next += "; this token came from " + a.remote.tokenSource
+	}
+	return next
 }
 
 // canSkipVote reports whether the running command has a --no-vote flag that isn't set.

@@ -20,13 +20,23 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/server/access"
 )
 
 // remoteFlags are the global flags for connecting to a node without using the socket in its data directory.
-type remoteFlags struct{ address, tokenFile, certFile string }
+type remoteFlags struct {
+	address, tokenFile, certFile string
+
+	// Where each value came from, for use in errors: the flag, or the variable if ApplyRemoteEnv used it.
+	addressSource, tokenSource, certSource string
+}
 
 func (r *remoteFlags) register(flags *pflag.FlagSet) {
+	r.addressSource = "--api"
+	r.tokenSource = "--token-file"
+	r.certSource = "--api-cert"
+
 	flags.StringVar(&r.address, "api", "",
 		"API `ADDRESS` of the node: HOST:PORT, a URL or a socket path (default $FROSTFED_API)")
 	flags.StringVar(&r.tokenFile, "token-file", "",
@@ -49,23 +59,23 @@ func (a *App) ApplyRemoteEnv(cmd *cobra.Command) error {
 		if err := cmd.Flag("api").Value.Set(address); err != nil {
 			return Usage(fmt.Errorf("$FROSTFED_API: %w", err), "")
 		}
+		a.remote.addressSource = "$FROSTFED_API"
 	}
-	if !given("token-file") {
-		a.remote.tokenFile = a.Env("FROSTFED_TOKEN_FILE")
+	if file := a.Env("FROSTFED_TOKEN_FILE"); file != "" && !given("token-file") {
+		a.remote.tokenFile = file
+		a.remote.tokenSource = "$FROSTFED_TOKEN_FILE"
 	}
 
 	// An explicit --api that doesn't use TLS also overrides the certificate that goes with $FROSTFED_API.
-	if !given("api-cert") && (!given("api") || a.remote.usesTLS()) {
-		a.remote.certFile = a.Env("FROSTFED_API_CERT")
+	isCertOverridden := given("api-cert") || (given("api") && !a.remote.usesTLS())
+	if file := a.Env("FROSTFED_API_CERT"); file != "" && !isCertOverridden {
+		a.remote.certFile = file
+		a.remote.certSource = "$FROSTFED_API_CERT"
 	}
 
 	// The user probably meant to call a remote node, so don't silently use the local socket with full access.
 	if a.remote.certFile != "" && !a.remote.usesTLS() {
-		source := "$FROSTFED_API_CERT"
-		if given("api-cert") {
-			source = "--api-cert"
-		}
-		return Usage(fmt.Errorf("%s has no effect unless --api or $FROSTFED_API is an https URL", source),
+		return Usage(fmt.Errorf("%s has no effect unless --api or $FROSTFED_API is an https URL", a.remote.certSource),
 			"pass --api https://HOST:PORT, using the port from the node's api.listen")
 	}
 	return nil
@@ -97,7 +107,7 @@ func (a *App) Client() (MemberClient, error) {
 	if a.remote.tokenFile != "" {
 		target.Token, err = a.readToken(a.remote.tokenFile)
 		if err != nil {
-			return nil, err
+			return nil, secretFileError("token", a.remote.tokenSource, err)
 		}
 	}
 
@@ -106,6 +116,12 @@ func (a *App) Client() (MemberClient, error) {
 		connect.UnaryInterceptorFunc(a.trackChanges),
 		connect.UnaryInterceptorFunc(explainer.intercept),
 	))
+	switch {
+	case errors.Is(err, client.ErrAddress), errors.Is(err, client.ErrPlainHTTP):
+		return nil, fmt.Errorf("%s: %w", a.remote.addressSource, err)
+	case err != nil && target.CertFile != "":
+		return nil, fmt.Errorf("%s: %w", a.remote.certSource, err)
+	}
 	return explainer.member, err
 }
 
@@ -116,30 +132,46 @@ var tokenText = regexp.MustCompile(`^[!-~]+$`)
 
 func (a *App) readToken(path string) (string, error) {
 	if err := filemode.CheckPrivate(path); err != nil {
-		return "", fmt.Errorf("read token: %w", err)
+		return "", err
 	}
 	text, err := a.ReadText(path, maxTokenFile)
 	if err != nil {
-		return "", fmt.Errorf("read token: %w", err)
+		return "", err
 	}
 
 	token := strings.TrimSpace(string(text))
 	if !tokenText.MatchString(token) {
-		return "", Hinted(fmt.Errorf("%s doesn't contain a token", path),
+		return "", hint.Add(fmt.Errorf("%s doesn't contain a token", path),
 			"save the line printed by 'frostfed admin token create' to that file")
 	}
 	return token, nil
 }
 
+// badTokenHint returns the hint for a call that the node refused because its token is missing, revoked or expired.
+func (a *App) badTokenHint() string {
+	const create = "create a token with 'frostfed admin token create' on the node's machine"
+	if a.remote.tokenFile == "" {
+		return create + ", save it to a file, and pass that with --token-file"
+	}
+
+	next := create + ", and save it to the file in " + a.remote.tokenSource
+	if !strings.Contains(a.remote.address, "://") {
+		next = "the node's socket doesn't need a token, so retry without " + a.remote.tokenSource + "; or " + next
+	}
+	return next
+}
+
 // explainConnection returns the reason and hint for a call that never reached the node. The hint is empty for any other
 // error, and when the data directory's daemon isn't running.
-func (a *App) explainConnection(err error) (reason Reason, hint string) {
+func (a *App) explainConnection(err error) (reason Reason, next string) {
+	source := a.remote.addressSource
 	wrongName, isWrongName := errors.AsType[x509.HostnameError](err)
 	missingPort := a.remote.address != "" && !strings.ContainsAny(a.remote.address, `:/\`)
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return ReasonConnectionFailed,
-			"copy api.crt from the node's data directory (or its api.cert_file, if set) and pass it with --api-cert"
+			"copy api.crt from the node's data directory (or its api.cert_file, if set) and pass it with " +
+				a.remote.certSource
 	case isWrongName && !strings.HasPrefix(wrongName.Certificate.Subject.CommonName, access.SubjectPrefix):
 		return ReasonConnectionFailed,
 			"connect using a name in the node's certificate, or ask its operator to get a certificate for this name"
@@ -151,17 +183,20 @@ func (a *App) explainConnection(err error) (reason Reason, hint string) {
 		return ReasonConnectionFailed,
 			"check this machine's clock; if it's correct, ask the node's operator to renew api.cert_file"
 	case errors.As(err, new(*net.DNSError)):
-		return ReasonConnectionFailed, "check the hostname in --api and this machine's DNS settings"
+		return ReasonConnectionFailed, "check the hostname in " + source + " and this machine's DNS settings"
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
-		return ReasonConnectionFailed, "that port doesn't speak TLS; use the port from the node's api.listen in --api"
+		return ReasonConnectionFailed,
+			"that port doesn't speak TLS; use the port from the node's api.listen in " + source
 	case errors.Is(err, syscall.EACCES) && strings.Contains(a.remote.address, "://"):
 		return ReasonConnectionFailed, "check whether a firewall or sandbox is blocking this connection"
 	case errors.Is(err, syscall.EACCES):
 		return ReasonConnectionFailed, "run this command as the same user as the daemon"
 	case missingPort && errors.Is(err, fs.ErrNotExist):
-		return ReasonUnreachable, "no such socket; if --api is a hostname, add the port from the node's api.listen"
+		return ReasonUnreachable,
+			"no such socket; if " + source + " is a hostname, add the port from the node's api.listen"
 	case a.remote.address != "" && errno.IsNobodyListening(err):
-		return ReasonUnreachable, "check that the node is running, and that --api is its api.listen address or socket"
+		return ReasonUnreachable,
+			"check that the node is running, and that " + source + " is its api.listen address or socket"
 	}
 	return ReasonFailed, ""
 }

@@ -81,7 +81,7 @@ func TestTokensAndSessions(t *testing.T) {
 		execute(t, "", "", list...).want(t, cli.ExitError, "the token was revoked")
 
 		must.Do(t, os.Chmod(file, 0o644))
-		execute(t, "", "", list...).want(t, cli.ExitError, "read token: .*other users")
+		execute(t, "", "", list...).want(t, cli.ExitError, "read token from --token-file: .*other users")
 	})
 
 	t.Run("mistakes are usage errors", func(t *testing.T) {

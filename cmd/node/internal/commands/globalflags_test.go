@@ -22,7 +22,7 @@ func TestEveryCommandObeysOrRefusesTheAPIFlag(t *testing.T) {
 		}
 		args := strings.Fields(complete.Replace(c.Parent().CommandPath() + " " + c.Use))[1:]
 		o := execute(t, "", "", append(args, "--api", "ftp://nowhere")...)
-		if !regexp.MustCompile("--api has no effect|set --api to a socket path").MatchString(o.stdout + o.stderr) {
+		if !regexp.MustCompile("--api has no effect|--api: address must be").MatchString(o.stdout + o.stderr) {
 			t.Errorf("%v neither dialed --api nor rejected it:\n%s%s", args, o.stdout, o.stderr)
 		}
 		if strings.Contains(o.stdout+o.stderr, "--api has no effect") {
@@ -31,8 +31,9 @@ func TestEveryCommandObeysOrRefusesTheAPIFlag(t *testing.T) {
 
 		// Every command that accepts the flag treats the variable the same way.
 		env := map[string]string{"FROSTFED_API": "ftp://nowhere"}
-		if got := executeWithEnv(t, env, "", args...); got.stdout+got.stderr != o.stdout+o.stderr {
-			t.Errorf("%v with FROSTFED_API printed %q, want %q", args, got.stdout+got.stderr, o.stdout+o.stderr)
+		want := strings.ReplaceAll(o.stdout+o.stderr, "--api", "$FROSTFED_API")
+		if got := executeWithEnv(t, env, "", args...); got.stdout+got.stderr != want {
+			t.Errorf("%v with FROSTFED_API printed %q, want %q", args, got.stdout+got.stderr, want)
 		}
 		executeWithEnv(t, env, "", append(args, "--dir", "x")...).want(t, cli.ExitUsage, "can't be combined")
 	})

@@ -40,7 +40,9 @@ func TestEveryFieldHasOneSetting(t *testing.T) {
 			return
 		}
 		for i := range v.NumField() {
-			collect(name+"."+v.Type().Field(i).Name, v.Field(i))
+			if field := v.Type().Field(i); field.IsExported() {
+				collect(name+"."+field.Name, v.Field(i))
+			}
 		}
 	}
 	collect("File", reflect.ValueOf(&f).Elem())
@@ -281,6 +283,23 @@ func TestEachAddressMayBeHostAndPort(t *testing.T) {
 	}
 }
 
+func TestLoadNamesTheVariableThatCausedAProblem(t *testing.T) {
+	for _, s := range new(File).Settings() {
+		if s.Env == "" {
+			continue
+		}
+		env := map[string]string{"FROSTFED_LOG_LEVEL": "debug", "FROSTFED_METRICS": "127.0.0.1:9471"}
+		env[s.Env] = "no such value"
+
+		_, err := load(t, "network = 'regtest'",
+			func(f *File) { f.ApplyEnv(func(name string) string { return env[name] }) })
+
+		if want := "with $" + s.Env + " applied"; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Load with a bad %s = %v, want %q in it", s.Env, err, want)
+		}
+	}
+}
+
 func TestLoadListsAllProblemsWithTheirSource(t *testing.T) {
 	env := map[string]string{"FROSTFED_METRICS": "nowhere", "FROSTFED_LOG_LEVEL": "debug"}
 	f, err := load(t, "network = 'regtest'\nlog_level = 'loud'\ncolor = 1\npolicy.fee_max = 0",
@@ -290,7 +309,9 @@ func TestLoadListsAllProblemsWithTheirSource(t *testing.T) {
 		t.Errorf("log_level = %q, want debug from the environment", f.LogLevel)
 	}
 	problems := hint.Split(err)
-	wants := []string{`toml: line 3: unknown key "color"`, "environment applied: metrics", "toml: policy.fee_max"}
+	wants := []string{
+		`toml: line 3: unknown key "color"`, "$FROSTFED_METRICS applied: metrics", "toml: policy.fee_max",
+	}
 	if len(problems) != len(wants) {
 		t.Fatalf("Load found %q, want %q", problems, wants)
 	}

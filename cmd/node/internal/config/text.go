@@ -79,6 +79,7 @@ func loadFile(dir string, required []string, overrides []func(*File)) (File, err
 		isInFile[problem.Error()] = true
 	}
 
+	original := f
 	for _, override := range overrides {
 		override(&f)
 	}
@@ -87,10 +88,28 @@ func loadFile(dir string, required []string, overrides []func(*File)) (File, err
 		if isInFile[problem.Error()] {
 			problems = append(problems, inFile(problem))
 		} else {
-			problems = append(problems, fmt.Errorf("%w: with flags and environment applied: %w", ErrInvalid, problem))
+			source := f.sourceOf(problem, original)
+			problems = append(problems, fmt.Errorf("%w: with %s applied: %w", ErrInvalid, source, problem))
 		}
 	}
 	return f, hint.Join(problems...)
+}
+
+// sourceOf names the override that caused a problem which the original file doesn't have. It finds out by undoing one
+// environment variable at a time.
+func (f File) sourceOf(problem error, original File) string {
+	isProblem := func(err error) bool { return err.Error() == problem.Error() }
+	for i, s := range original.Settings() {
+		if !slices.Contains(f.variables, s.Env) {
+			continue
+		}
+		undone := f
+		undone.Settings()[i].field.Set(s.field)
+		if !slices.ContainsFunc(hint.Split(undone.Validate()), isProblem) {
+			return "$" + s.Env
+		}
+	}
+	return "flags and environment"
 }
 
 // decode parses a configuration file, using defaults for missing keys. Each unknown key is reported as a separate

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
+	"github.com/frostfed/frostfed/internal/base/redact"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir"
@@ -256,13 +257,16 @@ func missingLogin(c config.Chain, charter *membership.Charter) []error {
 	if !HoldsBitcoin(charter.Modules) || path == "" {
 		return nil
 	}
-	return withTimeout(key, func() []error { return checkLoginFile(key, path) })
+	return withTimeout(key, func() []error { return checkLoginFile(key, path, c.CookieFile == "") })
 }
 
-func checkLoginFile(key, path string) []error {
+func checkLoginFile(key, path string, isPasswordFile bool) []error {
 	file, err := os.Open(path)
 	if err == nil {
 		err = file.Close()
+	}
+	if isPasswordFile {
+		err = redact.Path(err)
 	}
 	switch {
 	case err == nil:

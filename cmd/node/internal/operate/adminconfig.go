@@ -64,7 +64,8 @@ func showConfig(a *cli.App, file config.File) error {
 }
 
 func adminPassphraseCmd(a *cli.App) *cobra.Command {
-	var old, fresh cli.PassphraseFlags
+	var old cli.PassphraseFlags
+	fresh := cli.PassphraseFlags{FileFlag: "--new-passphrase-file"}
 	var workFactor int
 	cmd := &cobra.Command{
 		Use:   "passphrase",

@@ -35,9 +35,11 @@ JSON: an empty object.`,
 			res, err := callWithTimeout(cmd.Context(), 0, func(ctx context.Context) (*pb.StopResponse, error) {
 				return cli.CallAdmin(ctx, a, cli.AdminClient.Stop, new(pb.StopRequest))
 			})
-			if errno.IsNobodyListening(err) {
-				return cli.FailAs(cli.ReasonUnreachable, errors.New("no daemon is running for this data directory"),
-					"it has already stopped or is still starting; if you meant a different node, check --dir")
+			// A remote address can also be unreachable while the daemon runs, for example if a tunnel is down.
+			if errno.IsNobodyListening(err) && !a.IsRemote() {
+				dir, _ := a.Dir() // the call above already checked it
+				return cli.FailAs(cli.ReasonUnreachable, fmt.Errorf("no daemon is running for %s", dir),
+					"it has already stopped or is still starting; if you meant a different node, pass --dir")
 			}
 			if err != nil {
 				return err
