@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/setup"
 	"github.com/frostfed/frostfed/cmd/node/internal/verify"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 )
 
 // run runs a command line and returns the exit code.
@@ -84,6 +85,9 @@ with the cause in error.reason; see Failures in docs/operations/reference.md.`,
   frostfed create --name pool --members 5    # prints a code; the other founders enter it in 'frostfed create'
   frostfed run`,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			if err := keystore.CheckFIPS(); err != nil {
+				return cli.Fail(cli.ExitConfig, err, "")
+			}
 			return setUpGlobalFlags(a, cmd)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {

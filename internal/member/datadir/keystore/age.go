@@ -2,6 +2,7 @@ package keystore
 
 import (
 	"bytes"
+	"crypto/fips140"
 	"errors"
 	"fmt"
 	"io"
@@ -30,9 +31,23 @@ func tooShort(characters int) error {
 	return hint.Add(fmt.Errorf("the passphrase has only %d characters", characters), "use at least %d", minPassphrase)
 }
 
+// CheckFIPS returns an error if Go is restricted to FIPS 140 algorithms. Members need others, such as scrypt and
+// ChaCha20-Poly1305, which would panic or fail as if the passphrase were wrong.
+func CheckFIPS() error {
+	if fips140.Enforced() {
+		return hint.New("GODEBUG=fips140=only is not supported, because frostfed needs algorithms outside FIPS 140",
+			"remove fips140=only from GODEBUG")
+	}
+	return nil
+}
+
 // Encrypt encrypts plain into an armored age file, using the passphrase and an scrypt cost of 2^workFactor. The
 // passphrase is normalized to Unicode NFC, because different systems encode accented letters differently.
 func Encrypt(plain, passphrase []byte, workFactor int) ([]byte, error) {
+	if err := CheckFIPS(); err != nil {
+		return nil, err
+	}
+
 	// Unlike CheckNewPassphrase, count bytes, so that any existing seed can still be backed up and restored.
 	if len(passphrase) < minPassphrase {
 		return nil, tooShort(utf8.RuneCount(passphrase))
@@ -66,6 +81,10 @@ func Encrypt(plain, passphrase []byte, workFactor int) ([]byte, error) {
 // Decrypt is the inverse of [Encrypt]. On failure, it returns ErrPassphrase, ErrDamaged, or an error saying that there
 // isn't enough memory for scrypt. The caller must wipe the result.
 func Decrypt(text, passphrase []byte) ([]byte, error) {
+	if err := CheckFIPS(); err != nil {
+		return nil, err
+	}
+
 	body, workFactor, err := dearmor(text)
 	if err != nil {
 		return nil, err
