@@ -192,7 +192,7 @@ func (h *hubs) mineUntilSettled() {
 // the fee reserve. It gets the bonds from the outsider verification.
 func (h *hubs) auditBonds() {
 	var verified struct {
-		ReserveSat int64
+		ReserveSat int64 `json:",string"`
 		Bonds      []struct{ Name, Outpoint string }
 	}
 	dir := filepath.Join(h.dir, "bonds")

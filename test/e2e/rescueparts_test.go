@@ -73,7 +73,9 @@ func (d *drill) scanInParts() {
 // plannedTotals returns the sorted amounts that the plans spend, given the JSON output of a plan command.
 func (d *drill) plannedTotals(output string) []bitcoin.Sat {
 	var planned struct {
-		Plans []struct{ TotalSat bitcoin.Sat }
+		Plans []struct {
+			TotalSat bitcoin.Sat `json:",string"`
+		}
 	}
 	d.decode(&planned, output)
 

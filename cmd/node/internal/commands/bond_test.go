@@ -81,7 +81,7 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 	var sent struct {
 		Exits []struct {
 			State     string
-			AmountSat int64
+			AmountSat int64 `json:",string"`
 		}
 	}
 	out := exit("--fee-rate", "2", "--claims", claims, "--send", "--json").want(t, cli.ExitOK).stdout

@@ -75,3 +75,10 @@ func TestEmptyListsAreFlatJSONArrays(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigJSONUsesCamelCase(t *testing.T) {
+	o := terminal{t, ""}.run("admin config --default signet --json", cli.ExitOK, `"logLevel":"info"`, `"feeMax":\d`)
+	if strings.Contains(o.stdout, "_") {
+		t.Errorf("the JSON has a key in snake_case: %s", o.stdout)
+	}
+}

@@ -50,7 +50,10 @@ func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 		`^threshold +0.00003100 BTC at 1 sat/vB`, `^payout +below the threshold`, `^no fallback +0.00000400 BTC`)
 	verifyBalance(t, f, "typo").want(t, cli.ExitOK, `^payout +none: the login`, `^provisional +0.00000000 BTC`)
 
-	type figures struct{ Height, UncoveredSat, ThresholdSat, UndecidedSat int64 }
+	type figures struct {
+		Height                                   int64
+		UncoveredSat, ThresholdSat, UndecidedSat int64 `json:",string"`
+	}
 	var got figures
 	must.Do(t, json.Unmarshal([]byte(verifyBalance(t, f, benTheMiner, "--json").stdout), &got))
 	want := figures{Height: 1234, UncoveredSat: 400, ThresholdSat: 3100, UndecidedSat: 50_000_000}

@@ -157,7 +157,7 @@ func exitOptions(a *cli.App, f exitFlags, networkName string) (funds.BondExitOpt
 
 type exitResult struct {
 	OutPoint  string `json:"outpoint"`
-	AmountSat int64  `json:"amountSat"` // net of the fee
+	AmountSat int64  `json:"amountSat,string"` // net of the fee
 	ValidFrom uint32 `json:"validFromHeight"`
 	State     string `json:"state"`
 	Error     string `json:"error"`

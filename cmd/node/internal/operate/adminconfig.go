@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
@@ -25,7 +26,7 @@ func adminConfigCmd(a *cli.App) *cobra.Command {
 variables applied. URL paths and queries are redacted, because they may contain an API key.
 To validate the configuration, run 'frostfed doctor --preflight'.
 
-JSON: the same keys as config.toml.`,
+JSON: the keys of config.toml in lowerCamelCase, with their values as written in that file.`,
 		Example: `  frostfed admin config
   frostfed admin config --json | jq .policy
   frostfed admin config --default signet`,
@@ -60,7 +61,23 @@ func showConfig(a *cli.App, file config.File) error {
 	if err := toml.Unmarshal(file.Text(), &keys); err != nil {
 		return err
 	}
-	return a.Show(keys, func(w io.Writer) { fmt.Fprintf(w, "%s", file.Text()) })
+	return a.Show(withCamelCase(keys), func(w io.Writer) { fmt.Fprintf(w, "%s", file.Text()) })
+}
+
+// withCamelCase converts the keys of a TOML table, at any depth, from snake_case to lowerCamelCase.
+func withCamelCase(table map[string]any) map[string]any {
+	converted := make(map[string]any, len(table))
+	for key, value := range table {
+		if section, ok := value.(map[string]any); ok {
+			value = withCamelCase(section)
+		}
+		words := strings.Split(key, "_")
+		for i := 1; i < len(words); i++ {
+			words[i] = strings.ToUpper(words[i][:1]) + words[i][1:]
+		}
+		converted[strings.Join(words, "")] = value
+	}
+	return converted
 }
 
 func adminPassphraseCmd(a *cli.App) *cobra.Command {

@@ -2,6 +2,7 @@ package pool
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -86,23 +87,23 @@ couldn't be queried. The output ends with a list of what wasn't checked.`,
 type balanceView struct {
 	Miner       string    `json:"miner"`
 	PoolAddress string    `json:"poolAddress"`
-	Height      int64     `json:"height"`
+	Height      uint32    `json:"height"`
 	Block       string    `json:"block"`
 	BlockTime   time.Time `json:"blockTime"`
 	BlockCheck  string    `json:"blockCheck"`
-	NodeHeight  int64     `json:"nodeHeight,omitempty"`
+	NodeHeight  uint32    `json:"nodeHeight"` // 0 without a Bitcoin node
 
-	Provisional bitcoin.Sat `json:"provisionalSat"`
-	Credited    bitcoin.Sat `json:"creditedSat"`
-	InFlight    bitcoin.Sat `json:"inFlightSat"`
-	Uncovered   bitcoin.Sat `json:"uncoveredSat"`
-	Undecided   bitcoin.Sat `json:"undecidedSat"`
-	Unverified  bitcoin.Sat `json:"unverifiedSat"`
+	Provisional bitcoin.Sat `json:"provisionalSat,string"`
+	Credited    bitcoin.Sat `json:"creditedSat,string"`
+	InFlight    bitcoin.Sat `json:"inFlightSat,string"`
+	Uncovered   bitcoin.Sat `json:"uncoveredSat,string"`
+	Undecided   bitcoin.Sat `json:"undecidedSat,string"`
+	Unverified  bitcoin.Sat `json:"unverifiedSat,string"`
 
 	// Threshold is the payout threshold at FeeRate, or 0 for a login without an address.
-	Threshold bitcoin.Sat       `json:"thresholdSat,omitempty"`
-	FeeRate   bitcoin.SatPerKWU `json:"feeRateSatPerKwu"`
-	MinCredit bitcoin.Sat       `json:"minCreditSat"`
+	Threshold bitcoin.Sat       `json:"thresholdSat,string"`
+	FeeRate   bitcoin.SatPerKWU `json:"feeRateSatPerKwu,string"`
+	MinCredit bitcoin.Sat       `json:"minCreditSat,string"`
 
 	// UTXOs omits those that were verified to hold nothing for the miner.
 	UTXOs      []balanceUTXO `json:"utxos"`
@@ -110,15 +111,26 @@ type balanceView struct {
 }
 
 type balanceUTXO struct {
-	OutPoint     string        `json:"outpoint"`
-	State        string        `json:"state"`
-	Value        bitcoin.Sat   `json:"valueSat"`
-	Amount       bitcoin.Sat   `json:"amountSat"`
-	BalanceTable string        `json:"balanceTableCheck"`
-	Fallback     string        `json:"fallbackCheck"`
-	Unspent      string        `json:"unspentCheck"`
-	Opens        int64         `json:"fallbackOpensHeight,omitempty"`
-	TierAmounts  []bitcoin.Sat `json:"fallbackPaysSat,omitempty"`
+	OutPoint     string      `json:"outpoint"`
+	State        string      `json:"state"`
+	Value        bitcoin.Sat `json:"valueSat,string"`
+	Amount       bitcoin.Sat `json:"amountSat,string"`
+	BalanceTable string      `json:"balanceTableCheck"`
+	Fallback     string      `json:"fallbackCheck"`
+	Unspent      string      `json:"unspentCheck"`
+	Opens        uint32      `json:"fallbackOpensHeight"`
+	TierAmounts  satList     `json:"fallbackPaysSat"`
+}
+
+// A satList is encoded as a list of strings, because the "string" option doesn't apply to the elements of a list.
+type satList []bitcoin.Sat
+
+func (l satList) MarshalJSON() ([]byte, error) {
+	texts := []string{}
+	for _, sat := range l {
+		texts = append(texts, cli.Count(int64(sat)))
+	}
+	return json.Marshal(texts)
 }
 
 // newBalanceView converts a report for display. position is nil if no Bitcoin node was used.
@@ -127,7 +139,7 @@ func newBalanceView(r *pool.Report, position *watchtower.Position) balanceView {
 	v := balanceView{
 		Miner:       r.Account.Text(r.Network),
 		PoolAddress: signerAddress(&r.Verified),
-		Height:      int64(s.Height),
+		Height:      uint32(s.Height),
 		Block:       s.Block.String(),
 		BlockTime:   time.Unix(s.Time, 0).UTC(),
 		BlockCheck:  pool.NotChecked.String(),
@@ -146,7 +158,7 @@ func newBalanceView(r *pool.Report, position *watchtower.Position) balanceView {
 		v.NotChecked = []string{"that the UTXOs and the block exist (add --node to ask your own Bitcoin node)"}
 	} else {
 		v.BlockCheck = position.Block.String()
-		v.NodeHeight = int64(position.Tip)
+		v.NodeHeight = uint32(position.Tip)
 		v.FeeRate = max(v.FeeRate, position.FeeRate)
 	}
 	v.NotChecked = append(v.NotChecked,
@@ -175,7 +187,7 @@ func newBalanceView(r *pool.Report, position *watchtower.Position) balanceView {
 			BalanceTable: u.BalanceTable.String(),
 			Fallback:     u.Fallback.String(),
 			Unspent:      u.Unspent.String(),
-			Opens:        int64(u.Opens),
+			Opens:        uint32(u.Opens),
 			TierAmounts:  u.TierAmounts,
 		})
 	}
@@ -221,7 +233,7 @@ func (v balanceView) print(w io.Writer) {
 		{"miner", v.Miner},
 		{"statement", fmt.Sprintf("signed by the federation at block %d; %s", v.Height, age)},
 		{"block", v.Block},
-		{"your node", cli.UnlessZero(v.NodeHeight, func(tip int64) string {
+		{"your node", cli.UnlessZero(v.NodeHeight, func(tip uint32) string {
 			return fmt.Sprintf("at block %d; lookup of the statement's block: %s", tip, v.BlockCheck)
 		})},
 		{"pool address", v.PoolAddress},

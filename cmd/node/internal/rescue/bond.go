@@ -200,8 +200,8 @@ locked, txid and file.`,
 func (r *rescuer) showBondExits(exits []*rescue.Exit, tip bitcoin.Height) error {
 	type result struct {
 		OutPoint  string         `json:"outpoint"`
-		AmountSat int64          `json:"amountSat"` // after the fee
-		FeeSat    int64          `json:"feeSat"`
+		AmountSat int64          `json:"amountSat,string"` // after the fee
+		FeeSat    int64          `json:"feeSat,string"`
 		ValidFrom bitcoin.Height `json:"validFromHeight"`
 		Locked    bool           `json:"locked"`
 		TxID      string         `json:"txid"`

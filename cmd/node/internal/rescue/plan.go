@@ -185,7 +185,7 @@ func (r *rescuer) createPlans(federation *rescue.Federation, sweep *rescue.Sweep
 func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, dir string) error {
 	type leftOut struct {
 		OutPoint  string      `json:"outpoint"`
-		AmountSat bitcoin.Sat `json:"amountSat"`
+		AmountSat bitcoin.Sat `json:"amountSat,string"`
 		Reason    string      `json:"reason"`
 	}
 	result := struct {

@@ -216,8 +216,8 @@ type rescuePlan struct {
 	Keys     []string       `json:"keys"`
 	Signers  []string       `json:"signers"`
 	Inputs   int            `json:"inputs"`
-	TotalSat bitcoin.Sat    `json:"totalSat"`
-	FeeSat   bitcoin.Sat    `json:"feeSat"`
+	TotalSat bitcoin.Sat    `json:"totalSat,string"`
+	FeeSat   bitcoin.Sat    `json:"feeSat,string"`
 	Outputs  []rescueOutput `json:"outputs"`
 	Owner    string         `json:"owner,omitempty"` // owner of the bond or deposit being refunded
 
@@ -229,7 +229,7 @@ type rescuePlan struct {
 
 type rescueOutput struct {
 	Address   string      `json:"address"`
-	AmountSat bitcoin.Sat `json:"amountSat"`
+	AmountSat bitcoin.Sat `json:"amountSat,string"`
 }
 
 func describePlans(jobs []*rescue.Job) []rescuePlan {
@@ -266,7 +266,7 @@ type recoveryView struct {
 	FederationName string `json:"federationName"`
 	Network        string `json:"network"` // empty if the federation has no network
 	Committee      uint32 `json:"committee"`
-	Serial         uint64 `json:"serial"`
+	Serial         uint64 `json:"serial,string"`
 	Checksum       string `json:"checksum"`
 }
 

@@ -36,8 +36,8 @@ type charterView struct {
 }
 
 type bondTermsView struct {
-	AmountSat    int64     `json:"amountSat"`
-	EntryFeeSat  int64     `json:"entryFeeSat"`
+	AmountSat    int64     `json:"amountSat,string"`
+	EntryFeeSat  int64     `json:"entryFeeSat,string"`
 	ExitDelay    uint16    `json:"exitDelay"`
 	DepositDelay uint16    `json:"depositDelay"`
 	Renewal      uint16    `json:"renewal"`
@@ -53,7 +53,7 @@ type poolTermsView struct {
 	IdleAfter            uint32 `json:"idleAfter"`
 	FederationFee        uint16 `json:"federationFeeBasisPoints"`
 	FederationFeeAddress string `json:"federationFeeAddress,omitempty"`
-	MinCredit            int64  `json:"minCreditSat"`
+	MinCredit            int64  `json:"minCreditSat,string"`
 }
 
 func viewCharter(c *membership.Charter) (charterView, error) {

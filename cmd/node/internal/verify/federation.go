@@ -28,8 +28,8 @@ type historyResult struct {
 	Committee       uint32       `json:"committee"`
 	Members         []string     `json:"members"`
 	TreasuryKey     string       `json:"treasuryKey"`
-	LockedSat       int64        `json:"lockedSat"`
-	ReserveSat      int64        `json:"reserveSat"`
+	LockedSat       int64        `json:"lockedSat,string"`
+	ReserveSat      int64        `json:"reserveSat,string"`
 	TipHeight       int32        `json:"tipHeight"`
 	TipHash         string       `json:"tipHash"`
 	Bonds           []bondResult `json:"bonds"`
@@ -40,7 +40,7 @@ type bondResult struct {
 	PeerID      string `json:"peerId"`
 	BondKey     string `json:"bondKey"`
 	OutPoint    string `json:"outpoint"`
-	ValueSat    int64  `json:"valueSat"`
+	ValueSat    int64  `json:"valueSat,string"`
 	State       string `json:"state"` // locked, expired, released or spent
 	SinceHeight uint32 `json:"sinceHeight"`
 	ExitHeight  uint32 `json:"exitHeight"`
