@@ -21,8 +21,8 @@ var (
 // maxAddress is the length of the longest bech32 string (BIP 173).
 const maxAddress = 90
 
-// ParseAddress returns the scriptPubKey for an address on the given network. It supports P2PKH, P2SH and witness
-// programs of any version (BIP 173, BIP 350). [DustLimit] accepts every script it returns.
+// ParseAddress returns the scriptPubKey for an address on the given network. It only accepts addresses that are safe to
+// pay, as defined by [TypeOf].
 //
 // Errors wrap [ErrAddress], [ErrNetwork] or [ErrNoNetwork]. The message quotes s unless it looks like a secret. If s is
 // something commonly mistaken for an address, such as a URI or Lightning invoice, the message says what it is.
@@ -39,28 +39,14 @@ func ParseAddress(network Network, s string) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %s is for %s, but this federation is on %v",
 			ErrNetwork, quote(s), joinNetworks(networks), network)
 	}
-	if _, err := DustLimit(script); err != nil {
+	if _, err := TypeOf(script); err != nil {
 		return nil, fmt.Errorf("%w (%s)", err, quote(s))
 	}
 	return script, nil
 }
 
-// ParseDefinedAddress is like [ParseAddress], but rejects future witness versions, so [TypeOf] accepts every script it
-// returns. Use it for addresses that the federation stores now and pays automatically later.
-func ParseDefinedAddress(network Network, s string) ([]byte, error) {
-	script, err := ParseAddress(network, s)
-	if err != nil {
-		return nil, err
-	}
-	if isFutureWitness(script) {
-		_, err := TypeOf(script)
-		return nil, fmt.Errorf("%w (%s)", err, quote(s))
-	}
-	return script, nil
-}
-
-// DefinedScript is like [ParseDefinedAddress], but returns false instead of an error, since building the error message
-// takes far longer than parsing. Use it for long lists of untrusted strings, such as miners' usernames.
+// DefinedScript is like [ParseAddress], but returns false instead of an error, since building the error message takes
+// far longer than parsing. Use it for long lists of untrusted strings, such as miners' usernames.
 func DefinedScript(network Network, s string) (script []byte, ok bool) {
 	script, networks, err := decodeAddress(s)
 	if err != nil || !slices.Contains(networks, network) {
@@ -73,8 +59,8 @@ func DefinedScript(network Network, s string) (script []byte, ok bool) {
 }
 
 // decodeAddress returns an address's script and the networks it's valid on. There may be several, since test networks
-// share prefixes. We don't use btcd's DecodeAddress because it rejects future witness versions, reads a 20-byte version
-// 1 program as version 0, and accepts public keys.
+// share prefixes. We don't use btcd's DecodeAddress because it reads a 20-byte version 1 program as version 0, and
+// accepts public keys.
 func decodeAddress(s string) (script []byte, networks []Network, err error) {
 	if len(s) > maxAddress {
 		return nil, nil, errors.New("is too long to be an address")

@@ -12,8 +12,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
-// The valid addresses from BIP 350, except the one with a 40-byte program (see maxProgram).
-func TestAddressesOfAllWitnessVersionsAreAccepted(t *testing.T) {
+// The valid addresses from BIP 350.
+func TestOnlyDefinedWitnessVersionsAreAccepted(t *testing.T) {
 	const hash = "751e76e8199196d454941c45d1b3a323f1433bd6"
 	const key = "000000c4a5cad46221b2a187905e5266362b99d5e91c6ce24d165dab93e86433"
 	for _, c := range []struct {
@@ -29,15 +29,18 @@ func TestAddressesOfAllWitnessVersionsAreAccepted(t *testing.T) {
 		// Not in the BIP: btcd reads this one as a version 0 key hash.
 		{Mainnet, "bc1pw508d6qejxtdg4y5r3zarvary0c5xw7kj9wkru", "5114" + hash, true},
 	} {
-		script, err := ParseAddress(c.network, c.address)
+		script, _, err := decodeAddress(c.address)
 		if got := hex.EncodeToString(script); err != nil || got != c.script {
-			t.Errorf("ParseAddress(%s) = %s, %v; want %s", c.address, got, err, c.script)
+			t.Errorf("decodeAddress(%s) = %s, %v; want %s", c.address, got, err, c.script)
 		}
 		if got, err := EncodeAddress(c.network, script); err != nil || got != strings.ToLower(c.address) {
 			t.Errorf("EncodeAddress(%s) = %s, %v; want %s", c.script, got, err, c.address)
 		}
-		if _, err := ParseDefinedAddress(c.network, c.address); errors.Is(err, ErrAddress) != c.future {
-			t.Errorf("ParseDefinedAddress(%s): %v; want error = %t", c.address, err, c.future)
+		if _, err := ParseAddress(c.network, c.address); errors.Is(err, ErrAddress) != c.future {
+			t.Errorf("ParseAddress(%s): %v; want error = %t", c.address, err, c.future)
+		}
+		if _, err := NewPayoutListWithRest(c.network, "", nil, script); errors.Is(err, ErrAddress) != c.future {
+			t.Errorf("a list that pays %s: %v; want error = %t", c.address, err, c.future)
 		}
 		if _, err := ParseAddress(Regtest, c.address); !errors.Is(err, ErrNetwork) {
 			t.Errorf("ParseAddress(%s) on regtest: %v, want ErrNetwork", c.address, err)
@@ -68,7 +71,7 @@ func TestAddressErrorIncludesValueAndCause(t *testing.T) {
 		"bc1gmk9yu": "missing or invalid witness version",
 
 		"bc1p0xlxvlhemja6c4dqv22uapctqupfhlxm9h8z3k2e72q4k9hcz7v8n0nx0muaewav253zgeav": "a 41-byte program",
-		"bc1pw508d6qejxtdg4y5r3zarvary0c5xw7kw508d6qejxtdg4y5r3zarvary0c5xw7kt5nd6y":   "not all nodes relay",
+		"bc1pw508d6qejxtdg4y5r3zarvary0c5xw7kw508d6qejxtdg4y5r3zarvary0c5xw7kt5nd6y":   "future witness version",
 
 		"":                              "is empty",
 		"bc1pfeessrawgf":                "pay-to-anchor",
@@ -124,16 +127,16 @@ func TestListErrorsOmitSecrets(t *testing.T) {
 	}
 }
 
-func TestDefinedScriptAgreesWithParseDefinedAddress(t *testing.T) {
+func TestDefinedScriptAgreesWithParseAddress(t *testing.T) {
 	for _, s := range []string{
 		"1BvBMSEYstWetqTFn5Au4m4GFg7xJaNVN2", "3J98t1WpEZ73CNmQviecrnyiWrnqRhWNLy",
 		"bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4", "tb1qw508d6qejxtdg4y5r3zarvary0c5xw7kxpjzsx",
 		"bc1p0xlxvlhemja6c4dqv22uapctqupfhlxm9h8z3k2e72q4k9hcz7vqzk5jj0", "BC1SW50QGDZ25J",
 		"bc1pfeessrawgf", "rig1", "",
 	} {
-		want, err := ParseDefinedAddress(Mainnet, s)
+		want, err := ParseAddress(Mainnet, s)
 		if got, ok := DefinedScript(Mainnet, s); ok != (err == nil) || string(got) != string(want) {
-			t.Errorf("DefinedScript(%q) = %x, %v; want %x, since ParseDefinedAddress gives %v", s, got, ok, want, err)
+			t.Errorf("DefinedScript(%q) = %x, %v; want %x, since ParseAddress gives %v", s, got, ok, want, err)
 		}
 	}
 }

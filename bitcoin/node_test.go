@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/hex"
-	"strings"
 	"testing"
 
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
@@ -131,28 +130,4 @@ func TestBitcoind(t *testing.T) {
 	if len(block.Transactions) != 2 || block.Transactions[1].TxHash() != txid {
 		t.Errorf("the block has %d transactions, want the coinbase and %v", len(block.Transactions), txid)
 	}
-}
-
-// bitcoind relays outputs to future witness versions at our dust limit, and rejects them 1 sat below it.
-func TestBitcoindTakesFutureWitnessVersions(t *testing.T) {
-	t.Parallel()
-	n := startNode(t)
-	s := &testTx{tx: wire.NewMsgTx(TxVersion)}
-	funds := n.coinbase.TxOut[0]
-	s.addInput(t, wire.OutPoint{Hash: n.coinbase.TxHash()}, funds.Value, Path{})
-	scripts := [][]byte{futureScript(1, 20), futureScript(2, maxProgram), futureScript(16, 2)}
-	for _, script := range scripts {
-		s.tx.AddTxOut(wire.NewTxOut(int64(must.Get(DustLimit(script))), script))
-	}
-	s.tx.AddTxOut(wire.NewTxOut(funds.Value-2000, funds.PkScript))
-	tx := s.signed(t)
-
-	for i, script := range scripts {
-		below := tx.Copy()
-		below.TxOut[i].Value--
-		if _, verdict := n.testAccept(below); !strings.HasPrefix(verdict.Reason, "dust") {
-			t.Errorf("1 sat below the limit to %x: the node reports %q, want dust", script, verdict.Reason)
-		}
-	}
-	n.submit(tx)
 }

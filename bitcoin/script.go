@@ -47,31 +47,17 @@ func (t ScriptType) Dust() Sat {
 	return limits[t]
 }
 
-// maxProgram is the size in bytes of the longest witness program the federation will pay. BIP 350 allows 40 bytes, but
-// Bitcoin Knots doesn't relay outputs with more than 32. A signed payout can't be withdrawn and later payouts spend its
-// change, so a single output rejected by the members' Bitcoin nodes would block all payments.
-const maxProgram = 32
-
-// DustLimit returns the smallest amount that nodes will relay to a scriptPubKey. It accepts the same scripts as
-// [TypeOf], plus future witness versions (BIP 350) with programs of up to 32 bytes. Errors wrap [ErrAddress].
+// DustLimit returns the smallest amount that nodes will relay to a scriptPubKey. Errors come from [TypeOf].
 func DustLimit(script []byte) (Sat, error) {
-	if !isFutureWitness(script) {
-		t, err := TypeOf(script)
-		return t.Dust(), err
-	}
-	if size := len(script) - 2; size > maxProgram {
-		err := fmt.Errorf("%w: witness program is %d bytes, but not all nodes relay more than %d",
-			ErrAddress, size, maxProgram)
-		return 0, hint.Add(err, askForAddress)
-	}
-	return 3 * Sat(8+1+len(script)+67), nil // as in ScriptType.Dust
+	t, err := TypeOf(script)
+	return t.Dust(), err
 }
 
 // anchorScript is the BIP 433 pay-to-anchor script, which anyone can spend by design.
 const anchorScript = "\x51\x02\x4e\x73"
 
-// isFutureWitness reports whether script is a witness program reserved for a future soft fork. Bitcoin Core relays
-// payments to these scripts, but until the soft fork, any miner can spend them.
+// isFutureWitness reports whether script is a witness program reserved for a future soft fork. Until that fork, any
+// miner can spend it.
 func isFutureWitness(script []byte) bool {
 	if !txscript.IsWitnessProgram(script) || script[0] == txscript.OP_0 || string(script) == anchorScript {
 		return false
@@ -93,7 +79,9 @@ func TypeOf(script []byte) (ScriptType, error) {
 	case string(script) == anchorScript:
 		return 0, fmt.Errorf("%w: pay-to-anchor outputs can be spent by anyone", ErrAddress)
 	case isFutureWitness(script):
-		err := fmt.Errorf("%w: future witness versions are only allowed in payouts", ErrAddress)
+		// BIP 350 recommends paying these, but btcd doesn't relay them. A signed payout can't be withdrawn and later
+		// payouts spend its change, so a single output that the members' nodes reject would block all payments.
+		err := fmt.Errorf("%w: any miner could take funds sent to a future witness version", ErrAddress)
 		return 0, hint.Add(err, "use a P2TR, P2WPKH, P2WSH, P2SH or P2PKH address")
 	}
 	return 0, fmt.Errorf("%w: not a standard payment script", ErrAddress)

@@ -61,7 +61,7 @@ func Exit(ctx context.Context, c member.Config, opts BondExitOptions) ([]ExitTx,
 	if err != nil {
 		return nil, err
 	}
-	to, err := bitcoin.ParseDefinedAddress(federation.Network, opts.To)
+	to, err := bitcoin.ParseAddress(federation.Network, opts.To)
 	if err != nil {
 		return nil, err
 	}

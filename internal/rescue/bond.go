@@ -142,7 +142,7 @@ func (f *Federation) refundScript(owner [32]byte) (name string, script []byte, e
 	}
 	for _, h := range slices.Backward(f.File.Bonds.Holders) {
 		if h.BondKey == owner && h.Refund.IsSignedBy(owner) {
-			script, err = bitcoin.ParseDefinedAddress(f.File.Network, h.Refund.Address)
+			script, err = bitcoin.ParseAddress(f.File.Network, h.Refund.Address)
 			return h.Name, script, err
 		}
 	}

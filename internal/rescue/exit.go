@@ -30,10 +30,10 @@ type Exit struct {
 
 // Exits signs one transaction for each scanned UTXO that belongs to bondKey's owner, even if its timelock hasn't
 // expired. It also returns the owner's UTXOs that are too small to pay their fee. Errors include ErrNoBonds and those
-// from [bitcoin.ParseDefinedAddress] and [bond.NewExit].
+// from [bitcoin.ParseAddress] and [bond.NewExit].
 func (f *Federation) Exits(scan *Scan, bondKey *memberkey.HostKey, address string,
 	rate bitcoin.SatPerKWU) (exits []*Exit, dust []LeftOut, err error) {
-	to, err := bitcoin.ParseDefinedAddress(f.File.Network, address)
+	to, err := bitcoin.ParseAddress(f.File.Network, address)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -57,7 +57,7 @@ type LeftOut struct {
 }
 
 // Sweep plans transactions that send all scanned UTXOs to one address. Errors include ErrSigners for an unknown name,
-// ErrPlan, and those from [bitcoin.ParseDefinedAddress].
+// ErrPlan, and those from [bitcoin.ParseAddress].
 func (f *Federation) Sweep(scan *Scan, opts SweepOptions) (*Sweep, error) {
 	destination, err := f.checkOptions(opts)
 	if err != nil {
@@ -112,7 +112,7 @@ func (f *Federation) checkOptions(opts SweepOptions) ([]byte, error) {
 		return nil, fmt.Errorf("%w: the fee rate is not between %v and %v",
 			ErrPlan, bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
 	}
-	return bitcoin.ParseDefinedAddress(f.File.Network, opts.Address)
+	return bitcoin.ParseAddress(f.File.Network, opts.Address)
 }
 
 // checkMature returns ErrImmature for a coinbase output that can't be spent in the next block.

@@ -42,7 +42,7 @@ func parseTreasuryKey(key []byte) ([33]byte, error) {
 
 // parseAddress returns the output script for address. field names the request field in errors.
 func (r roster) parseAddress(field, address string) ([]byte, error) {
-	script, err := bitcoin.ParseDefinedAddress(r.network, address)
+	script, err := bitcoin.ParseAddress(r.network, address)
 	if err != nil {
 		return nil, rpc.Invalid("%s: %v", field, err)
 	}

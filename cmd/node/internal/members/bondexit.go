@@ -138,7 +138,7 @@ func exitOptions(a *cli.App, f exitFlags, networkName string) (funds.BondExitOpt
 	if err != nil {
 		return opts, err
 	}
-	if _, err := bitcoin.ParseDefinedAddress(network, f.to); err != nil {
+	if _, err := bitcoin.ParseAddress(network, f.to); err != nil {
 		return opts, cli.Usage(fmt.Errorf("--to: %w", err), "use a %s address from your own wallet", networkName)
 	}
 

@@ -290,7 +290,7 @@ func checkRefundAddress(networkName, address string) error {
 	if err != nil {
 		return cli.Usage(errors.New("--refund-address has no effect without a network"), "specify a Bitcoin network")
 	}
-	if _, err := bitcoin.ParseDefinedAddress(network, address); err != nil {
+	if _, err := bitcoin.ParseAddress(network, address); err != nil {
 		return cli.Usage(fmt.Errorf("--refund-address: %w", err), "use a %v address from your own wallet", network)
 	}
 	return nil

@@ -20,9 +20,9 @@ import (
 var ErrClosed = errors.New("the operators have closed the federation")
 
 // CloseProposal encodes this module's only proposal, which refunds all bonds and sends the fee reserve to reserveTo.
-// The encoding is that address's scriptPubKey. Errors come from [bitcoin.ParseDefinedAddress].
+// The encoding is that address's scriptPubKey. Errors come from [bitcoin.ParseAddress].
 func CloseProposal(network bitcoin.Network, reserveTo string) ([]byte, error) {
-	return bitcoin.ParseDefinedAddress(network, reserveTo)
+	return bitcoin.ParseAddress(network, reserveTo)
 }
 
 // ParseProposal returns the address in a [CloseProposal], or [ErrMalformed].

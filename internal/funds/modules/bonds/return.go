@@ -41,7 +41,7 @@ func CheckCard(network bitcoin.Network, card *membership.Card) error {
 	if card.Refund.Address == "" {
 		return fmt.Errorf("%w: %s's card doesn't have one", ErrRefundAddress, card.Name)
 	}
-	if _, err := bitcoin.ParseDefinedAddress(network, card.Refund.Address); err != nil {
+	if _, err := bitcoin.ParseAddress(network, card.Refund.Address); err != nil {
 		return fmt.Errorf("%w: %s's card: %w", ErrRefundAddress, card.Name, err)
 	}
 	return nil

@@ -8,10 +8,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// minScriptSize is the size in bytes of the shortest script that can be a transaction's only output. Nodes don't relay
-// transactions smaller than 65 bytes.
-const minScriptSize = 5
-
 // prepareList validates a payout list (spec T1).
 func (m *Module) prepareList(motion module.Motion, proposal *decodedProposal) (effect, error) {
 	if err := m.checkPayoutID(proposal); err != nil {
@@ -72,8 +68,6 @@ func (m *Module) checkPayee(script []byte, retired map[string]bool) error {
 		problem = "is a treasury change address" // the ledger couldn't tell the payment from change
 	case retired[string(script)]:
 		problem = "belongs to a retired key of this federation; use a current address"
-	case len(script) < minScriptSize:
-		problem = "is too short for a standard transaction"
 	default:
 		return nil
 	}

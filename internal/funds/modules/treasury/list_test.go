@@ -109,17 +109,30 @@ func TestListsThatCannotBePaidAreRefused(t *testing.T) {
 	w.wantRefusal(proposal(dust), treasury.ErrMalformed)
 	w.wantRefusal(proposal(mainnet), bitcoin.ErrNetwork)
 	w.wantRefusal(proposal(to(w.script(bitcoin.Change, 3))), treasury.ErrPayee)
-	for _, bad := range [][]byte{w.script(bitcoin.Change, 3), {0x52, 2, 1, 1}} {
-		good := list("a", 1000, 2000).Payees
-		for _, l := range []bitcoin.PayoutList{
-			must.Get(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, "a", good, bad)),
-			must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "a",
-				append(good, bitcoin.Payee{Script: bad, Amount: 3000}))),
-		} {
-			w.wantRefusal(proposal(l), treasury.ErrPayee)
+
+	change := w.script(bitcoin.Change, 3)
+	good := list("a", 1000, 2000).Payees
+	for _, l := range []bitcoin.PayoutList{
+		must.Get(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, "a", good, change)),
+		must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "a",
+			append(good, bitcoin.Payee{Script: change, Amount: 3000}))),
+	} {
+		w.wantRefusal(proposal(l), treasury.ErrPayee)
+	}
+
+	// Only a faulty member can propose these. A future witness version sorts after every other script.
+	for _, size := range []byte{2, 32} {
+		future := append([]byte{0x52, size}, make([]byte, size)...)
+		toRest := list("a", 1000, 2000)
+		toRest.Rest = future
+		w.wantRefusal(proposal(toRest), treasury.ErrMalformed)
+
+		for _, l := range []bitcoin.PayoutList{list("a", 1000), list("a", 1000, 2000)} {
+			l.Payees[len(l.Payees)-1].Script = future
+			w.wantRefusal(proposal(l), treasury.ErrMalformed)
 		}
 	}
-	w.wantRefusal(proposal(to([]byte{0x52, 2, 1, 1})), treasury.ErrPayee)
+
 	if _, err := treasury.PayoutProposal(dust, make([]byte, treasury.MaxContext+1)); err == nil {
 		t.Error("PayoutProposal accepted an oversized context")
 	}
