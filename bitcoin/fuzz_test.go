@@ -89,8 +89,17 @@ func FuzzParseAddress(f *testing.F) {
 	f.Add("")
 	future, _ := EncodeAddress(Regtest, futureScript(2, 32))
 	f.Add(future)
+	f.Add("0.25 btc")
 	f.Fuzz(func(t *testing.T, s string) {
+		// People also swap the address and the amount.
+		if amount, err := ParseAmount(s); amount.Valid() != (err == nil) {
+			t.Fatalf("ParseAmount(%q) = %v, %v; want a valid amount or an error", s, amount, err)
+		}
+
 		script, err := ParseAddress(Regtest, s)
+		if _, orderErr := ParseOrder(Regtest, "id", []Row{{s, 1000}}, ""); (orderErr == nil) != (err == nil) {
+			t.Fatalf("ParseOrder to %q = %v, but ParseAddress = %v", s, orderErr, err)
+		}
 		if err != nil {
 			if !errors.Is(err, ErrAddress) && !errors.Is(err, ErrNetwork) {
 				t.Fatalf("error %v, want one of the documented errors", err)

@@ -77,8 +77,8 @@ func (l PayoutList) check() error {
 	if len(l.Payees) == 0 && l.Rest == nil {
 		return ErrNoPayees
 	}
-	if len(l.Payees) > MaxPayees {
-		return fmt.Errorf("%w: got %d, but at most %d fit in a transaction", ErrTooManyPayees, len(l.Payees), MaxPayees)
+	if err := checkPayeeCount(len(l.Payees)); err != nil {
+		return err
 	}
 	if err := CheckPayoutID(l.PayoutID); err != nil {
 		return err
@@ -105,6 +105,8 @@ func (l PayoutList) check() error {
 
 // CheckPayoutID returns [ErrFormat] unless s is printable ASCII and at most [MaxPayoutID] characters long. It also
 // rejects the prefix "payouts/", so that a payout ID can't be mistaken for a different payout's API resource name.
+// Spaces at either end are rejected too, because CSV files and the dashboard drop them. Otherwise one payout could be
+// paid under two IDs.
 func CheckPayoutID(s string) error {
 	const resourcePrefix = "payouts/"
 	if strings.HasPrefix(s, resourcePrefix) {
@@ -115,8 +117,18 @@ func CheckPayoutID(s string) error {
 			return fmt.Errorf("%w: payout ID must be printable ASCII", ErrFormat)
 		}
 	}
+	if strings.TrimSpace(s) != s {
+		return fmt.Errorf("%w: payout ID must not start or end with a space", ErrFormat)
+	}
 	if len(s) > MaxPayoutID {
 		return fmt.Errorf("%w: payout ID is longer than %d characters", ErrFormat, MaxPayoutID)
+	}
+	return nil
+}
+
+func checkPayeeCount(n int) error {
+	if n > MaxPayees {
+		return fmt.Errorf("%w: got %d, but at most %d fit in a transaction", ErrTooManyPayees, n, MaxPayees)
 	}
 	return nil
 }

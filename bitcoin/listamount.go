@@ -1,6 +1,7 @@
 package bitcoin
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -18,6 +19,8 @@ var (
 	unitBTC = unit{"BTC", 8}
 	unitSat = unit{"satoshis", 0}
 )
+
+var errZero = errors.New("zero")
 
 // columnUnits maps each allowed CSV amount column heading to its unit. These are the units that Electrum offers.
 var columnUnits = map[string]unit{
@@ -59,7 +62,7 @@ func (u unit) parse(s string) (Sat, error) {
 		return 0, hint.Add(err, "check the amount and its unit")
 	}
 	if v == 0 {
-		return 0, hint.Add(fmt.Errorf("%w: %s is zero", ErrAmount, quote(s)), "remove the payee from the list")
+		return 0, fmt.Errorf("%w: %s is %w", ErrAmount, quote(s), errZero)
 	}
 	return Sat(v), nil
 }

@@ -75,6 +75,7 @@ var fixes = []struct {
 }{
 	{ErrAddress, "confirm the address with the payee"},
 	{ErrNetwork, "ask the payee for an address on this network"},
+	{errZero, "remove the payee from the list"},
 	{ErrAmount, "use whole satoshis in a sats column or at most 8 decimal places in a btc column; " +
 		"amounts must be positive and total at most 21 million BTC"},
 	{ErrDust, "carry the amount over to a later list"},

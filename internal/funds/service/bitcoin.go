@@ -40,15 +40,6 @@ func parseTreasuryKey(key []byte) ([33]byte, error) {
 	return [33]byte(key), nil
 }
 
-// parseAddress returns the output script for address. field names the request field in errors.
-func (r roster) parseAddress(field, address string) ([]byte, error) {
-	script, err := bitcoin.ParseAddress(r.network, address)
-	if err != nil {
-		return nil, rpc.Invalid("%s: %v", field, err)
-	}
-	return script, nil
-}
-
 // address returns the address for script, or "" if script is empty.
 func (r roster) address(script []byte) string {
 	address, _ := bitcoin.EncodeAddress(r.network, script) // the federation only pays and watches addresses

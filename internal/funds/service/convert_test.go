@@ -146,7 +146,7 @@ func FuzzFundsFields(f *testing.F) {
 		_, txidErr := parseTxID(text)
 		_, outPointErr := parseOutPoint(text)
 		_, keyErr := parseTreasuryKey([]byte(text))
-		_, listErr := r.parseList("id", &pb.PayoutOrder{
+		_, listErr := r.encodeOrder("id", &pb.PayoutOrder{
 			Payees: []*pb.Payee{{Address: address, AmountSat: amount}}, RestAddress: text,
 		})
 		for _, err := range []error{txidErr, outPointErr, keyErr, listErr} {

@@ -24,18 +24,10 @@ func paymentName(id wallet.PaymentID) string {
 // payoutID extracts the ID from a payout's resource name.
 func payoutID(name string) (string, error) {
 	id, ok := strings.CutPrefix(name, rpc.PayoutCollection)
-	if !ok || checkPayoutID(id) != nil {
+	if !ok || id == "" || bitcoin.CheckPayoutID(id) != nil {
 		return "", rpc.BadName(name, rpc.PayoutCollection+"{payout ID}")
 	}
 	return id, nil
-}
-
-func checkPayoutID(id string) error {
-	if id == "" || bitcoin.CheckPayoutID(id) != nil {
-		return rpc.Invalid(`payout_id must be 1 to %d printable ASCII characters and must not start with "payouts/"`,
-			bitcoin.MaxPayoutID)
-	}
-	return nil
 }
 
 // outPointID extracts the outpoint from the resource name of a reward or pool UTXO.

@@ -12,6 +12,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
@@ -22,46 +23,18 @@ import (
 
 // encodeOrder encodes a payout order as a treasury proposal.
 func (r roster) encodeOrder(id string, o *pb.PayoutOrder) ([]byte, error) {
-	if err := checkPayoutID(id); err != nil {
-		return nil, err
-	}
 	if len(o.GetContext()) > treasury.MaxContext {
 		return nil, rpc.Invalid("context exceeds %d bytes", treasury.MaxContext)
 	}
-	list, err := r.parseList(id, o)
+
+	rows := xslices.Map(o.GetPayees(), func(p *pb.Payee) bitcoin.Row {
+		return bitcoin.Row{Address: p.GetAddress(), Amount: bitcoin.Sat(p.GetAmountSat())}
+	})
+	list, err := bitcoin.ParseOrder(r.network, id, rows, o.GetRestAddress())
 	if err != nil {
-		return nil, err
+		return nil, rpc.Invalid("%v", hint.Inline(err))
 	}
 	return treasury.PayoutProposal(list, o.GetContext())
-}
-
-func (r roster) parseList(id string, o *pb.PayoutOrder) (bitcoin.PayoutList, error) {
-	if len(o.GetPayees()) > bitcoin.MaxPayees {
-		return bitcoin.PayoutList{}, rpc.Invalid("an order can have at most %d payees", bitcoin.MaxPayees)
-	}
-
-	payees := make([]bitcoin.Payee, len(o.GetPayees()))
-	for i, payee := range o.GetPayees() {
-		script, err := r.parseAddress(fmt.Sprintf("payees[%d]", i), payee.GetAddress())
-		if err != nil {
-			return bitcoin.PayoutList{}, err
-		}
-		payees[i] = bitcoin.Payee{Script: script, Amount: bitcoin.Sat(payee.GetAmountSat())}
-	}
-
-	var rest []byte
-	if o.GetRestAddress() != "" {
-		var err error
-		if rest, err = r.parseAddress("rest_address", o.RestAddress); err != nil {
-			return bitcoin.PayoutList{}, err
-		}
-	}
-
-	list, err := bitcoin.NewPayoutListWithRest(r.network, id, payees, rest)
-	if err != nil {
-		return list, rpc.Invalid("order: %v", err)
-	}
-	return list, nil
 }
 
 func (r roster) order(list bitcoin.PayoutList) *pb.PayoutOrder {

@@ -218,7 +218,7 @@ func TestEachWrongValueIsNamedByItsKey(t *testing.T) {
 		`chain.cert_file = "rpc.cert"`:                "which is not encrypted",
 		`chain.poll_seconds = 0`:                      "chain.poll_seconds: 0",
 		`policy.fee_max = 0`:                          "policy.fee_max: 0",
-		`policy.daily_limit = "5"`:                    `policy.daily_limit: "5" is not an amount`,
+		`policy.daily_limit = "5"`:                    `policy.daily_limit: invalid amount: "5" is not an amount`,
 		`policy.spend_limit = "0btc"`:                 "policy.spend_limit: ",
 		`policy.allow_list = ["bcrt1qw508d6qejxtd"]`:  "policy.allow_list: ",
 		`policy.validator = [""]`:                     "policy.validator: ",

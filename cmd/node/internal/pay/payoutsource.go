@@ -12,7 +12,6 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
@@ -74,7 +73,7 @@ func (src *payoutSource) parseArgs(args []string) error {
 		src.isRest = true
 		return nil
 	}
-	sat, err := config.Amount(src.amount[0]).Sat()
+	sat, err := bitcoin.ParseAmount(src.amount[0])
 	if err != nil {
 		return cli.Usage(fmt.Errorf("--amount: %w", err), "use btc with up to 8 decimals, or a whole number of sat")
 	}

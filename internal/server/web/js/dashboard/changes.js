@@ -48,7 +48,7 @@ const normalize = text => text.toLowerCase().replace(/[^a-z0-9]/g, '').replace(/
 const proposedAmount = p => sum(p.createPayout.order?.payees?.map(x => x.amountSat) ?? []);
 
 /** Warns about other payouts with a similar ID or the same amount, since a faulty member could duplicate a list. */
-function lookAlikes(own, total) {
+export function lookAlikes(own, total) {
   const approved = [...state.openPayouts, ...state.payouts.payouts ?? []]
     .filter(p => p.state !== 'STATE_CANCELED');
   const others = [

@@ -6,7 +6,7 @@ import { call, fundsService, may, newRequestId } from '../api.js';
 import { state } from './state.js';
 import { enumText, facts, foreign, idOf, payeeTable, quoted, sum, until } from './parts.js';
 import { Attempt, closeButton, isShown, show } from './dialog.js';
-import { feeFact, missingFunds } from './changes.js';
+import { feeFact, lookAlikes, missingFunds } from './changes.js';
 import { conflict } from './inbox.js';
 
 const MAX_FILE = 1 << 20; // bitcoin.MaxListFile
@@ -16,13 +16,25 @@ const EXAMPLE = 'id,week 47\naddress,btc\nbc1q…,0.25';
 function oneRowList({ address, amount }) {
   if (!address.trim()) throw new Error('enter the address to pay');
 
-  const [, number, unit] = /^(\d+(?:\.\d+)?) ?(btc|sats?)$/.exec(amount.trim().toLowerCase()) ?? [];
+  // The quotes keep a comma in the address from adding a column.
+  const payee = `"${address.trim().replaceAll('"', '""')}"`;
+  const text = amount.trim().toLowerCase();
+  if (text === 'rest') return `address,sats\n${payee},rest`;
+
+  // This only splits off the unit. The node checks the number.
+  const [, number, unit] = /^(\d[\d.e-]*) ?(btc|sats?)$/.exec(text) ?? [];
   if (!unit) throw new Error('the amount needs a number and a unit, such as “0.25 btc” or “25000 sat”');
   if (Number(number) === 0) throw new Error('the amount is zero');
-
-  // The quotes keep a comma in the address from adding a column.
-  return `address,${unit === 'btc' ? 'btc' : 'sats'}\n"${address.trim().replaceAll('"', '""')}",${number}`;
+  return `address,${unit}\n${payee},${number}`;
 }
+
+/** Reads a text file as the CLI does. Unlike File.text, FileReader recognizes the UTF-16 that spreadsheets write. */
+const readText = file => new Promise((resolve, reject) => {
+  const reader = new FileReader();
+  reader.onload = () => resolve(reader.result);
+  reader.onerror = () => reject(reader.error);
+  reader.readAsText(file);
+});
 
 /** Opens the payout form. kind is 'address' or 'list'. */
 export const newPayout = kind => edit({ kind, payoutId: '', text: '', address: '', amount: '' });
@@ -42,7 +54,7 @@ function edit(draft) {
       draft.text = '';
     } else {
       problems = [];
-      draft.text = await file.text();
+      draft.text = await readText(file);
     }
     document.getElementById('list-text').value = draft.text;
     redraw();
@@ -81,7 +93,7 @@ function edit(draft) {
 
   const idField = note => html`
     <label>Payout ID <small>Each ID is paid at most once. ${note}</small>
-      <input id="payout-id" ?autofocus=${isList} maxlength="64" .value=${draft.payoutId}
+      <input id="payout-id" ?autofocus=${isList} .value=${draft.payoutId}
         @input=${e => draft.payoutId = e.target.value}></label>`;
   const listFields = () => html`
     ${idField('You can also put it in the list.')}
@@ -133,6 +145,7 @@ function obstacle(checked) {
 function review(draft, createPayout, checked) {
   const { payoutId, order } = createPayout;
   const payees = checked.payees ?? order.payees ?? [];
+  const total = sum(payees.map(p => p.amountSat));
   const attempt = new Attempt();
   const requestId = newRequestId();
   const blocked = obstacle(checked);
@@ -156,10 +169,11 @@ function review(draft, createPayout, checked) {
 
   show(html`Pay ${quoted(payoutId)}?`, redraw => html`
     ${facts(
-      ['Amount', html`<b>${btc(sum(payees.map(p => p.amountSat)))}</b>
+      ['Amount', html`<b>${btc(total)}</b>
         to ${plural(payees.length, 'address', 'addresses')}`],
       order.restAddress && ['Plus', html`<b class="warn">the rest of the treasury</b>`],
-      !blocked && feeFact(checked))}
+      !blocked && feeFact(checked),
+      !blocked && lookAlikes(payoutId, total))}
     ${payeeTable('Payees', payees, order.restAddress)}
     ${checked.conflicts.map(conflict)}
     ${blocked ?? html`

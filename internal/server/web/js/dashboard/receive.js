@@ -79,7 +79,7 @@ function newAddress() {
     <div class="row">${copyButton('Copy', reserved.address)}${closeButton()}</div>`;
   const form = redraw => html`
     <label>Label <small>Optional. All members can see it, and it appears in the ledger with each payment.</small>
-      <input autofocus maxlength="128" ?readonly=${attempt.busy || attempt.uncertain}
+      <input autofocus ?readonly=${attempt.busy || attempt.uncertain}
         @input=${e => label = e.target.value}></label>
     ${attempt.view('Trying again will return the same address.')}
     <div class="row">${closeButton(false)}

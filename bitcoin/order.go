@@ -1,0 +1,68 @@
+package bitcoin
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+// A Row is a payee whose address hasn't been parsed yet.
+type Row struct {
+	Address string
+	Amount  Sat
+}
+
+// ParseOrder validates a payout that was given as separate values rather than as a file. It applies the same checks as
+// [ParseList], but also requires a payout ID. rest is the address for [PayoutList.Rest], or empty. Errors identify a
+// payee by its position, starting at 1.
+func ParseOrder(network Network, id string, rows []Row, rest string) (PayoutList, error) {
+	if id == "" {
+		return PayoutList{}, fmt.Errorf("%w: missing payout ID", ErrFormat)
+	}
+	if err := checkPayeeCount(len(rows)); err != nil {
+		return PayoutList{}, err
+	}
+
+	payees := make([]Payee, len(rows))
+	numbers := make(map[string]int, len(rows)) // by script
+	for i, row := range rows {
+		number := i + 1
+		script, err := ParseAddress(network, row.Address)
+		if err != nil {
+			return PayoutList{}, fmt.Errorf("payee %d: %w", number, err)
+		}
+		if err := checkPayee(script, row.Amount); err != nil {
+			return PayoutList{}, fmt.Errorf("payee %d, %s: %w", number, row.Address, err)
+		}
+		if first, seen := numbers[string(script)]; seen {
+			return PayoutList{}, fmt.Errorf("%w: payees %d and %d are both %s; combine their amounts",
+				ErrDuplicatePayee, first, number, row.Address)
+		}
+		numbers[string(script)] = number
+		payees[i] = Payee{Script: script, Amount: row.Amount}
+	}
+
+	if rest == "" {
+		return NewPayoutList(network, id, payees)
+	}
+	script, err := ParseAddress(network, rest)
+	if err != nil {
+		return PayoutList{}, fmt.Errorf("rest address: %w", err)
+	}
+	return NewPayoutListWithRest(network, id, payees, script)
+}
+
+// ParseAmount parses a positive amount with a unit, such as "0.5btc" or "2000 sat". The number follows the same rules
+// as in a payout file. Errors wrap [ErrAmount].
+func ParseAmount(s string) (Sat, error) {
+	for _, name := range []string{"btc", "sats", "sat"} {
+		number, hasUnit := strings.CutSuffix(strings.ToLower(s), name)
+		number = strings.TrimSuffix(number, " ")
+		if hasUnit && number != "" && isDigits(number[len(number)-1:]) {
+			return columnUnits[name].parse(number)
+		}
+	}
+	err := fmt.Errorf("%w: %s is not an amount with a unit", ErrAmount, quote(s))
+	return 0, hint.Add(err, `use btc or sat, as in "0.5btc" or "2000sat"`)
+}

@@ -1,0 +1,118 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/test/testutil/payoutcases"
+)
+
+// err returns the command's error output as an error, or nil if it succeeded.
+func (o outcome) err() error {
+	if o.code == cli.ExitOK {
+		return nil
+	}
+	return errors.New(o.stderr)
+}
+
+// wantProblem checks that err mentions problem and doesn't reveal a secret, or that it's nil if problem is empty.
+func wantProblem(t *testing.T, what string, err error, problem string) {
+	t.Helper()
+	switch {
+	case problem == "" && err != nil:
+		t.Errorf("%s: %v, want success", what, err)
+	case problem != "" && (err == nil || !strings.Contains(err.Error(), problem)):
+		t.Errorf("%s: %v, want an error with %q", what, err, problem)
+	case err != nil && strings.Contains(err.Error(), payoutcases.Secret):
+		t.Errorf("%s: the error reveals the secret: %v", what, err)
+	}
+}
+
+// TestEveryEntryPointChecksAPayoutAlike submits each payout in every way. An ID is only accepted for one list, so this
+// also shows that they all read a valid payout in the same way.
+func TestEveryEntryPointChecksAPayoutAlike(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	approveAll := frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
+		cfg.Validator = func(context.Context, funds.Spend) error { return nil }
+	})
+	c := newCluster(t, 2, approveAll)
+	alice := terminalsOf(t, c)[0]
+	api := c.Server("member1").Client()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+
+	cases := payoutcases.All()
+	spaced := cases[0] // CSV files and the dashboard trim the ID, so the shared table doesn't have this case.
+	spaced.Name = "ID with a space"
+	spaced.ID = "rent "
+	spaced.Problem = "end with a space"
+	var accepted int
+
+	for _, p := range append(cases, spaced) {
+		order := funds.PayoutOrder{PayoutID: p.ID, Rest: p.Address}
+		message := &pb.PayoutOrder{RestAddress: p.Address}
+		if !p.IsRest() {
+			order = funds.PayoutOrder{PayoutID: p.ID, Payees: []funds.Payee{{Address: p.Address, Amount: p.Sat}}}
+			message = &pb.PayoutOrder{Payees: []*pb.Payee{{Address: p.Address, AmountSat: int64(p.Sat)}}}
+		}
+		hasInteger := p.IsRest() || p.Sat != 0
+		if hasInteger {
+			_, err := funds.WalletOf(c.Member("member1")).Pay(ctx, order)
+			wantProblem(t, p.Name+" in the library", err, p.Problem)
+
+			check, err := api.CheckPayout(ctx, &pb.CheckPayoutRequest{PayoutId: p.ID, Order: message})
+			wantProblem(t, p.Name+" in CheckPayout", err, p.Problem)
+			if err == nil && check.Accepted == nil {
+				t.Errorf("%s: CheckPayout = %v, want the library's payout", p.Name, check)
+			}
+
+			create := &pb.Proposal_CreatePayout{PayoutId: p.ID, Order: message}
+			change := &pb.Proposal_CreatePayout_{CreatePayout: create}
+			_, err = api.Approve(ctx, &pb.ApproveRequest{Proposal: &pb.Proposal{Change: change}})
+			wantProblem(t, p.Name+" in Approve", err, p.Problem)
+		}
+
+		type input struct {
+			name, stdin string
+			args        []string
+		}
+		flags := []string{"--id", p.ID, "--to", p.Address, "--amount", p.Number + p.Unit}
+		inputs := []input{{name: "flags", args: flags}}
+		if p != spaced {
+			csv := fmt.Sprintf("id,%s\naddress,%s\n%s,%s\n", p.ID, cmp.Or(p.Unit, "sat"), p.Address, p.Number)
+			inputs = append(inputs, input{name: "CSV", stdin: csv, args: []string{"-"}})
+		}
+		if p.Sat != 0 {
+			list := fmt.Sprintf(`{"id": %q, "payouts": [{"address": %q, "sats": %d}]}`, p.ID, p.Address, p.Sat)
+			inputs = append(inputs, input{name: "JSON", stdin: list, args: []string{"-"}})
+		}
+		for _, in := range inputs {
+			for _, mode := range []string{"--dry-run --network regtest", "--dry-run", ""} {
+				args := append(strings.Fields("payout create "+mode), in.args...)
+				err := execute(t, alice.dir, in.stdin, args...).err()
+				wantProblem(t, fmt.Sprintf("%s in %s with %q", p.Name, in.name, mode), err, p.Problem)
+			}
+		}
+
+		if p.Problem == "" {
+			accepted++
+		}
+	}
+
+	proposals := must.Get(api.ListProposals(ctx, new(pb.ListProposalsRequest))).Proposals
+	if len(proposals) != accepted {
+		t.Errorf("the log has %d proposals, want only the %d valid ones", len(proposals), accepted)
+	}
+}
