@@ -67,7 +67,7 @@ func (l Limits) parse(network bitcoin.Network) (policy.Limits, error) {
 	for _, address := range l.Allowed {
 		script, err := bitcoin.ParseAddress(network, address)
 		if err != nil {
-			return policy.Limits{}, fmt.Errorf("allowed payee %q: %w", address, err)
+			return policy.Limits{}, fmt.Errorf("allowed payee: %w", err)
 		}
 		parsed.Allowed = append(parsed.Allowed, script)
 	}

@@ -2,11 +2,14 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"strings"
 
+	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -59,6 +62,18 @@ func CallAdmin[Req, Res any](
 		return nil, err
 	}
 	return m(c, ctx, req)
+}
+
+// refuseInvalidText is a client interceptor that reports an argument in the wrong encoding as a usage error. Otherwise
+// it would look like a call that failed after it was sent.
+func refuseInvalidText(next connect.UnaryFunc) connect.UnaryFunc {
+	return func(ctx context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {
+		message, _ := request.Any().(proto.Message)       // every request is one
+		if _, err := proto.Marshal(message); err != nil { // only fails on invalid UTF-8
+			return nil, Usage(errors.New("an argument is not valid UTF-8"), "check your terminal's encoding")
+		}
+		return next(ctx, request)
+	}
 }
 
 // HasReason reports whether err is an API error with one of the given reasons.

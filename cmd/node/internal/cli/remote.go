@@ -113,6 +113,7 @@ func (a *App) Client() (MemberClient, error) {
 
 	explainer := &delayExplainer{app: a}
 	explainer.member, err = client.New(target, connect.WithInterceptors(
+		connect.UnaryInterceptorFunc(refuseInvalidText),
 		connect.UnaryInterceptorFunc(a.trackChanges),
 		connect.UnaryInterceptorFunc(explainer.intercept),
 	))

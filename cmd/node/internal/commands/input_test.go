@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -114,5 +117,70 @@ func TestEveryEntryPointChecksAPayoutAlike(t *testing.T) {
 	proposals := must.Get(api.ListProposals(ctx, new(pb.ListProposalsRequest))).Proposals
 	if len(proposals) != accepted {
 		t.Errorf("the log has %d proposals, want only the %d valid ones", len(proposals), accepted)
+	}
+}
+
+func TestEveryEntryPointChecksNamesAlike(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithBitcoin())
+	alice := terminalsOf(t, c)[0]
+	member := c.Member("member1")
+	api := c.Server("member1").Client()
+	ctx := t.Context()
+
+	// Each function returns a command line, and the errors from the equivalent library and API calls.
+	keyName := func(text string) (args []string, libraryErr, apiErr error) {
+		_, libraryErr = member.EnsureKey(ctx, text)
+		create := &pb.Proposal_CreateKey_{CreateKey: &pb.Proposal_CreateKey{KeyId: text, Suite: pb.Suite_SUITE_BITCOIN}}
+		_, apiErr = api.Approve(ctx, &pb.ApproveRequest{Proposal: &pb.Proposal{Change: create}})
+		return []string{"key", "create", text}, libraryErr, apiErr
+	}
+	label := func(text string) (args []string, libraryErr, apiErr error) {
+		_, libraryErr = funds.WalletOf(member).Address(ctx, text)
+		request := &pb.CreateReceivingAddressRequest{ReceivingAddress: &pb.ReceivingAddress{Label: text}}
+		_, apiErr = api.CreateReceivingAddress(ctx, request)
+		return []string{"wallet", "address", "--label", text}, libraryErr, apiErr
+	}
+	tests := []struct {
+		submit        func(string) ([]string, error, error)
+		text, problem string
+	}{
+		{keyName, "Bridge", "may only contain"},
+		{keyName, "treasury/9", "reserved"},
+		{keyName, strings.Repeat("x", 200), "characters long"},
+		{label, strings.Repeat("é", 64), ""},
+		{label, strings.Repeat("é", 64) + "x", "128 bytes"},
+		{label, "two\nlines", "control characters"},
+	}
+
+	for _, test := range tests {
+		args, libraryErr, apiErr := test.submit(test.text)
+		wantProblem(t, test.text+" in the library", libraryErr, test.problem)
+		wantProblem(t, test.text+" in the API", apiErr, test.problem)
+		wantProblem(t, test.text+" in the CLI", execute(t, alice.dir, "", args...).err(), test.problem)
+	}
+
+	// The API can't carry these at all, so nothing is sent.
+	for _, line := range []string{"key create", "wallet address --label", "admin token create --access read"} {
+		args := append(strings.Fields(line), "caf\xe9")
+		execute(t, alice.dir, "", args...).want(t, cli.ExitUsage, "not valid UTF-8")
+	}
+}
+
+func TestPrivateKeyInPlaceOfAnAddressIsNotPrinted(t *testing.T) {
+	t.Parallel()
+	const problem = "looks like a private key"
+	dir := t.TempDir()
+	text := fmt.Sprintf("network = 'regtest'\npolicy.allow_list = [%q]", payoutcases.Secret)
+	must.Do(t, os.WriteFile(filepath.Join(dir, config.Name), []byte(text), 0o600))
+	lines := []string{
+		"admin config",
+		"init --name alice --network regtest --refund-address " + payoutcases.Secret,
+		"pool watchtower files --mirror files --network regtest --federation " + strings.Repeat("1", 64) +
+			" --known-address " + payoutcases.Secret,
+	}
+
+	for _, line := range lines {
+		wantProblem(t, line, terminal{t, dir}.exec("", line).err(), problem)
 	}
 }

@@ -163,7 +163,7 @@ func (p Policy) check(network bitcoin.Network, allowed []string) error {
 
 	for _, address := range allowed {
 		_, err := bitcoin.ParseAddress(network, address)
-		problems = append(problems, withKey(fmt.Sprintf("policy.allow_list: %.100q", address), err))
+		problems = append(problems, withKey("policy.allow_list", err))
 	}
 
 	switch {

@@ -25,21 +25,16 @@ type exitFlags struct {
 	phrase     cli.PassphraseFlags
 	node       cli.ChainFlags
 	to, claims string
-	feeRate    float64
+	feeRate    bitcoin.SatPerKWU // 0 to use an estimate
 	send       bool
 }
-
-// Limits for --fee-rate, in sat/vB. Anything outside this range is assumed to be a typo.
-const (
-	minExitFeeRate = 0.1
-	maxExitFeeRate = 10_000
-)
 
 // maxClaimsFile is the size limit for the --claims file, in bytes.
 const maxClaimsFile = 64 << 20
 
 func bondExitCmd(a *cli.App) *cobra.Command {
 	var f exitFlags
+	var satPerVByte float64
 	cmd := &cobra.Command{
 		Use:   "exit --to ADDRESS",
 		Short: "Withdraw your bond, deposit or refund without the other members",
@@ -59,9 +54,11 @@ node didn't respond.`,
 		Example: `  frostfed bond exit --to bc1q...
   frostfed bond exit --to bc1q... --fee-rate 8.5 --send`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			isInRange := f.feeRate >= minExitFeeRate && f.feeRate <= maxExitFeeRate
-			if cmd.Flags().Changed("fee-rate") && !isInRange {
-				return cli.Usage(fmt.Errorf("--fee-rate %g is out of range", f.feeRate), "use 0.1 to 10000 sat/vB")
+			if cmd.Flags().Changed("fee-rate") {
+				var err error
+				if f.feeRate, err = cli.ParseFeeRate(satPerVByte); err != nil {
+					return err
+				}
 			}
 
 			exits, err := signExits(cmd.Context(), a, f)
@@ -80,7 +77,7 @@ node didn't respond.`,
 
 	flags := cmd.Flags()
 	flags.StringVar(&f.to, "to", "", "destination address in your own wallet")
-	flags.Float64Var(&f.feeRate, "fee-rate", 0, "fee rate in sat/vB (default the Bitcoin node's estimate)")
+	flags.Float64Var(&satPerVByte, "fee-rate", 0, "fee rate in sat/vB (default the Bitcoin node's estimate)")
 	flags.BoolVar(&f.send, "send", false, "broadcast the transactions that are already valid")
 	flags.StringVar(&f.claims, "claims", "", "exit.claims `FILE` from another member; doesn't need to be trusted")
 	cli.Require(cmd, "to")
@@ -133,7 +130,7 @@ func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]funds.ExitTx, er
 }
 
 func exitOptions(a *cli.App, f exitFlags, networkName string) (funds.BondExitOptions, error) {
-	opts := funds.BondExitOptions{To: f.to, FeeRate: bitcoin.SatPerKWU(f.feeRate * float64(bitcoin.PerVByte(1)))}
+	opts := funds.BondExitOptions{To: f.to, FeeRate: f.feeRate}
 	network, err := bitcoin.ParseNetwork(networkName)
 	if err != nil {
 		return opts, err

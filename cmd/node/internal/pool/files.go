@@ -42,11 +42,15 @@ func registerKnownAddress(cmd *cobra.Command, address *string) {
 
 // parseKnownAddress returns the Taproot output key of a pool address.
 func parseKnownAddress(network bitcoin.Network, address string) ([32]byte, error) {
-	script, _ := bitcoin.DefinedScript(network, address) // an invalid address has no script and is rejected below
+	const next = "pass the pool's address, not your own"
+	script, err := bitcoin.ParseAddress(network, address)
+	if err != nil {
+		return [32]byte{}, cli.Usage(fmt.Errorf("--known-address is not a %v Taproot address: %w", network, err), next)
+	}
 	key, ok := strings.CutPrefix(string(script), taprootPrefix)
 	if !ok {
 		err := fmt.Errorf("--known-address %q is not a %v Taproot address", address, network)
-		return [32]byte{}, cli.Usage(err, "pass the pool's address, not your own")
+		return [32]byte{}, cli.Usage(err, next)
 	}
 	return [32]byte([]byte(key)), nil
 }
