@@ -35,7 +35,7 @@ performance: ## regenerate the plot and tables in docs/performance.md; needs Lin
 		| tee docs/performance/scale.txt
 	GOGC=400 go test ./test/sim -run '^$$' -bench 'Kinds/././n=4|Kinds/(bitcoin|ed25519)/false' -benchtime 1x \
 		-timeout 0 -members 4,16 | tee docs/performance/kinds.txt
-	GOGC=400 GOMEMLIMIT=4500MiB go test . -run '^TestScale$$' -count 1 -v -timeout 0 -members $(SIZES) \
+	GOGC=400 GOMEMLIMIT=4500MiB go test ./test/library -run '^TestScale$$' -count 1 -v -timeout 0 -members $(SIZES) \
 		| tee docs/performance/members.txt
 	cd test/lab/plot && go run . ../../../docs
 

@@ -27,27 +27,9 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/libtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
-
-// newSpend returns a PSBT that spends a Taproot output with the internal key public, along with that output.
-func newSpend(t *testing.T, public []byte) (*psbt.Packet, *wire.TxOut) {
-	t.Helper()
-	internal, err := schnorr.ParsePubKey(public)
-	must.Succeed(t, "parse the public key", err)
-	script, err := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(internal))
-	must.Succeed(t, "make the script", err)
-
-	tx := wire.NewMsgTx(2)
-	tx.AddTxIn(wire.NewTxIn(&wire.OutPoint{Index: 1}, nil, nil))
-	tx.AddTxOut(wire.NewTxOut(9_000, script))
-
-	packet, err := psbt.NewFromUnsignedTx(tx)
-	must.Succeed(t, "make the PSBT", err)
-	packet.Inputs[0].WitnessUtxo = wire.NewTxOut(10_000, script)
-	packet.Inputs[0].TaprootInternalKey = public
-	return packet, packet.Inputs[0].WitnessUtxo
-}
 
 func TestKeys(t *testing.T) {
 	t.Parallel()
@@ -69,7 +51,7 @@ func TestKeys(t *testing.T) {
 		return r.(frostfed.Request)
 	}
 
-	ctx := testContext(t)
+	ctx := libtest.Context(t)
 	m := c.Member("member1")
 	key := c.EnsureKey("bridge")
 	edKey := c.EnsureKey("ca", frostfed.WithSuite(frostfed.Ed25519))
@@ -77,7 +59,7 @@ func TestKeys(t *testing.T) {
 	t.Run("the validator sees the hash, the proposer and the context", func(t *testing.T) {
 		deadline := time.Now().Add(time.Hour).Truncate(time.Millisecond)
 		order := frostfed.WithContextData([]byte("7"))
-		signAndVerify(t, key, key.PublicKey(), "raw", order, frostfed.WithDeadline(deadline))
+		libtest.SignAndVerify(t, key, key.PublicKey(), "raw", order, frostfed.WithDeadline(deadline))
 
 		r := lastRequest(t, frostfed.KindRaw)
 		wantEqual(t, "Proposer", r.Proposer, "member1")
@@ -87,8 +69,8 @@ func TestKeys(t *testing.T) {
 		if !r.Deadline.Equal(deadline) {
 			t.Errorf("Deadline = %v, want %v", r.Deadline, deadline)
 		}
-		if !bytes.Equal(r.Message, hash("raw")) {
-			t.Errorf("Message = %x, want %x", r.Message, hash("raw"))
+		if !bytes.Equal(r.Message, libtest.Hash("raw")) {
+			t.Errorf("Message = %x, want %x", r.Message, libtest.Hash("raw"))
 		}
 		if !bytes.Equal(r.PublicKey, key.PublicKey()) {
 			t.Errorf("PublicKey = %x, want %x", r.PublicKey, key.PublicKey())
@@ -96,7 +78,7 @@ func TestKeys(t *testing.T) {
 	})
 
 	t.Run("a signed PSBT passes the script interpreter", func(t *testing.T) {
-		packet, spent := newSpend(t, key.PublicKey())
+		packet, spent := libtest.NewSpend(t, key.PublicKey())
 		signed, err := key.SignPSBT(ctx, packet)
 		must.Succeed(t, "SignPSBT", err)
 
@@ -134,13 +116,13 @@ func TestKeys(t *testing.T) {
 		script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
 		must.Succeed(t, "parse the address", err)
 		outputKey := script[2:] // after the witness version and the length
-		signAndVerify(t, key, outputKey, "child", frostfed.WithPath(0, 5), frostfed.WithTaproot(nil))
+		libtest.SignAndVerify(t, key, outputKey, "child", frostfed.WithPath(0, 5), frostfed.WithTaproot(nil))
 
 		internal, err := schnorr.ParsePubKey(key.PublicKey())
 		must.Succeed(t, "parse the group key", err)
-		script, err = txscript.PayToTaprootScript(txscript.ComputeTaprootOutputKey(internal, hash("tree")))
+		script, err = txscript.PayToTaprootScript(txscript.ComputeTaprootOutputKey(internal, libtest.Hash("tree")))
 		must.Succeed(t, "make the script", err)
-		signature, err := key.SignMessage(ctx, 0, nil, frostfed.WithPath(), frostfed.WithTaproot(hash("tree")))
+		signature, err := key.SignMessage(ctx, 0, nil, frostfed.WithPath(), frostfed.WithTaproot(libtest.Hash("tree")))
 		must.Succeed(t, "SignMessage", err)
 		must.Succeed(t, "verify", bitcoin.VerifyBIP322(script, nil, signature))
 	})
@@ -162,39 +144,41 @@ func TestKeys(t *testing.T) {
 	})
 
 	t.Run("bad input is refused", func(t *testing.T) {
-		_, foreignKey := btcec.PrivKeyFromBytes(hash("another key"))
-		foreign, _ := newSpend(t, schnorr.SerializePubKey(foreignKey))
-		broken, _ := newSpend(t, key.PublicKey())
+		_, foreignKey := btcec.PrivKeyFromBytes(libtest.Hash("another key"))
+		foreign, _ := libtest.NewSpend(t, schnorr.SerializePubKey(foreignKey))
+		broken, _ := libtest.NewSpend(t, key.PublicKey())
 		broken.UnsignedTx.TxOut[0] = nil
 		large := frostfed.WithContextData(make([]byte, 1<<20))
 		past := frostfed.WithDeadline(time.Time{})
 
 		tests := map[string]struct{ got, want error }{
-			"31 bytes":           {errorOf(key.Sign(ctx, make([]byte, 31))), frostfed.ErrInvalid},
-			"a large context":    {errorOf(key.Sign(ctx, hash(""), large)), frostfed.ErrInvalid},
-			"a past deadline":    {errorOf(key.Sign(ctx, hash(""), past)), frostfed.ErrInvalid},
-			"no PSBT":            {errorOf(key.SignPSBT(ctx, nil)), frostfed.ErrInvalid},
-			"a nil output":       {errorOf(key.SignPSBT(ctx, broken)), frostfed.ErrInvalid},
-			"a foreign PSBT":     {errorOf(key.SignPSBT(ctx, foreign)), frostfed.ErrInvalid},
-			"a hardened index":   {errorOf(key.SignMessage(ctx, 1<<31, nil)), frostfed.ErrInvalid},
-			"an Ed25519 path":    {errorOf(edKey.Sign(ctx, nil, frostfed.WithPath(1))), frostfed.ErrInvalid},
-			"an Ed25519 PSBT":    {errorOf(edKey.SignPSBT(ctx, foreign)), frostfed.ErrSuite},
-			"an Ed25519 address": {errorOf(edKey.Address(0)), frostfed.ErrSuite},
-			"a Bitcoin Signer":   {errorOf(key.Signer(ctx)), frostfed.ErrSuite},
-			"another threshold":  {errorOf(m.EnsureKey(ctx, "bridge", frostfed.WithMajority())), frostfed.ErrSuite},
-			"too few options":    {errorOf(m.EnsureKey(ctx, "ca")), frostfed.ErrSuite},
-			"a missing key":      {errorOf(m.Key(ctx, "missing")), frostfed.ErrUnknownKey},
-			"a treasury key":     {errorOf(m.Key(ctx, "treasury/1")), frostfed.ErrUnknownKey},
+			"31 bytes":           {libtest.ErrorOf(key.Sign(ctx, make([]byte, 31))), frostfed.ErrInvalid},
+			"a large context":    {libtest.ErrorOf(key.Sign(ctx, libtest.Hash(""), large)), frostfed.ErrInvalid},
+			"a past deadline":    {libtest.ErrorOf(key.Sign(ctx, libtest.Hash(""), past)), frostfed.ErrInvalid},
+			"no PSBT":            {libtest.ErrorOf(key.SignPSBT(ctx, nil)), frostfed.ErrInvalid},
+			"a nil output":       {libtest.ErrorOf(key.SignPSBT(ctx, broken)), frostfed.ErrInvalid},
+			"a foreign PSBT":     {libtest.ErrorOf(key.SignPSBT(ctx, foreign)), frostfed.ErrInvalid},
+			"a hardened index":   {libtest.ErrorOf(key.SignMessage(ctx, 1<<31, nil)), frostfed.ErrInvalid},
+			"an Ed25519 path":    {libtest.ErrorOf(edKey.Sign(ctx, nil, frostfed.WithPath(1))), frostfed.ErrInvalid},
+			"an Ed25519 PSBT":    {libtest.ErrorOf(edKey.SignPSBT(ctx, foreign)), frostfed.ErrSuite},
+			"an Ed25519 address": {libtest.ErrorOf(edKey.Address(0)), frostfed.ErrSuite},
+			"a Bitcoin Signer":   {libtest.ErrorOf(key.Signer(ctx)), frostfed.ErrSuite},
+			"too few options":    {libtest.ErrorOf(m.EnsureKey(ctx, "ca")), frostfed.ErrSuite},
+			"a missing key":      {libtest.ErrorOf(m.Key(ctx, "missing")), frostfed.ErrUnknownKey},
+			"a treasury key":     {libtest.ErrorOf(m.Key(ctx, "treasury/1")), frostfed.ErrUnknownKey},
+			"another threshold": {
+				libtest.ErrorOf(m.EnsureKey(ctx, "bridge", frostfed.WithMajority())), frostfed.ErrSuite,
+			},
 			"another suite": {
-				errorOf(m.EnsureKey(ctx, "ca", frostfed.WithSuite(frostfed.P256))), frostfed.ErrSuite,
+				libtest.ErrorOf(m.EnsureKey(ctx, "ca", frostfed.WithSuite(frostfed.P256))), frostfed.ErrSuite,
 			},
 			"both options": {
-				errorOf(m.EnsureKey(ctx, "both", frostfed.WithMajority(), frostfed.WithDoubleSignProtection())),
+				libtest.ErrorOf(m.EnsureKey(ctx, "both", frostfed.WithMajority(), frostfed.WithDoubleSignProtection())),
 				frostfed.ErrOptions,
 			},
 		}
 		for what, test := range tests {
-			wantError(t, what, test.got, test.want)
+			libtest.WantError(t, what, test.got, test.want)
 			if errors.As(test.got, new(*frostfed.UnknownOutcomeError)) {
 				t.Errorf("%s: error = %v, want a known outcome", what, test.got)
 			}
@@ -210,26 +194,26 @@ func TestKeys(t *testing.T) {
 	t.Run("zero options change nothing", func(t *testing.T) {
 		same, err := m.EnsureKey(ctx, "bridge", frostfed.KeyOption{})
 		must.Succeed(t, "EnsureKey", err)
-		signAndVerify(t, same, key.PublicKey(), "no options", frostfed.SignOption{})
+		libtest.SignAndVerify(t, same, key.PublicKey(), "no options", frostfed.SignOption{})
 	})
 
 	t.Run("a retired key doesn't sign, and its name can't be reused", func(t *testing.T) {
 		c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.RetireKey(ctx, key.Name()) })
 
-		_, err := key.Sign(ctx, hash("retired"))
-		wantError(t, "Sign after RetireKey", err, frostfed.ErrUnknownKey)
+		_, err := key.Sign(ctx, libtest.Hash("retired"))
+		libtest.WantError(t, "Sign after RetireKey", err, frostfed.ErrUnknownKey)
 		_, err = key.Address(5)
-		wantError(t, "Address after RetireKey", err, frostfed.ErrUnknownKey)
+		libtest.WantError(t, "Address after RetireKey", err, frostfed.ErrUnknownKey)
 		_, err = key.Descriptor()
-		wantError(t, "Descriptor after RetireKey", err, frostfed.ErrUnknownKey)
+		libtest.WantError(t, "Descriptor after RetireKey", err, frostfed.ErrUnknownKey)
 		_, err = m.EnsureKey(ctx, "bridge")
-		wantError(t, "EnsureKey after RetireKey", err, frostfed.ErrUnknownKey)
+		libtest.WantError(t, "EnsureKey after RetireKey", err, frostfed.ErrUnknownKey)
 		_, err = m.Key(ctx, "bridge")
-		wantError(t, "Key after RetireKey", err, frostfed.ErrUnknownKey)
+		libtest.WantError(t, "Key after RetireKey", err, frostfed.ErrUnknownKey)
 
 		must.Succeed(t, "RetireKey the old key again", m.RetireKey(ctx, "bridge"))
 		for _, name := range []string{"", "never-made", "treasury/1"} {
-			wantError(t, "RetireKey "+name, m.RetireKey(ctx, name), frostfed.ErrUnknownKey)
+			libtest.WantError(t, "RetireKey "+name, m.RetireKey(ctx, name), frostfed.ErrUnknownKey)
 		}
 
 		keys, err := m.Keys(ctx)
@@ -299,31 +283,33 @@ func TestValidators(t *testing.T) {
 	key := c.EnsureKey("orders")
 
 	t.Run("one member cannot stop a signature", func(t *testing.T) {
-		signAndVerify(t, key, key.PublicKey(), "a refusal", with(reactions{"member2": refuses}))
-		signAndVerify(t, key, key.PublicKey(), "a panic", with(reactions{"member2": panics}))
-		signAndVerify(t, key, key.PublicKey(), "its own refusal", with(reactions{"member1": refuses}))
+		libtest.SignAndVerify(t, key, key.PublicKey(), "a refusal", with(reactions{"member2": refuses}))
+		libtest.SignAndVerify(t, key, key.PublicKey(), "a panic", with(reactions{"member2": panics}))
+		libtest.SignAndVerify(t, key, key.PublicKey(), "its own refusal", with(reactions{"member1": refuses}))
 	})
 
 	t.Run("two refusals end the request with their reasons", func(t *testing.T) {
-		_, err := key.Sign(testContext(t), hash("x"), with(reactions{"member2": refuses, "member3": refuses}))
-		wantError(t, "Sign", err, frostfed.ErrRefused)
+		refusing := with(reactions{"member2": refuses, "member3": refuses})
+		_, err := key.Sign(libtest.Context(t), libtest.Hash("x"), refusing)
+		libtest.WantError(t, "Sign", err, frostfed.ErrRefused)
 		if text := fmt.Sprint(err); !strings.Contains(text, "member3: member3 dislikes it") {
 			t.Errorf("error = %v, want member3's reason", err)
 		}
-		wantRefusals(t, err,
+		libtest.WantRefusals(t, err,
 			frostfed.Refusal{Member: "member2", Cause: frostfed.CauseValidator, Reason: "member2 dislikes it"},
 			frostfed.Refusal{Member: "member3", Cause: frostfed.CauseValidator, Reason: "member3 dislikes it"})
 	})
 
 	t.Run("a validator that returns RetryLater is asked again", func(t *testing.T) {
-		signAndVerify(t, key, key.PublicKey(), "later", with(reactions{"member2": refuses, "member3": postpones}))
+		postponing := with(reactions{"member2": refuses, "member3": postpones})
+		libtest.SignAndVerify(t, key, key.PublicKey(), "later", postponing)
 		if got := postponed.Load(); got != 2 {
 			t.Errorf("member3 was asked %d times, want 2", got)
 		}
 	})
 
 	t.Run("a panic does not approve", func(t *testing.T) {
-		ctx, cancel := context.WithCancel(testContext(t))
+		ctx, cancel := context.WithCancel(libtest.Context(t))
 		go func() {
 			for range 4 { // so at least one validator was asked again
 				<-panicking
@@ -331,7 +317,8 @@ func TestValidators(t *testing.T) {
 			cancel()
 		}()
 
-		_, err := key.Sign(ctx, hash("x"), with(reactions{"member1": reportsAndPanics, "member3": reportsAndPanics}))
+		panicking := with(reactions{"member1": reportsAndPanics, "member3": reportsAndPanics})
+		_, err := key.Sign(ctx, libtest.Hash("x"), panicking)
 		wantUnknown(t, "Sign", err, context.Canceled)
 	})
 
@@ -344,18 +331,19 @@ func TestValidators(t *testing.T) {
 			cancel()
 		}()
 
-		_, err := key.Sign(ctx, hash("x"), with(reactions{"member2": hangs, "member3": hangs}))
+		_, err := key.Sign(ctx, libtest.Hash("x"), with(reactions{"member2": hangs, "member3": hangs}))
 		if got := wantUnknown(t, "Sign", err, context.Canceled); got != id {
 			t.Errorf("the error has request ID %q, want %q", got, id)
 		}
 	})
 
 	t.Run("hanging validators don't block other requests or Close", func(t *testing.T) {
-		signAndVerify(t, key, key.PublicKey(), "beside", with(reactions{"member4": refuses}))
+		libtest.SignAndVerify(t, key, key.PublicKey(), "beside", with(reactions{"member4": refuses}))
 
 		result := make(chan error)
 		go func() {
-			_, err := key.Sign(testContext(t), hash("x"), with(reactions{"member1": hangs, "member2": hangs}))
+			hanging := with(reactions{"member1": hangs, "member2": hangs})
+			_, err := key.Sign(libtest.Context(t), libtest.Hash("x"), hanging)
 			result <- err
 		}()
 		<-hanging
@@ -365,9 +353,9 @@ func TestValidators(t *testing.T) {
 		c.Stop("member1")
 
 		wantUnknown(t, "Sign during Close", <-result, frostfed.ErrClosed)
-		wantError(t, "Err", m.Err(), frostfed.ErrClosed)
+		libtest.WantError(t, "Err", m.Err(), frostfed.ErrClosed)
 		_, err := m.Status(t.Context())
-		wantError(t, "Status after Close", err, frostfed.ErrClosed)
+		libtest.WantError(t, "Status after Close", err, frostfed.ErrClosed)
 	})
 }
 
@@ -377,21 +365,21 @@ func TestKeysAndResultsSurviveARestartOfAllMembers(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 4)
 	public := c.EnsureKey("orders").PublicKey()
 	once := frostfed.WithIdempotencyKey("order 1")
-	first := signAndVerify(t, keyAt(t, c.Member("member1"), "orders"), public, "before", once)
+	first := libtest.SignAndVerify(t, libtest.KeyAt(t, c.Member("member1"), "orders"), public, "before", once)
 
 	for _, name := range c.Names() {
 		c.Stop(name)
 	}
-	key := keyAt(t, c.Start("member1"), "orders")
-	if again := signAndVerify(t, key, public, "before", once); !bytes.Equal(again, first) {
+	key := libtest.KeyAt(t, c.Start("member1"), "orders")
+	if again := libtest.SignAndVerify(t, key, public, "before", once); !bytes.Equal(again, first) {
 		t.Errorf("signature for the same idempotency key = %x, want %x", again, first)
 	}
-	_, err := key.Sign(t.Context(), hash("other"), once)
-	wantError(t, "Sign a different hash with the same idempotency key", err, frostfed.ErrIdempotency)
+	_, err := key.Sign(t.Context(), libtest.Hash("other"), once)
+	libtest.WantError(t, "Sign a different hash with the same idempotency key", err, frostfed.ErrIdempotency)
 
 	c.Start("member2")
 	c.Start("member3")
-	signAndVerify(t, key, public, "with three of four")
+	libtest.SignAndVerify(t, key, public, "with three of four")
 }
 
 // TestRacingOrdersAreEachSignedOnce runs the guide's recipe on two members concurrently. No order should get stuck, and
@@ -400,22 +388,25 @@ func TestRacingOrdersAreEachSignedOnce(t *testing.T) {
 	level.Need(t, level.CI)
 	const orders = 80
 	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithValidator(func(_ context.Context, r frostfed.Request) error {
-		if !bytes.Equal(r.Message, hash(r.Reference+r.Proposer)) {
+		if !bytes.Equal(r.Message, libtest.Hash(r.Reference+r.Proposer)) {
 			return errors.New("the message does not belong to the reference")
 		}
 		return nil
 	}))
 	public := c.EnsureKey("orders", frostfed.WithDoubleSignProtection()).PublicKey()
 	names := c.Names()
-	ctx := testContext(t)
-	keys := []*frostfed.Key{keyAt(t, c.Member(names[0]), "orders"), keyAt(t, c.Member(names[1]), "orders")}
+	ctx := libtest.Context(t)
+	keys := []*frostfed.Key{
+		libtest.KeyAt(t, c.Member(names[0]), "orders"),
+		libtest.KeyAt(t, c.Member(names[1]), "orders"),
+	}
 
 	var signed [orders][2][]byte
-	errs := together(2*orders, func(i int) error {
+	errs := libtest.Together(2*orders, func(i int) error {
 		number, proposer := i/2, i%2
 		key := keys[proposer]
 		reference := fmt.Sprint(number)
-		message := hash(reference + names[proposer])
+		message := libtest.Hash(reference + names[proposer])
 		order := frostfed.WithReference(reference)
 
 		signature, err := key.Sign(ctx, message, order)
@@ -424,7 +415,7 @@ func TestRacingOrdersAreEachSignedOnce(t *testing.T) {
 			signature, err = key.Sign(ctx, message, order)
 		}
 		signed[number][proposer] = message
-		return errors.Join(err, verify(public, message, signature))
+		return errors.Join(err, libtest.Verify(public, message, signature))
 	})
 	must.Succeed(t, "sign", errors.Join(errs...))
 
@@ -446,7 +437,7 @@ func TestKeyReportsItsOptions(t *testing.T) {
 	}
 	for name, opt := range options {
 		c.EnsureKey(name, opt)
-		key := keyAt(t, c.Member("member2"), name)
+		key := libtest.KeyAt(t, c.Member("member2"), name)
 
 		wantEqual(t, "Majority of key "+name, key.Majority(), name == "majority")
 		wantEqual(t, "DoubleSignProtection of key "+name, key.DoubleSignProtection(), name == "protected")

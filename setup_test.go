@@ -22,20 +22,17 @@ import (
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/protocols/membership/setupcode"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/libtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-func byCards(cards ...frostfed.Card) frostfed.SetupMethod {
-	return frostfed.ByCards{Name: "test", Network: "regtest", Cards: cards}
-}
-
 // createByCode runs a setup session started by the first member. It returns each founder's summary and error.
 func createByCode(t *testing.T, configs []frostfed.Config, confirms func(i int) bool) ([]frostfed.Summary, []error) {
-	ctx := testContext(t)
+	ctx := libtest.Context(t)
 	summaries := make([]frostfed.Summary, len(configs))
 	codes := make(chan string, len(configs))
 
-	errs := together(len(configs), func(i int) error {
+	errs := libtest.Together(len(configs), func(i int) error {
 		confirm := func(_ context.Context, s frostfed.Summary) (bool, error) {
 			summaries[i] = s
 			return confirms(i), nil
@@ -58,7 +55,7 @@ func createByCode(t *testing.T, configs []frostfed.Config, confirms func(i int) 
 
 func TestFoundersSeeOneVerificationCodeAndThenSign(t *testing.T) {
 	t.Parallel()
-	configs, _ := initMembers(t, "alice", "bob", "carol")
+	configs, _ := libtest.InitMembers(t, "alice", "bob", "carol")
 	summaries, errs := createByCode(t, configs, func(int) bool { return true })
 	must.Succeed(t, "CreateFederation", errors.Join(errs...))
 
@@ -77,10 +74,10 @@ func TestFoundersSeeOneVerificationCodeAndThenSign(t *testing.T) {
 
 	var members []*frostfed.Member
 	for _, cfg := range configs {
-		members = append(members, open(t, cfg, members...))
+		members = append(members, libtest.Open(t, cfg, members...))
 	}
-	key := makeKey(t, "first", members...)
-	signAndVerify(t, key, key.PublicKey(), "hello")
+	key := libtest.MakeKey(t, "first", members...)
+	libtest.SignAndVerify(t, key, key.PublicKey(), "hello")
 	if address, err := key.Address(0); err != nil || !strings.HasPrefix(address, "tb1p") {
 		t.Errorf("Address(0) = %q, %v; want a signet Taproot address", address, err)
 	}
@@ -89,23 +86,23 @@ func TestFoundersSeeOneVerificationCodeAndThenSign(t *testing.T) {
 func TestSetupFailsIfOneFounderSeesAnotherVerificationCode(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	configs, _ := initMembers(t, "alice", "bob")
+	configs, _ := libtest.InitMembers(t, "alice", "bob")
 	_, errs := createByCode(t, configs, func(i int) bool { return i == 0 })
 
 	for i, cfg := range configs {
-		wantError(t, "CreateFederation", errs[i], setupcode.ErrDeclined)
+		libtest.WantError(t, "CreateFederation", errs[i], setupcode.ErrDeclined)
 		_, err := frostfed.Open(t.Context(), cfg)
-		wantError(t, "Open after declining setup", err, frostfed.ErrNoFederation)
+		libtest.WantError(t, "Open after declining setup", err, frostfed.ErrNoFederation)
 	}
 }
 
 func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	configs, cards := initMembers(t, "alice", "bob", "carol")
+	configs, cards := libtest.InitMembers(t, "alice", "bob", "carol")
 	alice := configs[0]
 
-	empty := newConfig(t)
+	empty := libtest.NewConfig(t)
 	badInits := map[string]func(cfg *frostfed.Config, name *string){
 		"a name with a space": func(_ *frostfed.Config, name *string) { *name = "a b" },
 		"no passphrase":       func(cfg *frostfed.Config, _ *string) { cfg.Passphrase = nil },
@@ -122,9 +119,9 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 	}
 
 	_, err := frostfed.Open(ctx, empty)
-	wantError(t, "Open of an empty directory", err, frostfed.ErrNotInitialized)
+	libtest.WantError(t, "Open of an empty directory", err, frostfed.ErrNotInitialized)
 	_, err = frostfed.Init(alice, "alice")
-	wantError(t, "a second Init", err, frostfed.ErrInitialized)
+	libtest.WantError(t, "a second Init", err, frostfed.ErrInitialized)
 	if card, err := frostfed.ReadCard(alice); card != cards[0] {
 		t.Errorf("ReadCard = %q, %v; want the card that Init returned", card, err)
 	}
@@ -132,10 +129,10 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 	confirm := func(context.Context, frostfed.Summary) (bool, error) { return true, nil }
 	badMethods := map[string]frostfed.SetupMethod{
 		"nothing":                  nil,
-		"one card":                 byCards(cards[0]),
-		"a card twice":             byCards(cards[0], cards[0]),
-		"a damaged card":           byCards(cards[0], cards[1][:100]),
-		"only the cards of others": byCards(cards[1], cards[2]),
+		"one card":                 libtest.ByCards(cards[0]),
+		"a card twice":             libtest.ByCards(cards[0], cards[0]),
+		"a damaged card":           libtest.ByCards(cards[0], cards[1][:100]),
+		"only the cards of others": libtest.ByCards(cards[1], cards[2]),
 		"an unknown network":       frostfed.ByCards{Name: "test", Network: "moon", Cards: cards},
 		"a mistyped code":          frostfed.ByCode{Code: "1234", Confirm: confirm},
 		"no way to confirm":        frostfed.NewCode{Name: "test", Network: "regtest", Founders: 2},
@@ -150,18 +147,18 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 		t.Error("Join with a damaged invitation succeeded, want an error")
 	}
 	_, err = frostfed.Open(ctx, alice)
-	wantError(t, "Open after the failed calls", err, frostfed.ErrNoFederation)
+	libtest.WantError(t, "Open after the failed calls", err, frostfed.ErrNoFederation)
 
-	must.Succeed(t, "CreateFederation", frostfed.CreateFederation(ctx, alice, byCards(cards...)))
+	must.Succeed(t, "CreateFederation", frostfed.CreateFederation(ctx, alice, libtest.ByCards(cards...)))
 	must.Succeed(t, "the same CreateFederation again",
-		frostfed.CreateFederation(ctx, alice, byCards(cards[2], cards[1], cards[0])))
-	wantError(t, "CreateFederation with other cards",
-		frostfed.CreateFederation(ctx, alice, byCards(cards[:2]...)), frostfed.ErrAlreadyInFederation)
+		frostfed.CreateFederation(ctx, alice, libtest.ByCards(cards[2], cards[1], cards[0])))
+	libtest.WantError(t, "CreateFederation with other cards",
+		frostfed.CreateFederation(ctx, alice, libtest.ByCards(cards[:2]...)), frostfed.ErrAlreadyInFederation)
 
 	wrong := alice
 	wrong.Passphrase = []byte("guess")
 	_, err = frostfed.Open(ctx, wrong)
-	wantError(t, "Open with a wrong passphrase", err, frostfed.ErrPassphrase)
+	libtest.WantError(t, "Open with a wrong passphrase", err, frostfed.ErrPassphrase)
 
 	wrong = alice
 	wrong.Seeds = []string{"nonsense"}
@@ -169,34 +166,34 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 		t.Error("Open with a bad seed node succeeded, want an error")
 	}
 
-	open(t, alice)
+	libtest.Open(t, alice)
 	_, err = frostfed.Open(ctx, alice)
-	wantError(t, "a second Open", err, frostfed.ErrLocked)
+	libtest.WantError(t, "a second Open", err, frostfed.ErrLocked)
 }
 
 func TestMemberStopsWhenItsDatabaseDisappears(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	configs, cards := initMembers(t, "alice", "bob")
-	must.Succeed(t, "CreateFederation", frostfed.CreateFederation(t.Context(), configs[0], byCards(cards...)))
+	configs, cards := libtest.InitMembers(t, "alice", "bob")
+	must.Succeed(t, "CreateFederation", frostfed.CreateFederation(t.Context(), configs[0], libtest.ByCards(cards...)))
 	m, err := frostfed.Open(t.Context(), configs[0])
 	must.Succeed(t, "Open", err)
 	must.Succeed(t, "Err of a running member", m.Err())
 
 	must.Succeed(t, "delete the database", os.Remove(filepath.Join(configs[0].Dir, "state", "state.db")))
-	wantError(t, "Ready", m.Ready(testContext(t)), frostfed.ErrDisk)
+	libtest.WantError(t, "Ready", m.Ready(libtest.Context(t)), frostfed.ErrDisk)
 	<-m.Done()
 	if err := m.Close(); err == nil {
 		t.Error("Close succeeded, want the database error")
 	}
-	wantError(t, "Err", m.Err(), frostfed.ErrDisk)
+	libtest.WantError(t, "Err", m.Err(), frostfed.ErrDisk)
 }
 
 func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 	t.Parallel()
-	configs, cards := initMembers(t, "alice", "bob")
+	configs, cards := libtest.InitMembers(t, "alice", "bob")
 	for _, cfg := range configs {
-		must.Succeed(t, "CreateFederation", frostfed.CreateFederation(t.Context(), cfg, byCards(cards...)))
+		must.Succeed(t, "CreateFederation", frostfed.CreateFederation(t.Context(), cfg, libtest.ByCards(cards...)))
 	}
 	newHost := func(identity crypto.PrivKey) host.Host {
 		h, err := barehost.New(barehost.Config{Identity: identity, Listen: true})
@@ -209,20 +206,20 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 	cfg.Listen = nil
 	cfg.Host = newHost(nil)
 	_, err := frostfed.Open(t.Context(), cfg)
-	wantError(t, "Open on a host with another identity", err, frostfed.ErrHost)
+	libtest.WantError(t, "Open on a host with another identity", err, frostfed.ErrHost)
 
 	identity, err := frostfed.Identity(cfg)
 	must.Succeed(t, "Identity", err)
 	cfg.Host = newHost(identity)
 	_, err = frostfed.Init(cfg, "alice")
-	wantError(t, "Init again, as a program may do at each start", err, frostfed.ErrInitialized)
+	libtest.WantError(t, "Init again, as a program may do at each start", err, frostfed.ErrInitialized)
 	must.Succeed(t, "CreateFederation again, with the host",
-		frostfed.CreateFederation(t.Context(), cfg, byCards(cards...)))
+		frostfed.CreateFederation(t.Context(), cfg, libtest.ByCards(cards...)))
 
-	alice := open(t, cfg)
-	bob := open(t, configs[1], alice)
-	key := makeKey(t, "first", alice, bob)
-	signAndVerify(t, key, key.PublicKey(), "on my own host")
+	alice := libtest.Open(t, cfg)
+	bob := libtest.Open(t, configs[1], alice)
+	key := libtest.MakeKey(t, "first", alice, bob)
+	libtest.SignAndVerify(t, key, key.PublicKey(), "on my own host")
 
 	must.Succeed(t, "Close", alice.Close())
 	isOurs := func(id protocol.ID) bool { return strings.HasPrefix(string(id), "/frostfed/") }
@@ -230,25 +227,25 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 		t.Errorf("handlers after Close = %v, want no frostfed handlers", handlers)
 	}
 
-	alice = open(t, cfg)
-	signAndVerify(t, keyAt(t, alice, "first"), key.PublicKey(), "on the same host again")
+	alice = libtest.Open(t, cfg)
+	libtest.SignAndVerify(t, libtest.KeyAt(t, alice, "first"), key.PublicKey(), "on the same host again")
 }
 
 func TestLostDatabaseNeedsARejoinThatSurvivesAFailedOpen(t *testing.T) {
 	t.Parallel()
-	configs, cards := initMembers(t, "alice", "bob")
+	configs, cards := libtest.InitMembers(t, "alice", "bob")
 	cfg := configs[0]
-	must.Succeed(t, "CreateFederation", frostfed.CreateFederation(t.Context(), cfg, byCards(cards...)))
-	m := open(t, cfg)
-	invitation, err := m.Invite(testContext(t))
+	must.Succeed(t, "CreateFederation", frostfed.CreateFederation(t.Context(), cfg, libtest.ByCards(cards...)))
+	m := libtest.Open(t, cfg)
+	invitation, err := m.Invite(libtest.Context(t))
 	must.Succeed(t, "Invite", err)
-	wantError(t, "Rejoin of a running member", frostfed.Rejoin(cfg, invitation), frostfed.ErrLocked)
+	libtest.WantError(t, "Rejoin of a running member", frostfed.Rejoin(cfg, invitation), frostfed.ErrLocked)
 	must.Succeed(t, "Close", m.Close())
 
 	must.Succeed(t, "delete the database", os.Remove(filepath.Join(cfg.Dir, "state", "state.db")))
 	for range 2 { // the next Open must still fail after a refusal or a Join
 		_, err := frostfed.Open(t.Context(), cfg)
-		wantError(t, "Open without the database", err, frostfed.ErrDatabaseLost)
+		libtest.WantError(t, "Open without the database", err, frostfed.ErrDatabaseLost)
 		must.Succeed(t, "Join", frostfed.Join(cfg, invitation))
 	}
 	must.Succeed(t, "Rejoin", frostfed.Rejoin(cfg, invitation))
@@ -265,7 +262,7 @@ func TestLostDatabaseNeedsARejoinThatSurvivesAFailedOpen(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(cfg.Dir, "restored.txt")); err != nil {
 		t.Errorf("the directory is not marked as restored after the failed Open: %v", err)
 	}
-	must.Succeed(t, "Close", open(t, cfg).Close())
+	must.Succeed(t, "Close", libtest.Open(t, cfg).Close())
 }
 
 func TestSetupErrorsIncludeTheirHint(t *testing.T) {
@@ -294,15 +291,15 @@ func TestRelativePathsSurviveChdir(t *testing.T) {
 
 func TestFederationOfALaterReleaseGivesErrVersion(t *testing.T) {
 	t.Parallel()
-	configs, cards := initMembers(t, "alice", "bob")
-	must.Succeed(t, "CreateFederation", frostfed.CreateFederation(t.Context(), configs[0], byCards(cards...)))
+	configs, cards := libtest.InitMembers(t, "alice", "bob")
+	must.Succeed(t, "CreateFederation", frostfed.CreateFederation(t.Context(), configs[0], libtest.ByCards(cards...)))
 	text, err := os.ReadFile(filepath.Join(configs[0].Dir, "charter.toml"))
 	must.Succeed(t, "read the charter", err)
 
 	withFunds := configs[1]
 	withFunds.Funds = funds.New(funds.Config{})
 	unknown := frostfed.ByCharter{Text: fmt.Appendf(nil, "%s\n[[module]]\nname = 'future'\nversion = 1\n", text)}
-	wantError(t, "CreateFederation with an unknown module",
+	libtest.WantError(t, "CreateFederation with an unknown module",
 		frostfed.CreateFederation(t.Context(), withFunds, unknown), frostfed.ErrVersion)
 
 	later := frostfed.ByCharter{Text: bytes.Replace(text, []byte("version = 1\n"), []byte("version = 999\n"), 1)}
@@ -310,5 +307,5 @@ func TestFederationOfALaterReleaseGivesErrVersion(t *testing.T) {
 	if err == nil {
 		_, err = frostfed.Open(t.Context(), configs[1])
 	}
-	wantError(t, "a later version of a module", err, frostfed.ErrVersion)
+	libtest.WantError(t, "a later version of a module", err, frostfed.ErrVersion)
 }

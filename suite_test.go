@@ -7,6 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 
+	"github.com/frostfed/frostfed/test/testutil/libtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -16,7 +17,7 @@ func TestSuiteIsItsNameInJSON(t *testing.T) {
 		suite := frostfed.Suite(number)
 		text, err := json.Marshal(suite)
 		if err != nil {
-			wantError(t, "encode "+suite.String(), err, frostfed.ErrSuite)
+			libtest.WantError(t, "encode "+suite.String(), err, frostfed.ErrSuite)
 			continue
 		}
 		names = append(names, string(text))
@@ -33,5 +34,6 @@ func TestSuiteIsItsNameInJSON(t *testing.T) {
 	if !slices.Equal(names, want) {
 		t.Errorf("the suites encoded as %v, want %v", names, want)
 	}
-	wantError(t, "decode an unknown name", json.Unmarshal([]byte(`"ecdsa"`), new(frostfed.Suite)), frostfed.ErrSuite)
+	unknownErr := json.Unmarshal([]byte(`"ecdsa"`), new(frostfed.Suite))
+	libtest.WantError(t, "decode an unknown name", unknownErr, frostfed.ErrSuite)
 }

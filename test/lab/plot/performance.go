@@ -25,7 +25,7 @@ const (
 	performancePage = "performance.md"
 	scaleFigure     = "performance/scale.svg"
 	scaleOutput     = "performance/scale.txt"   // from BenchmarkScale in test/sim
-	membersOutput   = "performance/members.txt" // from TestScale in the root package
+	membersOutput   = "performance/members.txt" // from TestScale in test/library
 	kindsOutput     = "performance/kinds.txt"   // from BenchmarkKinds in test/sim
 	peersOutput     = "performance/peers.txt"   // from test/bench/cmd/compare
 )

@@ -1,4 +1,4 @@
-package frostfed_test
+package library
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package frostfed_test
+package library
 
 import (
 	"flag"
@@ -15,8 +15,8 @@ var updateGuide = flag.Bool("update", false, "write the examples into README.md 
 
 // TestGuideShowsTheExamples keeps the code in the guide in sync with the compiled examples.
 func TestGuideShowsTheExamples(t *testing.T) {
-	checkGuide(t, "docs/library/README.md", "example_test.go")
-	checkGuide(t, "docs/library/funds.md", "funds/example_test.go")
+	checkGuide(t, "../../docs/library/README.md", "../../example_test.go")
+	checkGuide(t, "../../docs/library/funds.md", "../../funds/example_test.go")
 }
 
 func TestReadmeShowsCodeThatCompiles(t *testing.T) {
@@ -25,7 +25,7 @@ func TestReadmeShowsCodeThatCompiles(t *testing.T) {
 
 	body := regexp.MustCompile(`(?s)error\) \{(\n.*\n)\}\n$`).FindSubmatch(source)[1]
 	code := strings.ReplaceAll(string(body), "\n\t", "\n")
-	docblock.Check(t, "README.md", "signWithdrawal", "```go"+code+"```", *updateGuide)
+	docblock.Check(t, "../../README.md", "signWithdrawal", "```go"+code+"```", *updateGuide)
 }
 
 func checkGuide(t *testing.T, page, file string) {

@@ -1,4 +1,4 @@
-package frostfed_test
+package library
 
 import (
 	"strings"
@@ -6,22 +6,23 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/test/testutil/libtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestMemberTimeoutCannotBeDisabled(t *testing.T) {
-	configs, cards := initMembers(t, "alice", "bob")
+	configs, cards := libtest.InitMembers(t, "alice", "bob")
 	alice, bob := configs[0], configs[1]
 	method := frostfed.ByCards{Name: "test", Cards: cards}
-	must.Succeed(t, "CreateFederation", frostfed.CreateFederation(testContext(t), alice, method))
+	must.Succeed(t, "CreateFederation", frostfed.CreateFederation(libtest.Context(t), alice, method))
 
 	for _, timeout := range []time.Duration{-time.Nanosecond, 3 * time.Nanosecond, 31 * 24 * time.Hour} {
 		alice.MemberTimeout = timeout
 		bob.MemberTimeout = timeout
-		_, err := frostfed.Open(testContext(t), alice)
+		_, err := frostfed.Open(libtest.Context(t), alice)
 		results := map[string]error{
 			"Open":             err,
-			"CreateFederation": frostfed.CreateFederation(testContext(t), bob, method),
+			"CreateFederation": frostfed.CreateFederation(libtest.Context(t), bob, method),
 		}
 		for call, err := range results {
 			if err == nil || !strings.Contains(err.Error(), "MemberTimeout") {

@@ -1,6 +1,6 @@
 //go:build linux
 
-package frostfed_test
+package library
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package frostfed_test
+package library
 
 import (
 	"context"
@@ -12,13 +12,14 @@ import (
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/libtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestInvitationContradictingLocalFilesIsRefused(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2)
-	fresh, err := c.Member("member2").Invite(testContext(t))
+	fresh, err := c.Member("member2").Invite(libtest.Context(t))
 	must.Succeed(t, "Invite", err)
 	genuineFingerprint, err := fresh.Fingerprint()
 	must.Succeed(t, "Fingerprint", err)
@@ -44,8 +45,8 @@ func TestInvitationContradictingLocalFilesIsRefused(t *testing.T) {
 	must.Succeed(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
 	wantRefusals := func(file string) {
 		for _, invitation := range []frostfed.Invitation{older, other} {
-			wantError(t, "Rejoin with "+file, frostfed.Rejoin(cfg, invitation), frostfed.ErrStaleInvitation)
-			wantError(t, "Join with "+file, frostfed.Join(cfg, invitation), frostfed.ErrStaleInvitation)
+			libtest.WantError(t, "Rejoin with "+file, frostfed.Rejoin(cfg, invitation), frostfed.ErrStaleInvitation)
+			libtest.WantError(t, "Join with "+file, frostfed.Join(cfg, invitation), frostfed.ErrStaleInvitation)
 		}
 	}
 	wantRefusals("the recovery file")
@@ -55,7 +56,7 @@ func TestInvitationContradictingLocalFilesIsRefused(t *testing.T) {
 	must.Succeed(t, "move the recovery file", os.Rename(filepath.Join(cfg.Dir, "recovery.json"), cfg.RecoveryCopy))
 	wantRefusals("its copy")
 	_, err = frostfed.Open(t.Context(), cfg)
-	wantError(t, "Open after the refusals", err, frostfed.ErrDatabaseLost)
+	libtest.WantError(t, "Open after the refusals", err, frostfed.ErrDatabaseLost)
 
 	// A genuine invitation is accepted. Rejoin deletes the API tokens, which may have been revoked since the
 	// backup.
@@ -64,16 +65,16 @@ func TestInvitationContradictingLocalFilesIsRefused(t *testing.T) {
 	must.Succeed(t, "put back old tokens", os.WriteFile(tokens, []byte("[]"), 0o600))
 	must.Succeed(t, "Rejoin", frostfed.Rejoin(cfg, fresh))
 	_, err = os.Stat(tokens)
-	wantError(t, "the tokens after Rejoin", err, os.ErrNotExist)
+	libtest.WantError(t, "the tokens after Rejoin", err, os.ErrNotExist)
 
 	// Even without a recovery file, the stored invitation rules out an older one.
-	wantError(t, "Join with an older invitation", frostfed.Join(cfg, older), frostfed.ErrStaleInvitation)
-	wantError(t, "Rejoin with an older invitation", frostfed.Rejoin(cfg, older), frostfed.ErrStaleInvitation)
+	libtest.WantError(t, "Join with an older invitation", frostfed.Join(cfg, older), frostfed.ErrStaleInvitation)
+	libtest.WantError(t, "Rejoin with an older invitation", frostfed.Rejoin(cfg, older), frostfed.ErrStaleInvitation)
 
 	// Nothing on disk contradicts a forged higher number, so it's stored. It then blocks the genuine invitation until
 	// the operator replaces the stored one manually.
 	must.Succeed(t, "Rejoin with a forged number", frostfed.Rejoin(cfg, forge(99, parsed.Members...)))
-	wantError(t, "Rejoin after a forged number", frostfed.Rejoin(cfg, fresh), frostfed.ErrStaleInvitation)
+	libtest.WantError(t, "Rejoin after a forged number", frostfed.Rejoin(cfg, fresh), frostfed.ErrStaleInvitation)
 	must.Succeed(t, "follow the advice", os.WriteFile(filepath.Join(cfg.Dir, "invitation.txt"), []byte(fresh), 0o600))
 	must.Succeed(t, "Rejoin after the advice", frostfed.Rejoin(cfg, fresh))
 }
@@ -90,7 +91,7 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 	}
 
 	// One member runs just long enough to issue the invitation that all members rejoin with.
-	invitation, err := c.Start("member1").Invite(testContext(t))
+	invitation, err := c.Start("member1").Invite(libtest.Context(t))
 	must.Succeed(t, "Invite", err)
 	c.Stop("member1")
 	for _, name := range c.Names() {
@@ -100,7 +101,7 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 
 	// Restored members abstain, so the log is stalled until three of the four are forced to vote.
 	for _, name := range c.Names()[:3] {
-		must.Succeed(t, "ForceVoting", c.Member(name).ForceVoting(testContext(t)))
+		must.Succeed(t, "ForceVoting", c.Member(name).ForceVoting(libtest.Context(t)))
 	}
 	c.Settle()
 
@@ -118,7 +119,7 @@ func TestMemberSignsAgainFromTheLibrarysBackup(t *testing.T) {
 	cfg := c.Config("member4")
 	path := filepath.Join(t.TempDir(), "backup")
 	must.Succeed(t, "Backup", frostfed.Backup(cfg, path))
-	wantError(t, "Backup to the same file", frostfed.Backup(cfg, path), backup.ErrExists)
+	libtest.WantError(t, "Backup to the same file", frostfed.Backup(cfg, path), backup.ErrExists)
 
 	c.Stop("member4")
 	must.Succeed(t, "lose the disk", os.RemoveAll(cfg.Dir))
@@ -126,12 +127,12 @@ func TestMemberSignsAgainFromTheLibrarysBackup(t *testing.T) {
 	must.Succeed(t, "open the backup", err)
 	must.Succeed(t, "restore the backup", opened.Restore(cfg.Dir, cfg.Passphrase, cfg.WorkFactor))
 
-	invitation, err := c.Member("member1").Invite(testContext(t))
+	invitation, err := c.Member("member1").Invite(libtest.Context(t))
 	must.Succeed(t, "Invite", err)
 	must.Succeed(t, "Rejoin", frostfed.Rejoin(cfg, invitation))
 	c.Start("member4")
 	c.Settle()
 
 	c.Stop("member1")
-	signAndVerify(t, keyAt(t, c.Member("member4"), "k"), public, "the restored share is needed")
+	libtest.SignAndVerify(t, libtest.KeyAt(t, c.Member("member4"), "k"), public, "the restored share is needed")
 }

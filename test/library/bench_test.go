@@ -1,6 +1,6 @@
 //go:build unix
 
-package frostfed_test
+package library
 
 import (
 	"runtime"

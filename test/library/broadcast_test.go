@@ -1,4 +1,4 @@
-package frostfed_test
+package library
 
 import (
 	"bytes"
@@ -16,15 +16,16 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/libtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestKeyGenerationBroadcastsOnTheEchoStream(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	configs, cards := initMembers(t, "alice", "bob")
+	configs, cards := libtest.InitMembers(t, "alice", "bob")
 	for _, cfg := range configs {
-		must.Succeed(t, "CreateFederation", frostfed.CreateFederation(t.Context(), cfg, byCards(cards...)))
+		must.Succeed(t, "CreateFederation", frostfed.CreateFederation(t.Context(), cfg, libtest.ByCards(cards...)))
 	}
 
 	identity, err := frostfed.Identity(configs[0])
@@ -36,9 +37,9 @@ func TestKeyGenerationBroadcastsOnTheEchoStream(t *testing.T) {
 	configs[0].Host = recorder
 	configs[0].Listen = nil
 
-	alice := open(t, configs[0])
-	bob := open(t, configs[1], alice)
-	makeKey(t, "first", alice, bob)
+	alice := libtest.Open(t, configs[0])
+	bob := libtest.Open(t, configs[1], alice)
+	libtest.MakeKey(t, "first", alice, bob)
 
 	// Every broadcast message contains its topic.
 	want := []protocol.ID{"/frostfed/echo/1"}

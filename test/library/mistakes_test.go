@@ -1,4 +1,4 @@
-package frostfed_test
+package library
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/test/testutil/libtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -20,14 +21,14 @@ import (
 // configuration that the node could never run with.
 func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 	t.Parallel()
-	ctx := testContext(t)
+	ctx := libtest.Context(t)
 
 	// Alice has run, Bob has completed setup but never run, and Carol only has a card.
-	configs, cards := initMembers(t, "alice", "bob", "carol")
+	configs, cards := libtest.InitMembers(t, "alice", "bob", "carol")
 	alice, bob, carol := configs[0], configs[1], configs[2]
-	must.Succeed(t, "CreateFederation as alice", frostfed.CreateFederation(ctx, alice, byCards(cards...)))
-	must.Succeed(t, "CreateFederation as bob", frostfed.CreateFederation(ctx, bob, byCards(cards...)))
-	m := open(t, alice)
+	must.Succeed(t, "CreateFederation as alice", frostfed.CreateFederation(ctx, alice, libtest.ByCards(cards...)))
+	must.Succeed(t, "CreateFederation as bob", frostfed.CreateFederation(ctx, bob, libtest.ByCards(cards...)))
+	m := libtest.Open(t, alice)
 	invitation, err := m.Invite(ctx)
 	must.Succeed(t, "Invite", err)
 	must.Succeed(t, "Close", m.Close())
@@ -44,11 +45,11 @@ func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 		member frostfed.Config
 		call   func(frostfed.Config) error
 	}{
-		{"Init", newConfig(t), func(cfg frostfed.Config) error {
+		{"Init", libtest.NewConfig(t), func(cfg frostfed.Config) error {
 			_, err := frostfed.Init(cfg, "dave")
 			return err
 		}},
-		{"ByCards", carol, create(byCards(cards...))},
+		{"ByCards", carol, create(libtest.ByCards(cards...))},
 		{"ByCharter", carol, create(frostfed.ByCharter{Text: charter})},
 		{"NewCode", carol, create(frostfed.NewCode{Name: "test", Founders: 2, Show: show, Confirm: confirm})},
 		{"ByCode", carol, create(frostfed.ByCode{Confirm: confirm})},
@@ -96,7 +97,7 @@ func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 
 			err := c.call(cfg)
 
-			wantError(t, action, err, mistake.want)
+			libtest.WantError(t, action, err, mistake.want)
 			if advice := hint.Of(err); advice == "" || !strings.Contains(err.Error(), advice) {
 				t.Errorf("%s: error = %v, want it to include a hint", action, err)
 			}
@@ -107,16 +108,16 @@ func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 	}
 
 	carol.Passphrase = []byte("a wrong guess")
-	wantError(t, "CreateFederation with a wrong passphrase",
-		frostfed.CreateFederation(ctx, carol, byCards(cards...)), frostfed.ErrPassphrase)
-	wantError(t, "Join with a wrong passphrase", frostfed.Join(carol, invitation), frostfed.ErrPassphrase)
+	libtest.WantError(t, "CreateFederation with a wrong passphrase",
+		frostfed.CreateFederation(ctx, carol, libtest.ByCards(cards...)), frostfed.ErrPassphrase)
+	libtest.WantError(t, "Join with a wrong passphrase", frostfed.Join(carol, invitation), frostfed.ErrPassphrase)
 }
 
 func TestNonLocalCardAddressMustBeAnnounced(t *testing.T) {
-	cfg := newConfig(t)
+	cfg := libtest.NewConfig(t)
 	cfg.Listen = []string{"/ip4/192.0.2.77/tcp/9470"}
 	_, err := frostfed.Init(cfg, "alice")
-	wantError(t, "Init with a non-local address", err, p2p.ErrAddress)
+	libtest.WantError(t, "Init with a non-local address", err, p2p.ErrAddress)
 
 	cfg.Announce = cfg.Listen
 	_, err = frostfed.Init(cfg, "alice")

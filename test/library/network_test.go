@@ -1,4 +1,4 @@
-package frostfed_test
+package library
 
 import (
 	"bytes"
@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/libtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -31,12 +32,12 @@ import (
 // messages (spec G12).
 func TestBitcoinFeaturesRequireANetwork(t *testing.T) {
 	t.Parallel()
-	configs, cards := initMembers(t, "alice", "bob")
-	ctx := testContext(t)
+	configs, cards := libtest.InitMembers(t, "alice", "bob")
+	ctx := libtest.Context(t)
 	method := frostfed.ByCards{Name: "test", Cards: cards}
 	withFunds := configs[0]
 	withFunds.Funds = funds.New(funds.Config{Chain: struct{ chain.Backend }{}})
-	wantError(t, "CreateFederation with funds",
+	libtest.WantError(t, "CreateFederation with funds",
 		frostfed.CreateFederation(ctx, withFunds, method), frostfed.ErrNoNetwork)
 
 	for _, cfg := range configs {
@@ -48,20 +49,20 @@ func TestBitcoinFeaturesRequireANetwork(t *testing.T) {
 		}
 	}
 
-	alice := open(t, configs[0])
-	bob := open(t, configs[1], alice)
-	key := makeKey(t, "k", alice, bob)
-	signAndVerify(t, key, key.PublicKey(), "a hash needs no network")
+	alice := libtest.Open(t, configs[0])
+	bob := libtest.Open(t, configs[1], alice)
+	key := libtest.MakeKey(t, "k", alice, bob)
+	libtest.SignAndVerify(t, key, key.PublicKey(), "a hash needs no network")
 	must.Succeed(t, "Backup", frostfed.Backup(configs[0], filepath.Join(t.TempDir(), "backup")))
 
 	s, err := server.Start(alice, server.Config{})
 	must.Succeed(t, "start the server", err)
 	request := func(r *pb.SigningRequest) error {
 		r.Key = "keys/k"
-		return errorOf(s.Client().CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{SigningRequest: r}))
+		return libtest.ErrorOf(s.Client().CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{SigningRequest: r}))
 	}
 
-	packet, _ := newSpend(t, key.PublicKey())
+	packet, _ := libtest.NewSpend(t, key.PublicKey())
 	raw, err := bitcoin.EncodePSBT(packet)
 	must.Succeed(t, "encode the PSBT", err)
 	psbt := &pb.SigningRequest{Payload: &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}}}
@@ -69,18 +70,18 @@ func TestBitcoinFeaturesRequireANetwork(t *testing.T) {
 	addresses := &pb.ListAddressesRequest{Parent: "keys/k"}
 
 	results := map[string]struct{ library, api error }{
-		"an address": {errorOf(key.Address(0)), errorOf(s.Client().ListAddresses(ctx, addresses))},
-		"a PSBT":     {errorOf(key.SignPSBT(ctx, packet)), request(psbt)},
-		"BIP 322":    {errorOf(key.SignMessage(ctx, 0, nil)), request(message)},
+		"an address": {libtest.ErrorOf(key.Address(0)), libtest.ErrorOf(s.Client().ListAddresses(ctx, addresses))},
+		"a PSBT":     {libtest.ErrorOf(key.SignPSBT(ctx, packet)), request(psbt)},
+		"BIP 322":    {libtest.ErrorOf(key.SignMessage(ctx, 0, nil)), request(message)},
 	}
 	for what, got := range results {
-		wantError(t, what, got.library, frostfed.ErrNoNetwork)
+		libtest.WantError(t, what, got.library, frostfed.ErrNoNetwork)
 		if client.ErrorInfo(got.api).GetReason() != pb.ErrorInfo_REASON_NOT_IN_CHARTER {
 			t.Errorf("%s through the API: error = %v, want REASON_NOT_IN_CHARTER", what, got.api)
 		}
 	}
 
-	wantError(t, "Descriptor", errorOf(key.Descriptor()), frostfed.ErrNoNetwork)
+	libtest.WantError(t, "Descriptor", libtest.ErrorOf(key.Descriptor()), frostfed.ErrNoNetwork)
 	shown, err := s.Client().GetKey(ctx, &pb.GetKeyRequest{Name: "keys/k"})
 	if err != nil || shown.OutputDescriptor != "" {
 		t.Errorf("GetKey = {%v}, %v; want a key without a descriptor", shown, err)
@@ -89,7 +90,7 @@ func TestBitcoinFeaturesRequireANetwork(t *testing.T) {
 	t.Run("the key can be recovered without frostfed", func(t *testing.T) {
 		level.Need(t, level.CI)
 		recoveryFile := filepath.Join(configs[0].Dir, "recovery.json")
-		script := exec.Command("python3", "docs/operations/recover_keys.py", recoveryFile)
+		script := exec.Command("python3", "../../docs/operations/recover_keys.py", recoveryFile)
 		for _, cfg := range configs {
 			script.Args = append(script.Args, decryptSeed(t, cfg))
 		}
