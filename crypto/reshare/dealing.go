@@ -21,9 +21,12 @@ var (
 // errZero means a hash produced the scalar 0, which happens with probability at most 2^-252.
 var errZero = errors.New("derived secret is zero")
 
-// A Dealing is a dealing that has passed all public checks. Its encoding is
+// A Dealing is a dealing that has passed [Session.CheckDealing]. Its encoding is
 //
 //	nonce 33 | for each key: t'-1 commitments, n' encrypted shares | proof of knowledge of the nonce 64
+//
+// If receivers are absent, it ends with the verifiable encryption of their shares. That part is slow to check, so it's
+// left to [Session.Combine].
 type Dealing struct {
 	session [32]byte
 	dealer  int
@@ -35,6 +38,9 @@ type Dealing struct {
 
 	// ciphertexts is indexed by key and then by receiver.
 	ciphertexts [][]scalar
+
+	// encryption is the proof for the absent receivers, or empty if there are none. Only its length has been checked.
+	encryption []byte
 }
 
 // Dealer returns the dealer's index in the old committee.
@@ -43,16 +49,18 @@ func (d *Dealing) Dealer() int { return d.dealer }
 // DealingSize returns the size in bytes of every dealing in this session.
 func (s *Session) DealingSize() int {
 	perKey := (s.newT-1)*s.group.pointSize() + len(s.hostKeys)*scalarSize
-	return secp.PointSize + s.keyCount*perKey + secp.SignatureSize
+	return secp.PointSize + s.keyCount*perKey + secp.SignatureSize + s.EncryptionSize()
 }
 
 // Deal returns an old member's dealing. hostSecret is the member's host secret key, and shares contains its secret
-// share of each key, in the order of [Params.Keys]. Deal is deterministic, so nothing needs to be stored.
+// share of each key, in the order of [Params.Keys]. The shares are deterministic, so nothing needs to be stored.
+//
+// aux is only used for the proof for absent receivers. If there are any, it must be fresh randomness.
 //
 // Any t' receivers can recover the shares from the dealing, whether or not the session completes.
 //
-// Possible errors are ErrDealer, ErrHostKey, ErrShare and ErrParams.
-func (s *Session) Deal(dealer int, hostSecret []byte, shares [][]byte) ([]byte, error) {
+// Possible errors are ErrDealer, ErrHostKey, ErrShare and ErrParams, or ErrProof if a fault corrupted the computation.
+func (s *Session) Deal(dealer int, hostSecret []byte, shares [][]byte, aux [32]byte) ([]byte, error) {
 	// The host key is parsed only to validate it. The seed below is derived from its bytes.
 	host, err := secp.ParseScalarNonZero(hostSecret)
 	host.Wipe()
@@ -78,7 +86,34 @@ func (s *Session) Deal(dealer int, hostSecret []byte, shares [][]byte) ([]byte, 
 
 	secretNonce := secp.ReduceScalar(tagNonce.Hash(seed[:]))
 	defer secretNonce.Wipe()
-	return s.encrypt(dealer, secretNonce, polynomials)
+	b, err := s.encrypt(dealer, secretNonce, polynomials)
+	if err != nil {
+		return nil, err
+	}
+	if len(s.absent) == 0 {
+		return b, nil
+	}
+
+	encryption, err := s.encryptVerifiably(dealer, polynomials[0], seed, aux)
+	if err != nil {
+		return nil, err
+	}
+	b = append(b, encryption...)
+	if err := s.verifyOwnDealing(dealer, b); err != nil {
+		return nil, fmt.Errorf("verify own dealing: %w", err)
+	}
+	return b, nil
+}
+
+// verifyOwnDealing runs before anyone else sees a proof for absent receivers, because a miscomputed one could reveal a
+// share (spec D12).
+func (s *Session) verifyOwnDealing(dealer int, b []byte) error {
+	d, err := s.CheckDealing(dealer, b)
+	if err != nil {
+		return err
+	}
+	_, err = s.verifyEncryption(d)
+	return err
 }
 
 // parseOldShares decodes a dealer's shares and checks them against its public shares.
@@ -148,8 +183,9 @@ func (s *Session) proofMessage(dealer int, body []byte) []byte {
 	return slices.Concat(s.id[:], u32(dealer), hash[:])
 }
 
-// CheckDealing decodes an old member's dealing and runs every check that doesn't require a secret. Encrypted shares can
-// only be checked by their receiver. The caller must already have authenticated the dealer.
+// CheckDealing decodes an old member's dealing and runs every check that doesn't require a secret, except for the proof
+// for absent receivers, which [Session.Combine] verifies. Other encrypted shares can only be checked by their receiver.
+// The caller must already have authenticated the dealer.
 //
 // Possible errors are ErrDealer, ErrLength, ErrEncoding and ErrProof (checked in that order), and ErrParams.
 func (s *Session) CheckDealing(dealer int, b []byte) (*Dealing, error) {
@@ -161,14 +197,16 @@ func (s *Session) CheckDealing(dealer int, b []byte) (*Dealing, error) {
 		return nil, fmt.Errorf("%w: dealing has %d bytes, want %d", ErrLength, len(b), s.DealingSize())
 	}
 
-	body, proof := b[:len(b)-secp.SignatureSize], b[len(b)-secp.SignatureSize:]
-	r := reader{group: s.group, rest: body}
+	r := reader{group: s.group, rest: b}
 	d := &Dealing{session: s.id, dealer: dealer, nonce: r.nonce()}
 	for _, constant := range public {
 		higher := r.commitments(s.newT-1, false)
 		d.commitments = append(d.commitments, append([]point{constant}, higher...))
 		d.ciphertexts = append(d.ciphertexts, r.ciphertexts(len(s.hostKeys)))
 	}
+	body := b[:len(b)-len(r.rest)]
+	proof := r.next(secp.SignatureSize)
+	d.encryption = slices.Clone(r.rest)
 	if r.err != nil {
 		return nil, r.err
 	}

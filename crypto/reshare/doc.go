@@ -13,6 +13,9 @@
 //	everyone    Transcript.VerifyAck, Transcript.Record; or Session.VerifyComplaint, and Combine without that dealer
 //	later       OpenRecord, Transcript.Shares
 //
+// A session with a single key can do without some receivers (see [Params.Absent]). Each dealer then proves that they'll
+// be able to decrypt their shares, and they don't acknowledge anything.
+//
 // All functions are deterministic and all types are immutable. The caller must authenticate the sender of each dealing,
 // give every member the same dealings, and never reuse a [Params.Ceremony]. See docs/spec/resharing.md for the formulas
 // and rules.
@@ -23,11 +26,13 @@
 //
 //   - Old shares remain valid. An attacker who obtains a threshold of any one committee's shares has the key forever.
 //   - The protocol has no security proof, and isn't specified in a BIP or RFC.
+//   - The proof for absent receivers hasn't had outside review.
 //   - Bitcoin key secrets and host key secrets are only handled by constant-time code. For the RFC 9591 groups, see
 //     package rfc9591.
 //
 // # Sources
 //
 // Desmedt and Jajodia (1997) for the weighted sum. Wong, Wang and Wing (2002) for checking the constant term against
-// the old public share. Share encryption follows ChillDKG, and complaints use the BIP 374 proof.
+// the old public share. Share encryption follows ChillDKG, and complaints use the BIP 374 proof. Camenisch and
+// Damgård (2000) for the proof for absent receivers.
 package reshare

@@ -29,7 +29,7 @@ func Example() {
 	}
 	session := must(reshare.NewSession(params))
 
-	dealing := must(session.Deal(0, dealerSecret, [][]byte{oldShare}))
+	dealing := must(session.Deal(0, dealerSecret, [][]byte{oldShare}, [32]byte{}))
 	transcript := must(session.Combine([]*reshare.Dealing{must(session.CheckDealing(0, dealing))}))
 	var acks [][reshare.AckSize]byte
 	for _, secret := range receiverSecrets {

@@ -4,6 +4,7 @@ package reshare
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/internal/complaint"
@@ -46,8 +47,8 @@ func weight(i, j int) (w int) {
 	return w
 }
 
-func toySession(t *testing.T, old line) *Session {
-	p := Params{OldThreshold: 2, NewThreshold: 2, Keys: []Key{{Public: toyPoint(old.constant)}}}
+func toySession(t *testing.T, old line, absent ...int) *Session {
+	p := Params{OldThreshold: 2, NewThreshold: 2, Keys: []Key{{Public: toyPoint(old.constant)}}, Absent: absent}
 	for i := range members {
 		p.Keys[0].PublicShares = append(p.Keys[0].PublicShares, toyPoint(old.share(i)))
 		p.Receivers = append(p.Receivers, [33]byte(toyPoint(i+1)))
@@ -67,6 +68,7 @@ func toyDealing(t *testing.T, s *Session, dealer, nonce int, l line) *Dealing {
 	if errors.Is(err, secp.ErrSign) {
 		return nil
 	}
+	b = append(b, make([]byte, s.EncryptionSize())...) // see withToyProof
 	d, checkErr := s.CheckDealing(dealer, b)
 	if err != nil || checkErr != nil {
 		t.Fatalf("dealing of %+v by dealer %d: %v, %v, want no error", l, dealer, err, checkErr)
@@ -191,4 +193,97 @@ func checkVerdict(t *testing.T, s *Session, honest, d *Dealing, receiver int, ba
 		return
 	}
 	t.Fatal("no randomness gives a complaint")
+}
+
+// withToyProof returns d with a proof that encrypts share for the absent receiver, and which copies stayed closed. Some
+// of the 256 nonces that Deal derives would be zero in this group, so the copies take turns using every other nonce.
+// spoil returns the error to add to a copy's pad.
+func withToyProof(s *Session, d Dealing, share int, spoil func(r int) int) (*Dealing, [allCopies]bool) {
+	shares := []scalar{s.group.integer(share)}
+	label := s.label(s.id, d.dealer, commitAll(shares))
+	var copies [allCopies]secretCopy
+	for r := range copies {
+		copies[r] = s.newCopy(label, toyScalar(1+r%(q-1)))
+		copies[r].pads[0].add(s.group.integer(spoil(r)))
+	}
+	d.encryption = prove(label, shares, &copies)
+	return &d, selectClosed([challengeSize]byte(d.encryption))
+}
+
+func unspoiled(int) int { return 0 }
+
+// TestExactlyTheRightShareIsProved checks rule D12 for every absent receiver, every polynomial that a dealer can deal,
+// and every share that it can encrypt. That includes shares and pads of zero.
+func TestExactlyTheRightShareIsProved(t *testing.T) {
+	cases := 0
+	for absent := range members {
+		for oldSlope := range q {
+			old := line{5, oldSlope}
+			s := toySession(t, old, absent)
+			other := line{old.share(1), 1}
+			honest, _ := withToyProof(s, *anyToyDealing(t, s, 1, other), other.share(absent), unspoiled)
+			for slope := 1; slope < q; slope++ {
+				dealt := line{old.share(0), slope}
+				ordinary := anyToyDealing(t, s, 0, dealt)
+				for share := range q {
+					d, _ := withToyProof(s, *ordinary, share, unspoiled)
+					if share == dealt.share(absent) {
+						checkSum(t, s, []*Dealing{d, honest}, line{old.constant, weight(0, 1)*slope + weight(1, 0)})
+					} else {
+						checkUnproven(t, s, d, honest)
+					}
+					cases++
+				}
+			}
+		}
+	}
+	t.Logf("%d proofs", cases)
+}
+
+// TestEverySpoiledCopyIsCaughtOrHarmless checks rule D12 for every copy and every error in its pad. The proof must fail
+// if that copy is opened. If it stays closed, the absent receiver must still get its share.
+func TestEverySpoiledCopyIsCaughtOrHarmless(t *testing.T) {
+	const absent = 2
+	old := line{5, 7}
+	s := toySession(t, old, absent)
+	dealt := line{old.share(0), 3}
+	other := line{old.share(1), 1}
+	ordinary := anyToyDealing(t, s, 0, dealt)
+	honest, _ := withToyProof(s, *anyToyDealing(t, s, 1, other), other.share(absent), unspoiled)
+	want := line{old.constant, weight(0, 1)*dealt.slope + weight(1, 0)*other.slope}
+
+	harmless := 0
+	for spoiled := range allCopies {
+		for shift := 1; shift < q; shift++ {
+			var shifts [allCopies]int
+			shifts[spoiled] = shift
+			d, isClosed := withToyProof(s, *ordinary, dealt.share(absent), func(r int) int { return shifts[r] })
+			if isClosed[spoiled] {
+				checkSum(t, s, []*Dealing{d, honest}, want)
+				harmless++
+			} else {
+				checkUnproven(t, s, d, honest)
+			}
+		}
+	}
+	if harmless == 0 {
+		t.Error("no spoiled copy stayed closed, want about 30 in 256")
+	}
+	t.Logf("%d of %d spoiled copies stayed closed", harmless, allCopies*(q-1))
+}
+
+func checkUnproven(t *testing.T, s *Session, d, honest *Dealing) {
+	_, err := s.Combine([]*Dealing{d, honest})
+	if invalid, ok := errors.AsType[*EncryptionError](err); !ok || !slices.Equal(invalid.Dealers, []int{d.dealer}) {
+		t.Fatalf("Combine = %v, want an EncryptionError for dealer %d", err, d.dealer)
+	}
+}
+
+// A derived nonce of zero is all but impossible on the real curve, and all but certain here.
+func TestZeroNonceIsAnError(t *testing.T) {
+	s := toySession(t, line{5, 7}, 2)
+	polynomial := []scalar{s.group.integer(1), s.group.integer(1)}
+	if _, err := s.encryptVerifiably(0, polynomial, [32]byte{}, [32]byte{}); !errors.Is(err, errZero) {
+		t.Errorf("encryptVerifiably = %v, want %v", err, errZero)
+	}
 }

@@ -143,7 +143,7 @@ func newHandover(suite Suite) *handover {
 }
 
 func (h *handover) deal(dealer int) []byte {
-	return must.Get(h.Deal(dealer, h.from.hostSecrets[dealer], h.from.shares[dealer]))
+	return must.Get(h.Deal(dealer, h.from.hostSecrets[dealer], h.from.shares[dealer], [32]byte{}))
 }
 
 func (h *handover) dealings(dealers ...int) (dealings []*Dealing) {
@@ -174,9 +174,11 @@ func (h *handover) dealBadShare(dealer, victim, k int) *Dealing {
 }
 
 func (h *handover) record(transcript *Transcript) []byte {
-	var acks [][AckSize]byte
-	for _, secret := range h.to.hostSecrets {
-		acks = append(acks, must.Get(transcript.Acknowledge(secret, [32]byte{})))
+	acks := make([][AckSize]byte, len(h.to.hostSecrets))
+	for j, secret := range h.to.hostSecrets {
+		if !h.isAbsent(j) {
+			acks[j] = must.Get(transcript.Acknowledge(secret, [32]byte{}))
+		}
 	}
 	return must.Get(transcript.Record(acks))
 }

@@ -4,6 +4,7 @@ package reshare
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/test/testutil/must"
@@ -20,6 +21,9 @@ func handovers() (list []*handover) {
 func FuzzParseSession(f *testing.F) {
 	for _, h := range handovers() {
 		f.Add(h.Bytes())
+	}
+	for _, v := range readAbsentVectors(f).Sessions {
+		f.Add([]byte(v.Bytes))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := ParseSession(b)
@@ -64,6 +68,9 @@ func FuzzTranscript(f *testing.F) {
 		f.Add(transcript.Bytes())
 		f.Add(h.record(transcript))
 	}
+	for _, v := range readAbsentVectors(f).Ceremonies {
+		f.Add([]byte(v.Record))
+	}
 	hostSecret := bytes32("host ", 1)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		transcript, err := ParseTranscript(b)
@@ -71,13 +78,63 @@ func FuzzTranscript(f *testing.F) {
 			if transcript, err = OpenRecord(b); err != nil {
 				return
 			}
-			b = b[:len(b)-AckSize*len(transcript.Receivers())]
+			b = b[:len(b)-AckSize*(len(transcript.Receivers())-len(transcript.Absent()))]
 		}
 		if again := transcript.encode(); !bytes.Equal(again, b) {
 			t.Fatalf("transcript encodes as %x, want %x", again, b)
 		}
 		if _, shares, err := transcript.Shares(hostSecret); err == nil && len(shares) != len(transcript.Keys()) {
 			t.Fatalf("Shares returned %d shares, want %d", len(shares), len(transcript.Keys()))
+		}
+	})
+}
+
+// overwritten returns a copy of b with patch at an offset, which wraps around. Proofs and bundles are too long for the
+// fuzzer to mutate well, so their targets describe a change to a valid one.
+func overwritten(b []byte, offset uint16, patch []byte) []byte {
+	b = slices.Clone(b)
+	copy(b[int(offset)%len(b):], patch)
+	return b
+}
+
+// FuzzEncryption checks that no change to a proof for absent receivers goes unnoticed.
+func FuzzEncryption(f *testing.F) {
+	ceremonies := readAbsentVectors(f).Ceremonies
+	f.Fuzz(func(t *testing.T, ceremony uint8, offset uint16, patch []byte) {
+		v := ceremonies[int(ceremony)%len(ceremonies)]
+		s := v.session()
+		d := must.Get(s.CheckDealing(v.Dealings[0].Dealer, v.Dealings[0].Bytes))
+		valid := d.encryption
+		d.encryption = overwritten(valid, offset, patch)
+
+		_, err := s.verifyEncryption(d)
+		if isSame := bytes.Equal(d.encryption, valid); isSame != (err == nil) {
+			t.Fatalf("verifyEncryption = %v, want nil exactly if the proof is unchanged (%t)", err, isSame)
+		}
+	})
+}
+
+// FuzzBundles checks that changed bundles have one encoding, and give an absent receiver its share or an error.
+func FuzzBundles(f *testing.F) {
+	ceremonies := readAbsentVectors(f).Ceremonies
+	f.Fuzz(func(t *testing.T, ceremony uint8, offset uint16, patch []byte) {
+		v := ceremonies[int(ceremony)%len(ceremonies)]
+		valid := v.Record[:len(v.Record)-AckSize*(len(v.HostSecrets)-len(v.Absent))]
+		start := len(valid) - v.OldThreshold*v.session().bundleSize()
+		b := slices.Concat(valid[:start], overwritten(valid[start:], offset, patch))
+
+		transcript, err := ParseTranscript(b)
+		if err != nil {
+			return
+		}
+		if again := transcript.encode(); !bytes.Equal(again, b) {
+			t.Fatalf("transcript encodes as %x, want %x", again, b)
+		}
+		for _, j := range v.Absent {
+			_, shares, err := transcript.Shares(v.HostSecrets[j])
+			if err == nil && !bytes.Equal(shares[0], v.Shares[j]) {
+				t.Fatalf("share of receiver %d = %x, want %x or an error", j, shares[0], v.Shares[j])
+			}
 		}
 	})
 }

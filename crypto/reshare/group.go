@@ -21,9 +21,10 @@ type group interface {
 	// integer returns a new scalar. Arithmetic modifies its receiver, so use integer(0).add(s) to copy s.
 	integer(v int) scalar
 
-	// coefficient and pad derive secret scalars from fixed-length parts.
+	// coefficient, pad and verifiablePad derive secret scalars from fixed-length parts.
 	coefficient(parts ...[]byte) scalar
 	pad(parts ...[]byte) scalar
+	verifiablePad(parts ...[]byte) scalar
 
 	// The remaining methods run in variable time and only take public values.
 
@@ -31,6 +32,8 @@ type group interface {
 	lagrange(members []int) []scalar
 	// weightedSum returns the sum of weights[i]·points[i].
 	weightedSum(weights []scalar, points []point) point
+	// difference returns p - q.
+	difference(p, q point) point
 	// publicShare evaluates a committed polynomial at a member's coordinate.
 	publicShare(commitments []point, member int) point
 }

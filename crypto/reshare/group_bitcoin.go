@@ -38,6 +38,8 @@ func (bitcoinGroup) coefficient(parts ...[]byte) scalar { return hashToScalar(ta
 
 func (bitcoinGroup) pad(parts ...[]byte) scalar { return hashToScalar(tagPad, parts) }
 
+func (bitcoinGroup) verifiablePad(parts ...[]byte) scalar { return hashToScalar(tagVEPad, parts) }
+
 func hashToScalar(tag secp.Tag, parts [][]byte) scalar {
 	hash := tag.Hash(parts...)
 	defer clear(hash[:])
@@ -60,6 +62,10 @@ func (bitcoinGroup) weightedSum(weights []scalar, points []point) point {
 		ps[i] = as[*bitcoinPoint](points[i]).v
 	}
 	return &bitcoinPoint{secp.MultiMulVartime(ks, ps)}
+}
+
+func (bitcoinGroup) difference(p, q point) point {
+	return &bitcoinPoint{as[*bitcoinPoint](p).v.Add(as[*bitcoinPoint](q).v.NegIf(true))}
 }
 
 func (bitcoinGroup) publicShare(commitments []point, member int) point {

@@ -42,6 +42,10 @@ func (r rfcGroup) pad(parts ...[]byte) scalar {
 	return &rfcScalar{r, r.g.DeriveScalar("reshare pad", parts...)}
 }
 
+func (r rfcGroup) verifiablePad(parts ...[]byte) scalar {
+	return &rfcScalar{r, r.g.DeriveScalar("reshare ve pad", parts...)}
+}
+
 func (r rfcGroup) lagrange(members []int) []scalar {
 	x := func(member int) *ecc.Scalar { return r.g.NewScalar().SetUInt64(uint64(shamir.X(member))) }
 	weights := make([]scalar, len(members))
@@ -64,6 +68,10 @@ func (r rfcGroup) weightedSum(weights []scalar, points []point) point {
 		sum.Add(as[*rfcPoint](p).v.Copy().Multiply(as[*rfcScalar](weights[i]).v))
 	}
 	return &rfcPoint{r, sum}
+}
+
+func (r rfcGroup) difference(p, q point) point {
+	return &rfcPoint{r, as[*rfcPoint](p).v.Copy().Subtract(as[*rfcPoint](q).v)}
 }
 
 func (r rfcGroup) publicShare(commitments []point, member int) point {

@@ -18,8 +18,10 @@ const (
 )
 
 const (
-	magic   = "FFRS"
-	version = 1
+	magic = "FFRS"
+
+	versionPlain  = 1
+	versionAbsent = 2 // only used if receivers are absent
 )
 
 // A header starts the encoding of both a session and its transcript. It contains all the parameters a receiver needs
@@ -31,6 +33,7 @@ type header struct {
 	oldT, newT int
 	keyCount   int
 	hostKeys   [][33]byte
+	absent     []int // ascending receiver indices
 
 	// init derives these from the fields above.
 	group      group
@@ -39,11 +42,17 @@ type header struct {
 }
 
 // layout is "FFRS" | version | suite | federation 32 | ceremony 4 | t 4 | t' 4 | n' 4 | K 4 | n' host keys.
+// Version 2 adds the number of absent receivers and their indices, one byte each.
 func (h *header) layout(c *codec.Codec) {
 	for _, b := range []byte(magic) {
 		c.Const(b)
 	}
-	c.Const(version)
+	version := versionPlain
+	if len(h.absent) > 0 {
+		version = versionAbsent
+	}
+	codec.Int(c, 1, &version)
+	c.Check(version == versionPlain || version == versionAbsent)
 	codec.Int(c, 1, &h.suite)
 	c.Fixed(h.federation[:])
 	codec.Int(c, 4, &h.ceremony)
@@ -51,6 +60,10 @@ func (h *header) layout(c *codec.Codec) {
 	codec.Int(c, 4, &h.oldT, &h.newT, &n, &h.keyCount)
 	c.Check(n <= MaxMembers)
 	codec.Repeat(c, n, &h.hostKeys, func(key *[33]byte) { c.Fixed(key[:]) })
+	if version == versionAbsent {
+		codec.List(c, 1, &h.absent, func(j *int) { codec.Int(c, 1, j) })
+		c.Check(len(h.absent) > 0)
+	}
 }
 
 // parse decodes and validates the header at the start of b, and returns the remaining bytes.
@@ -72,6 +85,9 @@ func (h *header) init() error {
 	}
 	if h.keyCount < 1 || h.keyCount > MaxKeys {
 		return fmt.Errorf("%w: %d keys, want 1 to %d", ErrParams, h.keyCount, MaxKeys)
+	}
+	if err := h.checkAbsent(); err != nil {
+		return err
 	}
 
 	hostKeys := make([][]byte, len(h.hostKeys))

@@ -31,6 +31,10 @@ type Params struct {
 	// Receivers contains the new committee's compressed host public keys. There can be at most MaxMembers, and their x
 	// coordinates must be distinct.
 	Receivers [][33]byte
+
+	// Absent lists, in ascending order, the receivers that get a share without acknowledging it. If there are any, the
+	// session must have a single key, and both NewThreshold and two-thirds of the receivers must be present.
+	Absent []int
 }
 
 // A Session is a single resharing of several keys in the same suite.
@@ -54,6 +58,7 @@ func NewSession(p Params) (*Session, error) {
 			newT:       p.NewThreshold,
 			keyCount:   len(p.Keys),
 			hostKeys:   slices.Clone(p.Receivers),
+			absent:     slices.Clone(p.Absent),
 		},
 	}
 	if err := s.init(); err != nil {

@@ -126,7 +126,7 @@ func TestDealerChecksItsShares(t *testing.T) {
 			"a zero host key":        {0, make([]byte, 32), own, ErrHostKey},
 		}
 		for name, row := range tests {
-			if _, err := h.Deal(row.dealer, row.host, row.shares); !errors.Is(err, row.want) {
+			if _, err := h.Deal(row.dealer, row.host, row.shares, [32]byte{}); !errors.Is(err, row.want) {
 				t.Errorf("Deal with %s = %v, want %v", name, err, row.want)
 			}
 		}

@@ -17,7 +17,7 @@ var errOtherSession = fmt.Errorf("%w: dealing belongs to a different session", E
 // that receiver's share of every key. Its encoding is
 //
 //	header | session ID 32 | for each dealer, ascending: index 4, nonce 33 |
-//	for each key: t' commitments, n' ciphertexts
+//	for each key: t' commitments, n' ciphertexts | if receivers are absent, each dealer's bundle
 type Transcript struct {
 	header
 	session [32]byte
@@ -26,6 +26,7 @@ type Transcript struct {
 
 	commitments [][]point  // by key and then by degree; the constant term is the key
 	ciphertexts [][]scalar // by key and then by receiver
+	bundles     []bundle   // in the order of dealers; empty unless receivers are absent
 
 	encoded []byte
 	hash    [32]byte // SHA-256 of encoded
@@ -34,7 +35,8 @@ type Transcript struct {
 // Combine builds a transcript from exactly t dealings by distinct dealers, in any order.
 //
 // It can return ErrDealer, or ErrParams if the old public shares don't interpolate to their key. A dealer can't cause
-// the latter, because dealers don't choose their constant terms.
+// the latter, because dealers don't choose their constant terms. If receivers are absent, Combine also verifies each
+// dealer's proof for them, which can take seconds, and returns an [*EncryptionError] if any is invalid.
 func (s *Session) Combine(dealings []*Dealing) (*Transcript, error) {
 	if len(dealings) != s.oldT {
 		return nil, fmt.Errorf("%w: %d dealings, want %d", ErrDealer, len(dealings), s.oldT)
@@ -54,6 +56,13 @@ func (s *Session) Combine(dealings []*Dealing) (*Transcript, error) {
 		t.dealers = append(t.dealers, d.dealer)
 		t.nonces = append(t.nonces, d.nonce)
 	}
+
+	// The record doesn't keep the proofs, so an acknowledgement has to vouch for them (spec D12).
+	bundles, err := s.verifyEncryptions(dealings)
+	if err != nil {
+		return nil, err
+	}
+	t.bundles = bundles
 
 	weights := s.group.lagrange(t.dealers)
 	for k, key := range s.keys {
@@ -106,6 +115,9 @@ func (t *Transcript) encode() []byte {
 			b = append(b, ciphertext.publish()...)
 		}
 	}
+	for _, bundle := range t.bundles {
+		b = append(b, bundle.encode()...)
+	}
 	return b
 }
 
@@ -116,7 +128,7 @@ func ParseTranscript(b []byte) (*Transcript, error) {
 	return t, err
 }
 
-// parseTranscript decodes a transcript and returns its trailer, which has perReceiver bytes for each receiver.
+// parseTranscript decodes a transcript and returns its trailer, which has perReceiver bytes per present receiver.
 func parseTranscript(b []byte, perReceiver int) (t *Transcript, trailer []byte, err error) {
 	t = new(Transcript)
 	rest, err := t.parse(b)
@@ -125,9 +137,10 @@ func parseTranscript(b []byte, perReceiver int) (t *Transcript, trailer []byte, 
 	}
 
 	n := len(t.hostKeys)
-	const perDealer = 4 + secp.PointSize
+	present := n - len(t.absent)
+	perDealer := 4 + secp.PointSize + t.bundleSize()
 	perKey := t.newT*t.group.pointSize() + n*scalarSize
-	want := len(t.session) + t.oldT*perDealer + t.keyCount*perKey + n*perReceiver
+	want := len(t.session) + t.oldT*perDealer + t.keyCount*perKey + present*perReceiver
 	if len(rest) != want {
 		return nil, nil, fmt.Errorf("%w: %d bytes after the header, want %d", ErrLength, len(rest), want)
 	}
@@ -145,6 +158,11 @@ func parseTranscript(b []byte, perReceiver int) (t *Transcript, trailer []byte, 
 		higher := r.commitments(t.newT-1, true)
 		t.commitments = append(t.commitments, append(key, higher...))
 		t.ciphertexts = append(t.ciphertexts, r.ciphertexts(n))
+	}
+	if len(t.absent) > 0 {
+		for range t.oldT {
+			t.bundles = append(t.bundles, r.bundle(len(t.absent)))
+		}
 	}
 	if r.err != nil {
 		return nil, nil, r.err
@@ -182,7 +200,9 @@ func (t *Transcript) Keys() []Key {
 // Shares returns the index of the receiver that owns hostSecret, and its new share of each key. Each share is verified
 // against its public share. The caller must clear the shares.
 //
-// Shares can return ErrHostKey, or ErrShare if a dealer cheated. Use [Session.Complain] to prove which one.
+// Shares can return ErrHostKey, or ErrShare if a dealer cheated. Use [Session.Complain] to prove which one. For an
+// absent receiver, ErrShare means that the transcript didn't come from [Session.Combine], and success doesn't prove
+// that it did.
 func (t *Transcript) Shares(hostSecret []byte) (receiver int, shares [][]byte, err error) {
 	host, receiver, err := t.receiver(hostSecret)
 	if err != nil {
@@ -203,6 +223,10 @@ func (t *Transcript) Shares(hostSecret []byte) (receiver int, shares [][]byte, e
 
 // decrypt returns a receiver's verified shares, indexed by key. The caller must wipe them.
 func (t *Transcript) decrypt(host secp.Scalar, receiver int) ([]scalar, error) {
+	if t.isAbsent(receiver) {
+		return t.decryptAbsent(host, receiver)
+	}
+
 	shares := make([]scalar, t.keyCount)
 	for k := range shares {
 		shares[k] = t.group.integer(0).add(t.ciphertexts[k][receiver])
@@ -218,7 +242,11 @@ func (t *Transcript) decrypt(host secp.Scalar, receiver int) ([]scalar, error) {
 		}
 		channel.wipe()
 	}
+	return t.verifyShares(receiver, shares)
+}
 
+// verifyShares returns the shares if they match the receiver's public shares, and wipes them otherwise.
+func (t *Transcript) verifyShares(receiver int, shares []scalar) ([]scalar, error) {
 	for k, share := range shares {
 		if !share.matches(t.group.publicShare(t.commitments[k], receiver)) {
 			wipe(shares...)

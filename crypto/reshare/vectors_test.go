@@ -146,7 +146,7 @@ func (l *vectorLog) dealing(step vectorStep) (string, error) {
 	}
 
 	shares := plain(l.Old.Shares[step.Sender])
-	l.compare(step, must.Get(l.session.Deal(step.Sender, l.Old.HostSecrets[step.Sender], shares)))
+	l.compare(step, must.Get(l.session.Deal(step.Sender, l.Old.HostSecrets[step.Sender], shares, [32]byte{})))
 	l.dealt[step.Sender] = true
 	l.dealings = append(l.dealings, d)
 	return "taken", nil

@@ -117,7 +117,7 @@ func inherit(federation [32]byte, record []byte) []byte {
 	var dealings []*reshare.Dealing
 	for id, name := range firstCommittee[:threshold] {
 		_, share := generatedKey(record, hostSecretOf(name))
-		dealing := must.Get(session.Deal(id, hostSecretOf(name), [][]byte{share}))
+		dealing := must.Get(session.Deal(id, hostSecretOf(name), [][]byte{share}, [32]byte{}))
 		dealings = append(dealings, must.Get(session.CheckDealing(id, dealing)))
 	}
 	transcript := must.Get(session.Combine(dealings))

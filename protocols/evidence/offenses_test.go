@@ -257,7 +257,7 @@ func newResharing(honest bool) *resharing {
 
 	dealer := members[culprit]
 	r.session = must.Get(reshare.NewSession(r.params))
-	r.dealing = must.Get(r.session.Deal(culprit, dealer.hostSecret, [][]byte{dealer.share()}))
+	r.dealing = must.Get(r.session.Deal(culprit, dealer.hostSecret, [][]byte{dealer.share()}, [32]byte{}))
 	if !honest {
 		r.dealing = must.Get(cheat.Spoil(r.session, culprit, dealer.hostSecret, r.dealing, victim))
 	}

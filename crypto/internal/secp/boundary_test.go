@@ -34,9 +34,13 @@ var crossings = map[string]struct{ functions, reason string }{
 	"memberkey/memberkey.go":   {"Declassify SecretBaseMul", "whether a seed is all zeros; public keys"},
 	"rfc9591/deal.go":          {"SecretBaseMul", "the public encryption nonce"},
 	"reshare/dealing.go":       {"SecretBaseMul", "the public encryption nonce"},
+	"reshare/absent.go": {
+		"Declassify SecretBaseMul",
+		"the secret nonces of opened copies, whose pads encrypt nothing; public nonces, which a proof reveals or lists",
+	},
 	"reshare/group_bitcoin.go": {
 		"Declassify MulSmallVartime MultiMulVartime SecretBaseMul",
-		"encrypted shares; public commitments with ids and Lagrange coefficients; commitments",
+		"encrypted shares; public commitments with ids and Lagrange coefficients; commitments, also to shares and pads",
 	},
 	"chilldkg/participant.go": {
 		"Declassify SecretBaseMul", "whether randomness is all zeros, encrypted shares; commitments, the public nonce",

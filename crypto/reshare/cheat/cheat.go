@@ -24,7 +24,8 @@ var (
 // Spoil returns a copy of the dealer's own honest dealing, with a bad share of the last key for the receiver victim.
 // The copy passes all public checks, so only the victim can detect it. Spoil works for every suite.
 func Spoil(session *reshare.Session, dealer int, hostSecret, dealing []byte, victim int) ([]byte, error) {
-	body := slices.Clone(dealing[:len(dealing)-secp.SignatureSize])
+	end := len(dealing) - session.EncryptionSize()
+	body := slices.Clone(dealing[:end-secp.SignatureSize])
 	ciphertexts := body[len(body)-secp.ScalarSize*len(session.Receivers()):]
 	clear(ciphertexts[secp.ScalarSize*victim:][:secp.ScalarSize]) // zero is a valid scalar in every suite
 
@@ -34,5 +35,5 @@ func Spoil(session *reshare.Session, dealer int, hostSecret, dealing []byte, vic
 	seed := tagSeed.Hash(hostSecret, id[:])
 	message := slices.Concat(id[:], binary.BigEndian.AppendUint32(nil, uint32(dealer)), hash[:])
 	proof, err := nonceProof.Sign(secp.ReduceScalar(tagNonce.Hash(seed[:])), message, [32]byte{})
-	return append(body, proof[:]...), err
+	return slices.Concat(body, proof[:], dealing[end:]), err
 }

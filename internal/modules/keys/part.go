@@ -78,7 +78,7 @@ func (r *Reactor) startDealing(local module.Local, s *session, p *part, out *mod
 		defer clear(hostSecret[:])
 
 		var err error
-		msg.body, err = params.Deal(dealer, hostSecret[:], shares)
+		msg.body, err = params.Deal(dealer, hostSecret[:], shares, [32]byte{}) // nobody is absent
 		if err != nil {
 			return nil, err
 		}

@@ -36,6 +36,7 @@ var operations = []namedCase{
 	{"ChillDKG complaint", complain},
 	{"resharing and acknowledgement", func() { reshareKey() }},
 	{"resharing complaint", complainAboutResharing},
+	{"resharing to an absent receiver", func() { absentShare() }},
 }
 
 // controls leak on purpose. Unless Valgrind reports each of them, a clean run of the operations is meaningless.
@@ -48,6 +49,7 @@ var controls = []namedCase{
 	{"branch on a host key", func() { branchOn(newHostKey().Secret()[0]) }},
 	{"branch on a share from ChillDKG", func() { branchOn(generateKey()[0].SecShare.Bytes()[0]) }},
 	{"branch on a reshared share", func() { branchOn(reshareKey()[0]) }},
+	{"branch on an absent receiver's share", func() { branchOn(absentShare()[0]) }},
 }
 
 // Writing to sink or reading from table stops the compiler from optimizing a computation away.

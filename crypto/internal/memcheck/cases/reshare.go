@@ -5,18 +5,19 @@ package main
 import (
 	"errors"
 	"log"
+	"sync"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/reshare/cheat"
 )
 
-// dealShares has two holders of a 2-of-3 key deal to two receivers. If spoil is set, dealer 1 cheats receiver 0.
-func dealShares(spoil bool) (session *reshare.Session, dealings []*reshare.Dealing, receiver []byte) {
+// dealShares has two holders of a 2-of-3 key deal to three receivers. If spoil is set, dealer 1 cheats receiver 0.
+func dealShares(spoil bool, absent ...int) (session *reshare.Session, dealings []*reshare.Dealing, receiver []byte) {
 	outputs := generateKey()
-	hostKeys := [][]byte{secret(), secret()}
+	hostKeys := [][]byte{secret(), secret(), secret()}
 	key, _ := reshare.FromChillDKG(outputs[0])
-	params := reshare.Params{OldThreshold: 2, Keys: []reshare.Key{key}, NewThreshold: 2}
+	params := reshare.Params{OldThreshold: 2, Keys: []reshare.Key{key}, NewThreshold: 2, Absent: absent}
 	for _, hostKey := range hostKeys {
 		public, err := chilldkg.HostPubkeyGen(hostKey)
 		check(err)
@@ -25,9 +26,9 @@ func dealShares(spoil bool) (session *reshare.Session, dealings []*reshare.Deali
 	session, err := reshare.NewSession(params)
 	check(err)
 
-	for dealer, hostKey := range hostKeys {
+	for dealer, hostKey := range hostKeys[:2] {
 		_, share := reshare.FromChillDKG(outputs[dealer])
-		encoded, err := session.Deal(dealer, hostKey, [][]byte{share})
+		encoded, err := session.Deal(dealer, hostKey, [][]byte{share}, [32]byte(secret()))
 		check(err)
 		if spoil && dealer == 1 {
 			encoded, err = cheat.Spoil(session, dealer, hostKey, encoded, 0)
@@ -64,3 +65,14 @@ func complainAboutResharing() {
 	check(err)
 	check(session.VerifyComplaint(dealings[1], complaint))
 }
+
+// absentShare runs a resharing in which receiver 0 is absent, and returns its new share. The proofs are slow under
+// Valgrind, so the control reuses the operation's result.
+var absentShare = sync.OnceValue(func() []byte {
+	session, dealings, receiver := dealShares(false, 0)
+	transcript, err := session.Combine(dealings)
+	check(err)
+	_, shares, err := transcript.Shares(receiver)
+	check(err)
+	return shares[0]
+})
