@@ -13,10 +13,11 @@
 //
 // # What Parse can't verify
 //
-// Each key's record is signed by all of the key's holders, but the file as a whole isn't signed. A forger can therefore
+// Each key's record is signed by the key's holders, but the file as a whole isn't signed. A forger can therefore
 // rename keys, narrow address ranges, omit bonds, or make up an entire federation. That can hide funds from a scan
-// until someone provides a genuine file. It can't redirect funds or expose a share, because a member's seed only
-// decrypts records that the member signed.
+// until someone provides a genuine file. It can't redirect funds or expose a share, because a genuine share only
+// decrypts in its own record. A forger can list a member as an absent holder in a made-up record, so being able to
+// decrypt a share doesn't prove that the key or its record is genuine.
 //
 // Before using a file, compare it with your own by calling [File.Covers].
 package recovery

@@ -23,15 +23,15 @@ const MaxSize = 64 << 20
 // maxCount is the maximum number of addresses in a branch: the number of unhardened BIP 32 indexes.
 const maxCount = 1 << 31
 
-// ErrInvalid is wrapped by all errors from [Parse].
+// ErrInvalid is wrapped by all errors from [Parse], and by [File.Shares] if it can't decrypt a share.
 var ErrInvalid = errors.New("invalid recovery file")
 
 // Parse decodes a recovery file and verifies that:
 //   - the checksum is correct
-//   - every record is signed by all of its holders
+//   - every record is signed by all of its holders, or by two-thirds of them for an application key
 //   - each key appears in its record
 //   - the listed members hold all live keys
-//   - no committee's treasury key is missing
+//   - no committee's treasury key is missing, and they aren't all retired
 //   - all descriptors and scripts match the keys
 //
 // This can take seconds for a large federation with many keys.
@@ -238,6 +238,20 @@ func (b *Bonds) names() []string {
 	return names
 }
 
+// checkRecordOf checks that a record suits its key's role. committee lists the members' host keys.
+func (f *File) checkRecordOf(key *Key, record recordContent, committee [][33]byte) error {
+	if !key.Retired && !slices.Equal(record.hostKeys, committee) {
+		return fmt.Errorf("the record for key %q does not match the members of committee %d", key.Name, f.Committee)
+	}
+	if key.Treasury && record.suite != reshare.Bitcoin {
+		return fmt.Errorf("treasury key %q is not a Bitcoin key", key.Name)
+	}
+	if key.Treasury && record.lacksSignatures {
+		return fmt.Errorf("the record for treasury key %q is not signed by every holder", key.Name)
+	}
+	return nil
+}
+
 // verifyKeys verifies all records and sets each key's Suite and Sharing.
 func (f *File) verifyKeys() error {
 	records := make([]recordContent, len(f.Records))
@@ -274,12 +288,8 @@ func (f *File) verifyKeys() error {
 			// A rescue selects keys by name. A federation never reuses a name, even after retiring the key.
 			return fmt.Errorf("two keys have the name %q", key.Name)
 		}
-		if !key.Retired && !slices.Equal(record.hostKeys, committee) {
-			return fmt.Errorf("the record for key %q does not match the members of committee %d",
-				key.Name, f.Committee)
-		}
-		if key.Treasury && record.suite != reshare.Bitcoin {
-			return fmt.Errorf("treasury key %q is not a Bitcoin key", key.Name)
+		if err := f.checkRecordOf(key, record, committee); err != nil {
+			return err
 		}
 
 		if key.Treasury {
@@ -297,6 +307,12 @@ func (f *File) verifyKeys() error {
 
 	if treasuryKeys == 0 || treasuryKeys != f.Committee {
 		return fmt.Errorf("found %d treasury keys for %d committees, want one per committee", treasuryKeys, f.Committee)
+	}
+
+	// Only a live treasury key's record proves that every listed member belongs to the committee. Without one, a forger
+	// could add made-up members, and have them sign a live key that lists the real members as absent.
+	if !slices.ContainsFunc(f.Keys, func(key Key) bool { return key.Treasury && !key.Retired }) {
+		return errors.New("every treasury key is marked as retired")
 	}
 	return nil
 }

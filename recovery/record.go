@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
 // ErrNoShares is returned by [File.Shares] if the seed's owner doesn't have a share of any key in the file.
@@ -26,7 +27,7 @@ const (
 )
 
 // A Record is the public result of key generation or resharing. It contains every holder's encrypted shares and
-// signature.
+// signature. An application key's record may lack the signatures of up to a third of its holders.
 type Record struct {
 	Kind RecordKind
 	Data []byte
@@ -56,6 +57,9 @@ func Wipe(shares []Share) {
 // Shares decrypts the shares of the member who owns seed and returns them in the same order as f.Keys. It skips keys
 // the member doesn't have a share of, and returns [ErrNoShares] if that leaves none. The file must come from [Parse].
 // The caller must pass the result to [Wipe] after use.
+//
+// Parse can't check the share of a member that didn't sign a record, so a forged file can also fail here. The error
+// then wraps [ErrInvalid].
 func (f *File) Shares(seed []byte) ([]Share, error) {
 	host, err := memberkey.DeriveHost(seed)
 	if err != nil {
@@ -87,7 +91,8 @@ func (f *File) Shares(seed []byte) ([]Share, error) {
 			record, err = f.Records[key.Record].open(f.Federation, hostSecret[:])
 			if err != nil {
 				Wipe(shares)
-				return nil, fmt.Errorf("decrypt share of key %q: %w", key.Name, err)
+				err = fmt.Errorf("%w: the record for key %q is damaged or forged: %w", ErrInvalid, key.Name, err)
+				return nil, hint.Add(err, "use another member's copy of the recovery file")
 			}
 			records[key.Record] = record
 		}
@@ -109,6 +114,9 @@ type recordContent struct {
 	hostKeys  [][33]byte
 	keys      []reshare.Key
 
+	// lacksSignatures is true if some holders were absent, and therefore didn't sign the record.
+	lacksSignatures bool
+
 	// secrets contains one share per key if the record was opened with a host secret.
 	secrets [][]byte
 }
@@ -124,7 +132,7 @@ func (c recordContent) wipe() {
 	}
 }
 
-// open verifies every holder's signature. If hostSecret is non-nil, it also decrypts that holder's shares, which each
+// open verifies the holders' signatures. If hostSecret is non-nil, it also decrypts that holder's shares, which each
 // protocol checks against the public shares.
 func (r Record) open(federation [32]byte, hostSecret []byte) (recordContent, error) {
 	switch r.Kind {
@@ -179,7 +187,13 @@ func openResharing(data []byte, federation [32]byte, hostSecret []byte) (recordC
 		return recordContent{}, fmt.Errorf("it belongs to federation %x", t.Federation())
 	}
 
-	content := recordContent{suite: t.Suite(), threshold: t.NewThreshold(), hostKeys: t.Receivers(), keys: t.Keys()}
+	content := recordContent{
+		suite:           t.Suite(),
+		threshold:       t.NewThreshold(),
+		hostKeys:        t.Receivers(),
+		keys:            t.Keys(),
+		lacksSignatures: len(t.Absent()) > 0,
+	}
 	if hostSecret != nil {
 		_, content.secrets, err = t.Shares(hostSecret)
 	}

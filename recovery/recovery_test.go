@@ -195,6 +195,11 @@ func TestDamagedMixedAndForgedFilesAreRefusedWithTheReason(t *testing.T) {
 			j.Keys = nil
 			j.Committee = 0
 		}), "0 treasury keys"},
+		{"only retired keys", forged(func(j *fileJSON) {
+			for i := range j.Keys {
+				j.Keys[i].Retired = true
+			}
+		}), "every treasury key is marked as retired"},
 		{"Ed25519 treasury", forged(func(j *fileJSON) { j.Keys[2].Treasury = true }), `treasury key "notary" is not`},
 		{"foreign bonds", withBonds(func(d *bond.Descriptor) { d.Federation[0]++ }), "transaction 0 belongs to"},
 		{"bonds of an unknown key", withBonds(func(d *bond.Descriptor) { d.Key[0] ^= 1 }), "not a treasury key"},

@@ -19,6 +19,7 @@ P = 2**256 - 2**32 - 977
 ORDER = 0xFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFEBAAEDCE6AF48A03BBFD25E8CD0364141
 G = bytes.fromhex("0279be667ef9dcbbac55a06295ce870b07029bfcdb2dce28d959f2815b16f81798")
 BASE58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz"
+CLOSED_COPIES = 30  # number of times that each dealer encrypts an absent member's share
 SCAN_BEYOND = 1000  # number of addresses to scan past a branch's count
 RENEWALS = 128  # number of bond renewals to cover after the file was written
 
@@ -83,7 +84,7 @@ def multiply(scalar, compressed):
     x = number(compressed[1:])
     y = pow(x**3 + 7, (P + 1) // 4, P)
     if (y * y - x**3 - 7) % P:
-        sys.exit("a record contains a point that is not on the curve")
+        raise ValueError("a point is not on the curve")
     if y % 2 != compressed[0] % 2:  # The first byte gives the parity of y.
         y = P - y
 
@@ -128,7 +129,14 @@ def host_key(seed_file):
 
 def take(stream, count, size):
     """Read count items of size bytes each."""
-    return [stream.read(size) for _ in range(count)]
+    data = stream.read(count * size)
+    if count < 1 or len(data) != count * size:
+        raise ValueError("it has the wrong length")
+    return [data[start : start + size] for start in range(0, len(data), size)]
+
+
+def read(stream, size):
+    return take(stream, 1, size)[0]
 
 
 def holders(secrets, hosts):
@@ -140,7 +148,7 @@ def holders(secrets, hosts):
 def chilldkg_shares(data, _public_key, secrets):
     """Return a ChillDKG record's threshold and the shares that secrets can decrypt, by member index."""
     stream = io.BytesIO(data)
-    t = number(stream.read(4))
+    t = number(read(stream, 4))
     n = (len(data) - 4 - 33 * t) // (33 + 33 + 32 + 64)  # Each member has a host key, nonce, share and signature.
     commitments = take(stream, t, 33)
     hosts = take(stream, n, 33)
@@ -159,20 +167,57 @@ def chilldkg_shares(data, _public_key, secrets):
     return t, shares
 
 
+def open_bundle(bundle, context, absent, j, h):
+    """Return the share that one dealer's bundle has for the absent member j, whose host key is h."""
+    stream = io.BytesIO(bundle)
+    public_shares = take(stream, len(absent), 33)
+    label = tagged_bytes("frostfed/v1/reshare ve label", context + b"".join(public_shares))
+    position = absent.index(j)
+
+    for _ in range(CLOSED_COPIES):  # The dealer may have spoiled some of them.
+        nonce = read(stream, 33)
+        encrypted = take(stream, len(absent), 32)[position]
+        pad = tagged_hash("frostfed/v1/reshare ve pad", ecdh(h, nonce) + label + nonce + u32(j))
+        share = (number(encrypted) - pad) % ORDER
+        public_share = multiply(share, G) if share else bytes(33)
+        if public_share == public_shares[position]:
+            return share
+    raise ValueError("it has no valid share for an absent member")
+
+
 def resharing_shares(data, public_key, secrets):
     """Return a resharing record's threshold and the shares of public_key that secrets can decrypt, by member index."""
     stream = io.BytesIO(data)
-    stream.read(6 + 32 + 4)  # Skip the format, federation ID and ceremony number.
+    version = read(stream, 6)[4]  # between "FFRS" and the suite
+    if version not in (1, 2):
+        raise ValueError(f"it has the unknown version {version}")
+    read(stream, 32 + 4)  # Skip the federation ID and ceremony number.
     d, t, n, key_count = map(number, take(stream, 4, 4))
     hosts = take(stream, n, 33)
-    session = stream.read(32)
+    absent = []
+    if version == 2:
+        count = number(read(stream, 1))
+        absent = list(read(stream, count))
+    header = data[: stream.tell()]
+
+    session = read(stream, 32)
     dealers = {number(dealer[:4]): dealer[4:] for dealer in take(stream, d, 4 + 33)}
     blocks = [(take(stream, t, 33), take(stream, n, 32)) for _ in range(key_count)]
-    k = [points[0] for points, _ in blocks].index(public_key)
+    keys = [points[0] for points, _ in blocks]
+    if public_key not in keys:
+        raise ValueError("it doesn't contain the key")
+    k = keys.index(public_key)
     _, encrypted = blocks[k]
+    bundle_size = 33 * len(absent) + CLOSED_COPIES * (33 + 32 * len(absent))
+    bundles = dict(zip(dealers, take(stream, d, bundle_size))) if absent else {}
 
     shares = {}
     for j, h in holders(secrets, hosts):
+        if j in absent:
+            shares[j] = 0
+            for i, bundle in bundles.items():
+                shares[j] += lagrange(i, dealers) * open_bundle(bundle, header + session + u32(i), absent, j, h)
+            continue
         shares[j] = number(encrypted[j])
         for i, nonce in dealers.items():
             pad = tagged_hash("frostfed/v1/reshare pad", ecdh(h, nonce) + session + nonce + u32(i) + u32(j) + u32(k))
@@ -183,18 +228,25 @@ def resharing_shares(data, public_key, secrets):
 # Step 4: combine the shares
 
 
+def refuse_record(key, reason):
+    sys.exit(f"{key['name']}: its record is damaged or forged ({reason}); use another member's recovery file")
+
+
 def secret_key(key, record, secrets):
     """Return the secret key, or None if too few of its holders' seeds were provided."""
     public_key = bytes.fromhex(key["public_key"])
     decrypt = {"chilldkg": chilldkg_shares, "resharing": resharing_shares}[record["kind"]]
-    t, shares = decrypt(bytes.fromhex(record["data"]), public_key, secrets)
+    try:
+        t, shares = decrypt(bytes.fromhex(record["data"]), public_key, secrets)
+    except ValueError as error:
+        refuse_record(key, error)
     if len(shares) < t:
         print(f"{key['name']}: NOT recovered (need {t} matching seeds, have {len(shares)})", file=sys.stderr)
         return None
 
     x = sum(lagrange(j, shares) * share for j, share in shares.items()) % ORDER
     if x == 0 or multiply(x, G) != public_key:
-        sys.exit(f"{key['name']}: the shares don't match the public key; the recovery file is damaged")
+        refuse_record(key, "the shares don't match the public key")
     print(f"{key['name']}: recovered from its {record['kind']} record", file=sys.stderr)
     return x
 
@@ -346,6 +398,7 @@ def main(recovery_file, *seed_files):
 
     if not requests:
         sys.exit("no keys were recovered")
+    print("An outdated recovery file lacks newer keys, so compare it with the other members' files.", file=sys.stderr)
     print(json.dumps(requests))
 
 

@@ -151,7 +151,8 @@ func TestBackupOpensItsSharesAfterEveryDataDirIsGone(t *testing.T) {
 	must.Do(t, os.RemoveAll(cfg.Dir))
 	must.Do(t, os.RemoveAll(other.Dir))
 
-	s.run(cfg.Dir, "check").want(t, cli.ExitOK, "notary: share verified; threshold 2 of 2", "NOT CHECKED")
+	s.run(cfg.Dir, "check").want(t, cli.ExitOK, "notary: share verified; threshold 2 of 2", "NOT CHECKED",
+		"offline, pass another member's")
 	s.run("", "check", "--dir", cfg.Dir).want(t, cli.ExitError, "check --dir")
 
 	text, err := os.ReadFile(s.backup)

@@ -143,6 +143,8 @@ const (
 	planAgain = "have all signers stop, and have the planner rerun 'frostfed rescue plan' with a new directory"
 	copyAgain = "copy the file again from its author's directory"
 	scanAgain = `scan again as in step 3 of docs/operations/rescue.md (see "Scan in parts" if there are several)`
+
+	useAnotherFile = "a member that was offline when a key was created may need another member's recovery file"
 )
 
 // rescueHints lists the exit code and hint for each known error. The first match wins.
@@ -165,8 +167,9 @@ var rescueHints = []struct {
 	{rescue.ErrTipMoved, cli.ExitError, "run 'bitcoin-cli setnetworkactive false', then " + scanAgain},
 	{rescue.ErrTooManyParts, cli.ExitError,
 		"raise --part-size or lower --gap-limit; if you used the defaults, the recovery file may be forged"},
-	{rescue.ErrRecovery, cli.ExitError, "find the latest recovery file, share it with everyone, and plan with it"},
-	{rescue.ErrNoKey, cli.ExitError, "run 'frostfed rescue descriptors' to list the keys"},
+	{rescue.ErrRecovery, cli.ExitError,
+		"find the latest recovery file, share it with everyone, and plan with it; " + useAnotherFile},
+	{rescue.ErrNoKey, cli.ExitError, "run 'frostfed rescue descriptors' to list the keys; " + useAnotherFile},
 	{rescue.ErrSigners, cli.ExitError, "check --signers"},
 	{rescue.ErrNotSigner, cli.ExitError, "check the backup, or ask the planner to add this name to --signers"},
 	{rescue.ErrInUse, cli.ExitError, "use a new directory for each attempt"},

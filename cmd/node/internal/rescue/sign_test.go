@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/rescue"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
@@ -91,6 +93,20 @@ func TestSignerIsWarnedAboutPoolFundsInAnyPosition(t *testing.T) {
 			if !strings.Contains(out.String(), "WARNING: 1.00000000 BTC") {
 				t.Errorf("input %d of plan %d: printed %q, want a warning about 1 BTC", input, plan, out.String())
 			}
+		}
+	}
+}
+
+// A member that was skipped when a key was created doesn't have that key in its own recovery file.
+func TestMissingKeyNeedsAnotherMembersFile(t *testing.T) {
+	federation := testFederation()
+	_, planErr := federation.KeyNamed("newer")
+	_, signErr := federation.Check(&rescue.Plan{Federation: federation.File.Federation, Key: [33]byte{2}})
+
+	for step, err := range map[string]error{"plan": planErr, "sign": signErr} {
+		failure, ok := errors.AsType[*cli.Failure](explainRescue(err))
+		if !ok || !strings.Contains(failure.Hint, "offline") || !strings.Contains(failure.Hint, "another member's") {
+			t.Errorf("%s: got %#v, want a hint to use another member's file", step, failure)
 		}
 	}
 }
