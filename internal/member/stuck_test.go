@@ -26,7 +26,8 @@ func TestStuckCeremonyReportsWhoIsBlocking(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for _, n := range f.nodes[:3] {
-			go func() { _, _ = n.Keys().Ensure(ctx, "key", KeySpec{}) }() // the report shows how far it gets
+			// Unlike an application key, a rotation can't skip the member (spec K12).
+			go func() { _ = n.Members().Rotate(ctx, 1) }() // the report shows how far it gets
 		}
 		f.pass()
 		f.pass()

@@ -67,8 +67,9 @@ func TestOperatorsReplaceADeadMemberByThePrintedAdvice(t *testing.T) {
 	}
 }
 
-// The key has double-sign protection, so that the same four processes can then race for its references.
-func TestKeyWaitsForADeadMemberUntilItIsVotedOut(t *testing.T) {
+// A rotation can't skip a member, and new keys wait for it (spec K7). The key has double-sign protection, so that the
+// same four processes can then race for its references.
+func TestRotationWaitsForADeadMemberUntilItIsVotedOut(t *testing.T) {
 	level.Need(t, level.CI)
 	f := newFederation(t)
 	f.add("alice", "bob", "carol", "dave", "erin")
@@ -82,10 +83,13 @@ func TestKeyWaitsForADeadMemberUntilItIsVotedOut(t *testing.T) {
 	f.awaitStatus(5)
 	f.Members[4].Kill()
 	for _, m := range f.Running() {
+		m.Run("key", "rotate")
+	}
+	for _, m := range f.Running() {
 		m.Run("key", "create", "notary", "--double-sign-protection")
 	}
 	alice.Await(`notary`, "key", "list")
-	alice.Await(`waiting for erin \(`, "key", "create", "notary", "--double-sign-protection")
+	alice.Await(`rotation that needs erin`, "key", "create", "notary", "--double-sign-protection")
 
 	for _, m := range f.Running() {
 		advice := m.Await(`frostfed (member remove .*)`, "proposal", "list")

@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
+	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/wiretap"
 	"github.com/frostfed/frostfed/test/testutil/must"
@@ -47,7 +48,7 @@ func (a *agent) falseComplaint(d dealing) []byte {
 		return nil
 	}
 
-	dealer := slices.Index(w.Committee().Members, d.dealer.ID)
+	dealer := slices.Index(w.unskipped(w.Committee().Members), d.dealer.ID)
 	dealerSecret, secret := d.dealer.keys.Host.Secret(), a.node.keys.Host.Secret()
 	badDealing := must.Get(cheat.Spoil(session, dealer, dealerSecret[:], d.body, self))
 	spoiled := must.Get(session.CheckDealing(dealer, badDealing))
@@ -62,32 +63,43 @@ var CheatInResharing = Tactic{Name: "cheat in resharing", directOp: func(a *agen
 		return true
 	}
 
-	dealer := slices.Index(w.Committee().Members, a.node.ID)
+	dealer := slices.Index(w.unskipped(w.Committee().Members), a.node.ID)
 	secret := a.node.keys.Host.Secret()
 	s.body = must.Get(cheat.Spoil(session, dealer, secret[:], s.body, a.victim()))
 	s.signature = a.sign(evidence.DealingPreimage(w.Charter.ID(), session.ID(), s.body))
 	return true
 }}
 
-// victim returns the index of an honest participant in the current ceremony: an offline one if possible, otherwise the
-// last.
+// unskipped returns ids without the members that the current ceremony skips.
+func (w *World) unskipped(ids []module.MemberID) []module.MemberID {
+	return filter(ids, func(id module.MemberID) bool { return !slices.Contains(w.ledger.ceremony.Skipped, id) })
+}
+
+// victim returns the index of an honest participant in the current ceremony that isn't skipped: an offline one if
+// possible, otherwise the last.
 func (a *agent) victim() int {
 	participants := a.world.nodes(a.world.ledger.ceremony.Participants)
-	victim := slices.IndexFunc(participants, func(n *Node) bool { return n.isCorrect() && n.process == nil })
+	checks := func(n *Node) bool { return !slices.Contains(a.world.ledger.ceremony.Skipped, n.ID) }
+	isOffline := func(n *Node) bool { return checks(n) && n.isCorrect() && n.process == nil }
+	victim := slices.IndexFunc(participants, isOffline)
 	for i := len(participants) - 1; victim < 0; i-- {
-		if participants[i].IsHonest() {
+		if checks(participants[i]) && participants[i].IsHonest() {
 			victim = i
 		}
 	}
 	return victim
 }
 
-// resharing returns the first session of the current reconfiguration, which covers the treasury keys. It returns nil if
-// there isn't one, or if the Core and the ledger are at different ceremonies.
+// resharing returns the first session of the current reconfiguration, which covers the treasury keys. If members are
+// skipped, it returns the new key's session instead. It returns nil if there isn't one, or if the Core and the ledger
+// are at different ceremonies.
 func (a *agent) resharing() *reshare.Session {
 	w := a.world
 	c := a.node.Core
 	started := a.world.ledger.ceremony
+	if c != nil && len(started.Skipped) > 0 {
+		return a.newKeyResharing()
+	}
 	if c == nil || started.Inherited == 0 || c.Replica.Committee().ID != w.Committee().ID {
 		return nil
 	}
@@ -113,6 +125,52 @@ func (a *agent) resharing() *reshare.Session {
 	return must.Get(reshare.NewSession(params))
 }
 
+// newKeyResharing returns the session that passes a new key on to the skipped members (spec K13), or nil.
+func (a *agent) newKeyResharing() *reshare.Session {
+	w := a.world
+	c := a.node.Core
+	started := w.ledger.ceremony
+	local := c.Replica.Local(a.node.Now(), keys.Name)
+	known := slices.Concat(c.Keys.Keys(), c.Keys.Retired())
+	for _, hash := range c.Keys.Blobs() {
+		record, err := decodeKeyRecord(local.Blob(hash))
+		isKnown := slices.ContainsFunc(known, func(key keys.Key) bool { return key.Record == hash })
+		if err != nil || isKnown || record.generation == nil {
+			continue
+		}
+		if !slices.Equal(record.generation.Participants, a.ceremony().Participants) {
+			return nil
+		}
+
+		params := reshare.Params{
+			Suite:        record.generation.Suite,
+			Federation:   w.Charter.ID(),
+			Ceremony:     uint32(started.Number),
+			OldThreshold: record.threshold(),
+			Keys:         record.keys,
+			NewThreshold: record.threshold(),
+		}
+		for j, n := range w.nodes(started.Participants) {
+			params.Receivers = append(params.Receivers, n.Card.Host)
+			if slices.Contains(started.Skipped, n.ID) {
+				params.Absent = append(params.Absent, j)
+			}
+		}
+		return must.Get(reshare.NewSession(params))
+	}
+	return nil
+}
+
+// SpoilEncryption signs a dealing with an invalid proof for the skipped members.
+var SpoilEncryption = Tactic{Name: "spoil encryption", directOp: func(a *agent, s *keysOp) bool {
+	if session := a.resharing(); s.kind == keysDealing && session != nil && session.EncryptionSize() > 0 {
+		s.body = slices.Clone(s.body)
+		s.body[len(s.body)-1] ^= 1
+		s.signature = a.sign(evidence.DealingPreimage(a.world.Charter.ID(), session.ID(), s.body))
+	}
+	return true
+}}
+
 // CheatInKeyGeneration deals a bad share of a new Bitcoin key to one honest participant.
 var CheatInKeyGeneration = Tactic{Name: "cheat in key generation", send: func(a *agent, m *message) {
 	started := a.world.ledger.ceremony
@@ -131,10 +189,10 @@ var CheatInKeyGeneration = Tactic{Name: "cheat in key generation", send: func(a 
 
 	ceremony := a.ceremony()
 	hostKeys := xslices.Map(ceremony.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
-	hosts := must.Get(chilldkg.NewSessionParams(hostKeys, started.Key.Threshold(len(hostKeys))))
+	hosts := must.Get(chilldkg.NewSessionParams(hostKeys, started.Key.Threshold(len(started.Participants))))
 	secret := a.node.keys.Host.Secret()
 	id := ceremony.ID()
-	victim := slices.IndexFunc(a.world.nodes(started.Participants), (*Node).IsHonest)
+	victim := slices.IndexFunc(a.world.nodes(a.world.unskipped(started.Participants)), (*Node).IsHonest)
 	isVictim := func(i int) bool { return i == victim }
 
 	b.payload = must.Get(dkgcheat.Deal(secret[:], hosts, sessionOf(b.topic), id[:], isVictim))
@@ -159,7 +217,7 @@ var BroadcastTwice = Tactic{Name: "broadcast twice", send: func(a *agent, m *mes
 
 func (a *agent) ceremony() evidence.Ceremony {
 	w := a.world
-	participants := xslices.Map(w.nodes(w.ledger.ceremony.Participants), func(n *Node) dkg.Member {
+	participants := xslices.Map(w.nodes(w.unskipped(w.ledger.ceremony.Participants)), func(n *Node) dkg.Member {
 		return dkg.Member{ID: n.ID, HostKey: n.Card.Host}
 	})
 	return evidence.Ceremony{Federation: w.Charter.ID(), Number: w.ledger.ceremony.Number, Participants: participants}

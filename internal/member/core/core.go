@@ -176,6 +176,7 @@ func (c *Core) builtinModules() []module.Instance {
 	c.keysReactor = keys.NewReactor(c.Keys, keys.ReactorConfig{
 		HostSecret: c.cfg.Keys.Host.Secret,
 		Sign:       c.sign,
+		Rand:       c.cfg.Rand,
 		Estimate:   c.estimate,
 		IsRestored: func() bool { return c.Replica.IsRestored() },
 	})

@@ -21,6 +21,7 @@ const tagGeneration = "frostfed/v1/keys/generation"
 var noBlob module.Hash
 
 // A ceremony is a single attempt to generate a key. In a reconfiguration, it also reshares all live keys (spec K2, K3).
+// If it skips participants, it reshares its own key to include them (spec K13).
 type ceremony struct {
 	number  uint64
 	request KeygenRequest
@@ -33,12 +34,17 @@ type ceremony struct {
 	// otherwise.
 	participants []dkg.Member
 
+	// skipped lists the participants that an application key doesn't wait for, in the order they were skipped.
+	// restarts counts how often that list has changed. Only Module.skip sets them, on a new ceremony (spec K12).
+	skipped  []module.MemberID
+	restarts uint32
+
 	// record and public are the output of key generation. They're zero until the key record is in the log.
 	record module.Hash
 	public []byte
 
-	// sessions lists a reconfiguration's resharing sessions, which cover each live key exactly once. It's empty for
-	// other ceremonies.
+	// sessions lists a reconfiguration's resharing sessions, which cover each live key exactly once. An application
+	// key only has a session if participants are skipped, and only once it has been generated (spec K13).
 	sessions []*session
 }
 
@@ -49,6 +55,13 @@ func (c *ceremony) layout(cd *codec.Codec) {
 	cd.Fixed(c.record[:])
 	codec.Bytes(cd, 1, &c.public)
 	codec.List(cd, 2, &c.sessions, func(s **session) { codec.New(cd, s).layout(cd) })
+
+	// These fields can be optional because the running ceremony is the last item in a snapshot.
+	if cd.More(len(c.skipped) > 0) {
+		layoutIDs(cd, &c.skipped)
+		codec.Int(cd, 4, &c.restarts)
+		cd.Check(len(c.skipped) > 0)
+	}
 }
 
 func (c *ceremony) isReconfiguration() bool { return c.reconfiguration != 0 }
@@ -58,7 +71,7 @@ func (c *ceremony) belongsTo(change membership.Reconfiguration) bool {
 	return c.isReconfiguration() && c.reconfiguration == change.Number
 }
 
-// isComplete reports whether every participant has a verified share of every key (spec K5).
+// isComplete reports whether every participant has a verified share of every key (spec K5, K13).
 func (c *ceremony) isComplete() bool {
 	return c.record != noBlob && !slices.ContainsFunc(c.sessions, func(s *session) bool { return !s.isComplete() })
 }
@@ -74,7 +87,7 @@ func (c *ceremony) participantIDs() []module.MemberID {
 
 // context returns the data that identifies the ceremony in evidence and in all key generation signatures.
 func (c *ceremony) context(view module.View) evidence.Ceremony {
-	return evidence.Ceremony{Federation: view.Committee().Federation, Number: c.number, Participants: c.participants}
+	return evidence.Ceremony{Federation: view.Committee().Federation, Number: c.number, Participants: c.present()}
 }
 
 // generationID returns the ID that participants derive their secrets from. It covers the key's name and options,
@@ -90,7 +103,7 @@ func (c *ceremony) generationParams(view module.View) dkg.Params {
 		Ceremony:     c.generationID(view),
 		Suite:        c.request.Suite,
 		Threshold:    c.request.Threshold(len(c.participants)),
-		Participants: c.participants,
+		Participants: c.present(),
 	}
 }
 
@@ -113,7 +126,12 @@ func (m *Module) start(env module.Env, c *ceremony, participants []module.Member
 	}
 	m.running = c
 
-	event := CeremonyStarted{Number: c.number, Key: c.request, Participants: c.participantIDs()}
+	event := CeremonyStarted{
+		Number:       c.number,
+		Key:          c.request,
+		Participants: c.participantIDs(),
+		Skipped:      slices.Clone(c.skipped),
+	}
 	for _, s := range c.sessions {
 		event.Inherited += len(s.keys)
 	}
@@ -121,7 +139,7 @@ func (m *Module) start(env module.Env, c *ceremony, participants []module.Member
 }
 
 // applyKeyRecord stores the result of key generation. Any node may submit the record, since it's signed by all
-// participants.
+// participants that aren't skipped.
 func (m *Module) applyKeyRecord(env module.Env, s directOp) error {
 	c := m.running
 	if s.ceremony > m.ceremonies {
@@ -141,12 +159,21 @@ func (m *Module) applyKeyRecord(env module.Env, s directOp) error {
 	c.record = env.PutBlob(result.encode())
 	c.public = bytes.Clone(key.Public)
 
-	// A key generated during a reconfiguration doesn't go live until the handover.
-	if !c.isReconfiguration() {
+	// The skipped participants don't have shares yet, so the key can't go live until it's reshared (spec K13).
+	if len(c.skipped) > 0 {
+		c.sessions = []*session{{threshold: params.Threshold}}
+	}
+	m.finishApplicationKey(env)
+	return nil
+}
+
+// finishApplicationKey makes an application key live if its ceremony is complete. A key generated during a
+// reconfiguration doesn't go live until the handover.
+func (m *Module) finishApplicationKey(env module.Env) {
+	if c := m.running; !c.isReconfiguration() && c.isComplete() {
 		m.queue = slices.Delete(m.queue, 0, 1)
 		m.finish(env)
 	}
-	return nil
 }
 
 // finish ends the running ceremony, which must be complete, and makes its key live.
@@ -164,6 +191,9 @@ func (m *Module) finish(env module.Env) {
 	}
 	if c.isReconfiguration() {
 		key.Kind = Treasury
+	}
+	if len(c.skipped) > 0 {
+		key.Record = c.sessions[0].record
 	}
 	if key.Suite == Bitcoin {
 		key.ChainCode = bitcoin.ChainCode(committee.Federation, [33]byte(key.Public))

@@ -210,7 +210,7 @@ func TestEchoesAreRestoredFromDisk(t *testing.T) {
 func TestRequestsToResendAreLimited(t *testing.T) {
 	c := createFederation(t, 4)
 	c.stop(3)
-	c.decide(Name, NewKeyProposal("stuck", Bitcoin, Options{}))
+	c.decide(membership.Name, membership.RotateProposal(1))
 	c.Run(resendBurst * resendSeconds * second)
 
 	answers := make(map[protocols.Time]bool)

@@ -470,7 +470,10 @@ func (c *cluster) newNode(i int, records []protocols.Record) (*node, module.Effe
 	n := &node{member: m, cluster: c, index: i, roster: membership.New(c.charter, drivetest.Verify)}
 	n.state = New(n.roster, drivetest.Verify)
 	n.reactor = NewReactor(n.state, ReactorConfig{
-		HostSecret: m.secrets.Host.Secret, Sign: m.sign, IsRestored: func() bool { return m.isRestored },
+		HostSecret: m.secrets.Host.Secret,
+		Sign:       m.sign,
+		Rand:       rand.NewChaCha8(module.Sum("test proofs", fmt.Append(nil, i, c.Now))),
+		IsRestored: func() bool { return m.isRestored },
 	})
 	n.watchdog = membership.NewReactor(n.roster, membership.ReactorConfig{
 		AwaitedNodes: n.reactor.AwaitedNodes,

@@ -13,6 +13,13 @@
 //	                      ^                  |
 //	                      +--- complaint ----+
 //
+// An application key doesn't wait for a late member. The others vote to restart the ceremony with that member skipped,
+// generate the key among themselves, and then reshare it to the whole committee:
+//
+//	skip --> key generation --> t dealings with proofs --> acknowledgements --> key proof
+//	  ^            |                      |                       |
+//	  +------------+----------------------+-----------------------+  a member is late, or a complaint is valid
+//
 // The [Reactor] runs one member's side of a ceremony and provides its shares to the signing protocol.
 //
 // The driver is the code that feeds this package its inputs and carries out its effects: a running member, the

@@ -15,6 +15,9 @@ type CeremonyStarted struct {
 	// Participants are the nodes that receive shares.
 	Participants []module.MemberID
 
+	// Skipped lists the participants that the ceremony doesn't wait for (spec K12).
+	Skipped []module.MemberID
+
 	// Inherited is the number of keys being reshared to the participants.
 	Inherited int
 }

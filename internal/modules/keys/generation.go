@@ -228,10 +228,11 @@ func (r *Reactor) scheduleSubmission(local module.Local, g *generation) protocol
 	}
 
 	if g.submitAt == protocols.Never {
-		// Departing members go last, since only the participants have just shown that they're online.
+		// Departing and skipped members go last, since only the others have just shown that they're online.
 		members := local.Committee().Members
-		departs := func(id module.MemberID) bool { return r.state.running.indexOf(id) < 0 }
-		staying := slices.DeleteFunc(slices.Clone(members), departs)
+		c := r.state.running
+		goesLast := func(id module.MemberID) bool { return c.indexOf(id) < 0 || c.skips(id) }
+		staying := slices.DeleteFunc(slices.Clone(members), goesLast)
 		rank := uint64(len(staying))
 		if i := slices.Index(staying, local.Self()); i >= 0 {
 			rank = (uint64(i) + g.context.Number) % uint64(len(staying))

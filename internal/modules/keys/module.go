@@ -73,8 +73,8 @@ type state struct {
 	// over.
 	running *ceremony
 
-	// convicted lists the current committee members that have provably dealt a bad share. Any further dealings from
-	// them are rejected (spec K4).
+	// convicted lists the current committee members that have provably dealt a bad share during a reconfiguration. Any
+	// further dealings from them are rejected (spec K4).
 	convicted []module.MemberID
 }
 
@@ -149,18 +149,24 @@ func (m *Module) Check(_ module.View, p module.Motion) error {
 		_, err := m.checkProposal(p)
 		return err
 	case module.Observation:
+		if o, ok := parseSkip(p.Body); ok {
+			return m.checkSkip(o)
+		}
 		_, _, err := m.checkTranscript(p.Body)
 		return err
 	}
 	return ErrMalformed
 }
 
-// Decide queues a new key, retires a key, or accepts a resharing session's transcript.
+// Decide queues a new key, retires a key, skips members, or accepts a resharing session's transcript.
 func (m *Module) Decide(env module.Env, p module.Motion) error {
 	switch p.Kind {
 	case module.Proposal:
 		return m.decideProposal(env, p)
 	case module.Observation:
+		if o, ok := parseSkip(p.Body); ok {
+			return m.decideSkip(env, o)
+		}
 		return m.decideTranscript(env, p.Body)
 	}
 	return ErrMalformed
@@ -194,7 +200,8 @@ func (m *Module) OnHandover(env module.Env) {
 // Versions implements [module.Versioned]. This release supports only version 1.
 func (m *Module) Versions() (oldest, newest uint32) { return 1, 1 }
 
-// Upgrade abandons an incomplete ceremony so that it doesn't mix two versions. EndEntry then restarts it (spec U2).
+// Upgrade abandons an incomplete ceremony so that it doesn't mix two versions. EndEntry then restarts it, with nobody
+// skipped (spec U2, K12).
 func (m *Module) Upgrade(module.Env) {
 	if m.running != nil && !m.running.isComplete() {
 		m.running = nil

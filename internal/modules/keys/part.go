@@ -3,6 +3,8 @@ package keys
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"io"
 	"slices"
 
 	"github.com/frostfed/frostfed/crypto/reshare"
@@ -12,7 +14,8 @@ import (
 )
 
 // A part is this node's work in one resharing session. It's computed deterministically from the state and the host
-// secret, so the node produces the same direct operations after a restart without storing anything.
+// secret, so the node produces the same direct operations after a restart without storing anything. The exception is
+// the proof for skipped members, which is randomized. The log accepts whichever dealing comes first (spec K13).
 type part struct {
 	ceremony uint64
 	index    int // session index
@@ -33,6 +36,9 @@ type response struct {
 	// A participant sets either complaint, which is a fully encoded direct operation, or ack.
 	complaint []byte
 	ack       *[reshare.AckSize]byte
+
+	// unproven lists the dealers whose proof for the skipped members is invalid. If there are any, nothing else is set.
+	unproven []int
 }
 
 // advancePart starts the next job that a session needs, if any.
@@ -62,23 +68,32 @@ func (r *Reactor) startDealing(local module.Local, s *session, p *part, out *mod
 		return err
 	}
 
-	// The job gets copies of the shares, because advanceShares may wipe the originals while it runs.
-	var shares [][]byte
-	for _, i := range s.keys {
-		key := r.state.keys[i]
-		shares = append(shares, bytes.Clone(r.shareSet(key).secrets[key.Position]))
+	// Two different proofs for the skipped members must never share a nonce, so each gets fresh randomness (spec D12).
+	var aux [32]byte
+	if len(r.state.running.skipped) > 0 {
+		if _, err := io.ReadFull(r.cfg.Rand, aux[:]); err != nil {
+			return fmt.Errorf("read randomness: %w", err)
+		}
+	}
+
+	loadShares, err := r.sharesToDeal(local, s)
+	if err != nil {
+		return err
 	}
 	cfg := r.cfg
-	dealer := slices.Index(local.Committee().Members, local.Self())
+	dealer := slices.Index(r.state.dealers(local.Committee()), local.Self())
 	msg := directOp{op: opDealing, ceremony: p.ceremony, session: p.index}
 
 	p.dealing = startJob(&r.jobs, out, func() ([]byte, error) {
+		shares, err := loadShares()
+		if err != nil {
+			return nil, err
+		}
 		defer wipe(shares)
 		hostSecret := cfg.HostSecret()
 		defer clear(hostSecret[:])
 
-		var err error
-		msg.body, err = params.Deal(dealer, hostSecret[:], shares, [32]byte{}) // nobody is absent
+		msg.body, err = params.Deal(dealer, hostSecret[:], shares, aux)
 		if err != nil {
 			return nil, err
 		}
@@ -90,6 +105,28 @@ func (r *Reactor) startDealing(local module.Local, s *session, p *part, out *mod
 		return msg.encode(), nil
 	})
 	return nil
+}
+
+// sharesToDeal returns a function that a job calls once to get this member's shares of a session's keys. The job must
+// wipe them.
+func (r *Reactor) sharesToDeal(view module.View, s *session) (func() ([][]byte, error), error) {
+	if c := r.state.running; !c.isReconfiguration() {
+		// The new key isn't live yet, so advanceShares hasn't computed its share.
+		generated, err := loadRecord(view, c.record)
+		if err != nil {
+			return nil, err
+		}
+		hostSecret := r.cfg.HostSecret
+		return func() ([][]byte, error) { return generated.secretShares(hostSecret()) }, nil
+	}
+
+	// The job gets copies of the shares, because advanceShares may wipe the originals while it runs.
+	var shares [][]byte
+	for _, i := range s.keys {
+		key := r.state.keys[i]
+		shares = append(shares, bytes.Clone(r.shareSet(key).secrets[key.Position]))
+	}
+	return func() ([][]byte, error) { return shares, nil }, nil
 }
 
 // startResponse starts the job that combines the dealings and, if this node is a participant, checks its shares.
@@ -107,7 +144,7 @@ func (r *Reactor) startResponse(local module.Local, s *session, p *part, out *mo
 		job.dealings = append(job.dealings, local.Blob(d.blob))
 		job.parsed = append(job.parsed, d.parsed)
 	}
-	if r.state.running.indexOf(local.Self()) >= 0 {
+	if c := r.state.running; c.indexOf(local.Self()) >= 0 && !c.skips(local.Self()) {
 		job.hostSecret = r.cfg.HostSecret
 	}
 	p.response = startJob(&r.jobs, out, job.run)
@@ -121,7 +158,7 @@ type responseJob struct {
 	dealers     []int
 	dealings    [][]byte
 	parsed      []*reshare.Dealing // nil for a dealing that isn't cached
-	hostSecret  func() [32]byte    // nil for a departing member, which doesn't receive a share
+	hostSecret  func() [32]byte    // nil for a departing or skipped member, which doesn't acknowledge
 }
 
 func (j responseJob) run() (response, error) {
@@ -138,7 +175,12 @@ func (j responseJob) run() (response, error) {
 		dealings[i] = parsed
 	}
 
+	// Combine verifies the proofs for the skipped members. Without a transcript, this node can't vote or acknowledge,
+	// so the dealer of a bad proof becomes late (spec K13).
 	transcript, err := j.params.Combine(dealings)
+	if invalid, ok := errors.AsType[*reshare.EncryptionError](err); ok {
+		return response{unproven: invalid.Dealers}, nil
+	}
 	if err != nil {
 		return response{}, err
 	}

@@ -2,6 +2,7 @@ package keys
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -22,6 +23,9 @@ type ReactorConfig struct {
 
 	// Sign signs with the node's identity key.
 	Sign func(preimage []byte) ([64]byte, error)
+
+	// Rand is a cryptographically secure source of randomness. It's only needed for keys with skipped members.
+	Rand io.Reader
 
 	// Estimate determines the key generation timeouts. It may be nil.
 	Estimate protocols.Estimator
@@ -75,6 +79,11 @@ type role struct {
 
 	// parts has an entry for each resharing session.
 	parts []*part
+
+	// skipAt is when each member that owes a step will be late, and late lists those that already are (spec K12).
+	// Only watchSteps modifies them. They aren't persisted, so a restart only delays this member's vote.
+	skipAt map[module.MemberID]protocols.Time
+	late   []module.MemberID
 
 	// err is a local failure that prevents this node from participating.
 	err error
@@ -183,6 +192,9 @@ func (r *Reactor) advanceCeremony(local module.Local, out *module.Effects) (dead
 		r.openRole(local, out)
 	}
 	for i, s := range c.sessions {
+		if i == len(r.role.parts) {
+			r.role.parts = append(r.role.parts, &part{ceremony: c.number, index: i})
+		}
 		if err := r.advancePart(local, s, r.role.parts[i], out); err != nil {
 			r.role.err = err
 		}
@@ -190,20 +202,17 @@ func (r *Reactor) advanceCeremony(local module.Local, out *module.Effects) (dead
 
 	r.role.generation = r.currentGeneration()
 	if r.role.generation == nil {
-		return protocols.Never
+		return r.watchSteps(local.Now())
 	}
 	broadcastDue := r.role.generation.advance(local.Now(), out)
 	turnDue := r.scheduleSubmission(local, r.role.generation)
-	return min(broadcastDue, turnDue)
+	return min(broadcastDue, turnDue, r.watchSteps(local.Now()))
 }
 
 // openRole joins the running ceremony.
 func (r *Reactor) openRole(local module.Local, out *module.Effects) {
 	c := r.state.running
-	r.role = &role{ceremony: c.number, committee: local.Committee()}
-	for i := range c.sessions {
-		r.role.parts = append(r.role.parts, &part{ceremony: c.number, index: i})
-	}
+	r.role = &role{ceremony: c.number, committee: local.Committee(), skipAt: make(map[module.MemberID]protocols.Time)}
 	if c.record == noBlob {
 		r.role.generation, r.role.err = r.openGeneration(local, out)
 	}
@@ -211,7 +220,7 @@ func (r *Reactor) openRole(local module.Local, out *module.Effects) {
 }
 
 // Desired returns this node's direct operations that aren't in the state yet, with the small ones first. The
-// observations are the resharing transcripts that this node has computed.
+// observations are the resharing transcripts that this node has computed, and its vote to skip late members.
 func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte) {
 	directOps = r.proofOps(local)
 	role := r.currentRole()
@@ -224,19 +233,19 @@ func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte)
 	if g := r.currentGeneration(); g != nil && g.maySubmit && role.committee.Has(local.Self()) {
 		large = append(large, directOp{op: opKeyRecord, ceremony: c.number, body: g.machine.Record()}.encode())
 	}
-	for i, s := range c.sessions {
-		p := role.parts[i]
+	for i, p := range role.parts {
+		s := c.sessions[i]
 		if dealing, ok := p.dealing.get(); ok && r.state.owesDealing(role.committee, s, local.Self()) {
 			large = append(large, dealing)
 		}
-		if response, ok := p.currentResponse(s); ok && s.transcript == noBlob {
+		if response, ok := p.currentResponse(s); ok && s.transcript == noBlob && response.unproven == nil {
 			observations = append(observations, response.observation)
 		}
 		if encoded := p.responseOp(local, s, c.indexOf(local.Self())); encoded != nil {
 			directOps = append(directOps, encoded)
 		}
 	}
-	return slices.Concat(directOps, large), observations
+	return slices.Concat(directOps, large), append(observations, r.skipVotes(role)...)
 }
 
 // Describe returns a one-line summary of a proposal.

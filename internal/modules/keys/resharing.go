@@ -15,12 +15,12 @@ import (
 // First, t members each split their own share among the receivers and publish the encrypted pieces as a dealing. The
 // members then vote on the transcript, which combines those dealings. Finally, each receiver checks its new shares and
 // either acknowledges them or complains. A valid complaint removes the bad dealing, and another member's takes its
-// place.
+// place. The same steps give skipped members their shares of a new application key; see skip.go.
 
 // applyDealing stores a member's dealing if the session still needs one (spec K3).
 func (m *Module) applyDealing(env module.Env, s *session, from module.MemberID, msg directOp) error {
 	committee := env.Committee()
-	dealer := slices.Index(committee.Members, from)
+	dealer := slices.Index(m.dealers(committee), from)
 	if dealer < 0 || slices.Contains(m.convicted, from) {
 		return ErrSender
 	}
@@ -107,12 +107,18 @@ func (m *Module) applyComplaint(env module.Env, s *session, msg directOp) error 
 		return fmt.Errorf("keys: verify complaint: %w: %w", module.ErrForged, err)
 	}
 
-	culprit := env.Committee().Members[dealer]
+	culprit := m.dealers(env.Committee())[dealer]
 	env.Emit(DealerConvicted{Ceremony: m.running.number, Dealer: culprit})
 	env.Emit(evidence.FromDealing(params, culprit, env.Blob(d.blob), d.signature, msg.body))
-	m.convicted = append(m.convicted, culprit)
-	for _, s := range m.running.sessions {
-		s.dropDealing(dealer)
+	if m.running.isReconfiguration() {
+		m.convicted = append(m.convicted, culprit)
+		for _, s := range m.running.sessions {
+			s.dropDealing(dealer)
+		}
+	} else {
+		// There may be no other dealer to take its place. It isn't added to m.convicted, because the next handover may
+		// need its shares (spec K13).
+		m.skip(env, culprit)
 	}
 	m.members.Convict(env, culprit, evidence.KindBadDealing)
 	return nil
@@ -130,10 +136,10 @@ func (s *session) dropDealing(dealer int) {
 }
 
 // applyAck stores a participant's acknowledgement of the current transcript. The session is complete once every
-// participant has acknowledged it (spec K5).
+// participant that isn't skipped has acknowledged it (spec K5).
 func (m *Module) applyAck(env module.Env, s *session, from module.MemberID, msg directOp) error {
 	receiver := m.running.indexOf(from)
-	if receiver < 0 {
+	if receiver < 0 || m.running.skips(from) {
 		return ErrSender
 	}
 	if s.transcript == noBlob || s.transcript != msg.subject {
@@ -158,18 +164,23 @@ func (m *Module) applyAck(env module.Env, s *session, from module.MemberID, msg 
 	}
 
 	// A quorum of acknowledgements isn't enough. A faulty dealer could give an offline participant a bad share and then
-	// stop responding, which can leave fewer usable shares than the threshold (spec D9).
+	// stop responding, which can leave fewer usable shares than the threshold (spec D9). Skipped participants are
+	// covered by the dealers' proofs instead (spec D12).
 	acks := append(slices.Clone(s.acks), ack{receiver: receiver, signature: msg.signature})
-	if len(acks) == len(m.running.participants) {
-		return s.complete(env, acks)
+	if len(acks) < len(m.running.present()) {
+		s.acks = acks
+		return nil
 	}
-	s.acks = acks
+	if err := s.complete(env, acks); err != nil {
+		return err
+	}
+	m.finishApplicationKey(env)
 	return nil
 }
 
 // complete builds the record from the transcript and all acknowledgements, and discards everything else.
 func (s *session) complete(env module.Env, acks []ack) error {
-	signatures := make([][reshare.AckSize]byte, len(acks))
+	signatures := make([][reshare.AckSize]byte, len(s.parsedTranscript.Receivers()))
 	for _, a := range acks {
 		signatures[a.receiver] = a.signature
 	}

@@ -18,9 +18,10 @@ const tagDealingsID = "frostfed/v1/keys/dealings"
 const keysPerSession = 32
 
 // A session reshares a group of keys with the same suite and threshold type. It collects t dealings, then their
-// transcript, then an acknowledgement from every participant. All three are finally replaced by the record.
+// transcript, then an acknowledgement from every participant that isn't skipped. The record finally replaces all three.
 type session struct {
-	// keys contains indices into the live keys. They stay valid because retiring a key restarts the ceremony.
+	// keys contains indices into the live keys. They stay valid because retiring a key restarts the ceremony. It's
+	// empty if the session reshares the ceremony's new key (spec K13).
 	keys []int
 
 	// threshold is t, the threshold of these keys in the current committee.
@@ -45,7 +46,7 @@ type session struct {
 
 // A dealing is a member's dealing that has passed all public checks.
 type dealing struct {
-	dealer    int      // index in the committee
+	dealer    int      // index in Module.dealers
 	signature [64]byte // made with the dealer's identity key, so that outsiders can verify a complaint as evidence
 	blob      module.Hash
 
@@ -93,12 +94,17 @@ func planSessions(keys []Key, n int) []*session {
 	return sessions
 }
 
+// dealers returns the holders of the keys that the running ceremony reshares, in order.
+func (m *Module) dealers(committee module.Committee) []module.MemberID {
+	return slices.DeleteFunc(slices.Clone(committee.Members), m.running.skips)
+}
+
 func (s *session) isComplete() bool { return s.record != noBlob }
 
 // needsDealings reports whether the session is incomplete and has fewer than t dealings.
 func (s *session) needsDealings() bool { return !s.isComplete() && len(s.dealings) < s.threshold }
 
-// dealingOf returns a committee member's dealing, or nil.
+// dealingOf returns the dealing of the member with the given index in Module.dealers, or nil.
 func (s *session) dealingOf(dealer int) *dealing {
 	return xslices.Find(s.dealings, func(d *dealing) bool { return d.dealer == dealer })
 }
@@ -128,7 +134,7 @@ func (m *Module) session(ceremony uint64, index int) (*session, error) {
 // owesDealing reports whether the session still needs dealings and the node is an eligible dealer that hasn't dealt
 // yet.
 func (m *Module) owesDealing(committee module.Committee, s *session, id module.MemberID) bool {
-	dealer := slices.Index(committee.Members, id)
+	dealer := slices.Index(m.dealers(committee), id)
 	return dealer >= 0 && s.needsDealings() && s.dealingOf(dealer) == nil && !slices.Contains(m.convicted, id)
 }
 
@@ -139,7 +145,11 @@ func (m *Module) sessionParams(view module.View, s *session) (*reshare.Session, 
 	}
 
 	c := m.running
-	first := m.keys[s.keys[0]] // all keys in a session have the same suite and threshold
+	keys := xslices.Map(s.keys, func(i int) Key { return m.keys[i] })
+	if !c.isReconfiguration() {
+		keys = []Key{{Suite: c.request.Suite, Options: c.request.Options, Record: c.record}}
+	}
+	first := keys[0] // all keys in a session have the same suite and threshold
 	params := reshare.Params{
 		Suite:        first.Suite,
 		Federation:   view.Committee().Federation,
@@ -147,9 +157,9 @@ func (m *Module) sessionParams(view module.View, s *session) (*reshare.Session, 
 		OldThreshold: s.threshold,
 		NewThreshold: first.Threshold(len(c.participants)),
 		Receivers:    xslices.Map(c.participants, func(p dkg.Member) [33]byte { return p.HostKey }),
+		Absent:       c.skippedIndices(),
 	}
-	for _, i := range s.keys {
-		key := m.keys[i]
+	for _, key := range keys {
 		r, err := loadRecord(view, key.Record)
 		if err != nil {
 			return nil, err

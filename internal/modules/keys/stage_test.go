@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -201,15 +202,20 @@ func (s *stage) session(index int) (*session, *reshare.Session) {
 func (s *stage) dealing(index, dealer int) directOp {
 	session, params := s.session(index)
 	hostSecret := s.members[dealer].secrets.Host.Secret()
+	keys := xslices.Map(session.keys, func(i int) Key { return s.state.keys[i] })
+	if c := s.state.running; !c.isReconfiguration() {
+		keys = []Key{{Record: c.record}}
+	}
+
 	var shares [][]byte
-	for _, i := range session.keys {
-		r, err := loadRecord(s, s.state.keys[i].Record)
+	for _, key := range keys {
+		r, err := loadRecord(s, key.Record)
 		s.want("loadRecord", err, nil)
 		secrets, err := r.secretShares(hostSecret)
 		s.want("secretShares", err, nil)
-		shares = append(shares, secrets[s.state.keys[i].Position])
+		shares = append(shares, secrets[key.Position])
 	}
-	body, err := params.Deal(dealer, hostSecret[:], shares)
+	body, err := params.Deal(dealer, hostSecret[:], shares, [32]byte{})
 	s.want("Deal", err, nil)
 	msg := directOp{op: opDealing, ceremony: s.state.running.number, session: index, body: body}
 	return s.members[dealer].signDealing(params, msg)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -100,6 +101,10 @@ func (r *Reactor) ceremonyWaits(committee module.Committee) []module.Wait {
 	for i, s := range c.sessions {
 		if !s.isComplete() {
 			wait := r.state.sessionWait(committee, s)
+			if dealers := r.unprovenDealers(committee, i); len(dealers) > 0 {
+				const until = "the senders of invalid dealings are skipped"
+				wait = module.Wait{Reason: WaitDealings, Until: until, Members: dealers}
+			}
 			wait.Until += fmt.Sprintf(" in session %d of ceremony %d", i, c.number)
 			waits = append(waits, wait)
 		}
@@ -107,11 +112,22 @@ func (r *Reactor) ceremonyWaits(committee module.Committee) []module.Wait {
 	return waits
 }
 
+// unprovenDealers returns the members whose dealing in a session has an invalid proof for the skipped members. They
+// still owe a step (spec K13).
+func (r *Reactor) unprovenDealers(committee module.Committee, session int) []module.MemberID {
+	role := r.currentRole()
+	if role == nil || session >= len(role.parts) {
+		return nil
+	}
+	response, _ := role.parts[session].response.get()
+	return xslices.Map(response.unproven, func(i int) module.MemberID { return r.state.dealers(committee)[i] })
+}
+
 // sessionWait returns what an incomplete session is waiting for.
 func (m *Module) sessionWait(committee module.Committee, s *session) module.Wait {
 	switch {
 	case s.needsDealings():
-		dealers := slices.DeleteFunc(slices.Clone(committee.Members), func(id module.MemberID) bool {
+		dealers := slices.DeleteFunc(m.dealers(committee), func(id module.MemberID) bool {
 			return !m.owesDealing(committee, s, id)
 		})
 		until := fmt.Sprintf("%d members deal their shares", s.threshold)
@@ -123,7 +139,7 @@ func (m *Module) sessionWait(committee module.Committee, s *session) module.Wait
 
 	wait := module.Wait{Reason: WaitAcks, Until: "all participants acknowledge their shares"}
 	for receiver, participant := range m.running.participants {
-		if !s.hasAck(receiver) {
+		if !s.hasAck(receiver) && !m.running.skips(participant.ID) {
 			wait.Members = append(wait.Members, participant.ID)
 		}
 	}

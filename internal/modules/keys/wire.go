@@ -66,7 +66,7 @@ func (s *directOp) layout(c *codec.Codec) {
 
 func (s directOp) encode() []byte { return codec.Write(s.layout) }
 
-// A transcriptObservation is the module's only observation: the weighted sum of a session's dealings (spec K3).
+// A transcriptObservation is the weighted sum of a session's dealings (spec K3).
 type transcriptObservation struct {
 	ceremony uint64
 	session  int
@@ -83,6 +83,29 @@ func (o *transcriptObservation) layout(c *codec.Codec) {
 	codec.Int(c, 2, &o.session)
 	c.Fixed(o.dealingsID[:])
 	c.Rest(&o.record)
+}
+
+// skipMarker distinguishes the two observations. In its place, a transcriptObservation has the high byte of a session
+// index, which never gets this large.
+const skipMarker = 0xff
+
+// A skipObservation lists the members that have owed a step for too long, in ascending order (spec K12).
+type skipObservation struct {
+	ceremony uint64
+	members  []module.MemberID
+}
+
+func (o *skipObservation) layout(c *codec.Codec) {
+	codec.Int(c, 8, &o.ceremony)
+	c.Const(skipMarker)
+	layoutIDs(c, &o.members)
+}
+
+// parseSkip decodes an observation, and reports whether it's a skipObservation.
+func parseSkip(raw []byte) (skipObservation, bool) {
+	var o skipObservation
+	ok := codec.Read(raw, o.layout)
+	return o, ok
 }
 
 // layoutIDs encodes or decodes a list of node IDs.
