@@ -68,6 +68,22 @@ func BenchmarkScale(b *testing.B) {
 	})
 }
 
+// BenchmarkOfflineKey reports the cost of creating a key while f members are offline (spec K12).
+func BenchmarkOfflineKey(b *testing.B) {
+	forSizes(b, func(m *measured) {
+		m.awaitKey("treasury/1")
+		offline := m.Committee().MaxFaulty()
+		for _, n := range m.Members()[:offline] {
+			n.SwitchOff()
+		}
+
+		m.step("key", func() {
+			m.NewKey("k", keys.Bitcoin, keys.Options{})
+			m.Until("the key is usable", Hour, func() bool { return m.usable["k"] == len(m.Members())-offline })
+		})
+	})
+}
+
 // BenchmarkKinds reports what a signature by each kind of key costs all members together: for one caller, and in a
 // burst that overloads them.
 func BenchmarkKinds(b *testing.B) {
