@@ -47,8 +47,9 @@ var problems = map[Reason]string{
 }
 
 // Notices returns at most one notice per member, in committee order. It skips members that will leave anyway once the
-// pending members join. absent lists the members that are currently unresponsive.
-func (r *Reactor) Notices(absent []module.MemberID) []Notice {
+// pending members join. absent lists the members that are currently unresponsive, and skippable lists those that
+// the current key ceremony can do without (spec K12).
+func (r *Reactor) Notices(absent, skippable []module.MemberID) []Notice {
 	overdue := r.watchdog.overdue()
 	awaitedNodes := r.awaitedNodes()
 	culprits := r.oversizedProofCulprits()
@@ -77,7 +78,7 @@ func (r *Reactor) Notices(absent []module.MemberID) []Notice {
 			notice.Problem = problems[overdue[i].reason]
 		case !slices.Contains(absent, n.ID):
 			continue
-		case slices.Contains(awaitedNodes, n.ID):
+		case slices.Contains(awaitedNodes, n.ID) && !slices.Contains(skippable, n.ID):
 			notice.Problem = "is not responding and is blocking key generation or a membership change"
 		default:
 			notice.Problem = "is not responding"

@@ -36,18 +36,18 @@ func TestFollowingANoticeEndsIt(t *testing.T) {
 			for _, n := range []int{4, 7} {
 				t.Run(fmt.Sprint(problem, "/", remedy, "/", n), func(t *testing.T) {
 					o := newObserver(newBench(t, n), 1, 2, 3, 4, 5, 6)
-					if got := o.reactor.Notices(culprit); len(got) != 1 || got[0].Due {
+					if got := o.reactor.Notices(culprit, nil); len(got) != 1 || got[0].Due {
 						t.Fatalf("notices of a short absence = %+v, want one that is not due", got)
 					}
 
 					cause(o)
-					got := o.reactor.Notices(culprit)
+					got := o.reactor.Notices(culprit, nil)
 					if len(got) != 1 || !got[0].Due || !strings.Contains(got[0].Problem, problem) {
 						t.Fatalf("notices = %+v, want one that is due", got)
 					}
 
 					o.decide(change)
-					if got := o.reactor.Notices(culprit); got != nil {
+					if got := o.reactor.Notices(culprit, nil); got != nil {
 						t.Errorf("notices after the vote = %+v, want none", got)
 					}
 					o.wantWait(WaitTooFew)
@@ -63,6 +63,20 @@ func TestFollowingANoticeEndsIt(t *testing.T) {
 	}
 }
 
+// TestNoticeIsNotDueForASkippableMember checks rule M9 for a ceremony that can do without the member (spec K12).
+func TestNoticeIsNotDueForASkippableMember(t *testing.T) {
+	o := newObserver(newBench(t, 5), 2, 3, 4)
+	absent := []module.MemberID{idOf(1)}
+	o.awaitedNodes = absent
+
+	if got := o.reactor.Notices(absent, nil); len(got) != 1 || !got[0].Due {
+		t.Errorf("notices if the ceremony needs the member = %+v, want one that is due", got)
+	}
+	if got := o.reactor.Notices(absent, absent); len(got) != 1 || got[0].Due {
+		t.Errorf("notices if the ceremony can skip the member = %+v, want one that isn't due", got)
+	}
+}
+
 // TestNoticeOfAFounderOutlastsAReplacementThatCannotPay checks rule M9: before the first key there is no address for a
 // deposit, so such a pending member neither enters nor times out.
 func TestNoticeOfAFounderOutlastsAReplacementThatCannotPay(t *testing.T) {
@@ -72,13 +86,13 @@ func TestNoticeOfAFounderOutlastsAReplacementThatCannotPay(t *testing.T) {
 	o := newObserver(b, 2, 3, 4)
 	o.awaitedNodes = []module.MemberID{idOf(1)}
 
-	if got := o.reactor.Notices(o.awaitedNodes); len(got) != 1 || !got[0].Due || !got[0].Irreplaceable {
+	if got := o.reactor.Notices(o.awaitedNodes, nil); len(got) != 1 || !got[0].Due || !got[0].Irreplaceable {
 		t.Fatalf("notices = %+v, want one that is due and offers no replacement", got)
 	}
 
 	o.decide(o.remove(1))
 	o.complete()
-	if got := o.reactor.Notices([]module.MemberID{idOf(2)}); len(got) != 1 || got[0].Irreplaceable {
+	if got := o.reactor.Notices([]module.MemberID{idOf(2)}, nil); len(got) != 1 || got[0].Irreplaceable {
 		t.Errorf("notices after setup = %+v, want one that offers a replacement", got)
 	}
 }

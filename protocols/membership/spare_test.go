@@ -365,7 +365,7 @@ func TestNoticeOffersOnlyASpareThatHelps(t *testing.T) {
 			o.leave(1)
 			c.then(o)
 
-			notices := o.reactor.Notices(xslices.Map(c.absent, idOf))
+			notices := o.reactor.Notices(xslices.Map(c.absent, idOf), nil)
 
 			if len(notices) != 1 || notices[0].HasSpare != c.want {
 				t.Errorf("the notices are %+v, want one with HasSpare = %t", notices, c.want)

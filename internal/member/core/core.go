@@ -179,6 +179,7 @@ func (c *Core) builtinModules() []module.Instance {
 		Rand:       c.cfg.Rand,
 		Estimate:   c.estimate,
 		IsRestored: func() bool { return c.Replica.IsRestored() },
+		Reachable:  func() map[module.MemberID]bool { return c.Peers.Reachable() },
 	})
 	c.MembershipReactor = membership.NewReactor(c.Membership, membership.ReactorConfig{
 		AwaitedNodes: c.keysReactor.AwaitedNodes,
@@ -326,6 +327,11 @@ func (c *Core) Waits(now protocols.Time) []module.Wait {
 		waits = append(waits, c.sessions.waits()...)
 	}
 	return append(waits, c.freshnessWaits()...)
+}
+
+// KeyProgress calls [keys.Reactor.Progress].
+func (c *Core) KeyProgress(now protocols.Time) (keys.Progress, bool) {
+	return c.keysReactor.Progress(c.Replica.Local(now, keys.Name))
 }
 
 // fromReplica routes the replica's effects.

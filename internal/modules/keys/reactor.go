@@ -32,6 +32,9 @@ type ReactorConfig struct {
 
 	// IsRestored is replica.Replica.IsRestored. It may be nil.
 	IsRestored func() bool
+
+	// Reachable returns the peers that this node can reach. It's only used by [Reactor.Progress], and may be nil.
+	Reachable func() map[module.MemberID]bool
 }
 
 // A Reactor runs key ceremonies for one node and keeps that node's secret shares in memory. It leaves every proposal to
@@ -84,6 +87,9 @@ type role struct {
 	// Only watchSteps modifies them. They aren't persisted, so a restart only delays this member's vote.
 	skipAt map[module.MemberID]protocols.Time
 	late   []module.MemberID
+
+	// reconnectedAt is when a peer last came up during the ceremony, or 0. It's only used in the status.
+	reconnectedAt protocols.Time
 
 	// err is a local failure that prevents this node from participating.
 	err error
@@ -146,6 +152,9 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 			r.lastDropped[input.From] = max(r.lastDropped[input.From], m.ceremony)
 		}
 	case module.PeerUp:
+		if role := r.currentRole(); role != nil {
+			role.reconnectedAt = local.Now()
+		}
 		if g != nil {
 			g.peerUp(input.Peer, &out)
 		}

@@ -85,6 +85,11 @@ func (m *Module) skip(env module.Env, members ...module.MemberID) {
 	m.start(env, next, c.participantIDs())
 }
 
+// skipDelay returns how long a member can owe a step of the running ceremony before it's late.
+func (r *Reactor) skipDelay(id module.MemberID) protocols.Time {
+	return SkipAfter * protocols.Time(r.state.running.restarts+1)
+}
+
 // watchSteps tracks how long each member has owed a step of an application key, and returns the next deadline.
 func (r *Reactor) watchSteps(now protocols.Time) protocols.Time {
 	c := r.state.running
@@ -105,7 +110,7 @@ func (r *Reactor) watchSteps(now protocols.Time) protocols.Time {
 	deadline := protocols.Never
 	for _, id := range owing {
 		if _, ok := r.role.skipAt[id]; !ok {
-			r.role.skipAt[id] = now + SkipAfter*protocols.Time(c.restarts+1)
+			r.role.skipAt[id] = now + r.skipDelay(id)
 		}
 		if at := r.role.skipAt[id]; at > now {
 			deadline = min(deadline, at)

@@ -30,18 +30,27 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		waits = append(waits, module.Wait{Reason: WaitFailed, Until: until, Members: []module.MemberID{local.Self()}})
 	}
 
-	waits = append(waits, r.ceremonyWaits(local.Committee())...)
+	progress, hasProgress := r.Progress(local)
+	for _, wait := range r.ceremonyWaits(local.Committee()) {
+		if hasProgress && !progress.AwaitsChange {
+			wait.Until += r.state.describeProgress(progress)
+		}
+		waits = append(waits, wait)
+	}
+
 	if g := r.currentGeneration(); g != nil {
 		if senders, restored := g.blockedByRestored(local.Committee()); len(senders) > 0 {
-			const until = "enough non-restored members echo the key generation messages, or a rotation restarts it"
+			until := "enough non-restored members echo the key generation messages, or a rotation restarts it"
+			if progress.CanSkip() {
+				until = "enough non-restored members echo the key generation messages, or it restarts on its own"
+			}
 			waits = append(waits, module.Wait{Reason: WaitEchoes, Until: until, Members: restored})
 		}
 	}
 
 	for _, request := range r.state.queue {
 		if c := r.state.running; c == nil || c.request != request {
-			until := fmt.Sprintf("the ceremonies queued ahead of key %q finish", request.Name)
-			waits = append(waits, module.Wait{Reason: WaitQueued, Until: until})
+			waits = append(waits, queuedWait(request.Name, progress))
 		}
 	}
 	for _, key := range r.state.keys {
@@ -51,6 +60,19 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		}
 	}
 	return waits
+}
+
+// queuedWait returns the wait reason for a key whose ceremony hasn't started. next is the first queued key's progress.
+func queuedWait(name string, next Progress) module.Wait {
+	if !next.AwaitsChange {
+		return module.Wait{Reason: WaitQueued, Until: fmt.Sprintf("the ceremonies queued ahead of key %q finish", name)}
+	}
+
+	until := fmt.Sprintf("the membership change or rotation ahead of key %q finishes", name)
+	if next.IsBlocked() {
+		until += "; it can't skip anyone, so the operators must bring back or replace these nodes"
+	}
+	return module.Wait{Reason: WaitQueued, Until: until, Members: next.Missing}
 }
 
 // describeNewKey names a key for use in a wait reason. Every committee generates a treasury key, even in a federation
@@ -78,7 +100,7 @@ func (r *Reactor) AwaitedNodes() []module.MemberID {
 	return slices.Compact(awaited)
 }
 
-// ceremonyWaits returns a wait reason for key generation and one for each session, skipping any that are complete.
+// ceremonyWaits returns a wait reason for key generation and one for each session, unless they're complete.
 func (r *Reactor) ceremonyWaits(committee module.Committee) []module.Wait {
 	c := r.state.running
 	if c == nil {
@@ -87,9 +109,11 @@ func (r *Reactor) ceremonyWaits(committee module.Committee) []module.Wait {
 
 	var waits []module.Wait
 	if c.record == noBlob {
-		wait := module.Wait{Reason: WaitGeneration}
-		wait.Until = fmt.Sprintf("all participants in ceremony %d generate %s, or the operators "+
-			"replace or remove the ones blocking it", c.number, describeNewKey(c.request.Name))
+		until := fmt.Sprintf("all participants generate %s in ceremony %d", describeNewKey(c.request.Name), c.number)
+		wait := module.Wait{Reason: WaitGeneration, Until: until}
+		if c.isReconfiguration() {
+			wait.Until += ", or the operators replace or remove the ones blocking it"
+		}
 		if g := r.currentGeneration(); g != nil {
 			excused, _ := g.blockedByRestored(committee)
 			isExcused := func(id module.MemberID) bool { return slices.Contains(excused, id) }
@@ -102,10 +126,14 @@ func (r *Reactor) ceremonyWaits(committee module.Committee) []module.Wait {
 		if !s.isComplete() {
 			wait := r.state.sessionWait(committee, s)
 			if dealers := r.unprovenDealers(committee, i); len(dealers) > 0 {
-				const until = "the senders of invalid dealings are skipped"
+				const until = "all dealers provide valid proofs"
 				wait = module.Wait{Reason: WaitDealings, Until: until, Members: dealers}
 			}
-			wait.Until += fmt.Sprintf(" in session %d of ceremony %d", i, c.number)
+			if c.isReconfiguration() {
+				wait.Until += fmt.Sprintf(" in session %d of ceremony %d", i, c.number)
+			} else {
+				wait.Until += fmt.Sprintf(" for %s in ceremony %d", describeNewKey(c.request.Name), c.number)
+			}
 			waits = append(waits, wait)
 		}
 	}

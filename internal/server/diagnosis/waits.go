@@ -45,7 +45,7 @@ func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID
 func (r report) gather(remedy remedy, stuck map[string][]module.MemberID) finding {
 	f := finding{remedy: remedy}
 	for _, w := range r.Waits {
-		if slices.Contains(remedy.reasons, WaitReason(w.Reason)) {
+		if slices.Contains(remedy.reasons, WaitReason(w.Reason)) && !r.isExplainedByNewKey(w.Reason) {
 			f.members = append(f.members, w.Members...)
 			f.stuckOn = append(f.stuckOn, stuck[w.Reason]...)
 			f.details = append(f.details, detail(w.Wait))
@@ -92,7 +92,7 @@ func (r report) adapt(f finding) finding {
 		f.members = f.stuckOn
 
 	case f.kind() == membership.WaitReconfiguration:
-		// A ceremony needs everyone, so blame the offline nodes. The others it's waiting for are just slower.
+		// A reconfiguration needs everyone, so blame the offline nodes. The others it's waiting for are just slower.
 		if absent := absentAmong(slices.Concat(r.Members, r.PendingMembers), f.members); len(absent) > 0 {
 			f.action = startDaemon
 			f.members = absent
