@@ -21,9 +21,10 @@ type settings struct {
 	configureFunds  []func(name string, cfg *funds.Config)
 	configureServer []func(name string, cfg *server.Config)
 
-	customNames []string             // from WithNames
-	dir         string               // parent of the members' data directories
-	started     func(*Cluster) error // from WithStart, or nil
+	customNames  []string             // from WithNames
+	dir          string               // parent of the members' data directories
+	started      func(*Cluster) error // from WithStart, or nil
+	skipsQuickly bool                 // from WithQuickSkip
 
 	// terms is nil unless the federation holds bitcoin. When using the embedded chain, chain is nil until it's opened.
 	terms *funds.Terms
@@ -68,6 +69,11 @@ func WithStart(started func(*Cluster) error) Option { return func(s *settings) {
 func WithValidator(validator frostfed.Validator) Option {
 	return WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Validator = validator })
 }
+
+// WithQuickSkip lets the members create a key without a stopped member right away, instead of waiting a minute for it.
+// Call [Cluster.Stop] before asking for the key. Running members still get the full minute, so a slow machine doesn't
+// change who is skipped.
+func WithQuickSkip() Option { return func(s *settings) { s.skipsQuickly = true } }
 
 // WithBitcoin creates a federation that holds bitcoin on an in-process regtest chain. Blocks are only mined when the
 // test asks for them; see [Cluster.Mine], [Cluster.Fund] and [Cluster.Pay].

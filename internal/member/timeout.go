@@ -25,6 +25,7 @@ func CheckTimeout(d time.Duration) error {
 func (c Config) tuning() core.Tuning {
 	timeout := protocols.Time(c.MemberTimeout.Milliseconds())
 	tuning := core.Tuning{Timeouts: membership.Timeouts{Silence: timeout, MemberSteps: timeout}}
+	tuning.SkipAfter = c.SkipAfter
 	if c.MemberTimeout < SafeTimeout {
 		tuning.Heartbeat = timeout / 4 // Zero still selects the default.
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/opaque"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/test/testutil/cputime"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -111,7 +112,7 @@ func (c *crowd) configure(name string, cfg *frostfed.Config) {
 	cfg.Listen = []string{fmt.Sprintf("/ip4/127.%s.0.1/tcp/%d", strings.TrimPrefix(name, "member"), c.port)}
 	cfg.Seeds = nil
 	cfg.Logger = slog.New(slog.NewTextHandler(&c.keys, nil))
-	opaque.Set(cfg, peering.Overrides{Transport: c.internet.Transport()})
+	opaque.Set(cfg, member.Overrides{Network: peering.Overrides{Transport: c.internet.Transport()}})
 }
 
 func (c *crowd) count() counters {

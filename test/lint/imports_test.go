@@ -140,8 +140,11 @@ var layers = map[string]layer{
 		imports: fundsModules("bonds") +
 			"bitcoin bitcoin/bond bitcoin/chain crypto/rfc9591 protocols protocols/evidence protocols/membership",
 	},
+	"frostfedtest": {
+		imports: ". funds/... server bitcoin/... p2p pool internal/member internal/member/datadir/keystore " +
+			"internal/modules/keys protocols protocols/membership protocols/module",
+	},
 	"cmd":             {imports: everything + "cmd/..."},
-	"frostfedtest":    {imports: ". funds/... server bitcoin/... p2p pool internal/member/datadir/keystore"},
 	"examples":        {imports: ". api/... bitcoin funds/... p2p pool server frostfedtest"},
 	"examples/blocks": {imports: machine + "p2p protocols/acked protocols/echo protocols/frost/..."},
 	"test":            {imports: everything + "test/..."},

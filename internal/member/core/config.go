@@ -77,6 +77,9 @@ type Tuning struct {
 	KeepEntries      uint64
 	KeepTime         protocols.Time
 
+	// SkipAfter is described in keys.ReactorConfig.
+	SkipAfter func(module.MemberID) protocols.Time
+
 	// KeepBindings is the window passed to signer.New. It's one of the log's rules, so it must never become
 	// configurable.
 	KeepBindings int

@@ -180,6 +180,7 @@ func (c *Core) builtinModules() []module.Instance {
 		Estimate:   c.estimate,
 		IsRestored: func() bool { return c.Replica.IsRestored() },
 		Reachable:  func() map[module.MemberID]bool { return c.Peers.Reachable() },
+		SkipAfter:  c.cfg.Tuning.SkipAfter,
 	})
 	c.MembershipReactor = membership.NewReactor(c.Membership, membership.ReactorConfig{
 		AwaitedNodes: c.keysReactor.AwaitedNodes,

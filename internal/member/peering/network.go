@@ -38,8 +38,8 @@ type Network struct {
 	Overrides
 }
 
-// Overrides contains network settings that are only used by this module's tests. To apply them to a frostfed.Config,
-// call opaque.Set.
+// Overrides contains network settings that are only used by this module's tests. They're part of
+// member.Overrides.
 type Overrides struct {
 	// Transport, if not nil, replaces TCP and WebSocket.
 	Transport func(transport.Upgrader, network.ResourceManager) (transport.Transport, error)

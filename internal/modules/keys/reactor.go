@@ -35,6 +35,9 @@ type ReactorConfig struct {
 
 	// Reachable returns the peers that this node can reach. It's only used by [Reactor.Progress], and may be nil.
 	Reachable func() map[module.MemberID]bool
+
+	// SkipAfter lets tests replace [SkipAfter] for individual members. It may be nil.
+	SkipAfter func(module.MemberID) protocols.Time
 }
 
 // A Reactor runs key ceremonies for one node and keeps that node's secret shares in memory. It leaves every proposal to
@@ -97,6 +100,10 @@ type role struct {
 
 // NewReactor returns a node's reactor for the given module.
 func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
+	if cfg.SkipAfter == nil {
+		cfg.SkipAfter = func(module.MemberID) protocols.Time { return SkipAfter }
+	}
+
 	return &Reactor{
 		state:       state,
 		cfg:         cfg,

@@ -87,7 +87,7 @@ func (m *Module) skip(env module.Env, members ...module.MemberID) {
 
 // skipDelay returns how long a member can owe a step of the running ceremony before it's late.
 func (r *Reactor) skipDelay(id module.MemberID) protocols.Time {
-	return SkipAfter * protocols.Time(r.state.running.restarts+1)
+	return r.cfg.SkipAfter(id) * protocols.Time(r.state.running.restarts+1)
 }
 
 // watchSteps tracks how long each member has owed a step of an application key, and returns the next deadline.

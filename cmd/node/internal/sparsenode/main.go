@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/commands"
 	"github.com/frostfed/frostfed/internal/base/opaque"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/peering"
 )
 
@@ -30,6 +31,6 @@ func restrictNeighbors(cfg *frostfed.Config) error {
 		return err
 	}
 
-	opaque.Set(cfg, peering.Overrides{Neighbors: strings.Fields(string(names))})
+	opaque.Set(cfg, member.Overrides{Network: peering.Overrides{Neighbors: strings.Fields(string(names))}})
 	return nil
 }
