@@ -146,7 +146,7 @@ type Key_State int32
 const (
 	// Not used.
 	Key_STATE_UNSPECIFIED Key_State = 0
-	// The key was approved but hasn't been generated yet. Every member must take part in generating it.
+	// The key was approved but hasn't been generated yet.
 	Key_STATE_GENERATING Key_State = 1
 	// The key exists, but the committee hasn't proven that it can sign with it yet.
 	Key_STATE_PROVING Key_State = 2
