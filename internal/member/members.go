@@ -80,7 +80,7 @@ type Nodes struct {
 	Directory                       Directory
 	Members, PendingMembers, Former []membership.Node
 	Links                           []channels.Status
-	PassedOver                      []module.MemberID // spares that aren't ready (spec M12)
+	PassedOver                      []module.MemberID // spares that aren't ready (spec M11)
 }
 
 // Nodes returns the members, the pending members and the nodes that left recently.

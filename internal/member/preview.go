@@ -24,7 +24,7 @@ type Preview struct {
 
 	Absent     []module.MemberID // members that aren't responding to this one
 	Silence    time.Duration     // how long the outgoing member has been silent; see membership.Reactor.Silence
-	PassedOver []module.MemberID // spares that aren't ready (spec M12)
+	PassedOver []module.MemberID // spares that aren't ready (spec M11)
 
 	// HasMajorityKeys is true if any live key has a majority threshold. Exposed lists the application keys that former
 	// members could sign with after the change, either alone or with help from up to f members.

@@ -28,7 +28,7 @@ type Notice struct {
 	Irreplaceable bool
 
 	// HasSpare is true if it would help to give this seat to a spare, either by promoting an idle one or by reassigning
-	// one from another seat (spec M12).
+	// one from another seat (spec M11).
 	HasSpare bool
 
 	// RemoveAfter is the member whose removal should be decided first. It's nil for the most urgent notice, which is

@@ -18,7 +18,7 @@ import (
 const maxPairing = 10
 
 // duePromotions returns a promotion for every combination of a ready spare and a vacant seat, up to maxPairing of each
-// (spec M12).
+// (spec M11).
 //
 // Members can disagree about which spares are ready and which seats are vacant, so the vote could split if each picked
 // a single pair. By voting for all pairs, they ensure that a pair seen by every honest member gets all of their votes,

@@ -17,7 +17,7 @@ import (
 const FaultBadReport = "bad_spare_report"
 
 const (
-	// A ready spare reports every reportInterval, and each report is valid for reportLifetime (spec M12).
+	// A ready spare reports every reportInterval, and each report is valid for reportLifetime (spec M11).
 	reportInterval protocols.Time = 20_000
 	reportLifetime                = 3 * reportInterval
 
@@ -27,7 +27,7 @@ const (
 	maxLag     = 64
 )
 
-// A Condition is the part of this node's status that determines whether a spare is ready (spec M12).
+// A Condition is the part of this node's status that determines whether a spare is ready (spec M11).
 type Condition struct {
 	Entries     uint64 // number of log entries applied
 	Lag         uint64 // number of additional entries the members are known to have
@@ -157,7 +157,7 @@ func (r *Reactor) isMissingReport(local module.Local, spare module.MemberID) boo
 	return r.readiness.validUntil[spare] <= local.Now()
 }
 
-// PassedOver returns the spares that aren't ready, as far as this node knows (spec M12).
+// PassedOver returns the spares that aren't ready, as far as this node knows (spec M11).
 func (r *Reactor) PassedOver(local module.Local) []module.MemberID {
 	return r.state.spares().filter(func(n *Node) bool {
 		return r.isMissingReport(local, n.ID) || !r.state.mayEnter(n.ID)

@@ -81,7 +81,7 @@ func (s *siege) attackPendingMember(n, seat *Node) {
 	}
 }
 
-// TestNoNextCommitteeHasMoreThanFAttackers checks the guarantee of rule M12, and that the operators can still admit a
+// TestNoNextCommitteeHasMoreThanFAttackers checks the guarantee of rule M11, and that the operators can still admit a
 // member after every history.
 func TestNoNextCommitteeHasMoreThanFAttackers(t *testing.T) {
 	var chosen, seatedSpares int

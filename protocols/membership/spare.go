@@ -8,7 +8,7 @@ import (
 )
 
 // Replacing a failed member normally takes votes from t operators, who may not be available. A spare is a pending
-// member that they admit ahead of time. It stays out of the committee until the members promote it (spec M12).
+// member that they admit ahead of time. It stays out of the committee until the members promote it (spec M11).
 // Operators can also promote a spare manually by admitting it again, or reassign a promoted spare to another seat.
 //
 // This file contains the replicated rules. See readiness.go and promotion.go for when a member votes to promote.

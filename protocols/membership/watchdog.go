@@ -26,7 +26,7 @@ const (
 // to use the same values.
 type Timeouts struct {
 	// Silence is how long a member may go without sending a command or consensus message. After that, a spare may take
-	// its seat (spec M12). The default is three days.
+	// its seat (spec M11). The default is three days.
 	Silence protocols.Time
 
 	// MemberSteps is the total time that key ceremonies may spend waiting for one member's messages (steps), either

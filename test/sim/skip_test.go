@@ -596,7 +596,7 @@ func TestKeyIsCreatedWhileTheFederationCloses(t *testing.T) {
 	wantSignature(t, away, "new")
 }
 
-// TestSpareReplacesASkippedMember checks rules K12 and M12 with bonds. Being skipped doesn't get a member replaced, but
+// TestSpareReplacesASkippedMember checks rules K12 and M11 with bonds. Being skipped doesn't get a member replaced, but
 // staying silent does. The world checks that the spare has no share before then.
 func TestSpareReplacesASkippedMember(t *testing.T) {
 	needMockCrypto(t)

@@ -51,12 +51,12 @@ func (w *World) recordPromotion(spare, replaced *Node) {
 	}
 }
 
-// checkSpares checks that spares don't get shares before they're promoted (spec M12). With [Config.OnlySpares], it
+// checkSpares checks that spares don't get shares before they're promoted (spec M11). With [Config.OnlySpares], it
 // also checks that each takes exactly the seat it was promoted to. The guarantee depends on this, and counting faulty
 // seats can't verify it in a world with only f faulty nodes.
 func (w *World) checkSpares(targetCommittee []*Node) {
 	if n := xslices.Find(targetCommittee, func(n *Node) bool { return n.isSpare }); n != nil {
-		w.failf("M12: spare %v is in the next committee %v", n, targetCommittee)
+		w.failf("M11: spare %v is in the next committee %v", n, targetCommittee)
 	}
 	if !w.cfg.OnlySpares {
 		return
@@ -66,12 +66,12 @@ func (w *World) checkSpares(targetCommittee []*Node) {
 	for _, n := range filter(targetCommittee, func(n *Node) bool { return !slices.Contains(w.Members(), n) }) {
 		seat := slices.Index(want, n.promotedFor)
 		if seat < 0 {
-			w.failf("M12: %v is in the next committee %v without being promoted to its own seat", n, targetCommittee)
+			w.failf("M11: %v is in the next committee %v without being promoted to its own seat", n, targetCommittee)
 		}
 		want[seat] = n
 	}
 	if !sameNodes(targetCommittee, want) {
-		w.failf("M12: the next committee is %v, want %v from the promotions", targetCommittee, want)
+		w.failf("M11: the next committee is %v, want %v from the promotions", targetCommittee, want)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 )
 
-// TestSparesStillServeAfterALongWait checks rule M12. After each scenario a member dies, and the spare must replace it.
+// TestSparesStillServeAfterALongWait checks rule M11. After each scenario a member dies, and the spare must replace it.
 func TestSparesStillServeAfterALongWait(t *testing.T) {
 	needMockCrypto(t)
 	stories := map[string]struct {

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// The scenarios in this file check rule M12. Their days are short, but all timeouts keep their default proportions.
+// The scenarios in this file check rule M11. Their days are short, but all timeouts keep their default proportions.
 const (
 	shortHour = 15 * Second
 	shortDay  = 24 * shortHour

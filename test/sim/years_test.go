@@ -44,7 +44,7 @@ const (
 	yearsFeeRate = bitcoin.MinFeeRate
 )
 
-// TestYears checks rules K8, M10, M12, T11 and W10 in a federation of four bonded members. Each week, the oldest asks
+// TestYears checks rules K8, M10, M11, T11 and W10 in a federation of four bonded members. Each week, the oldest asks
 // to leave and a spare takes its seat. (With five, it could leave without a promotion.) Apart from admitting spares,
 // the operators act only on alerts. With -v it prints the figures of docs/performance.md.
 func TestYears(t *testing.T) {

@@ -213,7 +213,7 @@ func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 }
 
 // diagnoseSeatedRestoredSpare handles a restored spare that has joined the committee. It never recommends forced voting
-// (spec M12).
+// (spec M11).
 func (r report) diagnoseSeatedRestoredSpare(absent []module.MemberID) Diagnosis {
 	const cause = "this node was restored as a spare and won't vote until the others commit an entry"
 	advice := []string{"keep the daemon running"}

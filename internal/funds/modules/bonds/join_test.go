@@ -182,7 +182,7 @@ func TestUnpaidReplacementDoesNotExcuseAFounder(t *testing.T) {
 	w.wantNoBondTx("while neither the founder nor its replacement has paid")
 }
 
-// TestSpareReplacesAFounderThatNeverPays checks rules B3 and M12: a manual promotion counts like any other replacement.
+// TestSpareReplacesAFounderThatNeverPays checks rules B3 and M11: a manual promotion counts like any other replacement.
 func TestSpareReplacesAFounderThatNeverPays(t *testing.T) {
 	w := newWorld(t, 4)
 	miser := w.Members[3]

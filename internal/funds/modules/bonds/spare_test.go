@@ -26,7 +26,7 @@ func (w *world) promoteProposal(spare, replaced *member) []byte {
 	return membership.AdmitProposal(w.Committee().Number, spare.Card, replaced.ID, serial)
 }
 
-// TestSpareIsSeatedWithItsFirstBondOrRefunded checks rules M12 and B5, for a bond that's locked long before its owner
+// TestSpareIsSeatedWithItsFirstBondOrRefunded checks rules M11 and B5, for a bond that's locked long before its owner
 // can get a seat.
 func TestSpareIsSeatedWithItsFirstBondOrRefunded(t *testing.T) {
 	level.Need(t, level.CI)
@@ -71,7 +71,7 @@ func TestSpareIsSeatedWithItsFirstBondOrRefunded(t *testing.T) {
 	}
 }
 
-// TestClosingRefundsASpare checks rules B14 and M12. The spare's bond is refunded on closing, so it must not get a seat
+// TestClosingRefundsASpare checks rules B14 and M11. The spare's bond is refunded on closing, so it must not get a seat
 // afterward.
 func TestClosingRefundsASpare(t *testing.T) {
 	w := newBonded(t, 4)
