@@ -11,6 +11,7 @@ package frostfedv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -22,6 +23,67 @@ const (
 	// Verify that runtime/protoimpl is sufficiently up-to-date.
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
+
+// How far a payday has progressed. A reorganization can move it back.
+type RecentPayday_State int32
+
+const (
+	// Not used.
+	RecentPayday_STATE_UNSPECIFIED RecentPayday_State = 0
+	// The payday is waiting for votes.
+	RecentPayday_STATE_PROPOSED RecentPayday_State = 1
+	// The payday was approved, but some of its transactions haven't confirmed.
+	RecentPayday_STATE_PAYING RecentPayday_State = 2
+	// All of the payday's transactions have confirmed.
+	RecentPayday_STATE_PAID RecentPayday_State = 3
+	// The operators canceled the payday, or another transaction spent its funds. It's listed for about 100 blocks.
+	RecentPayday_STATE_CANCELED RecentPayday_State = 4
+)
+
+// Enum value maps for RecentPayday_State.
+var (
+	RecentPayday_State_name = map[int32]string{
+		0: "STATE_UNSPECIFIED",
+		1: "STATE_PROPOSED",
+		2: "STATE_PAYING",
+		3: "STATE_PAID",
+		4: "STATE_CANCELED",
+	}
+	RecentPayday_State_value = map[string]int32{
+		"STATE_UNSPECIFIED": 0,
+		"STATE_PROPOSED":    1,
+		"STATE_PAYING":      2,
+		"STATE_PAID":        3,
+		"STATE_CANCELED":    4,
+	}
+)
+
+func (x RecentPayday_State) Enum() *RecentPayday_State {
+	p := new(RecentPayday_State)
+	*p = x
+	return p
+}
+
+func (x RecentPayday_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RecentPayday_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_pool_proto_enumTypes[0].Descriptor()
+}
+
+func (RecentPayday_State) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_pool_proto_enumTypes[0]
+}
+
+func (x RecentPayday_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RecentPayday_State.Descriptor instead.
+func (RecentPayday_State) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{2, 0}
+}
 
 // How far a UTXO has progressed toward being paid to miners.
 type PoolUtxo_State int32
@@ -69,11 +131,11 @@ func (x PoolUtxo_State) String() string {
 }
 
 func (PoolUtxo_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_pool_proto_enumTypes[0].Descriptor()
+	return file_frostfed_v1_pool_proto_enumTypes[1].Descriptor()
 }
 
 func (PoolUtxo_State) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_pool_proto_enumTypes[0]
+	return &file_frostfed_v1_pool_proto_enumTypes[1]
 }
 
 func (x PoolUtxo_State) Number() protoreflect.EnumNumber {
@@ -82,7 +144,72 @@ func (x PoolUtxo_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PoolUtxo_State.Descriptor instead.
 func (PoolUtxo_State) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{2, 0}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{5, 0}
+}
+
+// How far a reward has progressed toward being paid to miners. A reorganization can move it back.
+type Reward_State int32
+
+const (
+	// Not used.
+	Reward_STATE_UNSPECIFIED Reward_State = 0
+	// The reward hasn't been divided among miners yet.
+	Reward_STATE_UNDECIDED Reward_State = 1
+	// The reward has been divided among miners, but the operators can still correct the division.
+	Reward_STATE_PROVISIONAL Reward_State = 2
+	// The division is final, but the reward's payday didn't go through, so it's waiting for another.
+	Reward_STATE_CREDITED Reward_State = 3
+	// An approved payday or a fallback payout is paying the reward out.
+	Reward_STATE_PAYING Reward_State = 4
+	// The reward has been paid out, except for any balances that were carried over to a later payday.
+	Reward_STATE_PAID Reward_State = 5
+)
+
+// Enum value maps for Reward_State.
+var (
+	Reward_State_name = map[int32]string{
+		0: "STATE_UNSPECIFIED",
+		1: "STATE_UNDECIDED",
+		2: "STATE_PROVISIONAL",
+		3: "STATE_CREDITED",
+		4: "STATE_PAYING",
+		5: "STATE_PAID",
+	}
+	Reward_State_value = map[string]int32{
+		"STATE_UNSPECIFIED": 0,
+		"STATE_UNDECIDED":   1,
+		"STATE_PROVISIONAL": 2,
+		"STATE_CREDITED":    3,
+		"STATE_PAYING":      4,
+		"STATE_PAID":        5,
+	}
+)
+
+func (x Reward_State) Enum() *Reward_State {
+	p := new(Reward_State)
+	*p = x
+	return p
+}
+
+func (x Reward_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Reward_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_pool_proto_enumTypes[2].Descriptor()
+}
+
+func (Reward_State) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_pool_proto_enumTypes[2]
+}
+
+func (x Reward_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Reward_State.Descriptor instead.
+func (Reward_State) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6, 0}
 }
 
 // Why a member doesn't have a balance table for a reward.
@@ -142,11 +269,11 @@ func (x Reward_Problem) String() string {
 }
 
 func (Reward_Problem) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_pool_proto_enumTypes[1].Descriptor()
+	return file_frostfed_v1_pool_proto_enumTypes[3].Descriptor()
 }
 
 func (Reward_Problem) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_pool_proto_enumTypes[1]
+	return &file_frostfed_v1_pool_proto_enumTypes[3]
 }
 
 func (x Reward_Problem) Number() protoreflect.EnumNumber {
@@ -155,7 +282,7 @@ func (x Reward_Problem) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Reward_Problem.Descriptor instead.
 func (Reward_Problem) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{3, 0}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6, 1}
 }
 
 // The mining pool's status and terms.
@@ -185,7 +312,24 @@ type Pool struct {
 	// The address that receives the federation fee, if any.
 	FederationFeeAddress string `protobuf:"bytes,9,opt,name=federation_fee_address,json=federationFeeAddress,proto3" json:"federation_fee_address,omitempty"`
 	// The smallest share of a reward that opens an account, in satoshis. Smaller shares go to the other miners.
-	MinCreditSat  int64 `protobuf:"varint,10,opt,name=min_credit_sat,json=minCreditSat,proto3" json:"min_credit_sat,omitempty"`
+	MinCreditSat int64 `protobuf:"varint,10,opt,name=min_credit_sat,json=minCreditSat,proto3" json:"min_credit_sat,omitempty"`
+	// The value of the UTXOs that haven't been divided among miners yet. This and the next three amounts don't overlap,
+	// and add up to the total owed to miners. See Miner for their meanings.
+	UndecidedSat int64 `protobuf:"varint,12,opt,name=undecided_sat,json=undecidedSat,proto3" json:"undecided_sat,omitempty"`
+	// The sum of all miners' provisional_sat.
+	ProvisionalSat int64 `protobuf:"varint,13,opt,name=provisional_sat,json=provisionalSat,proto3" json:"provisional_sat,omitempty"`
+	// The sum of all miners' credited_sat.
+	CreditedSat int64 `protobuf:"varint,14,opt,name=credited_sat,json=creditedSat,proto3" json:"credited_sat,omitempty"`
+	// The sum of all miners' in_flight_sat.
+	InFlightSat int64 `protobuf:"varint,15,opt,name=in_flight_sat,json=inFlightSat,proto3" json:"in_flight_sat,omitempty"`
+	// Whether this member has published the statement and fallback payouts for the pool's current UTXOs. It's briefly
+	// false after each change. Undecided rewards don't have fallback payouts, and don't affect this field.
+	FallbacksCurrent bool `protobuf:"varint,16,opt,name=fallbacks_current,json=fallbacksCurrent,proto3" json:"fallbacks_current,omitempty"`
+	// Up to 10 of the latest paydays, newest first.
+	RecentPaydays []*RecentPayday `protobuf:"bytes,17,rep,name=recent_paydays,json=recentPaydays,proto3" json:"recent_paydays,omitempty"`
+	// The extent of this member's payment history. Unset while the history is unavailable, in which case finished paydays
+	// and paid rewards aren't listed.
+	History       *PaymentHistory `protobuf:"bytes,18,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -304,6 +448,275 @@ func (x *Pool) GetMinCreditSat() int64 {
 	return 0
 }
 
+func (x *Pool) GetUndecidedSat() int64 {
+	if x != nil {
+		return x.UndecidedSat
+	}
+	return 0
+}
+
+func (x *Pool) GetProvisionalSat() int64 {
+	if x != nil {
+		return x.ProvisionalSat
+	}
+	return 0
+}
+
+func (x *Pool) GetCreditedSat() int64 {
+	if x != nil {
+		return x.CreditedSat
+	}
+	return 0
+}
+
+func (x *Pool) GetInFlightSat() int64 {
+	if x != nil {
+		return x.InFlightSat
+	}
+	return 0
+}
+
+func (x *Pool) GetFallbacksCurrent() bool {
+	if x != nil {
+		return x.FallbacksCurrent
+	}
+	return false
+}
+
+func (x *Pool) GetRecentPaydays() []*RecentPayday {
+	if x != nil {
+		return x.RecentPaydays
+	}
+	return nil
+}
+
+func (x *Pool) GetHistory() *PaymentHistory {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+// The extent of a member's local history of payments to miners.
+type PaymentHistory struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The height from which the history is complete. Payments in earlier blocks may be missing. 0 if none are missing.
+	StartHeight   int32 `protobuf:"varint,1,opt,name=start_height,json=startHeight,proto3" json:"start_height,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PaymentHistory) Reset() {
+	*x = PaymentHistory{}
+	mi := &file_frostfed_v1_pool_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PaymentHistory) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PaymentHistory) ProtoMessage() {}
+
+func (x *PaymentHistory) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_pool_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PaymentHistory.ProtoReflect.Descriptor instead.
+func (*PaymentHistory) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PaymentHistory) GetStartHeight() int32 {
+	if x != nil {
+		return x.StartHeight
+	}
+	return 0
+}
+
+// A payday and its progress.
+type RecentPayday struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The payday's proposal, as "proposals/{number}".
+	Proposal string `protobuf:"bytes,1,opt,name=proposal,proto3" json:"proposal,omitempty"`
+	// The payday's current state.
+	State RecentPayday_State `protobuf:"varint,2,opt,name=state,proto3,enum=frostfed.v1.RecentPayday_State" json:"state,omitempty"`
+	// The height of the block that confirmed the payday's first transaction, or 0 if it hasn't confirmed.
+	Height int32 `protobuf:"varint,3,opt,name=height,proto3" json:"height,omitempty"`
+	// The number of miners that the payday pays.
+	PayeeCount int32 `protobuf:"varint,4,opt,name=payee_count,json=payeeCount,proto3" json:"payee_count,omitempty"`
+	// The total taken from the miners' balances, including transaction fees, in satoshis.
+	AmountSat int64 `protobuf:"varint,5,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
+	// The payday's transactions so far. The first splits the funds into batches, and each of the others pays one batch of
+	// miners. A fee bump changes the ID of an unconfirmed transaction.
+	Txids         []string `protobuf:"bytes,6,rep,name=txids,proto3" json:"txids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecentPayday) Reset() {
+	*x = RecentPayday{}
+	mi := &file_frostfed_v1_pool_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecentPayday) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecentPayday) ProtoMessage() {}
+
+func (x *RecentPayday) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_pool_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecentPayday.ProtoReflect.Descriptor instead.
+func (*RecentPayday) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RecentPayday) GetProposal() string {
+	if x != nil {
+		return x.Proposal
+	}
+	return ""
+}
+
+func (x *RecentPayday) GetState() RecentPayday_State {
+	if x != nil {
+		return x.State
+	}
+	return RecentPayday_STATE_UNSPECIFIED
+}
+
+func (x *RecentPayday) GetHeight() int32 {
+	if x != nil {
+		return x.Height
+	}
+	return 0
+}
+
+func (x *RecentPayday) GetPayeeCount() int32 {
+	if x != nil {
+		return x.PayeeCount
+	}
+	return 0
+}
+
+func (x *RecentPayday) GetAmountSat() int64 {
+	if x != nil {
+		return x.AmountSat
+	}
+	return 0
+}
+
+func (x *RecentPayday) GetTxids() []string {
+	if x != nil {
+		return x.Txids
+	}
+	return nil
+}
+
+// A confirmed payment to a miner.
+type MinerPayment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The value of the miner's output, in satoshis. Fees have already been subtracted.
+	AmountSat int64 `protobuf:"varint,1,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
+	// The ID of the transaction.
+	Txid string `protobuf:"bytes,2,opt,name=txid,proto3" json:"txid,omitempty"`
+	// The height of the block that contains the transaction.
+	Height int32 `protobuf:"varint,3,opt,name=height,proto3" json:"height,omitempty"`
+	// The block's timestamp.
+	BlockTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=block_time,json=blockTime,proto3" json:"block_time,omitempty"`
+	// Whether the transaction is part of a fallback payout.
+	Fallback      bool `protobuf:"varint,5,opt,name=fallback,proto3" json:"fallback,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MinerPayment) Reset() {
+	*x = MinerPayment{}
+	mi := &file_frostfed_v1_pool_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MinerPayment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MinerPayment) ProtoMessage() {}
+
+func (x *MinerPayment) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_pool_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MinerPayment.ProtoReflect.Descriptor instead.
+func (*MinerPayment) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *MinerPayment) GetAmountSat() int64 {
+	if x != nil {
+		return x.AmountSat
+	}
+	return 0
+}
+
+func (x *MinerPayment) GetTxid() string {
+	if x != nil {
+		return x.Txid
+	}
+	return ""
+}
+
+func (x *MinerPayment) GetHeight() int32 {
+	if x != nil {
+		return x.Height
+	}
+	return 0
+}
+
+func (x *MinerPayment) GetBlockTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.BlockTime
+	}
+	return nil
+}
+
+func (x *MinerPayment) GetFallback() bool {
+	if x != nil {
+		return x.Fallback
+	}
+	return false
+}
+
 // One miner's share of the pool's UTXOs. Amounts are in satoshis, before any fees that have yet to be paid.
 type Miner struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -313,17 +726,22 @@ type Miner struct {
 	ProvisionalSat int64 `protobuf:"varint,2,opt,name=provisional_sat,json=provisionalSat,proto3" json:"provisional_sat,omitempty"`
 	// The amount permanently credited to the miner and waiting for a payday.
 	CreditedSat int64 `protobuf:"varint,3,opt,name=credited_sat,json=creditedSat,proto3" json:"credited_sat,omitempty"`
-	// The amount in a payday whose first transaction has confirmed, but whose transaction to the miner hasn't.
+	// The amount being paid, from the approval of a payday until its transaction to the miner confirms.
 	InFlightSat int64 `protobuf:"varint,4,opt,name=in_flight_sat,json=inFlightSat,proto3" json:"in_flight_sat,omitempty"`
 	// The total value of the UTXOs that haven't been divided among miners yet. The miner may own any portion of it.
-	UndecidedSat  int64 `protobuf:"varint,5,opt,name=undecided_sat,json=undecidedSat,proto3" json:"undecided_sat,omitempty"`
+	UndecidedSat int64 `protobuf:"varint,5,opt,name=undecided_sat,json=undecidedSat,proto3" json:"undecided_sat,omitempty"`
+	// Up to 20 of the latest confirmed payments to the miner, newest first.
+	Payments []*MinerPayment `protobuf:"bytes,6,rep,name=payments,proto3" json:"payments,omitempty"`
+	// The extent of this member's payment history. Unset while the history is unavailable, in which case there are
+	// no payments.
+	History       *PaymentHistory `protobuf:"bytes,7,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Miner) Reset() {
 	*x = Miner{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[1]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -335,7 +753,7 @@ func (x *Miner) String() string {
 func (*Miner) ProtoMessage() {}
 
 func (x *Miner) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[1]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -348,7 +766,7 @@ func (x *Miner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Miner.ProtoReflect.Descriptor instead.
 func (*Miner) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{1}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Miner) GetName() string {
@@ -386,6 +804,20 @@ func (x *Miner) GetUndecidedSat() int64 {
 	return 0
 }
 
+func (x *Miner) GetPayments() []*MinerPayment {
+	if x != nil {
+		return x.Payments
+	}
+	return nil
+}
+
+func (x *Miner) GetHistory() *PaymentHistory {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
 // One of the pool's unspent outputs.
 type PoolUtxo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -410,7 +842,7 @@ type PoolUtxo struct {
 
 func (x *PoolUtxo) Reset() {
 	*x = PoolUtxo{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[2]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -422,7 +854,7 @@ func (x *PoolUtxo) String() string {
 func (*PoolUtxo) ProtoMessage() {}
 
 func (x *PoolUtxo) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[2]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -435,7 +867,7 @@ func (x *PoolUtxo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolUtxo.ProtoReflect.Descriptor instead.
 func (*PoolUtxo) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{2}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PoolUtxo) GetName() string {
@@ -497,25 +929,27 @@ type Reward struct {
 	ValueSat int64 `protobuf:"varint,2,opt,name=value_sat,json=valueSat,proto3" json:"value_sat,omitempty"`
 	// The height of the block that contains the reward.
 	Height int32 `protobuf:"varint,3,opt,name=height,proto3" json:"height,omitempty"`
-	// The hash of the block whose coinbase paid the reward. Empty for an imported output.
+	// The hash of the block whose coinbase paid the reward. Empty for an imported output, and once the division is final.
 	BlockHash string `protobuf:"bytes,4,opt,name=block_hash,json=blockHash,proto3" json:"block_hash,omitempty"`
 	// Whether the reward has a balance table.
 	Decided bool `protobuf:"varint,5,opt,name=decided,proto3" json:"decided,omitempty"`
-	// The ID of that balance table.
+	// The ID of that balance table. Empty once the division is final.
 	BalanceTableId string `protobuf:"bytes,6,opt,name=balance_table_id,json=balanceTableId,proto3" json:"balance_table_id,omitempty"`
 	// How many balance tables have been decided for this reward.
 	Revision int32 `protobuf:"varint,7,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The members' reports on the next balance table.
 	Reports []*Reward_Report `protobuf:"bytes,8,rep,name=reports,proto3" json:"reports,omitempty"`
 	// A detailed explanation of why this member doesn't have a balance table, or empty.
-	OwnProblem    string `protobuf:"bytes,9,opt,name=own_problem,json=ownProblem,proto3" json:"own_problem,omitempty"`
+	OwnProblem string `protobuf:"bytes,9,opt,name=own_problem,json=ownProblem,proto3" json:"own_problem,omitempty"`
+	// The reward's current state. Only undecided and provisional rewards can be corrected.
+	State         Reward_State `protobuf:"varint,10,opt,name=state,proto3,enum=frostfed.v1.Reward_State" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Reward) Reset() {
 	*x = Reward{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[3]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -527,7 +961,7 @@ func (x *Reward) String() string {
 func (*Reward) ProtoMessage() {}
 
 func (x *Reward) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[3]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -540,7 +974,7 @@ func (x *Reward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reward.ProtoReflect.Descriptor instead.
 func (*Reward) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{3}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Reward) GetName() string {
@@ -606,6 +1040,13 @@ func (x *Reward) GetOwnProblem() string {
 	return ""
 }
 
+func (x *Reward) GetState() Reward_State {
+	if x != nil {
+		return x.State
+	}
+	return Reward_STATE_UNSPECIFIED
+}
+
 // One miner's share of one UTXO.
 type BalanceTableRow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -621,7 +1062,7 @@ type BalanceTableRow struct {
 
 func (x *BalanceTableRow) Reset() {
 	*x = BalanceTableRow{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[4]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -633,7 +1074,7 @@ func (x *BalanceTableRow) String() string {
 func (*BalanceTableRow) ProtoMessage() {}
 
 func (x *BalanceTableRow) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[4]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -646,7 +1087,7 @@ func (x *BalanceTableRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceTableRow.ProtoReflect.Descriptor instead.
 func (*BalanceTableRow) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BalanceTableRow) GetMiner() string {
@@ -679,7 +1120,7 @@ type GetPoolRequest struct {
 
 func (x *GetPoolRequest) Reset() {
 	*x = GetPoolRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[5]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -691,7 +1132,7 @@ func (x *GetPoolRequest) String() string {
 func (*GetPoolRequest) ProtoMessage() {}
 
 func (x *GetPoolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[5]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -704,7 +1145,7 @@ func (x *GetPoolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPoolRequest.ProtoReflect.Descriptor instead.
 func (*GetPoolRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{8}
 }
 
 // Request message for GetMiner.
@@ -718,7 +1159,7 @@ type GetMinerRequest struct {
 
 func (x *GetMinerRequest) Reset() {
 	*x = GetMinerRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[6]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -730,7 +1171,7 @@ func (x *GetMinerRequest) String() string {
 func (*GetMinerRequest) ProtoMessage() {}
 
 func (x *GetMinerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[6]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -743,7 +1184,7 @@ func (x *GetMinerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMinerRequest.ProtoReflect.Descriptor instead.
 func (*GetMinerRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetMinerRequest) GetName() string {
@@ -768,7 +1209,7 @@ type ListPoolUtxosRequest struct {
 
 func (x *ListPoolUtxosRequest) Reset() {
 	*x = ListPoolUtxosRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[7]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -780,7 +1221,7 @@ func (x *ListPoolUtxosRequest) String() string {
 func (*ListPoolUtxosRequest) ProtoMessage() {}
 
 func (x *ListPoolUtxosRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[7]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -793,7 +1234,7 @@ func (x *ListPoolUtxosRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoolUtxosRequest.ProtoReflect.Descriptor instead.
 func (*ListPoolUtxosRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListPoolUtxosRequest) GetPageSize() int32 {
@@ -830,7 +1271,7 @@ type ListPoolUtxosResponse struct {
 
 func (x *ListPoolUtxosResponse) Reset() {
 	*x = ListPoolUtxosResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[8]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -842,7 +1283,7 @@ func (x *ListPoolUtxosResponse) String() string {
 func (*ListPoolUtxosResponse) ProtoMessage() {}
 
 func (x *ListPoolUtxosResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[8]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -855,7 +1296,7 @@ func (x *ListPoolUtxosResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoolUtxosResponse.ProtoReflect.Descriptor instead.
 func (*ListPoolUtxosResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListPoolUtxosResponse) GetPoolUtxos() []*PoolUtxo {
@@ -879,7 +1320,7 @@ type ListRewardsRequest struct {
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token from the previous response. Leave empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Filter expression. Supports the fields decided and block_hash.
+	// Filter expression. Supports the fields state, decided and block_hash.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -887,7 +1328,7 @@ type ListRewardsRequest struct {
 
 func (x *ListRewardsRequest) Reset() {
 	*x = ListRewardsRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[9]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +1340,7 @@ func (x *ListRewardsRequest) String() string {
 func (*ListRewardsRequest) ProtoMessage() {}
 
 func (x *ListRewardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[9]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +1353,7 @@ func (x *ListRewardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRewardsRequest.ProtoReflect.Descriptor instead.
 func (*ListRewardsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListRewardsRequest) GetPageSize() int32 {
@@ -949,7 +1390,7 @@ type ListRewardsResponse struct {
 
 func (x *ListRewardsResponse) Reset() {
 	*x = ListRewardsResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -961,7 +1402,7 @@ func (x *ListRewardsResponse) String() string {
 func (*ListRewardsResponse) ProtoMessage() {}
 
 func (x *ListRewardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -974,7 +1415,7 @@ func (x *ListRewardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRewardsResponse.ProtoReflect.Descriptor instead.
 func (*ListRewardsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListRewardsResponse) GetRewards() []*Reward {
@@ -1012,7 +1453,7 @@ type ListBalanceTableRowsRequest struct {
 
 func (x *ListBalanceTableRowsRequest) Reset() {
 	*x = ListBalanceTableRowsRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1465,7 @@ func (x *ListBalanceTableRowsRequest) String() string {
 func (*ListBalanceTableRowsRequest) ProtoMessage() {}
 
 func (x *ListBalanceTableRowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1478,7 @@ func (x *ListBalanceTableRowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBalanceTableRowsRequest.ProtoReflect.Descriptor instead.
 func (*ListBalanceTableRowsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListBalanceTableRowsRequest) GetPageSize() int32 {
@@ -1088,7 +1529,7 @@ type ListBalanceTableRowsResponse struct {
 
 func (x *ListBalanceTableRowsResponse) Reset() {
 	*x = ListBalanceTableRowsResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1100,7 +1541,7 @@ func (x *ListBalanceTableRowsResponse) String() string {
 func (*ListBalanceTableRowsResponse) ProtoMessage() {}
 
 func (x *ListBalanceTableRowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1113,7 +1554,7 @@ func (x *ListBalanceTableRowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBalanceTableRowsResponse.ProtoReflect.Descriptor instead.
 func (*ListBalanceTableRowsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListBalanceTableRowsResponse) GetBalanceTableRows() []*BalanceTableRow {
@@ -1146,7 +1587,7 @@ type CorrectRewardRequest struct {
 
 func (x *CorrectRewardRequest) Reset() {
 	*x = CorrectRewardRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1158,7 +1599,7 @@ func (x *CorrectRewardRequest) String() string {
 func (*CorrectRewardRequest) ProtoMessage() {}
 
 func (x *CorrectRewardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1171,7 +1612,7 @@ func (x *CorrectRewardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorrectRewardRequest.ProtoReflect.Descriptor instead.
 func (*CorrectRewardRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CorrectRewardRequest) GetName() string {
@@ -1206,7 +1647,7 @@ type WithdrawCorrectionRequest struct {
 
 func (x *WithdrawCorrectionRequest) Reset() {
 	*x = WithdrawCorrectionRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1218,7 +1659,7 @@ func (x *WithdrawCorrectionRequest) String() string {
 func (*WithdrawCorrectionRequest) ProtoMessage() {}
 
 func (x *WithdrawCorrectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1231,7 +1672,7 @@ func (x *WithdrawCorrectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawCorrectionRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawCorrectionRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WithdrawCorrectionRequest) GetName() string {
@@ -1250,7 +1691,7 @@ type WithdrawCorrectionResponse struct {
 
 func (x *WithdrawCorrectionResponse) Reset() {
 	*x = WithdrawCorrectionResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1262,7 +1703,7 @@ func (x *WithdrawCorrectionResponse) String() string {
 func (*WithdrawCorrectionResponse) ProtoMessage() {}
 
 func (x *WithdrawCorrectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1275,7 +1716,7 @@ func (x *WithdrawCorrectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawCorrectionResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawCorrectionResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{18}
 }
 
 // One member's view of how the reward should be divided. Reports are information for operators and don't count as
@@ -1294,7 +1735,7 @@ type Reward_Report struct {
 
 func (x *Reward_Report) Reset() {
 	*x = Reward_Report{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1306,7 +1747,7 @@ func (x *Reward_Report) String() string {
 func (*Reward_Report) ProtoMessage() {}
 
 func (x *Reward_Report) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1319,7 +1760,7 @@ func (x *Reward_Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reward_Report.ProtoReflect.Descriptor instead.
 func (*Reward_Report) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{3, 0}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6, 0}
 }
 
 func (x *Reward_Report) GetMember() *MemberRef {
@@ -1347,7 +1788,7 @@ var File_frostfed_v1_pool_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/pool.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xf8\x03\n" +
+	"\x16frostfed/v1/pool.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb3\x06\n" +
 	"\x04Pool\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12'\n" +
 	"\x0faddress_warning\x18\v \x01(\tR\x0eaddressWarning\x12,\n" +
@@ -1361,13 +1802,48 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x1bfederation_fee_basis_points\x18\b \x01(\x05R\x18federationFeeBasisPoints\x124\n" +
 	"\x16federation_fee_address\x18\t \x01(\tR\x14federationFeeAddress\x12$\n" +
 	"\x0emin_credit_sat\x18\n" +
-	" \x01(\x03R\fminCreditSat\"\xb0\x01\n" +
+	" \x01(\x03R\fminCreditSat\x12#\n" +
+	"\rundecided_sat\x18\f \x01(\x03R\fundecidedSat\x12'\n" +
+	"\x0fprovisional_sat\x18\r \x01(\x03R\x0eprovisionalSat\x12!\n" +
+	"\fcredited_sat\x18\x0e \x01(\x03R\vcreditedSat\x12\"\n" +
+	"\rin_flight_sat\x18\x0f \x01(\x03R\vinFlightSat\x12+\n" +
+	"\x11fallbacks_current\x18\x10 \x01(\bR\x10fallbacksCurrent\x12@\n" +
+	"\x0erecent_paydays\x18\x11 \x03(\v2\x19.frostfed.v1.RecentPaydayR\rrecentPaydays\x125\n" +
+	"\ahistory\x18\x12 \x01(\v2\x1b.frostfed.v1.PaymentHistoryR\ahistory\"3\n" +
+	"\x0ePaymentHistory\x12!\n" +
+	"\fstart_height\x18\x01 \x01(\x05R\vstartHeight\"\xb9\x02\n" +
+	"\fRecentPayday\x12\x1a\n" +
+	"\bproposal\x18\x01 \x01(\tR\bproposal\x125\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x1f.frostfed.v1.RecentPayday.StateR\x05state\x12\x16\n" +
+	"\x06height\x18\x03 \x01(\x05R\x06height\x12\x1f\n" +
+	"\vpayee_count\x18\x04 \x01(\x05R\n" +
+	"payeeCount\x12\x1d\n" +
+	"\n" +
+	"amount_sat\x18\x05 \x01(\x03R\tamountSat\x12\x14\n" +
+	"\x05txids\x18\x06 \x03(\tR\x05txids\"h\n" +
+	"\x05State\x12\x15\n" +
+	"\x11STATE_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eSTATE_PROPOSED\x10\x01\x12\x10\n" +
+	"\fSTATE_PAYING\x10\x02\x12\x0e\n" +
+	"\n" +
+	"STATE_PAID\x10\x03\x12\x12\n" +
+	"\x0eSTATE_CANCELED\x10\x04\"\xb0\x01\n" +
+	"\fMinerPayment\x12\x1d\n" +
+	"\n" +
+	"amount_sat\x18\x01 \x01(\x03R\tamountSat\x12\x12\n" +
+	"\x04txid\x18\x02 \x01(\tR\x04txid\x12\x16\n" +
+	"\x06height\x18\x03 \x01(\x05R\x06height\x129\n" +
+	"\n" +
+	"block_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tblockTime\x12\x1a\n" +
+	"\bfallback\x18\x05 \x01(\bR\bfallback\"\x9e\x02\n" +
 	"\x05Miner\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
 	"\x0fprovisional_sat\x18\x02 \x01(\x03R\x0eprovisionalSat\x12!\n" +
 	"\fcredited_sat\x18\x03 \x01(\x03R\vcreditedSat\x12\"\n" +
 	"\rin_flight_sat\x18\x04 \x01(\x03R\vinFlightSat\x12#\n" +
-	"\rundecided_sat\x18\x05 \x01(\x03R\fundecidedSat\"\xc0\x02\n" +
+	"\rundecided_sat\x18\x05 \x01(\x03R\fundecidedSat\x125\n" +
+	"\bpayments\x18\x06 \x03(\v2\x19.frostfed.v1.MinerPaymentR\bpayments\x125\n" +
+	"\ahistory\x18\a \x01(\v2\x1b.frostfed.v1.PaymentHistoryR\ahistory\"\xc0\x02\n" +
 	"\bPoolUtxo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\x12\x18\n" +
@@ -1381,7 +1857,7 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x0fSTATE_UNDECIDED\x10\x01\x12\x15\n" +
 	"\x11STATE_PROVISIONAL\x10\x02\x12\x0f\n" +
 	"\vSTATE_CARRY\x10\x03\x12\x0f\n" +
-	"\vSTATE_BATCH\x10\x04\"\x88\x05\n" +
+	"\vSTATE_BATCH\x10\x04\"\xbc\x06\n" +
 	"\x06Reward\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\x12\x16\n" +
@@ -1393,11 +1869,21 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\brevision\x18\a \x01(\x05R\brevision\x124\n" +
 	"\areports\x18\b \x03(\v2\x1a.frostfed.v1.Reward.ReportR\areports\x12\x1f\n" +
 	"\vown_problem\x18\t \x01(\tR\n" +
-	"ownProblem\x1a\x99\x01\n" +
+	"ownProblem\x12/\n" +
+	"\x05state\x18\n" +
+	" \x01(\x0e2\x19.frostfed.v1.Reward.StateR\x05state\x1a\x99\x01\n" +
 	"\x06Report\x12.\n" +
 	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x125\n" +
 	"\aproblem\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Reward.ProblemR\aproblem\x12(\n" +
-	"\x10balance_table_id\x18\x03 \x01(\tR\x0ebalanceTableId\"\xc2\x01\n" +
+	"\x10balance_table_id\x18\x03 \x01(\tR\x0ebalanceTableId\"\x80\x01\n" +
+	"\x05State\x12\x15\n" +
+	"\x11STATE_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fSTATE_UNDECIDED\x10\x01\x12\x15\n" +
+	"\x11STATE_PROVISIONAL\x10\x02\x12\x12\n" +
+	"\x0eSTATE_CREDITED\x10\x03\x12\x10\n" +
+	"\fSTATE_PAYING\x10\x04\x12\x0e\n" +
+	"\n" +
+	"STATE_PAID\x10\x05\"\xc2\x01\n" +
 	"\aProblem\x12\x17\n" +
 	"\x13PROBLEM_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fPROBLEM_NONE\x10\x01\x12\x18\n" +
@@ -1464,44 +1950,57 @@ func file_frostfed_v1_pool_proto_rawDescGZIP() []byte {
 	return file_frostfed_v1_pool_proto_rawDescData
 }
 
-var file_frostfed_v1_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_frostfed_v1_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_frostfed_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_frostfed_v1_pool_proto_goTypes = []any{
-	(PoolUtxo_State)(0),                  // 0: frostfed.v1.PoolUtxo.State
-	(Reward_Problem)(0),                  // 1: frostfed.v1.Reward.Problem
-	(*Pool)(nil),                         // 2: frostfed.v1.Pool
-	(*Miner)(nil),                        // 3: frostfed.v1.Miner
-	(*PoolUtxo)(nil),                     // 4: frostfed.v1.PoolUtxo
-	(*Reward)(nil),                       // 5: frostfed.v1.Reward
-	(*BalanceTableRow)(nil),              // 6: frostfed.v1.BalanceTableRow
-	(*GetPoolRequest)(nil),               // 7: frostfed.v1.GetPoolRequest
-	(*GetMinerRequest)(nil),              // 8: frostfed.v1.GetMinerRequest
-	(*ListPoolUtxosRequest)(nil),         // 9: frostfed.v1.ListPoolUtxosRequest
-	(*ListPoolUtxosResponse)(nil),        // 10: frostfed.v1.ListPoolUtxosResponse
-	(*ListRewardsRequest)(nil),           // 11: frostfed.v1.ListRewardsRequest
-	(*ListRewardsResponse)(nil),          // 12: frostfed.v1.ListRewardsResponse
-	(*ListBalanceTableRowsRequest)(nil),  // 13: frostfed.v1.ListBalanceTableRowsRequest
-	(*ListBalanceTableRowsResponse)(nil), // 14: frostfed.v1.ListBalanceTableRowsResponse
-	(*CorrectRewardRequest)(nil),         // 15: frostfed.v1.CorrectRewardRequest
-	(*WithdrawCorrectionRequest)(nil),    // 16: frostfed.v1.WithdrawCorrectionRequest
-	(*WithdrawCorrectionResponse)(nil),   // 17: frostfed.v1.WithdrawCorrectionResponse
-	(*Reward_Report)(nil),                // 18: frostfed.v1.Reward.Report
-	(*MemberRef)(nil),                    // 19: frostfed.v1.MemberRef
+	(RecentPayday_State)(0),              // 0: frostfed.v1.RecentPayday.State
+	(PoolUtxo_State)(0),                  // 1: frostfed.v1.PoolUtxo.State
+	(Reward_State)(0),                    // 2: frostfed.v1.Reward.State
+	(Reward_Problem)(0),                  // 3: frostfed.v1.Reward.Problem
+	(*Pool)(nil),                         // 4: frostfed.v1.Pool
+	(*PaymentHistory)(nil),               // 5: frostfed.v1.PaymentHistory
+	(*RecentPayday)(nil),                 // 6: frostfed.v1.RecentPayday
+	(*MinerPayment)(nil),                 // 7: frostfed.v1.MinerPayment
+	(*Miner)(nil),                        // 8: frostfed.v1.Miner
+	(*PoolUtxo)(nil),                     // 9: frostfed.v1.PoolUtxo
+	(*Reward)(nil),                       // 10: frostfed.v1.Reward
+	(*BalanceTableRow)(nil),              // 11: frostfed.v1.BalanceTableRow
+	(*GetPoolRequest)(nil),               // 12: frostfed.v1.GetPoolRequest
+	(*GetMinerRequest)(nil),              // 13: frostfed.v1.GetMinerRequest
+	(*ListPoolUtxosRequest)(nil),         // 14: frostfed.v1.ListPoolUtxosRequest
+	(*ListPoolUtxosResponse)(nil),        // 15: frostfed.v1.ListPoolUtxosResponse
+	(*ListRewardsRequest)(nil),           // 16: frostfed.v1.ListRewardsRequest
+	(*ListRewardsResponse)(nil),          // 17: frostfed.v1.ListRewardsResponse
+	(*ListBalanceTableRowsRequest)(nil),  // 18: frostfed.v1.ListBalanceTableRowsRequest
+	(*ListBalanceTableRowsResponse)(nil), // 19: frostfed.v1.ListBalanceTableRowsResponse
+	(*CorrectRewardRequest)(nil),         // 20: frostfed.v1.CorrectRewardRequest
+	(*WithdrawCorrectionRequest)(nil),    // 21: frostfed.v1.WithdrawCorrectionRequest
+	(*WithdrawCorrectionResponse)(nil),   // 22: frostfed.v1.WithdrawCorrectionResponse
+	(*Reward_Report)(nil),                // 23: frostfed.v1.Reward.Report
+	(*timestamppb.Timestamp)(nil),        // 24: google.protobuf.Timestamp
+	(*MemberRef)(nil),                    // 25: frostfed.v1.MemberRef
 }
 var file_frostfed_v1_pool_proto_depIdxs = []int32{
-	0,  // 0: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
-	18, // 1: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
-	4,  // 2: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
-	5,  // 3: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
-	6,  // 4: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	6,  // 5: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	19, // 6: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
-	1,  // 7: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	6,  // 0: frostfed.v1.Pool.recent_paydays:type_name -> frostfed.v1.RecentPayday
+	5,  // 1: frostfed.v1.Pool.history:type_name -> frostfed.v1.PaymentHistory
+	0,  // 2: frostfed.v1.RecentPayday.state:type_name -> frostfed.v1.RecentPayday.State
+	24, // 3: frostfed.v1.MinerPayment.block_time:type_name -> google.protobuf.Timestamp
+	7,  // 4: frostfed.v1.Miner.payments:type_name -> frostfed.v1.MinerPayment
+	5,  // 5: frostfed.v1.Miner.history:type_name -> frostfed.v1.PaymentHistory
+	1,  // 6: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
+	23, // 7: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
+	2,  // 8: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
+	9,  // 9: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
+	10, // 10: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
+	11, // 11: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	11, // 12: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	25, // 13: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
+	3,  // 14: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_pool_proto_init() }
@@ -1515,8 +2014,8 @@ func file_frostfed_v1_pool_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_pool_proto_rawDesc), len(file_frostfed_v1_pool_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   17,
+			NumEnums:      4,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1393,11 +1393,11 @@ type FundsServiceClient interface {
 	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
 	// Returns the mining pool's address and terms.
 	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
-	// Returns a miner's balances, which are 0 for an unknown miner.
+	// Returns a miner's balances and recent payments. An unknown miner has neither.
 	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
 	// Lists the pool's UTXOs, ordered by name.
 	ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error)
-	// Lists the mining rewards whose balance tables (their division among miners) can still change, ordered by name.
+	// Lists the mining rewards that can still be corrected, and up to 50 of the latest others, ordered by name.
 	ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error)
 	// Lists the miners and amounts in a UTXO, reward or payday (the daily payment to miners), ordered by the bytes of
 	// the miner's output script. Page tokens become invalid when the balance table changes.
@@ -1941,11 +1941,11 @@ type FundsServiceHandler interface {
 	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
 	// Returns the mining pool's address and terms.
 	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
-	// Returns a miner's balances, which are 0 for an unknown miner.
+	// Returns a miner's balances and recent payments. An unknown miner has neither.
 	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
 	// Lists the pool's UTXOs, ordered by name.
 	ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error)
-	// Lists the mining rewards whose balance tables (their division among miners) can still change, ordered by name.
+	// Lists the mining rewards that can still be corrected, and up to 50 of the latest others, ordered by name.
 	ListRewards(context.Context, *v1.ListRewardsRequest) (*v1.ListRewardsResponse, error)
 	// Lists the miners and amounts in a UTXO, reward or payday (the daily payment to miners), ordered by the bytes of
 	// the miner's output script. Page tokens become invalid when the balance table changes.
