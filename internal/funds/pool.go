@@ -146,7 +146,9 @@ func (pl Pool) PaydayPayees(ctx context.Context, proposal module.ProposalID) (po
 
 // Account returns a miner's balance.
 func (pl Pool) Account(ctx context.Context, id pool.AccountID) (hub.Balance, error) {
-	return queryPool(ctx, pl.f, func(_ loopContext, m *hub.Module) (hub.Balance, error) { return m.Balance(id), nil })
+	return queryPool(ctx, pl.f, func(_ loopContext, m *hub.Module) (hub.Balance, error) {
+		return m.Balances().Of(id), nil
+	})
 }
 
 // Correct votes for table as the next revision of a reward's balance table, and waits for the vote to appear in the log

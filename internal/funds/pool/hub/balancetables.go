@@ -109,16 +109,6 @@ func (s tableStore) get(table module.Hash) pool.BalanceTable {
 	return slices.Concat(s.rowsByChunk(table)...)
 }
 
-// find looks up an account in a table. The returned amount is 0 if the account isn't there.
-func (s tableStore) find(table module.Hash, id pool.AccountID) pool.Account {
-	for _, c := range s.chunks(table) {
-		if id <= c.rows[len(c.rows)-1].ID {
-			return c.rows.Find(id)
-		}
-	}
-	return pool.Account{ID: id}
-}
-
 // retain deletes every chunk that isn't part of one of the given tables.
 func (s tableStore) retain(tables []module.Hash) {
 	needed := make(map[module.Hash]bool)

@@ -362,7 +362,7 @@ func (w *world) wantState(op wire.OutPoint, want pool.State) {
 
 func (w *world) wantBalance(name string, want hub.Balance) {
 	w.t.Helper()
-	if got := w.hub().Balance(account(name)); got != want {
+	if got := w.hub().Balances().Of(account(name)); got != want {
 		w.t.Fatalf("balance of %s = %+v, want %+v", name, got, want)
 	}
 }

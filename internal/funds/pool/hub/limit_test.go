@@ -37,7 +37,7 @@ func TestLimitSlowsPaydays(t *testing.T) {
 
 			w.reward(4*btc, weights{"whale": 3, "alice": 1})
 			w.skip(99)
-			w.wantBalance("whale", hub.Balance{Credited: 3 * btc})
+			w.wantBalance("whale", hub.Balance{Credited: 3*btc - c.first, InFlight: c.first})
 			w.wantWait(0, hub.WaitLimit)
 
 			w.mine(2)

@@ -23,8 +23,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
-// TestRewardIsPaidInTwoSteps checks rules P10 and P20: a balance is provisional, credited, in flight and then paid.
-// The member and the public files agree on that, and each wait has a reason.
+// TestRewardIsPaidInTwoSteps checks rules P10 and P20: a balance is provisional, in flight and then paid. The
+// public files count it as credited until the fan-out confirms, and each wait has a reason.
 func TestRewardIsPaidInTwoSteps(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 74_999, "bob": 25_000, "tiny": 1})
@@ -32,7 +32,7 @@ func TestRewardIsPaidInTwoSteps(t *testing.T) {
 	w.wantWait(0, hub.WaitImmature)
 
 	w.skip(99)
-	w.wantBalance("bob", hub.Balance{Credited: btc / 4})
+	w.wantBalance("bob", hub.Balance{InFlight: btc / 4})
 	if report := w.check(0, "bob"); report.Credited != btc/4 || report.InFlight != 0 {
 		t.Fatalf("before the fan-out bob's check shows %+v, want his funds credited", report)
 	}

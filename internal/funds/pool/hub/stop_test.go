@@ -145,8 +145,9 @@ func (w *incident) reject() {
 // wantContained checks what a cancellation must achieve long before it is final.
 func (w *incident) wantContained(isRetired bool) {
 	w.wantCancellation(w.fanOut, wallet.CancellationSucceeded)
-	b := w.hub().Balance(account("thief"))
-	if open := w.hub().Rewards(); len(open) != len(w.rewards) || (len(open) > 0 && b.Credited+b.Provisional > 0) {
+	b := w.hub().Balances().Of(account("thief"))
+	owned := b.Provisional + b.Credited + b.InFlight
+	if open := w.hub().Rewards(); len(open) != len(w.rewards) || (len(open) > 0 && owned > 0) {
 		w.t.Errorf("%d of %d rewards are listed, and the thief has %+v", len(open), len(w.rewards), b)
 	}
 	for _, u := range w.hub().UTXOs() {

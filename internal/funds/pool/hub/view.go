@@ -98,47 +98,6 @@ func (m *Module) Rewards() []Reward {
 	return list
 }
 
-// A Balance is an account's share of the pool's UTXOs, before any fees that have yet to be paid.
-type Balance struct {
-	// Provisional is the account's share of rewards whose tables can still be corrected.
-	Provisional bitcoin.Sat
-
-	// Credited is the amount that permanently belongs to the account and is waiting for a payday.
-	Credited bitcoin.Sat
-
-	// InFlight is the account's share of the batch outputs created by a confirmed fan-out. Until the fan-out confirms,
-	// the amount counts as Credited. This matches the public files, which only show the state of each UTXO.
-	InFlight bitcoin.Sat
-
-	// Undecided is the total value of the UTXOs whose owners haven't been decided. The account could own any part of
-	// it, so the balance is only complete if Undecided is 0.
-	Undecided bitcoin.Sat
-}
-
-// Balance returns an account's balance (spec P20). Its cost grows with the number of UTXOs, but barely depends on the
-// number of accounts.
-func (m *Module) Balance(id pool.AccountID) Balance {
-	var b Balance
-	for _, r := range m.records.All() {
-		if _, exists := m.unspent(r.outPoint); !exists {
-			continue
-		}
-
-		amount := m.tables.find(r.table, id).Amount
-		switch r.state {
-		case pool.Undecided:
-			b.Undecided += r.value
-		case pool.Provisional:
-			b.Provisional += amount
-		case pool.Batch:
-			b.InFlight += amount
-		case pool.Carry:
-			b.Credited += amount
-		}
-	}
-	return b
-}
-
 // A Payday summarizes a proposed or approved payday.
 type Payday struct {
 	Proposal module.ProposalID
