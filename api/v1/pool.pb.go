@@ -1384,6 +1384,9 @@ type ListRewardsResponse struct {
 	Rewards []*Reward `protobuf:"bytes,1,rep,name=rewards,proto3" json:"rewards,omitempty"`
 	// Pass this as page_token to get the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// The extent of this member's payment history. Unset while the history is unavailable, in which case only undecided
+	// and provisional rewards are listed.
+	History       *PaymentHistory `protobuf:"bytes,3,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1430,6 +1433,13 @@ func (x *ListRewardsResponse) GetNextPageToken() string {
 		return x.NextPageToken
 	}
 	return ""
+}
+
+func (x *ListRewardsResponse) GetHistory() *PaymentHistory {
+	if x != nil {
+		return x.History
+	}
+	return nil
 }
 
 // Request message for ListBalanceTableRows.
@@ -1914,10 +1924,11 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x16\n" +
-	"\x06filter\x18\x03 \x01(\tR\x06filter\"l\n" +
+	"\x06filter\x18\x03 \x01(\tR\x06filter\"\xa3\x01\n" +
 	"\x13ListRewardsResponse\x12-\n" +
 	"\arewards\x18\x01 \x03(\v2\x13.frostfed.v1.RewardR\arewards\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xa9\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x125\n" +
+	"\ahistory\x18\x03 \x01(\v2\x1b.frostfed.v1.PaymentHistoryR\ahistory\"\xa9\x01\n" +
 	"\x1bListBalanceTableRowsRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
@@ -1992,15 +2003,16 @@ var file_frostfed_v1_pool_proto_depIdxs = []int32{
 	2,  // 8: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
 	9,  // 9: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
 	10, // 10: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
-	11, // 11: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	11, // 12: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	25, // 13: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
-	3,  // 14: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	5,  // 11: frostfed.v1.ListRewardsResponse.history:type_name -> frostfed.v1.PaymentHistory
+	11, // 12: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	11, // 13: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	25, // 14: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
+	3,  // 15: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_pool_proto_init() }

@@ -78,7 +78,7 @@ func (c Config) Extend(ctx context.Context, base member.Config, charter *members
 	if err != nil {
 		return nil, err
 	}
-	return &hooks{Funds: f, claimsAreStale: true}, nil
+	return &hooks{Funds: f, claimsAreStale: true, memberCtx: ctx}, nil
 }
 
 // milliseconds converts d to the core's time unit. It rounds up so that a short duration isn't truncated to zero, which

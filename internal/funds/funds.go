@@ -17,9 +17,12 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"sync"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/funds/ledger"
+	"github.com/frostfed/frostfed/internal/funds/pool/history"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/core"
@@ -41,6 +44,7 @@ type Funds struct {
 
 	ledgerFile *os.File
 	journal    *ledger.Journal
+	history    *history.History // nil without a pool
 
 	hasFunds bool // false in a signing-only federation
 	hasPool  bool
@@ -91,6 +95,9 @@ type hooks struct {
 	b              *wiring.Bitcoin
 	fetcher        *ledger.Fetcher
 	claimsAreStale bool // whether the claims may have changed since saveClaims last stored them
+
+	memberCtx context.Context // done once the member stops
+	workers   sync.WaitGroup  // the goroutines that maintain the history
 }
 
 func (h *hooks) Attach(inner *member.Member) core.Extension {
@@ -100,12 +107,34 @@ func (h *hooks) Attach(inner *member.Member) core.Extension {
 	h.fetcher = ledger.NewFetcher(h.journal, h.mayReadLedger)
 	h.wiring.Ledger = h.fetcher
 	h.b = wiring.New(h.wiring)
+	if h.hasPool {
+		h.history = history.New(history.Config{
+			Dir:     h.dir.HistoryPath(),
+			Network: h.info.Network,
+			Ledger:  h.journal,
+			Node:    h.wiring.Node,
+			Log:     h.log,
+		})
+	}
 	return h.b
 }
 
-func (h *hooks) Start() { go h.followTips() }
+func (h *hooks) Start() {
+	go h.followTips()
+	if h.hasPool {
+		h.workers.Go(func() { h.followPool(h.memberCtx) })
+		h.workers.Go(func() { h.history.Run(h.memberCtx) })
+	}
+}
 
-func (h *hooks) Close() error { return h.ledgerFile.Close() }
+func (h *hooks) Close() error {
+	// The history can be rebuilt, so give up on it if its drive hangs.
+	_ = new(blocking.Queue).Do(func() error {
+		h.workers.Wait()
+		return nil
+	})
+	return h.ledgerFile.Close()
+}
 
 func (h *hooks) Save(lc member.LoopContext, events []module.Event) error {
 	ledgerErr := h.saveLedger(lc, events)

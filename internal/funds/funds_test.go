@@ -578,9 +578,9 @@ func TestOperatorsGiveARewardItsBalanceTable(t *testing.T) {
 
 			b.settle()
 			must.Do(t, b.nodes[3].Pool().Correct(ctx, reward, allTo("ann"))) // after the decision
-			balance, err := b.nodes[3].Pool().Account(ctx, allTo("ann")[0].ID)
-			if err != nil || balance.Provisional != 1_000_000 {
-				t.Errorf("Account = %+v, %v; want the whole reward", balance, err)
+			balance := must.Get(b.nodes[3].Pool().View(ctx)).Balances.Of(allTo("ann")[0].ID)
+			if balance.Provisional != 1_000_000 {
+				t.Errorf("ann's balance = %+v, want the whole reward", balance)
 			}
 
 			// The others decide while a vote is in flight. That vote must not count against the new table.

@@ -79,6 +79,9 @@ type PoolStatus struct {
 
 	// Statement is the latest statement published by this process, or nil. The caller must not modify it.
 	Statement *pool.Statement
+
+	// FallbacksCurrent is true if Statement is up to date, and therefore the published fallback payouts are too.
+	FallbacksCurrent bool
 }
 
 // Status returns the current state of the pool.
@@ -88,6 +91,7 @@ func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
 		p.Address, _ = m.Address()
 		p.AddressWarning = lc.Bitcoin.Wallet.AddressWarning()
 		p.Statement, _ = lc.Bitcoin.HubReactor.Statement()
+		p.FallbacksCurrent = lc.Bitcoin.HubReactor.FallbacksCurrent()
 		if payday, ok := m.ProposedPayday(); ok {
 			p.ProposedPayday = &payday
 		}
@@ -141,13 +145,6 @@ func (pl Pool) CanceledBalanceTable(ctx context.Context, reward wire.OutPoint) (
 func (pl Pool) PaydayPayees(ctx context.Context, proposal module.ProposalID) (pool.BalanceTable, error) {
 	return queryPool(ctx, pl.f, func(_ loopContext, m *hub.Module) (pool.BalanceTable, error) {
 		return m.Payees(proposal), nil
-	})
-}
-
-// Account returns a miner's balance.
-func (pl Pool) Account(ctx context.Context, id pool.AccountID) (hub.Balance, error) {
-	return queryPool(ctx, pl.f, func(_ loopContext, m *hub.Module) (hub.Balance, error) {
-		return m.Balances().Of(id), nil
 	})
 }
 

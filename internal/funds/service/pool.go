@@ -7,12 +7,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/funds/pool/history"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/pool"
@@ -27,7 +30,12 @@ func (s *Service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, 
 	if err != nil {
 		return nil, err
 	}
+	view, err := s.funds.Pool().View(ctx)
+	if err != nil {
+		return nil, err
+	}
 
+	owed := view.Balances.Total
 	out := &pb.Pool{
 		Address:                  p.Address,
 		AddressWarning:           p.AddressWarning,
@@ -39,6 +47,13 @@ func (s *Service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, 
 		FederationFeeBasisPoints: int32(p.Params.FederationFee.BasisPoints),
 		FederationFeeAddress:     r.address(p.Params.FederationFee.Script),
 		MinCreditSat:             int64(p.Params.MinCredit),
+		UndecidedSat:             int64(owed.Undecided),
+		ProvisionalSat:           int64(owed.Provisional),
+		CreditedSat:              int64(owed.Credited),
+		InFlightSat:              int64(owed.InFlight),
+		FallbacksCurrent:         p.FallbacksCurrent,
+		RecentPaydays:            xslices.Map(view.RecentPaydays(), recentPayday),
+		History:                  paymentHistory(view),
 	}
 	if p.ProposedPayday != nil {
 		out.PaydayProposal = rpc.ProposalName(p.ProposedPayday.Proposal)
@@ -47,6 +62,24 @@ func (s *Service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, 
 		out.StatementId = p.Statement.ID().String()
 	}
 	return out, nil
+}
+
+func recentPayday(p history.Payday) *pb.RecentPayday {
+	return &pb.RecentPayday{
+		Proposal:   rpc.ProposalName(p.Proposal),
+		State:      rpc.EnumOf[pb.RecentPayday_State]("STATE_", string(p.State)),
+		Height:     int32(p.Height),
+		PayeeCount: int32(p.Payees),
+		AmountSat:  int64(p.Amount),
+		Txids:      xslices.Map(p.TxIDs, chainhash.Hash.String),
+	}
+}
+
+func paymentHistory(view *history.View) *pb.PaymentHistory {
+	if !view.IsAvailable {
+		return nil
+	}
+	return &pb.PaymentHistory{StartHeight: int32(view.Start)}
 }
 
 // account returns the pool account for a miner's login.
@@ -73,17 +106,30 @@ func (s *Service) GetMiner(ctx context.Context, request *pb.GetMinerRequest) (*p
 		return nil, err
 	}
 
-	b, err := s.funds.Pool().Account(ctx, id)
+	view, err := s.funds.Pool().View(ctx)
 	if err != nil {
 		return nil, err
 	}
+	b := view.Balances.Of(id)
 	return &pb.Miner{
 		Name:           request.Name,
 		ProvisionalSat: int64(b.Provisional),
 		CreditedSat:    int64(b.Credited),
 		InFlightSat:    int64(b.InFlight),
 		UndecidedSat:   int64(b.Undecided),
+		Payments:       xslices.Map(view.Payments(id), minerPayment),
+		History:        paymentHistory(view),
 	}, nil
+}
+
+func minerPayment(p history.Payment) *pb.MinerPayment {
+	return &pb.MinerPayment{
+		AmountSat: int64(p.Amount),
+		Txid:      p.TxID.String(),
+		Height:    int32(p.Height),
+		BlockTime: &timestamppb.Timestamp{Seconds: p.Time},
+		Fallback:  p.IsFallback,
+	}
 }
 
 func (s *Service) ListPoolUtxos(
@@ -140,7 +186,7 @@ func (s *Service) reward(ctx context.Context, name string) (funds.Reward, error)
 func (s *Service) ListRewards(
 	ctx context.Context, request *pb.ListRewardsRequest,
 ) (*pb.ListRewardsResponse, error) {
-	p, err := rpc.NewPage[*pb.Reward](request, rpc.NoScope, "decided", "block_hash")
+	p, err := rpc.NewPage[*pb.Reward](request, rpc.NoScope, "state", "decided", "block_hash")
 	if err != nil {
 		return nil, err
 	}
@@ -152,8 +198,30 @@ func (s *Service) ListRewards(
 	if err != nil {
 		return nil, err
 	}
-	p.AddByName(xslices.Map(rewards, r.reward), (*pb.Reward).GetName)
-	return &pb.ListRewardsResponse{Rewards: p.Items, NextPageToken: p.Next}, nil
+	view, err := s.funds.Pool().View(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	all := xslices.Map(rewards, r.reward)
+	for _, final := range view.FinalRewards() {
+		// A payday may have been approved between the two queries.
+		if !slices.ContainsFunc(rewards, func(open funds.Reward) bool { return open.OutPoint == final.OutPoint }) {
+			all = append(all, finalReward(final))
+		}
+	}
+	p.AddByName(all, (*pb.Reward).GetName)
+	return &pb.ListRewardsResponse{Rewards: p.Items, NextPageToken: p.Next, History: paymentHistory(view)}, nil
+}
+
+func finalReward(reward history.Reward) *pb.Reward {
+	return &pb.Reward{
+		Name:     rewardName(reward.OutPoint),
+		ValueSat: int64(reward.Value),
+		Height:   int32(reward.Height),
+		Decided:  true,
+		State:    rpc.EnumOf[pb.Reward_State]("STATE_", string(reward.State)),
+	}
 }
 
 var problems = map[hub.Problem]pb.Reward_Problem{
@@ -167,12 +235,17 @@ var problems = map[hub.Problem]pb.Reward_Problem{
 }
 
 func (r roster) reward(reward funds.Reward) *pb.Reward {
+	state := pb.Reward_STATE_PROVISIONAL
+	if stringOrEmpty(reward.BalanceTable) == "" {
+		state = pb.Reward_STATE_UNDECIDED
+	}
 	return &pb.Reward{
 		Name:           rewardName(reward.OutPoint),
 		ValueSat:       int64(reward.Value),
 		Height:         int32(reward.Height),
 		BlockHash:      stringOrEmpty(reward.Block),
-		Decided:        stringOrEmpty(reward.BalanceTable) != "",
+		Decided:        state == pb.Reward_STATE_PROVISIONAL,
+		State:          state,
 		BalanceTableId: stringOrEmpty(reward.BalanceTable),
 		Revision:       int32(reward.Revision),
 		Reports: xslices.Map(reward.Reports, func(report hub.Report) *pb.Reward_Report {

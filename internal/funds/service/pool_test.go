@@ -34,7 +34,7 @@ func (b *bank) testPool(t *testing.T) {
 	ben := &pb.GetMinerRequest{Name: "miners/" + address("ben") + "_rig2"}
 	rpctest.RefuseInvalid(t, b.one.GetMiner, &pb.GetMinerRequest{Name: "miners/ben"})
 	rpctest.WantEqual(t, "ben", rpctest.Call(t, b.one.GetMiner, ben),
-		&pb.Miner{Name: ben.Name, UndecidedSat: 40_000_000})
+		&pb.Miner{Name: ben.Name, UndecidedSat: 40_000_000, History: new(pb.PaymentHistory)})
 
 	correct := func(rows ...*pb.BalanceTableRow) *pb.CorrectRewardRequest {
 		return &pb.CorrectRewardRequest{Name: reward.Name, BalanceTableRows: rows}
@@ -72,7 +72,7 @@ func (b *bank) testPool(t *testing.T) {
 	))
 	b.CatchUp(t, b.Names()[0])
 	rpctest.WantEqual(t, "ben", rpctest.Call(t, b.one.GetMiner, ben),
-		&pb.Miner{Name: ben.Name, ProvisionalSat: 15_000_000})
+		&pb.Miner{Name: ben.Name, ProvisionalSat: 15_000_000, History: new(pb.PaymentHistory)})
 	rpctest.RefuseInvalid(t, b.one.ListBalanceTableRows,
 		&pb.ListBalanceTableRowsRequest{Parent: reward.Name, PageToken: first.NextPageToken})
 	utxos := rpctest.Call(t, b.one.ListPoolUtxos,

@@ -35,6 +35,7 @@ const (
 	approvalsFile  = "approvals.jsonl"
 	tokenFile      = "tokens.json"
 	publicDir      = "public"
+	historyDir     = "history"
 	unneededFile   = "unneeded.json"
 )
 
@@ -197,6 +198,9 @@ func (d Dir) CharterPath() string { return d.path(charterFile) }
 
 // PublicPath returns the default directory for a pool's public files.
 func (d Dir) PublicPath() string { return d.path(publicDir) }
+
+// HistoryPath returns the directory for a pool's payment history.
+func (d Dir) HistoryPath() string { return d.path(historyDir) }
 
 // UnneededPath returns the path of the list of public files awaiting deletion.
 func (d Dir) UnneededPath() string { return d.path(unneededFile) }

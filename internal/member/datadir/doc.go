@@ -23,6 +23,7 @@
 //	claims.bin        bonds only: outputs the member can spend unilaterally with Exit; contains no secrets
 //	public/           pools only: statements, balance tables and fallback payouts, unless configured to go elsewhere
 //	unneeded.json     pools only: public files awaiting deletion
+//	history/          pools only: recent transactions for the payment history; fetched again if they're lost
 //	api.sock          API socket, while the member is serving it
 //
 // The rules cited here are in docs/spec/consensus.md, docs/spec/signer.md and docs/spec/replica.md.

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -75,6 +77,84 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 		want(t, cli.ExitOK, "query their pool nodes again", `frostfed pool correct \w+:0`)
 	awaitSuccess(t, "", `^provisional +20.00000000 BTC(.*\n)+undecided +50.00000000 BTC.*\nno fallback +0.00000000`,
 		append([]string{"verify", "balance", benTheMiner}, files...)...)
+}
+
+func TestMinersPaymentIsShownFromApprovalUntilConfirmation(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
+	dir := c.Config("member1").Dir
+	run := func(args ...string) outcome { return execute(t, dir, "", append([]string{"pool"}, args...)...) }
+	c.MineReward(map[string]uint64{annTheMiner: 1})
+	awaitSuccess(t, dir, `^provisional +50.00000000 BTC(.*\n)+No recent payments`, "pool", "miner", annTheMiner)
+	run("miner", benTheMiner).want(t, cli.ExitOK, "no balance or recent payments")
+	run("miner", "ben").want(t, cli.ExitError, "doesn't start with a regtest address")
+
+	c.Mine(99)
+	c.AwaitBroadcast()
+	run("miner", annTheMiner).want(t, cli.ExitOK, `^credited +0.00000000`, `^in flight +50.00000000`)
+	run("status").want(t, cli.ExitOK, `^credited +0.00000000`, `^in flight +50.00000000`)
+	run("rewards").want(t, cli.ExitOK, ` 50.00000000 +paying `)
+
+	c.Mine(1)
+	batch := c.AwaitBroadcast()[0]
+	c.Mine(1)
+	payment := fmt.Sprintf(` %s +payday +%v$`, cli.BTC(batch.TxOut[0].Value), batch.TxHash())
+	run("miner", annTheMiner).want(t, cli.ExitOK, `^in flight +0.00000000`, payment)
+	run("status", "--json").want(t, cli.ExitOK, `"STATE_PAID"`, `"payeeCount":1`, batch.TxHash().String())
+	_, row, _ := strings.Cut(run("rewards").want(t, cli.ExitOK, ` 50.00000000 +paid `).stdout, "\n")
+	reward := strings.Fields(row)
+	run("rewards", "--balances", reward[0]).want(t, cli.ExitError, "its state is paid")
+	run("rewards", "--balances", reward[len(reward)-1]).want(t, cli.ExitError, "its state is paid")
+	run("rewards", "--json").want(t, cli.ExitOK, `"history":\{"startHeight":0\}`)
+	awaitSuccess(t, dir, `"fallbacksCurrent":true`, "pool", "status", "--json")
+}
+
+func TestPoolCommandsReportGapsInTheHistory(t *testing.T) {
+	t.Parallel()
+	cases := map[string]*pb.PaymentHistory{
+		"history is unavailable":          nil,
+		"before block 120 may be missing": {StartHeight: 120},
+	}
+	for want, history := range cases {
+		m := &fakeMember{inputs: commandInputs{before: responses{
+			"GetMiner":    &pb.Miner{History: history},
+			"ListRewards": &pb.ListRewardsResponse{History: history},
+		}}}
+		dir := must.Get(os.MkdirTemp("", "pool")) // t.TempDir is too long for a socket path
+		defer os.RemoveAll(dir)
+		flags := m.start(t, dir)
+		defer m.server.Close()
+
+		for _, args := range [][]string{{"pool", "miner", annTheMiner}, {"pool", "rewards"}, {"pool", "rewards", "7"}} {
+			o := execute(t, "", "", append(args, flags...)...)
+			if got := o.stdout + o.stderr; !strings.Contains(got, want) {
+				t.Errorf("%v printed %q, want it to contain %q", args, got, want)
+			}
+		}
+	}
+}
+
+func TestPoolMinerExplainsWhyThereAreNoPayments(t *testing.T) {
+	history := &pb.PaymentHistory{}
+	tests := []struct {
+		name  string
+		miner *pb.Miner
+		want  string
+	}{
+		{"unknown", &pb.Miner{History: history}, `Check that the miner logs in with it\.$`},
+		{"undecided", &pb.Miner{History: history, UndecidedSat: 1}, `payments yet\. See 'frostfed pool rewards'`},
+		{"provisional", &pb.Miner{History: history, ProvisionalSat: 1, UndecidedSat: 1}, `^No recent payments\.$`},
+		{"credited", &pb.Miner{History: history, CreditedSat: 1}, `^No recent payments\.$`},
+		{"in flight", &pb.Miner{History: history, InFlightSat: 1}, `^No recent payments\.$`},
+		{"no history", &pb.Miner{UndecidedSat: 1}, "history is unavailable"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			member := responses{"GetMiner": test.miner}
+			member.execute(t, "", "pool miner "+annTheMiner).want(t, cli.ExitOK, test.want)
+		})
+	}
 }
 
 func TestAWatchtowerServesItsCopyWhileItsNodeIsDown(t *testing.T) {

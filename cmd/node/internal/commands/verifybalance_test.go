@@ -48,6 +48,7 @@ func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 		`^Not checked:\n +- that the UTXOs and the block exist`)
 	verifyBalance(t, f, benTheMiner).want(t, cli.ExitOK,
 		`^threshold +0.00003100 BTC at 1 sat/vB`, `^payout +below the threshold`, `^no fallback +0.00000400 BTC`)
+	verifyBalance(t, f, pooltest.Miner("stranger")).want(t, cli.ExitOK, `^payout +no balance in this statement`)
 	verifyBalance(t, f, "typo").want(t, cli.ExitOK, `^payout +none: the login`, `^provisional +0.00000000 BTC`)
 
 	type figures struct {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
@@ -22,6 +23,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/opaque"
 	"github.com/frostfed/frostfed/internal/base/repeat"
+	internalfunds "github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolsite"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 	"github.com/frostfed/frostfed/pool/watchtower"
@@ -29,6 +31,9 @@ import (
 
 // addressPoll is the maximum delay before a new address is written to pool.address_file.
 const addressPoll = 5 * time.Second
+
+// maxLookupCost is more CPU time than a lookup in a full payment history needs.
+const maxLookupCost = 100 * time.Millisecond
 
 // inDir resolves path relative to the data directory.
 func inDir(dir, path string) string {
@@ -53,7 +58,9 @@ func PublishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.L
 	var running sync.WaitGroup
 	if listener != nil {
 		log.Info("serving pool files and the miners' page", "url", "http://"+listener.Addr().String())
-		site := poolsite.Handler(watchtower.Dir(inDir(o.Dir, o.File.Funds.Pool.Dir)))
+		history := http.NewServeMux()
+		internalfunds.Of(opaque.Unwrap(m)).Pool().ServeHistory(history)
+		site := publicSite(watchtower.Dir(inDir(o.Dir, o.File.Funds.Pool.Dir)), history)
 		server := httpd.Server{Name: "pool.public", Handler: site, Log: log}
 		running.Go(func() {
 			if err := server.Serve(ctx, listener); err != nil {
@@ -71,6 +78,15 @@ func PublishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.L
 		running.Wait()
 	}
 	return stop, nil
+}
+
+// publicSite returns the handler for pool.public. Searching a large history takes far longer than serving a file, so
+// anonymous clients only get a share of the CPU time for it.
+func publicSite(files watchtower.Dir, history http.Handler) http.Handler {
+	site := http.NewServeMux()
+	site.Handle("/", poolsite.Handler(files))
+	site.Handle("/history/", httpd.Paced(maxLookupCost, history))
+	return site
 }
 
 // keepAddressFile rewrites the address file whenever it's out of date. It logs each new problem once.

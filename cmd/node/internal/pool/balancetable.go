@@ -36,12 +36,14 @@ func (f *balanceTableFlags) add(cmd *cobra.Command) {
 
 func showBalanceTable(ctx context.Context, a *cli.App, c cli.MemberClient, id string, f balanceTableFlags) error {
 	request := &pb.ListBalanceTableRowsRequest{Parent: cli.Proposals.Name(id), Mismatched: f.mismatched}
+	var rewardErr error // explains a spent reward better than the failed lookup of its UTXO
 	if !f.payday {
-		r, err := findReward(ctx, c, id)
+		r, err := findOpenReward(ctx, c, id)
 		switch {
 		case errors.Is(err, errNoReward) && strings.Contains(id, ":") && !f.mismatched:
 			// An outpoint that isn't a reward may be another pool UTXO. Those have balance tables too.
 			request.Parent = cli.PoolUTXOs.Name(rewardID(id))
+			rewardErr = err
 		case err != nil:
 			return err
 		default:
@@ -51,6 +53,9 @@ func showBalanceTable(ctx context.Context, a *cli.App, c cli.MemberClient, id st
 
 	all, err := cli.AllPages(ctx, c.ListBalanceTableRows, request)
 	if err != nil {
+		if rewardErr != nil && a.Explain(err).Reason == cli.ReasonNotFound {
+			return rewardErr
+		}
 		return err
 	}
 	if len(all.BalanceTableRows) == 0 {

@@ -34,18 +34,17 @@ in each state, the next payday (the daily payment to miners) and the pool's term
 
   undecided     not divided among miners yet
   provisional   divided, but the operators can still correct the split
-  carry         balances waiting for a later payday
+  carry         balances waiting for a payday or its first transaction
   batch         balances being paid now
 
-JSON: the API's Pool, plus undecidedSat, provisionalSat, creditedSat and inFlightSat. With
---utxos, it's the API's ListPoolUtxosResponse.`,
+JSON: the API's Pool. With --utxos, it's the API's ListPoolUtxosResponse.`,
 		Example: "  frostfed pool status",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
-			utxos, err := cli.AllPages(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
-			if err != nil {
-				return err
-			}
 			if listsUTXOs {
+				utxos, err := cli.AllPages(ctx, c.ListPoolUtxos, &pb.ListPoolUtxosRequest{})
+				if err != nil {
+					return err
+				}
 				return a.Show(utxos, func(w io.Writer) { printUTXOs(w, utxos.PoolUtxos) })
 			}
 
@@ -54,27 +53,16 @@ JSON: the API's Pool, plus undecidedSat, provisionalSat, creditedSat and inFligh
 				return err
 			}
 			a.Warn(p.AddressWarning)
-
-			sums := make(map[pb.PoolUtxo_State]int64)
-			for _, u := range utxos.PoolUtxos {
-				sums[u.State] += u.ValueSat
-			}
-			result := cli.JSONWith(p, cli.JSONParts{
-				"undecidedSat":   cli.Count(sums[pb.PoolUtxo_STATE_UNDECIDED]),
-				"provisionalSat": cli.Count(sums[pb.PoolUtxo_STATE_PROVISIONAL]),
-				"creditedSat":    cli.Count(sums[pb.PoolUtxo_STATE_CARRY]),
-				"inFlightSat":    cli.Count(sums[pb.PoolUtxo_STATE_BATCH]),
-			})
-			return a.Show(result, func(w io.Writer) { printPool(w, p, sums) })
+			return a.Show(p, func(w io.Writer) { printPool(w, p) })
 		}),
 	}
 	cmd.Flags().BoolVar(&listsUTXOs, "utxos", false, "list the pool's UTXOs instead")
 	return cmd
 }
 
-func printPool(w io.Writer, p *pb.Pool, sums map[pb.PoolUtxo_State]int64) {
-	undecided := cli.Amount(sums[pb.PoolUtxo_STATE_UNDECIDED])
-	if sums[pb.PoolUtxo_STATE_UNDECIDED] > 0 {
+func printPool(w io.Writer, p *pb.Pool) {
+	undecided := cli.Amount(p.UndecidedSat)
+	if p.UndecidedSat > 0 {
 		undecided += "; see 'frostfed pool rewards'"
 	}
 
@@ -91,9 +79,9 @@ func printPool(w io.Writer, p *pb.Pool, sums map[pb.PoolUtxo_State]int64) {
 	cli.Fields(w, [][2]string{
 		{"address", p.Address},
 		{"undecided", undecided},
-		{"provisional", cli.Amount(sums[pb.PoolUtxo_STATE_PROVISIONAL])},
-		{"credited", cli.Amount(sums[pb.PoolUtxo_STATE_CARRY])},
-		{"in flight", cli.Amount(sums[pb.PoolUtxo_STATE_BATCH])},
+		{"provisional", cli.Amount(p.ProvisionalSat)},
+		{"credited", cli.Amount(p.CreditedSat)},
+		{"in flight", cli.Amount(p.InFlightSat)},
 		{"next payday", payday},
 		{"terms", fmt.Sprintf("payday every %d blocks, renewal after %d, fallback payouts unlock after %d",
 			p.PaydayBlocks, p.RenewalBlocks, p.FallbackDelayBlocks)},
@@ -180,19 +168,59 @@ func signerAddress(v *pool.Verified) string {
 func poolMinerCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "miner MINER",
-		Short: "Show a miner's balances",
-		Long: `Show a miner's balances as recorded by your node. MINER is the miner's address or login.
-Future transaction fees aren't subtracted. Miners can use 'frostfed verify balance' to check
-their balances without access to a node.`,
+		Short: "Show a miner's balances and recent payments",
+		Long: `Show a miner's balances and up to 20 confirmed payments, as recorded by your node. MINER is
+the miner's address or login. An amount is in flight from the approval of its payday until the
+transaction to the miner confirms. Future transaction fees aren't subtracted from balances.
+
+Miners can use 'frostfed verify balance' to check their balances without access to a node.`,
 		Example: "  frostfed pool miner bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			request := &pb.GetMinerRequest{Name: cli.Miners.Name(args[0])}
-			return cli.Ask(cmd, a, cli.MemberClient.GetMiner, request, func(w io.Writer, m *pb.Miner) {
-				rows := balanceRows(bitcoin.Sat(m.ProvisionalSat), bitcoin.Sat(m.CreditedSat),
-					bitcoin.Sat(m.InFlightSat), bitcoin.Sat(m.UndecidedSat))
-				cli.Fields(w, append(rows, [2]string{"per block", pastRewardsHint}))
-			})
+			return cli.Ask(cmd, a, cli.MemberClient.GetMiner, request, printMiner)
 		},
+	}
+}
+
+func printMiner(w io.Writer, m *pb.Miner) {
+	balances := balanceRows(bitcoin.Sat(m.ProvisionalSat), bitcoin.Sat(m.CreditedSat),
+		bitcoin.Sat(m.InFlightSat), bitcoin.Sat(m.UndecidedSat))
+	cli.Fields(w, append(balances, [2]string{"per block", pastRewardsHint}))
+
+	var rows [][]string
+	for _, p := range m.Payments {
+		kind := "payday"
+		if p.Fallback {
+			kind = "fallback payout"
+		}
+		rows = append(rows, []string{cli.When(p.BlockTime), cli.Count(p.Height), cli.BTC(p.AmountSat), kind, p.Txid})
+	}
+	cli.TableBelow(w, "PAID BLOCK BTC KIND TXID", rows)
+
+	switch {
+	case m.History == nil || len(m.Payments) > 0:
+	case m.ProvisionalSat+m.CreditedSat+m.InFlightSat > 0:
+		fmt.Fprintln(w, "\nNo recent payments.")
+	case m.UndecidedSat > 0:
+		fmt.Fprintln(w, "\nNo balance or recent payments yet. See 'frostfed pool rewards' for what's undecided.")
+	default:
+		fmt.Fprintln(w, "\nThis address has no balance or recent payments. Check that the miner logs in with it.")
+	}
+	printHistoryGap(w, m.History)
+}
+
+// historyGap explains why a node may not list some payments and paid rewards. It returns false if nothing is missing.
+func historyGap(h *pb.PaymentHistory) (string, bool) {
+	if h == nil {
+		return "the payment history is unavailable until your node has synced its ledger", true
+	}
+	return fmt.Sprintf("anything paid before block %d may be missing from your node's history", h.StartHeight),
+		h.StartHeight > 0
+}
+
+func printHistoryGap(w io.Writer, h *pb.PaymentHistory) {
+	if gap, ok := historyGap(h); ok {
+		fmt.Fprintf(w, "\nNote: %s.\n", gap)
 	}
 }
 

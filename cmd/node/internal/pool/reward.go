@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 )
 
-// poolRewards returns all rewards whose balance tables can still change, oldest first.
+// poolRewards returns the rewards that can still be corrected and the latest others, oldest first.
 func poolRewards(ctx context.Context, c cli.MemberClient) (*pb.ListRewardsResponse, error) {
 	all, err := cli.AllPages(ctx, c.ListRewards, &pb.ListRewardsRequest{})
 	slices.SortStableFunc(all.GetRewards(), func(x, y *pb.Reward) int { return cmp.Compare(x.Height, y.Height) })
@@ -26,7 +26,7 @@ func poolRewards(ctx context.Context, c cli.MemberClient) (*pb.ListRewardsRespon
 // pastRewardsHint tells miners where to find their earnings per block. Nodes discard a balance table after its payday.
 const pastRewardsHint = "on the 'pool track-shares' web page, if the pool runs it"
 
-var errNoReward = errors.New("no correctable reward")
+var errNoReward = errors.New("no reward")
 
 // rewardID strips the prefix from a resource name. A reward is also listed as a pool UTXO with the same outpoint.
 func rewardID(arg string) string { return cli.Rewards.ID(cli.PoolUTXOs.ID(arg)) }
@@ -45,14 +45,30 @@ func findReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Reward,
 
 	switch len(found) {
 	case 0:
-		return nil, cli.FailAs(cli.ReasonNotFound, fmt.Errorf("%w matches %q", errNoReward, id),
-			"see 'frostfed pool rewards'; a canceled payday's rewards reappear after 100 blocks, and "+
-				"paid rewards are "+pastRewardsHint)
+		hint := "see 'frostfed pool rewards'; older rewards are " + pastRewardsHint
+		if gap, ok := historyGap(all.History); ok {
+			hint += "; " + gap
+		}
+		return nil, cli.FailAs(cli.ReasonNotFound, fmt.Errorf("%w matches %q", errNoReward, id), "%s", hint)
 	case 1:
 		return found[0], nil
 	}
 	return nil, cli.FailAs(cli.ReasonInvalidArgument, fmt.Errorf("block %s has %d rewards", id, len(found)),
 		"specify the reward as TXID:INDEX; see 'frostfed pool rewards'")
+}
+
+// findOpenReward is like findReward, but fails if the reward's balance table is final.
+func findOpenReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Reward, error) {
+	r, err := findReward(ctx, c, id)
+	if err != nil {
+		return nil, err
+	}
+	if r.Decided && r.State != pb.Reward_STATE_PROVISIONAL {
+		return nil, cli.FailAs(cli.ReasonNotFound,
+			fmt.Errorf("%w that can still be corrected matches %q; its state is %s", errNoReward, id, rewardState(r)),
+			"its balance table is "+pastRewardsHint)
+	}
+	return r, nil
 }
 
 func listRewards(ctx context.Context, a *cli.App, c cli.MemberClient) error {
@@ -69,25 +85,27 @@ func listRewards(ctx context.Context, a *cli.App, c cli.MemberClient) error {
 			})
 		}
 		cli.Table(w, "BLOCK BTC STATE TABLE REWARD", rows)
+		printHistoryGap(w, all.History)
 	})
 }
 
-func rewardState(r *pb.Reward) string {
-	if r.Decided {
-		return "provisional"
-	}
-	return "undecided"
-}
+func rewardState(r *pb.Reward) string { return cli.EnumText(r.State, "STATE_") }
 
 func poolRewardsCmd(a *cli.App) *cobra.Command {
 	var table balanceTableFlags
 	cmd := &cobra.Command{
 		Use:   "rewards [ID]",
 		Short: "List rewards, or show how one is divided among miners",
-		Long: `List the pool's rewards that haven't been spent by a payday (the daily payment to miners). A
-reward is undecided until a quorum agrees on its balance table, which lists the amount each
-miner owns. Undecided rewards aren't paid out, and aren't covered by a fallback payout (the
-presigned payment that miners get if the federation disappears).
+		Long: `List the pool's unpaid and recently paid rewards, with their states:
+
+  undecided     a quorum hasn't agreed on its balance table, which lists what each miner owns
+  provisional   it has a balance table, which the operators can still correct
+  paying        a payday (the daily payment to miners) was approved, so the table is final
+  credited      that payday didn't go through, so the reward is waiting for another
+  paid          it was paid out, except for any balances carried over to a later payday
+
+Undecided rewards aren't paid out, and aren't covered by a fallback payout (the presigned
+payment that miners get if the federation disappears).
 
 ID selects a reward by block height, block hash or TXID:INDEX. The command then shows which
 balance table each member supports, or why the member couldn't compute one.
@@ -177,7 +195,7 @@ Your vote stands until you withdraw it, the members agree on a table, or the dae
 			if hasFile == hasFlag || (remove && withdraw) {
 				return cli.Usage(errors.New("pass exactly one of FILE, --remove or --withdraw"), "")
 			}
-			r, err := findReward(ctx, c, args[0])
+			r, err := findOpenReward(ctx, c, args[0])
 			if err != nil {
 				return err
 			}

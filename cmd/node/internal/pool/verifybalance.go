@@ -280,6 +280,8 @@ func (v balanceView) payoutStatus() string {
 	switch {
 	case v.Threshold == 0:
 		return "none: the login doesn't start with an address on the pool's network, so other miners get its earnings"
+	case waiting+v.InFlight == 0:
+		return "no balance in this statement: the miner was paid, hasn't been credited yet, or uses another address"
 	case waiting == 0:
 		return ""
 	case waiting < v.Threshold:

@@ -131,6 +131,9 @@ type world struct {
 
 	// afterStep, if set, is called after each block and after each wait for publication.
 	afterStep func()
+
+	// history is created by the first call to view.
+	history *historian
 }
 
 func newWorld(t testing.TB, s setup) *world {
@@ -514,6 +517,7 @@ func (w *world) checkAccounts() map[pool.AccountID]bitcoin.Sat {
 			w.t.Fatalf("the log rejected an honest member's operation: %v", refusal.Err)
 		}
 	}
+	w.checkHistory(slices.Collect(maps.Keys(lost)), held)
 	return lost
 }
 

@@ -138,7 +138,52 @@ func BenchmarkPayday(b *testing.B) {
 		}
 		w.sync()
 		w.market.Mine(99)
+		w.afterStep = func() { // Each member also takes an overview for its payment history.
+			for _, m := range w.Running() {
+				stop := watch.measure("Overview")
+				m.App.hub.Overview()
+				stop()
+			}
+		}
 		measure(b, w, watch, func() { w.sync(); w.mine(2) })
 		w.wantPaid("miner999", 17_990, 3)
 	}
+}
+
+// BenchmarkBalance measures the part of a lookup that the history's benchmark leaves out. 10,000 miners share 10
+// immature rewards, and a payday of 10 more is in flight. Only the overview is computed on the event loop.
+func BenchmarkBalance(b *testing.B) {
+	w := newWorld(b, setup{founders: 2, unchecked: true})
+	shares := equalMiners(10_000).shares()
+	mineRewards := func() {
+		for range 10 {
+			_, block := w.mineReward(3 * btc)
+			w.setShares(block, shares)
+		}
+	}
+	w.market.SetFeeRate(bitcoin.PerVByte(1))
+	mineRewards()
+	w.market.Mine(90)
+	mineRewards()
+	w.pause(0, 1)
+	w.sync()
+	w.skipTo(w.hub().NextPayday())
+	w.unpause()
+
+	id := account("miner5000")
+	balances := w.hub().Balances()
+	if got := balances.Of(id); got.Provisional == 0 || got.InFlight == 0 || got.Undecided > 0 {
+		b.Fatalf("the balance is %+v, want provisional and in-flight amounts", got)
+	}
+
+	b.Run("overview", func(b *testing.B) {
+		for b.Loop() {
+			w.hub().Overview()
+		}
+	})
+	b.Run("lookup", func(b *testing.B) {
+		for b.Loop() {
+			balances.Of(id)
+		}
+	})
 }

@@ -33,6 +33,11 @@ func (r *Reactor) Statement() (*pool.Statement, bool) {
 	return r.statement.published, r.statement.published != nil
 }
 
+// FallbacksCurrent reports whether this member has published the current statement and all of its fallback payouts.
+func (r *Reactor) FallbacksCurrent() bool {
+	return r.statement.published != nil && r.statement.published.Number == r.state.header.number
+}
+
 // advanceStatement signs and publishes the statement for the current header. It returns the next deadline.
 func (r *Reactor) advanceStatement(now protocols.Time, out *module.Effects) protocols.Time {
 	work := &r.statement

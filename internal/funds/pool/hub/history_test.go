@@ -1,0 +1,213 @@
+package hub_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/funds/ledger"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/funds/pool/history"
+	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
+)
+
+// A historian maintains the payment history for a world.
+type historian struct {
+	*history.History
+	journal *ledger.Journal
+}
+
+// An unsyncedFile saves the time that it takes to make a ledger durable.
+type unsyncedFile struct{ *os.File }
+
+func (unsyncedFile) Sync() error { return nil }
+
+// view returns the world's payment history once it's complete.
+func (w *world) view() *history.View {
+	w.t.Helper()
+	if w.history == nil {
+		dir := w.t.TempDir()
+		file := must.Get(os.Create(filepath.Join(dir, "ledger")))
+		w.t.Cleanup(func() { file.Close() })
+		journal := ledger.NewJournal(unsyncedFile{file})
+		w.history = &historian{journal: journal, History: history.New(history.Config{
+			Dir:     dir,
+			Network: bitcoin.Regtest,
+			Ledger:  journal,
+			Node:    w.market.NewNode(),
+			Log:     slog.New(slog.DiscardHandler),
+		})}
+	}
+
+	must.Get(w.history.journal.Append(w.Running()[0].App.wallet.Head(), w.Events))
+	overview := w.hub().Overview()
+	view := w.history.Update(overview)
+	if view.Start == 0 {
+		return view
+	}
+
+	// The market isn't safe for concurrent use, so the history only runs while the test is waiting for it.
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(w.t.Context())
+	defer cancel()
+	running.Go(func() { w.history.Run(ctx) })
+	kit.Eventually(w.t, "the history is complete", func(context.Context) error {
+		if view = w.history.Update(overview); view.Start > 0 {
+			return errors.New("transactions are missing")
+		}
+		return nil
+	})
+	return view
+}
+
+// checkHistory checks that the accounts' balances add up to what the pool holds, and that the history lists exactly the
+// outputs that they received.
+func (w *world) checkHistory(accounts []pool.AccountID, held bitcoin.Sat) {
+	w.t.Helper()
+	view := w.view()
+	total := view.Balances.Total
+	if sum := total.Undecided + total.Provisional + total.Credited + total.InFlight; sum != held {
+		w.t.Fatalf("the total balance is %+v, want it to add up to %d", total, held)
+	}
+
+	for _, id := range accounts {
+		b := view.Balances.Of(id)
+		var owned bitcoin.Sat
+		for _, u := range w.hub().UTXOs() {
+			owned += w.hub().BalanceTable(u.OutPoint).Find(id).Amount
+		}
+		if sum := b.Provisional + b.Credited + b.InFlight; sum != owned {
+			w.t.Fatalf("the balance of %s is %+v, want it to add up to %d", id.Text(bitcoin.Regtest), b, owned)
+		}
+
+		received := w.market.Received(id.Script())
+		payments := view.Payments(id)
+		isWrong := func(p history.Payment) bool {
+			return !slices.ContainsFunc(received, func(o market.TXO) bool {
+				return o.OutPoint.Hash == p.TxID && o.Value == p.Amount && o.Height == p.Height
+			})
+		}
+		if len(payments) != min(len(received), 20) || slices.ContainsFunc(payments, isWrong) {
+			w.t.Fatalf("the payments to %s are %+v, want %+v", id.Text(bitcoin.Regtest), payments, received)
+		}
+	}
+}
+
+// wantProgress checks the state of the latest payday and the states of the final rewards, and returns that payday.
+func (w *world) wantProgress(want hub.PaydayState, wantRewards ...history.RewardState) history.Payday {
+	w.t.Helper()
+	view := w.view()
+	paydays := view.RecentPaydays()
+	if len(paydays) == 0 || paydays[0].State != want {
+		w.t.Fatalf("the paydays are %+v, want the latest to be %s", paydays, want)
+	}
+	states := xslices.Map(view.FinalRewards(), func(r history.Reward) history.RewardState { return r.State })
+	if !slices.Equal(states, wantRewards) {
+		w.t.Fatalf("the final rewards are %v, want %v", states, wantRewards)
+	}
+	w.checkAccounts()
+	return paydays[0]
+}
+
+func TestHistoryFollowsAPaydayThroughBumpsAndReorgs(t *testing.T) {
+	w := newWorld(t, setup{founders: 2, unchecked: true})
+	w.reward(btc, weights{"alice": 74_999, "bob": 25_000, "tiny": 1})
+	w.pause(0, 1)
+	w.skip(99)
+	w.wantProgress(hub.StateProposed)
+	w.wantBalance("bob", hub.Balance{Provisional: btc / 4})
+
+	w.unpause()
+	w.sync()
+	first := w.wantProgress(hub.StatePaying, history.Paying).TxIDs
+	w.wantBalance("bob", hub.Balance{InFlight: btc / 4})
+	w.wantBalance("tiny", hub.Balance{Credited: 1000})
+
+	w.market.SetFeeRate(bitcoin.PerVByte(20))
+	w.market.MineEmpty(wallet.BumpAge)
+	w.sync()
+	fanOut := w.market.Mempool()[0].TxHash()
+	if got := w.wantProgress(hub.StatePaying, history.Paying).TxIDs; len(got) != 1 || got[0] != fanOut {
+		t.Fatalf("after a fee bump, the txids are %v, want %v", got, fanOut)
+	}
+	if first[0] == fanOut {
+		t.Fatal("the fee wasn't bumped")
+	}
+
+	w.market.SetFeeRate(bitcoin.PerVByte(1))
+	w.mine(1)
+	height := w.market.Height()
+	txids := []chainhash.Hash{fanOut, w.market.Mempool()[0].TxHash()}
+	w.wantProgress(hub.StatePaying, history.Paying)
+	w.mine(1)
+	got := w.wantProgress(hub.StatePaid, history.Paid)
+	if got.Height != height || got.Payees != 2 || got.Amount != btc-1000 || !slices.Equal(got.TxIDs, txids) {
+		t.Fatalf("the payday is %+v, want 2 payees, %d sat, block %d and the txids %v", got, btc-1000, height, txids)
+	}
+
+	w.reorg(1)
+	w.wantProgress(hub.StatePaying, history.Paying)
+	w.reorg(w.market.Depth(fanOut))
+	w.wantProgress(hub.StatePaying, history.Paying)
+	w.wantBalance("bob", hub.Balance{InFlight: btc / 4})
+
+	w.mine(3)
+	w.skip(wallet.FinalDepth)
+	w.wantProgress(hub.StatePaid, history.Paid)
+}
+
+func TestCanceledPaydayIsNotInFlight(t *testing.T) {
+	w := newWorld(t, setup{founders: 2, unchecked: true})
+	reward := w.reward(btc, weights{"alice": 1})
+	w.skip(99)
+	w.MustDecide(wallet.Name, wallet.CancelProposal(w.payments()[0].ID))
+	w.sync()
+	w.wantProgress(hub.StateCanceled)
+	w.wantBalance("alice", hub.Balance{Undecided: btc})
+	w.mine(1)
+	w.wantProgress(hub.StateCanceled)
+
+	// The history follows the reward through the cancellation's output.
+	w.correct(reward, w.credited[reward], 0, 1)
+	w.skip(int(testParams.PaydayEvery))
+	w.mine(4)
+	w.wantProgress(hub.StatePaid, history.Paid)
+}
+
+func TestHistoryFollowsAFallbackThatDefeatsAPayday(t *testing.T) {
+	w := newWorld(t, setup{founders: 2, unchecked: true})
+	taken := w.reward(btc, weights{"alice": 1})
+	w.reward(btc, weights{"bob": 1})
+	wt := w.newWatchtower()
+	wt.poll()
+	rootTx := wt.rootTxOf(taken)
+	w.skip(100)
+	w.market.MineEmpty(100)
+	must.Get(w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{rootTx}, IgnoreMempool: true}))
+	w.sync()
+	w.wantProgress(hub.StateCanceled, history.Credited, history.Paying)
+
+	due := must.Get(wt.Due(utxoSet{w.market}, w.market.Height(), 0))
+	tier := xslices.Find(due, func(tx *wire.MsgTx) bool { return tx.TxIn[0].PreviousOutPoint.Hash == rootTx.TxHash() })
+	must.Get(w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{tier}, IgnoreMempool: true}))
+	w.sync()
+	w.wantProgress(hub.StateCanceled, history.Credited, history.Paid)
+	if got := w.view().Payments(account("alice")); len(got) != 1 || !got[0].IsFallback {
+		t.Errorf("alice's payments are %+v, want a fallback payout", got)
+	}
+}

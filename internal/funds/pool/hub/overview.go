@@ -1,0 +1,107 @@
+package hub
+
+import (
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// An Overview is an immutable snapshot of what the pool owes and is paying. The ledger has what it has already paid.
+type Overview struct {
+	Revision   uint64 // see [Module.Revision]
+	LedgerRows uint64 // the ledger's length
+
+	Balances *Balances
+	UTXOs    map[wire.OutPoint]pool.State
+
+	// Paydays lists the paydays that are proposed, being paid or recently canceled.
+	Paydays []PaydayProgress
+
+	// Mined contains the transactions of the pool's payments that have confirmed, but aren't final yet.
+	Mined map[chainhash.Hash]*wire.MsgTx
+}
+
+// A PaydayState describes how far a payday has progressed.
+type PaydayState string
+
+// Payday states.
+const (
+	StateProposed PaydayState = "proposed"
+	StatePaying   PaydayState = "paying"
+	StatePaid     PaydayState = "paid"
+	StateCanceled PaydayState = "canceled" // by the operators, or by a transaction that spent its funds
+)
+
+// A PaydayProgress is a payday and its state.
+type PaydayProgress struct {
+	Payday
+	State PaydayState
+
+	// Unconfirmed lists the latest version of each of the payday's transactions that's waiting to be mined.
+	Unconfirmed []chainhash.Hash
+}
+
+// Revision returns a number that increases whenever the [Overview] changes.
+func (m *Module) Revision() uint64 { return m.revision }
+
+// Overview returns the current overview.
+func (m *Module) Overview() Overview {
+	o := Overview{
+		Revision:   m.revision,
+		LedgerRows: m.wallet.Head().Rows,
+		Balances:   m.Balances(),
+		UTXOs:      make(map[wire.OutPoint]pool.State),
+		Mined:      make(map[chainhash.Hash]*wire.MsgTx),
+	}
+
+	hasBatches := make(map[module.ProposalID]bool)
+	for _, r := range m.records.All() {
+		if _, exists := m.unspent(r.outPoint); exists {
+			o.UTXOs[r.outPoint] = r.state
+			hasBatches[r.payday] = hasBatches[r.payday] || r.state == pool.Batch
+		}
+	}
+
+	unconfirmed := make(map[module.ProposalID][]chainhash.Hash)
+	for payment := range m.wallet.Payments() {
+		switch {
+		case payment.Owner != Name:
+		case payment.State == wallet.Confirmed:
+			o.Mined[payment.Mined().TxID] = payment.Mined().Tx
+		case payment.State == wallet.Pending && !payment.Newest().Cancels:
+			id := noteOf(payment.Newest()).payday
+			unconfirmed[id] = append(unconfirmed[id], payment.Newest().TxID)
+		}
+	}
+
+	for _, p := range m.paydays.All() {
+		if state, ok := m.paydayState(p, hasBatches[p.proposal]); ok {
+			progress := PaydayProgress{Payday: p.export(), State: state, Unconfirmed: unconfirmed[p.proposal]}
+			o.Paydays = append(o.Paydays, progress)
+		}
+	}
+	return o
+}
+
+// paydayState returns a payday's state, or false if it has been paid or has ended in some other way. hasBatches is true
+// if any of its batch outputs is unspent.
+func (m *Module) paydayState(p payday, hasBatches bool) (PaydayState, bool) {
+	payment, isOpen := m.wallet.Payment(p.payment)
+	switch {
+	case p.proposal == m.openProposal:
+		return StateProposed, true
+	case hasBatches:
+		return StatePaying, true
+	case !isOpen:
+		return "", false
+	case payment.State == wallet.Confirmed:
+		return StateCanceled, payment.Mined().Cancels
+	case payment.State == wallet.Conflicted || payment.Newest().Cancels:
+		return StateCanceled, true
+	default:
+		return StatePaying, true
+	}
+}
