@@ -63,6 +63,30 @@ type FederationFee struct {
 // basisPointsInWhole is 100% in basis points.
 const basisPointsInWhole = 10_000
 
+// A Split is the result of dividing a reward among miners.
+type Split struct {
+	Balances      BalanceTable
+	Redistributed Redistribution
+}
+
+// A Redistribution describes the work that a balance table leaves out, and whose earnings go to the other miners.
+type Redistribution struct {
+	// NoAddress is the work of logins that don't start with a valid address.
+	NoAddress Portion
+
+	// BelowMinimum is the work of miners who earned too little to open an account. See [Reward.MinCredit].
+	BelowMinimum Portion
+}
+
+// A Portion is the part of a reward that a group of logins earned.
+type Portion struct {
+	// Percent is the group's share of the total weight. It's only meant for display.
+	Percent float64
+
+	// Amount is what the group would have been credited from the reward, after the federation fee.
+	Amount bitcoin.Sat
+}
+
 // ErrShares is wrapped by every error from [Reward.Credit] other than a [MismatchError].
 var ErrShares = errors.New("unusable shares")
 
@@ -77,9 +101,9 @@ type MismatchError struct {
 	Account   string
 	Paid, Due bitcoin.Sat
 
-	// Balances is the balance table implied by the weights. Operators may still accept it after investigating the
-	// mismatch.
-	Balances BalanceTable
+	// Split is the division implied by the weights. Operators may still accept its balance table after investigating
+	// the mismatch.
+	Split
 }
 
 func (e *MismatchError) Error() string {
@@ -93,17 +117,17 @@ func (e *MismatchError) Error() string {
 // directly. If a direct payment leaves less than the dust limit outstanding, the miner counts as paid in full. After
 // the federation fee is deducted, the federation's output is divided in proportion to what each miner is still due.
 // Shares that belong to logins without an address, or are too small to open an account, go to the other miners in the
-// table.
+// table, and are reported in [Split.Redistributed].
 //
 // Credit returns a [*MismatchError] if the direct payments contradict the weights. Other errors wrap [ErrShares]. This
 // check proves nothing about the split among miners that the coinbase doesn't pay directly.
-func (r Reward) Credit(shares Shares) (BalanceTable, error) {
+func (r Reward) Credit(shares Shares) (Split, error) {
 	if int64(r.Index) >= int64(len(r.Outputs)) || !bitcoin.Sat(r.Outputs[r.Index].Value).Valid() {
-		return nil, fmt.Errorf("%w: coinbase output %d is missing or has an invalid value", ErrShares, r.Index)
+		return Split{}, fmt.Errorf("%w: coinbase output %d is missing or has an invalid value", ErrShares, r.Index)
 	}
 	fee := r.FederationFee
 	if fee.BasisPoints > basisPointsInWhole || (fee.BasisPoints > 0 && !ScriptAccount(fee.Script).Valid()) {
-		return nil, fmt.Errorf("%w: the federation fee exceeds 100%% or has no address", ErrShares)
+		return Split{}, fmt.Errorf("%w: the federation fee exceeds 100%% or has no address", ErrShares)
 	}
 	if shares.Credits != nil {
 		return r.fromCredits(shares.Credits)
@@ -111,16 +135,17 @@ func (r Reward) Credit(shares Shares) (BalanceTable, error) {
 
 	ids, weights, noAddressWeight, err := parseWeights(r.Network, shares.Weights)
 	if err != nil {
-		return nil, err
+		return Split{}, err
 	}
 	coinbase := r.readCoinbase()
 	if err := r.subtractFees(&coinbase, shares.Fees); err != nil {
-		return nil, err
+		return Split{}, err
 	}
 
 	// Logins without an address can't be paid, but their weight still counts here. Leaving it out would inflate the
 	// other shares, so they'd no longer match the coinbase's direct payments.
-	due := apportion(coinbase.total-coinbase.fees, append(weights, noAddressWeight))
+	allWeights := append(slices.Clip(weights), noAddressWeight)
+	due := apportion(coinbase.total-coinbase.fees, allWeights)
 	stillDue := make([]uint64, len(ids))
 	for i, id := range ids {
 		paid := coinbase.direct[id]
@@ -128,23 +153,25 @@ func (r Reward) Credit(shares Shares) (BalanceTable, error) {
 			stillDue[i] = uint64(rest)
 		}
 	}
+	allDue := append(slices.Clip(stillDue), uint64(due[len(ids)]))
 	if slices.Max(stillDue) == 0 {
 		stillDue = weights // No one is owed anything, but the output still needs owners.
 	}
 
 	table := r.divide(ids, stillDue)
+	split := Split{Balances: table, Redistributed: r.redistribution(table, ids, allWeights, allDue)}
 	if mismatch := coinbase.compare(r.Network, ids, due); mismatch.Total > mismatch.Limit {
-		mismatch.Balances = table
-		return nil, mismatch
+		mismatch.Split = split
+		return Split{}, mismatch
 	}
-	return table, nil
+	return split, nil
 }
 
 // fromCredits builds the table from [Shares.Credits], which the pool computed using its own rules.
-func (r Reward) fromCredits(credits map[string]uint64) (BalanceTable, error) {
+func (r Reward) fromCredits(credits map[string]uint64) (Split, error) {
 	ids, amounts, noAddressWeight, err := parseWeights(r.Network, credits)
 	if err != nil {
-		return nil, err
+		return Split{}, err
 	}
 
 	sum := noAddressWeight
@@ -152,18 +179,54 @@ func (r Reward) fromCredits(credits map[string]uint64) (BalanceTable, error) {
 		sum += amount
 	}
 	if hub := r.readCoinbase().hub; sum != uint64(hub) {
-		return nil, fmt.Errorf("%w: the credits add up to %d sat, but the coinbase pays the federation %d",
+		return Split{}, fmt.Errorf("%w: the credits add up to %d sat, but the coinbase pays the federation %d",
 			ErrShares, sum, hub)
 	}
-	return r.divide(ids, amounts), nil
+
+	table := r.divide(ids, amounts)
+	all := append(slices.Clip(amounts), noAddressWeight)
+	return Split{Balances: table, Redistributed: r.redistribution(table, ids, all, all)}, nil
+}
+
+// redistribution measures the work that table leaves out. weights and stillDue have an element for each of ids,
+// followed by one for the logins without an address.
+func (r Reward) redistribution(table BalanceTable, ids []AccountID, weights, stillDue []uint64) Redistribution {
+	value, fee := r.valueAndFee()
+	earned := apportion(value-fee, stillDue)
+	direct := r.readCoinbase().direct
+
+	var smallWeight uint64
+	var smallAmount bitcoin.Sat
+	noAddressWeight := weights[len(ids)]
+	total := noAddressWeight
+	for i, id := range ids {
+		total += weights[i]
+		if table.Find(id).Amount > 0 {
+			continue
+		}
+		smallAmount += earned[i]
+		if direct[id] == 0 { // Otherwise the coinbase paid for the work, except perhaps for a small remainder.
+			smallWeight += weights[i]
+		}
+	}
+
+	return Redistribution{
+		NoAddress:    Portion{Percent: 100 * float64(noAddressWeight) / float64(total), Amount: earned[len(ids)]},
+		BelowMinimum: Portion{Percent: 100 * float64(smallWeight) / float64(total), Amount: smallAmount},
+	}
+}
+
+// valueAndFee returns the reward's value, and how much of it is the federation fee.
+func (r Reward) valueAndFee() (value, fee bitcoin.Sat) {
+	value = bitcoin.Sat(r.Outputs[r.Index].Value)
+	points := bitcoin.Sat(r.FederationFee.BasisPoints)
+	// Compute value*points/basisPointsInWhole without overflowing.
+	return value, value/basisPointsInWhole*points + value%basisPointsInWhole*points/basisPointsInWhole
 }
 
 // divide builds a table that credits the federation fee to the federation and splits the rest among ids by weight.
 func (r Reward) divide(ids []AccountID, weights []uint64) BalanceTable {
-	value := bitcoin.Sat(r.Outputs[r.Index].Value)
-	points := bitcoin.Sat(r.FederationFee.BasisPoints)
-	// Compute value*points/basisPointsInWhole without overflowing.
-	fee := value/basisPointsInWhole*points + value%basisPointsInWhole*points/basisPointsInWhole
+	value, fee := r.valueAndFee()
 
 	// Drop new accounts whose share is too small. Balances never expire, so each one would get a permanent row.
 	weights = slices.Clone(weights)

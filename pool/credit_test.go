@@ -66,13 +66,13 @@ func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
 		for i, out := range r.Outputs {
 			r.Index = uint32(i)
 			if ScriptAccount(out.PkScript) == id(in.Hub) {
-				table, err := r.Credit(shares)
+				split, err := r.Credit(shares)
 				if mismatch, ok := errors.AsType[*MismatchError](err); ok {
-					table = mismatch.Balances // The vectors are about the split, and some of their coinbases cheat.
+					split = mismatch.Split // The vectors are about the split, and some of their coinbases cheat.
 				} else if err != nil {
 					t.Fatalf("%s: crediting the shares: %v", c.Case, err)
 				}
-				got = Join(got, table)
+				got = Join(got, split.Balances)
 			}
 		}
 
@@ -113,8 +113,84 @@ func TestLoginWithoutAnAddressCountsOnlyInTheCheck(t *testing.T) {
 		address(miner(0)): 2, address(miner(1)) + ".rig1": 1, address(miner(1)) + "_rig2": 1,
 	}
 	got, err := rewardOf(6e8, Account{ID: miner(2), Amount: 4e8}).Credit(Shares{Weights: weights})
-	if want := tableOf(2, each(3e8)); err != nil || !slices.Equal(got, want) {
+	if want := tableOf(2, each(3e8)); err != nil || !slices.Equal(got.Balances, want) {
 		t.Errorf("Credit = %v, %v; want %v", got, err, want)
+	}
+}
+
+// TestRedistributionIsReported checks rules P2 and P7.
+func TestRedistributionIsReported(t *testing.T) {
+	a, b, c := address(miner(0)), address(miner(1)), address(miner(2))
+	type logins = map[string]uint64
+	withFee := rewardOf(10_000)
+	withFee.FederationFee = FederationFee{BasisPoints: 1000, Script: miner(9).Script()}
+	allOpen := rewardOf(10_000)
+	allOpen.IsOpen = func(AccountID) bool { return true }
+	whalePaid := rewardOf(10_000, Account{ID: miner(0), Amount: 10_000})
+
+	cases := []struct {
+		name                    string
+		reward                  Reward
+		shares                  Shares
+		noAddress, belowMinimum Portion
+	}{
+		{name: "nothing", reward: rewardOf(10_000), shares: Shares{Weights: logins{a: 1, b: 1, "idle": 0}}},
+		{name: "open account", reward: allOpen, shares: Shares{Weights: logins{a: 99, b: 1}}},
+		{name: "paid directly", reward: whalePaid, shares: Shares{Weights: logins{a: 1, b: 1}}},
+		{
+			name: "no address", reward: rewardOf(10_000), shares: Shares{Weights: logins{a: 6, "typo": 1, "": 1}},
+			noAddress: Portion{25, 2500},
+		},
+		{
+			name: "after the federation fee", reward: withFee, shares: Shares{Weights: logins{a: 3, "typo": 1}},
+			noAddress: Portion{25, 2250},
+		},
+		{
+			name: "next to a direct payment", reward: whalePaid, shares: Shares{Weights: logins{a: 2, b: 1, "typo": 1}},
+			noAddress: Portion{25, 5000},
+		},
+		{
+			name: "no one else is owed", reward: whalePaid, shares: Shares{Weights: logins{a: 1, "typo": 1}},
+			noAddress: Portion{50, 10_000},
+		},
+		{
+			name: "mismatch", reward: whalePaid, shares: Shares{Weights: logins{a: 1, b: 2, "typo": 2}},
+			noAddress: Portion{40, 5000},
+		},
+		{
+			name: "small first", reward: rewardOf(10_000), shares: Shares{Weights: logins{a: 1, b: 49, c: 50}},
+			belowMinimum: Portion{1, 100},
+		},
+		{
+			name: "small in the middle", reward: rewardOf(10_000), shares: Shares{Weights: logins{a: 49, b: 1, c: 50}},
+			belowMinimum: Portion{1, 100},
+		},
+		{
+			name: "small last", reward: rewardOf(10_000), shares: Shares{Weights: logins{a: 49, b: 50, c: 1}},
+			belowMinimum: Portion{1, 100},
+		},
+		{
+			name: "both", reward: rewardOf(10_000), shares: Shares{Weights: logins{a: 48, b: 1, c: 1, "typo": 50}},
+			noAddress: Portion{50, 5000}, belowMinimum: Portion{2, 200},
+		},
+		{
+			name: "credits", reward: rewardOf(10_000), shares: Shares{Credits: logins{a: 8900, b: 100, "typo": 1000}},
+			noAddress: Portion{10, 1000}, belowMinimum: Portion{1, 100},
+		},
+	}
+	for _, c := range cases {
+		c.reward.MinCredit = 500
+		split, err := c.reward.Credit(c.shares)
+		if mismatch, ok := errors.AsType[*MismatchError](err); ok && c.name == "mismatch" {
+			split = mismatch.Split
+		} else if err != nil {
+			t.Fatalf("%s: %v", c.name, err)
+		}
+
+		want := Redistribution{NoAddress: c.noAddress, BelowMinimum: c.belowMinimum}
+		if split.Redistributed != want {
+			t.Errorf("%s: redistributed %+v, want %+v", c.name, split.Redistributed, want)
+		}
 	}
 }
 
@@ -123,7 +199,7 @@ func TestRewardBelowTheMinimumCreditHasAnOwner(t *testing.T) {
 	r := rewardOf(330)
 	r.MinCredit = 1000
 	credits := map[string]uint64{address(miner(0)): 20, address(miner(1)): 10, "typo": 300}
-	got := must.Get(r.Credit(Shares{Credits: credits}))
+	got := must.Get(r.Credit(Shares{Credits: credits})).Balances
 	if want := tableOf(1, each(330)); !slices.Equal(got, want) {
 		t.Errorf("Credit = %v, want %v", got, want)
 	}
@@ -133,14 +209,16 @@ func TestPoolFeeThatIsNotNamedIsNotTakenFromTheSmallMiners(t *testing.T) {
 	large, small, operator := miner(0), miner(1), miner(2)
 	r := rewardOf(9_800_000, Account{ID: large, Amount: 88_200_000}, Account{ID: operator, Amount: 2_000_000})
 	shares := Shares{Weights: map[string]uint64{address(large): 9, address(small): 1}}
-	table, err := r.Credit(shares)
+	split, err := r.Credit(shares)
 	mismatch, _ := errors.AsType[*MismatchError](err)
+	table := split.Balances
 	if table != nil || mismatch == nil || mismatch.Account != address(operator) || mismatch.Total != 3_800_000 {
 		t.Fatalf("Credit with an unnamed fee = %v, %v; want a mismatch of 3,800,000 sat that names it", table, err)
 	}
 	for _, fee := range []bitcoin.Sat{2_000_000, AllPaid} {
 		shares.Fees = map[string]bitcoin.Sat{address(operator): fee}
-		if got, want := must.Get(r.Credit(shares)), (BalanceTable{{small, 9_800_000, 1}}); !slices.Equal(got, want) {
+		got := must.Get(r.Credit(shares)).Balances
+		if want := (BalanceTable{{small, 9_800_000, 1}}); !slices.Equal(got, want) {
 			t.Errorf("Credit with a fee of %v = %v, want %v", fee, got, want)
 		}
 	}
@@ -159,7 +237,8 @@ func TestCoinbaseMayDifferFromTheWeightsByOneThousandth(t *testing.T) {
 func TestFederationFeeAndCreditsThatThePoolComputed(t *testing.T) {
 	r := rewardOf(10_000)
 	r.FederationFee = FederationFee{BasisPoints: 250, Script: miner(9).Script()}
-	got := must.Get(r.Credit(Shares{Credits: map[string]uint64{address(miner(0)): 8000, address(miner(1)): 2000}}))
+	credits := map[string]uint64{address(miner(0)): 8000, address(miner(1)): 2000}
+	got := must.Get(r.Credit(Shares{Credits: credits})).Balances
 	want := NewBalanceTable([]Account{{miner(0), 7800, 1}, {miner(1), 1950, 1}, {miner(9), 250, 1}})
 	if !slices.Equal(got, want) {
 		t.Errorf("credits with a federation fee of 2.5 %% = %v, want %v", got, want)
@@ -205,7 +284,7 @@ func BenchmarkCredit100000Miners(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			shares := manyMiners(taproot)
 			for b.Loop() {
-				must.Get(rewardOf(312_500_000).Credit(shares)).Encode()
+				must.Get(rewardOf(312_500_000).Credit(shares)).Balances.Encode()
 			}
 		})
 	}

@@ -23,12 +23,12 @@ func ExampleReward_Credit() {
 		Index:   0, // the federation's output
 	}
 	const alice, bob = "mipcBbFg9gMiCh81Kj8tqqdgoZub1ZJRfn", "2MzQwSSnBHWHqSAqtTVQ6v47XtaisrJa1Vc"
-	table, err := reward.Credit(pool.Shares{Weights: map[string]uint64{alice + ".rig1": 3, bob: 1}})
+	split, err := reward.Credit(pool.Shares{Weights: map[string]uint64{alice + ".rig1": 3, bob: 1}})
 	if err != nil {
 		log.Fatal(err)
 	}
 	for _, miner := range []string{alice, bob} {
-		account := table.Find(pool.ParseAccount(bitcoin.Regtest, miner))
+		account := split.Balances.Find(pool.ParseAccount(bitcoin.Regtest, miner))
 		fmt.Printf("%.4s: %d sat\n", miner, account.Amount)
 	}
 	// Output:

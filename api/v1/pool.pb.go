@@ -942,9 +942,13 @@ type Reward struct {
 	// A detailed explanation of why this member doesn't have a balance table, or empty.
 	OwnProblem string `protobuf:"bytes,9,opt,name=own_problem,json=ownProblem,proto3" json:"own_problem,omitempty"`
 	// The reward's current state. Only undecided and provisional rewards can be corrected.
-	State         Reward_State `protobuf:"varint,10,opt,name=state,proto3,enum=frostfed.v1.Reward_State" json:"state,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	State Reward_State `protobuf:"varint,10,opt,name=state,proto3,enum=frostfed.v1.Reward_State" json:"state,omitempty"`
+	// What the current balance table leaves out, according to this member's pool node. Unset means unknown rather than
+	// zero: the reward isn't provisional, the operators supplied a different table, or this member hasn't computed the
+	// table since it last started.
+	Redistribution *Reward_Redistribution `protobuf:"bytes,20,opt,name=redistribution,proto3" json:"redistribution,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Reward) Reset() {
@@ -1045,6 +1049,13 @@ func (x *Reward) GetState() Reward_State {
 		return x.State
 	}
 	return Reward_STATE_UNSPECIFIED
+}
+
+func (x *Reward) GetRedistribution() *Reward_Redistribution {
+	if x != nil {
+		return x.Redistribution
+	}
+	return nil
 }
 
 // One miner's share of one UTXO.
@@ -1794,6 +1805,79 @@ func (x *Reward_Report) GetBalanceTableId() string {
 	return ""
 }
 
+// The work that a balance table leaves out, and whose earnings go to the other miners.
+type Reward_Redistribution struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The share of the total weight that belongs to logins without a valid address, from 0 to 100.
+	NoAddressPercent float64 `protobuf:"fixed64,1,opt,name=no_address_percent,json=noAddressPercent,proto3" json:"no_address_percent,omitempty"`
+	// What those logins would have been credited, in satoshis.
+	NoAddressSat int64 `protobuf:"varint,2,opt,name=no_address_sat,json=noAddressSat,proto3" json:"no_address_sat,omitempty"`
+	// The share of the total weight that belongs to miners who earned too little to open an account, from 0 to 100.
+	BelowMinimumPercent float64 `protobuf:"fixed64,3,opt,name=below_minimum_percent,json=belowMinimumPercent,proto3" json:"below_minimum_percent,omitempty"`
+	// What those miners would have been credited, in satoshis.
+	BelowMinimumSat int64 `protobuf:"varint,4,opt,name=below_minimum_sat,json=belowMinimumSat,proto3" json:"below_minimum_sat,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Reward_Redistribution) Reset() {
+	*x = Reward_Redistribution{}
+	mi := &file_frostfed_v1_pool_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reward_Redistribution) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reward_Redistribution) ProtoMessage() {}
+
+func (x *Reward_Redistribution) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_pool_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reward_Redistribution.ProtoReflect.Descriptor instead.
+func (*Reward_Redistribution) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6, 1}
+}
+
+func (x *Reward_Redistribution) GetNoAddressPercent() float64 {
+	if x != nil {
+		return x.NoAddressPercent
+	}
+	return 0
+}
+
+func (x *Reward_Redistribution) GetNoAddressSat() int64 {
+	if x != nil {
+		return x.NoAddressSat
+	}
+	return 0
+}
+
+func (x *Reward_Redistribution) GetBelowMinimumPercent() float64 {
+	if x != nil {
+		return x.BelowMinimumPercent
+	}
+	return 0
+}
+
+func (x *Reward_Redistribution) GetBelowMinimumSat() int64 {
+	if x != nil {
+		return x.BelowMinimumSat
+	}
+	return 0
+}
+
 var File_frostfed_v1_pool_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_pool_proto_rawDesc = "" +
@@ -1867,7 +1951,7 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x0fSTATE_UNDECIDED\x10\x01\x12\x15\n" +
 	"\x11STATE_PROVISIONAL\x10\x02\x12\x0f\n" +
 	"\vSTATE_CARRY\x10\x03\x12\x0f\n" +
-	"\vSTATE_BATCH\x10\x04\"\xbc\x06\n" +
+	"\vSTATE_BATCH\x10\x04\"\xcf\b\n" +
 	"\x06Reward\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\x12\x16\n" +
@@ -1881,11 +1965,17 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\vown_problem\x18\t \x01(\tR\n" +
 	"ownProblem\x12/\n" +
 	"\x05state\x18\n" +
-	" \x01(\x0e2\x19.frostfed.v1.Reward.StateR\x05state\x1a\x99\x01\n" +
+	" \x01(\x0e2\x19.frostfed.v1.Reward.StateR\x05state\x12J\n" +
+	"\x0eredistribution\x18\x14 \x01(\v2\".frostfed.v1.Reward.RedistributionR\x0eredistribution\x1a\x99\x01\n" +
 	"\x06Report\x12.\n" +
 	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x125\n" +
 	"\aproblem\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Reward.ProblemR\aproblem\x12(\n" +
-	"\x10balance_table_id\x18\x03 \x01(\tR\x0ebalanceTableId\"\x80\x01\n" +
+	"\x10balance_table_id\x18\x03 \x01(\tR\x0ebalanceTableId\x1a\xc4\x01\n" +
+	"\x0eRedistribution\x12,\n" +
+	"\x12no_address_percent\x18\x01 \x01(\x01R\x10noAddressPercent\x12$\n" +
+	"\x0eno_address_sat\x18\x02 \x01(\x03R\fnoAddressSat\x122\n" +
+	"\x15below_minimum_percent\x18\x03 \x01(\x01R\x13belowMinimumPercent\x12*\n" +
+	"\x11below_minimum_sat\x18\x04 \x01(\x03R\x0fbelowMinimumSat\"\x80\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fSTATE_UNDECIDED\x10\x01\x12\x15\n" +
@@ -1962,7 +2052,7 @@ func file_frostfed_v1_pool_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_frostfed_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_frostfed_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_frostfed_v1_pool_proto_goTypes = []any{
 	(RecentPayday_State)(0),              // 0: frostfed.v1.RecentPayday.State
 	(PoolUtxo_State)(0),                  // 1: frostfed.v1.PoolUtxo.State
@@ -1988,31 +2078,33 @@ var file_frostfed_v1_pool_proto_goTypes = []any{
 	(*WithdrawCorrectionRequest)(nil),    // 21: frostfed.v1.WithdrawCorrectionRequest
 	(*WithdrawCorrectionResponse)(nil),   // 22: frostfed.v1.WithdrawCorrectionResponse
 	(*Reward_Report)(nil),                // 23: frostfed.v1.Reward.Report
-	(*timestamppb.Timestamp)(nil),        // 24: google.protobuf.Timestamp
-	(*MemberRef)(nil),                    // 25: frostfed.v1.MemberRef
+	(*Reward_Redistribution)(nil),        // 24: frostfed.v1.Reward.Redistribution
+	(*timestamppb.Timestamp)(nil),        // 25: google.protobuf.Timestamp
+	(*MemberRef)(nil),                    // 26: frostfed.v1.MemberRef
 }
 var file_frostfed_v1_pool_proto_depIdxs = []int32{
 	6,  // 0: frostfed.v1.Pool.recent_paydays:type_name -> frostfed.v1.RecentPayday
 	5,  // 1: frostfed.v1.Pool.history:type_name -> frostfed.v1.PaymentHistory
 	0,  // 2: frostfed.v1.RecentPayday.state:type_name -> frostfed.v1.RecentPayday.State
-	24, // 3: frostfed.v1.MinerPayment.block_time:type_name -> google.protobuf.Timestamp
+	25, // 3: frostfed.v1.MinerPayment.block_time:type_name -> google.protobuf.Timestamp
 	7,  // 4: frostfed.v1.Miner.payments:type_name -> frostfed.v1.MinerPayment
 	5,  // 5: frostfed.v1.Miner.history:type_name -> frostfed.v1.PaymentHistory
 	1,  // 6: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
 	23, // 7: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
 	2,  // 8: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
-	9,  // 9: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
-	10, // 10: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
-	5,  // 11: frostfed.v1.ListRewardsResponse.history:type_name -> frostfed.v1.PaymentHistory
-	11, // 12: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	11, // 13: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	25, // 14: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
-	3,  // 15: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	24, // 9: frostfed.v1.Reward.redistribution:type_name -> frostfed.v1.Reward.Redistribution
+	9,  // 10: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
+	10, // 11: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
+	5,  // 12: frostfed.v1.ListRewardsResponse.history:type_name -> frostfed.v1.PaymentHistory
+	11, // 13: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	11, // 14: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	26, // 15: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
+	3,  // 16: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_pool_proto_init() }
@@ -2027,7 +2119,7 @@ func file_frostfed_v1_pool_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_pool_proto_rawDesc), len(file_frostfed_v1_pool_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -104,6 +105,8 @@ func (*hooks) Describe(event module.Event) member.Notice {
 		}
 		return warning("pool_changed", noSubject,
 			"cannot split the reward for block %d: %s; see 'frostfed pool rewards %d'", e.Height, reason, e.Height)
+	case hub.Redistributed:
+		return describeRedistribution(e)
 	case hub.AddressCertified:
 		return info("pool_changed", noSubject, "the pool's blocks should now pay %s", e.Address)
 	case hub.Published:
@@ -113,4 +116,18 @@ func (*hooks) Describe(event module.Event) member.Notice {
 			"transaction %v executed the fallback payout for %v", e.TxID, e.UTXO)
 	}
 	return member.Notice{}
+}
+
+// describeRedistribution only warns about logins without an address, since most pools always have some tiny miners. It
+// doesn't name the logins, because anyone who can connect to the pool can choose their text.
+func describeRedistribution(e hub.Redistributed) member.Notice {
+	noAddress, belowMinimum := e.Portions.NoAddress, e.Portions.BelowMinimum
+	notice := info
+	if noAddress != (pool.Portion{}) {
+		notice = warning
+	}
+	return notice("pool_changed", member.Subject{Kind: member.SubjectReward, ID: e.Reward.String()},
+		"part of the reward for block %d went to other miners: %d sat (%.4f%% of the weight) from logins without a "+
+			"valid address, and %d sat (%.4f%%) from miners below the minimum credit",
+		e.Height, noAddress.Amount, noAddress.Percent, belowMinimum.Amount, belowMinimum.Percent)
 }

@@ -105,13 +105,20 @@ type Reward struct {
 
 	// Problem, if not nil, explains why this member has no balance table for the reward. See [hub.Reactor.Problem].
 	Problem error
+
+	// Redistributed is nil if it's unknown. See [hub.Reactor.Redistribution].
+	Redistributed *pool.Redistribution
 }
 
 // Rewards returns the rewards whose balance tables can still change, ordered by outpoint.
 func (pl Pool) Rewards(ctx context.Context) ([]Reward, error) {
 	return queryPool(ctx, pl.f, func(lc loopContext, m *hub.Module) ([]Reward, error) {
 		return xslices.Map(m.Rewards(), func(r hub.Reward) Reward {
-			return Reward{Reward: r, Problem: lc.Bitcoin.HubReactor.Problem(r.OutPoint)}
+			reward := Reward{Reward: r, Problem: lc.Bitcoin.HubReactor.Problem(r.OutPoint)}
+			if portions, ok := lc.Bitcoin.HubReactor.Redistribution(r.OutPoint); ok {
+				reward.Redistributed = &portions
+			}
+			return reward
 		}), nil
 	})
 }

@@ -255,7 +255,20 @@ func (r roster) reward(reward funds.Reward) *pb.Reward {
 				BalanceTableId: stringOrEmpty(report.BalanceTable),
 			}
 		}),
-		OwnProblem: rpc.ErrorText(reward.Problem),
+		OwnProblem:     rpc.ErrorText(reward.Problem),
+		Redistribution: redistribution(reward.Redistributed),
+	}
+}
+
+func redistribution(r *pool.Redistribution) *pb.Reward_Redistribution {
+	if r == nil {
+		return nil
+	}
+	return &pb.Reward_Redistribution{
+		NoAddressPercent:    r.NoAddress.Percent,
+		NoAddressSat:        int64(r.NoAddress.Amount),
+		BelowMinimumPercent: r.BelowMinimum.Percent,
+		BelowMinimumSat:     int64(r.BelowMinimum.Amount),
 	}
 }
 

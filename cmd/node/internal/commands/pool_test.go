@@ -52,7 +52,10 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	block := c.MineReward(map[string]uint64{annTheMiner + ".rig1": 3, cay + "_rig2": 2, "=cmd\x1b\xff": 1}).String()
 	awaitSuccess(t, one, `^provisional +30.00000000 BTC`, "pool", "miner", annTheMiner)
 	awaitSuccess(t, "", "^"+address+"$", append([]string{"pool", "address"}, files...)...)
-	execute(t, one, "", "pool", "rewards").want(t, cli.ExitOK, ` 50.00000000 +provisional `)
+	execute(t, one, "", "pool", "rewards").
+		want(t, cli.ExitOK, ` 50.00000000 +provisional .* 833333333 sat \(16.6667%\) `)
+	execute(t, one, "", "pool", "rewards", block).want(t, cli.ExitOK,
+		`^redistributed +833333333 sat \(16.6667% of the weight\) from logins without a valid address, 0 sat `)
 	owners := execute(t, one, "", "pool", "rewards", "--balances", block).want(t, cli.ExitOK,
 		`^miner,sat$`, "^"+cay+",2000000000$").stdout
 
@@ -65,7 +68,8 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	execute(t, one, "", "pool", "correct", block, "--withdraw").want(t, cli.ExitOK)
 	execute(t, one, owners, "pool", "correct", block, "-").
 		want(t, cli.ExitOK, `^revision +1$`, "^member1", "once a quorum")
-	execute(t, two, owners, "pool", "correct", block, "-").want(t, cli.ExitOK, `^revision +2$`)
+	execute(t, two, owners, "pool", "correct", block, "-").
+		want(t, cli.ExitOK, `^revision +2$`, `^redistributed +unknown, because the operators supplied`)
 	execute(t, two, "", "pool", "rewards", "--balances", block).want(t, cli.ExitOK, "^"+benTheMiner+",2000000000$")
 
 	// A reward without weights stays undecided.
@@ -77,6 +81,11 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 		want(t, cli.ExitOK, "query their pool nodes again", `frostfed pool correct \w+:0`)
 	awaitSuccess(t, "", `^provisional +20.00000000 BTC(.*\n)+undecided +50.00000000 BTC.*\nno fallback +0.00000000`,
 		append([]string{"verify", "balance", benTheMiner}, files...)...)
+
+	// The operators can supply a reward's first table too.
+	execute(t, one, owners, "pool", "correct", unknown, "-").want(t, cli.ExitOK)
+	execute(t, two, owners, "pool", "correct", unknown, "-").
+		want(t, cli.ExitOK, `^revision +1$`, `^redistributed +unknown, because the operators supplied`)
 }
 
 func TestMinersPaymentIsShownFromApprovalUntilConfirmation(t *testing.T) {

@@ -139,7 +139,7 @@ func TestPoolListOutputIsAcceptedByShow(t *testing.T) {
 	alice.until("pool address", "^bcrt1p")
 	c.MineReward(map[string]uint64{annTheMiner: 1})
 
-	roundTrip{"pool rewards", `provisional +\w+ +(\w+:\d+)$`, "rewards.0.name", "pool rewards", "name"}.check(alice)
+	roundTrip{"pool rewards", `provisional .* (\w+:\d+)$`, "rewards.0.name", "pool rewards", "name"}.check(alice)
 
 	utxo := jsonAt(t, alice.run("pool status --utxos --json", cli.ExitOK), "poolUtxos.0.name")
 	alice.run("pool rewards --balances "+utxo, cli.ExitOK, "^"+annTheMiner+",5000000000$")

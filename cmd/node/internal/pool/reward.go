@@ -81,10 +81,10 @@ func listRewards(ctx context.Context, a *cli.App, c cli.MemberClient) error {
 		for _, r := range all.Rewards {
 			rows = append(rows, []string{
 				cli.Count(r.Height), cli.BTC(r.ValueSat), rewardState(r), cli.Short(r.BalanceTableId),
-				cli.IDOf(r.Name),
+				redistributedTotal(r), cli.IDOf(r.Name),
 			})
 		}
-		cli.Table(w, "BLOCK BTC STATE TABLE REWARD", rows)
+		cli.Table(w, "BLOCK BTC STATE TABLE REDISTRIBUTED REWARD", rows)
 		printHistoryGap(w, all.History)
 	})
 }
@@ -106,6 +106,9 @@ func poolRewardsCmd(a *cli.App) *cobra.Command {
 
 Undecided rewards aren't paid out, and aren't covered by a fallback payout (the presigned
 payment that miners get if the federation disappears).
+
+REDISTRIBUTED is how much of a provisional reward went to other miners because a login had no
+valid address or earned less than the minimum credit, with those logins' share of the weight.
 
 ID selects a reward by block height, block hash or TXID:INDEX. The command then shows which
 balance table each member supports, or why the member couldn't compute one.
@@ -147,6 +150,7 @@ func printReward(w io.Writer, r *pb.Reward) {
 		{"state", rewardState(r)},
 		{"balance table", r.BalanceTableId},
 		{"revision", cli.UnlessZero(r.Revision, cli.Count)},
+		{"redistributed", redistributedDetails(r)},
 		{"problem", r.OwnProblem},
 	})
 

@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/pool"
 )
 
-// maxWeights is the maximum number of rows in an answer. Rows are under 100 bytes, and members read at most 200 MiB.
+// maxWeights limits the number of miners in an answer. Rows are under 100 bytes, and members read at most 200 MiB.
 const maxWeights = 2_000_000
 
 // answer returns a block's weights as the JSON that members fetch. It only returns what a poll has stored, so every
@@ -32,19 +32,26 @@ func (t *Tracker) answer(hash chainhash.Hash) ([]byte, error) {
 
 // byAddress totals the window's work by address and keeps the largest totals, up to limit. Logins that can't be paid
 // share the "" row. This stops a miner from using long or numerous logins to make an answer too large for the members.
+// The work of addresses beyond the limit goes in that row too, so that the members report it as redistributed.
 func (t *Tracker) byAddress(limit int) map[string]uint64 {
 	weights := make(map[string]uint64)
 	for login, work := range t.window.sums {
 		weights[t.payee(login)] += uint64(work)
 	}
+	unpaid := weights[""]
+	delete(weights, "")
 
 	if excess := len(weights) - limit; excess > 0 {
 		byWork := func(a, b string) int {
 			return cmp.Or(cmp.Compare(weights[a], weights[b]), cmp.Compare(a, b))
 		}
 		for _, address := range slices.SortedFunc(maps.Keys(weights), byWork)[:excess] {
+			unpaid += weights[address]
 			delete(weights, address)
 		}
+	}
+	if unpaid > 0 {
+		weights[""] = unpaid
 	}
 	return weights
 }
@@ -76,7 +83,7 @@ func (t *Tracker) storeAnswer(
 	}
 
 	poolReward := pool.Reward{Network: t.cfg.Network, Outputs: coinbase.TxOut[:1]}
-	table, err := poolReward.Credit(pool.Shares{Weights: weights})
+	split, err := poolReward.Credit(pool.Shares{Weights: weights})
 	if err != nil {
 		// Store the answer anyway. The members will report the same error, and their operators can supply a balance
 		// table.
@@ -88,7 +95,7 @@ func (t *Tracker) storeAnswer(
 		if err != nil {
 			return err
 		}
-		for _, a := range table {
+		for _, a := range split.Balances {
 			if err := rows.Put(a.ID.Script(), bigEndian(uint64(a.Amount))); err != nil {
 				return err
 			}
@@ -99,6 +106,6 @@ func (t *Tracker) storeAnswer(
 		return err
 	}
 
-	t.cfg.Log.Info("stored block weights", "height", height, "block", hash, "miners", len(table))
+	t.cfg.Log.Info("stored block weights", "height", height, "block", hash, "miners", len(split.Balances))
 	return nil
 }

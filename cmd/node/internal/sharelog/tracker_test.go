@@ -187,7 +187,7 @@ func TestRecordingGivesTheRecordedWeightsAndThePage(t *testing.T) {
 		got := r.wantWeights(r.block.BlockHash(), sums)
 
 		reward := pool.Reward{Network: bitcoin.Regtest, Outputs: r.block.Transactions[0].TxOut}
-		table := must.Get(reward.Credit(got.Shares))
+		table := must.Get(reward.Credit(got.Shares)).Balances
 		credit := table.Find(pool.ParseAccount(bitcoin.Regtest, recordedMiner)).Amount
 		wantOnPage = append(wantOnPage, fmt.Sprint("Block ", height), fmt.Sprintf("%.8f BTC", float64(credit)/1e8))
 	}
@@ -327,8 +327,8 @@ func TestMinerCannotInflateAnAnswer(t *testing.T) {
 		plain(5)+line(4, minerOf(0), 1, true))
 
 	r.wantWeights(hashOf(4), map[string]uint64{recordedMiner: 3, "": 2, minerOf(0): 1})
-	if got := r.byAddress(1); !maps.Equal(got, plainWeights(3)) {
-		t.Errorf("byAddress = %v, want only the largest sum", got)
+	if got := r.byAddress(1); !maps.Equal(got, map[string]uint64{recordedMiner: 3, "": 3}) {
+		t.Errorf("byAddress = %v, want the largest sum, and all other work as unpaid", got)
 	}
 }
 

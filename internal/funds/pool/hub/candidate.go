@@ -66,6 +66,9 @@ type answer struct {
 
 	problem Problem
 	err     error
+
+	// redistribution is nil unless the pool node's weights yielded a table, even one that contradicts the coinbase.
+	redistribution *redistribution
 }
 
 // newAnswer splits table into chunks and encodes an observation for each one.
@@ -171,7 +174,10 @@ func (r *Reactor) advanceCandidates(now protocols.Time, out *module.Effects) pro
 
 		c.isAsking = true
 		c.askAt = protocols.Never
-		startJob(&r.jobs, out, r.newTableQuery(w).ask, c.storeAnswer)
+		startJob(&r.jobs, out, r.newTableQuery(w).ask, func(now protocols.Time, a *answer) {
+			c.storeAnswer(now, a)
+			r.keepRedistribution(a.redistribution)
+		})
 	}
 	return deadline
 }
@@ -258,17 +264,22 @@ func (q tableQuery) ask() *answer {
 	}
 
 	q.terms.Outputs = block.Transactions[0].TxOut
-	table, err := q.terms.Credit(shares)
-	if _, isMismatch := errors.AsType[*pool.MismatchError](err); isMismatch {
-		return &answer{problem: ProblemMismatch, err: err}
+	split, err := q.terms.Credit(shares)
+	if mismatch, ok := errors.AsType[*pool.MismatchError](err); ok {
+		// The operators may still accept this table.
+		id := splitIntoChunks(mismatch.Balances, func(module.Hash, chunk, []byte) {})
+		return &answer{problem: ProblemMismatch, err: err, redistribution: q.newRedistribution(id, mismatch.Split)}
 	}
 	if err != nil {
 		return &answer{problem: ProblemShares, err: err}
 	}
-	if len(table) > q.cfg.MaxAccounts {
-		return &answer{problem: ProblemTooLarge, err: tooLargeError(table, q.cfg.MaxAccounts)}
+	if len(split.Balances) > q.cfg.MaxAccounts {
+		return &answer{problem: ProblemTooLarge, err: tooLargeError(split.Balances, q.cfg.MaxAccounts)}
 	}
-	return newAnswer(q.reward.outPoint, q.reward.revision, table)
+
+	a := newAnswer(q.reward.outPoint, q.reward.revision, split.Balances)
+	a.redistribution = q.newRedistribution(a.table, split)
+	return a
 }
 
 func tooLargeError(table pool.BalanceTable, limit int) error {

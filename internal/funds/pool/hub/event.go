@@ -10,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The module emits all of these events except BalanceTableMissing and Published, which come from the reactor. Movements
-// of funds are reported by the wallet.
+// The module emits all of these events except BalanceTableMissing, Redistributed and Published, which come from the
+// reactor. Movements of funds are reported by the wallet.
 
 // BalanceTableDecided reports that the members agreed on which miners own a reward, or that the operators replaced or
 // removed its balance table.
@@ -34,6 +34,14 @@ type BalanceTableMissing struct {
 	Height  bitcoin.Height
 	Problem Problem
 	Err     error // details, or nil
+}
+
+// Redistributed reports that a reward's new balance table gives some logins' earnings to the other miners. It's only
+// emitted by members that computed the table themselves.
+type Redistributed struct {
+	Reward   wire.OutPoint
+	Height   bitcoin.Height
+	Portions pool.Redistribution
 }
 
 // PaydayProposed reports that the module opened a payday proposal for the members to review.

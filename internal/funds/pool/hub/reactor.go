@@ -104,6 +104,9 @@ type Reactor struct {
 	// candidates contains this member's next table for each reward it's reporting or voting on, sorted by outpoint.
 	candidates []*candidate
 
+	// redistributions has at most one entry per reward, for the last table computed from the pool node's weights.
+	redistributions []*redistribution
+
 	// listing is the latest result of Module.listing. fallbacks has an entry for each listed output with a table.
 	listing   []listedOutput
 	fallbacks map[wire.OutPoint]*fallbackWork
@@ -171,6 +174,7 @@ func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool,
 	statementAt := r.advanceStatement(now, &out)
 	r.deadline = min(candidatesAt, fallbacksAt, statementAt)
 
+	r.announceRedistributions(&out)
 	r.listTasks()
 	r.findRenewals()
 	return out, true, r.deadline

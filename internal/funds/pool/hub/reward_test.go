@@ -3,6 +3,7 @@ package hub_test
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -82,6 +83,63 @@ func TestWorkersAreAddedUpAndJunkLoginsEarnNothing(t *testing.T) {
 	w.reward(btc, weights{"alice.rig1": 3, "alice.rig2": 3, "bob": 4, "Typo.rig": 3})
 	for name, want := range (weights{"alice": 59_400_000, "bob": 39_600_000, "Typo": 0, "federation": 1e6}) {
 		w.wantBalance(name, hub.Balance{Provisional: bitcoin.Sat(want)})
+	}
+}
+
+// TestRedistributionDescribesTheTableInEffect checks rule P7.
+func TestRedistributionDescribesTheTableInEffect(t *testing.T) {
+	w := newWorld(t, setup{})
+	announced := make(map[int]int)
+	w.OnEvent = func(m *member, event module.Event) {
+		if _, ok := event.(hub.Redistributed); ok {
+			announced[m.Index]++
+		}
+	}
+	op, block := w.mineReward(btc)
+	wantKnown := func(when string, index int, want bool) {
+		t.Helper()
+		got, isKnown := w.Members[index].App.reactor.Redistribution(op)
+		if isKnown != want {
+			t.Fatalf("%s: known to member %d = %t, want %t", when, index, isKnown, want)
+		}
+		if want := (pool.Portion{Percent: 25, Amount: btc / 4}); isKnown && got.NoAddress != want {
+			t.Fatalf("%s: redistributed %+v, want %+v", when, got, want)
+		}
+	}
+
+	shares := weights{"alice": 3, "Typo": 1}.shares()
+	w.setShares(block, shares, 0)
+	w.setShares(block, weights{"bob": 1, "Typo": 1}.shares(), 3)
+	w.sync()
+	wantKnown("undecided", 0, false)
+
+	w.setShares(block, shares, 1, 2)
+	w.mine(2)
+	wantKnown("decided", 0, true)
+	wantKnown("outvoted", 3, false)
+
+	w.Members[1].Restart()
+	w.sync()
+	wantKnown("restarted", 1, false)
+
+	w.correct(op, weights{"alice": 75e6, "bob": 25e6}.table(), 0, 1, 2)
+	wantKnown("corrected", 0, false)
+	if want := (map[int]int{0: 1, 1: 1, 2: 1}); !maps.Equal(announced, want) {
+		t.Errorf("announcements by member = %v, want %v", announced, want)
+	}
+}
+
+// TestRedistributionIsKnownForAnAcceptedMismatch checks rule P7.
+func TestRedistributionIsKnownForAnAcceptedMismatch(t *testing.T) {
+	w := newWorld(t, setup{})
+	op, block := w.mineReward(btc, market.Output(market.Script("operator"), btc))
+	w.setShares(block, weights{"alice": 3, "Typo": 1}.shares())
+	w.sync()
+
+	w.correct(op, weights{"alice": 1e8}.table(), 0, 1, 2)
+
+	if got, _ := w.Members[0].App.reactor.Redistribution(op); got.NoAddress.Amount != btc/4 {
+		t.Errorf("redistributed %+v, want a quarter of the reward", got)
 	}
 }
 
