@@ -131,7 +131,7 @@ func TestOnlyDemonstrationsImportCheats(t *testing.T) {
 				allowed = isBelow(dir, []string{"cmd/node/internal/demo", "test"}) ||
 					isBelow(dir, cheats) || dir == "crypto/internal/memcheck/cases"
 			case target == "cmd/node/internal/demo":
-				allowed = dir == "cmd/node/internal/commands"
+				allowed = dir == "cmd/node/internal/commands" || dir == "cmd/node/internal/local"
 			}
 			if !allowed {
 				t.Errorf("%s must not import %s", set.Position(file.Pos()).Filename, path)
@@ -155,7 +155,7 @@ func TestReleasesHaveNoAttacks(t *testing.T) {
 	}
 	all, release := packages(""), packages("release")
 	for _, name := range []string{"cmd/node/internal/demo", "internal/cheat", "frostfedtest",
-		"crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
+		"cmd/node/internal/local", "crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
 		if !slices.Contains(all, module+name) {
 			t.Errorf("the demos do not use %s, so the test is looking for the wrong packages", name)
 		}

@@ -282,3 +282,9 @@ func regtestParams() *chaincfg.Params {
 
 // Time returns the time on the chain's simulated clock, which advances by [BlockSpacing] with each block.
 func (c *Chain) Time() time.Time { return c.clock.AdjustedTime() }
+
+// SetTime sets the simulated clock, and with it the next block's timestamp. Don't set it more than two hours before the
+// time of recent blocks, or the next one will be invalid.
+func (c *Chain) SetTime(t time.Time) {
+	c.clock.advance(t.Truncate(time.Second).Sub(c.Time())) // consensus rejects fractions of a second
+}

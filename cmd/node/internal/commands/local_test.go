@@ -5,7 +5,9 @@ package commands
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -67,6 +69,86 @@ func paste(t *testing.T, commands []string, patterns ...string) outcome {
 
 	o := outcome{args: commands, code: shell.ProcessState.ExitCode(), stdout: string(output)}
 	return o.want(t, cli.ExitOK, patterns...)
+}
+
+// A localPool is a running 'demo local --pool'.
+type localPool struct {
+	*exec.Cmd
+	Miners     []string
+	MinersPage string
+	Things     []struct{ Commands []string }
+
+	announcements *bufio.Scanner
+}
+
+func startLocalPool(t *testing.T, dir string) *localPool {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	t.Cleanup(cancel)
+	p := &localPool{Cmd: exec.CommandContext(ctx, "frostfed", "demo", "local", "--pool", "--json", "--dir", dir)}
+	stdout := must.Get(p.StdoutPipe())
+	p.announcements = bufio.NewScanner(must.Get(p.StderrPipe()))
+	must.Do(t, p.Start())
+	t.Cleanup(func() { _ = p.Wait() })
+
+	var guide json.RawMessage
+	must.Do(t, json.NewDecoder(stdout).Decode(&guide))
+	must.Do(t, json.Unmarshal(guide, p))
+	if len(p.Miners) == 0 {
+		t.Fatalf("the demo printed %s, want a guide with miners", guide)
+	}
+	return p
+}
+
+// await reads announcements until one contains text.
+func (p *localPool) await(t *testing.T, text string) {
+	t.Helper()
+	for p.announcements.Scan() {
+		t.Log(p.announcements.Text())
+		if strings.Contains(p.announcements.Text(), text) {
+			return
+		}
+	}
+	t.Fatalf("the demo ended without printing %q", text)
+}
+
+func TestLocalPoolPaysItsMinersAndResumes(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	dir, err := os.MkdirTemp("", "pool") // socket paths are limited to 103 bytes
+	must.Do(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	alice := filepath.Join(dir, "alice")
+
+	p := startLocalPool(t, dir)
+	request := must.Get(http.NewRequestWithContext(t.Context(), http.MethodGet, p.MinersPage, nil))
+	page, err := http.DefaultClient.Do(request)
+	must.Do(t, err)
+	must.Do(t, page.Body.Close())
+	if page.StatusCode != http.StatusOK {
+		t.Errorf("the miners' page returned %s, want 200", page.Status)
+	}
+	awaitOutput(t, alice, "^ok +pool node: ", "doctor")
+
+	p.await(t, "payday is in flight")
+	awaitOutput(t, alice, `^in flight +[1-9]`, "pool", "miner", p.Miners[0])
+	p.await(t, "payday confirmed. 4 miners received 49.9")
+
+	var commands []string
+	for _, thing := range p.Things {
+		commands = append(commands, thing.Commands...)
+	}
+	out := paste(t, commands, "^next payday ", "signed by the federation", "erin is a member").stdout
+	if strings.Contains(out, "days old") || strings.Contains(out, "in the future") {
+		t.Errorf("the statement doesn't have the current time:\n%s", out)
+	}
+	p.await(t, "mines to its new address")
+
+	must.Do(t, p.Process.Signal(os.Interrupt))
+	must.Succeed(t, "exit after Ctrl-C", p.Wait())
+	execute(t, "", "", "demo", "local", "--dir", dir).want(t, cli.ExitUsage, "created with --pool=true")
+
+	startLocalPool(t, dir).await(t, "the pool found a block")
 }
 
 func TestLocalFederationDoesWhatItPrintsAndResumes(t *testing.T) {

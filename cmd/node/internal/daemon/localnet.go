@@ -32,6 +32,10 @@ type Localnet struct {
 	// Listen maps each name to its multiaddr on this machine. If it's nil, the members share a private network, and
 	// each one runs on a host named after it.
 	Listen map[string]string
+
+	// Pool is nil unless the federation runs a mining pool. PoolPublic maps names to their pool.public settings.
+	Pool       *funds.PoolTerms
+	PoolPublic map[string]string
 }
 
 // Create creates the federation, which holds bitcoin on node's chain. The node must be synced. The data directories are
@@ -57,7 +61,7 @@ func (l Localnet) Create(ctx context.Context, node chain.Backend) error {
 			return fmt.Errorf("initialize member %s: %w", name, err)
 		}
 		if i < len(l.Names) {
-			cfg.Funds = funds.New(funds.Config{Chain: node, Terms: funds.Terms{Birthday: birthday}})
+			cfg.Funds = funds.New(funds.Config{Chain: node, Terms: funds.Terms{Birthday: birthday, Pool: l.Pool}})
 			members = append(members, cfg)
 			method.Cards = append(method.Cards, card)
 		}
@@ -81,6 +85,7 @@ func (l Localnet) initMember(dir, name string) (frostfed.Config, frostfed.Card, 
 	} else {
 		file.Announce = []string{fmt.Sprintf("/dns4/%s/tcp/%d", name, peering.DefaultPort)}
 	}
+	file.Pool.Public = l.PoolPublic[name]
 	file.LAN = true
 	file.Reachability = p2p.ReachPublic
 

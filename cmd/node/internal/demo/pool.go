@@ -67,7 +67,7 @@ func Pool(ctx context.Context, options Options, miners int) error {
 		earned:  make(map[string]bitcoin.Sat),
 	}
 	for i := range miners { // a few large miners and many small ones, as in real pools
-		p.smallest = addressOf(fmt.Sprint("miner ", i))
+		p.smallest = minerAddress(i)
 		p.weights[p.smallest] = uint64(1_000_000 / (i + 1))
 	}
 
@@ -76,6 +76,8 @@ func Pool(ctx context.Context, options Options, miners int) error {
 	return p.play(4, nil, steps,
 		frostfedtest.WithNames("alice", "bob", "carol", "dave"), frostfedtest.WithPool(poolTerms))
 }
+
+func minerAddress(i int) string { return addressOf(fmt.Sprint("miner ", i)) }
 
 func (p *miningPool) createFederation() error {
 	status, err := p.status()

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/demo"
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
@@ -28,7 +29,8 @@ const (
 
 // Cmd returns the 'frostfed demo local' command.
 func Cmd(a *cli.App) *cobra.Command {
-	return &cobra.Command{
+	var hasPool bool
+	cmd := &cobra.Command{
 		Use:   "local",
 		Short: "Run a local federation to experiment with",
 		Long: `Start four members and a fifth node that's ready to join, each in its own process, with a
@@ -36,21 +38,33 @@ regtest chain and a funded wallet. The command prints dashboard links and things
 Signing requests are approved automatically; payouts and membership changes need your
 votes.
 
+With --pool, the federation holds a mining pool's rewards instead. The pool keeps finding
+blocks, and the members pay four sample miners every two or three minutes.
+
 Press Ctrl-C to stop everything, and run the command again to resume. All state is kept in
-./local, or the directory set with --dir. Delete that directory to start over.
+./local (./local-pool with --pool), or the directory set with --dir. Delete that directory
+to start over.
 
 JSON: an object with two lists: members (each with name, pid and dashboard) and things
-(suggestions to try, each with title and commands).`,
-		Example: "  frostfed demo local",
+(suggestions to try, each with title and commands). With --pool, miners and minersPage are
+filled in too.`,
+		Example: `  frostfed demo local
+  frostfed demo local --pool`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			f := &federation{App: a, dir: workDir(filepath.Clean(cmp.Or(a.DirFlag, "local")))}
-			err := f.run(cmd.Context())
+			defaultDir := "local"
+			if hasPool {
+				defaultDir = "local-pool"
+			}
+			f := &federation{App: a, dir: workDir(filepath.Clean(cmp.Or(a.DirFlag, defaultDir)))}
+			err := f.run(cmd.Context(), hasPool)
 			if cmd.Context().Err() != nil {
 				return nil // Ctrl-C is the normal way to exit
 			}
 			return err
 		},
 	}
+	cmd.Flags().BoolVar(&hasPool, "pool", false, "run a mining pool that pays sample miners")
+	return cmd
 }
 
 // A federation is the state of one run of the command. It's only used from the goroutine that calls run.
@@ -58,6 +72,7 @@ type federation struct {
 	*cli.App
 	dir   workDir
 	chain *regtest.Chain
+	pool  *demo.LivePool // nil without --pool
 
 	members []*member    // every member started so far, in the order of names
 	exited  chan *member // buffered to fit all members
@@ -65,15 +80,15 @@ type federation struct {
 }
 
 // run runs the federation, and doesn't return until all members have exited.
-func (f *federation) run(ctx context.Context) (err error) {
+func (f *federation) run(ctx context.Context, hasPool bool) (err error) {
 	parent := os.Getppid()
-	lock, err := f.dir.open(ctx)
+	lock, err := f.dir.open(ctx, hasPool)
 	if err != nil {
 		return err
 	}
 	defer func() { err = hint.Join(err, lock.Close()) }()
 
-	listener, err := f.dir.listen()
+	listener, err := f.dir.listen(hasPool)
 	if err != nil {
 		return err
 	}
@@ -87,7 +102,13 @@ func (f *federation) run(ctx context.Context) (err error) {
 	}
 	defer func() { err = hint.Join(err, f.chain.Close()) }()
 
-	server := &http.Server{Handler: chaintest.Handler(f.chain), ReadHeaderTimeout: time.Minute}
+	routes := http.NewServeMux()
+	routes.Handle("/", chaintest.Handler(f.chain))
+	if hasPool {
+		f.pool = demo.NewLivePool(f.chain, f.Err)
+		routes.HandleFunc(demo.WeightsPath, f.pool.ServeWeights)
+	}
+	server := &http.Server{Handler: routes, ReadHeaderTimeout: time.Minute}
 	go func() { _ = server.Serve(listener) }() // the members will report it if the chain stops responding
 	defer server.Close()
 
@@ -98,9 +119,18 @@ func (f *federation) run(ctx context.Context) (err error) {
 	if err := f.start(ctx); err != nil {
 		return err
 	}
+	return f.serve(ctx, parent)
+}
+
+// serve mines blocks and responds to the user until ctx ends.
+func (f *federation) serve(ctx context.Context, parent int) error {
+	interval, tick := blockInterval, f.mineBlock
+	if f.pool != nil {
+		interval, tick = time.Second, f.pool.Tick
+	}
 
 	enterPresses := f.enterPresses(ctx)
-	blocks := time.Tick(blockInterval)
+	ticks := time.Tick(interval)
 	for !goRunExited(parent) {
 		select {
 		case <-ctx.Done():
@@ -111,13 +141,18 @@ func (f *federation) run(ctx context.Context) (err error) {
 			}
 		case <-enterPresses:
 			f.printFreshLinks(ctx)
-		case <-blocks:
-			if _, err := f.chain.Mine(1, chaintest.Script()); err != nil {
+		case <-ticks:
+			if err := tick(ctx); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+func (f *federation) mineBlock(context.Context) error {
+	_, err := f.chain.Mine(1, chaintest.Script())
+	return err
 }
 
 // goRunExited reports whether this process was started by a 'go run' that has since been killed, which leaves its

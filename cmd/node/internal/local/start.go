@@ -38,18 +38,7 @@ func (f *federation) start(runCtx context.Context) error {
 		}
 	}
 
-	tip, err := f.chain.Tip(ctx)
-	if err != nil {
-		return err
-	}
-	if tip.Height == 0 {
-		if err := f.await(ctx, f.makeKey, f.invite, f.fund); err != nil {
-			return err
-		}
-		tip.Height++ // fund mined a block
-	}
-
-	if _, err := f.chain.Mine(max(1, fundedHeight-int(tip.Height)), chaintest.Script()); err != nil {
+	if err := f.prepare(ctx); err != nil {
 		return err
 	}
 	if err := f.spawn(runCtx, joiningNode); err != nil {
@@ -57,7 +46,7 @@ func (f *federation) start(runCtx context.Context) error {
 	}
 
 	var g guide
-	err = f.await(ctx, func(ctx context.Context) error {
+	err := f.await(ctx, func(ctx context.Context) error {
 		var err error
 		g, err = f.guide(ctx)
 		return err
@@ -72,6 +61,29 @@ func (f *federation) start(runCtx context.Context) error {
 		}
 	}
 	return f.Show(g, func(w io.Writer) { g.print(w, f.dir) })
+}
+
+// prepare sets up a new federation, and mines up to fundedHeight, or one block if the chain is past that.
+func (f *federation) prepare(ctx context.Context) error {
+	tip, err := f.chain.Tip(ctx)
+	if err != nil {
+		return err
+	}
+
+	switch isNew := tip.Height == 0; {
+	case f.pool != nil && isNew:
+		return f.await(ctx, f.invite, f.startPool)
+	case f.pool != nil:
+		return f.await(ctx, f.startPool)
+	case isNew:
+		if err := f.await(ctx, f.makeKey, f.invite, f.fund); err != nil {
+			return err
+		}
+		tip.Height++ // fund mined a block
+	}
+
+	_, err = f.chain.Mine(max(1, fundedHeight-int(tip.Height)), chaintest.Script())
+	return err
 }
 
 // backUp saves a backup next to the named node's data directory, unless one is already recorded.

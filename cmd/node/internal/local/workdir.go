@@ -35,6 +35,9 @@ const (
 	firstPort = 9500
 	lastPort  = firstPort + 500 // the search gives up at the first busy port above this
 
+	// firstPoolPort keeps a pool from taking the ports of a stopped federation without one.
+	firstPoolPort = firstPort + 50
+
 	chainDir   = "chain"
 	payoutFile = "payout.csv"
 	payoutList = "address,btc\nbcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080,0.1\n"
@@ -64,9 +67,9 @@ func (f workDir) binaryPath() string {
 }
 
 // open locks the directory, first creating the federation if the directory is missing or empty.
-func (f workDir) open(ctx context.Context) (lock io.Closer, err error) {
+func (f workDir) open(ctx context.Context, hasPool bool) (lock io.Closer, err error) {
 	const advice = "specify a new directory with --dir"
-	err = f.createIfEmpty(ctx)
+	err = f.createIfEmpty(ctx, hasPool)
 	if err != nil && !errors.Is(err, fs.ErrExist) { // a concurrent run may have created it first
 		return nil, cli.Hinted(err, advice)
 	}
@@ -104,7 +107,7 @@ func (f workDir) containsMember(name string) bool {
 
 // createIfEmpty creates the federation if the directory is missing or empty. An empty directory is removed first,
 // because the finished one is renamed into its place.
-func (f workDir) createIfEmpty(ctx context.Context) error {
+func (f workDir) createIfEmpty(ctx context.Context, hasPool bool) error {
 	files, err := os.ReadDir(string(f))
 	if err == nil {
 		if len(files) > 0 {
@@ -115,12 +118,16 @@ func (f workDir) createIfEmpty(ctx context.Context) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return f.create(ctx)
+	return f.create(ctx, hasPool)
 }
 
 // create creates the directory atomically. Ports are chosen only once, because they're recorded on the members' cards.
-func (f workDir) create(ctx context.Context) error {
-	ports, err := freePorts(1 + len(names))
+func (f workDir) create(ctx context.Context, hasPool bool) error {
+	first := firstPort
+	if hasPool {
+		first = firstPoolPort
+	}
+	ports, err := freePorts(first, 1+2*len(names)) // the chain, and each node's peers and miners' page
 	if err != nil {
 		return err
 	}
@@ -137,6 +144,9 @@ func (f workDir) create(ctx context.Context) error {
 	for i, name := range names {
 		plan.Listen[name] = fmt.Sprint("/ip4/127.0.0.1/tcp/", ports[1+i])
 	}
+	if hasPool {
+		addPool(&plan, ports[1+len(names):])
+	}
 
 	genesis, err := regtest.Open("")
 	if err != nil {
@@ -146,9 +156,9 @@ func (f workDir) create(ctx context.Context) error {
 	return hint.Join(err, genesis.Close())
 }
 
-func freePorts(count int) ([]int, error) {
+func freePorts(first, count int) ([]int, error) {
 	var ports []int
-	for port := firstPort; len(ports) < count; port++ {
+	for port := first; len(ports) < count; port++ {
 		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err != nil {
 			if port > lastPort {
@@ -163,7 +173,7 @@ func freePorts(count int) ([]int, error) {
 }
 
 // listen checks that all members can start, then listens on the port where they expect to find the chain.
-func (f workDir) listen() (net.Listener, error) {
+func (f workDir) listen(hasPool bool) (net.Listener, error) {
 	var url string
 	for _, name := range names {
 		dir, err := filepath.Abs(f.path(name))
@@ -179,6 +189,10 @@ func (f workDir) listen() (net.Listener, error) {
 			if !isExpected {
 				return nil, fmt.Errorf("%s cannot start: %w", name, problem)
 			}
+		}
+		if hasPool != (report.File.Pool.Source != config.SourceNone) {
+			return nil, cli.Usage(fmt.Errorf("the federation in %s was created with --pool=%t", f, !hasPool),
+				"pass the same flag to resume it, or specify a new directory with --dir")
 		}
 		url = report.File.Chain.URL
 	}
