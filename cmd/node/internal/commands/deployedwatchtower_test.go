@@ -49,7 +49,7 @@ func TestWatchtowersUnitKeepsItsFallbacksAcrossACrashWhenNoMirrorIsLeft(t *testi
 	must.Do(t, os.WriteFile(filepath.Join(d.root, "password"), []byte("secret\n"), 0o600))
 
 	unit := readDeployed(t, "deploy/frostfed-watchtower.service")
-	guide := readDeployed(t, "docs/operations/pools.md")
+	guide := readDeployed(t, "docs/operations/watchtower.md")
 	command := regexp.MustCompile(`(?m)^ExecStart=/usr/bin/frostfed (.*)$`).FindStringSubmatch(unit)
 	flags := regexp.MustCompile(`FLAGS="([^"]*)"`).FindStringSubmatch(guide)
 	if command == nil || flags == nil {

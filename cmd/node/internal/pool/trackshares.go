@@ -30,7 +30,7 @@ according to the last --window of accepted work, ending with the share that solv
 Members fetch these weights from /weights/{block}, and miners can see their work at /.
 
 DIR stores the tracker's progress and each block's weights. The command needs the pool's
-Bitcoin node, but doesn't need a federation node or any keys. See docs/operations/pools.md.`,
+Bitcoin node, but doesn't need a federation node or any keys. See docs/operations/ckpool.md.`,
 		Example: "  frostfed pool track-shares /var/log/ckpool ./shares --window 2e14 --maxdiff 1e6",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error

@@ -44,7 +44,7 @@ miners' web page, and reports its health at /health.
 
 The Bitcoin node may be pruned, and doesn't need a wallet or an index. It must relay version 3
 (TRUC) transactions. Otherwise the watchtower can store and serve fallback payouts, but can't
-broadcast them. See docs/operations/pools.md.`,
+broadcast them. See docs/operations/watchtower.md.`,
 		Example: `  frostfed pool watchtower ./watchtower --federation 9d26fa79... \
       --mirror https://alice.example --mirror https://bob.example --listen 127.0.0.1:9482`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runWatchtower(cmd.Context(), a, args[0], f) },
