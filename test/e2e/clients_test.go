@@ -74,14 +74,14 @@ func TestClientsWorkAsWritten(t *testing.T) {
 	t.Run("the validators notice a power cut", r.testPowerCut)
 }
 
-// startTrial runs the block that starts the trial, and schedules the block that ends it.
-func startTrial(t *testing.T) *reader {
+// newReader returns a reader in the repository's root, who uses free ports instead of the given ones.
+func newReader(t *testing.T, guidePorts ...string) *reader {
 	bitcoind, err := kit.FindBitcoind()
 	if err != nil {
 		t.Skip(err)
 	}
 	var ports []string
-	for _, port := range []string{"9600", "9601", "9602", "9603", "9604", "9605", "9472"} {
+	for _, port := range guidePorts {
 		_, free, _ := strings.Cut(kit.FreeAddress(t), ":")
 		ports = append(ports, port, free)
 	}
@@ -97,7 +97,12 @@ func startTrial(t *testing.T) *reader {
 		names: strings.NewReplacer(ports...),
 	}
 	must.Do(t, os.WriteFile(r.state, []byte("cd ../..\n"), 0o600))
+	return r
+}
 
+// startTrial runs the block that starts the trial, and schedules the block that ends it.
+func startTrial(t *testing.T) *reader {
+	r := newReader(t, "9600", "9601", "9602", "9603", "9604", "9605", "9472")
 	blocks := fence.FindAllStringSubmatch(section(t, installPage, "Try it on one machine"), -1)
 	t.Cleanup(func() {
 		// Like an interactive shell, continue after an error. Erin's node may be stopped already.
