@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -137,6 +138,18 @@ func (p page) await(script string) {
 	kit.Eventually(p.t, script, func(context.Context) error {
 		if !browser.Eval[bool](p.Browser, "Boolean("+script+")") {
 			return fmt.Errorf("the focus is on %.80q, and the page shows: %s", p.Focus(), p.Text())
+		}
+		return nil
+	})
+}
+
+// awaitHeadings waits until the page starts with these headings.
+func (p page) awaitHeadings(want ...string) {
+	p.t.Helper()
+	kit.Eventually(p.t, fmt.Sprintf("the first headings are %q", want), func(context.Context) error {
+		got := browser.Eval[[]string](p.Browser, `[...document.querySelectorAll('h1, h2')].map(h => h.innerText)`)
+		if len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
+			return fmt.Errorf("the headings are %q", got)
 		}
 		return nil
 	})

@@ -4,7 +4,7 @@ import { dateTime, int, plural, sentence } from './format.js';
 import { logIn, logOut, may } from './api.js';
 import { isMember, isStale, start, state } from './dashboard/state.js';
 import { badge, foreign } from './dashboard/parts.js';
-import { problems, staleAdvice, verdict, waits } from './dashboard/health.js';
+import { isReminder, problems, reminders, staleAdvice, verdict, waits } from './dashboard/health.js';
 import { inbox, notices, proposals } from './dashboard/inbox.js';
 import { payouts } from './dashboard/payouts.js';
 import { ledger } from './dashboard/ledger.js';
@@ -44,6 +44,11 @@ function loggedOut() {
     <p><code>frostfed admin token revoke ${session}</code></p>`);
 }
 
+const dueCount = () => inbox().length + state.requestCount + notices().length;
+
+/** Whether the inbox takes the headline. Diagnoses are sorted by urgency, so this never hides a real problem. */
+const inboxLeads = () => isMember() && dueCount() > 0 && isReminder(state.status.diagnoses[0]);
+
 /** Summarizes what's waiting for the operator. */
 function inboxSummary() {
   const count = inbox().length + state.requestCount;
@@ -60,8 +65,10 @@ function headline() {
       <p class="lead">Last updated ${dateTime(state.loaded)}. ${staleAdvice()}</p>`;
   }
 
-  const { tone, text, why } = verdict();
   const yours = inboxSummary();
+  if (inboxLeads()) return html`<h1 class="inbox-title" aria-live="polite">${yours}</h1>`;
+
+  const { tone, text, why } = verdict();
   return html`<h1 aria-live="polite"><span class=${tone}>${text}</span></h1>
     <div class="lead">${why}</div>${isMember() ? html`<p class="due" aria-live="polite">${yours}</p>` : ''}`;
 }
@@ -97,7 +104,8 @@ function overview() {
     </header>
     <main class="grid">
       <div class="now">${headline()}${accessNote()}
-        <div ?inert=${stale}>${problems()}${sweeps()}${newAddressesNote()}${proposals()}${waits()}</div></div>
+        <div ?inert=${stale}>${problems()}${sweeps()}${newAddressesNote()}${proposals()}
+          ${reminders(!inboxLeads())}${waits()}</div></div>
       <div class="books" ?inert=${stale}>${payouts()}${activity()}${ledger()}</div>
       <div class="side" ?inert=${stale}>
         ${balance()}${receive()}${members()}${bonds()}${signing()}${backup()}${keys()}</div>
@@ -120,7 +128,7 @@ function title() {
   if (isStale()) return 'Not responding · frostfed';
   if (!state.status) return 'frostfed';
 
-  const count = inbox().length + state.requestCount + notices().length;
+  const count = dueCount();
   const prefix = count ? `(${count}) ` : '';
   const health = verdict().text.slice(0, -1); // drop the period
   return `${prefix}${health} · ${state.status.self.displayName}`;

@@ -6,6 +6,9 @@ import { enumText, foreign, mono, quoted } from './parts.js';
 
 const TONES = { LEVEL_OK: 'good', LEVEL_WARNING: 'warn', LEVEL_PROBLEM: 'bad' };
 
+/** Whether a diagnosis is routine upkeep, which can wait until the operator has voted. */
+export const isReminder = d => ['no_backup', 'recovery_copy', 'token_expiry'].includes(d.kind);
+
 /** Shows a sentence, formatting quoted commands as code. */
 function withCode(text) {
   const parts = sentence(text).split(/'(frostfed [^']+)'/); // The captured commands are at the odd indexes.
@@ -50,17 +53,24 @@ const limit = usage => note('warn', `Limit reached: ${enumText(usage.bound)}`,
 
 const isAtLimit = usage => Number(usage.limit) > 0 && Number(usage.used) >= Number(usage.limit);
 
-/** Lists everything that's wrong, except for the first diagnosis, which is the headline. */
+const list = notes => notes.length ? html`<ul class="notes">${notes}</ul>` : '';
+
+/** Lists everything that's wrong, except for reminders and the first diagnosis, which is the headline. */
 export function problems() {
   const { diagnoses, usage = [], pauses = [] } = state.status;
   const { unrecognizedSpends: spends = [] } = state.wallet ?? {};
-  const notes = [
+  return list([
     ...(spends.length ? [unrecognizedSpends(spends)] : []),
-    ...diagnoses.slice(1).filter(d => d.level !== 'LEVEL_OK').map(problem),
+    ...diagnoses.slice(1).filter(d => d.level !== 'LEVEL_OK' && !isReminder(d)).map(problem),
     ...pauses.map(pause),
     ...usage.filter(u => isMember() && isAtLimit(u)).map(limit),
-  ];
-  return notes.length ? html`<ul class="notes">${notes}</ul>` : '';
+  ]);
+}
+
+/** Lists the reminders, except for one that's already the headline. */
+export function reminders(isVerdictShown) {
+  const { diagnoses } = state.status;
+  return list(diagnoses.slice(isVerdictShown ? 1 : 0).filter(isReminder).map(problem));
 }
 
 /** How long work must last to be shown. Most steps are brief, and showing them would shift buttons under the cursor. */
