@@ -4,11 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,6 +35,9 @@ type site struct {
 	// entries holds a reward with 256 shards, a carry, a batch output, an undecided reward, and an expected batch
 	// output.
 	entries []pool.Entry
+
+	// history holds the http.HandlerFunc for miners' histories. At first there are none, as on a watchtower.
+	history atomic.Value
 }
 
 // otherMiners holds each form of address, and logins that only look like regtest addresses.
@@ -67,12 +72,19 @@ func newSite(t *testing.T) *site {
 	s.entries[4].Height = 0
 	f.Publish(s.entries...)
 
+	s.history.Store(http.HandlerFunc(poolsite.Handler(f.Dir).ServeHTTP))
+	mux := http.NewServeMux()
+	mux.Handle("/", poolsite.Handler(f.Dir))
+	mux.HandleFunc("/history/", func(w http.ResponseWriter, r *http.Request) {
+		s.history.Load().(http.HandlerFunc)(w, r)
+	})
+
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	done := make(chan error)
-	go func() { done <- httpd.Server{Handler: poolsite.Handler(f.Dir)}.Serve(t.Context(), listener) }()
+	go func() { done <- httpd.Server{Handler: mux}.Serve(t.Context(), listener) }()
 	t.Cleanup(func() {
 		if err := <-done; err != nil {
 			t.Error(err)
@@ -117,7 +129,7 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 	s.Time = time.Now().Add(-9 * 24 * time.Hour)
 	s.Publish(s.entries[:3]...)
 	s.visit(pooltest.Miner("unknown"))
-	s.AwaitText("This statement is 9 days old", "You aren’t listed in any of this statement’s balance tables")
+	s.AwaitText("This statement is 9 days old", "This address has no unpaid balance", noHistory)
 	s.CheckLayout("miner-stale")
 
 	s.Time = time.Now()

@@ -1,28 +1,34 @@
-// The miners' page. It only shows what poolfiles.js has verified, and lists what wasn't checked.
+// The miners' page. Balances come from poolfiles.js, which verifies them. The payment history is only the server's
+// word, so it's labeled as such and never changes a verified amount.
 import { html, render } from '../third_party/lit-html/lit-html.js';
-import { btc, int, plural, short, tick } from './format.js';
-import { Invalid, accountOf, checkAccount, threshold, verifyStatement } from './poolfiles.js';
+import { btc, dateTime, int, plural, short, tick } from './format.js';
+import { fetchHistory } from './history.js';
+import { Invalid, accountOf, addressIn, checkAccount, threshold, verifyStatement } from './poolfiles.js';
 
 /** Statements older than this get a warning. Members sign a new one at least every 144 blocks. */
 const STALE_SECONDS = 2 * 86400;
 
+/** The number of payments shown until the visitor asks for more. */
+const PAYMENT_ROWS = 5;
+
 /**
- * The URL fragment contains the federation ID, the pool address and the miner. Browsers don't send it to the server.
- * The page fills it in after a check, so a bookmarked link will detect a different federation or an older key.
+ * The URL fragment contains the federation ID, the pool address and the miner. The page fills it in after a check, so a
+ * bookmarked link will detect a different federation or an older key.
  */
 const link = () => new URLSearchParams(location.hash.slice(1));
 
 /** Whether the federation ID came from the visitor's link rather than from the files. */
 let isFederationInLink;
 
-/** State of the current check: miner, followed by statement or error, account, progress and report. */
+/** State of the current check: miner and abort, then statement or error, account, progress, report and history. */
 let current;
 
 const draw = () => render(view(), document.getElementById('page'));
 
 /** Checks a miner's balance. The visitor can start another check meanwhile, so each one only writes its own state. */
 async function check(miner) {
-  const mine = { miner: miner.trim() };
+  current?.abort.abort(); // or stalled requests for the history could use up the browser's connections
+  const mine = { miner: miner.trim(), abort: new AbortController() };
   current = mine;
   draw();
 
@@ -37,6 +43,7 @@ async function check(miner) {
     history.replaceState(null, '', '#' + new URLSearchParams({ federation, pool, miner: mine.miner }));
     if (mine.miner) {
       mine.account = accountOf(network, mine.miner);
+      if (mine.account) loadHistory(mine); // not awaited, so that it can't delay the verified figures
       mine.report = await checkAccount(mine.statement, mine.account, (done, all) => {
         mine.progress = `${int(done)} of ${plural(all, 'UTXO')}`;
         draw();
@@ -44,6 +51,11 @@ async function check(miner) {
       });
     }
   }
+  draw();
+}
+
+async function loadHistory(mine) {
+  mine.history = await fetchHistory(addressIn(mine.miner), mine.abort.signal);
   draw();
 }
 
@@ -84,7 +96,8 @@ function view() {
         ${ageOf(statement) > STALE_SECONDS ? box('notice', `This statement is ${age(statement)}`,
           `Members sign a new statement about once a day. Try another mirror. If none of them has a newer one, the
           federation may have stopped, and watchtowers will broadcast the fallback payouts.`) : ''}
-        ${report ? balance(report, failed) : current.miner ? '' : overview(statement)}
+        ${current.miner ? '' : overview(statement)}
+        ${report ? account(report, failed) : ''}
       </div>
       ${current.miner && !report ? html`<section><p class="soft">Checked ${current.progress}…</p></section>` : ''}
       ${report && current.account ? thresholds(current.account) : ''}
@@ -93,7 +106,7 @@ function view() {
       ${report ? utxos(report) : ''}
     </main>
     <footer class="soft">Bookmark this page. The link now includes this federation’s ID, so the page will reject files
-      from any other federation. All balances are public.</footer>`;
+      from any other federation. All balances are public, and this server sees the addresses you check.</footer>`;
 }
 
 function failure(error) {
@@ -126,10 +139,12 @@ function form() {
 const row = (title, meaning, sat, tone = '') =>
   html`<div><dt>${title}<span>${meaning}</span></dt><dd class=${tone}>${btc(sat)}</dd></div>`;
 
+// The statement counts a payday's funds as credited until its first transaction confirms. Showing nothing in flight
+// during that time would be misleading.
 const sums = ({ provisional, credited, inFlight }) => html`
   ${row('Provisional', 'Operators can still correct it until its payday', provisional)}
-  ${row('Credited', 'Final, waiting for a payday', credited)}
-  ${row('In flight', 'Being paid by a payday', inFlight)}`;
+  ${row('Credited', 'Final, but not paid yet', credited)}
+  ${inFlight ? row('In flight', 'Being paid by a payday', inFlight) : ''}`;
 
 function overview({ entries }) {
   // An entry with height 0 is only expected so far, and its funds are still listed in other entries.
@@ -140,9 +155,23 @@ function overview({ entries }) {
     ${sums({ provisional: sumOf('provisional'), credited: sumOf('carry'), inFlight: sumOf('batch') })}</dl></section>`;
 }
 
+function account(r, failed) {
+  if (current.account) return html`${balance(r, failed)}${payments(r)}`;
+
+  const { network } = current.statement;
+  return html`<section><h1 class="title">That isn’t a valid address</h1>
+    <p>This login doesn’t start with a ${network} address, so check it for typos. If your mining device really uses it,
+      fix the login there: it earns nothing, and its share of each reward goes to the other miners.</p></section>`;
+}
+
+const verifiedLabel = () => isFederationInLink
+  ? html`<p class="source">${tick('good')} Verified in this browser</p>`
+  : html`<p class="source soft">Verified in this browser, except for the federation’s identity (see below)</p>`;
+
 const balance = (r, failed) => html`<section class="owed">
   <h1>${r.unverified ? 'The verified part of your balance' : 'Your balance'} at block ${int(current.statement.height)}
     <strong class=${failed || r.unverified ? 'void' : ''}>${btc(total(r))}</strong></h1>
+  ${failed || r.unverified ? '' : verifiedLabel()}
   ${failed ? '' : html`<p>${outlook(r)}</p>`}
   ${r.undecided ? box('notice', html`${btc(r.undecided)} in rewards is undecided`,
     'The members haven’t agreed on how to split it yet, and part of it may be yours. It has no fallback payout.') : ''}
@@ -155,16 +184,10 @@ const balance = (r, failed) => html`<section class="owed">
 function outlook(r) {
   const script = current.account;
   const waiting = r.provisional + r.credited;
-  if (!script) {
-    return `This login doesn’t start with a ${current.statement.network} address, so it earns nothing: its share of each
-      reward goes to the other miners. Fix the login on your mining device.`;
-  }
   if (r.unverified) return html`Couldn’t verify who owns ${btc(r.unverified)}, so your balance may be higher.`;
-  if (!total(r)) {
-    return `You aren’t listed in any of this statement’s balance tables. These files don’t show past payments, so check
-      your wallet for those. Ask the pool for its record of what you earned from each block.`;
-  }
+  if (!total(r)) return 'This address has no unpaid balance.';
   if (!waiting) return 'This balance is being paid. The transaction hadn’t confirmed as of this statement.';
+  if (current.history?.inFlight) return 'According to the server, a payment to you is in flight.';
   if (waiting < threshold(script, 1)) {
     return html`Your unpaid balance is below the payout threshold, which is ${btc(threshold(script, 1))} at 1 sat/vB.
       It will stay in the pool until it reaches the threshold.`;
@@ -174,6 +197,54 @@ function outlook(r) {
   const when = highestRate >= 1000 ? 'at any typical fee rate' : `while fees are at most ${highestRate} sat/vB`;
   return `Your unpaid balance meets the payout threshold ${when}. A reward counts once it’s 100 blocks deep.`;
 }
+
+const payments = r => html`<section class="payments">
+  <h2>Payments <span class="tag">Reported by the server, not verified</span></h2>
+  ${paymentList(r)}</section>`;
+
+function paymentList(r) {
+  const message = text => html`<p class="soft">${text}</p>`;
+  if (!current.history) return message('Loading…');
+
+  const { status, startHeight, inFlight, payments: paid } = current.history;
+  if (status === 'absent') {
+    return message(`This server doesn’t keep a payment history. To see what you’ve been paid, use the pool’s own site or
+      check your wallet.`);
+  }
+  if (status === 'unavailable') {
+    return message(`Couldn’t load the payment history. This doesn’t affect your balance. Try again in a minute, or check
+      your wallet.`);
+  }
+
+  const gap = startHeight ? message(`This server may be missing payments from before block ${int(startHeight)}.`) : '';
+  if (!inFlight && !paid.length) {
+    const isUnknown = status === 'unknown_miner' && !total(r) && !r.unverified;
+    const advice = r.undecided
+      ? 'It may own part of an undecided reward, so check again later.'
+      : 'Check that it’s the one you mine to. If you’ve just started, you’ll be credited when the pool finds a block.';
+    return html`${message(isUnknown
+      ? `This server has no balance or recent payments for this address. ${advice}`
+      : 'No recent payments.')}${gap}`;
+  }
+
+  const older = paid.slice(PAYMENT_ROWS);
+  const isStatementBehind = total(r) > 0 && paid.some(p => p.height > current.statement.height);
+  return html`<ul>${inFlight ? inFlightRow(inFlight) : ''}${paid.slice(0, PAYMENT_ROWS).map(paymentRow)}</ul>
+    ${older.length ? html`<details><summary>${plural(older.length, 'older payment')}</summary>
+      <ul>${older.map(paymentRow)}</ul></details>` : ''}
+    ${isStatementBehind ? message('Your balance predates your latest payment, so it may still include it.') : ''}
+    ${paid.length ? message('Paid amounts are after fees. Look for each txid in your wallet to confirm it.') : ''}
+    ${gap}`;
+}
+
+const inFlightRow = sat => html`<li><p class="line"><b class="act">In flight</b>${btc(sat)}</p>
+  <p class="soft">Approved, but not confirmed yet. It’s part of the balance above, and your share of the fees will be
+    deducted.</p></li>`;
+
+const paymentRow = p => html`<li>
+  <p class="line"><b>${p.isFallback ? 'Fallback payout' : 'Paid'}</b>${btc(p.amount)}</p>
+  <p class="soft">${dateTime(p.time * 1000)}, block ${int(p.height)}</p>
+  <p class="txid mono soft">${p.txid}</p></li>`;
 
 const thresholds = script => html`<section><h2>Payout threshold</h2>
   <p class="soft">Paydays skip you as long as the fee for your output would be more than 1% of your balance.</p>
@@ -236,6 +307,7 @@ function notChecked(statement) {
   return html`<section><h2>Not checked</h2><ul class="notes soft">
     <li>That this federation is your pool’s. Its ID is <code>${statement.federation}</code></li>
     <li>That the UTXOs exist and are unspent, and that this is the latest statement.</li>
+    <li>The payment history, which isn’t signed.</li>
     <li>That the pool counted your shares correctly, that the members won’t steal, or that anyone will broadcast a
       fallback payout.</li>
     <li>That this page is honest, since it comes from the same server as the files. The following command doesn’t rely

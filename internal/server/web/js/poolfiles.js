@@ -17,7 +17,7 @@ const same = (a, b) => hex(a) === hex(b);
 const isZero = bytes => bytes.every(b => b === 0);
 const sum = numbers => numbers.reduce((a, b) => a + b, 0);
 
-const MAX_MONEY = 21e14;
+export const MAX_MONEY = 21e14;
 const NO_ROUTE = 255; // value of both route steps if no fallback payout covers the row's account
 
 // Maximum size of each kind of file, in bytes.
@@ -105,7 +105,7 @@ class Reader {
 }
 
 /** Returns a response's body. Mirrors aren't trusted, so the download is aborted if it exceeds limit bytes. */
-async function readBody(response, limit) {
+export async function readBody(response, limit) {
   const stream = response.body.getReader();
   const chunks = [];
   let size = 0;
@@ -198,8 +198,11 @@ function scriptOf(network, address) {
   return undefined;
 }
 
-/** Returns the script for the address in a login (its first run of letters and digits), or undefined. */
-export const accountOf = (network, login) => scriptOf(network, /[0-9A-Za-z]+/.exec(login)?.[0] ?? '');
+/** Returns the part of a login that should be an address: its first run of letters and digits. */
+export const addressIn = login => /[0-9A-Za-z]+/.exec(login)?.[0] ?? '';
+
+/** Returns the script for the address in a login, or undefined. */
+export const accountOf = (network, login) => scriptOf(network, addressIn(login));
 
 /** Returns the minimum balance a payday will pay to a script, given a fee rate in sat/vB. */
 export function threshold(script, rate) {
