@@ -32,11 +32,12 @@ const (
 	RecentPayday_STATE_UNSPECIFIED RecentPayday_State = 0
 	// The payday is waiting for votes.
 	RecentPayday_STATE_PROPOSED RecentPayday_State = 1
-	// The payday was approved, but some of its transactions haven't confirmed.
+	// The payday was approved, but some of its transactions haven't confirmed. This includes a payday whose
+	// cancellation is pending, since it may still be paid.
 	RecentPayday_STATE_PAYING RecentPayday_State = 2
 	// All of the payday's transactions have confirmed.
 	RecentPayday_STATE_PAID RecentPayday_State = 3
-	// The operators canceled the payday, or another transaction spent its funds. It's listed for about 100 blocks.
+	// Its cancellation has confirmed, or another transaction spent its funds. It's listed for about 100 blocks.
 	RecentPayday_STATE_CANCELED RecentPayday_State = 4
 )
 
@@ -558,7 +559,10 @@ type RecentPayday struct {
 	AmountSat int64 `protobuf:"varint,5,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
 	// The payday's transactions so far. The first splits the funds into batches, and each of the others pays one batch of
 	// miners. A fee bump changes the ID of an unconfirmed transaction.
-	Txids         []string `protobuf:"bytes,6,rep,name=txids,proto3" json:"txids,omitempty"`
+	Txids []string `protobuf:"bytes,6,rep,name=txids,proto3" json:"txids,omitempty"`
+	// The payment for the first transaction, as "payments/{number}". It's what Proposal.Cancel targets, and it shows
+	// whether a cancellation is pending. Empty before the payday is approved and after it's paid.
+	Payment       string `protobuf:"bytes,7,opt,name=payment,proto3" json:"payment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -633,6 +637,13 @@ func (x *RecentPayday) GetTxids() []string {
 		return x.Txids
 	}
 	return nil
+}
+
+func (x *RecentPayday) GetPayment() string {
+	if x != nil {
+		return x.Payment
+	}
+	return ""
 }
 
 // A confirmed payment to a miner.
@@ -1905,7 +1916,7 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x0erecent_paydays\x18\x11 \x03(\v2\x19.frostfed.v1.RecentPaydayR\rrecentPaydays\x125\n" +
 	"\ahistory\x18\x12 \x01(\v2\x1b.frostfed.v1.PaymentHistoryR\ahistory\"3\n" +
 	"\x0ePaymentHistory\x12!\n" +
-	"\fstart_height\x18\x01 \x01(\x05R\vstartHeight\"\xb9\x02\n" +
+	"\fstart_height\x18\x01 \x01(\x05R\vstartHeight\"\xd3\x02\n" +
 	"\fRecentPayday\x12\x1a\n" +
 	"\bproposal\x18\x01 \x01(\tR\bproposal\x125\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1f.frostfed.v1.RecentPayday.StateR\x05state\x12\x16\n" +
@@ -1914,7 +1925,8 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"payeeCount\x12\x1d\n" +
 	"\n" +
 	"amount_sat\x18\x05 \x01(\x03R\tamountSat\x12\x14\n" +
-	"\x05txids\x18\x06 \x03(\tR\x05txids\"h\n" +
+	"\x05txids\x18\x06 \x03(\tR\x05txids\x12\x18\n" +
+	"\apayment\x18\a \x01(\tR\apayment\"h\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eSTATE_PROPOSED\x10\x01\x12\x10\n" +

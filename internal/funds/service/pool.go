@@ -64,7 +64,7 @@ func (s *Service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, 
 	return out, nil
 }
 
-func recentPayday(p history.Payday) *pb.RecentPayday {
+func recentPayday(p hub.RecentPayday) *pb.RecentPayday {
 	return &pb.RecentPayday{
 		Proposal:   rpc.ProposalName(p.Proposal),
 		State:      rpc.EnumOf[pb.RecentPayday_State]("STATE_", string(p.State)),
@@ -72,6 +72,7 @@ func recentPayday(p history.Payday) *pb.RecentPayday {
 		PayeeCount: int32(p.Payees),
 		AmountSat:  int64(p.Amount),
 		Txids:      xslices.Map(p.TxIDs, chainhash.Hash.String),
+		Payment:    paymentName(p.Payment),
 	}
 }
 

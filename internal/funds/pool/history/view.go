@@ -86,49 +86,50 @@ func (v *View) Payments(id pool.AccountID) []Payment {
 	return payments
 }
 
-// A Payday describes a recent payday.
-type Payday struct {
-	Proposal module.ProposalID
-	State    hub.PaydayState
-	Height   bitcoin.Height // where the fan-out confirmed, or 0
-	Payees   int
-	Amount   bitcoin.Sat      // including fees
-	TxIDs    []chainhash.Hash // starting with the fan-out
+// RecentPaydays returns the latest paydays, newest first.
+func (v *View) RecentPaydays() []hub.RecentPayday {
+	paydays := v.confirmedPaydays()
+
+	// The ledger only has the confirmed part of a payday that's still being paid.
+	for _, p := range v.Paydays {
+		confirmed := paydays[p.Proposal]
+		p.Height = confirmed.Height
+		p.TxIDs = append(confirmed.TxIDs, p.TxIDs...)
+		paydays[p.Proposal] = p
+	}
+
+	newestFirst := func(a, b hub.RecentPayday) int { return cmp.Compare(b.Proposal, a.Proposal) }
+	return slices.SortedFunc(maps.Values(paydays), newestFirst)[:min(len(paydays), maxPaydays)]
 }
 
-// RecentPaydays returns the latest paydays, newest first.
-func (v *View) RecentPaydays() []Payday {
-	paydays := make(map[module.ProposalID]Payday)
+// confirmedPaydays adds up each payday's confirmed transactions. It leaves out paydays that began before Start.
+func (v *View) confirmedPaydays() map[module.ProposalID]hub.RecentPayday {
+	paydays := make(map[module.ProposalID]hub.RecentPayday)
+	fanOuts := make(map[chainhash.Hash]module.ProposalID)
 	for _, e := range v.spends {
-		p, hasFanOut := paydays[e.Proposal]
+		if e.Height < v.Start {
+			continue // From Start on, every entry has its transaction.
+		}
+
+		parent, spendsFanOut := fanOuts[e.tx.inputs[0].Hash]
+		p := paydays[parent]
 		switch {
-		case e.Kind == hub.KindFanOut && e.Height >= v.Start: // An earlier payday may be incomplete.
-			p = Payday{Proposal: e.Proposal, State: hub.StatePaid, Height: e.Height}
-		case e.Kind == hub.KindBatch && hasFanOut:
+		case e.Kind == hub.KindFanOut:
+			p = hub.RecentPayday{Proposal: e.Proposal, State: hub.StatePaid, Height: e.Height}
+			fanOuts[e.TxID] = e.Proposal
+		case spendsFanOut && e.Kind == hub.KindBatch:
 			p.Payees += len(e.tx.outputs)
+		case spendsFanOut && e.Kind == hub.KindFallbackPayout && e.Out > pool.AnchorValue:
+			// A fallback payout paid a batch output. Had it spent the carry, only its anchor would have left the pool.
+			p.Payees += len(e.tx.outputs) - 1
 		default:
 			continue
 		}
 		p.Amount -= e.Net()
 		p.TxIDs = append(p.TxIDs, e.TxID)
-		paydays[e.Proposal] = p
+		paydays[p.Proposal] = p
 	}
-
-	// The ledger only has the confirmed part of a payday that's still being paid.
-	for _, unfinished := range v.Paydays {
-		confirmed := paydays[unfinished.Proposal]
-		paydays[unfinished.Proposal] = Payday{
-			Proposal: unfinished.Proposal,
-			State:    unfinished.State,
-			Height:   confirmed.Height,
-			Payees:   unfinished.Payees,
-			Amount:   unfinished.Amount,
-			TxIDs:    append(confirmed.TxIDs, unfinished.Unconfirmed...),
-		}
-	}
-
-	newestFirst := func(a, b Payday) int { return cmp.Compare(b.Proposal, a.Proposal) }
-	return slices.SortedFunc(maps.Values(paydays), newestFirst)[:min(len(paydays), maxPaydays)]
+	return paydays
 }
 
 // A RewardState describes a reward whose balance table is final.

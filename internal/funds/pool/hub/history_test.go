@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/ledger"
+	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/history"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
@@ -109,7 +110,7 @@ func (w *world) checkHistory(accounts []pool.AccountID, held bitcoin.Sat) {
 }
 
 // wantProgress checks the state of the latest payday and the states of the final rewards, and returns that payday.
-func (w *world) wantProgress(want hub.PaydayState, wantRewards ...history.RewardState) history.Payday {
+func (w *world) wantProgress(want hub.PaydayState, wantRewards ...history.RewardState) hub.RecentPayday {
 	w.t.Helper()
 	view := w.view()
 	paydays := view.RecentPaydays()
@@ -177,7 +178,7 @@ func TestCanceledPaydayIsNotInFlight(t *testing.T) {
 	w.skip(99)
 	w.MustDecide(wallet.Name, wallet.CancelProposal(w.payments()[0].ID))
 	w.sync()
-	w.wantProgress(hub.StateCanceled)
+	w.wantProgress(hub.StatePaying) // until the cancellation confirms
 	w.wantBalance("alice", hub.Balance{Undecided: btc})
 	w.mine(1)
 	w.wantProgress(hub.StateCanceled)
@@ -187,6 +188,49 @@ func TestCanceledPaydayIsNotInFlight(t *testing.T) {
 	w.skip(int(testParams.PaydayEvery))
 	w.mine(4)
 	w.wantProgress(hub.StatePaid, history.Paid)
+}
+
+func TestPaydayIsOnlyCanceledWhileItsCancellationIsConfirmed(t *testing.T) {
+	w := newWorld(t, setup{founders: 2, unchecked: true})
+	w.reward(btc, weights{"alice": 1})
+	w.skip(99)
+	original := w.market.Mempool()[0]
+	w.MustDecide(wallet.Name, wallet.CancelProposal(w.payments()[0].ID))
+	w.sync()
+	w.mine(1)
+	w.wantProgress(hub.StateCanceled)
+
+	w.reorg(1)
+	w.wantProgress(hub.StatePaying)
+
+	w.reorg(1, original)
+	w.wantProgress(hub.StatePaying, history.Paying)
+	w.wantBalance("alice", hub.Balance{InFlight: bitcoin.Sat(original.TxOut[0].Value)})
+	w.mine(1)
+	w.wantProgress(hub.StatePaid, history.Paid)
+}
+
+func TestPaydayCountsABatchThatAFallbackPaid(t *testing.T) {
+	w := newWorld(t, setup{founders: 2, unchecked: true, limits: policy.Limits{Spend: btc}})
+	w.reward(2*btc, weights{"alice": 1, "bob": 1})
+	w.skip(99)
+	want := w.wantProgress(hub.StatePaying, history.Paying)
+	wt := w.newWatchtower()
+	wt.poll()
+
+	// The watchtower pays the batch output, and also the carry, which isn't part of the payday.
+	w.stopAll()
+	w.market.SetFeeRate(bitcoin.PerVByte(1))
+	for _, blocks := range []int{1, int(testParams.Terms.FallbackDelay), 1, 1} {
+		w.market.Mine(blocks)
+		wt.send(w.market)
+	}
+	w.startAll()
+
+	got := w.wantProgress(hub.StatePaid, history.Paid)
+	if got.Payees != want.Payees || got.Amount != want.Amount || len(got.TxIDs) != 2 {
+		t.Errorf("the payday is %+v, want %d payees, %d sat and 2 transactions", got, want.Payees, want.Amount)
+	}
 }
 
 func TestHistoryFollowsAFallbackThatDefeatsAPayday(t *testing.T) {

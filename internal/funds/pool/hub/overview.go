@@ -4,6 +4,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -17,8 +18,9 @@ type Overview struct {
 	Balances *Balances
 	UTXOs    map[wire.OutPoint]pool.State
 
-	// Paydays lists the paydays that are proposed, being paid or recently canceled.
-	Paydays []PaydayProgress
+	// Paydays lists the paydays that are proposed, being paid or recently canceled. It leaves out their heights and
+	// confirmed transactions, which are in the ledger.
+	Paydays []RecentPayday
 
 	// Mined contains the transactions of the pool's payments that have confirmed, but aren't final yet.
 	Mined map[chainhash.Hash]*wire.MsgTx
@@ -30,18 +32,25 @@ type PaydayState string
 // Payday states.
 const (
 	StateProposed PaydayState = "proposed"
-	StatePaying   PaydayState = "paying"
+	StatePaying   PaydayState = "paying" // even if a cancellation is pending
 	StatePaid     PaydayState = "paid"
 	StateCanceled PaydayState = "canceled" // by the operators, or by a transaction that spent its funds
 )
 
-// A PaydayProgress is a payday and its state.
-type PaydayProgress struct {
-	Payday
-	State PaydayState
+// A RecentPayday is a payday and its progress.
+type RecentPayday struct {
+	Proposal module.ProposalID
+	State    PaydayState
+	Payees   int
+	Amount   bitcoin.Sat // including fees
 
-	// Unconfirmed lists the latest version of each of the payday's transactions that's waiting to be mined.
-	Unconfirmed []chainhash.Hash
+	// Payment is the fan-out's payment, or 0 if the payday is proposed or paid.
+	Payment wallet.PaymentID
+
+	// Height is where the fan-out confirmed, or 0. TxIDs starts with the fan-out, and has the latest version of each
+	// unconfirmed transaction.
+	Height bitcoin.Height
+	TxIDs  []chainhash.Hash
 }
 
 // Revision returns a number that increases whenever the [Overview] changes.
@@ -79,8 +88,14 @@ func (m *Module) Overview() Overview {
 
 	for _, p := range m.paydays.All() {
 		if state, ok := m.paydayState(p, hasBatches[p.proposal]); ok {
-			progress := PaydayProgress{Payday: p.export(), State: state, Unconfirmed: unconfirmed[p.proposal]}
-			o.Paydays = append(o.Paydays, progress)
+			o.Paydays = append(o.Paydays, RecentPayday{
+				Proposal: p.proposal,
+				State:    state,
+				Payees:   p.count,
+				Amount:   p.amount,
+				Payment:  p.payment,
+				TxIDs:    unconfirmed[p.proposal],
+			})
 		}
 	}
 	return o
@@ -99,7 +114,7 @@ func (m *Module) paydayState(p payday, hasBatches bool) (PaydayState, bool) {
 		return "", false
 	case payment.State == wallet.Confirmed:
 		return StateCanceled, payment.Mined().Cancels
-	case payment.State == wallet.Conflicted || payment.Newest().Cancels:
+	case payment.State == wallet.Conflicted:
 		return StateCanceled, true
 	default:
 		return StatePaying, true
