@@ -6,6 +6,7 @@ import { isMember, isStale, start, state } from './dashboard/state.js';
 import { badge, foreign } from './dashboard/parts.js';
 import { isReminder, problems, reminders, staleAdvice, verdict, waits } from './dashboard/health.js';
 import { inbox, notices, proposals } from './dashboard/inbox.js';
+import { miningPool } from './dashboard/pool.js';
 import { payouts } from './dashboard/payouts.js';
 import { ledger } from './dashboard/ledger.js';
 import { balance, signing } from './dashboard/wallet.js';
@@ -89,6 +90,13 @@ function accessNote() {
     <code>frostfed dashboard --access admin</code> on the node’s machine.</p>`;
 }
 
+/** A pool's treasury is usually empty, so it doesn't get the top of the sidebar. */
+function sidebar() {
+  const treasury = html`${balance()}${receive()}`;
+  const federation = html`${members()}${bonds()}${signing()}`;
+  return html`${state.pool ? [federation, treasury] : [treasury, federation]}${backup()}${keys()}`;
+}
+
 function overview() {
   const { federationDisplayName, self, network, libraryVersion } = state.status;
   const stale = isStale();
@@ -102,13 +110,12 @@ function overview() {
       <span class="tip"><span class="soft num">${state.wallet ? `block ${int(state.wallet.height)}` : ''}</span>
         <button class="link" @click=${endSession}>Log out</button></span>
     </header>
-    <main class="grid">
+    <main class="grid ${state.pool ? 'with-pool' : ''}">
       <div class="now">${headline()}${accessNote()}
         <div ?inert=${stale}>${problems()}${sweeps()}${newAddressesNote()}${proposals()}
           ${reminders(!inboxLeads())}${waits()}</div></div>
-      <div class="books" ?inert=${stale}>${payouts()}${activity()}${ledger()}</div>
-      <div class="side" ?inert=${stale}>
-        ${balance()}${receive()}${members()}${bonds()}${signing()}${backup()}${keys()}</div>
+      <div class="books" ?inert=${stale}>${miningPool()}${payouts()}${activity()}${ledger()}</div>
+      <div class="side" ?inert=${stale}>${sidebar()}</div>
     </main>
     <footer class="bottom soft">frostfed ${libraryVersion}</footer>`;
 }

@@ -1,6 +1,6 @@
 // Small views shared by several sections. Text from other members is only ever bound as text, inside <bdi>, so it can't
 // turn into markup or reorder the words around it.
-import { html } from '../../third_party/lit-html/lit-html.js';
+import { html, svg } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital } from '../format.js';
 import { MAX_PAGE_SIZE } from '../api.js';
 
@@ -60,6 +60,18 @@ export const moreButton = (shown, command, raise) => shown >= MAX_PAGE_SIZE
   : html`<button class="link more" @click=${() => raise(Math.min(MAX_PAGE_SIZE, shown * 4))}>Show more</button>`;
 
 export const badge = (text, tone = '') => html`<span class="badge ${tone}">${capital(text)}</span>`;
+
+/** Draws amounts as parts of a whole. Each part's key is the CSS class that sets its color. */
+export function bar(parts) {
+  const total = sum(parts.map(p => p.amount));
+  let x = 0;
+  const rects = parts.map(p => {
+    const width = p.amount / total * 100;
+    x += width;
+    return svg`<rect class=${p.key} x=${x - width} width=${width} height="8"></rect>`;
+  });
+  return html`<svg class="bar" viewBox="0 0 100 8" preserveAspectRatio="none" aria-hidden="true">${rects}</svg>`;
+}
 
 /** Returns a button that copies text. If the clipboard isn't available, the button says so. */
 export function copyButton(label, text) {

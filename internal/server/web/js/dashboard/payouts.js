@@ -1,14 +1,12 @@
-// Approved payouts: all those in progress, plus the latest finished ones. Paydays are also listed while they can be
-// canceled, and until a cancellation is final.
+// The treasury's approved payouts: all those in progress, plus the latest finished ones.
 import { html, nothing } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural, short } from '../format.js';
 import { may } from '../api.js';
 import { isMember, refresh, state } from './state.js';
 import { badge, foreign, idOf, moreButton, quoted, sum, until } from './parts.js';
-import { cancellation, isReplaced, mayCancel, paymentBadges, proposeCancellation } from './cancel.js';
+import { cancellation, isReplaced, mayCancel, proposeCancellation } from './cancel.js';
 import { newPayout } from './newpayout.js';
 import { payoutBadge, showPayees } from './payees.js';
-import { isSweep } from './sweep.js';
 
 const STEPS = ['Approval', 'Transaction', 'Broadcast', 'Confirmation'];
 const isUnderWay = p => ['STATE_QUEUED', 'STATE_PAYING'].includes(p.state);
@@ -40,13 +38,7 @@ function part(x) {
       ? html`<span class="warn">Your Bitcoin node rejected it: ${foreign(x.nodeAnswer.refusal)}</span>` : ''}</p>`;
 }
 
-/** Shows a payday. Sweeps don't pay anyone, so they have their own section. */
-const payday = p => html`<li class="payout">
-  <div class="title"><span class="grow"><b>${p.purpose}</b> ${paymentBadges(p)}</span></div>
-  ${p.wait?.endingEvent ? html`<p>${until(p.wait)}</p>` : ''}
-  ${mayCancel(p) ? html`<p>${cancelButton(p)}</p>` : ''}</li>`;
-
-function cancelButton(p) {
+export function cancelButton(p) {
   const cancel = () => proposeCancellation(p, p.purpose || quoted(idOf(p.name)), `Payees that are already in a
     transaction may still be paid, so don’t pay them again until the cancellation is final.`);
   return html`<button class="link" @click=${cancel}>Cancel…</button>`;
@@ -81,14 +73,13 @@ export function payouts() {
   const underWay = state.openPayouts.filter(isUnderWay).reverse();
   const finished = state.payouts.payouts.filter(p => !underWay.some(u => u.name === p.name));
   const all = [...underWay, ...finished];
-  const paydays = state.payments.filter(p => p.purpose && !isSweep(p));
-  const items = [...paydays.map(payday), ...all.map(payout)];
+  const none = state.pool ? 'None yet. Miners are paid by paydays instead.' : 'No approved payouts yet.';
 
   return html`<section id="payouts" aria-labelledby="payouts-title">
-    <div class="head"><h2 id="payouts-title">Payouts</h2>
+    <div class="head"><h2 id="payouts-title">${state.pool ? 'Treasury payouts' : 'Payouts'}</h2>
       ${may('ACCESS_LEVEL_PROPOSE') && isMember() ? html`<div class="row">
         <button @click=${() => newPayout('address')}>Pay an address…</button>
         <button @click=${() => newPayout('list')}>Pay a list…</button></div>` : ''}</div>
-    ${items.length ? html`<ul>${items}</ul>` : html`<p class="none">No approved payouts yet.</p>`}
+    ${all.length ? html`<ul>${all.map(payout)}</ul>` : html`<p class="none">${none}</p>`}
     ${state.payouts.nextPageToken ? moreButton(state.payoutRows, 'payout list', showRows) : ''}</section>`;
 }

@@ -26,6 +26,8 @@ export const state = {
   ledger: {}, // the newest page of ListLedgerEntries
   bondStatus: null, // null without bonds
   bonds: [],
+  pool: null, // null without a mining pool
+  rewards: [],
   activity: { items: [], hasMore: false }, // see loadActivity
 
   // Number of rows in those lists. The "Show more" buttons increase them.
@@ -59,14 +61,15 @@ async function loadLedger() {
 }
 
 const loadBonds = () => Promise.all([fundsService.call('GetBondStatus'), fundsService.listAll('ListBonds', 'bonds')]);
+const loadPool = () => Promise.all([fundsService.call('GetPool'), fundsService.listAll('ListRewards', 'rewards')]);
 
 async function loadFunds() {
   let wallet;
   try {
     wallet = await fundsService.call('GetWalletStatus');
   } catch (e) {
-    if (['REASON_NOT_IN_CHARTER', 'REASON_NOT_MEMBER'].includes(e.reason)) return { wallet: null, balance: null };
-    throw e;
+    if (!['REASON_NOT_IN_CHARTER', 'REASON_NOT_MEMBER'].includes(e.reason)) throw e;
+    return { wallet: null, balance: null, pool: null };
   }
 
   const [balance, openPayouts, payments, payouts, ledger] = await Promise.all([
@@ -77,9 +80,10 @@ async function loadFunds() {
     loadLedger(),
   ]);
 
-  const hasBonds = balance.accounts.some(a => a.account === 'bonds');
-  const [bondStatus, bonds] = hasBonds ? await loadBonds() : [null, []];
-  return { wallet, balance, openPayouts, payments, payouts, ledger, bondStatus, bonds };
+  const has = account => balance.accounts.some(a => a.account === account);
+  const [bondStatus, bonds] = has('bonds') ? await loadBonds() : [null, []];
+  const [pool, rewards] = has('pool') ? await loadPool() : [null, []];
+  return { wallet, balance, openPayouts, payments, payouts, ledger, bondStatus, bonds, pool, rewards };
 }
 
 /** Returns a request with its preview, reusing the one from the previous load if possible. */

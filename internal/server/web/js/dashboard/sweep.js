@@ -6,7 +6,7 @@ import { until } from './parts.js';
 import { cancellation, mayCancel, paymentBadges, proposeCancellation } from './cancel.js';
 
 /** Sweeps are the treasury's only payments with a purpose. */
-export const isSweep = p => p.account === 'treasury' && Boolean(p.purpose);
+const isSweep = p => p.account === 'treasury' && Boolean(p.purpose);
 
 const cancel = p => proposeCancellation(p, `the ${p.purpose}`, `You rarely need to cancel a sweep. Funds that stay at
   an old key are at risk from former members, and later sweeps will need the operators’ approval. The original

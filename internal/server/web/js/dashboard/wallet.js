@@ -1,23 +1,12 @@
 // The balance, and the controls for pausing this node.
-import { html, svg } from '../../third_party/lit-html/lit-html.js';
+import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, int } from '../format.js';
 import { call, may } from '../api.js';
 import { isMember, isPaused, state } from './state.js';
-import { foreign, sum } from './parts.js';
+import { bar, foreign } from './parts.js';
 import { confirm } from './dialog.js';
 
 export const ACCOUNTS = { treasury: 'Treasury', bonds: 'Bonds and their fee reserve', pool: 'Mining pool' };
-
-function bar(parts) {
-  const total = sum(parts.map(p => p.amount));
-  let x = 0;
-  const rects = parts.map(p => {
-    const width = p.amount / total * 100;
-    x += width;
-    return svg`<rect class=${p.key} x=${x - width} width=${width} height="8"></rect>`;
-  });
-  return html`<svg class="bar" viewBox="0 0 100 8" preserveAspectRatio="none" aria-hidden="true">${rects}</svg>`;
-}
 
 export function balance() {
   const b = state.balance;
@@ -29,12 +18,12 @@ export function balance() {
     { key: 'immature', label: 'Immature', note: 'needs more confirmations', amount: Number(b.immatureSat) },
     { key: 'reserved', label: 'Reserved', note: 'held by payments in progress', amount: Number(b.reservedSat) },
   ].filter(p => p.amount > 0);
-  const others = b.accounts.filter(a => a.account !== 'treasury');
+  const others = b.accounts.filter(a => !['treasury', 'pool'].includes(a.account));
   const row = (label, note, amount, style = '') => !Number(amount) ? '' : html`
     <dt class=${style}>${label}${note ? html`<small>${note}</small>` : ''}</dt><dd>${btc(amount, false)}</dd>`;
 
   return html`<section class="balance" aria-labelledby="balance-title">
-    <div class="head"><h2 id="balance-title">Total balance</h2></div>
+    <div class="head"><h2 id="balance-title">${state.pool ? 'Treasury balance' : 'Total balance'}</h2></div>
     <p class="total">${btc(b.totalSat)}</p>
     ${parts.length ? bar(parts) : ''}
     <dl class="sums">

@@ -1,0 +1,160 @@
+// The mining pool: what it owes, when it pays next, and its recent rewards and paydays.
+import { html } from '../../third_party/lit-html/lit-html.js';
+import { btc, int, plural, sentence } from '../format.js';
+import { isPaused, state } from './state.js';
+import { badge, bar, copyButton, enumText, foreign, idOf, mono, scrolling, sum, until } from './parts.js';
+import { cancellation, mayCancel } from './cancel.js';
+import { cancelButton } from './payouts.js';
+
+const ROWS = 5; // in the lists of rewards and paydays
+const COINBASE_MATURITY = 100;
+const UNDECIDED_GUIDE = 'https://github.com/frostfed/frostfed/blob/main/docs/operations/pools.md' +
+  '#if-a-reward-stays-undecided';
+
+const TONES = { STATE_UNDECIDED: 'warn', STATE_PROPOSED: 'act', STATE_PAYING: 'act', STATE_PAID: 'good' };
+const stateBadge = item => badge(enumText(item.state), TONES[item.state]);
+
+const isUndecided = reward => reward.state === 'STATE_UNDECIDED';
+
+/** Returns the height at which a payday can first spend a reward. An imported reward has no block hash. */
+const maturesAt = reward => reward.blockHash ? reward.height + COINBASE_MATURITY - 1 : reward.height;
+
+function owed(pool) {
+  // `frostfed pool status` uses the same words.
+  const parts = [
+    { key: 'undecided', label: 'Undecided', amount: Number(pool.undecidedSat) },
+    { key: 'immature', label: 'Provisional', amount: Number(pool.provisionalSat) },
+    { key: 'spendable', label: 'Credited', amount: Number(pool.creditedSat) },
+    { key: 'reserved', label: 'In flight', amount: Number(pool.inFlightSat) },
+  ].filter(p => p.amount > 0);
+  const breakdown = html`${bar(parts)}<dl class="sums">${parts.map(p =>
+    html`<dt class="key ${p.key}">${p.label}</dt><dd>${btc(p.amount, false)}</dd>`)}</dl>`;
+
+  return html`<div><h3>Owed to miners</h3>
+    <p class="total">${btc(sum(parts.map(p => p.amount)))}</p>
+    ${parts.length ? breakdown : html`<p class="soft">There are no unpaid rewards.</p>`}</div>`;
+}
+
+const outlook = (text, note, tone = '') => html`<p class="outlook ${tone}">${text}</p><p class="soft">${note}</p>`;
+
+function nextPayday(pool) {
+  if (state.wallet.unrecognizedSpends?.length) return outlook('On hold', 'Until the operators resume spending.', 'bad');
+  if (state.status.diagnoses.some(d => d.kind === 'paused' && d.level === 'LEVEL_PROBLEM')) {
+    return outlook('On hold', 'Too many members are paused.', 'bad');
+  }
+  if (pool.paydayProposal) {
+    const id = idOf(pool.paydayProposal);
+    return outlook('Waiting for votes', html`See <a href="#proposal-${id}">proposal ${id}</a>.`, 'act');
+  }
+
+  const provisional = state.rewards.filter(r => r.state === 'STATE_PROVISIONAL');
+  const spendableAt = Number(pool.creditedSat) ? 0 : Math.min(...provisional.map(maturesAt));
+  if (spendableAt === Infinity) return outlook('Not scheduled', 'No reward is ready for one yet.');
+
+  const height = Math.max(pool.nextPaydayHeight, spendableAt);
+  const blocksLeft = height - state.balance.height;
+  if (blocksLeft <= 0) return outlook('Due', 'Waiting until there are balances that can be paid.');
+  return outlook(`Block ${int(height)} or later`, `At least ${plural(blocksLeft, 'block')} from now.`);
+}
+
+function fallbacks(pool) {
+  const waitFor = reason => state.status.waits.find(w => w.reason === reason);
+  const failure = waitFor('REASON_PUBLISHING_FAILED');
+  if (failure) return outlook('Not published', until(failure), 'bad');
+
+  // A node that isn't keeping up with the log doesn't know about the latest UTXOs.
+  if (!state.status.healthy) return outlook('Unknown', 'This node may be out of date.', 'warn');
+  if (!pool.fallbacksCurrent) return outlook('Updating', 'The latest ones aren’t signed and published yet.', 'warn');
+  if (Number(pool.undecidedSat)) return outlook('Up to date', 'They don’t cover undecided rewards.');
+  return outlook('Up to date', 'They pay the miners if the members disappear.', 'good');
+}
+
+function address(pool) {
+  if (pool.addressWarning) return html`<p class="note bad-box">${foreign(sentence(pool.addressWarning))}</p>`;
+  if (!pool.address) return html`<p class="soft">The founders haven’t endorsed the pool’s first address yet.</p>`;
+  return html`<div class="row"><p class="address grow">${mono(pool.address)}</p>
+    ${copyButton('Copy', pool.address)}</div>
+    ${pool.closing ? html`<p class="foot">The pool is closed, so stop mining to this address. Paydays now pay small
+      balances too.</p>` : ''}`;
+}
+
+function undecidedNote(undecided) {
+  if (!undecided.length) return '';
+  const subject = undecided.length === 1 ? 'A reward is' : `${int(undecided.length)} rewards are`;
+  return html`<div class="note warn-box"><h3>${subject} undecided</h3>
+    <p>${btc(sum(undecided.map(r => r.valueSat)))} can’t be paid out until a quorum agrees on how to divide it. To see
+      each member’s answer, run <code>frostfed pool rewards ${undecided[0].height}</code></p>
+    <p><a href=${UNDECIDED_GUIDE} target="_blank">What to do if a reward stays undecided</a></p></div>`;
+}
+
+function redistribution({ noAddressSat = 0, belowMinimumSat = 0 } = {}) {
+  const line = (sat, from) => Number(sat) ? html`<p>${btc(sat)} from ${from} went to the other miners.</p>` : '';
+  return html`${line(noAddressSat, 'logins without a valid address')}
+    ${line(belowMinimumSat, 'miners below the minimum credit')}`;
+}
+
+function reward(r) {
+  const blocksLeft = maturesAt(r) - state.balance.height;
+  const isMaturing = r.state === 'STATE_PROVISIONAL' && blocksLeft > 0;
+  return html`<li class="payout">
+    <div class="title"><span class="grow"><b>Block ${int(r.height)}</b> ${stateBadge(r)}</span>${btc(r.valueSat)}</div>
+    ${isUndecided(r) && r.ownProblem ? html`<p>On this node: ${foreign(r.ownProblem)}</p>` : ''}
+    ${isMaturing ? html`<p>Matures in ${plural(blocksLeft, 'block')}.</p>` : ''}
+    ${redistribution(r.redistribution)}</li>`;
+}
+
+function rewards(newestFirst) {
+  if (!newestFirst.length) return html`<p class="none">No recent rewards.</p>`;
+
+  // Newer rewards mustn't push an undecided one off the list.
+  const undecided = newestFirst.filter(isUndecided).slice(0, ROWS);
+  const shown = newestFirst.filter((r, i) => i < ROWS || undecided.includes(r));
+  return html`<ul>${shown.map(reward)}</ul>
+    ${shown.length < newestFirst.length ? html`<p class="foot">For more, run <code>frostfed pool rewards</code></p>`
+    : ''}`;
+}
+
+function payday(p) {
+  const first = state.payments.find(payment => payment.name === p.payment);
+  const isPaying = p.state === 'STATE_PAYING';
+  const isCanceling = first?.cancellation === 'CANCELLATION_PENDING'; // the payday may still confirm
+  const amount = btc(p.amountSat);
+  const txids = html`<ul>${p.txids.map(txid => html`<li>${mono(txid)}</li>`)}</ul>`;
+
+  return html`<li class="payout">
+    <div class="title"><span class="grow"><b>${plural(p.payeeCount, 'miner')}</b> ${isCanceling ? '' : stateBadge(p)}
+      ${first ? cancellation(first) : ''}</span>
+      ${p.state === 'STATE_CANCELED' ? html`<s class="soft">${amount}</s>` : amount}</div>
+    <p>Proposal ${idOf(p.proposal)}${p.height ? `, started in block ${int(p.height)}` : ''}.
+      ${isPaying && p.height ? 'Its first transaction has confirmed, and the payments to miners come next.' : ''}
+      ${first?.wait?.endingEvent ? until(first.wait) : ''}</p>
+    ${p.txids.length ? html`<details><summary>${plural(p.txids.length, 'transaction')}</summary>
+      ${scrolling(`Transactions of proposal ${idOf(p.proposal)}`, txids)}</details>` : ''}
+    ${isPaying && first && mayCancel(first) ? html`<p>${cancelButton(first)}</p>` : ''}</li>`;
+}
+
+function paydays(pool) {
+  const shown = pool.recentPaydays.filter((p, i) => i < ROWS || p.state === 'STATE_PAYING');
+  return html`${shown.length ? html`<ul>${shown.map(payday)}</ul>` : html`<p class="none">No recent paydays.</p>`}
+    ${pool.history ? '' : html`<p class="foot">This node’s payment history is unavailable, so finished paydays and paid
+      rewards aren’t listed. This doesn’t affect any balances.</p>`}`;
+}
+
+export function miningPool() {
+  const { pool } = state;
+  if (!pool) return '';
+
+  const newestFirst = state.rewards.toSorted((a, b) => b.height - a.height);
+  return html`<section id="pool" aria-labelledby="pool-title">
+    <div class="head"><h2 id="pool-title">Mining pool ${pool.closing ? badge('closed', 'warn') : ''}</h2></div>
+    ${undecidedNote(newestFirst.filter(isUndecided))}
+    <div class="card summary">
+      ${owed(pool)}
+      <div><h3>Next payday</h3>${nextPayday(pool)}
+        ${isPaused() ? html`<p class="warn">This node is paused, so it won’t take part.</p>` : ''}
+        <h3>Fallback payouts</h3>${fallbacks(pool)}</div>
+      <div class="wide"><h3>Coinbase address</h3>${address(pool)}</div>
+    </div>
+    <h3 class="list-title">Recent rewards</h3>${rewards(newestFirst)}
+    <h3 class="list-title">Recent paydays</h3>${paydays(pool)}</section>`;
+}

@@ -1,0 +1,203 @@
+package dashboard
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/base/opaque"
+	internalfunds "github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolsite"
+	"github.com/frostfed/frostfed/pool/watchtower"
+	"github.com/frostfed/frostfed/test/e2e/browser"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+)
+
+// coinbaseMaturity is how many confirmations a reward needs before a payday can spend it.
+const coinbaseMaturity = 100
+
+// newPoolPage starts a pool that has found no blocks, and opens alice's dashboard.
+func newPoolPage(t *testing.T) (p page, poolAddress string) {
+	t.Helper()
+	p = newPage(t, frostfedtest.WithPool(funds.DefaultPoolTerms()))
+	poolAddress, err := funds.PoolOf(p.cluster.Member("alice")).Address(t.Context())
+	p.check("get the pool's address", err)
+	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
+	return p, poolAddress
+}
+
+// mineReward mines a reward of 50 BTC, half of which goes to the miner with address 0.
+func (p page) mineReward() {
+	p.t.Helper()
+	p.cluster.MineReward(map[string]uint64{address(p.t, 0): 5, address(p.t, 1): 3, address(p.t, 2): 2})
+}
+
+// minersPage serves alice's public files and payment history as her daemon would, and returns the page's link.
+func (p page) minersPage() string {
+	p.t.Helper()
+	alice := p.cluster.Member("alice")
+	site := http.NewServeMux()
+	site.Handle("/", poolsite.Handler(watchtower.Dir(filepath.Join(p.cluster.Config("alice").Dir, "public"))))
+	internalfunds.Of(opaque.Unwrap(alice)).Pool().ServeHistory(site)
+	server := httptest.NewServer(site)
+	p.t.Cleanup(server.Close)
+
+	status, err := alice.Status(p.t.Context())
+	p.check("get the status", err)
+	return poolsite.Link(server.Listener.Addr(), status.Federation)
+}
+
+// lookUp checks a miner's balance until the miners' page shows all of the texts.
+func (p page) lookUp(link, miner string, texts ...string) {
+	p.t.Helper()
+	p.Open(link + "&miner=" + miner)
+	kit.Eventually(p.t, fmt.Sprintf("the miners' page shows %q", texts), func(context.Context) error {
+		got := p.Text()
+		for _, text := range texts {
+			if strings.Contains(got, text) {
+				continue
+			}
+			if strings.Contains(got, "Payments") && !strings.Contains(got, "Loading") {
+				p.Click("Check") // the page doesn't refresh itself
+			}
+			return fmt.Errorf("%q is missing from: %s", text, got)
+		}
+		return nil
+	})
+}
+
+func TestOperatorAndMinerFollowAPayday(t *testing.T) {
+	p, poolAddress := newPoolPage(t)
+	p.AwaitText("Owed to miners 0.00000000 BTC", "Not scheduled", poolAddress, "No recent rewards", "No recent paydays")
+	p.awaitHeadings("Healthy.", "Mining pool", "Treasury payouts")
+	p.CheckLayout("pool-empty")
+	link := p.minersPage()
+	miner := address(t, 0)
+
+	p.cluster.Regtest().SetTime(time.Now().Add(-24 * time.Hour)) // or miners would be warned of an old statement
+	p.mineReward()
+	p.AwaitText("Owed to miners 50.00000000 BTC Provisional 50.00000000", "At least 99 blocks from now", "Up to date")
+	p.CheckLayout("pool-before")
+	p.lookUp(link, miner, "25.00000000 BTC Verified in this browser", "No recent payments")
+	p.CheckLayout("miner-before")
+
+	p.cluster.Mine(coinbaseMaturity - 2)
+	p.cluster.MineReward(map[string]uint64{address(t, 1): 9, "typo.rig1": 1}) // 25 BTC, after a halving
+	p.cluster.AwaitBroadcast()
+	p.lookUp(link, miner, "not verified In flight 25.00000000 BTC")
+	p.WantNoText("waiting for a payday", "meets the payout threshold")
+	p.CheckLayout("miner-during")
+	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_READ)
+	p.AwaitText("In flight 50.00000000", "3 miners Paying 50.00000000 BTC")
+	p.WantNoText("Cancel…")
+	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
+	p.AwaitText("3 miners Paying", "Cancel…", "2.50000000 BTC from logins without a valid address went to the other")
+	p.CheckLayout("pool-during")
+
+	p.cluster.Mine(1)
+	p.AwaitText("Its first transaction has confirmed")
+	txid := p.cluster.AwaitBroadcast()[0].TxHash().String()
+	p.lookUp(link, miner, "not verified In flight 24.99")
+	p.cluster.Mine(1)
+	p.lookUp(link, miner, "This address has no unpaid balance", "not verified Paid 24.99", txid)
+	p.WantNoText("aren’t listed", "no balance or recent payments", "In flight")
+	p.CheckLayout("miner-after")
+	p.lookUp(link, address(t, 9), "This server has no balance or recent payments for this address")
+	p.CheckLayout("miner-unknown")
+
+	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
+	p.AwaitText("3 miners Paid 50.00000000 BTC", "Paid 50.00000000 BTC Recent paydays", "Up to date")
+	p.AwaitText("Proposal 1, started in block 202.") // the miners were paid in the next block
+	p.WantNoText("Total balance", "No approved payouts yet", "In flight", "Cancel…", "history is unavailable")
+	p.CheckLayout("pool-after")
+	p.run(`document.querySelector('#pool summary').click()`)
+	p.AwaitText(txid)
+}
+
+func TestOperatorCancelsAPayday(t *testing.T) {
+	p, _ := newPoolPage(t)
+	p.mineReward()
+	p.AwaitText("Provisional 50.00000000")
+	p.cluster.Mine(coinbaseMaturity - 1)
+	p.cluster.AwaitBroadcast()
+
+	p.AwaitText("3 miners Paying", "Cancel…")
+	p.Click("Cancel…")
+	p.confirm("Propose cancellation")
+	p.AwaitText("Cancel payment 1")
+	p.approve(p.openProposals()[0].Name, "bob", "carol")
+	p.AwaitText("3 miners Being canceled, but may still be paid")
+	p.CheckLayout("pool-canceling")
+	p.cluster.AwaitBroadcast()
+	p.cluster.Mine(1)
+	p.AwaitText("3 miners Canceled Cancellation confirmed")
+}
+
+func TestPoolSectionShowsWhatNeedsAttention(t *testing.T) {
+	p, poolAddress := newPoolPage(t)
+	script, err := bitcoin.ParseAddress(bitcoin.Regtest, poolAddress)
+	p.check("parse the pool's address", err)
+	_, err = p.cluster.Regtest().Mine(1, script) // the pool node doesn't know this block
+	p.check("mine", err)
+	for range 5 {
+		p.mineReward()
+	}
+	p.AwaitText("A reward is undecided", "Undecided 50.00000000 BTC On this node:", "Provisional 250.00000000",
+		"They don’t cover undecided rewards")
+	p.CheckLayout("pool-undecided")
+	wantGuideLinkWorks(p)
+
+	closePool := &pb.Proposal{Change: &pb.Proposal_ClosePool_{ClosePool: new(pb.Proposal_ClosePool)}}
+	proposal := p.propose("bob", closePool)
+	p.AwaitText("1 proposal waiting for you.")
+	p.await(`document.querySelector('.card.yours').offsetTop < document.querySelector('#pool').offsetTop`)
+	p.approve(proposal, "carol", "dave")
+	p.AwaitText("Mining pool Closed", "stop mining to this address")
+
+	for _, name := range []string{"alice", "bob"} {
+		_, err := p.cluster.Member(name).Pause(t.Context(), "")
+		p.check("pause "+name, err)
+	}
+	p.AwaitText("Next payday On hold Too many members are paused", "This node is paused, so it won’t take part")
+	p.CheckLayout("pool-paused")
+
+	p.logIn("carol", pb.AccessLevel_ACCESS_LEVEL_READ)
+	p.overlay("GetStatus", &pb.Status{Diagnoses: []*pb.Diagnosis{{Level: pb.Diagnosis_LEVEL_OK, Kind: "healthy"}}})
+	p.overlay("GetPool", &pb.Pool{PaydayProposal: "proposals/7", AddressWarning: "the keys may be stolen"})
+	p.AwaitText("Waiting for votes See proposal 7", "The keys may be stolen")
+	p.WantNoText(poolAddress)
+	failure := &pb.Wait{Reason: pb.Wait_REASON_PUBLISHING_FAILED, EndingEvent: "the disk has space"}
+	p.overlay("GetStatus", &pb.Status{Waits: []*pb.Wait{failure}})
+	p.AwaitText("Fallback payouts Not published Waiting until the disk has space")
+	p.CheckLayout("pool-problems")
+
+	p.logIn("carol", pb.AccessLevel_ACCESS_LEVEL_READ)
+	p.cluster.Stop("alice")
+	p.cluster.Stop("bob")
+	p.AwaitText("Fallback payouts Unknown")
+}
+
+// wantGuideLinkWorks checks that the pool section links to a heading that exists.
+func wantGuideLinkWorks(p page) {
+	p.t.Helper()
+	link := browser.Eval[string](p.Browser, `document.querySelector('#pool .note a').href`)
+	_, target, _ := strings.Cut(link, "/blob/main/")
+	path, anchor, _ := strings.Cut(target, "#")
+	guide, err := os.ReadFile(filepath.Join("../../..", path))
+	p.check("read the guide", err)
+
+	heading := "# " + strings.ReplaceAll(anchor, "-", " ") + "\n"
+	if !strings.Contains(strings.ToLower(string(guide)), heading) {
+		p.t.Errorf("the page links to %s, but that guide has no heading %q", link, heading)
+	}
+}
