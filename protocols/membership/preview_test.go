@@ -70,6 +70,8 @@ func TestPreviewCountsNoOtherPendingMember(t *testing.T) {
 	}
 	wantNodes(t, "members afterwards", idsOf(p.After), 1, 2, 3)
 	wantNodes(t, "other pending members", idsOf(p.PendingMembers), 4)
+	wantNodes(t, "members once it joins", idsOf(p.Eventual), 1, 2, 3, 4)
+	wantNodes(t, "members once it has left", idsOf(b.m.PreviewLeave(idOf(4)).Eventual), 0, 1, 2, 3)
 
 	for remaining, want := range map[int]bool{4: false, 3: true} { // it could be seated before the decision
 		if p, _ := b.m.Preview(proposal(RemoveProposal(1, idOf(4), remaining))); p.Weakens() != want {
