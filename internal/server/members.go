@@ -144,7 +144,11 @@ func (s *service) Leave(ctx context.Context, request *pb.LeaveRequest) (*pb.Leav
 		if err != nil {
 			return nil, err
 		}
-		return &pb.LeaveResponse{Preview: membersPreview(p, s.funds)}, nil
+		conv, err := s.readConverter(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return &pb.LeaveResponse{Preview: conv.membersPreview(p)}, nil
 	}
 
 	if err := s.member.Members().Leave(ctx); err != nil {

@@ -5,11 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/server/diagnosis"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -27,8 +26,12 @@ func (conv converter) notice(n membership.Notice, pending []member.Peer) *pb.Not
 	}
 	out.Text += sparesText(pending)
 
-	name := conv.argument(n.Member)
+	name := diagnosis.Argument(conv.Names, n.Member.NodeID())
 	t := conv.Committee.Threshold()
+	invite := &pb.Notice_Step{
+		Text:    "To replace it and keep the threshold, invite a new member you trust",
+		Command: "frostfed member invite",
+	}
 	admit := &pb.Notice_Step{
 		Text:    fmt.Sprintf("Then %d operators admit the new member's card", t),
 		Command: "frostfed member admit CARD --replace " + name,
@@ -37,29 +40,27 @@ func (conv converter) notice(n membership.Notice, pending []member.Peer) *pb.Not
 		Text:    fmt.Sprintf("Or %d operators remove it, which weakens the federation", t),
 		Command: "frostfed member remove " + name + " --weaken",
 	}
+
+	switch {
+	case n.Irreplaceable:
+		out.Text += " It can't be replaced, because a new member can't pay its deposit until the first key exists."
+		remove.Text = fmt.Sprintf("%d operators can remove it, which weakens the federation", t)
+	case n.Spare != nil:
+		out.Steps = []*pb.Notice_Step{{
+			Text:    fmt.Sprintf("To replace it now and keep the threshold, %d operators promote %s", t, n.Spare.Name),
+			Command: "frostfed member admit " + n.Spare.String() + " --replace " + name,
+		}}
+	case n.Successor != nil:
+		remove.Text = fmt.Sprintf("%s is already admitted, and takes the seat if %d operators remove %s",
+			n.Successor.Name, t, n.Member.Name)
+		invite.Text = "Or, to fill the seat with someone else, invite another new member you trust"
+		out.Steps = []*pb.Notice_Step{remove, invite, admit}
+	default:
+		out.Steps = []*pb.Notice_Step{invite, admit}
+	}
 	if conv.funds.HasBonds() {
 		remove.Text += " (if they all add --slash, it pays the downtime penalty)"
 		admit.Text += ", and the new member pays its deposit"
-	}
-	out.Steps = []*pb.Notice_Step{
-		{
-			Text:    "To replace it and keep the threshold, invite a new member you trust",
-			Command: "frostfed member invite",
-		},
-		admit,
-	}
-
-	if n.HasSpare {
-		out.Steps[0] = &pb.Notice_Step{
-			Text:    "To replace it now and keep the threshold, look up a spare's card",
-			Command: "frostfed member list --json",
-		}
-		admit.Text = fmt.Sprintf("Then %d operators promote that spare", t)
-	}
-	if n.Irreplaceable {
-		out.Text += " It can't be replaced, because a new member can't pay its deposit until the first key exists."
-		out.Steps = nil
-		remove.Text = fmt.Sprintf("%d operators can remove it, which weakens the federation", t)
 	}
 
 	switch {
@@ -67,7 +68,7 @@ func (conv converter) notice(n membership.Notice, pending []member.Peer) *pb.Not
 		// Too few members would remain after a removal.
 	case n.RemoveAfter != nil:
 		out.Text += " Members are removed one at a time, so decide about " + n.RemoveAfter.Name + " first."
-	default:
+	case n.Successor == nil:
 		out.Steps = append(out.Steps, remove)
 	}
 	return out
@@ -91,14 +92,4 @@ func sparesText(pending []member.Peer) string {
 		return rule + " No spare is ready."
 	}
 	return rule + " Ready spares: " + strings.Join(ready, ", ") + "."
-}
-
-// argument returns the command-line argument that identifies a node: its name, or its peer ID if the name is ambiguous.
-func (conv converter) argument(card *membership.Card) string {
-	for id, name := range conv.Names {
-		if name == card.Name && id != card.NodeID() {
-			return peer.ID(card.NodeID()).String()
-		}
-	}
-	return card.Name
 }

@@ -27,7 +27,8 @@ func TestNoticeCommandsAvoidAmbiguousNames(t *testing.T) {
 }
 
 func TestNoticeOmitsImpossibleReplacement(t *testing.T) {
-	conv := converter{Roster: rpc.Roster{Staying: make([]module.MemberID, 4)}, funds: noFunds{}}
+	names := map[module.MemberID]string{new(membership.Card).NodeID(): "dave"}
+	conv := converter{Roster: rpc.Roster{Names: names, Staying: make([]module.MemberID, 4)}, funds: noFunds{}}
 	steps := conv.notice(membership.Notice{Member: &membership.Card{Name: "dave"}, Irreplaceable: true}, nil).Steps
 	if len(steps) != 1 || steps[0].Command != "frostfed member remove dave --weaken" {
 		t.Errorf("steps = %v, want only the removal", steps)
@@ -59,7 +60,7 @@ func TestPreviewWarnsIfANewMemberReusesAnAddress(t *testing.T) {
 		p.Before = []*membership.Card{old}
 		p.After = c.after
 
-		got := strings.Join(membersPreview(&p, noFunds{}).Warnings, " ")
+		got := strings.Join(converter{funds: noFunds{}}.membersPreview(&p).Warnings, " ")
 		if strings.Contains(got, "same address") != c.warns {
 			t.Errorf("warnings = %q, want one about the address: %t", got, c.warns)
 		}
@@ -69,20 +70,27 @@ func TestPreviewWarnsIfANewMemberReusesAnAddress(t *testing.T) {
 func TestNoticeSaysWhatTheSparesWillDo(t *testing.T) {
 	card := &membership.Card{Name: "erin"}
 	spare := membership.Node{Card: card, Spare: true, SpareSerial: 1}
-	const invite, list = "frostfed member invite", "frostfed member list --json"
+	promoted := membership.Node{Card: card, SpareSerial: 1}
+	const invite = "frostfed member invite"
+	promote := "frostfed member admit " + card.String() + " --replace dave"
 	cases := map[string]struct {
 		pendingMember   member.Peer
 		ending, command string
 	}{
 		"a new member":     {member.Peer{Node: membership.Node{Card: card}}, warnMayBeAttacked, invite},
-		"a ready spare":    {member.Peer{Node: spare}, "member_timeout. Ready spares: erin.", list},
+		"a ready spare":    {member.Peer{Node: spare}, "member_timeout. Ready spares: erin.", promote},
 		"an unfit spare":   {member.Peer{Node: spare, PassedOver: true}, "No spare is ready.", invite},
-		"a promoted spare": {member.Peer{Node: membership.Node{Card: card, SpareSerial: 1}}, warnMayBeAttacked, list},
+		"a promoted spare": {member.Peer{Node: promoted}, warnMayBeAttacked, promote},
 	}
+	dave := new(membership.Card)
+	conv := converter{Roster: rpc.Roster{Names: map[module.MemberID]string{dave.NodeID(): "dave"}}, funds: noFunds{}}
 
 	for name, c := range cases {
-		notice := membership.Notice{Member: new(membership.Card), HasSpare: c.command == list}
-		n := converter{funds: noFunds{}}.notice(notice, []member.Peer{c.pendingMember})
+		notice := membership.Notice{Member: dave}
+		if c.command == promote {
+			notice.Spare = card
+		}
+		n := conv.notice(notice, []member.Peer{c.pendingMember})
 		if !strings.HasSuffix(n.Text, c.ending) {
 			t.Errorf("with %s the notice is %q, want the ending %q", name, n.Text, c.ending)
 		}

@@ -27,9 +27,13 @@ type Notice struct {
 	// then, because there's no address for their deposits.
 	Irreplaceable bool
 
-	// HasSpare is true if it would help to give this seat to a spare, either by promoting an idle one or by reassigning
-	// one from another seat (spec M11).
-	HasSpare bool
+	// Spare is a spare that it would help to give this seat to, either by promoting it or by reassigning it from
+	// another seat (spec M11). It's nil if there is none.
+	Spare *Card
+
+	// Successor is a pending member that was admitted without replacing anyone. It can't be admitted again (spec M2),
+	// but takes this member's place if the operators remove the member. It's nil unless that's the best way out.
+	Successor *Card
 
 	// RemoveAfter is the member whose removal should be decided first. It's nil for the most urgent notice, which is
 	// the only one that suggests a removal. If two removal proposals were open at the same time, the first to pass
@@ -60,7 +64,7 @@ func (r *Reactor) Notices(absent, skippable []module.MemberID) []Notice {
 			Member:        n.Card,
 			Due:           true,
 			Irreplaceable: r.state.isInSetupWithBonds(),
-			HasSpare:      r.hasSpareFor(n, slices.Concat(absent, awaitedNodes)),
+			Spare:         r.spareFor(n, slices.Concat(absent, awaitedNodes)),
 		}
 
 		i := slices.IndexFunc(overdue, func(id timerID) bool { return id.node == n.ID })
@@ -90,20 +94,32 @@ func (r *Reactor) Notices(absent, skippable []module.MemberID) []Notice {
 	for i := range notices {
 		if first := slices.MinFunc(notices, byUrgency).Member; first != notices[i].Member {
 			notices[i].RemoveAfter = first
+		} else if notices[i].Spare == nil && !notices[i].Irreplaceable {
+			notices[i].Successor = r.state.successor()
 		}
 	}
 	return notices
 }
 
-// hasSpareFor reports whether giving seat to a spare would help. That's the case if an idle spare is ready. It's also
-// the case if a promoted spare should be reassigned, because seat is blocking the key ceremony and the member that the
-// spare is currently replacing isn't.
+// successor returns the card for [Notice.Successor], or nil if there is none or the committee is too small for a
+// removal.
+func (s *state) successor() *Card {
+	additional := s.entering().filter(func(n *Node) bool { return n.Replaces == "" })
+	if len(additional) == 0 || len(s.staying()) <= MinMembers {
+		return nil
+	}
+	return additional[0].Card
+}
+
+// spareFor returns a spare that should be given seat, or nil. That's either an idle spare that's ready, or a promoted
+// one that should be reassigned, because seat is blocking the key ceremony and the member that the spare is currently
+// replacing isn't.
 //
 // missing lists the nodes that are unresponsive or that the ceremony is waiting for.
-func (r *Reactor) hasSpareFor(seat *Node, missing []module.MemberID) bool {
+func (r *Reactor) spareFor(seat *Node, missing []module.MemberID) *Card {
 	m := r.state
 	blocks := func(n *Node) bool { return n != nil && (n.hasCheated() || slices.Contains(missing, n.ID)) }
-	return slices.ContainsFunc(m.pending, func(n *Node) bool {
+	candidates := m.pending.filter(func(n *Node) bool {
 		if !n.isAdmittedAsSpare() || !m.mayEnter(n.ID) || m.isObsoleteSpare(n.ID) {
 			return false
 		}
@@ -113,6 +129,10 @@ func (r *Reactor) hasSpareFor(seat *Node, missing []module.MemberID) bool {
 		}
 		return blocks(seat) && !blocks(m.staying().find(n.Replaces))
 	})
+	if len(candidates) == 0 {
+		return nil
+	}
+	return candidates[0].Card
 }
 
 func byUrgency(a, b Notice) int {

@@ -2,9 +2,11 @@ package membership
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -94,5 +96,33 @@ func TestNoticeOfAFounderOutlastsAReplacementThatCannotPay(t *testing.T) {
 	o.complete()
 	if got := o.reactor.Notices([]module.MemberID{idOf(2)}, nil); len(got) != 1 || got[0].Irreplaceable {
 		t.Errorf("notices after setup = %+v, want one that offers a replacement", got)
+	}
+}
+
+// TestNoticeNamesASuccessorOnlyIfARemovalCanPass checks rule M9.
+func TestNoticeNamesASuccessorOnlyIfARemovalCanPass(t *testing.T) {
+	cases := map[string]struct {
+		n         int
+		admission module.Motion
+		absent    []int
+		want      []bool // whether each notice has a successor
+	}{
+		"an additional member":       {4, admitAt(1, 9), []int{1}, []bool{true}},
+		"someone else's replacement": {4, replaceAt(1, 2, 9), []int{1}, []bool{false}},
+		"two absent members":         {7, admitAt(1, 9), []int{1, 2}, []bool{true, false}},
+		"too few for a removal":      {2, admitAt(1, 9), []int{1}, []bool{false}},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, c.n)
+			b.decide(c.admission)
+
+			notices := newObserver(b).reactor.Notices(xslices.Map(c.absent, idOf), nil)
+
+			got := xslices.Map(notices, func(n Notice) bool { return n.Successor != nil })
+			if !slices.Equal(got, c.want) {
+				t.Errorf("notices with a successor = %v, want %v", got, c.want)
+			}
+		})
 	}
 }

@@ -367,8 +367,8 @@ func TestNoticeOffersOnlyASpareThatHelps(t *testing.T) {
 
 			notices := o.reactor.Notices(xslices.Map(c.absent, idOf), nil)
 
-			if len(notices) != 1 || notices[0].HasSpare != c.want {
-				t.Errorf("the notices are %+v, want one with HasSpare = %t", notices, c.want)
+			if len(notices) != 1 || (notices[0].Spare != nil) != c.want {
+				t.Errorf("the notices are %+v, want one that suggests a spare: %t", notices, c.want)
 			}
 		})
 	}

@@ -73,8 +73,9 @@ func (r report) diagnoseFirstCommittee(absent []module.MemberID) (Diagnosis, boo
 	const cause = "setup is waiting for {members} (online but not participating)"
 	action := steps(
 		"if this persists, "+compareCharters,
-		"any founder with a different charter must start over with 'frostfed init'",
-		"then add that founder with 'frostfed member admit --replace', or create the federation again",
+		"any founder with a different charter must start over with 'frostfed init --dir NEW --name NAME'",
+		"then create the federation again",
+		"or, if there are no bonds, add it with 'frostfed member admit CARD --replace {argument}'",
 	)
 	return r.render(levelWarning, "charter", cause, action, unheard...), true
 }

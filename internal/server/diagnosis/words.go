@@ -14,9 +14,15 @@ import (
 )
 
 // render builds a diagnosis from cause and action templates. In both, {members} expands to the members' names and
-// {operators} to a phrase such as "the operator of bob" or "you".
+// {operators} to a phrase such as "the operator of bob" or "you". {argument} identifies the first member in a command,
+// and {replace} is the command that replaces it.
 func (r report) render(level pb.Diagnosis_Level, kind, cause, action string, members ...module.MemberID) Diagnosis {
-	fill := strings.NewReplacer("{members}", r.list(members), "{operators}", r.operators(members)).Replace
+	fill := strings.NewReplacer(
+		"{members}", r.list(members),
+		"{operators}", r.operators(members),
+		"{argument}", r.argument(members),
+		"{replace}", r.replaceCommand(members),
+	).Replace
 	texts := xslices.Map(strings.Split(action, stepSeparator), fill)
 
 	d := Diagnosis{Level: level, Kind: kind, Cause: fill(cause), Action: strings.Join(texts, "; "), Members: members}

@@ -97,6 +97,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 	alice.wantJSON("member list", "member history", "member invite", "member remove frank")
 }
 
+// With only two members staying, the dead one can't be removed, so the operators have to redo the admission.
 func TestAdmissionThatForgetsToReplaceADeadMemberIsRepaired(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 3)
@@ -104,6 +105,7 @@ func TestAdmissionThatForgetsToReplaceADeadMemberIsRepaired(t *testing.T) {
 	alice := voters[0]
 	c.Stop("member3")
 	alice.until("status", "^NOTICE: member3 is not responding")
+	together(voters, "member remove member2 --weaken --yes")
 
 	_, card := alice.invite(c, "erin")
 	alice.run("member admit "+card, cli.ExitError, "^WARNING: member3 is staying but isn't responding")

@@ -94,7 +94,7 @@ func TestSparesAreSeatedAndReported(t *testing.T) {
 
 	// A second, manual replacement exposes the key.
 	c.Stop("member3")
-	alice.until("status", "(?s)a spare's card.*admit CARD --replace member3")
+	alice.until("status", `promote \w+:\n +frostfed member admit frostcard\S+ --replace member3`)
 	together([]terminal{alice, all[1], erin}, "member admit --yes --wait --replace member3 "+card, "frank is a member")
 	wantEvent(pb.Event_TYPE_SPARE_SEATED, "these application keys: orders")
 	alice.until("status", "old shares put application keys at risk: orders")
