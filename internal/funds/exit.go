@@ -228,7 +228,7 @@ func (s *claimSearch) scan(dir datadir.Dir, from bitcoin.Height) error {
 		}
 		if err != nil {
 			return hint.Add(fmt.Errorf("search block %d for the bond: %w", height, err),
-				"if your node is pruned, use 'frostfed rescue bond exit', which doesn't need old blocks")
+				"if your node is pruned, see 'frostfed rescue bond exit --help', which doesn't need old blocks")
 		}
 
 		for _, tx := range block.Transactions {

@@ -52,7 +52,7 @@ func TestCancellationWinsBelowOneSatPerVByte(t *testing.T) {
 			run("alice,bob", "frostfed payout cancel "+c.id, "Pending")
 		} else {
 			run("alice,bob", "frostfed payout cancel --wait "+c.id+" 2> $USER.txt || test $? = 7", "")
-			run("alice", "frostfed status || true", "…must run 'frostfed payout bump --payment' immediately")
+			run("alice", "frostfed status || true", "…must run 'frostfed payout bump --payment …' immediately")
 			said := string(readFile(t, r.dir+"/alice.txt"))
 			advice := bumpAdvice.FindStringSubmatch(said)
 			t.Log(said)

@@ -33,7 +33,7 @@ func (r report) diagnoseHalt() (Diagnosis, bool) {
 	switch {
 	case r.Role == member.RoleOutsider && reason == member.WaitAdmission:
 		return r.render(levelWarning, member.WaitAdmission, "this node hasn't been admitted yet",
-			"send the output of 'frostfed admin card' to the operators so they can run 'frostfed member admit'"), true
+			"send the output of 'frostfed admin card' to the operators, who must vote to admit it"), true
 	case r.Role == member.RoleOutsider && reason != replica.WaitVoting:
 		return r.diagnoseIssuer(), true
 	case reason == replica.WaitQuorum:

@@ -135,7 +135,7 @@ var knownErrors = []struct {
 	{backup.ErrPassphrase, ReasonWrongPassphrase, "use the passphrase that was set when the backup was taken"},
 	{backup.ErrInvalid, ReasonCheckFailed, "use another copy of the backup"},
 	{backup.ErrExists, ReasonAlreadyExists,
-		"choose a different name, and keep the old backup until the new one passes 'frostfed backup check'"},
+		"choose a different name, and keep the old backup until the new one passes 'frostfed backup check FILE'"},
 	{backup.ErrNotEmpty, ReasonAlreadyExists,
 		"move the old directory aside (don't delete it), or choose a different one with --dir"},
 	{backup.ErrNoRecovery, ReasonFailed, "pass any member's recovery.json with --recovery"},

@@ -143,14 +143,14 @@ func (a *App) readToken(path string) (string, error) {
 	token := strings.TrimSpace(string(text))
 	if !tokenText.MatchString(token) {
 		return "", hint.Add(fmt.Errorf("%s doesn't contain a token", path),
-			"save the line printed by 'frostfed admin token create' to that file")
+			"save the line printed by 'frostfed admin token create NAME --access LEVEL' to that file")
 	}
 	return token, nil
 }
 
 // badTokenHint returns the hint for a call that the node refused because its token is missing, revoked or expired.
 func (a *App) badTokenHint() string {
-	const create = "create a token with 'frostfed admin token create' on the node's machine"
+	const create = "create a token with 'frostfed admin token create NAME --access LEVEL' on the node's machine"
 	if a.remote.tokenFile == "" {
 		return create + ", save it to a file, and pass that with --token-file"
 	}

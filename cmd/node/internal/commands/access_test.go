@@ -70,7 +70,7 @@ func TestTokensAndSessions(t *testing.T) {
 		list := []string{"admin", "token", "list", "--api", url}
 		execute(t, "", "", list...).want(t, cli.ExitError, "pass it with --api-cert")
 		list = append(list, "--api-cert", cert)
-		execute(t, "", "", list...).want(t, cli.ExitError, "'frostfed admin token create' .* --token-file")
+		execute(t, "", "", list...).want(t, cli.ExitError, "'frostfed admin token create NAME .* --token-file")
 
 		file, _ := newToken("root", "admin")
 		list = append(list, "--token-file", file)

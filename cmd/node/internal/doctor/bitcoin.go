@@ -67,7 +67,8 @@ func rateEstimate(policy chain.RelayPolicy) Check {
 	const name = "fee estimate"
 	if policy.FeeRate == 0 {
 		return warning(name, "not available; if too many nodes have no estimate, payments will only offer 1 sat/vB",
-			"run the node without blocksonly and wait a few hours; use 'frostfed payout bump' if a payout is stuck")
+			"run the node without blocksonly and wait a few hours; "+
+				"use 'frostfed payout bump ID --fee-rate RATE' if a payout is stuck")
 	}
 	return ok(name, "the node estimates %v", policy.FeeRate)
 }

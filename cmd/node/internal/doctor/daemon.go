@@ -140,20 +140,20 @@ const nearLimit = 80
 
 var limitActions = map[pb.Usage_Bound]string{
 	pb.Usage_BOUND_MEMBERS:               "remove a member or pending member before admitting another",
-	pb.Usage_BOUND_KEYS:                  "retire unused keys with 'frostfed key retire'",
+	pb.Usage_BOUND_KEYS:                  "retire unused keys with 'frostfed key retire NAME'",
 	pb.Usage_BOUND_OPEN_PROPOSALS:        endProposals,
 	pb.Usage_BOUND_OPEN_PROPOSAL_BYTES:   endProposals,
 	pb.Usage_BOUND_PROPOSAL_REQUEST_IDS:  "batch payouts to create fewer proposals; each ID is kept for a week",
 	pb.Usage_BOUND_OPEN_SIGNING_REQUESTS: endRequests,
 	pb.Usage_BOUND_OPEN_SIGNING_BYTES:    endRequests,
 	pb.Usage_BOUND_UNCONFIRMED_PAYMENTS:  "run 'frostfed payout list' to see why payments aren't confirming",
-	pb.Usage_BOUND_UNPAID_ADDRESSES:      "raise the quota with 'frostfed wallet watch'",
-	pb.Usage_BOUND_ADDRESSES_PER_BLOCK:   "wait for a block, or raise the gap limit with 'frostfed wallet watch'",
+	pb.Usage_BOUND_UNPAID_ADDRESSES:      "raise the quota with 'frostfed wallet watch --unpaid NUMBER'",
+	pb.Usage_BOUND_ADDRESSES_PER_BLOCK:   "wait for a block, or run 'frostfed wallet watch --gap-limit NUMBER'",
 	pb.Usage_BOUND_DAILY_SAT:             "wait, or raise policy.daily_limit and run 'frostfed admin reload'",
 }
 
 const (
-	endProposals = "have the other operators vote, or use 'frostfed proposal withdraw'"
+	endProposals = "have the other operators vote, or use 'frostfed proposal withdraw NUMBER'"
 	endRequests  = "list open requests with 'frostfed sign list', and check the members' validators"
 )
 

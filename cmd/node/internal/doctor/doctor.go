@@ -194,7 +194,7 @@ func failed(name string, err error, action string) []Check {
 // Actions shared by several checks.
 const (
 	asOwner       = "run this as the user who runs the daemon"
-	restoreBackup = "create a new data directory with 'frostfed backup restore'"
+	restoreBackup = "create a new data directory with 'frostfed backup restore FILE'"
 	correctClock  = "fix the clock and enable NTP; request deadlines depend on it"
 	readLog       = "check the daemon's log"
 )

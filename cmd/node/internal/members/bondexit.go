@@ -65,7 +65,7 @@ node didn't respond.`,
 			switch {
 			case errors.Is(err, funds.ErrNothingToExit):
 				return cli.Hinted(err, "check your wallet for a refund; if the membership changed since this node "+
-					"last ran, get exit.claims from 'frostfed bond status --export' and pass it with --claims")
+					"last ran, get exit.claims from 'frostfed bond status --export DIR' and pass it with --claims")
 			case errors.Is(err, bitcoin.ErrFeeRate):
 				return cli.Usage(err, "pass --fee-rate in sat/vB")
 			case err != nil:
@@ -146,7 +146,7 @@ func exitOptions(a *cli.App, f exitFlags, networkName string) (funds.BondExitOpt
 		}
 		if opts.Claims, err = bond.DecodeUTXOs(raw); err != nil {
 			return opts, cli.Hinted(fmt.Errorf("%s: %w", f.claims, err),
-				"use the exit.claims file written by 'frostfed bond status --export'")
+				"use the exit.claims file written by 'frostfed bond status --export DIR'")
 		}
 	}
 	return opts, nil

@@ -150,8 +150,8 @@ JSON: the API's Token.`,
 					"for what it opened and what was already decided.\n"+
 					"With double-sign protection, a payload that's already bound to its reference "+
 					"will still be signed unless you reject the request or pause.\n"+
-					"Its open signing requests can block yours until you cancel them with 'frostfed sign cancel'.\n"+
-					"So can its proposals, until you withdraw them with 'frostfed proposal withdraw'.\n"+
+					"Its open signing requests can block yours until you cancel them with 'frostfed sign cancel ID'.\n"+
+					"So can its proposals, until you withdraw them with 'frostfed proposal withdraw NUMBER'.\n"+
 					"Its other actions, such as rejections and reward corrections, still stand; "+
 					"see audit/ in the data directory.\n"+
 					"To override a rejection, run 'frostfed proposal approve --override ID'.\n",

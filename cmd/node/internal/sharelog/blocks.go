@@ -103,7 +103,7 @@ func (t *Tracker) search(ctx context.Context, f *logFile, hash chainhash.Hash) e
 	}
 	if len(t.window.sums) == 0 { // Answers are permanent, and this one wouldn't pay anyone.
 		return hint.Add(publicError(fmt.Sprintf("no share up to block %d reaches --maxdiff", f.Height)),
-			"lower --maxdiff to ckpool's maxdiff, or set the reward's balance table with 'frostfed pool correct'")
+			"lower --maxdiff to ckpool's maxdiff, or set the balance table with 'frostfed pool correct REWARD FILE'")
 	}
 	return t.storeAnswer(f.Height, hash, block.Transactions[0], t.byAddress(maxWeights))
 }

@@ -124,7 +124,7 @@ JSON: an object with id, offense, peerId, name, summary and federationId.`,
 			case accused == "" && r.Name == "":
 				return cli.NotReady(
 					fmt.Errorf("%s is evidence against %s, which isn't a known member", args[0], r.PeerID),
-					"if 'frostfed verify federation' or a member you trust lists that peer ID, pass it with --peer")
+					"if 'frostfed verify federation DIR' or a member you trust lists that peer ID, pass it with --peer")
 			}
 			a.Warn(evidence.Caveat(verdict.Kind))
 			return a.Show(r, func(w io.Writer) { printVerdict(w, r) })

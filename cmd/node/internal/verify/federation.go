@@ -75,7 +75,7 @@ members, treasuryKey, lockedSat, reserveSat, tipHeight, tipHash, bonds and close
 			}
 			files, err := verify.ReadFiles(args[0])
 			if err != nil {
-				return cli.Hinted(err, "use a directory written by 'frostfed bond status --export'")
+				return cli.Hinted(err, "use a directory written by 'frostfed bond status --export DIR'")
 			}
 			// Compare IDs before connecting to the Bitcoin node, since the wrong federation may be on a different
 			// network.

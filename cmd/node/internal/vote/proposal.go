@@ -274,7 +274,7 @@ func (s *Session) showRejection(p *pb.Proposal) error {
 	switch p.State {
 	case pb.Proposal_STATE_APPROVED:
 		return cli.NoEffect(cli.ReasonTooLate, fmt.Errorf("too late: proposal %s was approved", id),
-			"see 'frostfed proposal show %s'; 'frostfed payout cancel' may still stop a payment", id)
+			"see 'frostfed proposal show %s'; 'frostfed payout cancel ID' may still stop a payment", id)
 	case pb.Proposal_STATE_UNKNOWN, pb.Proposal_STATE_UNSPECIFIED:
 		return decisionError(p)
 	case pb.Proposal_STATE_OPEN:
@@ -287,7 +287,7 @@ func (s *Session) showRejection(p *pb.Proposal) error {
 	switch {
 	case p.GetPayday() != nil:
 		effect += "\nTomorrow's payday will use the same balance tables unless you change them with " +
-			"'frostfed pool correct'."
+			"'frostfed pool correct REWARD FILE'."
 	case p.GetSweep() != nil:
 		effect += "\nAnother sweep will be proposed tomorrow."
 	}
