@@ -83,6 +83,7 @@ func TestMetricsShowTheFederation(t *testing.T) {
 		"frostfed_chain_lag_blocks 0\n",
 		`frostfed_member_up{member="member2"} 1`,
 		`frostfed_unready{check="log"} 0`,
+		`frostfed_health{state="degraded"} 1`, // two members can't tolerate a failure
 		`frostfed_events_total{type="member_faulty"} 0`,
 		"frostfed_pool_undecided_rewards 0",
 		"frostfed_p2p_frames",

@@ -90,7 +90,9 @@ func TestStatusWarnsOfATokenUntilItIsRevoked(t *testing.T) {
 	warns := func() bool {
 		status, err := operator.GetStatus(t.Context(), new(pb.GetStatusRequest))
 		must.Do(t, err)
-		return slices.ContainsFunc(status.Diagnoses, func(d *pb.Diagnosis) bool { return d.Kind == "token_expiry" })
+		return slices.ContainsFunc(status.Diagnoses, func(d *pb.Diagnosis) bool {
+			return d.Kind == "token_expiry" && d.Reminder
+		})
 	}
 
 	if !warns() {

@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/server/diagnosis"
 )
 
 // probeInterval is how long a probe's result is reused.
@@ -86,6 +87,6 @@ func (s *Server) checkHealth(ctx context.Context, request *pb.CheckHealthRequest
 	if response.Status, err = s.member.GetStatus(ctx, new(pb.GetStatusRequest)); err != nil {
 		return nil, explainEndedToken(ctx, forwardError(err))
 	}
-	response.Healthy = response.Healthy && response.Status.Healthy // A fault may have occurred since the probe.
+	diagnosis.Reconcile(response)
 	return connect.NewResponse(response), nil
 }

@@ -17,7 +17,7 @@ import (
 // if neither is the case, or if the remedies for the node's waits explain the situation better.
 func (r report) diagnoseHalt() (Diagnosis, bool) {
 	if r.Role == member.RoleDeparted {
-		return r.render(levelWarning, "departed", "this node has left the federation or was removed",
+		return r.render(levelWarning, kindDeparted, "this node has left the federation or was removed",
 			"you can shut it down with 'frostfed admin stop'"), true
 	}
 	if r.isHealthy() || r.Log.Stopped != nil {
@@ -265,7 +265,7 @@ func (r report) diagnoseStall(absent []module.MemberID) Diagnosis {
 
 	idle := r.membersWhere(func(p member.Peer) bool { return p.Connected && slices.Contains(r.Log.Awaited, p.ID) })
 	cause := "the log is stalled"
-	action := "all operators must run 'frostfed status'"
+	action := "the other operators must run 'frostfed status' and follow its advice"
 	if len(idle) > 0 {
 		cause += ", with {members} online but not voting"
 		action = "{operators} must run 'frostfed status' and follow its advice"

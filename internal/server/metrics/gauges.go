@@ -32,6 +32,8 @@ var (
 	used  = gauge("bound_used", "Current usage of a limited resource, by the API's Usage.Bound.", "bound")
 	limit = gauge("bound_limit", "Maximum allowed usage of the resource.", "bound")
 
+	health = gauge("health",
+		"Always 1. The state is the status's summary: ok, degraded, critical, waiting or halted.", "state")
 	diagnosis = gauge("diagnosis",
 		"1 for each warning or problem in the status. The level is warning or problem, kind identifies "+
 			"the cause, and text describes it.", "level", "kind", "text")
@@ -131,6 +133,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 func (s *sample) collectStatus(ch chan<- prometheus.Metric) {
 	status := s.status
 	set(ch, info, 1, status.LibraryVersion, status.Network, label(status.Role, "ROLE_"))
+	set(ch, health, 1, label(status.Health, "HEALTH_"))
 	for _, d := range status.Diagnoses {
 		if d.Level != pb.Diagnosis_LEVEL_OK {
 			set(ch, diagnosis, 1, label(d.Level, "LEVEL_"), d.Kind, sentence(d))

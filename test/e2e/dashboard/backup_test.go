@@ -48,6 +48,7 @@ func TestPendingVoteComesBeforeReminders(t *testing.T) {
 		status := new(pb.Status)
 		for _, kind := range test.kinds {
 			warning := &pb.Diagnosis{Level: pb.Diagnosis_LEVEL_WARNING, Kind: kind, Cause: kind, Action: "act"}
+			warning.Reminder = kind != "member_away" && kind != "paused"
 			status.Diagnoses = append(status.Diagnoses, warning)
 		}
 		p.overlay("GetStatus", status)

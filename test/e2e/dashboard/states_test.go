@@ -49,10 +49,10 @@ func TestDashboardIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 	p.confirm("Close")
 
 	p.cluster.Stop("dave")
-	p.AwaitText("3 of 4 online", "one more failure will halt", "The operator of dave must", "last seen")
+	p.AwaitText("Degraded.", "3 of 4 online", "one more failure will halt", "The operator of dave must", "last seen")
 	p.WantNoText("Healthy.")
 	p.cluster.Stop("carol")
-	p.AwaitText("Too few members are online.")
+	p.AwaitText("Halted. Too few members are online.")
 	p.WantNoText("Healthy.")
 	p.CheckLayout("no-quorum")
 

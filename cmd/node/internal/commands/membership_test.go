@@ -41,7 +41,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 
 	_, card := alice.invite(c, "erin")
 	erin := terminal{t, c.Config("erin").Dir}
-	erin.run("status --timeout 200ms", cli.ExitNotReady, `erin \(outsider\)`, "^health .*'frostfed admin card'")
+	erin.run("status --timeout 200ms", cli.ExitNotReady, `erin \(outsider\)`, "^health +waiting: .*admin card'")
 	notMember := erin.run("key rotate", cli.ExitError)
 	erin.run(erin.hintOf(notMember)+" --timeout 200ms", cli.ExitNotReady, "outsider")
 	alice.run("member admit frostcard1:AAAA", cli.ExitError, "hint: ask the card's owner")
@@ -79,7 +79,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 
 	dave.run("member leave", cli.ExitError, "departing +member4", "not confirmed")
 	dave.run("member leave --yes --wait", cli.ExitOK, "can be shut down")
-	dave.run("status --timeout 200ms", cli.ExitNotReady, "^health +NOT OK: .* has left", "'frostfed admin stop'")
+	dave.run("status --timeout 200ms", cli.ExitNotReady, "^health +halted: .* has left", "'frostfed admin stop'")
 	alice.until("member history", `^3 .* 3 of 4 +- +member4`).want(t, cli.ExitOK, `^2 .* 4 of 5 +erin +-`)
 
 	// With four members, a departing member keeps its seat, and every inbox says what to do.

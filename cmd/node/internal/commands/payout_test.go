@@ -351,7 +351,7 @@ func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
 
 	// A pause delays the vote, and the command says so instead of hanging.
 	dave.run("admin pause --reason holiday", cli.ExitOK)
-	dave.run("status --timeout 1m", cli.ExitOK, `^paused +member4: "holiday"`, "^health +PROBLEM: .*member4 paused")
+	dave.run("status --timeout 1m", cli.ExitOK, `^paused +member4: "holiday"`, "^health +critical: .*member4 paused")
 	dave.run("payout create --id a "+list, cli.ExitOK, "^your vote waits +until this member may spend again")
 	dave.run("admin resume", cli.ExitOK)
 	dave.run("payout show a --wait", cli.ExitOK, "has accepted it")

@@ -35,7 +35,7 @@ func TestFailedWritesAreNotOnlyLogged(t *testing.T) {
 	must.Do(t, os.RemoveAll(path("paused.txt")))
 	must.Do(t, os.Remove(path("audit")))
 	alice.run("admin resume", cli.ExitOK)
-	alice.until("status", "^health +ok")
+	alice.until("status", "^health +degraded: the federation will halt if any member fails")
 
 	options := daemon.Options{Dir: alice.dir, File: config.Default("regtest")}
 	options.File.Pool.AddressFile = "missing/address.json"

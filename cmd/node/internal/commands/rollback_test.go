@@ -32,7 +32,7 @@ func TestOldDatabaseHaltsTheMemberUntilItRejoins(t *testing.T) {
 	must.Do(t, os.CopyFS(snapshot, os.DirFS(state)))
 	c.Stop("member3")
 	c.Start("member1")
-	alice.until("status --timeout 1m", "^health +ok")
+	alice.until("status --timeout 1m", "^health +degraded: this node can.t reach member3")
 	c.Stop("member1")
 	files, err := os.ReadDir(snapshot)
 	must.Do(t, err)
@@ -66,5 +66,5 @@ func TestOldDatabaseHaltsTheMemberUntilItRejoins(t *testing.T) {
 	c.Start("member3")
 	must.Do(t, frostfed.Rejoin(cfg, frostfed.Invitation(bob.run("member invite", cli.ExitOK).stdout)))
 	c.Start("member1")
-	alice.until("status --timeout 1m", "^health +ok, but this node is paused")
+	alice.until("status --timeout 1m", "^health +degraded: this node is paused")
 }

@@ -71,7 +71,7 @@ func TestSparesAreSeatedAndReported(t *testing.T) {
 	grace.until("member list", "^frank +spare  ")
 
 	grace.run("admin pause", cli.ExitOK)
-	grace.run("status", cli.ExitNotReady, "^health +NOT OK: this spare is paused")
+	grace.run("status", cli.ExitNotReady, "^health +waiting: this spare is paused")
 	grace.run("member leave --yes --wait", cli.ExitOK, `spares +frank\n`, "can be shut down")
 	wantEvent(pb.Event_TYPE_SPARE_DROPPED, "grace is no longer a spare; spares left: 1")
 	grace.until("status", "this node has left the federation")
@@ -150,7 +150,7 @@ func TestRestoredSpareIsToldToStartAfresh(t *testing.T) {
 	must.Do(t, frostfed.Rejoin(c.Config("erin"), invitation))
 	c.Start("erin")
 
-	status := erin.until("status", "^health +NOT OK: this spare was restored").want(t, cli.ExitNotReady, "new identity")
+	status := erin.until("status", "^health +halted: this spare was restored").want(t, cli.ExitNotReady, "new identity")
 	if strings.Contains(status.stdout, "force-voting") {
 		t.Errorf("status suggested forced voting:\n%s", status.stdout)
 	}
@@ -182,7 +182,7 @@ func TestSeatedRestoredSparesAreNotToldToForceVoting(t *testing.T) {
 	}
 
 	erin := terminal{t, c.Config("erin").Dir}
-	erin.until("status --timeout 300ms", "^health +NOT OK: this node was restored as a spare")
+	erin.until("status --timeout 300ms", "^health +halted: this node was restored as a spare")
 }
 
 func TestRestoredSpareIsNotAskedForDeposit(t *testing.T) {

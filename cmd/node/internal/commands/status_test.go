@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/server/diagnosis"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
@@ -35,17 +36,18 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	// The log advances with three members, but not with two.
 	c.Stop("member4")
 	alice.run("status --timeout 1m", cli.ExitOK)
+	alice.until("status --timeout 1m", "^health +degraded: .*one more failure")
 	c.Stop("member3")
-	alice.run("status --timeout 300ms", cli.ExitNotReady, "^health +NOT OK")
-	alice.until("status --timeout 300ms", "too few members are online: the operators of member3 and member4 must")
-	alice.run("status --timeout 300ms --json", cli.ExitNotReady, `"healthy":false`)
+	alice.run("status --timeout 300ms", cli.ExitNotReady, "^health +(waiting|halted): ")
+	alice.until("status --timeout 300ms", "halted: too few members are online: the operators of member3 and member4")
+	alice.run("status --timeout 300ms --json", cli.ExitNotReady, `"healthy":false`, `"health":"HEALTH_HALTED"`)
 
 	// Three members are connected again, but one of them has lost its database and does not vote.
 	must.Do(t, os.RemoveAll(filepath.Join(carol.dir, "state")))
 	invitation := frostfed.Invitation(alice.run("member invite", cli.ExitOK).stdout)
 	must.Do(t, frostfed.Rejoin(c.Config("member3"), invitation))
 	c.Start("member3")
-	alice.until("status --timeout 300ms", "^health +NOT OK: .*with member3 online but not").want(t, cli.ExitNotReady)
+	alice.until("status --timeout 300ms", "^health +halted: .*with member3 online but not").want(t, cli.ExitNotReady)
 	alice.until("doctor", "^problem +health: .*with member3 online but not voting")
 	carol.until("status --timeout 300ms", "frostfed admin force-voting").want(t, cli.ExitNotReady, "isn't voting")
 	carol.until("status --timeout 300ms", `^ +1\. the operator of member4 must start.*\n +2\. `)
@@ -94,6 +96,7 @@ func TestStatusWithoutAQuorum(t *testing.T) {
 	status := &pb.Status{
 		Committee: &pb.Committee{Members: []*pb.MemberRef{{}, {}, {}, {}, {}}, Threshold: 4, ReachableCount: 3},
 		Diagnoses: []*pb.Diagnosis{{Level: pb.Diagnosis_LEVEL_WARNING, Kind: "quorum", Cause: "keys still sign"}},
+		Health:    pb.Status_HEALTH_HALTED,
 	}
 	r := responses{
 		"CheckHealth": &pb.CheckHealthResponse{Status: status},
@@ -102,7 +105,7 @@ func TestStatusWithoutAQuorum(t *testing.T) {
 	}
 
 	r.execute(t, "", "key list").want(t, cli.ExitOK, "4 of 5 ", "3 of 5, majority")
-	o := r.execute(t, "", "status").want(t, cli.ExitNotReady, "^health +keys still sign")
+	o := r.execute(t, "", "status").want(t, cli.ExitNotReady, "^health +halted: keys still sign")
 	if strings.Contains(o.stderr, "keys still sign") {
 		t.Errorf("the error repeated the diagnosis: %s", o.stderr)
 	}
@@ -167,14 +170,16 @@ func TestStatusDoesNotCallAProblemOK(t *testing.T) {
 	theft := &pb.Diagnosis{Level: pb.Diagnosis_LEVEL_PROBLEM, Cause: "a theft\x1b[2J", Action: "act"}
 	health := &pb.CheckHealthResponse{Healthy: true, Status: &pb.Status{Healthy: true}}
 	health.Status.Diagnoses = []*pb.Diagnosis{theft}
-	responses{"CheckHealth": health}.execute(t, "", "status").want(t, cli.ExitOK, "^health +PROBLEM: a theft\ufffd")
+	health.Status.Health = diagnosis.Health(health.Status)
+	responses{"CheckHealth": health}.execute(t, "", "status").want(t, cli.ExitOK, "^health +critical: a theft\ufffd")
 }
 
 func TestStatusShowsEachStepOnItsOwnLine(t *testing.T) {
 	stall := &pb.Diagnosis{Level: pb.Diagnosis_LEVEL_PROBLEM, Cause: "a stall", Steps: []string{"ask", "act\x1b"}}
-	r := responses{"CheckHealth": &pb.CheckHealthResponse{Status: &pb.Status{Diagnoses: []*pb.Diagnosis{stall}}}}
+	status := &pb.Status{Health: pb.Status_HEALTH_HALTED, Diagnoses: []*pb.Diagnosis{stall}}
+	r := responses{"CheckHealth": &pb.CheckHealthResponse{Status: status}}
 
-	r.execute(t, "", "status").want(t, cli.ExitNotReady, "^health +NOT OK: a stall:\n +1. ask\n +2. act\ufffd\n")
+	r.execute(t, "", "status").want(t, cli.ExitNotReady, "^health +halted: a stall:\n +1. ask\n +2. act\ufffd\n")
 }
 
 func TestACappedFeeRateIsMarked(t *testing.T) {

@@ -98,7 +98,7 @@ func (dc *doctorContext) checkHealth(ctx context.Context) []Check {
 
 	// Leave missing backups to checkBackup, which also works without the daemon.
 	isNoBackup := func(d *pb.Diagnosis) bool { return d.Kind == "no_backup" }
-	diagnoses := slices.DeleteFunc(slices.Clone(cli.Diagnoses(health)), isNoBackup)
+	diagnoses := slices.DeleteFunc(slices.Clone(health.Status.GetDiagnoses()), isNoBackup)
 	if len(diagnoses) == 0 {
 		return []Check{ok("health", "the node is healthy")}
 	}

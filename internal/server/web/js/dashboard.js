@@ -4,7 +4,7 @@ import { dateTime, int, plural, sentence } from './format.js';
 import { logIn, logOut, may } from './api.js';
 import { isMember, isStale, start, state } from './dashboard/state.js';
 import { badge, foreign } from './dashboard/parts.js';
-import { isReminder, problems, reminders, staleAdvice, verdict, waits } from './dashboard/health.js';
+import { problems, reminders, staleAdvice, verdict, waits } from './dashboard/health.js';
 import { inbox, notices, proposals } from './dashboard/inbox.js';
 import { miningPool } from './dashboard/pool.js';
 import { payouts } from './dashboard/payouts.js';
@@ -48,7 +48,7 @@ function loggedOut() {
 const dueCount = () => inbox().length + state.requestCount + notices().length;
 
 /** Whether the inbox takes the headline. Diagnoses are sorted by urgency, so this never hides a real problem. */
-const inboxLeads = () => isMember() && dueCount() > 0 && isReminder(state.status.diagnoses[0]);
+const inboxLeads = () => isMember() && dueCount() > 0 && state.status.diagnoses[0].reminder;
 
 /** Summarizes what's waiting for the operator. */
 function inboxSummary() {

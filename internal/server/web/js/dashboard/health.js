@@ -6,9 +6,6 @@ import { enumText, foreign, mono, quoted } from './parts.js';
 
 const TONES = { LEVEL_OK: 'good', LEVEL_WARNING: 'warn', LEVEL_PROBLEM: 'bad' };
 
-/** Whether a diagnosis is routine upkeep, which can wait until the operator has voted. */
-export const isReminder = d => ['no_backup', 'recovery_copy', 'token_expiry'].includes(d.kind);
-
 /** Shows a sentence, formatting quoted commands as code. */
 function withCode(text) {
   const parts = sentence(text).split(/'(frostfed [^']+)'/); // The captured commands are at the odd indexes.
@@ -33,7 +30,8 @@ export function verdict() {
   const tone = TONES[d.level];
   const cause = sentence(d.cause);
   if (!d.action) return { tone, text: 'Healthy.', why: cause };
-  return { tone, text: cause, why: advice(d) };
+  if (state.status.health === 'HEALTH_OK') return { tone, text: cause, why: advice(d) };
+  return { tone, text: `${sentence(enumText(state.status.health))} ${cause}`, why: advice(d) };
 }
 
 const note = (tone, title, body) => html`<li class="note ${tone}-box"><h2>${title}</h2>${body}</li>`;
@@ -61,7 +59,7 @@ export function problems() {
   const { unrecognizedSpends: spends = [] } = state.wallet ?? {};
   return list([
     ...(spends.length ? [unrecognizedSpends(spends)] : []),
-    ...diagnoses.slice(1).filter(d => d.level !== 'LEVEL_OK' && !isReminder(d)).map(problem),
+    ...diagnoses.slice(1).filter(d => d.level !== 'LEVEL_OK' && !d.reminder).map(problem),
     ...pauses.map(pause),
     ...usage.filter(u => isMember() && isAtLimit(u)).map(limit),
   ]);
@@ -70,7 +68,7 @@ export function problems() {
 /** Lists the reminders, except for one that's already the headline. */
 export function reminders(isVerdictShown) {
   const { diagnoses } = state.status;
-  return list(diagnoses.slice(isVerdictShown ? 1 : 0).filter(isReminder).map(problem));
+  return list(diagnoses.slice(isVerdictShown ? 1 : 0).filter(d => d.reminder).map(problem));
 }
 
 /** How long work must last to be shown. Most steps are brief, and showing them would shift buttons under the cursor. */
