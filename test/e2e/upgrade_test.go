@@ -85,7 +85,7 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	f.replace(dave, newer, "new rules", "warning", "the last member")
 	f.awaitUpgradeWaitsFor()
 	for _, m := range f.Members {
-		m.Await(`^version .*treasury 2`, "status")
+		m.Await(`"module":"treasury","current":"2"`, "status", "--json")
 	}
 
 	// The older binary is refused whether or not the daemon is running, and leaves the records untouched.
