@@ -60,6 +60,26 @@ func TestStalledLogSuggestsNoRemoval(t *testing.T) {
 	})
 }
 
+// TestLateFounderGetsANoticeAfterAMinute checks rule M9.
+func TestLateFounderGetsANoticeAfterAMinute(t *testing.T) {
+	level.Need(t, level.CI)
+	synctest.Test(t, func(t *testing.T) {
+		f := newStoppedFederation(t, nil, nil)
+		for i := range 3 {
+			f.start(i, nil)
+		}
+
+		for _, want := range []int{0, 1} {
+			<-time.After(45 * time.Second)
+			r, err := f.nodes[0].Report(f.context())
+			must.Do(t, err)
+			if len(r.Notices) != want {
+				t.Errorf("notices = %v, want %d", r.Notices, want)
+			}
+		}
+	})
+}
+
 // TestFailedValidatorIsDiagnosedUntilItAnswers checks that rule R10 holds after the request has ended.
 func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 	level.Need(t, level.CI)
