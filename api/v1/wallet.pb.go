@@ -107,9 +107,11 @@ type Balance struct {
 	// The treasury's balance: the sum of spendable_sat, immature_sat and reserved_sat.
 	TotalSat int64 `protobuf:"varint,8,opt,name=total_sat,json=totalSat,proto3" json:"total_sat,omitempty"`
 	// The portion of reserved_sat that unconfirmed sweeps will return to the treasury, after fees.
-	SweepSat      int64 `protobuf:"varint,9,opt,name=sweep_sat,json=sweepSat,proto3" json:"sweep_sat,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SweepSat int64 `protobuf:"varint,9,opt,name=sweep_sat,json=sweepSat,proto3" json:"sweep_sat,omitempty"`
+	// The number of blocks until all of immature_sat is spendable.
+	MissingConfirmationCount int32 `protobuf:"varint,10,opt,name=missing_confirmation_count,json=missingConfirmationCount,proto3" json:"missing_confirmation_count,omitempty"`
+	unknownFields            protoimpl.UnknownFields
+	sizeCache                protoimpl.SizeCache
 }
 
 func (x *Balance) Reset() {
@@ -201,6 +203,13 @@ func (x *Balance) GetTotalSat() int64 {
 func (x *Balance) GetSweepSat() int64 {
 	if x != nil {
 		return x.SweepSat
+	}
+	return 0
+}
+
+func (x *Balance) GetMissingConfirmationCount() int32 {
+	if x != nil {
+		return x.MissingConfirmationCount
 	}
 	return 0
 }
@@ -1517,7 +1526,7 @@ var File_frostfed_v1_wallet_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/wallet.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\x80\x03\n" +
+	"\x18frostfed/v1/wallet.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xbe\x03\n" +
 	"\aBalance\x12\x16\n" +
 	"\x06height\x18\x01 \x01(\x05R\x06height\x12#\n" +
 	"\rspendable_sat\x18\x02 \x01(\x03R\fspendableSat\x12!\n" +
@@ -1529,7 +1538,9 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"queued_sat\x18\x06 \x01(\x03R\tqueuedSat\x128\n" +
 	"\baccounts\x18\a \x03(\v2\x1c.frostfed.v1.Balance.AccountR\baccounts\x12\x1b\n" +
 	"\ttotal_sat\x18\b \x01(\x03R\btotalSat\x12\x1b\n" +
-	"\tsweep_sat\x18\t \x01(\x03R\bsweepSat\x1a@\n" +
+	"\tsweep_sat\x18\t \x01(\x03R\bsweepSat\x12<\n" +
+	"\x1amissing_confirmation_count\x18\n" +
+	" \x01(\x05R\x18missingConfirmationCount\x1a@\n" +
 	"\aAccount\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1b\n" +
 	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xc1\n" +

@@ -34,6 +34,8 @@ func (s *Service) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) (*pb.
 		ChangeSat:    int64(b.Change - b.Sweep),
 		SweepSat:     int64(b.Sweep),
 		QueuedSat:    int64(b.Queued),
+
+		MissingConfirmationCount: int32(b.MissingConfirmations),
 	}
 	for _, account := range slices.Sorted(maps.Keys(b.Accounts)) {
 		out.Accounts = append(out.Accounts, &pb.Balance_Account{Account: account, ValueSat: int64(b.Accounts[account])})

@@ -48,6 +48,7 @@ func (b *bank) testAddresses(t *testing.T) {
 	if got := b.balance(t); got.ImmatureSat != 5_000_000 || got.SpendableSat != 0 {
 		t.Errorf("balance after one block = {%v}, want 5000000 immature", got)
 	}
+	rpctest.WantValue(t, "the missing confirmations", b.balance(t).MissingConfirmationCount, 5)
 
 	b.Mine(5)
 	next(pb.Event_TYPE_BLOCKS_READ)

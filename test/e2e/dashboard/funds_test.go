@@ -88,6 +88,7 @@ func lostAnswerReservesOneAddress(p page) {
 	p.confirm("Close")
 	p.cluster.Send(address, 300_000_000)
 	p.cluster.Mine(1)
+	p.AwaitText("needs 5 more confirmations")
 	p.AwaitText("Immature", "Deposit “first funding”", "Reserve a new address for each payment")
 	p.cluster.Mine(5)
 	p.AwaitText("Spendable 3.00000000")

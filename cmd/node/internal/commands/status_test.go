@@ -194,3 +194,13 @@ func TestACappedFeeRateIsMarked(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusSaysHowManyConfirmationsAreMissing(t *testing.T) {
+	for count, want := range map[int32]string{1: "needs 1 more confirmation$", 5: "needs 5 more confirmations$"} {
+		r := responses{
+			"CheckHealth": &pb.CheckHealthResponse{Healthy: true, Status: new(pb.Status)},
+			"GetBalance":  &pb.Balance{ImmatureSat: 1000, MissingConfirmationCount: count},
+		}
+		r.execute(t, "", "status").want(t, cli.ExitOK, "^immature .*"+want)
+	}
+}

@@ -56,10 +56,15 @@ func BalanceFields(b *pb.Balance) [][2]string {
 	noted := func(sat int64, note string) string {
 		return cli.UnlessZero(sat, func(sat int64) string { return cli.Amount(sat) + " " + note })
 	}
+	immature := fmt.Sprintf("needs %d more confirmations", b.MissingConfirmationCount)
+	if b.MissingConfirmationCount == 1 {
+		immature = "needs 1 more confirmation"
+	}
+
 	rows := [][2]string{
 		{"total", cli.Amount(b.TotalSat)},
 		{"spendable", cli.Amount(b.SpendableSat)},
-		{"immature", noted(b.ImmatureSat, "needs more confirmations")},
+		{"immature", noted(b.ImmatureSat, immature)},
 		{"reserved", noted(b.ReservedSat, "held by payments in progress")},
 		{"  sweep", noted(b.SweepSat, "moving to the federation's current key")},
 		{"  change", noted(b.ChangeSat, "returns to the treasury")},

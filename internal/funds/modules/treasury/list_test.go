@@ -508,6 +508,8 @@ func TestBalanceDividesUpAllUTXOs(t *testing.T) {
 		Reserved:  btc,
 		Queued:    5 * btc,
 		Change:    btc - 50_000 - w.payment("paying").Newest().Fee(),
+
+		MissingConfirmations: 89,
 	}
 	if got := w.node().treasury.Balance(); got != want {
 		t.Errorf("balance = %+v, want %+v", got, want)

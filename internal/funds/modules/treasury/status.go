@@ -98,6 +98,9 @@ type Balance struct {
 	// Immature is the value of the outputs that don't have enough confirmations to spend yet.
 	Immature bitcoin.Sat
 
+	// MissingConfirmations is the number of blocks until all of Immature is spendable.
+	MissingConfirmations int
+
 	// Reserved is the value of the outputs reserved by open payments. Change is the part of it that those payments will
 	// return to the treasury.
 	Reserved, Change bitcoin.Sat
@@ -129,6 +132,7 @@ func (m *Module) Balance() Balance {
 	for utxo := range m.chain.Recent(Name) {
 		if _, isReserved := m.wallet.ReservedBy(utxo.OutPoint); !isReserved && !m.wallet.IsMature(utxo) {
 			balance.Immature += utxo.Value
+			balance.MissingConfirmations = max(balance.MissingConfirmations, m.wallet.MissingConfirmations(utxo))
 		}
 	}
 	balance.Spendable = m.chain.Balance(Name) - balance.Reserved - balance.Immature

@@ -130,17 +130,20 @@ func (m *Module) releasesEarly(p Payment, utxo chainstate.Output) bool {
 	return !p.State.IsUnconfirmed() && !p.Exempt && m.chain.IsRetired(utxo.Key)
 }
 
-// IsMature reports whether a UTXO has enough confirmations to spend: FinalDepth for a coinbase output, one for an
-// output of the wallet's own transaction, and DepositDepth for anything else.
-func (m *Module) IsMature(utxo chainstate.Output) bool {
+// IsMature reports whether a UTXO has enough confirmations to spend.
+func (m *Module) IsMature(utxo chainstate.Output) bool { return m.MissingConfirmations(utxo) == 0 }
+
+// MissingConfirmations returns how many more confirmations a UTXO needs. It takes FinalDepth for a coinbase output, one
+// for an output of the wallet's own transaction, and DepositDepth for anything else.
+func (m *Module) MissingConfirmations(utxo chainstate.Output) int {
 	depth := m.chain.Depth(utxo.Height)
 	if utxo.Coinbase {
-		return depth >= FinalDepth
+		return max(0, FinalDepth-depth)
 	}
-	if depth >= DepositDepth {
-		return true
+	if depth >= DepositDepth || m.mined[utxo.OutPoint.Hash] != 0 {
+		return 0
 	}
-	return m.mined[utxo.OutPoint.Hash] != 0
+	return DepositDepth - depth
 }
 
 // ReservedBy returns the newest open payment with an attempt that spends outpoint.

@@ -1,6 +1,6 @@
 // The balance, and the controls for pausing this node.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { btc, int } from '../format.js';
+import { btc, int, plural } from '../format.js';
 import { call, may } from '../api.js';
 import { isMember, isPaused, state } from './state.js';
 import { bar, foreign } from './parts.js';
@@ -13,9 +13,10 @@ export function balance() {
   if (!b) return '';
 
   // `frostfed wallet balance` uses the same words; see cmd/node/internal/pay/balance.go.
+  const missing = plural(b.missingConfirmationCount, 'more confirmation');
   const parts = [
     { key: 'spendable', label: 'Spendable', amount: Number(b.spendableSat) },
-    { key: 'immature', label: 'Immature', note: 'needs more confirmations', amount: Number(b.immatureSat) },
+    { key: 'immature', label: 'Immature', note: `needs ${missing}`, amount: Number(b.immatureSat) },
     { key: 'reserved', label: 'Reserved', note: 'held by payments in progress', amount: Number(b.reservedSat) },
   ].filter(p => p.amount > 0);
   const others = b.accounts.filter(a => !['treasury', 'pool'].includes(a.account));
