@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -241,4 +242,25 @@ func TestRemovalPreviewShowsThePendingMember(t *testing.T) {
 
 	a.alice.run("member remove dave", cli.ExitUsage, `threshold +2 of 3 can sign \(now 3 of 4\)`,
 		"once they join +3 of 4 can sign", "^WARNING: This only weakens .*erin", "hint: .*--weaken")
+}
+
+func TestRotationWarnsAboutAnOfflineMember(t *testing.T) {
+	const warning = "WARNING: dave isn't responding"
+	cases := map[string]struct {
+		dave  *pb.Member
+		warns bool
+	}{
+		"online":    {&pb.Member{Role: pb.Role_ROLE_MEMBER, Reachability: pb.Member_REACHABILITY_DIRECT}, false},
+		"offline":   {&pb.Member{Role: pb.Role_ROLE_MEMBER, Reachability: pb.Member_REACHABILITY_SILENT}, true},
+		"departing": {&pb.Member{Role: pb.Role_ROLE_LEAVING, Reachability: pb.Member_REACHABILITY_SILENT}, false},
+	}
+	for name, c := range cases {
+		c.dave.DisplayName = "dave"
+		r := responses{"ListMembers": &pb.ListMembersResponse{Members: []*pb.Member{c.dave}}}
+
+		got := r.execute(t, "", "key rotate").want(t, cli.ExitOK).stderr
+		if strings.Contains(got, warning) != c.warns {
+			t.Errorf("%s: standard error = %q, want a warning: %t", name, got, c.warns)
+		}
+	}
 }
