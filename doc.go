@@ -29,9 +29,9 @@
 //
 // # Getting started
 //
-// Call [Init] once to create a data directory. Next, either start a new federation with [CreateFederation] or prepare
-// to join an existing one with [Join]. After that, call [Open] whenever you want to run the member. In tests, package
-// frostfedtest handles all of these steps.
+// Call [Init] to create a data directory. Next, either start a new federation with [CreateFederation] or prepare to
+// join an existing one with [Join]. Finally, call [Open] to run the member. Your program can make the same calls on
+// every start, unless it uses a setup code. In tests, package frostfedtest handles all of these steps.
 //
 // # Optional packages
 //

@@ -120,8 +120,8 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 
 	_, err := frostfed.Open(ctx, empty)
 	libtest.WantError(t, "Open of an empty directory", err, frostfed.ErrNotInitialized)
-	_, err = frostfed.Init(alice, "alice")
-	libtest.WantError(t, "a second Init", err, frostfed.ErrInitialized)
+	_, err = frostfed.Init(alice, "dave")
+	libtest.WantError(t, "Init with another name", err, frostfed.ErrInitialized)
 	if card, err := frostfed.ReadCard(alice); card != cards[0] {
 		t.Errorf("ReadCard = %q, %v; want the card that Init returned", card, err)
 	}
@@ -212,7 +212,7 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 	must.Succeed(t, "Identity", err)
 	cfg.Host = newHost(identity)
 	_, err = frostfed.Init(cfg, "alice")
-	libtest.WantError(t, "Init again, as a program may do at each start", err, frostfed.ErrInitialized)
+	must.Succeed(t, "Init again, with the host", err)
 	must.Succeed(t, "CreateFederation again, with the host",
 		frostfed.CreateFederation(t.Context(), cfg, libtest.ByCards(cards...)))
 

@@ -34,6 +34,19 @@ func TestRunReturnsTheFailureOfAMethodAndCleansUp(t *testing.T) {
 	}
 }
 
+func TestClusterRefusesAnEarlierClustersDirectory(t *testing.T) {
+	inDir := frostfedtest.WithDir(t.TempDir())
+	nothing := func(*frostfedtest.Cluster) error { return nil }
+	if err := frostfedtest.Run(t.Context(), 2, nothing, inDir); err != nil {
+		t.Fatal(err)
+	}
+
+	err := frostfedtest.Run(t.Context(), 2, nothing, inDir)
+	if err == nil || !strings.Contains(err.Error(), frostfed.ErrInitialized.Error()) {
+		t.Errorf("the second Run: error = %v, want %v", err, frostfed.ErrInitialized)
+	}
+}
+
 func TestRunPropagatesPanics(t *testing.T) {
 	defer func() {
 		if got := recover(); got != "a bug" {

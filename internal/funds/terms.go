@@ -1,6 +1,7 @@
 package funds
 
 import (
+	"reflect"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -18,6 +19,12 @@ import (
 func (Config) HasModule(name string) bool {
 	names := []string{chainstate.Name, wallet.Name, policy.Name, treasury.Name, bonds.Name, hub.Name}
 	return slices.Contains(names, name)
+}
+
+// HasTerms implements [member.Funds].
+func (c Config) HasTerms(modules []membership.ModuleSpec) bool {
+	terms, err := TermsOf(modules)
+	return err == nil && reflect.DeepEqual(terms, &c.Terms)
 }
 
 // Terms are the Bitcoin settings that the founders agree on. See the public funds package for field documentation.

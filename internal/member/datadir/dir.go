@@ -70,8 +70,9 @@ func (d Dir) CheckVersion() error {
 }
 
 // Init creates a new member in the directory and returns its card. It generates a master seed and encrypts it with the
-// passphrase, using an scrypt cost of 2^workFactor. It never overwrites an existing seed. refund is the card's optional
-// refund address.
+// passphrase, using an scrypt cost of 2^workFactor. refund is the card's optional refund address.
+//
+// If the directory already contains that member, Init returns its card without writing anything.
 func (d Dir) Init(
 	name, refund string, network peering.Network, passphrase []byte, workFactor int,
 ) (*membership.Card, error) {
@@ -82,7 +83,12 @@ func (d Dir) Init(
 		return nil, err
 	}
 	if keystore.Exists(d.path(keysDir)) {
-		return nil, fmt.Errorf("%w: %s", ErrInitialized, d)
+		return d.matchCard(name, refund, network, passphrase)
+	}
+	if _, err := d.Charter(); !errors.Is(err, ErrNoFederation) {
+		// A new seed would replace the card of a member that the federation still counts on.
+		return nil, hint.Add(fmt.Errorf("%w, but its master seed is missing: %s", ErrInitialized, d),
+			"restore the backup into an empty directory; see docs/operations/recover.md")
 	}
 
 	seed := make([]byte, memberkey.MasterSeedSize)
@@ -121,6 +127,36 @@ func (d Dir) Init(
 	}
 	if err := keystore.Create(d.path(keysDir), seed, passphrase, workFactor); err != nil {
 		return nil, errors.Join(err, os.Remove(d.path(cardFile)))
+	}
+	return card, nil
+}
+
+// matchCard returns the existing member's card if the arguments describe that member. It doesn't compare addresses,
+// since a member can move without getting a new card.
+func (d Dir) matchCard(name, refund string, network peering.Network, passphrase []byte) (*membership.Card, error) {
+	card, err := d.Card()
+	if err != nil {
+		return nil, err
+	}
+	if card.Name != name {
+		return nil, hint.Add(fmt.Errorf("%w: %s belongs to %q, not %q", ErrInitialized, d, card.Name, name),
+			"use that member's name, or a different directory")
+	}
+	if card.Refund.Address != refund {
+		return nil, hint.Add(
+			fmt.Errorf("%w: %s has refund address %q, not %q", ErrInitialized, d, card.Refund.Address, refund),
+			"use that member's refund address, or a different directory")
+	}
+
+	keys, err := d.Keys(passphrase)
+	if err != nil {
+		return nil, err
+	}
+	if card.NodeID() != protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey)) {
+		return nil, d.withRepairHint(cardFile, errors.New("the card does not belong to this master seed"))
+	}
+	if err := network.Check(card.NodeID()); err != nil {
+		return nil, err
 	}
 	return card, nil
 }
@@ -170,8 +206,8 @@ func (d Dir) RenewCard(
 	return card, durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600)
 }
 
-// CheckInit returns the error Init would return for this directory or name, so callers can fail before prompting for a
-// passphrase.
+// CheckInit returns an error if Init wouldn't create a new member with this name, so callers can fail before prompting
+// for a passphrase.
 func (d Dir) CheckInit(name string, network peering.Network) error {
 	if keystore.Exists(d.path(keysDir)) {
 		return fmt.Errorf("%w: %s", ErrInitialized, d)

@@ -4,6 +4,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/frostfed/frostfed/internal/member"
@@ -25,6 +26,16 @@ func newPlan(ctx context.Context, c member.Config, name, network string, founder
 // CreateFederation makes the member a founder of a federation with the given cards. All founders must pass the same
 // values.
 func CreateFederation(ctx context.Context, c member.Config, name, network string, cards []*membership.Card) error {
+	// A repeated call reuses the stored modules. A new plan would need the Bitcoin node, and would have different
+	// versions after an upgrade.
+	if stored, err := c.Dir.Charter(); err == nil && (c.Funds == nil || c.Funds.HasTerms(stored.Modules)) {
+		charter, err := membership.NewCharter(name, network, cards, stored.Modules)
+		if err != nil {
+			return err
+		}
+		return Adopt(ctx, c, charter)
+	}
+
 	plan, err := newPlan(ctx, c, name, network, len(cards))
 	if err != nil {
 		return err
@@ -36,14 +47,21 @@ func CreateFederation(ctx context.Context, c member.Config, name, network string
 	return Adopt(ctx, c, charter)
 }
 
-// Adopt makes the member a founder of the charter's federation.
+// Adopt makes the member a founder of the charter's federation. It's idempotent.
 func Adopt(ctx context.Context, c member.Config, charter *membership.Charter) error {
-	if err := checkPlan(ctx, c, charter.Plan(), charter.Founders...); err != nil {
+	hasCharter, err := c.Dir.HasCharter(charter)
+	if err != nil {
 		return err
 	}
-	if err := checkAddresses(c, charter.Founders); err != nil {
+	if hasCharter {
+		err = c.CheckModules(charter.Modules)
+	} else {
+		err = cmp.Or(checkPlan(ctx, c, charter.Plan(), charter.Founders...), checkAddresses(c, charter.Founders))
+	}
+	if err != nil {
 		return err
 	}
+
 	if err := checkPassphrase(c); err != nil {
 		return err
 	}
@@ -67,6 +85,9 @@ func Join(c member.Config, invitation *membership.Invitation) error {
 			return err
 		}
 	}
+	if err := checkPassphrase(c); err != nil {
+		return err
+	}
 
 	// The charter is written last, so a crash can leave an invitation without one.
 	hasCharter, err := c.Dir.HasCharter(invitation.Charter)
@@ -79,9 +100,6 @@ func Join(c member.Config, invitation *membership.Invitation) error {
 	}
 
 	if err := c.Dir.CheckFresh(invitation, c.RecoveryCopy); err != nil {
-		return err
-	}
-	if err := checkPassphrase(c); err != nil {
 		return err
 	}
 	return c.Dir.Join(invitation)
