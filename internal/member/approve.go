@@ -51,6 +51,11 @@ type Approval struct {
 
 	// Wait blocks the call until the members decide, and makes it fail unless the change took effect.
 	Wait bool
+
+	// stopIfSplit makes Wait give up once too many members have voted for the same key with a different [KeySpec]. It
+	// doesn't apply to a repeated approval: a program that exits on the error would otherwise never stay up long enough
+	// for the others to get their corrected votes into the log.
+	stopIfSplit bool
 }
 
 // Approve submits an approval to the log and returns the ID of the proposal it counts toward, or 0 if the members
@@ -126,6 +131,7 @@ type approvalTask struct {
 // step runs one step of Approve. It sends the approval first, then watches the log's events for the result.
 func (a *approvalTask) step(lc LoopContext) (done bool, err error) {
 	if a.ticket == 0 {
+		a.stopIfSplit = a.stopIfSplit && !a.isRepeat(lc)
 		return a.send(lc)
 	}
 	if len(lc.Events) == 0 {
@@ -169,8 +175,20 @@ func (a *approvalTask) step(lc LoopContext) (done bool, err error) {
 		return true, a.outcome(lc, ended)
 	case a.cosponsored != 0 && !lc.Local(a.Module).IsOpen(a.cosponsored): // a snapshot skipped past its end
 		return true, unknownOutcome(a.cosponsored, replica.ErrResultUnknown)
+	case a.cosponsored != 0 && a.stopIfSplit:
+		return false, lc.checkKeySplit(a.cosponsored, a.Change)
 	}
 	return false, nil
+}
+
+// isRepeat reports whether this member has already approved an open proposal for the same change.
+func (a *approvalTask) isRepeat(lc LoopContext) bool {
+	for _, p := range lc.Replica.Proposals() {
+		if a.hasContent(p) && slices.Contains(p.Cosponsors, lc.Self) {
+			return true
+		}
+	}
+	return false
 }
 
 // send submits the approval to the log, unless the members have already decided.

@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/frostfed/frostfed/internal/modules/keys"
@@ -98,6 +101,10 @@ type KeySpec struct {
 	keys.Options
 }
 
+func (s KeySpec) describe(name string) string {
+	return keys.KeygenRequest{Name: name, Suite: s.Suite, Options: s.Options}.Describe()
+}
+
 // Ensure returns the named application key once it's usable. If the key doesn't exist, Ensure approves creating it. It
 // starts by waiting in the same way as [Keys.Get].
 func (ks Keys) Ensure(ctx context.Context, name string, wanted KeySpec) (keys.Key, error) {
@@ -109,7 +116,7 @@ func (ks Keys) Ensure(ctx context.Context, name string, wanted KeySpec) (keys.Ke
 	}
 
 	change := Change{Module: keys.Name, Body: keys.NewKeyProposal(name, wanted.Suite, wanted.Options)}
-	id, err := ks.m.Proposals().Approve(ctx, Approval{Change: change, Wait: true})
+	id, err := ks.m.Proposals().Approve(ctx, Approval{Change: change, Wait: true, stopIfSplit: true})
 	if errors.Is(err, keys.ErrRetired) {
 		return keys.Key{}, fmt.Errorf("%w: %w", signer.ErrUnknownKey, err)
 	}
@@ -121,7 +128,9 @@ func (ks Keys) Ensure(ctx context.Context, name string, wanted KeySpec) (keys.Ke
 				return approveErr
 			}
 			if wanted != (KeySpec{Suite: request.Suite, Options: request.Options}) {
-				return fmt.Errorf("%w: the name belongs to %s", ErrSuite, request.Describe())
+				return fmt.Errorf("%w: the name belongs to %s, but this member asked for %s; "+
+					"use the same suite and options, or another name",
+					ErrSuite, request.Describe(), wanted.describe(name))
 			}
 			return nil
 		})
@@ -132,6 +141,50 @@ func (ks Keys) Ensure(ctx context.Context, name string, wanted KeySpec) (keys.Ke
 
 	return ks.awaitUsable(ctx, name, id)
 }
+
+// checkKeySplit returns an error if a proposal for a new key can't pass until a member that asked for a different
+// [KeySpec] changes its mind. That takes more than n-t members, so faulty members can't cause it on their own.
+func (lc LoopContext) checkKeySplit(id module.ProposalID, change Change) error {
+	committee := lc.Replica.Committee()
+	dissenters, text := lc.keyDissent(change)
+	if dissenters <= len(committee.Members)-committee.Threshold() {
+		return nil
+	}
+	return unknownOutcome(id, fmt.Errorf(
+		"%w: %s; agree on the suite and options, then try again with those on every member", ErrSuite, text))
+}
+
+// keyDissent counts the members that haven't voted for change, but have voted to create a key of the same name with a
+// different [KeySpec]. If there are any, text says who asked for what.
+func (lc LoopContext) keyDissent(change Change) (dissenters int, text string) {
+	wanted, err := keys.ParseProposal(change.Body)
+	if change.Module != keys.Name || err != nil || wanted.Action != keys.NewKey {
+		return 0, ""
+	}
+
+	voters := make(map[string][]string) // member names, by description of the key
+	for _, open := range lc.Replica.Proposals() {
+		p, err := keys.ParseProposal(open.Body)
+		if open.Module == keys.Name && err == nil && p.Action == keys.NewKey && p.Name == wanted.Name {
+			key := KeySpec{Suite: p.Suite, Options: p.Options}.describe(p.Name)
+			voters[key] = append(voters[key], lc.names(open.Yes)...)
+		}
+	}
+
+	own := KeySpec{Suite: wanted.Suite, Options: wanted.Options}.describe(wanted.Name)
+	agrees := func(name string) bool { return slices.Contains(voters[own], name) }
+	var all, clauses []string
+	for _, key := range slices.Sorted(maps.Keys(voters)) {
+		if names := slices.DeleteFunc(distinct(voters[key]), agrees); len(names) > 0 {
+			all = append(all, names...)
+			clauses = append(clauses, strings.Join(names, ", ")+" asked for "+key)
+		}
+	}
+	return len(distinct(all)), fmt.Sprintf("this member asked for %s, but %s", own, strings.Join(clauses, " and "))
+}
+
+// distinct returns a sorted copy of names without duplicates.
+func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 
 // awaitUsable waits for a key that the members have decided to create to become usable.
 func (ks Keys) awaitUsable(ctx context.Context, name string, proposal module.ProposalID) (keys.Key, error) {

@@ -118,6 +118,9 @@ func (ps Proposals) explainVotes(id module.ProposalID, err error) error {
 		if len(p.Wait.Members) > 0 {
 			text += "; votes are missing from " + strings.Join(lc.names(p.Wait.Members), ", ")
 		}
+		if dissenters, dissent := lc.keyDissent(Change{Module: p.Module, Body: p.Body}); dissenters > 0 {
+			text += "; " + dissent
+		}
 		if p.OwnWait.Reason != "" {
 			text += "; this member will vote when " + p.OwnWait.Until
 		}
