@@ -117,7 +117,7 @@ card and fingerprint. If you pass a signing request ID instead of a number, this
 'frostfed sign show'.
 
 JSON: an object with proposal (the API's Proposal), problem (a reason not to approve it),
-warnings (about similar-looking payouts or new members) and details (each with label and text).`,
+warnings (about similar-looking payouts, keys or members) and details (each with label and text).`,
 		Example: "  frostfed proposal show 7",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
 			if isSigningID(args[0]) {
