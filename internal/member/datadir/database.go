@@ -47,6 +47,9 @@ func (d Dir) Records(charter *membership.Charter) ([]protocols.Record, error) {
 	return contents.Records, nil
 }
 
+// IsInUse reports whether a member is running in the directory.
+func (d Dir) IsInUse() bool { return store.IsLocked(d.path(stateDir)) }
+
 // CheckDatabase returns ErrDatabaseLost if the member has run before, its database is missing, and it hasn't rejoined.
 // Starting with an empty database could make the member contradict its earlier votes.
 func (d Dir) CheckDatabase() error {

@@ -6,6 +6,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"time"
+
+	bolt "go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 // liveAttempts is how many copies ReadLive makes before giving up.
@@ -32,6 +36,19 @@ func ReadLive(dir string) (Contents, error) {
 		}
 	}
 	return Contents{}, fmt.Errorf("%w, and reading a copy of its database failed: %s", ErrLocked, err.Error())
+}
+
+// IsLocked reports whether a process has the database in dir open for writing. It doesn't wait or read any records.
+func IsLocked(dir string) bool {
+	var f file
+	err := f.guard(func() error {
+		db, err := bolt.Open(filepath.Join(dir, File), 0o600, &bolt.Options{ReadOnly: true, Timeout: time.Nanosecond})
+		if err != nil {
+			return err
+		}
+		return db.Close()
+	})
+	return errors.Is(err, bolterrors.ErrTimeout)
 }
 
 // readCopy copies the database to a temporary directory and reads it from there.

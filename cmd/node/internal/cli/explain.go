@@ -202,6 +202,14 @@ func (a *App) explainCall(err *connect.Error) Explanation {
 
 // explainNoDaemon explains why nothing is listening on the data directory's socket.
 func (a *App) explainNoDaemon(dir string) Explanation {
+	if datadir.Dir(dir).IsInUse() {
+		return Explanation{
+			Reason:  ReasonUnreachable,
+			Message: "a member is running in " + dir + ", but isn't serving the API",
+			Hint: "if it's starting or stopping, try again in a moment; " +
+				"a Go program must call server.Start with Socket set (see docs/library/api.md)",
+		}
+	}
 	if why := daemon.WhyDown(dir); why != nil {
 		reason := reasonHalted
 		if errors.Is(why, frostfed.ErrDatabaseLost) {

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 )
 
 const (
@@ -36,8 +37,8 @@ JSON: an empty object.`,
 				return cli.CallAdmin(ctx, a, cli.AdminClient.Stop, new(pb.StopRequest))
 			})
 			// A remote address can also be unreachable while the daemon runs, for example if a tunnel is down.
-			if errno.IsNobodyListening(err) && !a.IsRemote() {
-				dir, _ := a.Dir() // the call above already checked it
+			dir, _ := a.Dir() // the call above already checked it
+			if errno.IsNobodyListening(err) && !a.IsRemote() && !datadir.Dir(dir).IsInUse() {
 				return cli.FailAs(cli.ReasonUnreachable, fmt.Errorf("no daemon is running for %s", dir),
 					"it has already stopped or is still starting; if you meant a different node, pass --dir")
 			}

@@ -1,0 +1,28 @@
+package commands
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+func TestCommandsRecognizeAMemberWithoutAnAPI(t *testing.T) {
+	level.Need(t, level.CI)
+	c := frostfedtest.NewCluster(t, 2)
+	operator := terminalsOf(t, c)[0]
+
+	for _, line := range []string{"status", "key list", "key create orders", "admin events", "admin stop", "doctor"} {
+		o := operator.exec("", line)
+		output := o.stdout + o.stderr
+		if o.code == cli.ExitOK || !strings.Contains(output, "server.Start") || strings.Contains(output, "start it") {
+			t.Errorf("frostfed %s: exit code %d, want a failure that only suggests server.Start:\n%s",
+				line, o.code, output)
+		}
+	}
+
+	c.Stop(c.Names()[0])
+	operator.run("status", cli.ExitNotReady, "no daemon is running", "start it with")
+}
