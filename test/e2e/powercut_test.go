@@ -37,7 +37,7 @@ func (r *reader) testPowerCut(t *testing.T) {
 		validators = append(validators, validator)
 
 		// The signature needs this validator's approval, which shows that its stream is open.
-		r.run(t, "fed alice sign message 'release "+file+"' --key releases --token-file shop.token")
+		r.run(t, "fed alice sign message 'invoice "+file+"' --key invoices --token-file shop.token")
 		link.isCut.Store(true)
 	}
 
