@@ -15,7 +15,7 @@ var updateGuide = flag.Bool("update", false, "write the examples into README.md 
 
 // TestGuideShowsTheExamples keeps the code in the guide in sync with the compiled examples.
 func TestGuideShowsTheExamples(t *testing.T) {
-	checkGuide(t, "../../docs/library/README.md", "../../example_test.go")
+	checkGuide(t, "../../docs/library/README.md", "../../example_test.go", "greeter")
 	checkGuide(t, "../../docs/library/funds.md", "../../funds/example_test.go")
 }
 
@@ -28,7 +28,14 @@ func TestReadmeShowsCodeThatCompiles(t *testing.T) {
 	docblock.Check(t, "../../README.md", "signWithdrawal", "```go"+code+"```", *updateGuide)
 }
 
-func checkGuide(t *testing.T, page, file string) {
+// checkGuide checks that a page's Go blocks are the examples in file and the named programs in the examples directory.
+func checkGuide(t *testing.T, page, file string, programs ...string) {
+	for _, name := range programs {
+		program, err := os.ReadFile("../../examples/" + name + "/main.go")
+		must.Succeed(t, "read the program", err)
+		docblock.Check(t, page, name, "```go\n"+string(program)+"```", *updateGuide)
+	}
+
 	source, err := os.ReadFile(file)
 	must.Succeed(t, "read the examples", err)
 
@@ -42,7 +49,8 @@ func checkGuide(t *testing.T, page, file string) {
 
 	text, err := os.ReadFile(page)
 	must.Succeed(t, "read the guide", err)
-	if got := strings.Count(string(text), "```go\n"); got != len(examples) {
-		t.Errorf("%s has %d Go blocks, want one for each of the %d examples", page, got, len(examples))
+	want := len(examples) + len(programs)
+	if got := strings.Count(string(text), "```go\n"); got != want {
+		t.Errorf("%s has %d Go blocks, want one for each of the %d examples", page, got, want)
 	}
 }
