@@ -82,7 +82,7 @@ func (d Dir) Init(
 	if err := d.CheckVersion(); err != nil {
 		return nil, err
 	}
-	if keystore.Exists(d.path(keysDir)) {
+	if d.HasSeed() {
 		return d.matchCard(name, refund, network, passphrase)
 	}
 	if _, err := d.Charter(); !errors.Is(err, ErrNoFederation) {
@@ -122,8 +122,8 @@ func (d Dir) Init(
 	}
 
 	// Write the seed last, because its presence marks the directory as initialized.
-	if err := durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600); err != nil {
-		return nil, fmt.Errorf("write card: %w", err)
+	if err := d.SaveCard(card); err != nil {
+		return nil, err
 	}
 	if err := keystore.Create(d.path(keysDir), seed, passphrase, workFactor); err != nil {
 		return nil, errors.Join(err, os.Remove(d.path(cardFile)))
@@ -203,13 +203,13 @@ func (d Dir) RenewCard(
 	if card, err = newCard(keys, card.Name, refund, network); err != nil {
 		return nil, err
 	}
-	return card, durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600)
+	return card, d.SaveCard(card)
 }
 
 // CheckInit returns an error if Init wouldn't create a new member with this name, so callers can fail before prompting
 // for a passphrase.
 func (d Dir) CheckInit(name string, network peering.Network) error {
-	if keystore.Exists(d.path(keysDir)) {
+	if d.HasSeed() {
 		return fmt.Errorf("%w: %s", ErrInitialized, d)
 	}
 	seed := random() // for a throwaway card
@@ -290,7 +290,7 @@ func (d Dir) Card() (*membership.Card, error) {
 		return nil, err
 	}
 	text, err := d.read(cardFile, ErrNotInitialized)
-	if errors.Is(err, ErrNotInitialized) && keystore.Exists(d.path(keysDir)) {
+	if errors.Is(err, ErrNotInitialized) && d.HasSeed() {
 		return nil, d.withRepairHint(cardFile, errMissing)
 	}
 	if err != nil {
@@ -370,25 +370,45 @@ func (d Dir) AdoptCharter(charter *membership.Charter) error {
 		return err
 	}
 
-	for _, listed := range charter.Founders {
-		if listed.NodeID() == card.NodeID() && listed.Refund.Address != card.Refund.Address {
-			return hint.Add(fmt.Errorf("%w: they list refund address %q instead of %q",
-				ErrNotFounder, listed.Refund.Address, card.Refund.Address),
-				"send your current card to the other founders and create the federation with a new charter")
-		}
+	if err := checkFounderCard(card, charter); err != nil {
+		return err
 	}
 	return d.writeCharter(charter)
+}
+
+// checkFounderCard returns an error if the charter lists card's node with a different name or refund address.
+func checkFounderCard(card *membership.Card, charter *membership.Charter) error {
+	const advice = "send your current card to the other founders and create the federation with a new charter"
+	for _, listed := range charter.Founders {
+		switch {
+		case listed.NodeID() != card.NodeID():
+		case listed.Name != card.Name:
+			return hint.Add(fmt.Errorf("%w: they list it as %s instead of %s", ErrNotFounder, listed.Name, card.Name),
+				"change this node's name back, or "+advice)
+		case listed.Refund.Address != card.Refund.Address:
+			return hint.Add(fmt.Errorf("%w: they list refund address %q instead of %q",
+				ErrNotFounder, listed.Refund.Address, card.Refund.Address), advice)
+		}
+	}
+	return nil
 }
 
 // Join makes the member a node of the invitation's federation. Calling it again with another invitation to the same
 // federation replaces the stored one.
 func (d Dir) Join(invitation *membership.Invitation) error {
-	if _, err := d.Card(); err != nil {
+	card, err := d.Card()
+	if err != nil {
 		return err
 	}
 	adopted, err := d.HasCharter(invitation.Charter)
 	if err != nil {
 		return err
+	}
+	isListed := func(c *membership.Card) bool { return c.NodeID() == card.NodeID() }
+	if !adopted && slices.ContainsFunc(invitation.Members, isListed) { // only a founder is a member before it has run
+		if err := checkFounderCard(card, invitation.Charter); err != nil {
+			return err
+		}
 	}
 
 	// Write the charter last, because it permanently ties the directory to that federation.

@@ -91,7 +91,7 @@ func TestWrittenFileLoadsUnchanged(t *testing.T) {
 	}
 }
 
-// A safeguard is already in the file, so its line is replaced. All other lines are appended.
+// If a setting is already in the file, its line is replaced. All other lines are appended.
 func TestSettingsCanBeAppendedToANewFile(t *testing.T) {
 	snippets := make(map[string]string)
 	for _, page := range must.Get(filepath.Glob("../../../../docs/operations/*.md")) {
@@ -106,7 +106,7 @@ func TestSettingsCanBeAppendedToANewFile(t *testing.T) {
 
 	f := Default("signet")
 	for _, s := range f.Settings() {
-		if s.Key != "network" && !s.isSafeguard() {
+		if s.Key != "network" && !s.isAlwaysWritten() {
 			snippets[s.Key] = s.Key + " = " + s.Text()
 		}
 	}
@@ -117,8 +117,8 @@ func TestSettingsCanBeAppendedToANewFile(t *testing.T) {
 
 	for name, snippet := range snippets {
 		text := string(written)
-		for _, key := range safeguards {
-			if line := "policy." + key + " ="; strings.Contains(snippet, line) {
+		for _, s := range f.Settings() {
+			if line := s.Key + " ="; s.isAlwaysWritten() && strings.Contains(snippet, line) {
 				text = strings.Replace(text, line, "#", 1)
 			}
 		}

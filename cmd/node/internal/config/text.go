@@ -46,6 +46,12 @@ func (s Setting) isSafeguard() bool {
 	return slices.Contains(safeguards, strings.TrimPrefix(s.Key, "policy."))
 }
 
+// isAlwaysWritten reports whether a new file includes the setting even if it has its default value. Besides the
+// safeguards, these are the settings that most operators have to check.
+func (s Setting) isAlwaysWritten() bool {
+	return s.isSafeguard() || s.Key == "recovery_copy" || strings.HasPrefix(s.Key, "chain.")
+}
+
 // LoadToRun is like [Load], but also requires the file to set every policy safeguard explicitly. If missing keys fell
 // back to their defaults, a truncated file would silently disable those safeguards.
 func LoadToRun(dir string, overrides ...func(*File)) (File, error) {
@@ -209,12 +215,11 @@ func newDocument(settings []Setting) (document reflect.Value, store func()) {
 	}
 }
 
-// Write atomically writes or replaces the configuration file in dir, which must exist. It only includes the safeguards
-// and settings that differ from their defaults. TOML rejects duplicate keys, so this lets the operator append any other
-// key.
+// Write atomically writes or replaces the configuration file in dir, which must exist. It omits most settings that have
+// their default value. TOML rejects duplicate keys, so this lets the operator append them.
 func (f File) Write(dir string) error {
 	text := f.text(func(s Setting) bool {
-		return s.isSafeguard() || !s.isDefault() || (s.Key == "network" && f.Network != "")
+		return s.isAlwaysWritten() || !s.isDefault() || (s.Key == "network" && f.Network != "")
 	})
 	if err := durable.Replace(Path(dir), text, 0o600); err != nil {
 		return fmt.Errorf("write configuration: %w", err)

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -69,6 +70,27 @@ func AwaitSync(ctx context.Context, backend chain.Backend, progress func(reason 
 			return ctx.Err()
 		}
 	}
+}
+
+// ChainAdvice returns the next step after an error from the Bitcoin node.
+func ChainAdvice(err error) string {
+	const checkNode = "check that the Bitcoin node is running, and the chain.* URL and credentials in config.toml"
+	var notReady *chain.NotReadyError
+	if !errors.As(err, &notReady) {
+		return checkNode
+	}
+	switch notReady.Kind {
+	case chain.Syncing:
+		return "wait for the node to sync; a new regtest node must mine a block first"
+	case chain.WrongNetwork:
+		return "set chain.url to a node on the federation's network"
+	case chain.OtherRules, chain.InvalidChain:
+		return "use a different node; this one isn't following the Bitcoin chain"
+	case chain.Restricted:
+		return "add the methods listed in docs/operations/install.md to the node's rpcwhitelist"
+	case chain.Unreachable:
+	}
+	return checkNode
 }
 
 // Birthday returns a recent block height from which a new federation can start scanning the chain.

@@ -114,11 +114,20 @@ func CheckCharter(f config.File, charter *membership.Charter) error {
 	if f.Network == charter.Network {
 		return nil
 	}
-	return CheckNetwork(f, charter.Network, HoldsBitcoin(charter.Modules))
+	holdsBitcoin := HoldsBitcoin(charter.Modules)
+	err := CheckNetwork(f, charter.Network, holdsBitcoin)
+	switch {
+	case err == nil:
+		return nil
+	case !holdsBitcoin:
+		return hint.Add(err, "remove network and chain.* from %s", config.Name)
+	}
+	return hint.Add(err, "set network = %q in %s, and configure a Bitcoin node on that network",
+		charter.Network, config.Name)
 }
 
 // CheckNetwork returns an error unless f specifies the federation's network, or no network for a signing-only
-// federation.
+// federation. Its hints are for a node that isn't in the federation yet.
 func CheckNetwork(f config.File, network string, holdsBitcoin bool) error {
 	switch {
 	case holdsBitcoin && f.Network == network, !holdsBitcoin && f.Network == "":
@@ -127,10 +136,10 @@ func CheckNetwork(f config.File, network string, holdsBitcoin bool) error {
 		err := fmt.Errorf("%w: network is %q, but the federation is signing-only", config.ErrInvalid, f.Network)
 		return hint.Add(err, "to hold bitcoin, the first founder must start over with "+
 			"'frostfed init --dir NEW --name NAME --network %s'; "+
-			"if you only need signing, remove network and chain.* from %s", f.Network, config.Name)
+			`if you only need signing, run 'frostfed init --network ""'`, f.Network)
 	}
 	err := fmt.Errorf("%w: network is %q, but the federation is on %q", config.ErrInvalid, f.Network, network)
-	return hint.Add(err, "set network = %q in %s, and configure a Bitcoin node on that network", network, config.Name)
+	return hint.Add(err, "run 'frostfed init --network %s'", network)
 }
 
 // checkWriters returns an error if untrusted users can modify the configuration.

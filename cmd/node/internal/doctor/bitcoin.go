@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,8 +10,6 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 )
-
-const checkNodeAction = "check that the node is running, and the chain.* URL and credentials in config.toml"
 
 // checkBitcoin queries the configured Bitcoin node and compares the local clock with its block times.
 func (dc *doctorContext) checkBitcoin(ctx context.Context) []Check {
@@ -29,22 +26,22 @@ func (dc *doctorContext) checkBitcoin(ctx context.Context) []Check {
 
 	backend, closeBackend, err := daemon.OpenChain(*dc.config)
 	if err != nil {
-		return append(failed(name, err, checkNodeAction), noClock)
+		return append(failed(name, err, daemon.ChainAdvice(err)), noClock)
 	}
 	defer func() { _ = closeBackend() }() // only closes idle connections
 
 	if err := backend.Ready(ctx); err != nil {
-		return []Check{problem(name, oneLine(err), nodeAction(err)), noClock}
+		return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err)), noClock}
 	}
 	tip, times, err := latestBlocks(ctx, backend)
 	if err != nil {
-		return []Check{problem(name, oneLine(err), nodeAction(err)), noClock}
+		return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err)), noClock}
 	}
 
 	var policy chain.RelayPolicy
 	if relayer, isRelayer := backend.(chain.Relayer); isRelayer {
 		if policy, err = relayer.RelayPolicy(ctx, feeTarget); err != nil {
-			return []Check{problem(name, oneLine(err), nodeAction(err)), noClock}
+			return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err)), noClock}
 		}
 	}
 	var wallet *pb.WalletStatus
@@ -92,25 +89,6 @@ func ratePinning(policy chain.RelayPolicy, wallet *pb.WalletStatus) Check {
 		return skipped(name, "this node enforces TRUC, but the other members' support is unknown")
 	}
 	return ok(name, "enough members' nodes enforce TRUC")
-}
-
-func nodeAction(err error) string {
-	var notReady *chain.NotReadyError
-	if !errors.As(err, &notReady) {
-		return checkNodeAction
-	}
-	switch notReady.Kind {
-	case chain.Syncing:
-		return "wait for the node to sync; a new regtest node must mine a block first"
-	case chain.WrongNetwork:
-		return "set chain.url to a node on the federation's network"
-	case chain.OtherRules, chain.InvalidChain:
-		return "use a different node; this one isn't following the Bitcoin chain"
-	case chain.Restricted:
-		return "add the methods listed in docs/operations/install.md to the node's rpcwhitelist"
-	case chain.Unreachable:
-	}
-	return checkNodeAction
 }
 
 const (

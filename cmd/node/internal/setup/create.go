@@ -27,8 +27,20 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-const bitcoinNodeHint = "check that the Bitcoin node is running and synced, and check chain.* in config.toml; " +
-	"a new regtest node must mine a block first"
+// bitcoinNodeHint returns the next step when the Bitcoin node isn't ready during setup.
+func bitcoinNodeHint(a *cli.App, err error) string {
+	relocate := a.Next("init --chain-url URL --chain-cookie-file FILE")
+	notReady, ok := errors.AsType[*chain.NotReadyError](err)
+	switch {
+	case !ok || notReady.Kind == chain.Unreachable:
+		return fmt.Sprintf("start the Bitcoin node, or correct the settings with '%s' "+
+			"(for a password, see 'frostfed init --help')", relocate)
+	case notReady.Kind == chain.WrongNetwork:
+		return fmt.Sprintf("correct the network with '%s', or the Bitcoin node with '%s'",
+			a.Next("init --network NETWORK"), relocate)
+	}
+	return daemon.ChainAdvice(err)
+}
 
 type createFlags struct {
 	name    string
@@ -172,7 +184,7 @@ func runCreate(cmd *cobra.Command, a *cli.App, flags createFlags) error {
 
 	if file.Network != "" && flags.network != "" {
 		return cli.Usage(fmt.Errorf("--network is for signing-only nodes, but this one has a %s backend", file.Network),
-			"remove the flag, or remove network and chain.* from config.toml to make this node signing-only")
+			"remove the flag, or make this node signing-only with '%s'", a.Next(`init --network ""`))
 	}
 	flags.network = cmp.Or(flags.network, file.Network)
 	if file.Network == "" && flags.name != "" {
@@ -209,8 +221,8 @@ func runCreate(cmd *cobra.Command, a *cli.App, flags createFlags) error {
 		defer func() { _ = closeChain() }() // a close error can't affect the outcome of setup
 		if flags.name != "" && !cmd.Flags().Changed("birthday") {
 			if terms.Birthday, err = daemon.Birthday(ctx, backend); err != nil {
-				return cli.NotReady(err,
-					bitcoinNodeHint+". For a signing-only node, remove network and chain.* from that file")
+				return cli.NotReady(err, "%s. For a signing-only node, run '%s'",
+					bitcoinNodeHint(a, err), a.Next(`init --network ""`))
 			}
 		}
 		f.cfg.Funds = funds.New(funds.Config{Chain: backend, Terms: *terms})
@@ -230,13 +242,13 @@ func runCreate(cmd *cobra.Command, a *cli.App, flags createFlags) error {
 		a.MarkChanged()
 		return f.showCreated()
 	case errors.As(err, new(*chain.NotReadyError)), errors.Is(err, chain.ErrUnavailable):
-		return cli.NotReady(err, bitcoinNodeHint)
+		return cli.NotReady(err, "%s", bitcoinNodeHint(a, err))
 	case errors.Is(err, frostfed.ErrFundsConfig) && terms != nil:
 		// This node is configured to hold bitcoin, but the federation is signing-only. CheckNetwork builds the error.
 		return daemon.CheckNetwork(file, file.Network, false /* holdsBitcoin */)
 	case errors.Is(err, frostfed.ErrFundsConfig):
 		return cli.Hinted(errors.New("the federation holds bitcoin, but this node is signing-only"),
-			"set network and chain.* in config.toml and try again")
+			"run '%s' and try again", a.Next("init --network NETWORK"))
 	case errors.Is(err, p2p.ErrNoDHT) && !f.cfg.PublicNetwork:
 		return cli.NotReady(err, "check your connection and the seed nodes; IPFS nodes require --public-network")
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):

@@ -114,7 +114,7 @@ func (t *termFlags) terms(cmd *cobra.Command, network string) (*funds.Terms, err
 	hasBonds := cmd.Flags().Changed("bonds")
 	if given := changedFlags(cmd, bitcoinFlagNames); network == "" && len(given) > 0 {
 		err := fmt.Errorf("--%s requires a federation that holds bitcoin", given[0])
-		return nil, cli.Usage(err, "set network and chain.* in config.toml")
+		return nil, cli.Usage(err, "choose a network with 'frostfed init --network NETWORK'")
 	}
 	if given := changedFlags(cmd, bondFlagNames); !hasBonds && len(given) > 0 {
 		return nil, cli.Usage(fmt.Errorf("--%s only applies to bonds", given[0]), "add --bonds")

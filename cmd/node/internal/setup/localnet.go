@@ -17,14 +17,13 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/internal/member/peering"
 )
 
 var hostName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
 
 // LocalnetCmd returns the 'frostfed localnet' command.
 func LocalnetCmd(a *cli.App) *cobra.Command {
-	f := initFlags{port: peering.DefaultPort}
+	var f initFlags
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "localnet DIR NAME...",
@@ -43,7 +42,9 @@ JSON: same as 'frostfed admin charter'.`,
 		Example: `  frostfed localnet ./members alice bob carol dave erin --metrics 0.0.0.0:9471 \
       --chain-url http://bitcoin:18443 --chain-cookie-file /bitcoin/regtest/.cookie`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			net := daemon.Localnet{Name: "localnet", Dir: args[0], Names: args[1:], File: f.file(a.Env("HOME"))}
+			f.isGiven = cmd.Flags().Changed
+			f.home = a.Env("HOME")
+			net := daemon.Localnet{Name: "localnet", Dir: args[0], Names: args[1:], File: f.newFile()}
 			if err := checkLocalnet(net); err != nil {
 				return err
 			}

@@ -65,7 +65,7 @@ func (c PublicNetworkChoice) Choose(ctx context.Context, file *config.File, isBe
 	}
 
 	file.PublicNetwork = answer
-	if err := config.SavePublicNetwork(c.Dir, answer); err != nil {
+	if _, err := config.Update(c.Dir, func(f *config.File) { f.PublicNetwork = answer }); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.App.Err, "frostfed: saved public_network = %q in %s\n", answer, config.Path(c.Dir))
