@@ -113,3 +113,19 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	must.Do(t, os.WriteFile(config.Path(dir), fmt.Appendf(nil, "lam = true\n%s", file.Text()), 0o600))
 	doctor().want(t, cli.ExitError, `^problem +config: .*unknown key "lam"`, "^skipped +bitcoin node: ")
 }
+
+func TestDoctorListsCausesBeforeTheirEffects(t *testing.T) {
+	level.Need(t, level.CI)
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	must.Do(t, err)
+	defer taken.Close()
+	n := newFreshNode(t, "--listen "+taken.Addr().String())
+
+	o := n.run("doctor").want(t, cli.ExitError, "problems: bitcoin node, listen, charter$")
+
+	for _, command := range []string{"frostfed run", "frostfed backup create"} {
+		if strings.Contains(o.stdout, command) {
+			t.Errorf("doctor suggests '%s', which needs a federation:\n%s", command, o.stdout)
+		}
+	}
+}

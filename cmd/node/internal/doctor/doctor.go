@@ -77,24 +77,32 @@ type Options struct {
 // Examine runs all checks. Apart from reading the database, it takes at most about twice the timeout.
 func Examine(ctx context.Context, o Options) Report {
 	dc := &doctorContext{Options: o}
-	basics, isMember := dc.readBasics(ctx)
-	report := Report{Running: dc.status != nil, Checks: basics}
+	local, joined, isMember := dc.readBasics(ctx)
+	report := Report{Running: dc.status != nil, Checks: local}
 	if !isMember {
 		return report
 	}
 
+	// The probes run concurrently, but are reported in this order. The machine comes first, because its problems can
+	// prevent the member from joining a federation or starting.
 	probes := []probe{
 		{"files", dc.checkFiles},
 		{"disk", dc.checkSpace},
 		{"disk speed", dc.checkSpeed},
 		{"bitcoin", dc.checkBitcoin},
-		{"recovery file", dc.checkRecovery},
-		{"backup", dc.checkBackup},
-		{"pool node", dc.askPoolNode},
-		{"member_timeout", dc.checkTimeout},
 	}
 	if dc.status == nil {
-		probes = append(probes, probe{"listen", dc.checkPorts}, probe{"members", dc.dialMembers})
+		probes = append(probes, probe{"listen", dc.checkPorts})
+	}
+	probes = append(probes,
+		probe{"federation", func(context.Context) []Check { return joined }},
+		probe{"recovery file", dc.checkRecovery},
+		probe{"backup", dc.checkBackup},
+		probe{"pool node", dc.askPoolNode},
+		probe{"member_timeout", dc.checkTimeout},
+	)
+	if dc.status == nil {
+		probes = append(probes, probe{"members", dc.dialMembers})
 	} else {
 		probes = append(probes,
 			probe{"members", dc.askMembers},
