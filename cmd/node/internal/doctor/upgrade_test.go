@@ -14,16 +14,18 @@ func TestUpgradeCheckWarnsWhenActiveVersionsCanChange(t *testing.T) {
 	}
 
 	tests := []struct {
-		name   string
-		status *pb.Status
-		want   Verdict
+		name       string
+		status     *pb.Status
+		isRestored bool
+		want       Verdict
 	}{
-		{"the same release", daemon(1), OK},
-		{"going back from an announced version", daemon(2), Warning},
-		{"no daemon", nil, Warning},
+		{name: "the same release", status: daemon(1), want: OK},
+		{name: "going back from an announced version", status: daemon(2), want: Warning},
+		{name: "no daemon", want: Warning},
+		{name: "restored", isRestored: true, want: Skipped},
 	}
 	for _, test := range tests {
-		checks := rateVersions(active, test.status)
+		checks := rateVersions(active, test.status, test.isRestored)
 		if got := checks[len(checks)-1]; got.Verdict != test.want {
 			t.Errorf("%s: the check = %+v, want the verdict %v", test.name, got, test.want)
 		}
