@@ -1,6 +1,6 @@
 package cli
 
-// RollbackWarning is shown before any step that lets a node with an outdated database vote again. It's worded
+// RollbackWarning is shown before forcing a node with an outdated database to vote again. It's worded
 // conditionally because a node can't tell whether the others' databases are outdated too.
 const RollbackWarning = `The latest log entries can be lost if you force voting while restored, offline, slow and
 malicious members add up to two-thirds of the federation, or if every member was rolled back.
