@@ -134,11 +134,18 @@ func checkSubcommand(cmd *cobra.Command, args []string) error {
 }
 
 // suggestCommands returns the commands that an unknown word after cmd may refer to. A nested command with exactly that
-// name, such as 'admin pause' for "pause", is a better guess than a typo.
+// name, such as 'admin pause' for "pause", is a better guess than a typo. So is any command that lists the word in
+// SuggestFor.
 func suggestCommands(cmd *cobra.Command, word string) []string {
-	if paths := findNested(cmd, word); len(paths) > 0 {
+	isNamed := func(c *cobra.Command) bool { return c.Name() == word }
+	if paths := findNested(cmd, isNamed); len(paths) > 0 {
 		return paths
 	}
+	isSynonym := func(c *cobra.Command) bool { return slices.Contains(c.SuggestFor, word) }
+	if paths := findNested(cmd.Root(), isSynonym); len(paths) > 0 {
+		return paths
+	}
+
 	cmd.SuggestionsMinimumDistance = min(2, len(word)/2) // two edits turn a short word into an unrelated word
 	if near := cmd.SuggestionsFor(word); len(near) > 0 {
 		return []string{cmd.CommandPath() + " " + near[0]}
@@ -146,17 +153,17 @@ func suggestCommands(cmd *cobra.Command, word string) []string {
 	return nil
 }
 
-// findNested returns the paths of all visible commands below parent that have the given name.
-func findNested(parent *cobra.Command, name string) []string {
+// findNested returns the paths of all visible commands below parent that match.
+func findNested(parent *cobra.Command, matches func(*cobra.Command) bool) []string {
 	var paths []string
 	for _, sub := range parent.Commands() {
 		if !sub.IsAvailableCommand() {
 			continue
 		}
-		if sub.Name() == name {
+		if matches(sub) {
 			paths = append(paths, sub.CommandPath())
 		}
-		paths = append(paths, findNested(sub, name)...)
+		paths = append(paths, findNested(sub, matches)...)
 	}
 	return paths
 }

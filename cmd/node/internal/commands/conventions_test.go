@@ -14,6 +14,10 @@ func TestUnknownCommandsGetSuggestions(t *testing.T) {
 		"help resume":      "did you mean 'frostfed admin resume'",
 		"admin revoke":     "did you mean 'frostfed admin token revoke'",
 		"balance":          "did you mean 'frostfed wallet balance' or 'frostfed verify balance'",
+		"send":             "did you mean 'frostfed payout create'",
+		"wallet send":      "did you mean 'frostfed payout create'",
+		"send --to x":      "did you mean 'frostfed payout create'",
+		"payout send x 1":  "did you mean 'frostfed payout create'",
 		"stauts":           "did you mean 'frostfed status'",
 		"enumerate":        "run 'frostfed --help'", // hidden commands aren't suggested
 	}
