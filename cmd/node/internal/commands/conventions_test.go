@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"strings"
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -47,4 +48,91 @@ func TestWaitTakesItsValueAfterASpace(t *testing.T) {
 			r.execute(t, "", "payout show "+args).want(t, code)
 		})
 	}
+}
+
+func TestPayoutIDListsItsProposalsWithoutVoting(t *testing.T) {
+	propose := func(number, payoutID string) *pb.Proposal {
+		change := &pb.Proposal_CreatePayout_{CreatePayout: &pb.Proposal_CreatePayout{PayoutId: payoutID}}
+		return &pb.Proposal{Name: "proposals/" + number, State: pb.Proposal_STATE_OPEN, Change: change}
+	}
+	open := []*pb.Proposal{
+		propose("1", "rent"), propose("2", "invoice-2027-001"), {Name: "proposals/3"}, propose("4", "rent"),
+		propose("5", "202701020001"),
+	}
+	member := responses{"ListProposals": &pb.ListProposalsResponse{Proposals: open}}
+
+	tests := map[string]string{
+		"approve rent --yes":                  "(?s)^1 .*^4 .*instead: 1 or 4;",
+		"approve payouts/rent":                "instead: 1 or 4;",
+		"approve invoice-2027-001 --yes":      "instead: 2;",
+		"approve invoice-2027-001 --override": "instead: 2;",
+		"approve 202701020001 --yes":          "instead: 5;", // looks like a signing request ID
+		"approve wages":                       "not a proposal number",
+		"reject rent":                         "instead: 1 or 4;",
+		"withdraw rent":                       "instead: 1 or 4;",
+		"show invoice-2027-001":               "instead: 2;",
+	}
+	for line, want := range tests {
+		o, sent := member.record(t, "yes\n", "proposal "+line)
+
+		o.want(t, cli.ExitUsage, want)
+		if strings.Contains(sent, "proposals/") || strings.Contains(sent, "signingRequests/") {
+			t.Errorf("proposal %s sent %q, want only a query for the list", line, sent)
+		}
+	}
+}
+
+// Any member can choose a payout ID, including one that's also a proposal number or a signing request ID.
+func TestApproveRefusesAnAmbiguousArgument(t *testing.T) {
+	signingID := strings.Repeat("ab", 32)
+	propose := func(number, payoutID string) *pb.Proposal {
+		change := &pb.Proposal_CreatePayout_{CreatePayout: &pb.Proposal_CreatePayout{PayoutId: payoutID}}
+		return &pb.Proposal{Name: "proposals/" + number, State: pb.Proposal_STATE_OPEN, Change: change}
+	}
+	open := []*pb.Proposal{
+		propose("8", "7"), propose("9", "9"), propose("10", signingID), propose("11", "proposals/7"),
+		propose("12", "signingRequests/"+signingID),
+	}
+	rotation := &pb.Proposal{
+		Name:   "proposals/7",
+		State:  pb.Proposal_STATE_OPEN,
+		Change: &pb.Proposal_RotateShares_{RotateShares: new(pb.Proposal_RotateShares)},
+	}
+	member := responses{
+		"ListProposals": &pb.ListProposalsResponse{Proposals: open},
+		"GetProposal":   rotation,
+		"Approve":       rotation,
+	}
+
+	refused := map[string]string{
+		"7":                             "hint: if you meant proposal 7, pass proposals/7; .*instead: 8;",
+		"7 --yes":                       "pass proposals/7;",
+		signingID + " --yes":            "hint: if you meant the signing request, pass signingRequests/abab",
+		signingID + " --yes --override": "instead: 10;",
+	}
+	for args, want := range refused {
+		o, sent := member.record(t, "yes\n", "proposal approve "+args)
+
+		o.want(t, cli.ExitUsage, want)
+		if strings.Contains(sent, "proposals/") || strings.Contains(sent, "signingRequests/") {
+			t.Errorf("proposal approve %s sent %q, want only a query for the list", args, sent)
+		}
+	}
+
+	// No payout ID can get in the way of a resource name, a proposal's own number, or a rejection.
+	for _, line := range []string{"approve proposals/7 --yes", "approve 9 --yes",
+		"approve signingRequests/" + signingID + " --yes --override"} {
+		member.execute(t, "", "proposal "+line).want(t, cli.ExitOK)
+	}
+	member["RejectProposal"] = rotation
+	member.execute(t, "", "proposal reject 7").want(t, cli.ExitOK)
+
+	// Without the list, the command can't tell whether 7 is ambiguous.
+	malformed := new(pb.ListProposalsResponse)
+	malformed.ProtoReflect().SetUnknown([]byte{0xff})
+	member["ListProposals"] = malformed
+	if _, sent := member.record(t, "", "proposal approve 7 --yes"); strings.Contains(sent, "proposals/") {
+		t.Errorf("proposal approve 7 sent %q although the list failed, want only the query for it", sent)
+	}
+	member.execute(t, "", "proposal reject rent").want(t, cli.ExitUsage, "not a proposal number")
 }

@@ -7,11 +7,13 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // ProposalCmd returns the 'frostfed proposal' command.
@@ -107,6 +109,61 @@ func proposalName(arg string) (string, error) {
 	return cli.Proposals.Name(arg), nil
 }
 
+// checkNotPayoutID returns an error, and lists the proposals, if arg is the payout ID of any open proposal other than
+// the one with that number. It never picks one, because another member can reuse an ID for different payees, or choose
+// one that's also a proposal number or signing request ID. A resource name is always unambiguous.
+func checkNotPayoutID(ctx context.Context, a *cli.App, c cli.MemberClient, arg string) error {
+	if cli.Proposals.Name(arg) == arg || cli.SigningRequests.Name(arg) == arg {
+		return nil
+	}
+	open, err := OpenProposals(ctx, c)
+	if err != nil {
+		return err
+	}
+	matching := slices.DeleteFunc(open, func(p *pb.Proposal) bool {
+		payout := p.GetCreatePayout()
+		return payout == nil || payout.PayoutId != cli.Payouts.ID(arg) || cli.IDOf(p.Name) == arg
+	})
+	if len(matching) == 0 {
+		return nil
+	}
+
+	var otherMeaning string
+	if isSigningID(arg) {
+		otherMeaning = "if you meant the signing request, pass " + cli.SigningRequests.Name(arg) + "; otherwise, "
+	} else if name, err := proposalName(arg); err == nil {
+		otherMeaning = "if you meant proposal " + arg + ", pass " + name + "; otherwise, "
+	}
+
+	printProposals(a.Err, matching)
+	numbers := xslices.Map(matching, func(p *pb.Proposal) string { return cli.IDOf(p.Name) })
+	return cli.Usage(fmt.Errorf("%q is a payout ID, which several proposals can share", arg),
+		"%spass the proposal's number instead: %s; for details, run 'frostfed proposal show %s'",
+		otherMeaning, strings.Join(numbers, " or "), numbers[0])
+}
+
+// explainPayoutID returns err, unless it means that arg didn't identify anything, and [checkNotPayoutID] can say why.
+func explainPayoutID(ctx context.Context, a *cli.App, c cli.MemberClient, arg string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if reason := a.Explain(err).Reason; reason != cli.ReasonUsage && reason != cli.ReasonNotFound {
+		return err
+	}
+	if cause := checkNotPayoutID(ctx, a, c, arg); cause != nil && a.Explain(cause).Reason == cli.ReasonUsage {
+		return cause
+	}
+	return err
+}
+
+// withProposal is like [WithSession] for a command whose argument is a proposal number.
+func withProposal(a *cli.App, cmd *cobra.Command, s *Session, work func(args []string) error) *cobra.Command {
+	return WithSession(a, cmd, s, func(args []string) error {
+		err := work(args)
+		return explainPayoutID(s.SubmitCtx, a, s.Member, args[0], err)
+	})
+}
+
 func proposalShowCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show NUMBER",
@@ -125,7 +182,7 @@ warnings (about similar-looking payouts, keys or members) and details (each with
 			}
 			r, err := NewReview(ctx, c, args[0])
 			if err != nil {
-				return err
+				return explainPayoutID(ctx, a, c, args[0], err)
 			}
 
 			result := r.Findings()
@@ -171,6 +228,9 @@ of the result).`,
 
 	s := new(Session)
 	return WithSession(a, cmd, s, func(args []string) error {
+		if err := checkNotPayoutID(s.SubmitCtx, a, s.Member, args[0]); err != nil {
+			return err
+		}
 		if isSigningID(args[0]) {
 			if c.Weaken {
 				return cli.Usage(errors.New("--weaken doesn't apply to signing requests"), "")
@@ -244,7 +304,7 @@ effect is the only field.`,
 		Example: "  frostfed proposal reject 7",
 	}
 	s := new(Session)
-	return WithSession(a, cmd, s, func(args []string) error {
+	return withProposal(a, cmd, s, func(args []string) error {
 		if isSigningID(args[0]) {
 			return s.rejectSigning(args[0])
 		}
@@ -310,7 +370,7 @@ JSON: the API's Proposal.`,
 		Example: "  frostfed proposal withdraw 7",
 	}
 	s := new(Session)
-	return WithSession(a, cmd, s, func(args []string) error {
+	return withProposal(a, cmd, s, func(args []string) error {
 		name, err := proposalName(args[0])
 		if err != nil {
 			return err
