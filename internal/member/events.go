@@ -13,8 +13,8 @@ import (
 )
 
 // handle processes an event from the core after its records have been written. Instructions to the member are consumed
-// here. All other events are logged and published.
-func (l *loop) handle(event module.Event) {
+// here. All other events are logged and published. isOld is described at [loop.findOld].
+func (l *loop) handle(event module.Event, isOld bool) {
 	lc := l.loopContext()
 	if l.view.ext.Handle(lc, event) {
 		return // an instruction to the extension
@@ -49,7 +49,7 @@ func (l *loop) handle(event module.Event) {
 	}
 
 	if !l.isReplaying {
-		l.announce(event)
+		l.announce(event, isOld)
 	}
 }
 
@@ -67,14 +67,30 @@ func (m *Member) saveEvidence(e *evidence.Evidence, save func(*evidence.Evidence
 		}
 
 		_ = m.do(m.ctx, func(lc LoopContext) error { // fails only if the member has stopped
-			lc.loop.announce(verdict)
+			lc.loop.announce(verdict, false /* isOld */)
 			return nil
 		})
 	})
 }
 
-// announce publishes an event, and also logs it if it has a notice.
-func (l *loop) announce(event module.Event) {
+// findOld reports which of a batch's events come from entries that this node is catching up on. It must be called once
+// per batch. A single batch can contain all the missing entries, so what counts is the state before it.
+func (l *loop) findOld(events []module.Event) []bool {
+	isOld := make([]bool, len(events))
+	for end, event := range events {
+		if applied, ok := event.(replica.Applied); ok {
+			for i := end - applied.Events; i < end; i++ {
+				isOld[i] = l.wasBehind
+			}
+		}
+	}
+	l.wasBehind = l.view.isBehind()
+	return isOld
+}
+
+// announce publishes an event, and also logs it if it has a notice. An old event is marked in the log, but keeps its
+// level and is still published, since this may be the operator's only chance to hear about it.
+func (l *loop) announce(event module.Event, isOld bool) {
 	notice := noticeOf(event, l.view.Name)
 	if notice.Text == "" {
 		notice = l.view.ext.Describe(event)
@@ -85,7 +101,11 @@ func (l *loop) announce(event module.Event) {
 		l.member.limitedLog.Info("signing request is waiting for the operator", "event", notice.Type,
 			"member", l.view.Name(asked.Status.Proposer), "key", asked.Status.Key, "request", asked.Status.ID.String())
 	} else if notice.Text != "" {
-		l.cfg.Log.Log(context.Background(), notice.Level, notice.Text, "event", notice.Type)
+		text := notice.Text
+		if isOld {
+			text = "catching up: " + text
+		}
+		l.cfg.Log.Log(context.Background(), notice.Level, text, "event", notice.Type)
 	}
 
 	if _, isReleased := event.(replica.Released); !isReleased && !l.core.IsTrusted() {
@@ -94,6 +114,6 @@ func (l *loop) announce(event module.Event) {
 	}
 	l.member.feed.publish(event, notice)
 	if gone, ok := l.view.spareGoneFrom(event); ok {
-		l.announce(gone)
+		l.announce(gone, isOld)
 	}
 }

@@ -65,6 +65,9 @@ type loop struct {
 	// isReplaying is true during the first batch, whose events come from entries applied by an earlier process.
 	isReplaying bool
 
+	// wasBehind is the result of view.isBehind after the previous batch. Only findOld writes it.
+	wasBehind bool
+
 	// recoverySerial is the serial number of the last recovery file saved by this process, or 0.
 	recoverySerial uint64
 
@@ -302,6 +305,7 @@ func (l *loop) commitBatch() ([]module.Event, error) {
 		return nil, err
 	}
 
+	isOld := l.findOld(batch.Out)
 	driver := drive.Driver[module.Event]{
 		Commit: l.cfg.Store.Write,
 		Send: func(e protocols.Envelope) {
@@ -309,7 +313,10 @@ func (l *loop) commitBatch() ([]module.Event, error) {
 		},
 		Fault: l.noteFault,
 		Work:  l.startJob,
-		Out:   l.handle,
+		Out: func(event module.Event) {
+			l.handle(event, isOld[0])
+			isOld = isOld[1:]
+		},
 	}
 	if err := driver.Do(batch); err != nil {
 		return nil, err

@@ -80,7 +80,7 @@ func TestEachOutcomeIsCountedOnlyForALiveKey(t *testing.T) {
 			status.State = state
 			for _, key := range []string{"key", "invented"} {
 				status.Key = key
-				f.onLoop(n, func(l *loop) { l.handle(signer.Finished{Status: status}) })
+				f.onLoop(n, func(l *loop) { l.handle(signer.Finished{Status: status}, false) })
 			}
 			want[counter(status.State)]++
 		}

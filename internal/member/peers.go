@@ -187,7 +187,7 @@ func (l *loop) noteFault(fault protocols.Fault) {
 	}
 	l.faults[key]++
 	if l.faults[key] == 1 {
-		l.announce(fault)
+		l.announce(fault, false /* isOld */)
 	}
 }
 
