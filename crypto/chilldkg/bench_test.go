@@ -31,8 +31,8 @@ func BenchmarkDeal(b *testing.B) {
 	})
 }
 
-// BenchmarkOpenDealings decodes and verifies all n dealings.
-func BenchmarkOpenDealings(b *testing.B) {
+// BenchmarkOpenAll decodes and verifies all n dealings.
+func BenchmarkOpenAll(b *testing.B) {
 	eachSize(b, func(b *testing.B, f *fixture, dealings [][]byte) {
 		for b.Loop() {
 			f.open(b, dealings)

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
@@ -92,45 +91,6 @@ func OpenDealing(params *SessionParams, session SessionID, id int, dealing []byt
 	return d, nil
 }
 
-// OpenDealings is like [OpenDealing], but takes every participant's dealing, ordered by ID, and batch-verifies the
-// proofs. It returns a [*FaultyParticipantsError] listing every participant with an invalid dealing, or [ErrMalformed]
-// if there aren't exactly n dealings.
-func OpenDealings(params *SessionParams, session SessionID, dealings [][]byte) ([]*Dealing, error) {
-	if len(dealings) != params.N() {
-		return nil, malformed("got %d dealings, want %d", len(dealings), params.N())
-	}
-
-	faults := &FaultyParticipantsError{}
-	opened := make([]*Dealing, 0, len(dealings))
-	pops := make([]secp.BatchItem, 0, len(dealings))
-	poks := make([]secp.BatchItem, 0, len(dealings))
-	for id, b := range dealings {
-		d, err := decodeDealing(params, session, id, b)
-		if err != nil {
-			faults.Faults = append(faults.Faults, err)
-			continue
-		}
-		opened = append(opened, d)
-		pops = append(pops, d.possession())
-		poks = append(poks, d.knowledge())
-	}
-
-	// A failed batch doesn't tell us which proof is invalid, so fall back to verifying each dealing.
-	if !pop.VerifyBatch(pops) || !noncePoK.VerifyBatch(poks) {
-		for _, d := range opened {
-			if err := d.verify(); err != nil {
-				faults.Faults = append(faults.Faults, err)
-			}
-		}
-	}
-
-	if len(faults.Faults) > 0 {
-		slices.SortFunc(faults.Faults, func(a, b *FaultyParticipantError) int { return a.Participant - b.Participant })
-		return nil, faults
-	}
-	return opened, nil
-}
-
 // decodeDealing decodes a dealing without verifying its proofs.
 func decodeDealing(
 	params *SessionParams, session SessionID, id int, dealing []byte,
@@ -153,31 +113,18 @@ func decodeDealing(
 	return d, nil
 }
 
-// possession returns the proof of possession. It never verifies for a commitment to zero, because the point at infinity
-// isn't a valid public key.
-func (d *Dealing) possession() secp.BatchItem {
-	return secp.BatchItem{Pubkey: d.msg.coms[0], Msg: u32(d.id), Sig: d.msg.pop}
-}
-
-// knowledge returns the proof of knowledge of the nonce.
-func (d *Dealing) knowledge() secp.BatchItem {
-	size := d.params.pmsg1Size()
-	return secp.BatchItem{
-		Pubkey: d.nonce,
-		Msg:    noncePoKMessage(d.session, d.id, d.bytes[:size]),
-		Sig:    d.bytes[size:],
-	}
-}
-
 func (d *Dealing) verify() *FaultyParticipantError {
-	if p := d.possession(); !pop.VerifyPoint(p.Pubkey, p.Msg, p.Sig) {
+	// The proof of possession never verifies for a commitment to zero, because the point at infinity isn't a valid
+	// public key.
+	if !pop.VerifyPoint(d.msg.coms[0], u32(d.id), d.msg.pop) {
 		return &FaultyParticipantError{Participant: d.id, Reason: "commitment to zero or invalid proof of possession"}
 	}
 	return d.verifyNonce()
 }
 
 func (d *Dealing) verifyNonce() *FaultyParticipantError {
-	if k := d.knowledge(); !noncePoK.VerifyPoint(k.Pubkey, k.Msg, k.Sig) {
+	size := d.params.pmsg1Size()
+	if !noncePoK.VerifyPoint(d.nonce, noncePoKMessage(d.session, d.id, d.bytes[:size]), d.bytes[size:]) {
 		return &FaultyParticipantError{Participant: d.id, Reason: "invalid proof of knowledge of the nonce"}
 	}
 	return nil

@@ -391,50 +391,22 @@ func TestInvestigation(t *testing.T) {
 	}
 }
 
-// TestOpenDealingsConvictsAll uses enough participants for batch verification, which must find the same culprits as
-// individual verification.
-func TestOpenDealingsConvictsAll(t *testing.T) {
+// TestOpenDealingBlamesDealer checks that each kind of invalid dealing is blamed on its dealer, whatever its position.
+func TestOpenDealingBlamesDealer(t *testing.T) {
 	const n = 10
 	f := newFixture(t, 2, n, 1)
-	for _, culprits := range [][]int{{0}, {9}, {2, 3}, {1, 5, 7, 8}, upTo(n)} {
-		dealings := f.dealAll(t)
-		for i, id := range culprits {
-			m := f.mallory(id)
-			switch i % 4 {
-			case 0:
-				m.popID++
-			case 1:
-				m.coeffs[0] = secp.Scalar{}
-			}
-			dealings[id] = m.deal(t)
-			switch i % 4 {
-			case 2:
-				dealings[id][len(dealings[id])-1] ^= 1
-			case 3:
-				dealings[id] = dealings[id][1:]
-			}
-		}
+	for id := range n {
+		wrongID, zeroSecret := f.mallory(id), f.mallory(id)
+		wrongID.popID++
+		zeroSecret.coeffs[0] = secp.Scalar{}
+		badNonceProof := f.mallory(id).deal(t)
+		badNonceProof[len(badNonceProof)-1] ^= 1
+		short := f.mallory(id).deal(t)[1:]
 
-		_, err := OpenDealings(f.params, f.session, dealings)
-		var faults *FaultyParticipantsError
-		if !errors.As(err, &faults) {
-			t.Fatalf("OpenDealings with the cheats %v: error %v, want a FaultyParticipantsError", culprits, err)
+		for _, dealing := range [][]byte{wrongID.deal(t), zeroSecret.deal(t), badNonceProof, short} {
+			_, err := OpenDealing(f.params, f.session, id, dealing)
+			wantFaulty(t, err, id)
 		}
-
-		var got []int
-		for _, fault := range faults.Faults {
-			got = append(got, fault.Participant)
-			_, err := OpenDealing(f.params, f.session, fault.Participant, dealings[fault.Participant])
-			wantFaulty(t, err, fault.Participant)
-		}
-		if !slices.Equal(got, culprits) {
-			t.Errorf("convicted %v, want %v", got, culprits)
-		}
-		wantFaulty(t, err, culprits[0])
-	}
-
-	if _, err := OpenDealings(f.params, f.session, nil); !errors.Is(err, ErrMalformed) {
-		t.Errorf("no dealings: got %v", err)
 	}
 }
 

@@ -51,20 +51,6 @@ func (e *FaultyParticipantError) Error() string {
 	return fmt.Sprintf("participant %d is faulty: %s", e.Participant, e.Reason)
 }
 
-// FaultyParticipantsError reports several faulty participants, sorted by ID.
-type FaultyParticipantsError struct{ Faults []*FaultyParticipantError }
-
-func (e *FaultyParticipantsError) Error() string { return errors.Join(e.Unwrap()...).Error() }
-
-// Unwrap returns the individual faults, for errors.As.
-func (e *FaultyParticipantsError) Unwrap() []error {
-	errs := make([]error, len(e.Faults))
-	for i, f := range e.Faults {
-		errs[i] = f
-	}
-	return errs
-}
-
 // FaultyParticipantOrCoordinatorError reports a fault that could have been caused by either the participant or a
 // coordinator.
 type FaultyParticipantOrCoordinatorError struct {

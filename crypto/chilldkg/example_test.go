@@ -37,8 +37,12 @@ func Example() {
 
 	var recoveryData, certificate []byte
 	for i, key := range keys {
-		dealings, err := chilldkg.OpenDealings(params, session, broadcast)
-		check(err)
+		var dealings []*chilldkg.Dealing
+		for id, message := range broadcast {
+			dealing, err := chilldkg.OpenDealing(params, session, id, message)
+			check(err)
+			dealings = append(dealings, dealing)
+		}
 		round, err := chilldkg.Combine(dealings)
 		check(err)
 		sig, err := round.Certify(key, broadcast[i], random())

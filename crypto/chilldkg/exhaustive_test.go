@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 	"github.com/frostfed/frostfed/crypto/internal/shamir"
+	"github.com/frostfed/frostfed/test/testutil/dealtest"
 )
 
 // In the toy group, key generation can be run with every polynomial, every bad share and every false complaint. The
@@ -177,7 +178,7 @@ func (f *toy) deal(id int, poly []int, nu int, offsets map[int]int) []byte {
 
 func (f *toy) combine(dealings [][]byte) (*Round1, error) {
 	f.Helper()
-	opened, err := OpenDealings(f.params, f.session, dealings)
+	opened, err := dealtest.OpenAll(OpenDealing, f.params, f.session, dealings)
 	if err != nil {
 		f.Fatal(err)
 	}

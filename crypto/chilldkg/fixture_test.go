@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/test/testutil/dealtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -60,7 +61,7 @@ func (f *fixture) dealAll(t testing.TB) [][]byte {
 
 func (f *fixture) open(t testing.TB, dealings [][]byte) []*Dealing {
 	t.Helper()
-	opened, err := OpenDealings(f.params, f.session, dealings)
+	opened, err := dealtest.OpenAll(OpenDealing, f.params, f.session, dealings)
 	must.Do(t, err)
 	return opened
 }

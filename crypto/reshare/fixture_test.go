@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/test/testutil/dealtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -80,11 +81,11 @@ func (c *committee) generateKey() {
 		Certify(hostSecret, dealing, aux []byte) ([64]byte, error)
 	}
 	if c.suite == Bitcoin {
-		opened := must.Get(chilldkg.OpenDealings(hosts, id, dealings))
+		opened := must.Get(dealtest.OpenAll(chilldkg.OpenDealing, hosts, id, dealings))
 		round = must.Get(chilldkg.Combine(opened))
 	} else {
 		params := must.Get(rfc9591.NewParams(c.suite, hosts))
-		opened := must.Get(rfc9591.OpenDealings(params, id, dealings))
+		opened := must.Get(dealtest.OpenAll(rfc9591.OpenDealing, params, id, dealings))
 		round = must.Get(rfc9591.Combine(opened))
 	}
 

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/internal/complaint"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/test/testutil/dealtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -46,14 +47,14 @@ func TestSuitesAreSeparate(t *testing.T) {
 		must.Do(t, err)
 		dealings = append(dealings, d)
 	}
-	opened, err := chilldkg.OpenDealings(f.params.Hosts(), session, dealings)
+	opened, err := dealtest.OpenAll(chilldkg.OpenDealing, f.params.Hosts(), session, dealings)
 	must.Do(t, err)
 	round, err := chilldkg.Combine(opened)
 	must.Do(t, err)
 	_, err = round.Certify(f.keys[0], dealings[0], bytes32("aux"))
 	must.Do(t, err)
 
-	if _, err := OpenDealings(f.params, f.session, dealings); err == nil {
+	if _, err := dealtest.OpenAll(OpenDealing, f.params, f.session, dealings); err == nil {
 		t.Error("dealings of ChillDKG open as dealings of RFC 9591")
 	}
 	if _, _, err := Recover(nil, round.EqInput()); !errors.Is(err, chilldkg.ErrRecoveryData) {
@@ -124,18 +125,19 @@ func TestBadDealings(t *testing.T) {
 		}
 
 		for name, dealing := range cases {
-			_, err := OpenDealings(f.params, f.session, [][]byte{honest[0], dealing, honest[2]})
-			var faults *chilldkg.FaultyParticipantsError
-			if !errors.As(err, &faults) || len(faults.Faults) != 1 || faults.Faults[0].Participant != 1 {
-				t.Errorf("OpenDealings (%s): error %v, want one fault, of participant 1", name, err)
+			_, err := OpenDealing(f.params, f.session, 1, dealing)
+			var fault *chilldkg.FaultyParticipantError
+			if !errors.As(err, &fault) || fault.Participant != 1 {
+				t.Errorf("OpenDealing (%s): error %v, want a fault of participant 1", name, err)
 			}
 		}
 
 		unchanged := with(func(*mallory) {})
-		if _, err := OpenDealings(f.params, f.session, [][]byte{honest[0], unchanged, honest[2]}); err != nil {
+		if _, err := OpenDealing(f.params, f.session, 1, unchanged); err != nil {
 			t.Errorf("mallory's honest dealing was rejected: %v", err)
 		}
-		if _, err := OpenDealings(f.params, f.session, honest[:2]); !errors.Is(err, chilldkg.ErrMalformed) {
+		two := must.Get(dealtest.OpenAll(OpenDealing, f.params, f.session, honest[:2]))
+		if _, err := Combine(two); !errors.Is(err, chilldkg.ErrMalformed) {
 			t.Errorf("two of three dealings: %v", err)
 		}
 	})

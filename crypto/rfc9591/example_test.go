@@ -28,7 +28,11 @@ func Example() {
 	for _, secret := range hostSecrets {
 		dealings = append(dealings, must(params.Deal(secret, id, random())))
 	}
-	round := must(rfc9591.Combine(must(rfc9591.OpenDealings(params, id, dealings))))
+	var opened []*rfc9591.Dealing
+	for i, dealing := range dealings {
+		opened = append(opened, must(rfc9591.OpenDealing(params, id, i, dealing)))
+	}
+	round := must(rfc9591.Combine(opened))
 	recoveryData := round.EqInput()
 	for i, secret := range hostSecrets {
 		sig := must(round.Certify(secret, dealings[i], random()))

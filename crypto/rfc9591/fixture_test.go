@@ -12,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/test/testutil/dealtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -70,7 +71,7 @@ func (f *fixture) dealAll(t testing.TB) (dealings [][]byte) {
 
 func (f *fixture) combine(t testing.TB, dealings [][]byte) *Round1 {
 	t.Helper()
-	opened, err := OpenDealings(f.params, f.session, dealings)
+	opened, err := dealtest.OpenAll(OpenDealing, f.params, f.session, dealings)
 	must.Do(t, err)
 	round, err := Combine(opened)
 	must.Do(t, err)

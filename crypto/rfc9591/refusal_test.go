@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/test/testutil/dealtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
@@ -29,7 +30,7 @@ func TestKeyGenerationRefusesWithTheReason(t *testing.T) {
 	withSecretKey := func(key uint64) error {
 		a, b := f.mallory(0), f.mallory(1)
 		b.coeffs[0].SetUInt64(key).Subtract(a.coeffs[0])
-		opened, err := OpenDealings(f.params, f.session, [][]byte{a.deal(t), b.deal(t)})
+		opened, err := dealtest.OpenAll(OpenDealing, f.params, f.session, [][]byte{a.deal(t), b.deal(t)})
 		must.Do(t, err)
 		return combine(opened...)
 	}

@@ -58,15 +58,10 @@ func (d *Dealing) belongsTo(p *Params, session chilldkg.SessionID) bool {
 	return d.session == session && d.params.suite == p.suite && d.params.hosts.Hash() == p.hosts.Hash()
 }
 
-// knowledge returns the proof of knowledge of the nonce.
-func (d *Dealing) knowledge() secp.BatchItem {
-	size := d.params.bodySize()
-	return secp.BatchItem{Pubkey: d.point, Msg: noncePoKMessage(d.session, d.id, d.bytes[:size]), Sig: d.bytes[size:]}
-}
-
+// knowsNonce verifies the proof of knowledge of the nonce.
 func (d *Dealing) knowsNonce() bool {
-	k := d.knowledge()
-	return noncePoK.VerifyPoint(k.Pubkey, k.Msg, k.Sig)
+	size := d.params.bodySize()
+	return noncePoK.VerifyPoint(d.point, noncePoKMessage(d.session, d.id, d.bytes[:size]), d.bytes[size:])
 }
 
 func (d *Dealing) verify() *chilldkg.FaultyParticipantError {
@@ -90,33 +85,6 @@ func OpenDealing(p *Params, session chilldkg.SessionID, id int, b []byte) (*Deal
 		return nil, fault
 	}
 	return d, nil
-}
-
-// OpenDealings is like [OpenDealing], but takes every participant's dealing, ordered by ID. It returns a
-// [*chilldkg.FaultyParticipantsError] listing every participant with an invalid dealing, or [chilldkg.ErrMalformed] if
-// there aren't exactly n dealings.
-func OpenDealings(p *Params, session chilldkg.SessionID, dealings [][]byte) ([]*Dealing, error) {
-	if len(dealings) != p.N() {
-		return nil, malformed("got %d dealings, want %d", len(dealings), p.N())
-	}
-
-	faults := &chilldkg.FaultyParticipantsError{}
-	opened := make([]*Dealing, 0, len(dealings))
-	for id, b := range dealings {
-		d, fault := decodeDealing(p, session, id, b)
-		if fault == nil {
-			fault = d.verify()
-		}
-		if fault != nil {
-			faults.Faults = append(faults.Faults, fault)
-			continue
-		}
-		opened = append(opened, d)
-	}
-	if len(faults.Faults) > 0 {
-		return nil, faults
-	}
-	return opened, nil
 }
 
 // Round1 is the sum of a session's n dealings. It doesn't contain any secrets.

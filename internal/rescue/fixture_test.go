@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/testutil/dealtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -87,7 +88,8 @@ func generateFor(t int, label string, names []string) []byte {
 	for _, name := range names {
 		broadcast = append(broadcast, must.Get(params.Deal(hostSecretOf(name), session, seedOf(label+name))))
 	}
-	round := must.Get(chilldkg.Combine(must.Get(chilldkg.OpenDealings(params, session, broadcast))))
+	opened := must.Get(dealtest.OpenAll(chilldkg.OpenDealing, params, session, broadcast))
+	round := must.Get(chilldkg.Combine(opened))
 	record := round.EqInput()
 	for i, name := range names {
 		signature := must.Get(round.Certify(hostSecretOf(name), broadcast[i], seedOf(label)))

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/testutil/dealtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -44,7 +45,8 @@ var mixedFederation = sync.OnceValue(func() *Federation {
 		for _, name := range five {
 			dealings = append(dealings, must.Get(params.Deal(hostSecretOf(name), session, seedOf(name))))
 		}
-		round := must.Get(rfc9591.Combine(must.Get(rfc9591.OpenDealings(params, session, dealings))))
+		opened := must.Get(dealtest.OpenAll(rfc9591.OpenDealing, params, session, dealings))
+		round := must.Get(rfc9591.Combine(opened))
 		data := round.EqInput()
 		for i, name := range five {
 			signature := must.Get(round.Certify(hostSecretOf(name), dealings[i], seedOf(name)))

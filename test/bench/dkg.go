@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/test/testutil/dealtest"
 )
 
 // Key generation operations, as performed by the member with the highest ID.
@@ -64,7 +65,7 @@ func newCeremony(size Size) (*ceremony, error) {
 		}
 		c.dealings = append(c.dealings, d)
 	}
-	if c.opened, err = chilldkg.OpenDealings(c.params, c.id, c.dealings); err != nil {
+	if c.opened, err = dealtest.OpenAll(chilldkg.OpenDealing, c.params, c.id, c.dealings); err != nil {
 		return nil, err
 	}
 	if c.round, err = chilldkg.Combine(c.opened); err != nil {
@@ -107,7 +108,7 @@ func (c *ceremony) member() error {
 	if err := c.deal(); err != nil {
 		return err
 	}
-	opened, err := chilldkg.OpenDealings(c.params, c.id, c.dealings)
+	opened, err := dealtest.OpenAll(chilldkg.OpenDealing, c.params, c.id, c.dealings)
 	if err != nil {
 		return err
 	}
@@ -131,7 +132,7 @@ func dkgCases(size Size) []Case {
 	return []Case{
 		ours(OpDeal, (*ceremony).deal),
 		ours(OpOpen, func(c *ceremony) error {
-			_, err := chilldkg.OpenDealings(c.params, c.id, c.dealings)
+			_, err := dealtest.OpenAll(chilldkg.OpenDealing, c.params, c.id, c.dealings)
 			return err
 		}),
 		ours(OpCombine, func(c *ceremony) error { _, err := chilldkg.Combine(c.opened); return err }),

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/test/testutil/dealtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -36,7 +37,7 @@ func TestDeal(t *testing.T) {
 		must.Do(t, err)
 		dealings = append(dealings, dealing)
 	}
-	opened, err := chilldkg.OpenDealings(params, session, dealings)
+	opened, err := dealtest.OpenAll(chilldkg.OpenDealing, params, session, dealings)
 	must.Do(t, err)
 	round, err := chilldkg.Combine(opened)
 	must.Do(t, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/dealtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -71,7 +72,8 @@ func (c *cluster) addSuiteKey(suite rfc9591.Suite) (public []byte) {
 		dealings = append(dealings, must.Get(params.Deal(seed("host", n), session, seed("random", n))))
 	}
 
-	round := must.Get(rfc9591.Combine(must.Get(rfc9591.OpenDealings(params, session, dealings))))
+	opened := must.Get(dealtest.OpenAll(rfc9591.OpenDealing, params, session, dealings))
+	round := must.Get(rfc9591.Combine(opened))
 	record := slices.Clone(round.EqInput())
 	for i, n := range c.nodes {
 		signature := must.Get(round.Certify(seed("host", n), dealings[i], seed("aux", n)))

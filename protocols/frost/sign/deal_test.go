@@ -7,13 +7,14 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/frostfed/frostfed/crypto/chilldkg"
-	"github.com/frostfed/frostfed/crypto/rfc9591"
-
 	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
+
+	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/test/testutil/dealtest"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -83,7 +84,7 @@ func dealSuite(tb testing.TB, suite rfc9591.Suite, t, n int) []Key {
 		dealings = append(dealings, d)
 	}
 
-	opened := must.Get(rfc9591.OpenDealings(params, session, dealings))
+	opened := must.Get(dealtest.OpenAll(rfc9591.OpenDealing, params, session, dealings))
 	round := must.Get(rfc9591.Combine(opened))
 	data := round.EqInput()
 	k := Key{ID: [32]byte{9}}

@@ -121,8 +121,12 @@ func deal() *ceremony {
 }
 
 func (c *ceremony) combine() *chilldkg.Round1 {
-	opened, err := chilldkg.OpenDealings(c.params, c.session, c.dealings)
-	check(err)
+	var opened []*chilldkg.Dealing
+	for id, message := range c.dealings {
+		dealing, err := chilldkg.OpenDealing(c.params, c.session, id, message)
+		check(err)
+		opened = append(opened, dealing)
+	}
 	round, err := chilldkg.Combine(opened)
 	check(err)
 	return round
