@@ -104,9 +104,6 @@ func NewKey(network Network, pub [33]byte, chainCode [32]byte) (Key, error) {
 	return k, nil
 }
 
-// Network returns the network of the key's addresses.
-func (k Key) Network() Network { return k.network }
-
 // PublicKey returns the untweaked, compressed threshold public key.
 func (k Key) PublicKey() [33]byte { return k.root.point.bytes() }
 

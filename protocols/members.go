@@ -25,9 +25,6 @@ func (s *Members) Has(i int) bool { return s[i/8]>>(i%8)&1 == 1 }
 // Add adds member i to the set.
 func (s *Members) Add(i int) { s[i/8] |= 1 << (i % 8) }
 
-// Remove removes member i from the set.
-func (s *Members) Remove(i int) { s[i/8] &^= 1 << (i % 8) }
-
 // Len returns the number of members in the set.
 func (s *Members) Len() int {
 	n := 0

@@ -440,7 +440,7 @@ func TestEveryMixOfTwoKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		key := group.ThreshPK()
-		blind, err := NewSignerSet(group.T(), group.N(), key[:], ids, nil)
+		blind, err := NewSignerSet(len(f), len(f)+1, key[:], ids, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

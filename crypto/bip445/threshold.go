@@ -122,12 +122,6 @@ func (g *Group) checkPolynomial(seed [32]byte) error {
 	return nil
 }
 
-// T returns the threshold.
-func (g *Group) T() int { return g.t }
-
-// N returns the number of participants.
-func (g *Group) N() int { return len(g.shares) }
-
 // ThreshPK returns the plain threshold key as a 33-byte compressed point.
 func (g *Group) ThreshPK() [ThreshPKSize]byte { return g.threshPK }
 

@@ -43,9 +43,6 @@ type Dealing struct {
 	encryption []byte
 }
 
-// Dealer returns the dealer's index in the old committee.
-func (d *Dealing) Dealer() int { return d.dealer }
-
 // DealingSize returns the size in bytes of every dealing in this session.
 func (s *Session) DealingSize() int {
 	perKey := (s.newT-1)*s.group.pointSize() + len(s.hostKeys)*scalarSize

@@ -112,9 +112,6 @@ func (h *header) Federation() [32]byte { return h.federation }
 // Ceremony returns [Params.Ceremony].
 func (h *header) Ceremony() uint32 { return h.ceremony }
 
-// OldThreshold returns t, the number of dealings in a transcript.
-func (h *header) OldThreshold() int { return h.oldT }
-
 // NewThreshold returns t', the number of new shares needed to sign.
 func (h *header) NewThreshold() int { return h.newT }
 

@@ -155,8 +155,8 @@ func TestChangedDealingIsRefused(t *testing.T) {
 // TestTranscriptNeedsExactlyTDealers checks rule D5.
 func TestTranscriptNeedsExactlyTDealers(t *testing.T) {
 	h := newHandover(Bitcoin)
-	if a, b := must.Get(h.Combine(h.dealings(0, 2))), must.Get(h.Combine(h.dealings(2, 0))); a.Hash() != b.Hash() {
-		t.Errorf("the two orders of the dealings give transcripts %x and %x, want the same", a.Hash(), b.Hash())
+	if a, b := must.Get(h.Combine(h.dealings(0, 2))), must.Get(h.Combine(h.dealings(2, 0))); a.hash != b.hash {
+		t.Errorf("the two orders of the dealings give transcripts %x and %x, want the same", a.hash, b.hash)
 	}
 	for name, dealings := range map[string][]*Dealing{
 		"too few":         h.dealings(0),

@@ -29,7 +29,7 @@ type Transcript struct {
 	bundles     []bundle   // in the order of dealers; empty unless receivers are absent
 
 	encoded []byte
-	hash    [32]byte // SHA-256 of encoded
+	hash    [32]byte // SHA-256 of encoded, which acknowledgements sign
 }
 
 // Combine builds a transcript from exactly t dealings by distinct dealers, in any order.
@@ -176,14 +176,8 @@ func parseTranscript(b []byte, perReceiver int) (t *Transcript, trailer []byte, 
 // Bytes returns the canonical encoding.
 func (t *Transcript) Bytes() []byte { return slices.Clone(t.encoded) }
 
-// Hash returns the SHA-256 hash of [Transcript.Bytes]. This is the hash that acknowledgements sign.
-func (t *Transcript) Hash() [32]byte { return t.hash }
-
 // SessionID returns the session's ID.
 func (t *Transcript) SessionID() [32]byte { return t.session }
-
-// Dealers returns the old members whose dealings were combined, in ascending order.
-func (t *Transcript) Dealers() []int { return slices.Clone(t.dealers) }
 
 // Keys returns the keys with their new public shares, in the order of [Params.Keys]. The result isn't cached.
 func (t *Transcript) Keys() []Key {

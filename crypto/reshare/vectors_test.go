@@ -154,7 +154,7 @@ func (l *vectorLog) dealing(step vectorStep) (string, error) {
 
 func (l *vectorLog) complaint(step vectorStep, chosen []*Dealing) (string, error) {
 	receiver, dealer, ok := l.session.ComplaintParties(step.Bytes)
-	i := slices.IndexFunc(chosen, func(d *Dealing) bool { return d.Dealer() == dealer })
+	i := slices.IndexFunc(chosen, func(d *Dealing) bool { return d.dealer == dealer })
 	if !ok || receiver != step.Sender || i < 0 {
 		return "", ErrComplaint
 	}

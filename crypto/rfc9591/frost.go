@@ -93,9 +93,6 @@ func newShare(suite Suite, id int, secret *ecc.Scalar) *Share {
 	return &Share{suite: suite, id: id, secret: secret.Encode()}
 }
 
-// Suite returns the share's ciphersuite.
-func (s *Share) Suite() Suite { return s.suite }
-
 // ID returns the zero-based index of the participant that owns the share.
 func (s *Share) ID() int { return s.id }
 

@@ -251,7 +251,7 @@ func TestShareSecretsAreNotExposed(t *testing.T) {
 	for i := range typ.NumMethod() {
 		methods = append(methods, typ.Method(i).Name)
 	}
-	if want := []string{"Bytes", "Format", "ID", "MarshalJSON", "Suite", "Wipe"}; !slices.Equal(methods, want) {
+	if want := []string{"Bytes", "Format", "ID", "MarshalJSON", "Wipe"}; !slices.Equal(methods, want) {
 		t.Errorf("methods = %v, but the reviewed ones are %v", methods, want)
 	}
 

@@ -418,9 +418,6 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	return waits
 }
 
-// IsSpend reports whether a module has described an open proposal as a spend, regardless of this member's vote.
-func (r *Reactor) IsSpend(id module.ProposalID) bool { return r.find(id) != nil }
-
 // Wait explains why this member hasn't voted on a spend. It returns false if the member has voted or hasn't reviewed
 // the proposal.
 func (r *Reactor) Wait(id module.ProposalID) (module.Wait, bool) {
