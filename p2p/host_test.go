@@ -30,9 +30,8 @@ func TestFiveMembersFindEachOtherFromOneSeed(t *testing.T) {
 				return !slices.ContainsFunc(nodes[i].Peers(), func(p PeerInfo) bool {
 					connected := p.Up && p.Connected && p.Direct && p.Addr != ""
 					measured := p.RTT > 0 && !p.LastSeen.IsZero()
-					identified := strings.HasPrefix(p.Agent, "frostfed-test/")
 					healthy := p.LastError == "" && !p.Cloned
-					return !connected || !measured || !identified || !healthy
+					return !connected || !measured || !healthy
 				})
 			})
 		}

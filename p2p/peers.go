@@ -10,7 +10,6 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p/discovery"
-	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -37,7 +36,6 @@ type PeerInfo struct {
 	Relay     protocols.NodeID // the relay, if Path is PathRelayed
 	Inbound   bool             // the member dialed this node
 	Addr      string           // the connection's remote multiaddr
-	Agent     string           // software name and version, as reported by the member
 	RTT       time.Duration
 	LastSeen  time.Time // last frame or heartbeat; zero if never
 	LastError string    // why the last dial, stream or heartbeat failed; cleared on success
@@ -90,11 +88,6 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 			relays = append(relays, relay)
 		}
 		info.Relays = xslices.Map(relays, func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })
-	}
-
-	if agent, err := h.host.Peerstore().Get(l.id, "AgentVersion"); err == nil {
-		text, _ := agent.(string)
-		info.Agent = peers.Line(text)
 	}
 	return info
 }

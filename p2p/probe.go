@@ -68,9 +68,8 @@ func ResolveSeed(ctx context.Context, text string) ([]peer.AddrInfo, error) {
 
 // Reached describes a peer that a Prober has connected to.
 type Reached struct {
-	Addr  string        // the connection's remote multiaddr
-	Took  time.Duration // time taken to connect and complete identify
-	Agent string        // software name and version, as reported by the peer
+	Addr string        // the connection's remote multiaddr
+	Took time.Duration // time taken to connect and complete identify
 
 	supported []protocol.ID // all libp2p protocols that it supports
 }
@@ -119,10 +118,6 @@ func (p *Prober) Dial(ctx context.Context, id protocols.NodeID, addrs []string) 
 	out := Reached{Took: time.Since(begin)}
 	if conns := p.host.Network().ConnsToPeer(to.ID); len(conns) > 0 {
 		out.Addr = conns[0].RemoteMultiaddr().String()
-	}
-	if agent, err := p.host.Peerstore().Get(to.ID, "AgentVersion"); err == nil {
-		text, _ := agent.(string)
-		out.Agent = peers.Line(text)
 	}
 	supported, err := p.host.Peerstore().GetProtocols(to.ID)
 	if err != nil {

@@ -32,9 +32,6 @@ func TestProbe(t *testing.T) {
 		got, err := p.Dial(deadline(t), alice.ID(), []string{"/ip4/127.0.0.1/tcp/1", alice.Addrs()[0]})
 		must.Do(t, err)
 
-		if want := "frostfed-test/alice"; got.Agent != want {
-			t.Errorf("Agent = %q, want %q", got.Agent, want)
-		}
 		if got.Took <= 0 {
 			t.Errorf("Took = %v, want a positive time", got.Took)
 		}

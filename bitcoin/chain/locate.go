@@ -26,7 +26,6 @@ func (w Wanted) excludes(height int32, script []byte) bool {
 
 // Located is the result of [Locate] for one output.
 type Located struct {
-	OutPoint wire.OutPoint
 	Value    int64
 	PkScript []byte
 	Height   int32 // height of the block that created the output, or 0 if it's spent or wasn't found
@@ -47,7 +46,6 @@ func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Loca
 	out := make([]Located, len(wanted))
 	claimed := make(map[int32]map[wire.OutPoint]int) // indices into out, grouped by the height the node reported
 	for i, w := range wanted {
-		out[i].OutPoint = w.OutPoint
 		o, tip, err := lookUpUTXO(ctx, b, w.OutPoint, at)
 		if errors.Is(err, ErrNotFound) {
 			continue

@@ -111,12 +111,12 @@ func TestEquivalentRosterHasNoEffect(t *testing.T) {
 	}
 }
 
-func TestStatusShowsANeighborWithAnotherRoster(t *testing.T) {
+func TestNeighborWithAnotherRosterIsDirectButDoesNotForward(t *testing.T) {
 	w := newNetwork(t, 3, upTo(3))
 	w.handle(0, w.nodes[0].SetRoster(w.now, []Peer{w.nodes[1].card}))
 	w.link(0, 1, 2).run(3 * second)
-	if s := w.status(1, 0); !s.OtherRoster || s.Path != Direct || w.status(1, 2).OtherRoster || w.nodes[2].up[0] {
-		t.Errorf("status = %+v and %+v, want another roster only at node 0, and no forwarding", s, w.status(1, 2))
+	if s := w.status(1, 0); s.Path != Direct || w.nodes[2].up[0] {
+		t.Errorf("status = %+v, want a direct path and no forwarding", s)
 	}
 }
 

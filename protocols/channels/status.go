@@ -31,10 +31,6 @@ type Status struct {
 	// if there's no route, or if the route is so long that frames are flooded instead.
 	Via []protocols.NodeID
 
-	// OtherRoster is true if the peer is a neighbor that has announced a different roster. Forwarding over that link
-	// will soon stop until whichever node is behind catches up with the log.
-	OtherRoster bool
-
 	// RTT is the round-trip time from [Machine.Estimate] in milliseconds, or 0 if unknown.
 	RTT protocols.Time
 }
@@ -64,7 +60,6 @@ func (m *Machine) Reachable() map[protocols.NodeID]bool {
 func (m *Machine) Status() []Status {
 	return xslices.Map(m.peers, func(p *peer) Status {
 		s := Status{Peer: p.id, Silent: !p.up && p.path != Unreachable}
-		s.OtherRoster = m.hasOtherRoster(p) && p.announced != announcement{}
 		if p.up {
 			s.Path = p.path
 			s.RTT = m.Estimate(p.id).RTT

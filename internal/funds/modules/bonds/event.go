@@ -26,7 +26,6 @@ type TransactionUnconfirmed struct{ bond.State }
 
 // Exited is emitted when a bond whose timelock has expired is spent by anything other than a bond transaction.
 type Exited struct {
-	Bond   bond.Bond
-	TxID   chainhash.Hash
-	Height bitcoin.Height
+	Bond bond.Bond
+	TxID chainhash.Hash
 }

@@ -260,7 +260,7 @@ func (m owner) Spent(env module.Env, block *chainstate.Block, tx chainstate.Tx) 
 	for _, output := range spends {
 		if b, ok := m.bondAt(output.OutPoint); ok {
 			m.exits.Set(output.OutPoint.String(), block.Height)
-			env.Emit(Exited{Bond: b, TxID: tx.ID, Height: block.Height})
+			env.Emit(Exited{Bond: b, TxID: tx.ID})
 		}
 	}
 	return wallet.Explanation{Memo: wallet.Memo{Kind: KindExit}}, true
