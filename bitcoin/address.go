@@ -4,10 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/btcsuite/btcd/address/v2/base58"
 	"github.com/btcsuite/btcd/address/v2/bech32"
 	"github.com/btcsuite/btcd/txscript/v2"
+
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // Errors for an invalid address or amount.
@@ -138,11 +141,7 @@ func networksWhere(match func(Network) bool) []Network {
 }
 
 func joinNetworks(networks []Network) string {
-	text := networks[0].String()
-	for _, n := range networks[1:] {
-		text += " or " + n.String()
-	}
-	return text
+	return strings.Join(xslices.Map(networks, Network.String), " or ")
 }
 
 // EncodeAddress returns the address for a scriptPubKey. It returns an error wrapping [ErrAddress] unless the script has

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/btcsuite/btcd/address/v2"
 	"github.com/btcsuite/btcd/btcutil/v2/hdkeychain"
 	"github.com/btcsuite/btcd/chainhash/v2"
 )
@@ -116,8 +115,7 @@ func (k Key) Xpub() string {
 
 // Fingerprint returns the first 4 bytes of the key's HASH160, which wallets use to identify it (BIP 32).
 func (k Key) Fingerprint() [4]byte {
-	pub := k.PublicKey()
-	return [4]byte(address.Hash160(pub[:]))
+	return Root{k.root}.Fingerprint()
 }
 
 // Derived describes a Taproot output derived from a [Key].

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // searchers is how many members run frequent DHT lookups for an absent member on behalf of the rest. See
@@ -73,13 +75,7 @@ func (s *dialThrottle) allow(now time.Time, pause time.Duration) bool {
 
 // countUp returns the number of other members that are up.
 func (set *linkSet) countUp() int {
-	up := 0
-	for _, l := range set.order {
-		if l.isUp() {
-			up++
-		}
-	}
-	return up
+	return xslices.Count(set.order, (*link).isUp)
 }
 
 // hasQuorum reports whether more than two-thirds of the members are up, counting this node.
@@ -94,11 +90,6 @@ func (set *linkSet) isSearcher(self, absent peer.ID) bool {
 	}
 
 	own := rank(self)
-	ahead := 0
-	for _, l := range set.order {
-		if l.isUp() && bytes.Compare(rank(l.id), own) < 0 {
-			ahead++
-		}
-	}
+	ahead := xslices.Count(set.order, func(l *link) bool { return l.isUp() && bytes.Compare(rank(l.id), own) < 0 })
 	return ahead < searchers
 }

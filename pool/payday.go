@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // A Payday is the plan for one daily payout. It splits the balances in a set of UTXOs into those paid now and those
@@ -235,11 +236,7 @@ func largestFirst(t BalanceTable, match func(Account) bool) []Account {
 
 // splitIntoBatches splits payees evenly into as few batch outputs as possible.
 func splitIntoBatches(payees []Account) []BalanceTable {
-	var batches []BalanceTable
-	for _, run := range splitEvenly(payees, BatchSize) {
-		batches = append(batches, NewBalanceTable(run))
-	}
-	return batches
+	return xslices.Map(splitEvenly(payees, BatchSize), NewBalanceTable)
 }
 
 // without returns t with the amounts in accounts subtracted. All of those accounts must be in t.

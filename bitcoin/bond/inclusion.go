@@ -11,6 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // ErrInclusion means a transaction couldn't be shown to be deep enough in the best chain.
@@ -115,12 +116,7 @@ func (p *Inclusion) layout(c *codec.Codec) {
 
 // inputOf returns the input that spends the given output, or nil.
 func inputOf(tx *wire.MsgTx, spent wire.OutPoint) *wire.TxIn {
-	for _, in := range tx.TxIn {
-		if in.PreviousOutPoint == spent {
-			return in
-		}
-	}
-	return nil
+	return xslices.Find(tx.TxIn, func(in *wire.TxIn) bool { return in.PreviousOutPoint == spent })
 }
 
 // merkleBranch returns the siblings on the path from leaf i to the root. Odd-length levels repeat their last node.

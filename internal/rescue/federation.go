@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/recovery"
 )
 
@@ -107,12 +108,7 @@ func padded(point []byte) [33]byte {
 
 // Key returns the Bitcoin key with the given public key, or nil.
 func (f *Federation) Key(public [33]byte) *Key {
-	for _, key := range f.Keys {
-		if key.Public == public {
-			return key
-		}
-	}
-	return nil
+	return xslices.Find(f.Keys, func(key *Key) bool { return key.Public == public })
 }
 
 // checkNames rejects names that don't match a holder of any key, since they're probably typos.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // This file runs FROST's two rounds over files, without a coordinator. Each signer first writes a nonce file. Once it
@@ -137,10 +138,7 @@ func (j *Job) assemble(nonceFiles, signatureFiles []*envelope) ([][]byte, error)
 	if err != nil {
 		return nil, err
 	}
-	var receipts []receipt
-	for _, file := range nonceFiles {
-		receipts = append(receipts, file.receipt())
-	}
+	receipts := xslices.Map(nonceFiles, (*envelope).receipt)
 
 	partials := make([][][32]byte, len(j.tasks)) // indexed by task, then by signer
 	for signer, file := range signatureFiles {

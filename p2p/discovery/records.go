@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
@@ -187,13 +188,7 @@ func (r *records) expireAll(now time.Time) {
 
 // countFrom returns the number of records from network n.
 func countFrom(providers []provider, n netip.Prefix) int {
-	c := 0
-	for _, p := range providers {
-		if p.net == n {
-			c++
-		}
-	}
-	return c
+	return xslices.Count(providers, func(p provider) bool { return p.net == n })
 }
 
 // largestNetwork returns the non-member network with the most records.

@@ -50,12 +50,7 @@ func (m *Machine) round(topic string) *round {
 		return r
 	}
 
-	senders := 0
-	for _, id := range m.cfg.Members {
-		if m.admits(key{id, topic}) {
-			senders++
-		}
-	}
+	senders := xslices.Count(m.cfg.Members, func(id protocols.NodeID) bool { return m.admits(key{id, topic}) })
 	if senders == 0 {
 		return nil
 	}

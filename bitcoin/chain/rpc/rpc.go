@@ -28,6 +28,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/repeat"
 )
 
 // DefaultTimeout is the default timeout for a single call. The slowest call, fetching a full block from a node that's
@@ -192,9 +193,7 @@ func (c *Client) retry(ctx context.Context, call func() error) error {
 			return err
 		}
 
-		select {
-		case <-time.After(time.Duration(try) * retryDelay):
-		case <-ctx.Done():
+		if !repeat.Pause(ctx, time.Duration(try)*retryDelay) {
 			return ctx.Err()
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // problems is a list of independent errors, each of which may have its own hint.
@@ -12,11 +14,7 @@ type problems []error
 func (p problems) Unwrap() []error { return p }
 
 func (p problems) Error() string {
-	texts := make([]string, len(p))
-	for i, err := range p {
-		texts[i] = err.Error()
-	}
-	return strings.Join(texts, "; ")
+	return strings.Join(xslices.Map(p, error.Error), "; ")
 }
 
 // Join combines independent problems into one error, which Split can take apart again. It drops nil errors, flattens
@@ -50,11 +48,7 @@ func Split(err error) []error {
 
 // Wrap applies wrap to each problem in err. It returns nil if err is nil.
 func Wrap(err error, wrap func(error) error) error {
-	var all []error
-	for _, problem := range Split(err) {
-		all = append(all, wrap(problem))
-	}
-	return Join(all...)
+	return Join(xslices.Map(Split(err), wrap)...)
 }
 
 // Inline returns err with each problem's hint included in its message, for callers outside this module that can't

@@ -19,6 +19,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -221,12 +222,7 @@ func (n Network) CardAddrs() ([]string, error) {
 			return nil, err
 		}
 	}
-
-	var texts []string
-	for _, a := range addrs[:min(len(addrs), membership.MaxCardAddrs)] {
-		texts = append(texts, a.String())
-	}
-	return texts, nil
+	return xslices.Map(addrs[:min(len(addrs), membership.MaxCardAddrs)], ma.Multiaddr.String), nil
 }
 
 // MachineAddrs expands wildcards to this machine's addresses and sorts the result, most widely reachable first.

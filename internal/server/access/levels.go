@@ -191,10 +191,5 @@ func isCompressed(header http.Header, query url.Values) bool {
 		header.Get("Grpc-Encoding"),
 		query.Get("compression"),
 	}
-	for _, name := range encodings {
-		if name != "" && name != "identity" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(encodings, func(name string) bool { return name != "" && name != "identity" })
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/strictjson"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 const (
@@ -385,12 +386,7 @@ func (t *tokens) lookUp(token string) (*grant, error) {
 func (t *tokens) list() []*pb.Token {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-
-	var list []*pb.Token
-	for _, g := range slices.Concat(t.saved, t.sessions, t.pending) {
-		list = append(list, t.describe(g))
-	}
-	return list
+	return xslices.Map(slices.Concat(t.saved, t.sessions, t.pending), t.describe)
 }
 
 // expiresSoon reports whether a valid token expires within tokenWarning. It ignores tokens whose whole lifetime is

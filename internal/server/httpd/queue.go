@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // A queue gives clients one turn at a time in round-robin order, pausing between turns to keep the work within its
@@ -58,12 +60,7 @@ func (q *queue) enqueue(w *waiter) *Limit {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.bounded {
-		own := 0
-		for _, other := range q.waiting {
-			if other.client == w.client {
-				own++
-			}
-		}
+		own := xslices.Count(q.waiting, func(other *waiter) bool { return other.client == w.client })
 		// A client's first request may exceed maxWaiting, so that a few clients can't monopolize the queue.
 		switch {
 		case own >= maxClientWaiting:

@@ -5,6 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 )
 
@@ -35,12 +36,7 @@ func (k *watchedKey) layout(c *codec.Codec) {
 
 // watchedKey returns the usable treasury key with the given public key, or nil.
 func (s *state) watchedKey(public [33]byte) *watchedKey {
-	for _, key := range s.treasury {
-		if key.public == public {
-			return key
-		}
-	}
-	return nil
+	return xslices.Find(s.treasury, func(key *watchedKey) bool { return key.public == public })
 }
 
 // Key returns the BIP 32 root of the treasury key with the given public key, or false if it isn't usable. The result is
@@ -83,11 +79,7 @@ func (m *Module) NewestKey() (keys.Key, bool) {
 
 // TreasuryKeys returns the public keys of the usable treasury keys, including retired ones, oldest first.
 func (m *Module) TreasuryKeys() [][33]byte {
-	publics := make([][33]byte, len(m.treasury))
-	for i, key := range m.treasury {
-		publics[i] = key.public
-	}
-	return publics
+	return xslices.Map(m.treasury, func(key *watchedKey) [33]byte { return key.public })
 }
 
 // CacheAddress supplies the script for one of a key's receiving addresses. Calls must be in index order. It doesn't

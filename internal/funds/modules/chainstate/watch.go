@@ -7,6 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // MaxScriptSize is the maximum size of a watched script in bytes. Every address has a shorter script.
@@ -53,12 +54,7 @@ func (b *branch) layout(c *codec.Codec) {
 
 // findBranch returns the branch with the given number, or the zero branch.
 func findBranch(branches []branch, number bitcoin.Branch) branch {
-	for _, b := range branches {
-		if b.number == number {
-			return b
-		}
-	}
-	return branch{}
+	return xslices.Find(branches, func(b branch) bool { return b.number == number })
 }
 
 // GapLimit returns the number of unused addresses that a module should watch beyond the last one it gave out. It's set
