@@ -28,7 +28,7 @@ var errSighashType = errors.New("sighash type is neither SIGHASH_DEFAULT nor SIG
 // address. script is the address's scriptPubKey.
 func BIP322Sighash(script, message []byte) ([32]byte, error) {
 	tx, spent := bip322ToSign(script, message)
-	hashes, err := sighashes(tx, []*wire.TxOut{spent})
+	hashes, err := Sighashes(tx, []*wire.TxOut{spent})
 	if err != nil {
 		return [32]byte{}, err
 	}

@@ -164,7 +164,7 @@ func TestVectorsTaprootOfBitcoinCore(t *testing.T) {
 		switch {
 		case len(witness) == 1 && len(last) == 64:
 			keyPaths++
-			hashes, err := sighashes(tx, prevouts)
+			hashes, err := Sighashes(tx, prevouts)
 			if err != nil || !memberkey.Verify(append([]byte{2}, script[2:]...), hashes[c.Index][:], last) {
 				t.Errorf("%s (%s): the signature is invalid for our sighash; error %v", file, c.Comment, err)
 			}

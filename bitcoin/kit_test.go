@@ -109,7 +109,7 @@ func (s *testTx) addInput(t testing.TB, op wire.OutPoint, value int64, path Path
 // signatures returns a valid signature for each input.
 func (s *testTx) signatures(t testing.TB) (sigs [][64]byte) {
 	t.Helper()
-	hashes, err := sighashes(s.tx, s.prevouts)
+	hashes, err := Sighashes(s.tx, s.prevouts)
 	if err != nil {
 		t.Fatal(err)
 	}

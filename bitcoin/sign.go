@@ -27,8 +27,9 @@ func (e *SignatureError) Error() string {
 // Unwrap makes errors.Is(err, ErrSignature) true.
 func (e *SignatureError) Unwrap() error { return ErrSignature }
 
-// sighashes returns the BIP 341 key-path sighash of each input, for SIGHASH_DEFAULT.
-func sighashes(tx *wire.MsgTx, prevouts []*wire.TxOut) ([][32]byte, error) {
+// Sighashes returns the BIP 341 key-path sighash of each input, for SIGHASH_DEFAULT. prevouts must hold the Taproot
+// output that each input spends.
+func Sighashes(tx *wire.MsgTx, prevouts []*wire.TxOut) ([][32]byte, error) {
 	f := fetcher(tx, prevouts)
 	shared := txscript.NewTxSigHashes(tx, f) // hashes shared by all inputs
 	out := make([][32]byte, len(tx.TxIn))

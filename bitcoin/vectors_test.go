@@ -151,7 +151,7 @@ func TestVectorsBIP341KeyPath(t *testing.T) {
 			prevouts = append(prevouts, wire.NewTxOut(u.AmountSats, u.ScriptPubKey))
 		}
 
-		ours := must.Get(sighashes(tx, prevouts))
+		ours := must.Get(Sighashes(tx, prevouts))
 		f := fetcher(tx, prevouts)
 		for _, in := range c.InputSpending {
 			i := in.Given.TxinIndex

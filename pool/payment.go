@@ -78,24 +78,12 @@ func (t *Transaction) utxo(at wire.OutPoint) UTXO {
 func (t *Transaction) Sighashes() ([][32]byte, error) { return sighashes(t.Tx, t.Prevouts) }
 
 func sighashes(tx *wire.MsgTx, prevouts []*wire.TxOut) ([][32]byte, error) {
-	fetcher := txscript.NewMultiPrevOutFetcher(nil)
-	for i, in := range tx.TxIn {
+	for i := range tx.TxIn {
 		if !txscript.IsPayToTaproot(prevouts[i].PkScript) {
 			return nil, fmt.Errorf("input %d does not spend a Taproot output", i)
 		}
-		fetcher.AddPrevOut(in.PreviousOutPoint, prevouts[i])
 	}
-
-	shared := txscript.NewTxSigHashes(tx, fetcher)
-	hashes := make([][32]byte, len(tx.TxIn))
-	for i := range hashes {
-		hash, err := txscript.CalcTaprootSignatureHash(shared, txscript.SigHashDefault, tx, i, fetcher)
-		if err != nil {
-			return nil, fmt.Errorf("compute sighash for input %d: %w", i, err)
-		}
-		hashes[i] = [32]byte(hash)
-	}
-	return hashes, nil
+	return bitcoin.Sighashes(tx, prevouts)
 }
 
 // A Payment is a transaction whose fee hasn't been chosen yet: a payday's fan-out, a batch output's payment, or a
