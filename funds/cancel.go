@@ -10,7 +10,7 @@ import (
 //
 // Warning: a reorg can change the result for 100 blocks. Don't pay a payout's payees some other way until its state is
 // [PayoutCanceled]. Even then, an unrecognized spend may have paid them; see "Pay another way" in
-// docs/operations/paying.md.
+// docs/operations/wallet.md.
 type Cancellation string
 
 // Cancellation results.

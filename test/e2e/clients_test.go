@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	installPage = "../../docs/operations/install.md"
+	trialPage   = "../../docs/operations/trial.md"
 	clientsPage = "../../docs/operations/integrating.md"
 )
 
@@ -103,7 +103,7 @@ func newReader(t *testing.T, guidePorts ...string) *reader {
 // startTrial runs the block that starts the trial, and schedules the block that ends it.
 func startTrial(t *testing.T) *reader {
 	r := newReader(t, "9600", "9601", "9602", "9603", "9604", "9605", "9472")
-	blocks := fence.FindAllStringSubmatch(section(t, installPage, "Try it on one machine"), -1)
+	blocks := fence.FindAllStringSubmatch(string(readFile(t, trialPage)), -1)
 	t.Cleanup(func() {
 		// Like an interactive shell, continue after an error. Erin's node may be stopped already.
 		r.run(t, "set +e\n"+consoleCommands(blocks[len(blocks)-1][2]))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -15,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-var emergencySection = regexp.MustCompile(`(?ms)^## In an emergency$.*?^## `)
+const emergencyPage = "emergencies.md"
 
 // incident sets up a thief's proposal, two payouts that will share a transaction, and a reward with a wrong balance
 // table.
@@ -38,15 +37,14 @@ alice$ frostfed wallet address --label float
 alice$ bitcoin-cli sendtoaddress ADDRESS 1
 ` + "```"
 
-// TestGuidesEmergency follows the emergency steps in docs/operations/paying.md. It only mines between command blocks,
-// because a cancellation races the next block.
+// TestGuidesEmergency follows docs/operations/emergencies.md. It only mines between command blocks, because
+// a cancellation races the next block.
 func TestGuidesEmergency(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	const page = "paying.md"
-	steps := fencedBlock.FindAllString(string(emergencySection.Find(readFile(t, filepath.Join(guides, page)))), -1)
+	steps := fencedBlock.FindAllString(string(readFile(t, filepath.Join(guides, emergencyPage))), -1)
 	if len(steps) != 3 {
-		t.Fatalf("the section has %d command blocks, want 3", len(steps))
+		t.Fatalf("the page has %d command blocks, want 3", len(steps))
 	}
 	r := newReading(t)
 	r.startNode()
@@ -66,12 +64,12 @@ func TestGuidesEmergency(t *testing.T) {
 	}
 	wrong := r.awaitMempool("the payouts and the fan-out", 2, nil)
 
-	r.execute(page, steps[0])
+	r.execute(emergencyPage, steps[0])
 	r.awaitMempool("both replacements", 2, wrong)
 	r.node.Mine(t, 1)
-	r.execute(page, steps[1])
+	r.execute(emergencyPage, steps[1])
 	r.node.Mine(t, 299)
-	r.execute(page, steps[2])
+	r.execute(emergencyPage, steps[2])
 	for _, what := range []string{"the right fan-out", "its batch"} {
 		r.awaitMempool(what, 1, nil)
 		r.node.Mine(t, 1)

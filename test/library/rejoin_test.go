@@ -79,7 +79,8 @@ func TestInvitationContradictingLocalFilesIsRefused(t *testing.T) {
 	must.Succeed(t, "Rejoin after the advice", frostfed.Rejoin(cfg, fresh))
 }
 
-// TestLogContinuesAfterAllMembersHaveRejoined follows "All members were rolled back" in docs/operations/recover.md.
+// TestLogContinuesAfterAllMembersHaveRejoined follows "All members were rolled back" in
+// docs/operations/force-voting.md.
 func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()

@@ -176,8 +176,8 @@ func (t forkTolerant) Fatalf(format string, args ...any) {
 	}
 }
 
-// TestWaysBackFromAFork follows "If the log has forked" in docs/operations/recover.md. The fork is a known limitation
-// of rule A11: an operator forces voting while the locked member is offline.
+// TestWaysBackFromAFork follows "If the log has forked" in docs/operations/force-voting.md. The fork is a known
+// limitation of rule A11: an operator forces voting while the locked member is offline.
 func TestWaysBackFromAFork(t *testing.T) {
 	needMockCrypto(t)
 	hasStopped := func(n *Node) bool { return n.Core.Replica.Status(n.Now()).NotVoting != nil }
@@ -233,8 +233,8 @@ func TestWaysBackFromAFork(t *testing.T) {
 	}
 }
 
-// TestSixMembersNeedNoForcedVoting checks what docs/operations/recover.md says about restoring one member while another
-// is offline.
+// TestSixMembersNeedNoForcedVoting checks what docs/operations/force-voting.md says about restoring one member while
+// another is offline.
 func TestSixMembersNeedNoForcedVoting(t *testing.T) {
 	needMockCrypto(t)
 	for members, needsForce := range map[int]bool{5: true, 6: false} {

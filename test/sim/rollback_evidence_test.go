@@ -120,8 +120,8 @@ func rejoinAndForce(w *World, forced []*Node) {
 	})
 }
 
-// TestLostEntriesConvictNobody follows "All members were rolled back" in docs/operations/recover.md. A member that kept
-// the lost entries then uses their certificates to prove double votes against everyone else.
+// TestLostEntriesConvictNobody follows "All members were rolled back" in docs/operations/force-voting.md. A member that
+// kept the lost entries then uses their certificates to prove double votes against everyone else.
 func TestLostEntriesConvictNobody(t *testing.T) {
 	needMockCrypto(t)
 	lost, w := newBranch(t), newBranch(t)

@@ -222,8 +222,8 @@ type MemberServiceClient interface {
 	// the federation tolerates.
 	//
 	// Warning: the log can fork if restored, offline, slow and malicious members add up to a quorum, even if everyone is
-	// honest. The federation can then pay or sign twice, and validators can't always prevent it. Only call this as part
-	// of "Force voting" in docs/operations/recover.md, which explains the risks and when you need a rescue instead.
+	// honest. The federation can then pay or sign twice, and validators can't always prevent it. Only call this when
+	// following docs/operations/force-voting.md, which explains the risks and when you need a rescue instead.
 	ForceVoting(context.Context, *v1.ForceVotingRequest) (*v1.ForceVotingResponse, error)
 	// Approves a change or an existing proposal on the operator's behalf, and returns the proposal once the approval is
 	// committed to the log.
@@ -851,8 +851,8 @@ type MemberServiceHandler interface {
 	// the federation tolerates.
 	//
 	// Warning: the log can fork if restored, offline, slow and malicious members add up to a quorum, even if everyone is
-	// honest. The federation can then pay or sign twice, and validators can't always prevent it. Only call this as part
-	// of "Force voting" in docs/operations/recover.md, which explains the risks and when you need a rescue instead.
+	// honest. The federation can then pay or sign twice, and validators can't always prevent it. Only call this when
+	// following docs/operations/force-voting.md, which explains the risks and when you need a rescue instead.
 	ForceVoting(context.Context, *v1.ForceVotingRequest) (*v1.ForceVotingResponse, error)
 	// Approves a change or an existing proposal on the operator's behalf, and returns the proposal once the approval is
 	// committed to the log.

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 )
 
-// The RPC methods that a Client calls. docs/operations/install.md lists them for operators.
+// The RPC methods that a Client calls. docs/operations/bitcoin-node.md lists them for operators.
 var (
 	methods = []string{
 		"estimatesmartfee", "getblock", "getblockchaininfo", "getblockhash", "getblockheader", "getmempoolinfo",

@@ -25,13 +25,13 @@ import (
 // documented returns the whitelist that the documentation tells operators to use.
 func documented(t *testing.T, pruned bool) []string {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/operations/install.md")
+	page, err := os.ReadFile("../../../docs/operations/bitcoin-node.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	found := regexp.MustCompile("(?s)\nrpcwhitelist=frostfed:(\\S+)\n.*?append `(\\S+)`").FindSubmatch(page)
 	if found == nil {
-		t.Fatal("docs/operations/install.md has no rpcwhitelist with an addition for pruned nodes")
+		t.Fatal("docs/operations/bitcoin-node.md has no rpcwhitelist with an addition for pruned nodes")
 	}
 	list := string(found[1])
 	if pruned {

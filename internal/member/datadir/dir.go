@@ -335,7 +335,7 @@ var errMissing = errors.New("the file is missing")
 
 // repairHints explains how to replace each file that the member can't regenerate.
 var repairHints = map[string]string{
-	cardFile:       "restore that file from the backup; see Disk in docs/operations/recover.md",
+	cardFile:       "restore that file from the backup; see Disk in docs/operations/troubleshooting.md",
 	charterFile:    "copy that file from another member and compare the federation ID",
 	invitationFile: "rejoin with a fresh invitation; see step 3 of Restore in docs/operations/recover.md",
 }

@@ -181,7 +181,7 @@ func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 	case errors.Is(r.Log.NotVoting, consensus.ErrForked):
 		return r.render(levelProblem, kind, "the log has forked because of forgotten votes or faulty members", steps(
 			"stop your applications, run 'frostfed admin pause', and keep the data directory",
-			"contact the other operators and follow 'If the log has forked' in docs/operations/recover.md",
+			"contact the other operators and follow 'If the log has forked' in docs/operations/force-voting.md",
 		))
 	case errors.Is(r.Log.NotVoting, consensus.ErrCopied):
 		return r.render(levelProblem, kind, "another process has voted as this member", steps(
@@ -228,7 +228,7 @@ func (r report) diagnoseSeatedRestoredSpare(absent []module.MemberID) Diagnosis 
 // Steps to take before forced voting.
 const (
 	bringBack   = "{operators} must start the daemon; continue only if that's impossible"
-	followGuide = "everyone must pause and stop their applications; follow 'Force voting' in docs/operations/recover.md"
+	followGuide = "everyone must pause and stop their applications; follow docs/operations/force-voting.md"
 )
 
 // forkRiskStep returns the step that explains when forced voting can fork the log (spec A11).
@@ -246,7 +246,7 @@ func (r report) deadlockAdvice(absent []module.MemberID) string {
 	}
 	advice = append(advice,
 		fmt.Sprintf("ask everyone who hasn't restored whether their log is also stalled at %d entries", r.Log.Slot),
-		"if not, or if everyone has restored, stop here and see 'Force voting' in docs/operations/recover.md",
+		"if not, or if everyone has restored, stop here and see docs/operations/force-voting.md",
 		r.forkRiskStep(),
 		followGuide,
 		"the operator of one restored member must run 'frostfed admin force-voting'",

@@ -87,7 +87,7 @@ func ChainAdvice(err error) string {
 	case chain.OtherRules, chain.InvalidChain:
 		return "use a different node; this one isn't following the Bitcoin chain"
 	case chain.Restricted:
-		return "add the methods listed in docs/operations/install.md to the node's rpcwhitelist"
+		return "add the methods listed in docs/operations/bitcoin-node.md to the node's rpcwhitelist"
 	case chain.Unreachable:
 	}
 	return checkNode

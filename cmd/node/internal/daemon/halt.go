@@ -18,7 +18,7 @@ import (
 const haltFile = "halted.txt"
 
 const (
-	haltHint   = "keep the data directory and fix the cause before restarting; see docs/operations/recover.md"
+	haltHint   = "keep the data directory and fix the cause before restarting; see docs/operations/troubleshooting.md"
 	clonedHint = "stop that process permanently, then rejoin; if it isn't yours, your master seed has been stolen; " +
 		"see Moving a member in docs/operations/recover.md"
 )

@@ -50,7 +50,7 @@ func risingFees() (fees []market.Fees) {
 }
 
 // TestPayoutsInRecordedMarkets checks rule W13. A real estimate stays high long after a spike, so a payout must not
-// wait for it and then pay it. The last row is the price of waiting, which docs/operations/paying.md quotes.
+// wait for it and then pay it. The last row is the price of waiting, which docs/operations/wallet.md quotes.
 func TestPayoutsInRecordedMarkets(t *testing.T) {
 	level.Need(t, level.CI)
 	const (
