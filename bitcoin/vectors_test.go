@@ -23,7 +23,7 @@ func loadVectors[V any](t *testing.T, name string, v *V, fromBtcd func(*testing.
 	t.Helper()
 	data, ok := vectortest.External(t, name)
 	if !ok {
-		t.Logf("vectors: %s: cases of our own, with answers computed by btcd", name)
+		t.Log("vectors: computing the answers with btcd")
 		*v = fromBtcd(t)
 	} else if err := json.Unmarshal(data, v); err != nil {
 		t.Fatalf("decode %s: %v", name, err)

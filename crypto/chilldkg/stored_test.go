@@ -9,16 +9,16 @@ import (
 	"encoding/json"
 	"flag"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/test/testutil/vectortest"
 )
 
-// This file generates the stored answers in testdata. They have the same file names and schema as the draft's official
-// vectors, but use our own inputs. The results of valid cases were computed by this package, and the expected errors
-// are written by hand below. See docs/security/vectors.md for what stored answers prove.
+// This file generates the stored answers in testdata. They have the same schema as the draft's official vectors, but
+// use our own inputs. The results of valid cases were computed by this package, and the expected errors are written by
+// hand below. See docs/security/vectors.md for what stored answers prove.
 
 var update = flag.Bool("update", false, "rewrite the stored answers in testdata")
 
@@ -45,7 +45,7 @@ func TestStoredAnswersAreReproduced(t *testing.T) {
 		got, err := json.MarshalIndent(content, "", " ")
 		must.Do(t, err)
 		got = append(got, '\n')
-		file := filepath.Join("testdata", name+"_vectors.json")
+		file := vectortest.OwnFile(name + "_vectors.json")
 		if *update {
 			must.Do(t, os.WriteFile(file, got, 0o644))
 		}

@@ -46,7 +46,7 @@ func TestBIP340Vectors(t *testing.T) {
 	if !ok {
 		dir := vectortest.PackageDir(t, "gitlab.com/yawning/secp256k1-voi")
 		shipped := filepath.Join(dir, "secec", "bitcoin", "testdata", "bip-0340-test-vectors.csv")
-		data = vectortest.Pinned(t, file, shipped, "34c9d1d9c3a88d524bc80778540dc43f8306ec249a7485293063c376db851c2d")
+		data = vectortest.Pinned(t, shipped, "34c9d1d9c3a88d524bc80778540dc43f8306ec249a7485293063c376db851c2d")
 	}
 
 	ran := 0

@@ -11,6 +11,9 @@ import (
 
 const variable = "FROSTFED_VECTORS"
 
+// shippedSet is the only set whose default is official, because a dependency includes it.
+const shippedSet = "bip340"
+
 // A set is a group of files that are published together.
 type set struct {
 	name     string   // first element of the file names in tests, and a directory that may contain the set

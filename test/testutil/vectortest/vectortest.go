@@ -1,8 +1,8 @@
 // Package vectortest locates test vector files, and reports which files and how many cases a test ran.
 //
-// A test refers to a file as "set/file", such as "bip445/tweak_vectors.json". By default, the file is read from the
-// testdata directory of the package under test, or from one of the project's dependencies. Its SHA-256 and number of
-// cases are then asserted, so that a changed file or a skipped loop can't go unnoticed.
+// A test refers to a file by its official name, as "set/file", such as "bip445/tweak_vectors.json". By default, it gets
+// our own cases in the same schema, such as testdata/own_tweak.json, or a file from one of the project's dependencies.
+// Its SHA-256 and number of cases are then asserted, so that a changed file or a skipped loop can't go unnoticed.
 //
 // The FROSTFED_VECTORS environment variable specifies another directory, such as a clone of bitcoin/bips. Each set in
 // that directory replaces the default, and its hashes and counts are printed instead of asserted. This package never
@@ -22,14 +22,21 @@ import (
 	"testing"
 )
 
-// Read returns the named file from FROSTFED_VECTORS if its set is there. Otherwise, it returns the file with the same
-// base name in testdata, whose hex SHA-256 must equal pin.
+// Read returns the named file from FROSTFED_VECTORS if its set is there. Otherwise, it returns our own cases from
+// testdata, whose hex SHA-256 must equal pin.
 func Read(t testing.TB, name, pin string) []byte {
 	t.Helper()
 	if data, ok := External(t, name); ok {
 		return data
 	}
-	return Pinned(t, name, filepath.Join("testdata", path.Base(name)), pin)
+	return Pinned(t, OwnFile(name), pin)
+}
+
+// OwnFile returns the path of our own cases for the named file. It never has an official name, so that nobody mistakes
+// one for the other.
+func OwnFile(name string) string {
+	base := strings.NewReplacer("test_vectors_", "", "_vectors", "").Replace(path.Base(name))
+	return filepath.Join("testdata", "own_"+base)
 }
 
 // Load decodes the JSON file that Read returns into v. Fields that v doesn't have are ignored.
@@ -51,21 +58,21 @@ func External(t testing.TB, name string) (data []byte, ok bool) {
 		}
 		return nil, false
 	}
-	data, _ = readFile(t, name, file)
+	data, _ = readFile(t, file)
 	return data, true
 }
 
-// Pinned returns the contents of a file whose hex SHA-256 must equal pin. The name is only used in messages.
-func Pinned(t testing.TB, name, file, pin string) []byte {
+// Pinned returns the contents of a file whose hex SHA-256 must equal pin.
+func Pinned(t testing.TB, file, pin string) []byte {
 	t.Helper()
-	data, sum := readFile(t, name, file)
+	data, sum := readFile(t, file)
 	if sum != pin {
 		t.Fatalf("vectors: SHA-256 of %s is %s, want %s", file, sum, pin)
 	}
 	return data
 }
 
-func readFile(t testing.TB, name, file string) (data []byte, sum string) {
+func readFile(t testing.TB, file string) (data []byte, sum string) {
 	t.Helper()
 	data, err := os.ReadFile(file)
 	if err != nil {
@@ -73,7 +80,7 @@ func readFile(t testing.TB, name, file string) (data []byte, sum string) {
 	}
 	hash := sha256.Sum256(data)
 	sum = hex.EncodeToString(hash[:])
-	t.Logf("vectors: %s: read %s, SHA-256 %s", name, file, sum)
+	t.Logf("vectors: read %s, SHA-256 %s", file, sum)
 	return data, sum
 }
 
@@ -92,18 +99,26 @@ func PackageDir(t testing.TB, importPath string) string {
 	return dir
 }
 
-// Count prints how many cases of the named file ran. It fails the test if none ran, or if the default vectors were
-// used and the number is not want.
+// Count prints how many cases ran for the named file, and whose they are. It fails the test if none ran, or if the
+// default vectors were used and the number is not want.
 func Count(t testing.TB, name string, ran, want int) {
 	t.Helper()
-	t.Logf("vectors: %s: %d cases", name, ran)
-
+	setName := path.Dir(name)
 	external := mustLocate(t, name) != ""
 	switch {
+	case external:
+		t.Logf("vectors: %s: %d cases from %s", setName, ran, variable)
+	case setName == shippedSet:
+		t.Logf("vectors: %s: %d official cases", setName, ran)
+	default:
+		t.Logf("vectors: %s: %d cases of our own, NOT official", setName, ran)
+	}
+
+	switch {
 	case ran == 0:
-		t.Errorf("vectors: %s: no case ran", name)
+		t.Errorf("vectors: %s: no case ran", setName)
 	case ran != want && !external:
-		t.Errorf("vectors: %s: ran %d cases, want %d", name, ran, want)
+		t.Errorf("vectors: %s: ran %d cases, want %d", setName, ran, want)
 	}
 }
 

@@ -35,7 +35,7 @@ func TestWhichFileIsRead(t *testing.T) {
 	const (
 		file    = "tweak_vectors.json"
 		pin     = "44136fa355b3678a1146ad16f7e8649e94fb4fc21fe77e8310c060f61caaff8a" // of "{}"
-		builtIn = "module/pkg/testdata/" + file
+		builtIn = "module/pkg/testdata/own_tweak.json"
 	)
 	for _, c := range []struct {
 		name     string
@@ -46,14 +46,14 @@ func TestWhichFileIsRead(t *testing.T) {
 		fails    bool
 		prints   string
 	}{
-		{"default", []string{builtIn}, "", pin, 2, false, "read testdata/" + file},
-		{"default is missing", nil, "", pin, 2, true, "testdata/" + file},
+		{"default", []string{builtIn}, "", pin, 2, false, "2 cases of our own, NOT official"},
+		{"default is missing", nil, "", pin, 2, true, "testdata/own_tweak.json"},
 		{"default has changed", []string{builtIn}, "", "00", 2, true, "want 00"},
 		{"case of the default is left out", []string{builtIn}, "", pin, 1, true, "ran 1 cases, want 2"},
 		{"directory of sets", []string{"v/bip445/" + file}, "/v", "00", 7, false, "v/bip445/" + file},
 		{"clone of the BIPs", []string{"v/bip-0445/python/vectors/" + file}, "/v", "00", 7, false, "v/bip-0445/"},
 		{"clone of the draft", []string{"v/python/vectors/" + file}, "/v", "00", 7, false, "v/python/vectors/"},
-		{"relative directory", []string{"v/bip445/" + file}, "../v", "00", 7, false, "v/bip445/" + file},
+		{"relative directory", []string{"v/bip445/" + file}, "../v", "00", 7, false, "7 cases from " + variable},
 		{"file without cases", []string{"v/bip445/" + file}, "/v", "00", 0, true, "no case ran"},
 		{"directory is missing", []string{builtIn}, "/absent", pin, 2, true, "absent"},
 		{"directory without a set", []string{builtIn, "v/README"}, "/v", pin, 2, true, "holds no set"},
