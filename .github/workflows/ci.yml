@@ -58,6 +58,15 @@ jobs:
           echo 'bitcoin/chain/rpc:TestChainThatSplitOff needs Bitcoin Knots' | cat .ci/skips - >/tmp/skips
           go run ./test/lint/skips /tmp/skips </tmp/events
       - run: go test -C examples/bridge ./...
+  # The jobs above run our own cases wherever the official test vectors aren't in this repository or a dependency.
+  vectors:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    container: golang:1.26-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$PWD"
+      - run: .ci/vectors
   govulncheck:
     runs-on: ubuntu-latest
     timeout-minutes: 20

@@ -17,7 +17,7 @@ const shippedSet = "bip340"
 // A set is a group of files that are published together.
 type set struct {
 	name     string   // first element of the file names in tests, and a directory that may contain the set
-	upstream []string // directories that contain the set in its upstream repositories
+	upstream []string // directories that contain the set in its upstream repositories; nil if it is only ours
 	files    []string
 }
 
@@ -51,11 +51,10 @@ func (s set) dir(root string) string {
 	return ""
 }
 
-// locate returns the path of the named file under root, or "" if root is empty or doesn't contain the file's set. A
+// locate returns the path of the named file under root, or "" if root is empty or the file has no official version. A
 // relative root is resolved against the module root, because each package's tests run in a different directory.
 //
-// A directory with no sets at all, or a set with a missing file, is an error, because falling back to the default would
-// print "ok" for vectors that never ran.
+// A missing file is an error, because falling back to the default would print "ok" for vectors that never ran.
 func locate(root, name string) (string, error) {
 	base := path.Base(name)
 	i := slices.IndexFunc(sets, func(s set) bool { return s.name == path.Dir(name) && slices.Contains(s.files, base) })
@@ -63,7 +62,7 @@ func locate(root, name string) (string, error) {
 		return "", fmt.Errorf("%s belongs to no set; add it to the table in package vectortest", name)
 	}
 
-	if root == "" {
+	if root == "" || sets[i].upstream == nil {
 		return "", nil
 	}
 	if !filepath.IsAbs(root) {
@@ -76,13 +75,10 @@ func locate(root, name string) (string, error) {
 	if _, err := os.Stat(root); err != nil {
 		return "", err
 	}
-	if !slices.ContainsFunc(sets, func(s set) bool { return s.dir(root) != "" }) {
-		return "", errors.New("the directory holds no set of vectors; see docs/security/vectors.md")
-	}
 
 	dir := sets[i].dir(root)
 	if dir == "" {
-		return "", nil
+		return "", fmt.Errorf("the official set %s is missing; see docs/security/vectors.md", sets[i].name)
 	}
 	file := filepath.Join(dir, base)
 	if !exists(file) {

@@ -4,9 +4,9 @@
 // our own cases in the same schema, such as testdata/own_tweak.json, or a file from one of the project's dependencies.
 // Its SHA-256 and number of cases are then asserted, so that a changed file or a skipped loop can't go unnoticed.
 //
-// The FROSTFED_VECTORS environment variable specifies another directory, such as a clone of bitcoin/bips. Each set in
-// that directory replaces the default, and its hashes and counts are printed instead of asserted. This package never
-// skips a test. See docs/security/vectors.md.
+// The FROSTFED_VECTORS environment variable specifies a directory with official files, such as a clone of bitcoin/bips.
+// Their hashes and counts are printed instead of asserted. A test fails if its official set isn't there: this package
+// never falls back to our own cases, and never skips a test. See docs/security/vectors.md.
 package vectortest
 
 import (
@@ -22,14 +22,20 @@ import (
 	"testing"
 )
 
-// Read returns the named file from FROSTFED_VECTORS if its set is there. Otherwise, it returns our own cases from
+// Read returns the named file from FROSTFED_VECTORS, as [External] does. Otherwise, it returns our own cases from
 // testdata, whose hex SHA-256 must equal pin.
 func Read(t testing.TB, name, pin string) []byte {
 	t.Helper()
-	if data, ok := External(t, name); ok {
-		return data
+	file := mustLocate(t, name)
+	if file == "" {
+		return Pinned(t, OwnFile(name), pin)
 	}
-	return Pinned(t, OwnFile(name), pin)
+
+	data, sum := readFile(t, file)
+	if sum == pin {
+		t.Fatalf("vectors: %s is a copy of our own %s, not an official file", file, OwnFile(name))
+	}
+	return data
 }
 
 // OwnFile returns the path of our own cases for the named file. It never has an official name, so that nobody mistakes
@@ -47,15 +53,12 @@ func Load(t testing.TB, name, pin string, v any) {
 	}
 }
 
-// External returns the named file from FROSTFED_VECTORS. It returns false if the variable is empty or its directory
-// doesn't contain the file's set, in which case the caller must use its own vectors.
+// External returns the named file from FROSTFED_VECTORS. It returns false if the variable is empty or the file has no
+// official version, in which case the caller must use its own vectors.
 func External(t testing.TB, name string) (data []byte, ok bool) {
 	t.Helper()
 	file := mustLocate(t, name)
 	if file == "" {
-		if dir := os.Getenv(variable); dir != "" {
-			t.Logf("vectors: %s: not in %s, using the default", name, dir)
-		}
 		return nil, false
 	}
 	data, _ = readFile(t, file)

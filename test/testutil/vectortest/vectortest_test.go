@@ -56,10 +56,10 @@ func TestWhichFileIsRead(t *testing.T) {
 		{"relative directory", []string{"v/bip445/" + file}, "../v", "00", 7, false, "7 cases from " + variable},
 		{"file without cases", []string{"v/bip445/" + file}, "/v", "00", 0, true, "no case ran"},
 		{"directory is missing", []string{builtIn}, "/absent", pin, 2, true, "absent"},
-		{"directory without a set", []string{builtIn, "v/README"}, "/v", pin, 2, true, "holds no set"},
+		{"directory without a set", []string{builtIn, "v/README"}, "/v", pin, 2, true, "bip445 is missing"},
 		{"part of the set", []string{builtIn, "v/bip445/sig_agg_vectors.json"}, "/v", pin, 2, true, "but not " + file},
-		{"another set only", []string{builtIn, "v/bip-0328/vectors.json"}, "/v", pin, 2, false, "using the default"},
-		{"fallback stays pinned", []string{builtIn, "v/bip-0328/vectors.json"}, "/v", pin, 1, true, "want 2"},
+		{"another set only", []string{builtIn, "v/bip-0328/vectors.json"}, "/v", pin, 2, true, "bip445 is missing"},
+		{"copy of the default", []string{builtIn, "v/bip445/" + file}, "/v", pin, 2, true, "a copy of our own"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			root := t.TempDir()
@@ -87,6 +87,19 @@ func TestWhichFileIsRead(t *testing.T) {
 				t.Errorf("failed = %v with output\n%s\nwant failed = %v and %q", got.failed, output, c.fails, c.prints)
 			}
 		})
+	}
+}
+
+func TestOnlyOfficialSetsAreRequired(t *testing.T) {
+	empty := t.TempDir()
+	for _, s := range sets {
+		for _, file := range s.files {
+			isOurs := file == "session_vectors.json" || file == "complaint_vectors.json"
+			found, err := locate(empty, s.name+"/"+file)
+			if found != "" || (err == nil) != isOurs {
+				t.Errorf("locate(%s/%s) = %q, %v, want no file and error = %t", s.name, file, found, err, !isOurs)
+			}
+		}
 	}
 }
 
