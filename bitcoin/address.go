@@ -48,9 +48,9 @@ func ParseAddress(network Network, s string) ([]byte, error) {
 	return script, nil
 }
 
-// DefinedScript is like [ParseAddress], but returns false instead of an error, since building the error message takes
+// TryParseAddress is like [ParseAddress], but returns false instead of an error, since building the error message takes
 // far longer than parsing. Use it for long lists of untrusted strings, such as miners' usernames.
-func DefinedScript(network Network, s string) (script []byte, ok bool) {
+func TryParseAddress(network Network, s string) (script []byte, ok bool) {
 	script, networks, err := decodeAddress(s)
 	if err != nil || !slices.Contains(networks, network) {
 		return nil, false

@@ -127,7 +127,7 @@ func TestListErrorsOmitSecrets(t *testing.T) {
 	}
 }
 
-func TestDefinedScriptAgreesWithParseAddress(t *testing.T) {
+func TestTryParseAddressAgreesWithParseAddress(t *testing.T) {
 	for _, s := range []string{
 		"1BvBMSEYstWetqTFn5Au4m4GFg7xJaNVN2", "3J98t1WpEZ73CNmQviecrnyiWrnqRhWNLy",
 		"bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4", "tb1qw508d6qejxtdg4y5r3zarvary0c5xw7kxpjzsx",
@@ -135,8 +135,8 @@ func TestDefinedScriptAgreesWithParseAddress(t *testing.T) {
 		"bc1pfeessrawgf", "rig1", "",
 	} {
 		want, err := ParseAddress(Mainnet, s)
-		if got, ok := DefinedScript(Mainnet, s); ok != (err == nil) || string(got) != string(want) {
-			t.Errorf("DefinedScript(%q) = %x, %v; want %x, since ParseAddress gives %v", s, got, ok, want, err)
+		if got, ok := TryParseAddress(Mainnet, s); ok != (err == nil) || string(got) != string(want) {
+			t.Errorf("TryParseAddress(%q) = %x, %v; want %x, since ParseAddress gives %v", s, got, ok, want, err)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func ParseAccount(network bitcoin.Network, login string) AccountID {
 		address = address[:end]
 	}
 
-	if script, ok := bitcoin.DefinedScript(network, address); ok {
+	if script, ok := bitcoin.TryParseAddress(network, address); ok {
 		return ScriptAccount(script)
 	}
 	return NoAccount

@@ -56,7 +56,7 @@ func bip340(publicKey, message, signature []byte) error {
 // supports Taproot key paths, P2WPKH and P2WSH multisig.
 func Message(address string, message []byte, signature string) error {
 	for _, network := range []bitcoin.Network{bitcoin.Mainnet, bitcoin.Signet, bitcoin.Regtest} {
-		script, ok := bitcoin.DefinedScript(network, address) // signet and the testnets share an address format
+		script, ok := bitcoin.TryParseAddress(network, address) // signet and the testnets share an address format
 		if !ok {
 			continue
 		}

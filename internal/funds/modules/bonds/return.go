@@ -198,7 +198,7 @@ func (m *Module) planReturn(r Return) (first wallet.Attempt, until string, canBe
 // payee returns the scriptPubKey for a return's address, and whether it's safe to pay. A payment to a deposit address
 // would itself be returned, block after block, until fees had used it up.
 func (m *Module) payee(r Return) (script []byte, isPayable bool) {
-	script, isValid := bitcoin.DefinedScript(m.federation.Network, r.Address)
+	script, isValid := bitcoin.TryParseAddress(m.federation.Network, r.Address)
 	return script, isValid && !m.isDepositScript(script)
 }
 
