@@ -68,7 +68,7 @@ func TestEachOutcomeIsCountedOnlyForALiveKey(t *testing.T) {
 		must.Do(t, err)
 		check("open")
 
-		_, err = n.Signing().Cancel(f.context(), status.ID)
+		_, err = n.Signing().CancelAndRevoke(f.context(), status.ID)
 		must.Do(t, err)
 		want["open_requests key"] = 0
 		want[counter(signer.Canceled)] = 1

@@ -90,7 +90,7 @@ func TestRequestsWaitInOrder(t *testing.T) {
 		}
 		must.Do(t, <-request(f.context(), signer.RequestParams{Key: "other", Payload: small.Payload}))
 
-		_, err = n.Signing().Cancel(f.context(), status.ID)
+		_, err = n.Signing().CancelAndRevoke(f.context(), status.ID)
 		must.Do(t, errors.Join(err, <-first, <-last))
 	})
 }
