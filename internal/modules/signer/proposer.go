@@ -163,8 +163,8 @@ func (r *Reactor) checkOwnQuota(request *Request) error {
 	return r.checkQuota(request)
 }
 
-// Repeated returns the existing request with the same idempotency key as p (spec G9). The status is zero if there isn't
-// one, or if it was refused or expired.
+// Repeated returns the existing request with the same idempotency key as p (spec G9). The state is NoRequest if there
+// isn't one, or if it was refused or expired.
 //
 // If the contents differ, the error wraps ErrIdempotency, unless both requests are for the same bound reference. That
 // exception lets a caller reuse its idempotency key to request the winning payload after a reference conflict.
@@ -176,12 +176,12 @@ func (r *Reactor) Repeated(local module.Local, p RequestParams) (Status, error) 
 	if !e.isRepeatedBy(p) {
 		_, isBound := r.cfg.Module.bindings.get(e.Key, e.Reference)
 		if isBound && e.Key == p.Key && e.Reference == p.Reference {
-			return Status{}, nil
+			return Status{State: NoRequest}, nil
 		}
 		return Status{}, fmt.Errorf("%w: %v", ErrIdempotency, e.ID)
 	}
 	if e.own.state == Refused || e.own.state == Expired {
-		return Status{}, nil
+		return Status{State: NoRequest}, nil
 	}
 
 	status := r.status(local, e)

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A State describes whether and how a request has ended. Every state except Open is final.
+// A State describes whether and how a request has ended. Every state after Open is final.
 //
 // A valid signature may exist regardless of the state, because members may have signed before they learned that the
 // request had ended (spec G8).
@@ -20,14 +20,15 @@ type State uint8
 
 // A request starts out Open and changes state once.
 const (
-	Open              State = iota + 1
-	Signed                  // the proposer has the verified signatures, and the payload won its reference, if any
-	Refused                 // too many members refused for the threshold to be reached
-	Expired                 // the deadline passed
-	Canceled                // the proposer canceled the request
-	Failed                  // the key was retired, or the proposer left the committee
-	ReferenceConflict       // the reference is bound to another digest (spec G15)
-	ReferenceTooOld         // the reference is at or below its series' low watermark (spec G22)
+	NoRequest State = iota // the Status doesn't describe a request
+	Open
+	Signed            // the proposer has the verified signatures, and the payload won its reference, if any
+	Refused           // too many members refused for the threshold to be reached
+	Expired           // the deadline passed
+	Canceled          // the proposer canceled the request
+	Failed            // the key was retired, or the proposer left the committee
+	ReferenceConflict // the reference is bound to another digest (spec G15)
+	ReferenceTooOld   // the reference is at or below its series' low watermark (spec G22)
 )
 
 var stateNames = []string{
