@@ -33,10 +33,10 @@ type Winner struct {
 }
 
 // winner returns the winner for a request's reference, or the zero value if this member's state doesn't have one.
-func (r *Reactor) winner(e *entry) Winner {
-	b, _ := r.cfg.Module.bindings.get(e.Key, e.Reference)
+func (r *Reactor) winner(req *trackedRequest) Winner {
+	b, _ := r.cfg.Module.bindings.get(req.Key, req.Reference)
 	w := Winner{ID: b.request, Key: b.key}
-	if b.key == e.Key { // The caller may not be allowed to see another key's payloads (spec G15).
+	if b.key == req.Key { // The caller may not be allowed to see another key's payloads (spec G15).
 		w.Payload = r.cfg.Module.bindings.payload(b)
 	}
 	return w
@@ -49,12 +49,12 @@ func (r *Reactor) LowWatermark(key string) string {
 }
 
 // finishLost ends one of this member's requests because its reference is too old or bound to another payload.
-func (r *Reactor) finishLost(local module.Local, fx *module.Effects, e *entry) {
-	if b, _ := r.cfg.Module.bindings.get(e.Key, e.Reference); b.isTooOld() {
-		r.finish(local, fx, e, ReferenceTooOld, ErrReferenceTooOld.Error())
+func (r *Reactor) finishLost(local module.Local, fx *module.Effects, req *trackedRequest) {
+	if b, _ := r.cfg.Module.bindings.get(req.Key, req.Reference); b.isTooOld() {
+		r.finish(local, fx, req, ReferenceTooOld, ErrReferenceTooOld.Error())
 	} else {
 		reason := fmt.Sprintf("the reference is bound to a conflicting request for key %q", b.key)
-		r.finish(local, fx, e, ReferenceConflict, reason)
+		r.finish(local, fx, req, ReferenceConflict, reason)
 	}
 }
 
@@ -68,70 +68,72 @@ const (
 	lost                             // the reference is too old or bound to another digest
 )
 
-func (r *Reactor) bindingState(e *entry) bindingState {
-	if e.Reference == "" {
+func (r *Reactor) bindingState(req *trackedRequest) bindingState {
+	if req.Reference == "" {
 		return unreferenced
 	}
 
-	b, ok := r.cfg.Module.bindings.get(e.Key, e.Reference)
+	b, ok := r.cfg.Module.bindings.get(req.Key, req.Reference)
 	switch {
-	case !ok || e.review.plan == nil:
+	case !ok || req.review.plan == nil:
 		return unbound
-	case b.digest == e.review.plan.digest:
+	case b.digest == req.review.plan.digest:
 		return won
 	}
 	return lost
 }
 
 // isSignable reports whether the bindings allow an open request to be signed (spec G14).
-func (r *Reactor) isSignable(e *entry) bool { return e.Reference == "" || r.bindingState(e) == won }
+func (r *Reactor) isSignable(req *trackedRequest) bool {
+	return req.Reference == "" || r.bindingState(req) == won
+}
 
 // followBinding reports whether the log has decided a request's reference. If so, the decision replaces this member's
 // verdict, even if its validator refused (spec G16).
-func (r *Reactor) followBinding(local *frozenLocal, fx *module.Effects, e *entry) bool {
-	s := r.bindingState(e)
+func (r *Reactor) followBinding(local *frozenLocal, fx *module.Effects, req *trackedRequest) bool {
+	s := r.bindingState(req)
 	isDecided := s == won || s == lost
-	if !isDecided || local.hasObstacle(e) {
+	if !isDecided || local.hasObstacle(req) {
 		return false
 	}
 
-	e.review.cancelValidation(fx)
+	req.review.cancelValidation(fx)
 	if s == lost {
 		// Don't answer Refuse. A proposer that's behind on the log would end the request as refused, and its caller
 		// wouldn't find out about the winner.
-		setVerdict(fx, e, Verdict{Vote: RetryLater, Cause: CauseBinding, Reason: reasonLost})
-	} else if e.review.verdict.Vote != Approve {
-		setVerdict(fx, e, Verdict{Vote: Approve, Cause: CauseBinding, Reason: reasonBound})
+		setVerdict(fx, req, Verdict{Vote: RetryLater, Cause: CauseBinding, Reason: reasonLost})
+	} else if req.review.verdict.Vote != Approve {
+		setVerdict(fx, req, Verdict{Vote: Approve, Cause: CauseBinding, Reason: reasonBound})
 	}
 	return true
 }
 
 // advanceBinding updates whether this member is voting for an open request's binding and whether it's proposing it. It
 // reports whether either changed.
-func (r *Reactor) advanceBinding(local *frozenLocal, e *entry) (changed bool) {
-	v := e.review
-	if r.bindingState(e) != unbound || v.plan == nil {
+func (r *Reactor) advanceBinding(local *frozenLocal, req *trackedRequest) (changed bool) {
+	v := req.review
+	if r.bindingState(req) != unbound || v.plan == nil {
 		return false
 	}
 
 	if v.proposal == nil {
 		p := bindProposal{
-			request:   e.ID,
+			request:   req.ID,
 			digest:    v.plan.digest,
-			key:       e.Key,
-			reference: e.Reference,
-			publicKey: e.PublicKey,
-			payload:   codec.Write(e.Payload.layout),
+			key:       req.Key,
+			reference: req.Reference,
+			publicKey: req.PublicKey,
+			payload:   codec.Write(req.Payload.layout),
 		}
 		v.proposal = codec.Write(p.layout)
 	}
 
-	if isApproved := local.isApproved(e); isApproved != v.votesYes {
+	if isApproved := local.isApproved(req); isApproved != v.votesYes {
 		v.votesYes = isApproved
 		changed = true
 	}
 
-	if e.own != nil && !v.isProposed && r.shouldPropose(local, e) {
+	if req.own != nil && !v.isProposed && r.shouldPropose(local, req) {
 		v.isProposed = true
 		r.mayProposeEarly = false
 		changed = true
@@ -140,26 +142,26 @@ func (r *Reactor) advanceBinding(local *frozenLocal, e *entry) (changed bool) {
 }
 
 // shouldPropose reports whether it's time to propose the binding for one of this member's requests (spec G15).
-func (r *Reactor) shouldPropose(local *frozenLocal, e *entry) bool {
+func (r *Reactor) shouldPropose(local *frozenLocal, req *trackedRequest) bool {
 	// Validators nearly always agree, so we can save a round trip by not waiting for the other verdicts. That doesn't
 	// apply to operators, who can take hours to answer.
-	isLikelyToPass := r.mayProposeEarly && r.cfg.HasValidator && e.review.votesYes
-	if isLikelyToPass && len(e.review.proposal) <= maxEarlyProposal {
+	isLikelyToPass := r.mayProposeEarly && r.cfg.HasValidator && req.review.votesYes
+	if isLikelyToPass && len(req.review.proposal) <= maxEarlyProposal {
 		return true
 	}
-	return len(e.own.voters(local.committee, Approve)) >= local.committee.Threshold()
+	return len(req.own.voters(local.committee, Approve)) >= local.committee.Threshold()
 }
 
 // Proposing implements [module.Proposer]. It lists the bindings that this member has decided to propose and that the
 // log hasn't decided yet.
 func (r *Reactor) Proposing(module.Local) []module.OwnProposal {
-	var proposals []module.OwnProposal
-	for _, e := range r.open {
-		if e.review.isProposed && r.bindingState(e) == unbound {
-			proposals = append(proposals, module.OwnProposal{Key: e.ID, Body: e.review.proposal, Deadline: e.Deadline})
+	var own []module.OwnProposal
+	for _, req := range r.open {
+		if req.review.isProposed && r.bindingState(req) == unbound {
+			own = append(own, module.OwnProposal{Key: req.ID, Body: req.review.proposal, Deadline: req.Deadline})
 		}
 	}
-	return proposals
+	return own
 }
 
 // Review implements [module.Reactor]. It only approves a proposal that exactly matches the one this member computed
@@ -170,20 +172,20 @@ func (r *Reactor) Review(local module.Local, motion module.Motion) error {
 		return err
 	}
 
-	e := r.byID[p.request]
-	if e == nil || e.Proposer != motion.Author {
+	req := r.byID[p.request]
+	if req == nil || req.Proposer != motion.Author {
 		return module.ErrUndecided
 	}
 	// If the proposal could outlast the request, a faulty proposer could collect votes now and complete the binding
 	// with its own vote days later.
-	if e.Deadline != motion.Deadline {
+	if req.Deadline != motion.Deadline {
 		return module.ErrUndecided
 	}
-	if !r.freeze(local).isApproved(e) {
+	if !r.freeze(local).isApproved(req) {
 		return module.ErrUndecided
 	}
 	// The module never decodes payloads, so only this comparison ties the digest to what was approved (spec G15).
-	if !bytes.Equal(motion.Body, e.review.proposal) {
+	if !bytes.Equal(motion.Body, req.review.proposal) {
 		return module.ErrUndecided
 	}
 
@@ -212,8 +214,8 @@ func (r *Reactor) isUnwanted(local module.Local, motion module.Motion) bool {
 	if err != nil {
 		return false
 	}
-	e := r.byID[p.request]
-	return e == nil || !r.freeze(local).isApproved(e)
+	req := r.byID[p.request]
+	return req == nil || !r.freeze(local).isApproved(req)
 }
 
 // Retractions implements [module.Reactor].

@@ -60,38 +60,40 @@ func (f *frozenLocal) ConfirmedDate() int64 { return f.confirmedDate }
 
 // key returns the key named by a request, and reports whether it's usable and matches the request's public key. The
 // caller must not modify it.
-func (f *frozenLocal) key(e *entry) (*keys.Key, bool) {
-	key := f.byName[e.Key]
+func (f *frozenLocal) key(req *trackedRequest) (*keys.Key, bool) {
+	key := f.byName[req.Key]
 	if key == nil {
-		found, _ := f.keys.Key(e.Key)
+		found, _ := f.keys.Key(req.Key)
 		key = &found
-		f.byName[e.Key] = key
+		f.byName[req.Key] = key
 	}
-	return key, key.Usable && bytes.Equal(key.Public, e.PublicKey)
+	return key, key.Usable && bytes.Equal(key.Public, req.PublicKey)
 }
 
 // areMembers reports whether this node and the request's proposer are both in the committee.
-func (f *frozenLocal) areMembers(e *entry) bool { return f.isMember && f.committee.Has(e.Proposer) }
+func (f *frozenLocal) areMembers(req *trackedRequest) bool {
+	return f.isMember && f.committee.Has(req.Proposer)
+}
 
 // hasObstacle reports whether anything prevents this member from validating and signing a request.
-func (f *frozenLocal) hasObstacle(e *entry) bool {
-	_, isBlocked := f.obstacle(e)
+func (f *frozenLocal) hasObstacle(req *trackedRequest) bool {
+	_, isBlocked := f.obstacle(req)
 	return isBlocked
 }
 
 // obstacle returns what prevents this member from validating and signing a request, given the current state of the log.
 // It returns false if nothing does.
-func (f *frozenLocal) obstacle(e *entry) (module.Wait, bool) {
+func (f *frozenLocal) obstacle(req *trackedRequest) (module.Wait, bool) {
 	if f.isPaused {
 		return f.pauseWait, true
 	}
 	if f.isCatchingUp {
 		return module.Wait{Reason: WaitOldState, Until: "this member catches up with the log"}, true
 	}
-	if !f.areMembers(e) {
+	if !f.areMembers(req) {
 		return module.Wait{Reason: WaitMembership, Until: "the proposer and this node are both in the committee"}, true
 	}
-	if _, hasKey := f.key(e); !hasKey {
+	if _, hasKey := f.key(req); !hasKey {
 		return module.Wait{Reason: WaitKey, Until: "the key becomes usable"}, true
 	}
 	return module.Wait{}, false

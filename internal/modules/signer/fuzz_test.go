@@ -23,7 +23,7 @@ func (n *node) wantConsistent() {
 		want.charge(e, quotaUse{validations: 1})
 	}
 	if !maps.Equal(r.quotas, want.quotas) || len(r.byID) != len(r.open) {
-		n.cluster.Fatalf("%s has quotas %+v and %d of %d entries by ID, want %+v and all",
+		n.cluster.Fatalf("%s has quotas %+v and %d of %d requests by ID, want %+v and all",
 			n.id, r.quotas, len(r.byID), len(r.open), want.quotas)
 	}
 }

@@ -66,39 +66,39 @@ func (r *Reactor) Answer(local module.Local, id module.Hash, p AnswerParams) (fx
 
 // approve stores the operator's approval of one open request.
 func (r *Reactor) approve(local module.Local, fx *module.Effects, id module.Hash, p AnswerParams) error {
-	e := r.byID[id]
-	if e != nil && r.operatorVerdict(e).Vote == Refuse {
+	req := r.byID[id]
+	if req != nil && r.operatorVerdict(req).Vote == Refuse {
 		return fmt.Errorf("%w: %v", ErrAnswered, id)
 	}
 	if r.cfg.HasValidator {
 		return ErrHasValidator
 	}
-	if e == nil {
+	if req == nil {
 		return errNotOpen
 	}
 	if r.freeze(local).isPaused {
 		return ErrPaused
 	}
-	if e.review.plan == nil {
+	if req.review.plan == nil {
 		return fmt.Errorf("%w: this member has not confirmed that it is valid", ErrInvalid)
 	}
 
-	r.answers.Put(fx, r.newAnswer(e, p))
+	r.answers.Put(fx, r.newAnswer(req, p))
 	return nil
 }
 
 // approveOwn approves one of this member's requests if p asks for that (spec G21). It doesn't change anything if it
 // fails. It must run before a new request is sent, because the other members might sign a payload that the operator has
 // refused.
-func (r *Reactor) approveOwn(local module.Local, fx *module.Effects, e *entry, p RequestParams) error {
+func (r *Reactor) approveOwn(local module.Local, fx *module.Effects, req *trackedRequest, p RequestParams) error {
 	if !p.Approve {
 		return nil
 	}
-	if refusal, isBlocked := r.answers.BlockOf(fx, e.subject()); isBlocked {
+	if refusal, isBlocked := r.answers.BlockOf(fx, req.subject()); isBlocked {
 		return fmt.Errorf("%w: %v", ErrAnswered, refusal.Request)
 	}
-	if r.operatorVerdict(e).Vote == Refuse {
-		return fmt.Errorf("%w: %v", ErrAnswered, e.ID)
+	if r.operatorVerdict(req).Vote == Refuse {
+		return fmt.Errorf("%w: %v", ErrAnswered, req.ID)
 	}
 	if r.freeze(local).isPaused {
 		return ErrPaused
@@ -107,28 +107,28 @@ func (r *Reactor) approveOwn(local module.Local, fx *module.Effects, e *entry, p
 		return nil // The validator is asked instead.
 	}
 
-	r.answers.Put(fx, r.newAnswer(e, AnswerParams{Verdict: Verdict{Vote: Approve}, Credential: p.Credential}))
+	r.answers.Put(fx, r.newAnswer(req, AnswerParams{Verdict: Verdict{Vote: Approve}, Credential: p.Credential}))
 	return nil
 }
 
 // refuse stores the operator's refusal of a request, which may have already ended.
 func (r *Reactor) refuse(fx *module.Effects, id module.Hash, p AnswerParams) error {
-	e, err := r.findAnswerable(fx, id)
+	req, err := r.findAnswerable(fx, id)
 	if err != nil {
 		return err
 	}
 
-	a := r.newAnswer(e, p)
+	a := r.newAnswer(req, p)
 	if p.OnlyThis {
-		if e.review == nil || e.review.plan == nil {
+		if req.review == nil || req.review.plan == nil {
 			return errNotOpen
 		}
 		r.answers.Put(fx, a)
-		e.review.voidApproval(fx)
+		req.review.voidApproval(fx)
 		return nil
 	}
 
-	if !a.HasDigest() && (e.review == nil || !e.review.isDecided()) {
+	if !a.HasDigest() && (req.review == nil || !req.review.isDecided()) {
 		// We haven't decoded the payload, so any approval with this key and reference could be for it. Revoke them all
 		// now, because the proposer could end the request before we know the digest (spec G20).
 		r.endApprovals(fx, func(s answers.Subject) bool { return s.Key == a.Key && s.Reference == a.Reference })
@@ -141,30 +141,30 @@ func (r *Reactor) refuse(fx *module.Effects, id module.Hash, p AnswerParams) err
 func (r *Reactor) block(fx *module.Effects, refusal answers.Answer) {
 	r.answers.Block(fx, refusal)
 	r.revoke(fx, func(a answers.Answer) bool { return a.Subject == refusal.Subject })
-	for _, e := range r.open {
-		if e.isEquivalent(refusal.Request, refusal.Subject) {
-			e.applyBlock(fx, refusal)
+	for _, req := range r.open {
+		if req.isEquivalent(refusal.Request, refusal.Subject) {
+			req.applyBlock(fx, refusal)
 		}
 	}
 }
 
 // applyStoredBlock applies an earlier refusal to a request whose digest has just become known.
-func (r *Reactor) applyStoredBlock(fx *module.Effects, e *entry) {
-	if a, ok := r.answers.RefusalOf(fx, e.ID); ok && !a.HasDigest() {
+func (r *Reactor) applyStoredBlock(fx *module.Effects, req *trackedRequest) {
+	if a, ok := r.answers.RefusalOf(fx, req.ID); ok && !a.HasDigest() {
 		// The operator refused this request before it was decoded. Now we can block the equivalent requests too.
-		r.block(fx, r.newAnswer(e, AnswerParams{Verdict: Verdict{Reason: a.Reason}, Credential: a.Credential}))
-	} else if a, ok := r.answers.BlockOf(fx, e.subject()); ok {
-		e.applyBlock(fx, a)
+		r.block(fx, r.newAnswer(req, AnswerParams{Verdict: Verdict{Reason: a.Reason}, Credential: a.Credential}))
+	} else if a, ok := r.answers.BlockOf(fx, req.subject()); ok {
+		req.applyBlock(fx, a)
 	}
 }
 
-func (e *entry) applyBlock(fx *module.Effects, refusal answers.Answer) {
+func (req *trackedRequest) applyBlock(fx *module.Effects, refusal answers.Answer) {
 	reason := refusal.Reason
-	if e.ID != refusal.Request {
+	if req.ID != refusal.Request {
 		reason = fmt.Sprintf("equivalent request %v was refused: %s", refusal.Request, reason)
 	}
-	e.review.voidApproval(fx)
-	e.review.refusal = Verdict{Vote: Refuse, Cause: CauseOperator, Reason: reason}.printable()
+	req.review.voidApproval(fx)
+	req.review.refusal = Verdict{Vote: Refuse, Cause: CauseOperator, Reason: reason}.printable()
 }
 
 // override lifts the operator's refusal of a request and any equivalent requests, which are then reviewed again.
@@ -178,11 +178,11 @@ func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Has
 	}
 
 	subject := refused.subject()
-	for _, e := range r.open {
-		if e.isEquivalent(id, subject) && r.operatorVerdict(e).Vote == Refuse {
-			e.review.refusal = Verdict{}
-			e.review.verdict = Verdict{}
-			e.review.question = 0
+	for _, req := range r.open {
+		if req.isEquivalent(id, subject) && r.operatorVerdict(req).Vote == Refuse {
+			req.review.refusal = Verdict{}
+			req.review.verdict = Verdict{}
+			req.review.question = 0
 		}
 	}
 	r.answers.Unblock(fx, id, subject)
@@ -191,35 +191,35 @@ func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Has
 }
 
 // findAnswerable is like find, but it also handles requests whose digest is only known from an earlier answer,
-// returning an entry with no review. After a restart, it's up to the proposer when this member sees a request again,
+// returning a request with no review. After a restart, it's up to the proposer when this member sees a request again,
 // and the operator must be able to revoke an answer before then (spec G20).
-func (r *Reactor) findAnswerable(fx *module.Effects, id module.Hash) (*entry, error) {
-	e, err := r.find(id)
-	hasDigest := e != nil && e.subject().HasDigest()
+func (r *Reactor) findAnswerable(fx *module.Effects, id module.Hash) (*trackedRequest, error) {
+	req, err := r.find(id)
+	hasDigest := req != nil && req.subject().HasDigest()
 	if a, ok := r.answers.Get(id); ok && !hasDigest {
-		return entryOf(a), nil
+		return requestOf(a), nil
 	}
 	if !errors.Is(err, ErrUnknownRequest) {
-		return e, err
+		return req, err
 	}
 
 	if a, ok := r.answers.RefusalOf(fx, id); ok {
-		return entryOf(a), nil
+		return requestOf(a), nil
 	}
 	return nil, errNotOpen
 }
 
-func entryOf(a answers.Answer) *entry {
+func requestOf(a answers.Answer) *trackedRequest {
 	request := Request{ID: a.Request, Proposer: a.Proposer, Key: a.Key, Reference: a.Reference, Deadline: a.Deadline}
-	return &entry{Request: request, digest: a.Digest}
+	return &trackedRequest{Request: request, digest: a.Digest}
 }
 
-func (r *Reactor) newAnswer(e *entry, p AnswerParams) answers.Answer {
+func (r *Reactor) newAnswer(req *trackedRequest, p AnswerParams) answers.Answer {
 	return answers.Answer{
-		Subject:     e.subject(),
-		Request:     e.ID,
-		Proposer:    e.Proposer,
-		Deadline:    e.Deadline,
+		Subject:     req.subject(),
+		Request:     req.ID,
+		Proposer:    req.Proposer,
+		Deadline:    req.Deadline,
 		IsApproval:  p.Vote == Approve,
 		Reason:      p.Reason,
 		Credential:  p.Credential,
@@ -227,22 +227,22 @@ func (r *Reactor) newAnswer(e *entry, p AnswerParams) answers.Answer {
 	}
 }
 
-func (e *entry) subject() answers.Subject {
-	return answers.Subject{Key: e.Key, Reference: e.Reference, Digest: e.digest}
+func (req *trackedRequest) subject() answers.Subject {
+	return answers.Subject{Key: req.Key, Reference: req.Reference, Digest: req.digest}
 }
 
-// isEquivalent reports whether e is the given request, or is known to have the same subject.
-func (e *entry) isEquivalent(id module.Hash, s answers.Subject) bool {
-	return e.ID == id || (s.HasDigest() && e.subject() == s)
+// isEquivalent reports whether req is the given request, or is known to have the same subject.
+func (req *trackedRequest) isEquivalent(id module.Hash, s answers.Subject) bool {
+	return req.ID == id || (s.HasDigest() && req.subject() == s)
 }
 
 // operatorVerdict returns the operator's verdict on a request, or the zero value.
-func (r *Reactor) operatorVerdict(e *entry) Verdict {
-	if e.review != nil && e.review.refusal.Vote != noVote {
-		return e.review.refusal
+func (r *Reactor) operatorVerdict(req *trackedRequest) Verdict {
+	if req.review != nil && req.review.refusal.Vote != noVote {
+		return req.review.refusal
 	}
 
-	a, ok := r.answers.Get(e.ID)
+	a, ok := r.answers.Get(req.ID)
 	switch {
 	case ok && !a.IsApproval:
 		return Verdict{Vote: Refuse, Cause: CauseOperator, Reason: a.Reason}
@@ -262,10 +262,10 @@ func (r *Reactor) isValidApproval(a answers.Answer) bool {
 // by one for each open request approved by the validator or a binding.
 func (r *Reactor) Approvals() []answers.Answer {
 	list := slices.DeleteFunc(r.answers.All(), func(a answers.Answer) bool { return !r.isValidApproval(a) })
-	for _, e := range r.open {
-		isApproved := e.review.verdict.Vote == Approve && r.pauseSerial == r.cfg.pauseSerial()
-		if isApproved && r.operatorVerdict(e).Vote == noVote {
-			list = append(list, r.newAnswer(e, AnswerParams{Verdict: e.review.verdict}))
+	for _, req := range r.open {
+		isApproved := req.review.verdict.Vote == Approve && r.pauseSerial == r.cfg.pauseSerial()
+		if isApproved && r.operatorVerdict(req).Vote == noVote {
+			list = append(list, r.newAnswer(req, AnswerParams{Verdict: req.review.verdict}))
 		}
 	}
 	return list
@@ -278,9 +278,9 @@ func (r *Reactor) revoke(fx *module.Effects, matches func(answers.Answer) bool) 
 			continue
 		}
 		r.answers.Delete(fx, a.Request)
-		if e := r.byID[a.Request]; e != nil && r.isValidApproval(a) {
-			e.review.voidApproval(fx)
-			e.review.question = 0 // so that NextQuestion returns the request again
+		if req := r.byID[a.Request]; req != nil && r.isValidApproval(a) {
+			req.review.voidApproval(fx)
+			req.review.question = 0 // so that NextQuestion returns the request again
 		}
 	}
 }
@@ -288,9 +288,9 @@ func (r *Reactor) revoke(fx *module.Effects, matches func(answers.Answer) bool) 
 // endApprovals revokes all approvals for the matching subjects, whether from the operator or the validator (spec G20).
 func (r *Reactor) endApprovals(fx *module.Effects, matches func(answers.Subject) bool) {
 	r.revoke(fx, func(a answers.Answer) bool { return a.IsApproval && matches(a.Subject) })
-	for _, e := range r.open {
-		if matches(e.subject()) {
-			e.review.voidApproval(fx)
+	for _, req := range r.open {
+		if matches(req.subject()) {
+			req.review.voidApproval(fx)
 		}
 	}
 }
@@ -324,24 +324,24 @@ func (r *Reactor) pruneAnswers(local module.Local, fx *module.Effects) protocols
 }
 
 // askOperator stands in for the validator on a valid request that the operator hasn't answered.
-func (r *Reactor) askOperator(fx *module.Effects, e *entry) {
-	if e.review.question == 0 {
+func (r *Reactor) askOperator(fx *module.Effects, req *trackedRequest) {
+	if req.review.question == 0 {
 		r.lastQuestion++
-		e.review.question = r.lastQuestion
-		request := Request{ID: e.ID, Proposer: e.Proposer, Key: e.Key, Deadline: e.Deadline}
+		req.review.question = r.lastQuestion
+		request := Request{ID: req.ID, Proposer: req.Proposer, Key: req.Key, Deadline: req.Deadline}
 		fx.Out = append(fx.Out, Asked{Status{Request: request, State: Open}})
 	}
 
-	setVerdict(fx, e, Verdict{Vote: RetryLater, Cause: CauseOperator, Reason: "waiting for the operator"})
+	setVerdict(fx, req, Verdict{Vote: RetryLater, Cause: CauseOperator, Reason: "waiting for the operator"})
 }
 
 // awaitsOperator reports whether the operator has been asked about a request and an answer is still needed.
-func (r *Reactor) awaitsOperator(e *entry) bool {
-	wasAsked := e.review != nil && e.review.question != 0
-	if !wasAsked || e.review.isDecided() {
+func (r *Reactor) awaitsOperator(req *trackedRequest) bool {
+	wasAsked := req.review != nil && req.review.question != 0
+	if !wasAsked || req.review.isDecided() {
 		return false
 	}
-	return r.operatorVerdict(e).Vote == noVote && r.bindingState(e) != lost
+	return r.operatorVerdict(req).Vote == noVote && r.bindingState(req) != lost
 }
 
 // NextQuestion returns the first request after the cursor that's still waiting for the operator, in the order they
@@ -352,11 +352,11 @@ func (r *Reactor) NextQuestion(after uint64) (id module.Hash, next uint64, err e
 		return id, 0, ErrHasValidator
 	}
 
-	for _, e := range r.open {
-		question := e.review.question
+	for _, req := range r.open {
+		question := req.review.question
 		isEarliest := question > after && (next == 0 || question < next)
-		if isEarliest && r.awaitsOperator(e) {
-			id, next = e.ID, question
+		if isEarliest && r.awaitsOperator(req) {
+			id, next = req.ID, question
 		}
 	}
 	return id, next, nil

@@ -123,26 +123,26 @@ func (r *Reactor) Request(local module.Local, p RequestParams) (Status, module.E
 		return earlier, fx, nil
 	}
 	if earlier.State == Open {
-		e := r.byID[earlier.ID]
-		if err := r.approveOwn(local, &fx, e, p); err != nil {
+		req := r.byID[earlier.ID]
+		if err := r.approveOwn(local, &fx, req, p); err != nil {
 			return Status{}, fx, err
 		}
-		return r.status(local, e), fx, nil
+		return r.status(local, req), fx, nil
 	}
 
-	e, err := r.newEntry(local, p)
+	req, err := r.newRequest(local, p)
 	if err != nil {
 		return Status{}, fx, err
 	}
-	if err := r.approveOwn(local, &fx, e, p); err != nil {
+	if err := r.approveOwn(local, &fx, req, p); err != nil {
 		return Status{}, fx, err
 	}
 
-	r.add(e)
-	r.applyStoredBlock(&fx, e)
-	r.store.save(&fx, e)
-	send(&fx, message{typ: msgRequest, request: e.Request}, otherMembers(local)...)
-	return r.status(local, e), fx, nil
+	r.add(req)
+	r.applyStoredBlock(&fx, req)
+	r.store.save(&fx, req)
+	send(&fx, message{typ: msgRequest, request: req.Request}, otherMembers(local)...)
+	return r.status(local, req), fx, nil
 }
 
 // HasQuota reports whether [Reactor.Request] can handle p right now without returning ErrLimit.
@@ -169,37 +169,37 @@ func (r *Reactor) checkOwnQuota(request *Request) error {
 // If the contents differ, the error wraps ErrIdempotency, unless both requests are for the same bound reference. That
 // exception lets a caller reuse its idempotency key to request the winning payload after a reference conflict.
 func (r *Reactor) Repeated(local module.Local, p RequestParams) (Status, error) {
-	e, err := r.store.withIdempotencyKey(p.IdempotencyKey)
-	if e == nil {
+	req, err := r.store.withIdempotencyKey(p.IdempotencyKey)
+	if req == nil {
 		return Status{}, err
 	}
-	if !e.isRepeatedBy(p) {
-		_, isBound := r.cfg.Module.bindings.get(e.Key, e.Reference)
-		if isBound && e.Key == p.Key && e.Reference == p.Reference {
+	if !req.isRepeatedBy(p) {
+		_, isBound := r.cfg.Module.bindings.get(req.Key, req.Reference)
+		if isBound && req.Key == p.Key && req.Reference == p.Reference {
 			return Status{State: NoRequest}, nil
 		}
-		return Status{}, fmt.Errorf("%w: %v", ErrIdempotency, e.ID)
+		return Status{}, fmt.Errorf("%w: %v", ErrIdempotency, req.ID)
 	}
-	if e.own.state == Refused || e.own.state == Expired {
+	if req.own.state == Refused || req.own.state == Expired {
 		return Status{State: NoRequest}, nil
 	}
 
-	status := r.status(local, e)
-	if e.own.isHashed {
+	status := r.status(local, req)
+	if req.own.isHashed {
 		status.Payload = p.Payload.clone()
 		status.Context = bytes.Clone(p.Context)
 	}
 	return status, nil
 }
 
-// isRepeatedBy reports whether p has the same content as e, which must be one of this member's requests.
-func (e *entry) isRepeatedBy(p RequestParams) bool {
-	if e.own.isHashed {
+// isRepeatedBy reports whether p has the same content as req, which must be one of this member's requests.
+func (req *trackedRequest) isRepeatedBy(p RequestParams) bool {
+	if req.own.isHashed {
 		p.Payload.Data = sha256Sum(p.Payload.Data)
 		p.Context = sha256Sum(p.Context)
 	}
-	isSamePayload := p.Payload.check() == nil && e.Payload.equal(&p.Payload)
-	return e.Key == p.Key && isSamePayload && e.Reference == p.Reference && bytes.Equal(e.Context, p.Context)
+	isSamePayload := p.Payload.check() == nil && req.Payload.equal(&p.Payload)
+	return req.Key == p.Key && isSamePayload && req.Reference == p.Reference && bytes.Equal(req.Context, p.Context)
 }
 
 func (p *RequestParams) check() error {
@@ -223,8 +223,8 @@ func (r *Reactor) askedDeadline(local module.Local, p RequestParams) int64 {
 	return cmp.Or(p.Deadline, dateOf(local)+DefaultLifetime)
 }
 
-// newEntry checks that this member can open the request now, and returns its entry. It has no side effects.
-func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) {
+// newRequest checks that this member can open the request now, and returns it. It has no side effects.
+func (r *Reactor) newRequest(local module.Local, p RequestParams) (*trackedRequest, error) {
 	if !local.Committee().Has(local.Self()) {
 		return nil, ErrNotMember
 	}
@@ -272,7 +272,7 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 	own := newOwnRequest()
 	own.idempotencyKey = p.IdempotencyKey
 	own.created = now
-	return &entry{
+	return &trackedRequest{
 		Request:  request,
 		position: request.serial,
 		digest:   plan.digest,
@@ -287,22 +287,22 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 // It can return ErrUnknownRequest or ErrNotProposer.
 func (r *Reactor) Cancel(local module.Local, id module.Hash) (Status, module.Effects, error) {
 	var fx module.Effects
-	e, err := r.findAnswerable(&fx, id)
+	req, err := r.findAnswerable(&fx, id)
 	if err != nil {
 		return Status{}, fx, err
 	}
-	if e.own == nil {
+	if req.own == nil {
 		return Status{}, fx, ErrNotProposer
 	}
 
-	if e.own.state == Open {
+	if req.own.state == Open {
 		reason := "the proposer canceled the request"
-		if r.bindingState(e) == won {
+		if r.bindingState(req) == won {
 			reason += ", but the reference stays bound to its payload"
 		}
-		r.finish(local, &fx, e, Canceled, reason)
+		r.finish(local, &fx, req, Canceled, reason)
 	}
-	return r.status(local, e), fx, nil
+	return r.status(local, req), fx, nil
 }
 
 // CancelAndRevoke is like Cancel, but also revokes all approvals of equivalent requests, even if the request has
@@ -321,9 +321,9 @@ func (r *Reactor) CancelAndRevoke(local module.Local, id module.Hash) (Status, m
 // quota.
 func (r *Reactor) announce(fx *module.Effects, receivers ...module.MemberID) {
 	var ids []module.Hash
-	for _, e := range r.open {
-		if e.own != nil {
-			ids = append(ids, e.ID)
+	for _, req := range r.open {
+		if req.own != nil {
+			ids = append(ids, req.ID)
 		}
 	}
 
@@ -348,31 +348,31 @@ func (o *ownRequest) handleReply(from module.MemberID, m message) {
 
 // advanceOwn ends one of this member's open requests if it can no longer be signed (spec G7). Otherwise, it verifies
 // any signatures received from other members.
-func (r *Reactor) advanceOwn(local *frozenLocal, fx *module.Effects, e *entry) {
+func (r *Reactor) advanceOwn(local *frozenLocal, fx *module.Effects, req *trackedRequest) {
 	committee := local.committee
-	refusals := len(e.own.voters(committee, Refuse))
-	if r.bindingState(e) == won && !e.own.isDeadlineRefused(committee) {
+	refusals := len(req.own.voters(committee, Refuse))
+	if r.bindingState(req) == won && !req.own.isDeadlineRefused(committee) {
 		refusals = 0 // Honest members will drop their refusals once they see the binding (spec G16).
 	}
 
-	key, hasKey := local.key(e)
+	key, hasKey := local.key(req)
 	switch {
-	case r.bindingState(e) == lost:
-		r.finishLost(local, fx, e)
-	case dateOf(local) >= e.Deadline:
-		r.finish(local, fx, e, Expired, "the deadline passed")
+	case r.bindingState(req) == lost:
+		r.finishLost(local, fx, req)
+	case dateOf(local) >= req.Deadline:
+		r.finish(local, fx, req, Expired, "the deadline passed")
 	case !local.isMember:
-		r.finish(local, fx, e, Failed, ErrNotMember.Error())
+		r.finish(local, fx, req, Failed, ErrNotMember.Error())
 	case !hasKey:
-		r.finish(local, fx, e, Failed, "the key was retired")
+		r.finish(local, fx, req, Failed, "the key was retired")
 	case refusals > 0 && refusals > len(committee.Members)-key.Threshold(len(committee.Members)):
 		reason := fmt.Sprintf("%d of %d members refused", refusals, len(committee.Members))
-		if e.own.isDeadlineRefused(committee) {
+		if req.own.isDeadlineRefused(committee) {
 			reason += " because the deadline is out of range according to their clocks; check this member's clock"
 		}
-		r.finish(local, fx, e, Refused, reason)
+		r.finish(local, fx, req, Refused, reason)
 	default:
-		r.verifyOffer(committee, fx, e)
+		r.verifyOffer(committee, fx, req)
 	}
 }
 
@@ -395,9 +395,9 @@ func (o *ownRequest) voters(committee module.Committee, vote Vote) []module.Memb
 
 // verifyOffer starts a job to verify the signatures sent by one member. This is how the proposer gets the result if its
 // own validator hasn't approved the request, since it doesn't take part in signing then (spec G4).
-func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, e *entry) {
-	own := e.own
-	plan := e.review.plan
+func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, req *trackedRequest) {
+	own := req.own
+	plan := req.review.plan
 	if own.verifying || plan == nil || len(own.offered) == 0 {
 		return
 	}
@@ -410,7 +410,7 @@ func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, e 
 
 		// Keep a plausible offer until the binding arrives, since finishSigned would discard it now. An honest sender
 		// may be ahead of us in the log, and we only accept one offer from each member.
-		if len(signatures) == len(plan.items) && !r.isSignable(e) {
+		if len(signatures) == len(plan.items) && !r.isSignable(req) {
 			continue
 		}
 
@@ -422,7 +422,7 @@ func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, e 
 			if !valid {
 				fx.Blame(member, FaultBadSignature, "invalid signatures for a signing request")
 			} else if own.state == Open {
-				r.finishSigned(local, fx, e, signatures)
+				r.finishSigned(local, fx, req, signatures)
 			}
 		})
 		return
@@ -431,32 +431,32 @@ func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, e 
 
 // finishSigned ends one of this member's open requests with verified signatures. It's the only way into the Signed
 // state. If the request needs a binding and doesn't have it, the signatures are discarded and the request stays open.
-func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, e *entry, signatures [][]byte) {
+func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, req *trackedRequest, signatures [][]byte) {
 	// Signatures don't cover the reference, so valid ones may have been replayed from another reference (spec G14). The
 	// reference may also have become too old since signing or verification began (spec G22).
-	if !r.isSignable(e) {
+	if !r.isSignable(req) {
 		return
 	}
 
-	result, err := e.review.plan.result(signatures)
+	result, err := req.review.plan.result(signatures)
 	if err != nil {
 		// The error is truncated because a stored reason is limited to 255 bytes.
-		r.finish(local, fx, e, Failed, fmt.Sprintf("the signed PSBT cannot be encoded: %.200v", err))
+		r.finish(local, fx, req, Failed, fmt.Sprintf("the signed PSBT cannot be encoded: %.200v", err))
 		return
 	}
 
 	// Only a request that won its own binding earns an early proposal. Repeating an already bound one doesn't count.
-	if b, _ := r.cfg.Module.bindings.get(e.Key, e.Reference); b.request == e.ID {
+	if b, _ := r.cfg.Module.bindings.get(req.Key, req.Reference); b.request == req.ID {
 		r.mayProposeEarly = true
 	}
-	e.own.result = result
-	r.finish(local, fx, e, Signed, "")
+	req.own.result = result
+	r.finish(local, fx, req, Signed, "")
 }
 
 // finish moves one of this member's open requests into a final state.
-func (r *Reactor) finish(local module.Local, fx *module.Effects, e *entry, state State, reason string) {
+func (r *Reactor) finish(local module.Local, fx *module.Effects, req *trackedRequest, state State, reason string) {
 	committee := local.Committee()
-	own := e.own
+	own := req.own
 	own.state = state
 	own.reason = reason
 	own.finished = dateOf(local)
@@ -464,16 +464,16 @@ func (r *Reactor) finish(local module.Local, fx *module.Effects, e *entry, state
 	maps.DeleteFunc(own.verdicts, func(id module.MemberID, _ Verdict) bool { return !committee.Has(id) })
 
 	var notBefore int64
-	if r.operatorVerdict(e).Vote == Approve { // A person may not come back for the result until the deadline.
-		notBefore = e.Deadline
+	if r.operatorVerdict(req).Vote == Approve { // A person may not come back for the result until the deadline.
+		notBefore = req.Deadline
 	}
-	r.remove(fx, e)
-	r.store.saveFinished(fx, e, local.ConfirmedDate(), notBefore)
+	r.remove(fx, req)
+	r.store.saveFinished(fx, req, local.ConfirmedDate(), notBefore)
 
 	for _, id := range otherMembers(local) {
 		// Members that approved send reminders, so they'll learn it ended even if this message is lost (spec G4).
 		isQuiet := state == Signed && own.verdicts[id].Vote == Approve
-		send(fx, message{typ: msgEnd, id: e.ID, isQuiet: isQuiet}, id)
+		send(fx, message{typ: msgEnd, id: req.ID, isQuiet: isQuiet}, id)
 	}
-	fx.Out = append(fx.Out, Finished{r.status(local, e)})
+	fx.Out = append(fx.Out, Finished{r.status(local, req)})
 }

@@ -51,10 +51,10 @@ type Reactor struct {
 	cfg Config
 
 	// byID and open contain the open requests, with open sorted by position. Only add and remove modify them.
-	byID map[module.Hash]*entry
-	open []*entry
+	byID map[module.Hash]*trackedRequest
+	open []*trackedRequest
 
-	// position is the highest position of any entry so far.
+	// position is the highest position of any request so far.
 	position uint64
 
 	// quotas tracks each proposer's resource usage on this member, and keyQuotas breaks it down by key. Neither
@@ -63,7 +63,7 @@ type Reactor struct {
 	keyQuotas map[proposerKey]quotaUse
 
 	// tickets maps the ID of each unanswered Validate event to its request, which may have since ended.
-	tickets    map[Ticket]*entry
+	tickets    map[Ticket]*trackedRequest
 	lastTicket Ticket
 
 	answers *answers.Book
@@ -100,11 +100,11 @@ type Reactor struct {
 	store store
 }
 
-// An entry is a request tracked by this member, along with its local state. It's unrelated to log entries.
-type entry struct {
+// A trackedRequest is a request along with this member's local state for it.
+type trackedRequest struct {
 	Request
 
-	// position orders entries by arrival. It's only preserved across restarts for this member's own requests.
+	// position orders requests by arrival. It's only preserved across restarts for this member's own requests.
 	position uint64
 
 	// digest is the plan's digest, or zero until there's a plan. Our own requests keep it after they end, so that a
@@ -134,14 +134,14 @@ type proposerKey struct {
 func NewReactor(cfg Config) *Reactor {
 	return &Reactor{
 		cfg:       cfg,
-		byID:      make(map[module.Hash]*entry),
+		byID:      make(map[module.Hash]*trackedRequest),
 		quotas:    make(map[module.MemberID]quotaUse),
 		keyQuotas: make(map[proposerKey]quotaUse),
 		answers:   answers.New(cfg.LazyRecords, lazyPrefix),
-		tickets:   make(map[Ticket]*entry),
+		tickets:   make(map[Ticket]*trackedRequest),
 		jobs:      make(map[string]func(module.Local, *module.Effects, any)),
 		votedAt:   make(map[module.ProposalID]protocols.Time),
-		store:     store{lazy: cfg.LazyRecords, byIdempotencyKey: make(map[string]*entry)},
+		store:     store{lazy: cfg.LazyRecords, byIdempotencyKey: make(map[string]*trackedRequest)},
 	}
 }
 
@@ -155,9 +155,9 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 		if local.Committee().Has(input.Peer) && !input.Intact {
 			r.announce(&fx, input.Peer)
 		}
-		for _, e := range r.open {
-			if e.Proposer == input.Peer {
-				resendReply(&fx, e)
+		for _, req := range r.open {
+			if req.Proposer == input.Peer {
+				resendReply(&fx, req)
 			}
 		}
 	case module.JobDone:
@@ -180,19 +180,19 @@ func (r *Reactor) handleMessage(local module.Local, fx *module.Effects, in modul
 	case msgRequest:
 		r.handleRequest(local, fx, in.From, m.request)
 	case msgEnd:
-		if e := r.byID[m.id]; e != nil && e.own == nil && e.Proposer == in.From {
-			r.remove(fx, e)
+		if req := r.byID[m.id]; req != nil && req.own == nil && req.Proposer == in.From {
+			r.remove(fx, req)
 		}
 	case msgInventory:
-		for _, e := range slices.Clone(r.open) {
-			if e.own == nil && e.Proposer == in.From && !slices.Contains(m.open, e.ID) {
-				r.remove(fx, e)
+		for _, req := range slices.Clone(r.open) {
+			if req.own == nil && req.Proposer == in.From && !slices.Contains(m.open, req.ID) {
+				r.remove(fx, req)
 			}
 		}
 	case msgVerdict, msgSignatures:
-		if e := r.byID[m.id]; e != nil && e.own != nil && e.review != nil {
-			e.own.handleReply(in.From, m)
-		} else if e == nil {
+		if req := r.byID[m.id]; req != nil && req.own != nil && req.review != nil {
+			req.own.handleReply(in.From, m)
+		} else if req == nil {
 			// The sender may not know that the request has ended; see reminder.
 			send(fx, message{typ: msgEnd, id: m.id}, in.From)
 		}
@@ -212,24 +212,24 @@ func (r *Reactor) advance(local *frozenLocal) (fx module.Effects, changed bool, 
 	deadline = r.pruneAnswers(local, &fx)
 
 	firstEnd := int64(math.MaxInt64)
-	for _, e := range slices.Clone(r.open) {
-		if date < e.Deadline {
-			r.advanceReview(local, &fx, e)
-		} else if e.own == nil {
-			r.remove(&fx, e)
+	for _, req := range slices.Clone(r.open) {
+		if date < req.Deadline {
+			r.advanceReview(local, &fx, req)
+		} else if req.own == nil {
+			r.remove(&fx, req)
 		}
-		if e.own != nil {
-			r.advanceOwn(local, &fx, e)
+		if req.own != nil {
+			r.advanceOwn(local, &fx, req)
 		}
-		if e.review == nil {
+		if req.review == nil {
 			continue // The request has just ended.
 		}
 
-		hasBindingChanged := r.advanceBinding(local, e)
+		hasBindingChanged := r.advanceBinding(local, req)
 		changed = changed || hasBindingChanged
-		nextReminder := remind(now, &fx, e)
-		deadline = min(deadline, e.review.deadline(now), nextReminder)
-		firstEnd = min(firstEnd, e.Deadline)
+		nextReminder := remind(now, &fx, req)
+		deadline = min(deadline, req.review.deadline(now), nextReminder)
+		firstEnd = min(firstEnd, req.Deadline)
 	}
 	if len(r.open) > 0 {
 		deadline = min(deadline, clockAt(local, firstEnd))
@@ -265,42 +265,42 @@ func otherMembers(local module.Local) []module.MemberID {
 }
 
 // add stores an open request, which must have a higher position than all the others.
-func (r *Reactor) add(e *entry) {
-	r.position = e.position
-	r.byID[e.ID] = e
-	r.open = append(r.open, e)
-	r.charge(e, quotaUse{open: 1, bytes: e.size()})
+func (r *Reactor) add(req *trackedRequest) {
+	r.position = req.position
+	r.byID[req.ID] = req
+	r.open = append(r.open, req)
+	r.charge(req, quotaUse{open: 1, bytes: req.size()})
 }
 
 // remove drops an open request, which stops this member from reviewing or signing it.
-func (r *Reactor) remove(fx *module.Effects, e *entry) {
+func (r *Reactor) remove(fx *module.Effects, req *trackedRequest) {
 	if !r.mustWithdraw {
-		r.mustWithdraw = e.review.isProposed || (e.review.votesYes && r.bindingState(e) == unbound)
+		r.mustWithdraw = req.review.isProposed || (req.review.votesYes && r.bindingState(req) == unbound)
 	}
 
-	e.review.cancelValidation(fx)
-	e.review = nil
-	r.open = without(r.open, e)
-	r.answers.Delete(fx, e.ID)
-	r.charge(e, quotaUse{open: -1, bytes: -e.size()})
-	delete(r.byID, e.ID)
+	req.review.cancelValidation(fx)
+	req.review = nil
+	r.open = without(r.open, req)
+	r.answers.Delete(fx, req.ID)
+	r.charge(req, quotaUse{open: -1, bytes: -req.size()})
+	delete(r.byID, req.ID)
 }
 
-// without removes e from entries, which must contain it and be sorted by position.
-func without(entries []*entry, e *entry) []*entry {
-	i := search(entries, e.position)
-	return slices.Delete(entries, i, i+1)
+// without removes req from requests, which must contain it and be sorted by position.
+func without(requests []*trackedRequest, req *trackedRequest) []*trackedRequest {
+	i := search(requests, req.position)
+	return slices.Delete(requests, i, i+1)
 }
 
-// search returns the index of the first entry at or after position.
-func search(entries []*entry, position uint64) int {
-	return sort.Search(len(entries), func(i int) bool { return entries[i].position >= position })
+// search returns the index of the first request at or after position.
+func search(requests []*trackedRequest, position uint64) int {
+	return sort.Search(len(requests), func(i int) bool { return requests[i].position >= position })
 }
 
 // charge adds change to the quota usage of a request's proposer. Negative values release resources.
-func (r *Reactor) charge(e *entry, change quotaUse) {
-	addUse(r.quotas, e.Proposer, change)
-	addUse(r.keyQuotas, proposerKey{e.Proposer, e.Key}, change)
+func (r *Reactor) charge(req *trackedRequest, change quotaUse) {
+	addUse(r.quotas, req.Proposer, change)
+	addUse(r.keyQuotas, proposerKey{req.Proposer, req.Key}, change)
 }
 
 func addUse[K comparable](uses map[K]quotaUse, user K, change quotaUse) {

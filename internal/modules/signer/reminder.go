@@ -14,15 +14,15 @@ const firstReminder = 5 * second
 type reminder struct{ at, delay protocols.Time }
 
 // remind resends an approval if it's due, and returns the time at which it should be called again.
-func remind(now protocols.Time, fx *module.Effects, e *entry) protocols.Time {
-	v := e.review
-	if e.own != nil || v.verdict.Vote != Approve {
+func remind(now protocols.Time, fx *module.Effects, req *trackedRequest) protocols.Time {
+	v := req.review
+	if req.own != nil || v.verdict.Vote != Approve {
 		return protocols.Never
 	}
 
 	if now >= v.reminder.at {
 		if v.reminder.delay > 0 { // The first call after an approval only starts the timer.
-			send(fx, message{typ: msgVerdict, id: e.ID, verdict: v.verdict}, e.Proposer)
+			send(fx, message{typ: msgVerdict, id: req.ID, verdict: v.verdict}, req.Proposer)
 		}
 		delay := max(firstReminder, 2*v.reminder.delay)
 		v.reminder = reminder{at: now + delay, delay: delay}

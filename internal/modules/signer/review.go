@@ -100,7 +100,7 @@ func (r *Reactor) handleRequest(local module.Local, fx *module.Effects, from mod
 		return
 	}
 
-	r.add(&entry{Request: request, position: r.position + 1, review: new(review)})
+	r.add(&trackedRequest{Request: request, position: r.position + 1, review: new(review)})
 }
 
 // checkQuota returns an error if a new request would exceed its proposer's quota (spec G6).
@@ -116,32 +116,32 @@ func (r *Reactor) checkQuota(request *Request) error {
 }
 
 // advanceReview takes the next step toward this member's verdict.
-func (r *Reactor) advanceReview(local *frozenLocal, fx *module.Effects, e *entry) {
-	v := e.review
+func (r *Reactor) advanceReview(local *frozenLocal, fx *module.Effects, req *trackedRequest) {
+	v := req.review
 
 	// Even if we aren't signing, we need the plan to recognize the binding and other members' signatures.
 	if v.plan == nil && !v.isDecided() {
-		_, hasKey := local.key(e)
-		if hasKey && (e.own != nil || local.areMembers(e)) {
-			r.decode(local, fx, e)
+		_, hasKey := local.key(req)
+		if hasKey && (req.own != nil || local.areMembers(req)) {
+			r.decode(local, fx, req)
 		}
 	}
 
 	// Check the operator's refusal first, because it applies even if this payload is bound (spec G18).
-	byOperator := r.operatorVerdict(e)
-	if byOperator.Vote == Refuse && v.plan != nil && r.bindingState(e) != lost {
+	byOperator := r.operatorVerdict(req)
+	if byOperator.Vote == Refuse && v.plan != nil && r.bindingState(req) != lost {
 		if v.verdict != byOperator {
-			setVerdict(fx, e, byOperator)
+			setVerdict(fx, req, byOperator)
 		}
 		return
 	}
 
-	isBound := r.followBinding(local, fx, e)
+	isBound := r.followBinding(local, fx, req)
 	if isBound || v.isDecided() || v.ticket != 0 {
 		return
 	}
-	if obstacle, isBlocked := local.obstacle(e); isBlocked {
-		setVerdict(fx, e, Verdict{Vote: RetryLater, Cause: CauseUnavailable, Reason: "waiting until " + obstacle.Until})
+	if wait, isBlocked := local.obstacle(req); isBlocked {
+		setVerdict(fx, req, Verdict{Vote: RetryLater, Cause: CauseUnavailable, Reason: "waiting until " + wait.Until})
 		return
 	}
 	if v.plan == nil {
@@ -149,35 +149,35 @@ func (r *Reactor) advanceReview(local *frozenLocal, fx *module.Effects, e *entry
 	}
 
 	if !r.cfg.HasValidator && byOperator.Vote != Approve {
-		r.askOperator(fx, e)
+		r.askOperator(fx, req)
 		return
 	}
-	if v.retryAt <= local.Now() && r.mayValidate(e) {
-		r.askValidator(fx, e)
+	if v.retryAt <= local.Now() && r.mayValidate(req) {
+		r.askValidator(fx, req)
 	}
 }
 
 // mayValidate reports whether the proposer has enough quota to validate a request. Each key is always allowed one
 // validation, so that slow validations for one key don't block the others (spec G6).
-func (r *Reactor) mayValidate(e *entry) bool {
-	if r.quotas[e.Proposer].validations < MaxValidations {
+func (r *Reactor) mayValidate(req *trackedRequest) bool {
+	if r.quotas[req.Proposer].validations < MaxValidations {
 		return true
 	}
-	return r.keyQuotas[proposerKey{e.Proposer, e.Key}].validations == 0
+	return r.keyQuotas[proposerKey{req.Proposer, req.Key}].validations == 0
 }
 
 // askValidator emits the [Validate] event for a decoded request. Operator approvals take this path too, because the
 // driver must record each approval before it takes effect (spec G19).
-func (r *Reactor) askValidator(fx *module.Effects, e *entry) {
-	v := e.review
+func (r *Reactor) askValidator(fx *module.Effects, req *trackedRequest) {
+	v := req.review
 	r.lastTicket++
 	v.ticket = r.lastTicket
-	r.tickets[v.ticket] = e
-	r.charge(e, quotaUse{validations: 1})
+	r.tickets[v.ticket] = req
+	r.charge(req, quotaUse{validations: 1})
 
 	fx.Out = append(fx.Out, Validate{
 		Ticket:     v.ticket,
-		Request:    e.clone(),
+		Request:    req.clone(),
 		ByOperator: !r.cfg.HasValidator,
 		SigningKey: bytes.Clone(v.plan.signingKey),
 		Slots:      v.plan.cloneSlots(),
@@ -186,23 +186,23 @@ func (r *Reactor) askValidator(fx *module.Effects, e *entry) {
 }
 
 // checkRequest runs the checks that don't need the request's plan.
-func (r *Reactor) checkRequest(key *keys.Key, e *entry) error {
+func (r *Reactor) checkRequest(key *keys.Key, req *trackedRequest) error {
 	// Treasury keys control the federation's funds, so never ask a validator to sign with one (spec G2).
 	if key.Kind != keys.Application {
 		return ErrTreasuryKey
 	}
-	if err := r.checkNetwork(e.Payload); err != nil {
+	if err := r.checkNetwork(req.Payload); err != nil {
 		return err
 	}
-	return checkReference(*key, e.Reference)
+	return checkReference(*key, req.Reference)
 }
 
 // decode computes the plan for a request whose key is known, or refuses the request. PSBTs are decoded in a job, with
 // at most one job per proposer.
-func (r *Reactor) decode(local *frozenLocal, fx *module.Effects, e *entry) {
-	key, _ := local.key(e)
-	if err := r.checkRequest(key, e); err != nil {
-		setVerdict(fx, e, Verdict{Vote: Refuse, Cause: CauseInvalid, Reason: err.Error()})
+func (r *Reactor) decode(local *frozenLocal, fx *module.Effects, req *trackedRequest) {
+	key, _ := local.key(req)
+	if err := r.checkRequest(key, req); err != nil {
+		setVerdict(fx, req, Verdict{Vote: Refuse, Cause: CauseInvalid, Reason: err.Error()})
 		return
 	}
 
@@ -211,28 +211,28 @@ func (r *Reactor) decode(local *frozenLocal, fx *module.Effects, e *entry) {
 		err  error
 	}
 	run := func() decoded {
-		plan, err := newPlan(*key, e.Payload)
+		plan, err := newPlan(*key, req.Payload)
 		return decoded{plan: plan, err: err}
 	}
 	accept := func(fx *module.Effects, d decoded) {
 		if d.err != nil {
-			setVerdict(fx, e, Verdict{Vote: Refuse, Cause: CauseInvalid, Reason: d.err.Error()})
+			setVerdict(fx, req, Verdict{Vote: Refuse, Cause: CauseInvalid, Reason: d.err.Error()})
 			return
 		}
-		e.review.plan = d.plan
-		e.digest = d.plan.digest
-		r.applyStoredBlock(fx, e)
+		req.review.plan = d.plan
+		req.digest = d.plan.digest
+		r.applyStoredBlock(fx, req)
 	}
 
-	if e.Payload.Kind != PSBT {
+	if req.Payload.Kind != PSBT {
 		accept(fx, run())
 		return
 	}
-	if r.quotas[e.Proposer].decoding == 0 {
-		r.charge(e, quotaUse{decoding: 1})
+	if r.quotas[req.Proposer].decoding == 0 {
+		r.charge(req, quotaUse{decoding: 1})
 		startJob(r, fx, run, func(_ module.Local, fx *module.Effects, d decoded) {
-			r.charge(e, quotaUse{decoding: -1})
-			if e.review != nil {
+			r.charge(req, quotaUse{decoding: -1})
+			if req.review != nil {
 				accept(fx, d)
 			}
 		})
@@ -243,14 +243,14 @@ func (r *Reactor) decode(local *frozenLocal, fx *module.Effects, e *entry) {
 // vote counts as Refuse.
 func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) module.Effects {
 	var fx module.Effects
-	e := r.tickets[ticket]
-	if e == nil {
+	req := r.tickets[ticket]
+	if req == nil {
 		return fx
 	}
 	delete(r.tickets, ticket)
-	r.charge(e, quotaUse{validations: -1})
+	r.charge(req, quotaUse{validations: -1})
 
-	v := e.review
+	v := req.review
 	if v == nil || v.ticket != ticket {
 		return fx // The request has ended, or this validation was interrupted.
 	}
@@ -262,52 +262,52 @@ func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) mo
 	} else if verdict.Vote != Approve {
 		verdict.Vote = Refuse
 	}
-	setVerdict(&fx, e, verdict)
+	setVerdict(&fx, req, verdict)
 	return fx
 }
 
 // setVerdict sets this member's verdict and sends it to the proposer if it changed.
-func setVerdict(fx *module.Effects, e *entry, verdict Verdict) {
+func setVerdict(fx *module.Effects, req *trackedRequest, verdict Verdict) {
 	verdict = verdict.printable()
-	if verdict == e.review.verdict {
+	if verdict == req.review.verdict {
 		return
 	}
 
-	e.review.verdict = verdict
-	e.review.reminder = reminder{}
-	if e.own != nil {
-		e.own.verdicts[e.Proposer] = verdict
+	req.review.verdict = verdict
+	req.review.reminder = reminder{}
+	if req.own != nil {
+		req.own.verdicts[req.Proposer] = verdict
 		return
 	}
 
 	// Approvals are normally sent as quiet messages, and if one is lost, a reminder resends it several seconds later.
 	// That's too slow for a request with a reference, because its proposer may need the approvals before it can ask the
 	// log for a binding.
-	isQuiet := verdict.Vote == Approve && e.Reference == ""
-	send(fx, message{typ: msgVerdict, id: e.ID, verdict: verdict, isQuiet: isQuiet}, e.Proposer)
+	isQuiet := verdict.Vote == Approve && req.Reference == ""
+	send(fx, message{typ: msgVerdict, id: req.ID, verdict: verdict, isQuiet: isQuiet}, req.Proposer)
 }
 
 // resendReply resends this member's verdict and signatures for a request to its proposer.
-func resendReply(fx *module.Effects, e *entry) {
-	if e.own != nil {
+func resendReply(fx *module.Effects, req *trackedRequest) {
+	if req.own != nil {
 		return
 	}
-	if e.review.verdict.Vote != noVote {
-		send(fx, message{typ: msgVerdict, id: e.ID, verdict: e.review.verdict}, e.Proposer)
+	if req.review.verdict.Vote != noVote {
+		send(fx, message{typ: msgVerdict, id: req.ID, verdict: req.review.verdict}, req.Proposer)
 	}
-	if e.review.signatures != nil {
-		send(fx, message{typ: msgSignatures, id: e.ID, signatures: e.review.signatures}, e.Proposer)
+	if req.review.signatures != nil {
+		send(fx, message{typ: msgSignatures, id: req.ID, signatures: req.review.signatures}, req.Proposer)
 	}
 }
 
 // isApproved reports whether this member has approved an open request and can currently act on that approval.
-func (f *frozenLocal) isApproved(e *entry) bool {
+func (f *frozenLocal) isApproved(req *trackedRequest) bool {
 	// Check the deadline here too, because Advance isn't called while we're catching up with the log. Include the wall
 	// clock, because the confirmed date doesn't advance while the machine is suspended.
-	if max(f.date, f.confirmedDate) >= e.Deadline {
+	if max(f.date, f.confirmedDate) >= req.Deadline {
 		return false
 	}
-	return e.review.verdict.Vote == Approve && !f.hasStaleApprovals && !f.hasObstacle(e)
+	return req.review.verdict.Vote == Approve && !f.hasStaleApprovals && !f.hasObstacle(req)
 }
 
 // Signing implements [module.Signer]. It lists the open requests that this member has approved, except those that are
@@ -318,7 +318,7 @@ func (r *Reactor) Signing(local module.Local) []module.SigningTask {
 
 // Preparing implements [module.Preparer]. It lists the approved requests that are still waiting for a binding.
 func (r *Reactor) Preparing(local module.Local) []module.SigningTask {
-	isUnbound := func(e *entry) bool { return r.bindingState(e) == unbound }
+	isUnbound := func(req *trackedRequest) bool { return r.bindingState(req) == unbound }
 	if !slices.ContainsFunc(r.open, isUnbound) {
 		return nil // This runs after every input, so keep it cheap for ordinary keys.
 	}
@@ -326,17 +326,17 @@ func (r *Reactor) Preparing(local module.Local) []module.SigningTask {
 }
 
 // approvedTasks returns a task for each unsigned request that this member has approved and that matches the filter.
-func (r *Reactor) approvedTasks(local module.Local, matches func(*entry) bool) []module.SigningTask {
+func (r *Reactor) approvedTasks(local module.Local, matches func(*trackedRequest) bool) []module.SigningTask {
 	f := r.freeze(local)
 	var tasks []module.SigningTask
 	tasks = slices.Grow(tasks, len(r.open))
-	for _, e := range r.open {
-		if e.review.signatures == nil && f.isApproved(e) && matches(e) {
+	for _, req := range r.open {
+		if req.review.signatures == nil && f.isApproved(req) && matches(req) {
 			tasks = append(tasks, module.SigningTask{
-				ID:          e.ID,
-				Key:         e.PublicKey,
-				Items:       e.review.plan.items,
-				Coordinator: e.Proposer,
+				ID:          req.ID,
+				Key:         req.PublicKey,
+				Items:       req.review.plan.items,
+				Coordinator: req.Proposer,
 			})
 		}
 	}
@@ -345,25 +345,25 @@ func (r *Reactor) approvedTasks(local module.Local, matches func(*entry) bool) [
 
 // Signed implements [module.Signer].
 func (r *Reactor) Signed(local module.Local, task module.Hash, signatures [][]byte) module.Effects {
-	e := r.byID[task]
-	if e == nil || e.review == nil || e.review.plan == nil {
+	req := r.byID[task]
+	if req == nil || req.review == nil || req.review.plan == nil {
 		return module.Effects{}
 	}
 
 	var fx module.Effects
-	if e.own != nil {
-		r.finishSigned(local, &fx, e, signatures)
-	} else if e.review.signatures == nil {
-		e.review.signatures = signatures
-		send(&fx, message{typ: msgSignatures, id: e.ID, signatures: signatures}, e.Proposer)
+	if req.own != nil {
+		r.finishSigned(local, &fx, req, signatures)
+	} else if req.review.signatures == nil {
+		req.review.signatures = signatures
+		send(&fx, message{typ: msgSignatures, id: req.ID, signatures: signatures}, req.Proposer)
 	}
 	return fx
 }
 
 // Signatures implements [module.Signer].
 func (r *Reactor) Signatures(task module.Hash) [][]byte {
-	if e := r.byID[task]; e != nil {
-		return e.review.signatures
+	if req := r.byID[task]; req != nil {
+		return req.review.signatures
 	}
 	return nil
 }
@@ -384,10 +384,10 @@ func (r *Reactor) voidApprovals(local *frozenLocal, fx *module.Effects) {
 
 	r.pauseSerial = r.cfg.pauseSerial()
 	local.hasStaleApprovals = false
-	for _, e := range r.open {
-		e.review.voidApproval(fx)
+	for _, req := range r.open {
+		req.review.voidApproval(fx)
 		if !local.isPaused {
-			e.review.question = 0 // so that NextQuestion returns the request again
+			req.review.question = 0 // so that NextQuestion returns the request again
 		}
 	}
 }

@@ -124,17 +124,17 @@ type MemberVerdict struct {
 // Get returns a request's status, or ErrUnknownRequest. The payload is missing if the request is only known from an
 // answer that the operator gave before a restart.
 func (r *Reactor) Get(local module.Local, id module.Hash) (Status, error) {
-	e, err := r.find(id)
+	req, err := r.find(id)
 	if err != nil {
 		if a, ok := r.answers.Get(id); ok {
 			wait := module.Wait{Reason: WaitProposer, Until: "the proposer sends the request again"}
-			return Status{Request: entryOf(a).Request, State: Open, Wait: wait}, nil
+			return Status{Request: requestOf(a).Request, State: Open, Wait: wait}, nil
 		}
 		return Status{}, err
 	}
 
-	s := r.status(local, e)
-	if v := e.review; v != nil && v.plan != nil {
+	s := r.status(local, req)
+	if v := req.review; v != nil && v.plan != nil {
 		s.Decoded = &Decoded{
 			Key:        v.plan.key,
 			SigningKey: bytes.Clone(v.plan.signingKey),
@@ -181,19 +181,19 @@ type Query struct {
 	PageSize int
 }
 
-func (r *Reactor) matches(q Query, e *entry) bool {
+func (r *Reactor) matches(q Query, req *trackedRequest) bool {
 	state := Open
-	if e.own != nil {
-		state = e.own.state
+	if req.own != nil {
+		state = req.own.state
 	}
 
-	matchesKey := q.Key == "" || q.Key == e.Key
-	matchesProposer := q.Proposer == "" || q.Proposer == e.Proposer
+	matchesKey := q.Key == "" || q.Key == req.Key
+	matchesProposer := q.Proposer == "" || q.Proposer == req.Proposer
 	matchesState := q.State == 0 || q.State == state
 	if !matchesKey || !matchesProposer || !matchesState {
 		return false
 	}
-	return !q.AwaitsOperator || r.awaitsOperator(e)
+	return !q.AwaitsOperator || r.awaitsOperator(req)
 }
 
 // List returns a page of requests in arrival order, along with the next page's cursor, which is 0 after the last page.
@@ -204,50 +204,50 @@ func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64,
 	}
 
 	var size, skipped int
-	for e, err := range r.entries(local, q) {
+	for req, err := range r.requests(local, q) {
 		if err != nil {
 			return page, 0, err
 		}
-		if !r.matches(q, e) && skipped < maxSkippedBytes {
-			skipped += max(e.size(), minSkippedBytes)
+		if !r.matches(q, req) && skipped < maxSkippedBytes {
+			skipped += max(req.size(), minSkippedBytes)
 			continue
 		}
 		if len(page) == q.PageSize || size >= maxPageBytes || skipped >= maxSkippedBytes {
-			return page, e.position, nil
+			return page, req.position, nil
 		}
 
-		status := r.status(local, e)
+		status := r.status(local, req)
 		page = append(page, status)
-		size += e.size() + len(status.Result) + len(status.Winner.Payload.Data)
+		size += req.size() + len(status.Result) + len(status.Winner.Payload.Data)
 	}
 	return page, 0, nil
 }
 
-// entries merges open and finished requests by position, starting at the query's cursor. It skips the finished requests
-// if none of them can match. An error ends the sequence.
-func (r *Reactor) entries(local module.Local, q Query) iter.Seq2[*entry, error] {
+// requests merges open and finished requests by position, starting at the query's cursor. It skips the finished
+// requests if none of them can match. An error ends the sequence.
+func (r *Reactor) requests(local module.Local, q Query) iter.Seq2[*trackedRequest, error] {
 	start := q.Cursor
 	open := slices.All(r.open[search(r.open, start):])
 	seek := r.store.next
 	advance := func(position uint64) uint64 { return position + 1 }
-	precedes := func(a, b *entry) bool { return a.position < b.position }
+	precedes := func(a, b *trackedRequest) bool { return a.position < b.position }
 	if q.NewestFirst {
 		start = min(cmp.Or(q.Cursor, r.position), r.position)
 		open = slices.Backward(r.open[:search(r.open, start+1)])
 		seek = r.store.previous
 		advance = func(position uint64) uint64 { return position - 1 } // positions start at 1
-		precedes = func(a, b *entry) bool { return a.position > b.position }
+		precedes = func(a, b *trackedRequest) bool { return a.position > b.position }
 	}
 
-	return func(yield func(*entry, error) bool) {
-		var finished *entry // next finished request on disk
+	return func(yield func(*trackedRequest, error) bool) {
+		var finished *trackedRequest // next finished request on disk
 		var err error
 		if q.State != Open && (q.Proposer == "" || q.Proposer == local.Self()) {
 			finished, err = seek(start)
 		}
 
 		// drain yields the finished requests that precede limit, or all of them if limit is nil.
-		drain := func(limit *entry) bool {
+		drain := func(limit *trackedRequest) bool {
 			for err == nil && finished != nil && (limit == nil || precedes(finished, limit)) {
 				if !yield(finished, nil) {
 					return false
@@ -260,8 +260,8 @@ func (r *Reactor) entries(local module.Local, q Query) iter.Seq2[*entry, error] 
 			return err == nil
 		}
 
-		for _, e := range open {
-			if !drain(e) || !yield(e, nil) {
+		for _, req := range open {
+			if !drain(req) || !yield(req, nil) {
 				return
 			}
 		}
@@ -269,24 +269,24 @@ func (r *Reactor) entries(local module.Local, q Query) iter.Seq2[*entry, error] 
 	}
 }
 
-func (r *Reactor) status(local module.Local, e *entry) Status {
-	s := Status{Request: e.clone(), State: Open, Digest: e.digest}
-	s.IsOperatorApproved = r.operatorVerdict(e).Vote == Approve
-	if e.review != nil {
-		s.Wait = r.wait(local, e)
-		s.AwaitsOperator = r.awaitsOperator(e)
+func (r *Reactor) status(local module.Local, req *trackedRequest) Status {
+	s := Status{Request: req.clone(), State: Open, Digest: req.digest}
+	s.IsOperatorApproved = r.operatorVerdict(req).Vote == Approve
+	if req.review != nil {
+		s.Wait = r.wait(local, req)
+		s.AwaitsOperator = r.awaitsOperator(req)
 	}
 
-	own := e.own
+	own := req.own
 	if own == nil {
-		if e.review.verdict.Vote != noVote {
-			s.Verdicts = []MemberVerdict{{local.Self(), e.review.verdict}}
+		if req.review.verdict.Vote != noVote {
+			s.Verdicts = []MemberVerdict{{local.Self(), req.review.verdict}}
 		}
 		return s
 	}
 
 	if own.state == ReferenceConflict {
-		s.Winner = r.winner(e)
+		s.Winner = r.winner(req)
 	}
 	if own.isHashed {
 		s.Payload.Data, s.Context = nil, nil
@@ -306,31 +306,31 @@ func (r *Reactor) status(local module.Local, e *entry) Status {
 }
 
 // wait returns what an open request is waiting for.
-func (r *Reactor) wait(local module.Local, e *entry) module.Wait {
-	if e.own != nil {
-		key, _ := r.freeze(local).key(e) // if the key is missing, the request is about to end
+func (r *Reactor) wait(local module.Local, req *trackedRequest) module.Wait {
+	if req.own != nil {
+		key, _ := r.freeze(local).key(req) // if the key is missing, the request is about to end
 		t := key.Threshold(len(local.Committee().Members))
-		wait := e.own.wait(local.Committee(), t)
-		if wait.Reason == WaitSignatures && !r.isSignable(e) {
+		wait := req.own.wait(local.Committee(), t)
+		if wait.Reason == WaitSignatures && !r.isSignable(req) {
 			wait.Reason = WaitBinding
 			wait.Until = fmt.Sprintf("the log has %d votes to bind the reference", t)
 		}
 		return wait
 	}
 
-	if obstacle, isBlocked := r.freeze(local).obstacle(e); isBlocked {
+	if obstacle, isBlocked := r.freeze(local).obstacle(req); isBlocked {
 		return obstacle
 	}
 
-	v := e.review
+	v := req.review
 	switch {
 	case v.isDecided():
 		return module.Wait{
 			Reason:  WaitProposer,
 			Until:   "the proposer ends the request",
-			Members: []module.MemberID{e.Proposer},
+			Members: []module.MemberID{req.Proposer},
 		}
-	case r.awaitsOperator(e):
+	case r.awaitsOperator(req):
 		return waitForOperator
 	case v.ticket != 0:
 		return module.Wait{Reason: WaitValidator, Until: "this member's validator answers"}
@@ -360,8 +360,8 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		waits = append(waits, waitForOperator) // includes our own requests, which report a different wait
 	}
 
-	for _, e := range r.open {
-		wait := r.wait(local, e)
+	for _, req := range r.open {
+		wait := r.wait(local, req)
 		i := slices.IndexFunc(waits, func(w module.Wait) bool { return w.Reason == wait.Reason })
 		if i < 0 {
 			waits = append(waits, wait)
@@ -393,7 +393,7 @@ func (r *Reactor) Usage(local module.Local) Usage {
 	return Usage{
 		Open:        own.open,
 		OpenBytes:   own.bytes,
-		Incoming:    xslices.Count(r.open, func(e *entry) bool { return e.own == nil }),
+		Incoming:    xslices.Count(r.open, func(req *trackedRequest) bool { return req.own == nil }),
 		Validations: len(r.tickets),
 	}
 }
@@ -401,8 +401,8 @@ func (r *Reactor) Usage(local module.Local) Usage {
 // OpenByKey counts all members' open requests by key name. The named keys don't necessarily exist.
 func (r *Reactor) OpenByKey() map[string]int {
 	open := make(map[string]int)
-	for _, e := range r.open {
-		open[e.Key]++
+	for _, req := range r.open {
+		open[req.Key]++
 	}
 	return open
 }

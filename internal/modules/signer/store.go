@@ -42,7 +42,7 @@ type store struct {
 	lazy protocols.LazyRecords
 
 	// byIdempotencyKey indexes the open requests. It doesn't have an entry for the empty key.
-	byIdempotencyKey map[string]*entry
+	byIdempotencyKey map[string]*trackedRequest
 
 	// pruneAt is the confirmed date at which prune will next have work to do. It's 0 at startup, and math.MaxInt64 if
 	// there are no finished requests.
@@ -79,37 +79,37 @@ func write(fx *module.Effects, key string, value []byte) {
 func erase(fx *module.Effects, key string) { write(fx, key, nil) }
 
 // save persists a newly opened request.
-func (s *store) save(fx *module.Effects, e *entry) {
-	write(fx, e.ID.String(), codec.Write(e.layoutRecord))
-	write(fx, keySerial, binary.BigEndian.AppendUint64(nil, e.serial))
-	s.index(e)
+func (s *store) save(fx *module.Effects, req *trackedRequest) {
+	write(fx, req.ID.String(), codec.Write(req.layoutRecord))
+	write(fx, keySerial, binary.BigEndian.AppendUint64(nil, req.serial))
+	s.index(req)
 }
 
-func (s *store) index(e *entry) {
-	if e.own.idempotencyKey != "" {
-		s.byIdempotencyKey[e.own.idempotencyKey] = e
+func (s *store) index(req *trackedRequest) {
+	if req.own.idempotencyKey != "" {
+		s.byIdempotencyKey[req.own.idempotencyKey] = req
 	}
 }
 
 // saveFinished persists a request that just ended. date is the confirmed date, or 0 if there isn't one yet. The
 // retention period starts no earlier than notBefore.
-func (s *store) saveFinished(fx *module.Effects, e *entry, date, notBefore int64) {
-	kept := *e
-	if e.own.state != Signed {
-		kept.Payload.Data = sha256Sum(e.Payload.Data)
-		kept.Context = sha256Sum(e.Context)
+func (s *store) saveFinished(fx *module.Effects, req *trackedRequest, date, notBefore int64) {
+	kept := *req
+	if req.own.state != Signed {
+		kept.Payload.Data = sha256Sum(req.Payload.Data)
+		kept.Context = sha256Sum(req.Context)
 	}
 
-	serial := sortableHex(e.serial)
-	keys := []string{lazyRequest + serial, lazyID + e.ID.String()}
-	if key := e.own.idempotencyKey; key != "" {
-		keys = append(keys, idempotencyPrefix(key)+sortableHex(^e.serial)) // The newest attempt sorts first.
-		if s.byIdempotencyKey[key] == e {
+	serial := sortableHex(req.serial)
+	keys := []string{lazyRequest + serial, lazyID + req.ID.String()}
+	if key := req.own.idempotencyKey; key != "" {
+		keys = append(keys, idempotencyPrefix(key)+sortableHex(^req.serial)) // The newest attempt sorts first.
+		if s.byIdempotencyKey[key] == req {
 			delete(s.byIdempotencyKey, key)
 		}
 	}
 
-	erase(fx, e.ID.String())
+	erase(fx, req.ID.String())
 	requestKey, indexKeys := keys[0], keys[1:]
 	write(fx, requestKey, codec.Write(kept.layoutRecord))
 	for _, key := range indexKeys {
@@ -120,27 +120,27 @@ func (s *store) saveFinished(fx *module.Effects, e *entry, date, notBefore int64
 }
 
 // find returns an open or finished request. It fails with ErrUnknownRequest or an error from reading the store.
-func (r *Reactor) find(id module.Hash) (*entry, error) {
-	if e := r.byID[id]; e != nil {
-		return e, nil
+func (r *Reactor) find(id module.Hash) (*trackedRequest, error) {
+	if req := r.byID[id]; req != nil {
+		return req, nil
 	}
-	e, err := r.store.lookUp(lazyID + id.String())
-	if e == nil && err == nil {
+	req, err := r.store.lookUp(lazyID + id.String())
+	if req == nil && err == nil {
 		err = ErrUnknownRequest
 	}
-	return e, err
+	return req, err
 }
 
 // withIdempotencyKey returns the latest request with the given idempotency key, or nil.
-func (s *store) withIdempotencyKey(key string) (*entry, error) {
-	if e := s.byIdempotencyKey[key]; e != nil || key == "" {
-		return e, nil
+func (s *store) withIdempotencyKey(key string) (*trackedRequest, error) {
+	if req := s.byIdempotencyKey[key]; req != nil || key == "" {
+		return req, nil
 	}
 	return s.lookUp(idempotencyPrefix(key))
 }
 
 // lookUp returns the finished request that the first index record with the given prefix points to, or nil.
-func (s *store) lookUp(prefix string) (*entry, error) {
+func (s *store) lookUp(prefix string) (*trackedRequest, error) {
 	index, err := s.lazy.First(prefix, "")
 	if index.Value == nil {
 		return nil, err
@@ -149,7 +149,7 @@ func (s *store) lookUp(prefix string) (*entry, error) {
 }
 
 // next returns the first finished request at or after position, or nil.
-func (s *store) next(position uint64) (*entry, error) {
+func (s *store) next(position uint64) (*trackedRequest, error) {
 	return s.read(lazyRequest, sortableHex(position))
 }
 
@@ -157,21 +157,21 @@ func (s *store) next(position uint64) (*entry, error) {
 //
 // Lazy records can only be searched forward, so this probes backward in doubling steps and then bisects. That takes one
 // read if there's a finished request at position, and otherwise O(log n) reads for a gap of n positions.
-func (s *store) previous(position uint64) (*entry, error) {
+func (s *store) previous(position uint64) (*trackedRequest, error) {
 	// Invariant: found is the answer, unless there's a finished request in [low, high).
-	var found *entry
+	var found *trackedRequest
 	low, high := uint64(0), position+1
 	step := uint64(1)
 	for low < high {
 		step = min(step, (high-low+1)/2)
-		e, err := s.next(high - step)
+		req, err := s.next(high - step)
 		if err != nil {
 			return nil, err
 		}
 
-		if e != nil && e.position < high {
-			found = e
-			low = e.position + 1
+		if req != nil && req.position < high {
+			found = req
+			low = req.position + 1
 		} else {
 			high -= step
 			step *= 2
@@ -180,7 +180,7 @@ func (s *store) previous(position uint64) (*entry, error) {
 	return found, nil
 }
 
-func (s *store) read(prefix, from string) (*entry, error) {
+func (s *store) read(prefix, from string) (*trackedRequest, error) {
 	record, err := s.lazy.First(prefix, from)
 	if record.Value == nil {
 		return nil, err
@@ -238,7 +238,7 @@ func (s *store) deadline(local module.Local) protocols.Time {
 
 // Start implements [module.Service]. It loads this member's open requests.
 func (r *Reactor) Start(records []protocols.Record) error {
-	var entries []*entry
+	var requests []*trackedRequest
 	var serial uint64
 	for _, record := range records {
 		if record.Key == keySerial && len(record.Value) == 8 {
@@ -252,47 +252,47 @@ func (r *Reactor) Start(records []protocols.Record) error {
 			continue
 		}
 
-		e, err := parseRecord(record)
+		req, err := parseRecord(record)
 		if err != nil {
 			return err
 		}
-		if record.Key != e.ID.String() || e.own.state != Open {
-			return fmt.Errorf("signer: record %q has unexpected request %v (%v)", record.Key, e.ID, e.own.state)
+		if record.Key != req.ID.String() || req.own.state != Open {
+			return fmt.Errorf("signer: record %q has unexpected request %v (%v)", record.Key, req.ID, req.own.state)
 		}
-		e.review = new(review)
-		entries = append(entries, e)
+		req.review = new(review)
+		requests = append(requests, req)
 	}
 
-	slices.SortFunc(entries, func(a, b *entry) int { return cmp.Compare(a.position, b.position) })
-	for _, e := range entries {
-		if e.position <= r.position {
-			return fmt.Errorf("signer: request %v has a duplicate serial number", e.ID)
+	slices.SortFunc(requests, func(a, b *trackedRequest) int { return cmp.Compare(a.position, b.position) })
+	for _, req := range requests {
+		if req.position <= r.position {
+			return fmt.Errorf("signer: request %v has a duplicate serial number", req.ID)
 		}
-		r.add(e)
-		r.store.index(e)
+		r.add(req)
+		r.store.index(req)
 	}
 	r.position = max(r.position, serial)
 	return nil
 }
 
-func parseRecord(record protocols.Record) (*entry, error) {
-	e := &entry{own: newOwnRequest()}
-	if err := codec.Parse(record.Value, e.layoutRecord); err != nil {
+func parseRecord(record protocols.Record) (*trackedRequest, error) {
+	req := &trackedRequest{own: newOwnRequest()}
+	if err := codec.Parse(record.Value, req.layoutRecord); err != nil {
 		return nil, fmt.Errorf("signer: parse record %q: %w", record.Key, err)
 	}
-	e.position = e.serial
-	e.own.isHashed = e.own.state != Open && e.own.state != Signed
-	return e, nil
+	req.position = req.serial
+	req.own.isHashed = req.own.state != Open && req.own.state != Signed
+	return req, nil
 }
 
 // layoutRecord encodes or decodes the record for one of this member's own requests.
-func (e *entry) layoutRecord(c *codec.Codec) {
-	own := e.own
+func (req *trackedRequest) layoutRecord(c *codec.Codec) {
+	own := req.own
 	c.Const(recordVersion)
-	c.Fixed(e.ID[:])
-	codec.Bytes(c, 1, &e.Proposer)
-	e.layout(c)
-	c.Fixed(e.digest[:])
+	c.Fixed(req.ID[:])
+	codec.Bytes(c, 1, &req.Proposer)
+	req.layout(c)
+	c.Fixed(req.digest[:])
 
 	codec.Bytes(c, 1, &own.idempotencyKey)
 	codec.Int(c, 8, &own.created, &own.finished)
