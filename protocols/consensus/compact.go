@@ -112,7 +112,7 @@ func (m *Machine) withCompactEntry(msg *message) *message {
 }
 
 func (m *Machine) compactEntryOf(entry []byte) compactEntry {
-	return xslices.Map(m.cfg.Host.Split(entry), func(data []byte) part {
+	return xslices.Map(m.cfg.Entries.Split(entry), func(data []byte) part {
 		return part{size: len(data), hash: HashPart(data), data: data}
 	})
 }
@@ -168,7 +168,7 @@ func (m *Machine) handleCompactEntry(from int, msg *message, out *Effects) {
 
 // lookUp fills in the parts that are available locally.
 func (m *Machine) lookUp(ce compactEntry) {
-	ce.fill(func(h hash) []byte { return m.cfg.Host.Find(h) })
+	ce.fill(func(h hash) []byte { return m.cfg.Entries.Find(h) })
 	if slices.ContainsFunc(ce, part.isMissing) {
 		held := m.heldParts()
 		ce.fill(func(h hash) []byte { return held[h] })

@@ -22,7 +22,7 @@ func largeMessages() map[kind]*message {
 }
 
 func withCompactEntry(msg *message) *message {
-	return (&Machine{cfg: Config{Host: new(node)}}).withCompactEntry(msg)
+	return (&Machine{cfg: Config{Entries: new(node)}}).withCompactEntry(msg)
 }
 
 // receivers returns the recipients of the messages of one kind in the effects.

@@ -19,7 +19,7 @@ type Config struct {
 	Sign   func(preimage []byte) ([SignatureSize]byte, error)
 	Verify protocols.Verify
 
-	Host Host
+	Entries EntrySource
 
 	// Estimate provides the round-trip times used to compute timeouts and skip slow leaders (spec A6, A7). It may be
 	// nil.
@@ -31,9 +31,9 @@ type Config struct {
 	Restored bool
 }
 
-// A Host builds and validates entries for the open slot. Until it has applied all earlier entries, it returns nil from
-// Propose and [NotYet] from Valid.
-type Host interface {
+// An EntrySource builds and validates entries for the open slot. Until it has applied all earlier entries, it returns
+// nil from Propose and [NotYet] from Valid.
+type EntrySource interface {
 	// Propose returns the entry this member would propose (1 to MaxEntry bytes), or nil if there's nothing to decide.
 	// It's also called on followers, to find out whether the leader is late. The machine retains the slice.
 	Propose(now protocols.Time) []byte
@@ -50,7 +50,7 @@ type Host interface {
 	Find(hash [32]byte) []byte
 }
 
-// Validity is the result of [Host.Valid].
+// Validity is the result of [EntrySource.Valid].
 type Validity int
 
 const (

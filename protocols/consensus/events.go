@@ -62,7 +62,7 @@ const (
 	FaultBadSignature       = "bad_signature"       // vote with an invalid signature
 	FaultBadCertificate     = "bad_certificate"     // certificate that wasn't signed by a quorum
 	FaultNotLeader          = "not_leader"          // proposal in another member's round
-	FaultInvalidEntry       = "invalid_entry"       // proposal rejected by Host.Valid
+	FaultInvalidEntry       = "invalid_entry"       // proposal rejected by EntrySource.Valid
 	FaultDoubleVote         = "two_votes_one_round" // double vote in one slot, possibly an operator error
 	FaultRepeatedDoubleVote = "double_votes"        // double votes in two slots; see VerifyDoubleVotes
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/consensus"
 )
 
-// oneEntry is a Host that proposes its entry until the caller clears it, and accepts every entry.
+// oneEntry is an EntrySource that proposes its entry until the caller clears it, and accepts every entry.
 type oneEntry struct{ entry []byte }
 
 func (h *oneEntry) Propose(protocols.Time) []byte                   { return h.entry }
@@ -37,16 +37,16 @@ func Example() {
 		effects consensus.Effects
 	}
 	var queue []step
-	hosts := make(map[protocols.NodeID]*oneEntry)
+	sources := make(map[protocols.NodeID]*oneEntry)
 	machines := make(map[protocols.NodeID]*consensus.Machine)
 	for i, id := range members {
-		hosts[id] = &oneEntry{fmt.Appendf(nil, "entry of member %d", i)}
+		sources[id] = &oneEntry{fmt.Appendf(nil, "entry of member %d", i)}
 		m, effects, err := consensus.New(consensus.Config{
 			Self:    id,
 			Members: members,
 			Sign:    func(b []byte) ([64]byte, error) { return [64]byte(ed25519.Sign(secrets[id], b)), nil },
 			Verify:  protocols.VerifyIdentity,
-			Host:    hosts[id],
+			Entries: sources[id],
 		}, 1, nil, nil)
 		if err != nil {
 			log.Fatal(err)
@@ -66,7 +66,7 @@ func Example() {
 		for _, event := range effects.Out {
 			if decided, ok := event.(consensus.Decided); ok {
 				fmt.Printf("slot %d: %s\n", decided.Slot, decided.Entry)
-				hosts[id].entry = nil
+				sources[id].entry = nil
 			}
 		}
 		queue = append(queue, step{id, effects})

@@ -84,8 +84,8 @@ func (p peer) hasSentStatus() bool { return p.firstUnopened > 0 }
 // Each peer is considered unreachable until [Machine.PeerUp] is called for it. New doesn't replay earlier events, so
 // use [Machine.View] to find out whether the member is abstaining.
 func New(cfg Config, slot uint64, last []byte, records []protocols.Record) (*Machine, Effects, error) {
-	if cfg.Sign == nil || cfg.Verify == nil || cfg.Host == nil {
-		return nil, Effects{}, fmt.Errorf("consensus: %w: Sign, Verify and Host are required", ErrConfig)
+	if cfg.Sign == nil || cfg.Verify == nil || cfg.Entries == nil {
+		return nil, Effects{}, fmt.Errorf("consensus: %w: Sign, Verify and Entries are required", ErrConfig)
 	}
 	index, self, err := protocols.Index(cfg.Members, cfg.Self)
 	if err != nil {
@@ -212,7 +212,7 @@ func (m *Machine) handle(from int, msg *message, out *Effects) {
 }
 
 // Tick casts votes, runs timers and decides at most one slot. Call it when the clock reaches Deadline and whenever the
-// host has new work.
+// entry source has new work.
 func (m *Machine) Tick(now protocols.Time) Effects {
 	m.now = now
 	m.wake = protocols.Never

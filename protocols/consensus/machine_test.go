@@ -58,17 +58,17 @@ func TestIdleCommitteeIsSilent(t *testing.T) {
 	}
 }
 
-// TestOnlyValidProposalsArePrevoted checks rule A2: a member prevotes only when its host returns yes.
+// TestOnlyValidProposalsArePrevoted checks rule A2: a member prevotes only when its entry source returns yes.
 func TestOnlyValidProposalsArePrevoted(t *testing.T) {
 	n := alone(t)
 	n.known = nil
 	if out := n.receive(0, proposal(0, 0, 0, entryA)); len(out.Send) > 0 || len(out.Faults) > 0 {
-		t.Errorf("while the host returns NotYet: sent %v, faults %v; want neither", sentKinds(out), out.Faults)
+		t.Errorf("while Valid returns NotYet: sent %v, faults %v; want neither", sentKinds(out), out.Faults)
 	}
 
 	n.known = []uint32{1}
 	if out := n.M.Tick(0); len(out.Send) != 3 || !protocols.MustSync(out.Persist) {
-		t.Errorf("once the host returns Yes: sent %v, want three prevotes after a synchronous write", sentKinds(out))
+		t.Errorf("once Valid returns Yes: sent %v, want three prevotes after a synchronous write", sentKinds(out))
 	}
 
 	if out := alone(t).receive(0, proposal(0, 0, 0, newEntry([]byte("invalid")))); len(out.Send) > 0 {
@@ -76,15 +76,15 @@ func TestOnlyValidProposalsArePrevoted(t *testing.T) {
 	}
 }
 
-// A fixedHost always proposes the same entry and returns the same verdict.
-type fixedHost struct {
-	Host
+// A fixedSource always proposes the same entry and returns the same verdict.
+type fixedSource struct {
+	EntrySource
 	entry    []byte
 	validity Validity
 }
 
-func (h fixedHost) Propose(protocols.Time) []byte         { return h.entry }
-func (h fixedHost) Valid(protocols.Time, []byte) Validity { return h.validity }
+func (s fixedSource) Propose(protocols.Time) []byte         { return s.entry }
+func (s fixedSource) Valid(protocols.Time, []byte) Validity { return s.validity }
 
 // TestLeaderValidatesItsOwnProposal checks rules A2 and A14. A proposal counts as the leader's prevote.
 func TestLeaderValidatesItsOwnProposal(t *testing.T) {
@@ -101,7 +101,7 @@ func TestLeaderValidatesItsOwnProposal(t *testing.T) {
 	}
 	for title, test := range tests {
 		n := alone(t)
-		n.M.cfg.Host = fixedHost{Host: n, entry: make([]byte, test.size), validity: test.validity}
+		n.M.cfg.Entries = fixedSource{EntrySource: n, entry: make([]byte, test.size), validity: test.validity}
 		n.learn(0) // Member 1 leads slot 1.
 
 		if got := slices.Contains(sentKinds(n.M.Tick(0)), kindPrevote); got != test.want {
@@ -201,7 +201,7 @@ func TestNewRefusesBadConfig(t *testing.T) {
 		"a non-member":     func(c *Config) { c.Self = "mallory" },
 		"no Sign":          func(c *Config) { c.Sign = nil },
 		"no Verify":        func(c *Config) { c.Verify = nil },
-		"no Host":          func(c *Config) { c.Host = nil },
+		"no Entries":       func(c *Config) { c.Entries = nil },
 	}
 	for what, spoil := range spoilers {
 		cfg := alone(t).config()

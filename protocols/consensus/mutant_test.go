@@ -71,7 +71,7 @@ var mutants = []mutant.Case{
 // modelMutants breaks each rule of test/model/voting_rules.py in the code.
 var modelMutants = map[string]mutant.Patch{
 	"certificates are verified": {"round.go", "if !m.checkCertificate(from, kindPrevote, m.slot, x, out)", "if false"},
-	"new entries are validated": {"round.go", "switch m.cfg.Host.Valid(m.now, x.data)", "switch Yes"},
+	"new entries are validated": {"round.go", "switch m.cfg.Entries.Valid(m.now, x.data)", "switch Yes"},
 	"one prevote in a round": {"round.go", "m.own().voted(kindPrevote, m.round)",
 		"m.own().voted(kindPrevote, m.round) && (m.proposal() == nil || m.proposal().hash == m.own().prevote.hash)"},
 	"only a later certificate is adopted":        {"round.go", "x.round > m.prepared.round", "true"},

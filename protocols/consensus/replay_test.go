@@ -114,7 +114,7 @@ type change struct {
 	Slot     uint64
 	Faulty   bool     // from now on; the other fields are then empty
 	Restart  bool     // the input was a process start
-	Valid    []int    // the entries that the host found valid
+	Valid    []int    // the entries that the entry source found valid
 	Votes    [][3]int // every vote the member signed: kind, round, entry
 	Decision *[3]int  // the vote whose certificate led to the decision
 	State    [6]int   // afterwards: round, prevote's round, lock's round and entry, prepared round and entry
@@ -135,7 +135,7 @@ func (w *world) trace(seed uint64) *trace {
 	w.Restore = func(i int, records []protocols.Record) (*Machine, Effects) {
 		m, out := restore(i, records)
 		tracers[i] = &tracer{node: w.nodes[i], trace: tr, next: change{Restart: true}}
-		m.cfg.Host = tracers[i]
+		m.cfg.Entries = tracers[i]
 		m.cfg.Sign = tracers[i].sign
 		if w.nodes[i].hasLostState {
 			tr.Changes = append(tr.Changes, change{Member: i, Faulty: true})
@@ -160,7 +160,7 @@ func (tr *trace) number(slot uint64, h hash) int {
 	return slices.Index(tr.entries[slot], h)
 }
 
-// A tracer sits between a machine and its host and key, so it sees every vote.
+// A tracer sits between a machine and its entry source and key, so it sees every vote.
 type tracer struct {
 	*node
 	trace      *trace

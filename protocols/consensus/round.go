@@ -27,7 +27,7 @@ func (m *Machine) act(out *Effects) bool {
 	if v := m.quorumVote(kindPrecommit); v != nil {
 		if x := m.certify(*v, out); x != nil {
 			m.decide(x, out)
-			return false // The host has to apply the entry before the next slot can proceed.
+			return false // The caller has to apply the entry before the next slot can proceed.
 		}
 	}
 
@@ -112,9 +112,9 @@ func (m *Machine) propose() *entry {
 	// round, each too large to pass on before the round times out (spec A15).
 	data := m.proposed
 	if data == nil {
-		data = m.cfg.Host.Propose(m.now)
+		data = m.cfg.Entries.Propose(m.now)
 	}
-	if len(data) == 0 || len(data) > MaxEntry || m.cfg.Host.Valid(m.now, data) != Yes {
+	if len(data) == 0 || len(data) > MaxEntry || m.cfg.Entries.Valid(m.now, data) != Yes {
 		return nil
 	}
 	m.proposed = data
@@ -154,7 +154,7 @@ func (m *Machine) acceptedProposal(out *Effects) *entry {
 	}
 
 	// There's no certificate to show that others validated the entry, so we have to validate it ourselves (spec A2).
-	switch m.cfg.Host.Valid(m.now, x.data) {
+	switch m.cfg.Entries.Valid(m.now, x.data) {
 	case Yes:
 		return x
 	case Never:

@@ -45,10 +45,10 @@ func (m *Machine) watchLeader(out *Effects) bool {
 }
 
 // hasWork reports whether there's something to decide: a certified entry, a proposal, an entry precommitted by an
-// honest member, or an entry that the host would propose.
+// honest member, or an entry that the entry source would propose.
 func (m *Machine) hasWork() bool {
 	precommits := xslices.Count(m.ballots[0], func(b ballot) bool { return b.precommit.exists() })
-	return m.prepared != nil || m.proposal() != nil || precommits > m.maxFaulty || m.cfg.Host.Propose(m.now) != nil
+	return m.prepared != nil || m.proposal() != nil || precommits > m.maxFaulty || m.cfg.Entries.Propose(m.now) != nil
 }
 
 // nextLiveRound returns the first round after the current one whose leader isn't skipped.

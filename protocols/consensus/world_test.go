@@ -199,7 +199,7 @@ func (n *node) config() Config {
 		Self:     n.ID,
 		Members:  n.w.members(),
 		Log:      logID,
-		Host:     n,
+		Entries:  n,
 		Estimate: n.estimate,
 		Restored: n.restored,
 		Sign:     func(p []byte) ([64]byte, error) { return [64]byte(drivetest.Sign(n.ID, p)), nil },

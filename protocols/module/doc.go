@@ -9,8 +9,8 @@
 //
 // Only the Module and Reactor interfaces are required. The rest are optional:
 //
-//   - A module may implement [HandoverObserver], [Host], [BlobOwner], [BlobCache], [Automatic] or [Versioned]. The
-//     membership module is the [Reconfigurer].
+//   - A module may implement [HandoverObserver], [GuestAcceptor], [BlobOwner], [BlobCache], [Automatic] or [Versioned].
+//     The membership module is the [Reconfigurer].
 //   - A reactor may implement [Service], [Signer], [Preparer] or [Proposer]. It can embed [Passive] instead of
 //     implementing the Reactor methods that it has no use for.
 //

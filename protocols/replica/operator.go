@@ -212,7 +212,7 @@ func (r *Replica) maySend(op Op) bool {
 	if r.state.committee.Has(r.cfg.Self) {
 		return true
 	}
-	return op.Kind == OpDirect && r.state.hosts(r.cfg.Self, []byte(op.Body))
+	return op.Kind == OpDirect && r.state.acceptsGuest(r.cfg.Self, []byte(op.Body))
 }
 
 // enqueue queues the operations of one operator call, to be sent on the next Tick.

@@ -92,7 +92,7 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 		Log:      committee.ID,
 		Sign:     r.cfg.Sign,
 		Verify:   r.cfg.Verify,
-		Host:     host{r},
+		Entries:  entrySource{r},
 		Estimate: r.cfg.Estimate,
 		Restored: r.isRestored && !r.isForced,
 	}
@@ -231,15 +231,15 @@ func (r *Replica) handleConsensus(effects consensus.Effects, out *Effects) {
 // and share an entry. It's kept short because an operator's call blocks until its vote is in the log.
 const voteDelay protocols.Time = 200
 
-// host implements consensus.Host. It's a separate type to keep these methods out of Replica's API.
-type host struct{ r *Replica }
+// entrySource implements consensus.EntrySource. It's a separate type to keep these methods out of Replica's API.
+type entrySource struct{ r *Replica }
 
 // nextEntryTime returns when the next entry should be proposed, or protocols.Never if there's nothing to propose.
 //
 // Votes arrive one at a time. Proposing each one immediately would take up to t entries, and the deciding vote would
 // have to wait for the entry before it (spec R8).
-func (h host) nextEntryTime(now protocols.Time) protocols.Time {
-	r := h.r
+func (s entrySource) nextEntryTime(now protocols.Time) protocols.Time {
+	r := s.r
 	if r.state.isClosing() {
 		return now
 	}
@@ -264,8 +264,8 @@ func (h host) nextEntryTime(now protocols.Time) protocols.Time {
 }
 
 // Propose returns the next entry, or nil if none is due. Followers also use it to tell whether the leader is late.
-func (h host) Propose(now protocols.Time) []byte {
-	r := h.r
+func (s entrySource) Propose(now protocols.Time) []byte {
+	r := s.r
 	if !r.UpToDate() || now < r.seat.proposeAt {
 		return nil
 	}
@@ -279,19 +279,19 @@ func (h host) Propose(now protocols.Time) []byte {
 
 // Valid validates a proposed entry against the state. Applying a closing entry ends the consensus instance, so an
 // honest member never votes for an entry after it.
-func (h host) Valid(_ protocols.Time, data []byte) consensus.Validity {
-	if !h.r.UpToDate() {
+func (s entrySource) Valid(_ protocols.Time, data []byte) consensus.Validity {
+	if !s.r.UpToDate() {
 		return consensus.NotYet
 	}
 	var entry Entry
-	if !codec.Read(data, entry.layout) || h.r.state.validate(&entry) != nil {
+	if !codec.Read(data, entry.layout) || s.r.state.validate(&entry) != nil {
 		return consensus.Never
 	}
 	return consensus.Yes
 }
 
 // Split divides an entry into its header and its commands, which their authors have already sent to all members.
-func (host) Split(data []byte) [][]byte {
+func (entrySource) Split(data []byte) [][]byte {
 	var entry Entry
 	if !codec.Read(data, entry.layout) {
 		return [][]byte{data}
@@ -308,8 +308,8 @@ func (host) Split(data []byte) [][]byte {
 }
 
 // Find returns an encoded command from the mempool, or nil.
-func (h host) Find(hash [32]byte) []byte {
-	for _, q := range h.r.mempool {
+func (s entrySource) Find(hash [32]byte) []byte {
+	for _, q := range s.r.mempool {
 		for _, c := range append([]encodedCommand{q.held.current, q.held.previous}, q.recent...) {
 			if c.hash == hash {
 				return c.data

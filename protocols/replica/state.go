@@ -225,16 +225,16 @@ func (s *state) checkObservation(blob []byte) error {
 	return s.check(p.module, module.Motion{Kind: module.Observation, Body: p.body})
 }
 
-// hosts reports whether the module specified in an encoded payload accepts direct operations from guest.
-func (s *state) hosts(guest module.MemberID, data []byte) bool {
+// acceptsGuest reports whether the module specified in an encoded payload accepts direct operations from guest.
+func (s *state) acceptsGuest(guest module.MemberID, data []byte) bool {
 	var p payload
 	return codec.Read(data, p.layout) && s.versions.of(p.module) > 0 && isGuest(s.installed[p.module], guest)
 }
 
 // isGuest reports whether m accepts direct operations from id, a node outside the committee.
 func isGuest(m module.Module, id module.MemberID) bool {
-	host, ok := m.(module.Host)
-	return ok && host.IsGuest(id)
+	acceptor, ok := m.(module.GuestAcceptor)
+	return ok && acceptor.IsGuest(id)
 }
 
 // parseRelay decodes a guest's operation, and checks that the module accepts the guest and the signature is valid.
@@ -243,7 +243,7 @@ func (s *state) parseRelay(data []byte) (guestOp, error) {
 	if !codec.Read(data, g.layout) {
 		return guestOp{}, ErrMalformed
 	}
-	if !s.hosts(g.guest, g.payload) {
+	if !s.acceptsGuest(g.guest, g.payload) {
 		return guestOp{}, ErrNotGuest
 	}
 	if !s.verify(g.guest, g.preimage(s.committee.ID), g.signature[:]) {

@@ -44,7 +44,7 @@ type ceremonyStarted struct {
 }
 
 // toyRoster is the replicated state of the membership. It implements [module.Module], [module.Reconfigurer],
-// [module.HandoverObserver] and [module.Host].
+// [module.HandoverObserver] and [module.GuestAcceptor].
 type toyRoster struct {
 	members    []module.MemberID // the acting committee
 	pending    []pendingMember   // in the order in which they enter; none is a member

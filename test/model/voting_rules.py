@@ -19,7 +19,7 @@ from z3 import And, BoolSort, BoolVal, Consts, DeclareSort, ForAll, FreshConst, 
 # These are sets of any size. Z3 only knows what the axioms say about them.
 Member, Entry, Round = DeclareSort("HonestMember"), DeclareSort("Entry"), DeclareSort("Round")
 
-# Host.Valid differs between members and over time. Here an entry is valid if any honest member ever finds it so.
+# EntrySource.Valid differs between members and over time. Here an entry is valid if any honest member ever finds it so.
 valid = Function("valid", Entry, BoolSort())
 
 # The rules only compare rounds, so any total order will do. With integers, Z3 does not always finish.

@@ -43,7 +43,7 @@ type Module struct {
 var _ interface {
 	module.Module
 	module.HandoverObserver
-	module.Host
+	module.GuestAcceptor
 	module.BlobOwner
 	module.Versioned
 } = (*Module)(nil)

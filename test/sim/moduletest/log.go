@@ -166,8 +166,8 @@ func (s *state) restore(from snapshot) error {
 
 func (s *state) isGuest(name string, id module.MemberID) bool {
 	instance, _ := s.instance(name)
-	host, ok := instance.Module.(module.Host)
-	return ok && host.IsGuest(id)
+	acceptor, ok := instance.Module.(module.GuestAcceptor)
+	return ok && acceptor.IsGuest(id)
 }
 
 func (s *state) check(name string, p module.Motion) error {
