@@ -87,7 +87,7 @@ func TestWithoutAnAuditLogOnlyStopsAndTheOperatorMakeChanges(t *testing.T) {
 	exempt := strings.Fields("Pause Stop Reload RevokeToken RejectProposal WithdrawProposal CancelSigningRequest " +
 		"CheckHealth RedeemSession EndSession")
 	for procedure, m := range methods() {
-		if requiredAccess(procedure) != issue { // tokens can't have that access level
+		if requiredAccess(procedure) != operatorOnly { // tokens can't have that access level
 			level := m.Options().(*descriptorpb.MethodOptions).GetIdempotencyLevel()
 			works[call{procedure, `{}`}] = level == descriptorpb.MethodOptions_NO_SIDE_EFFECTS ||
 				slices.Contains(exempt, string(m.Name()))

@@ -111,7 +111,7 @@ func (s *Server) admit(auth authenticator, r *http.Request) (*grant, error) {
 
 	g, err := auth.identify(r)
 	switch {
-	case requiredAccess(r.URL.Path) == anybody:
+	case requiredAccess(r.URL.Path) == anonymous:
 		g = anonymousGrant
 	case err != nil:
 		return nil, err

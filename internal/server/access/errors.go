@@ -60,7 +60,7 @@ var (
 )
 
 func errAccess(what string, need pb.AccessLevel) error {
-	if need == issue {
+	if need == operatorOnly {
 		return errIssue
 	}
 	return refuse(insufficientAccess, "use a token with that access level, or the socket in the node's data directory",

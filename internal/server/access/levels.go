@@ -12,15 +12,15 @@ import (
 
 // Access levels, in ascending order. A caller may make any call that requires its level or a lower one.
 const (
-	anybody = pb.AccessLevel_ACCESS_LEVEL_UNSPECIFIED // no token required
-	read    = pb.AccessLevel_ACCESS_LEVEL_READ
-	propose = pb.AccessLevel_ACCESS_LEVEL_PROPOSE
-	approve = pb.AccessLevel_ACCESS_LEVEL_APPROVE
-	admin   = pb.AccessLevel_ACCESS_LEVEL_ADMIN
+	anonymous = pb.AccessLevel_ACCESS_LEVEL_UNSPECIFIED // no token required
+	read      = pb.AccessLevel_ACCESS_LEVEL_READ
+	propose   = pb.AccessLevel_ACCESS_LEVEL_PROPOSE
+	approve   = pb.AccessLevel_ACCESS_LEVEL_APPROVE
+	admin     = pb.AccessLevel_ACCESS_LEVEL_ADMIN
 
-	// issue allows creating credentials. Only the operator's socket has this level, so a credential can't survive
-	// revocation by creating another one.
-	issue = admin + 1
+	// operatorOnly allows creating credentials. Only the operator's socket has this level, so a credential can't
+	// survive revocation by creating another one.
+	operatorOnly = admin + 1
 )
 
 // gRPC reflection methods, which tools such as grpcurl use to discover the API.
@@ -38,7 +38,7 @@ func isDuplex(r *http.Request) bool {
 // admin, and causes a test failure. Every method that casts this member's vote requires at least approve. See
 // guard.restrict for the rules that depend on request contents.
 var accessByMethod = map[string]pb.AccessLevel{
-	frostfedv1connect.AdminServiceRedeemSessionProcedure: anybody,
+	frostfedv1connect.AdminServiceRedeemSessionProcedure: anonymous,
 
 	frostfedv1connect.AdminServiceEndSessionProcedure: read, // only affects the caller
 
@@ -114,8 +114,8 @@ var accessByMethod = map[string]pb.AccessLevel{
 	frostfedv1connect.FundsServiceCorrectRewardProcedure:      admin, // a vote on who owns a reward
 	frostfedv1connect.FundsServiceWithdrawCorrectionProcedure: admin, // the member votes for its own table again
 
-	frostfedv1connect.AdminServiceCreateSessionProcedure: issue,
-	frostfedv1connect.AdminServiceCreateTokenProcedure:   issue,
+	frostfedv1connect.AdminServiceCreateSessionProcedure: operatorOnly,
+	frostfedv1connect.AdminServiceCreateTokenProcedure:   operatorOnly,
 }
 
 // requiredAccess returns the access level that a method requires.
@@ -177,7 +177,7 @@ func maxBody(access pb.AccessLevel, procedure string) int64 {
 	if !isListed || access < need {
 		return 0
 	}
-	if need == anybody {
+	if need == anonymous {
 		return anonymousBody
 	}
 	return max(smallBody, largeBodies[procedure])

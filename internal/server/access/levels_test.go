@@ -67,14 +67,14 @@ type job struct {
 // access level table, so that a careless row can't give away the member's vote. OWNER stands for the caller's name.
 func everyJob() []job {
 	accessLevels := map[protoreflect.Name]pb.AccessLevel{
-		"RedeemSession":          anybody,
+		"RedeemSession":          anonymous,
 		"CheckHealth":            read,
 		"CheckPayout":            propose,
 		"CreateReceivingAddress": propose,
 		"Pause":                  approve,
 		"ListTokens":             admin,
-		"CreateToken":            issue,
-		"CreateSession":          issue,
+		"CreateToken":            operatorOnly,
+		"CreateSession":          operatorOnly,
 	}
 	changes := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields()
 
@@ -160,7 +160,7 @@ func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
 	}
 	f := start(t)
 
-	credentials := []credential{{name: "nobody"}, {name: "operator", access: issue}}
+	credentials := []credential{{name: "nobody"}, {name: "operator", access: operatorOnly}}
 	for access := read; access <= admin; access++ {
 		for i, key := range []string{"", "keys/ca", "keys/shop"} {
 			name := fmt.Sprint(accessName(access), i)
@@ -176,15 +176,15 @@ func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
 	t.Logf("%d credentials and %d jobs", len(credentials), len(jobs))
 	for _, c := range credentials {
 		handler := f.authenticate(f.tokenAuthenticator())
-		if c.access == issue {
+		if c.access == operatorOnly {
 			handler = f.authenticate(f.operatorAuthenticator())
 		}
 		for _, j := range jobs {
 			var want string // the reason for the refusal
 			switch {
-			case c.access == anybody && j.need > anybody:
+			case c.access == anonymous && j.need > anonymous:
 				want = errNoToken.text
-			case c.access < issue && j.need == issue:
+			case c.access < operatorOnly && j.need == operatorOnly:
 				want = errIssue.text
 			case c.access < requiredAccess(j.procedure) && c.access < j.need:
 				want = "requires " + accessName(requiredAccess(j.procedure)) + " access"
@@ -200,7 +200,7 @@ func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
 			w := httptest.NewRecorder()
 			handler.ServeHTTP(w, r)
 
-			isRefused := w.Code == http.StatusForbidden || (w.Code == http.StatusUnauthorized && j.need > anybody)
+			isRefused := w.Code == http.StatusForbidden || (w.Code == http.StatusUnauthorized && j.need > anonymous)
 			if isRefused != (want != "") || !strings.Contains(w.Body.String(), want) {
 				t.Errorf("%s called %v: %d %s; want the refusal %q", c.name, j, w.Code, w.Body, want)
 			}

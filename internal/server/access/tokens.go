@@ -60,8 +60,8 @@ type grant struct {
 
 // Grants for callers without a token. Token names can't contain a space.
 var (
-	operatorGrant  = &grant{Name: "operator socket", AccessLevel: issue}
-	anonymousGrant = &grant{AccessLevel: anybody}
+	operatorGrant  = &grant{Name: "operator socket", AccessLevel: operatorOnly}
+	anonymousGrant = &grant{AccessLevel: anonymous}
 )
 
 func newGrant(name string, access pb.AccessLevel, now time.Time, lifetime time.Duration) (g *grant, secret string) {
