@@ -116,9 +116,8 @@ func (m *Machine) keepsUp(now protocols.Time, p *peer) bool {
 	return p.up && m.acked.Backlog(p.id) > now-promptWithin
 }
 
-// isCalm reports whether at least half of the conversations with roster peers are keeping up and have short round
-// trips. We take that to mean our links aren't congested.
-func (m *Machine) isCalm(now protocols.Time) bool {
+// isUncongested reports whether at least half of the conversations with roster peers keep up with short round trips.
+func (m *Machine) isUncongested(now protocols.Time) bool {
 	var prompt, slow int
 	for _, p := range m.peers {
 		if !p.inRoster {
@@ -145,7 +144,7 @@ func (m *Machine) mayLeave(now protocols.Time, p *peer) bool {
 	}
 
 	hasGoodLink := slices.ContainsFunc(m.peers, func(q *peer) bool { return q.path == Direct && m.keepsUp(now, q) })
-	return hasGoodLink && (waited >= leaveAfter || m.isCalm(now))
+	return hasGoodLink && (waited >= leaveAfter || m.isUncongested(now))
 }
 
 // pathDeadline returns when changePath is next due. A conversation never leaves an unrelayed link.

@@ -256,7 +256,7 @@ func (m *Machine) handleSealed(now protocols.Time, via *mesh, effects sealed.Eff
 			if p := m.peer(event.To); p == nil || (p.path == Unreachable && event.Try > 1) {
 				continue
 			}
-			via.overlay.SetCalm(m.isCalm(now))
+			via.overlay.SetUncongested(m.isUncongested(now))
 			m.handleOverlay(now, via, via.overlay.Originate(now, event.To, event.Body, event.Try), e)
 		case sealed.Opened:
 			var plaintext forwardedFrame

@@ -11,9 +11,9 @@ import (
 // below the rate of a slow uplink. Each copy is charged for every link it crosses, so even if all members spend their
 // whole budget, the average uplink only carries one budget's worth.
 const (
-	copyRate  = 2 << 10  // bytes per second
-	calmRate  = 64 << 10 // used instead of copyRate when calm; see SetCalm
-	copyBurst = 128 << 10
+	copyRate     = 2 << 10  // bytes per second
+	fastCopyRate = 64 << 10 // used instead of copyRate while uncongested; see SetUncongested
+	copyBurst    = 128 << 10
 
 	// preludeBytes covers the frames that precede a retransmission: a handshake, and a poll on each channel.
 	preludeBytes = 3 << 10
@@ -26,12 +26,11 @@ const (
 	maxFreeReply = 512
 )
 
-// SetCalm tells the machine whether the links are known to have spare capacity, in which case copies get a larger
-// budget. The default is false.
-func (m *Machine) SetCalm(calm bool) {
+// SetUncongested gives copies a larger budget while the links are known to have spare capacity. The default is false.
+func (m *Machine) SetUncongested(uncongested bool) {
 	m.copyBudget.rate = copyRate
-	if calm {
-		m.copyBudget.rate = calmRate
+	if uncongested {
+		m.copyBudget.rate = fastCopyRate
 	}
 }
 

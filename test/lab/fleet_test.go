@@ -127,7 +127,7 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 						}
 						return true
 					}
-					limit := protocols.Time(300_000) // no member is calm, so floods have the small budget
+					limit := protocols.Time(300_000) // members are congested, so floods have the small budget
 					if !connected {
 						limit = 30_000
 					}

@@ -154,7 +154,7 @@ func (m *Module) Closing() (reserveTo string, isDone bool) {
 // therefore only counts if it's a bond refund, or if it's worth its fee outside of a fee spike.
 func (m *Module) delaysClosing(r Return) bool {
 	script, isPayable := m.payee(r)
-	rate := m.wallet.CalmRate()
+	rate := m.wallet.BaselineRate()
 	isRefund := r.Lock.Path == bond.BondPath
 	return isPayable && (isRefund || r.Value >= bond.MinAmount || r.isWorthItsFee(script, rate))
 }

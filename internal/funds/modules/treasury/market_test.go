@@ -16,13 +16,13 @@ import (
 
 func perVByte(sat float64) bitcoin.SatPerKWU { return bitcoin.SatPerKWU(math.Round(sat * 250)) }
 
-// calmAt returns a funded two-member federation whose market has been steady at the given fee rate.
-func calmAt(t *testing.T, rate bitcoin.SatPerKWU, o options, utxos ...bitcoin.Sat) *world {
+// steadyAt returns a funded two-member federation whose market has been steady at the given fee rate.
+func steadyAt(t *testing.T, rate bitcoin.SatPerKWU, o options, utxos ...bitcoin.Sat) *world {
 	o.founders = 2
 	w := newWorld(t, o)
 	w.Unchecked = true
 	w.fund(utxos...)
-	if w.node().wallet.CalmRate() != rate {
+	if w.node().wallet.BaselineRate() != rate {
 		w.market.SetFeeRate(rate)
 		w.step(2)
 		w.mine(2 * wallet.SpikeBlocks)
@@ -72,7 +72,7 @@ func TestPayoutsInRecordedMarkets(t *testing.T) {
 
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			w := calmAt(t, c.fees[0].Estimate, options{}, repeat(btc, 10)...)
+			w := steadyAt(t, c.fees[0].Estimate, options{}, repeat(btc, 10)...)
 			var lists []bitcoin.PayoutList
 			for block := 0; block <= lastStart || len(w.node().wallet.AllUnconfirmed()) > 0; block++ {
 				if block == len(c.fees) {
@@ -147,7 +147,7 @@ func TestForecastsComeTrue(t *testing.T) {
 		{"above fee_max", 600, wallet.WaitAtLimit},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := calmAt(t, perVByte(2), options{}, repeat(btc, 5)...)
+			w := steadyAt(t, perVByte(2), options{}, repeat(btc, 5)...)
 			w.market.SetFeeRate(bitcoin.PerVByte(c.rate))
 			w.step(2)
 			l := list("a", btc/10)

@@ -202,10 +202,10 @@ func (f *funds) admitRest() obstacle {
 
 // restFunds returns the funds available to a remaining-balance row. During a fee spike, f omits small UTXOs that cost
 // more to spend than they're worth. But the payment will wait for fees to fall rather than pay the spike rate, so we
-// evaluate the UTXOs at the calm rate to avoid leaving them behind needlessly (spec T3).
+// evaluate the UTXOs at the baseline rate to avoid leaving them behind needlessly (spec T3).
 func (m *Module) restFunds(f *funds) *funds {
 	if m.wallet.IsSpike() && f.admitRest() == noObstacle {
-		return m.fundsAt(min(f.rate, m.wallet.CalmRate()), maxUTXOsPerKey)
+		return m.fundsAt(min(f.rate, m.wallet.BaselineRate()), maxUTXOsPerKey)
 	}
 	return f
 }

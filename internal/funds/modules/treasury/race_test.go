@@ -41,7 +41,7 @@ func TestCancellationOutbidsAnOrdinaryChild(t *testing.T) {
 	}{{0.1, 5}, {2, 10}, {100, 120}} {
 		for _, isBatched := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%v sat/vB, batched: %t", c.rate, isBatched), func(t *testing.T) {
-				w := calmAt(t, perVByte(c.rate), options{}, 1000)
+				w := steadyAt(t, perVByte(c.rate), options{}, 1000)
 				var right bitcoin.PayoutList
 				if isBatched {
 					right = w.pay(list("right", btc/10))
@@ -64,7 +64,7 @@ func TestCancellationOutbidsAnOrdinaryChild(t *testing.T) {
 func TestRefusedCancellationAdvisesABumpThatWins(t *testing.T) {
 	advice := regexp.MustCompile(`bump payment 1 to (\d+) sat/vB`)
 	for _, rows := range []int{1, 200} {
-		w := calmAt(t, perVByte(10), options{}, btc)
+		w := steadyAt(t, perVByte(10), options{}, btc)
 		wrong := w.pay(list("wrong", repeat(100_000, rows)...))
 		w.spendOnwards(wrong, 30_000)
 
@@ -92,7 +92,7 @@ func TestRefusedCancellationAdvisesABumpThatWins(t *testing.T) {
 // TestCancellationDropsInputsOnlyIfFeesHaveRisen checks rule T4, after a pause longer than SpikeBlocks.
 func TestCancellationDropsInputsOnlyIfFeesHaveRisen(t *testing.T) {
 	for rate, want := range map[int64]int{30: 6, 400: 1} {
-		w := calmAt(t, perVByte(20), options{}, repeat(btc, 6)...)
+		w := steadyAt(t, perVByte(20), options{}, repeat(btc, 6)...)
 		w.pay(list("wrong", 5*btc))
 		for _, m := range w.Members {
 			m.Pause("incident")

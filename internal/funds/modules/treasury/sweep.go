@@ -84,8 +84,8 @@ func (m *Module) CheckSweeps() error {
 // valueAtOlderKeys returns the value at keys other than newest, ignoring UTXOs that aren't worth sweeping. Retired keys
 // don't count, because former members could cause a hold for free by paying one and taking the payment back.
 func (m *Module) valueAtOlderKeys(newest [33]byte) bitcoin.Sat {
-	rate, _ := m.chain.FeeRate()          // Fees count as 0 until members report a rate.
-	rate = min(rate, m.wallet.CalmRate()) // A fee spike must not make real funds look like dust.
+	rate, _ := m.chain.FeeRate()              // Fees count as 0 until members report a rate.
+	rate = min(rate, m.wallet.BaselineRate()) // A fee spike must not make real funds look like dust.
 
 	var behind bitcoin.Sat
 	for _, key := range m.chain.TreasuryKeys() {

@@ -462,7 +462,7 @@ func TestSpikeIsMeasuredAgainstTheMedian(t *testing.T) {
 		w.market.MineEmpty(step.blocks)
 		w.sync()
 		if w.wallet().IsSpike() != step.isSpike {
-			t.Errorf("step %d: the calm rate is %v, want %+v", i, w.wallet().CalmRate(), step)
+			t.Errorf("step %d: the baseline rate is %v, want %+v", i, w.wallet().BaselineRate(), step)
 		}
 	}
 }

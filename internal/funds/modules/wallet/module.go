@@ -54,7 +54,7 @@ type state struct {
 	// rate and feeMax are the chain's values as of the end of the last entry.
 	rate, feeMax bitcoin.SatPerKWU
 
-	// recent contains the rates used to compute CalmRate. Each connected block records one.
+	// recent contains the rates used to compute BaselineRate. Each connected block records one.
 	recent recentRates
 
 	// unrecognized lists the latest unrecognized spends. Only Resume clears it.

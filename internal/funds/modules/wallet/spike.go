@@ -9,8 +9,8 @@ import (
 )
 
 // This file detects fee spikes so that non-urgent payments can wait for lower fees. The wallet compares the market rate
-// to its median over the last 72 blocks, called the calm rate. A high rate that lasts for half of those blocks becomes
-// the median, so payments don't wait forever.
+// to its median over the last 72 blocks, called the baseline rate. A high rate that lasts for half of those blocks
+// becomes the median, so payments don't wait forever.
 
 // SpikeBlocks is the number of blocks after which a high fee rate no longer counts as a spike: about six hours.
 const SpikeBlocks = 36
@@ -18,7 +18,7 @@ const SpikeBlocks = 36
 // CheapRate is the highest fee rate that isn't worth delaying a payment for: 10 sat/vB.
 const CheapRate bitcoin.SatPerKWU = 2500
 
-// A rate is a spike if it exceeds both CheapRate and spikeFactor times the calm rate.
+// A rate is a spike if it exceeds both CheapRate and spikeFactor times the baseline rate.
 const spikeFactor = 5
 
 // recentRates contains the market rate at each recent block, indexed by height modulo its length. It's all zeros until
@@ -35,9 +35,9 @@ func (r *recentRates) record(height bitcoin.Height, rate bitcoin.SatPerKWU) {
 	r[int(height)%len(r)] = rate
 }
 
-// CalmRate returns the fee rate that a payment can expect if it waits: the median market rate over the last 72 blocks,
-// or the current rate if that's lower (spec W13).
-func (m *Module) CalmRate() bitcoin.SatPerKWU {
+// BaselineRate returns the fee rate that a payment can expect if it waits: the median market rate over the last 72
+// blocks, or the current rate if that's lower (spec W13).
+func (m *Module) BaselineRate() bitcoin.SatPerKWU {
 	sorted := m.recent
 	if sorted[0] == 0 {
 		return m.chain.MarketRate()
@@ -46,12 +46,12 @@ func (m *Module) CalmRate() bitcoin.SatPerKWU {
 	return min(sorted[SpikeBlocks], m.chain.MarketRate())
 }
 
-// IsSpike reports whether the market rate is so far above the calm rate that payments wait for it to fall, unless
+// IsSpike reports whether the market rate is so far above the baseline rate that payments wait for it to fall, unless
 // they're racing another transaction or a timelock (spec W13).
 func (m *Module) IsSpike() bool { return m.chain.MarketRate() > m.spikeRate() }
 
 // spikeRate returns the highest rate that doesn't count as a spike.
-func (m *Module) spikeRate() bitcoin.SatPerKWU { return max(spikeFactor*m.CalmRate(), CheapRate) }
+func (m *Module) spikeRate() bitcoin.SatPerKWU { return max(spikeFactor*m.BaselineRate(), CheapRate) }
 
 // isAtRetiredKey reports whether outpoint is at a retired key, where former members can spend it first.
 func (m *Module) isAtRetiredKey(outpoint wire.OutPoint) bool {

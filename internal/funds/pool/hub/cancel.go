@@ -56,7 +56,7 @@ func (m owner) Canceled(p wallet.Payment) {
 // spent. If so, approving it says nothing about that UTXO's balance table, and later paydays still require operator
 // approval (spec P8).
 func (m *Module) omitsDisputedInput(proposed payday) bool {
-	inputFee := bitcoin.InputFee(m.wallet.CalmRate())
+	inputFee := bitcoin.InputFee(m.wallet.BaselineRate())
 	return slices.ContainsFunc(m.listing(), func(l listedOutput) bool {
 		utxo, _ := m.chain.Output(l.outPoint)           // Only unconfirmed, non-coinbase outputs can be missing.
 		matureAt := utxo.Height + wallet.FinalDepth - 1 // the height at which a coinbase has 100 confirmations

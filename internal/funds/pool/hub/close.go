@@ -72,10 +72,9 @@ func (m *Module) paydayTerms() pool.Terms {
 	return m.params.Terms
 }
 
-// isPayableWhenCalm reports whether a payday would be worth the fees once a fee spike has passed. It uses the wallet's
-// calm rate, which is the median fee rate over the last 72 blocks or the current rate, whichever is lower (spec P8).
-func (m *Module) isPayableWhenCalm(p payday) bool {
+// isPayableAfterSpike reports whether a payday would be worth the fees at the baseline rate (spec P8).
+func (m *Module) isPayableAfterSpike(p payday) bool {
 	utxos := m.proposedUTXOs(p, p.inputs)
-	_, err := pool.PlanPayday(utxos, m.wallet.CalmRate(), p.height, m.paydayTerms(), pool.Limit{})
+	_, err := pool.PlanPayday(utxos, m.wallet.BaselineRate(), p.height, m.paydayTerms(), pool.Limit{})
 	return err == nil
 }

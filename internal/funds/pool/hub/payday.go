@@ -117,7 +117,7 @@ func (m *Module) proposePayday(env module.Env) {
 	// The fee rate is known: the wallet refuses all payments without one, and we checked isWalletBlocked above.
 	rate, _ := m.chain.FeeRate()
 	plan, err := pool.PlanPayday(m.proposedUTXOs(p, p.inputs), rate, now, m.paydayTerms(), pool.Limit{})
-	if err != nil && m.closing && m.isPayableWhenCalm(p) {
+	if err != nil && m.closing && m.isPayableAfterSpike(p) {
 		// The only obstacle is a fee spike, so try again on the next block. Don't mark the payday as skipped, or Owed
 		// would write off the remaining balances and the members could shut down without paying them.
 		m.nextPayday = now + 1
