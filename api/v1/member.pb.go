@@ -311,7 +311,7 @@ type Member struct {
 	Spare bool `protobuf:"varint,11,opt,name=spare,proto3" json:"spare,omitempty"`
 	// Experimental: whether the node is a spare that isn't ready and would be skipped for promotion. Only the members and
 	// the spare itself know all the reasons why it might not be ready.
-	PassedOver    bool `protobuf:"varint,12,opt,name=passed_over,json=passedOver,proto3" json:"passed_over,omitempty"`
+	SpareNotReady bool `protobuf:"varint,12,opt,name=spare_not_ready,json=spareNotReady,proto3" json:"spare_not_ready,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -423,9 +423,9 @@ func (x *Member) GetSpare() bool {
 	return false
 }
 
-func (x *Member) GetPassedOver() bool {
+func (x *Member) GetSpareNotReady() bool {
 	if x != nil {
-		return x.PassedOver
+		return x.SpareNotReady
 	}
 	return false
 }
@@ -1142,7 +1142,7 @@ var File_frostfed_v1_member_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_member_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/member.proto\x12\vfrostfed.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe1\x06\n" +
+	"\x18frostfed/v1/member.proto\x12\vfrostfed.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe8\x06\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12%\n" +
@@ -1160,9 +1160,8 @@ const file_frostfed_v1_member_proto_rawDesc = "" +
 	"connection\x18\n" +
 	" \x01(\v2\x17.frostfed.v1.ConnectionR\n" +
 	"connection\x12\x14\n" +
-	"\x05spare\x18\v \x01(\bR\x05spare\x12\x1f\n" +
-	"\vpassed_over\x18\f \x01(\bR\n" +
-	"passedOver\"\xaf\x01\n" +
+	"\x05spare\x18\v \x01(\bR\x05spare\x12&\n" +
+	"\x0fspare_not_ready\x18\f \x01(\bR\rspareNotReady\"\xaf\x01\n" +
 	"\fReachability\x12\x1c\n" +
 	"\x18REACHABILITY_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11REACHABILITY_SELF\x10\x01\x12\x17\n" +

@@ -80,7 +80,7 @@ type Nodes struct {
 	Directory                       Directory
 	Members, PendingMembers, Former []membership.Node
 	Links                           []channels.Status
-	PassedOver                      []module.MemberID // spares that aren't ready (spec M11)
+	UnreadySpares                   []module.MemberID // spares that aren't ready (spec M11)
 }
 
 // Nodes returns the members, the pending members and the nodes that left recently.
@@ -92,7 +92,7 @@ func (ms Members) Nodes(ctx context.Context) (Nodes, error) {
 			PendingMembers: lc.Membership.PendingMembers(),
 			Former:         lc.Membership.Former(),
 			Links:          lc.Peers.Status(),
-			PassedOver:     lc.passedOver(),
+			UnreadySpares:  lc.unreadySpares(),
 		}, nil
 	})
 }

@@ -22,9 +22,9 @@ type Preview struct {
 	// Err explains why the change can't be decided right now. If it's not nil, all other fields are zero.
 	Err error
 
-	Absent     []module.MemberID // members that aren't responding to this one
-	Silence    time.Duration     // how long the outgoing member has been silent; see membership.Reactor.Silence
-	PassedOver []module.MemberID // spares that aren't ready (spec M11)
+	Absent        []module.MemberID // members that aren't responding to this one
+	Silence       time.Duration     // how long the outgoing member has been silent; see membership.Reactor.Silence
+	UnreadySpares []module.MemberID // spares that aren't ready (spec M11)
 
 	// HasMajorityKeys is true if any live key has a majority threshold. Exposed lists the application keys that former
 	// members could sign with after the change, either alone or with help from up to f members.
@@ -81,7 +81,7 @@ func (lc LoopContext) preview(moduleName string, id module.ProposalID, proposal 
 
 	p := lc.newPreview(change)
 	p.Silence = time.Duration(lc.MembershipReactor.Silence(change.Remove)) * time.Millisecond
-	p.PassedOver = lc.passedOver()
+	p.UnreadySpares = lc.unreadySpares()
 	return p
 }
 

@@ -20,9 +20,9 @@ func (ms Members) SpareSerial(ctx context.Context, id module.MemberID) (uint64, 
 	return query(ctx, ms.m, func(lc LoopContext) (uint64, error) { return lc.Membership.SpareSerial(id), nil })
 }
 
-// passedOver returns the spares that wouldn't be promoted because they aren't ready (spec M11).
-func (lc LoopContext) passedOver() []module.MemberID {
-	return lc.MembershipReactor.PassedOver(lc.Local(membership.Name))
+// unreadySpares returns the spares that wouldn't be promoted because they aren't ready (spec M11).
+func (lc LoopContext) unreadySpares() []module.MemberID {
+	return lc.MembershipReactor.UnreadySpares(lc.Local(membership.Name))
 }
 
 func (v view) isSpare() bool {
@@ -42,7 +42,7 @@ func (lc LoopContext) IsUnusableSpare() bool { return lc.isSpare() && lc.Replica
 
 // spareHealthWait returns the reason this spare wouldn't be promoted, or the zero value.
 func (lc LoopContext) spareHealthWait(waits []Wait) module.Wait {
-	if !slices.Contains(lc.passedOver(), lc.Self) {
+	if !slices.Contains(lc.unreadySpares(), lc.Self) {
 		return module.Wait{}
 	}
 	if wait, ok := findWait(waits, membership.WaitSpareRestored, membership.WaitSpare); ok {

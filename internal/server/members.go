@@ -59,7 +59,7 @@ func (s *service) members(ctx context.Context) ([]*pb.Member, error) {
 		for _, n := range nodes {
 			m := s.memberMessage(s.newConverter(all.Directory), all.Links, role, n)
 			m.Connection = connections[n.ID]
-			m.PassedOver = slices.Contains(all.PassedOver, n.ID)
+			m.SpareNotReady = slices.Contains(all.UnreadySpares, n.ID)
 			members = append(members, m)
 		}
 	}

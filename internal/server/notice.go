@@ -82,7 +82,7 @@ func sparesText(pending []member.Peer) string {
 
 	var ready []string
 	for _, p := range pending {
-		if p.Spare && !p.PassedOver {
+		if p.Spare && !p.SpareNotReady {
 			ready = append(ready, p.Card.Name)
 		}
 	}

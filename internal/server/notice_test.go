@@ -79,7 +79,7 @@ func TestNoticeSaysWhatTheSparesWillDo(t *testing.T) {
 	}{
 		"a new member":     {member.Peer{Node: membership.Node{Card: card}}, warnMayBeAttacked, invite},
 		"a ready spare":    {member.Peer{Node: spare}, "member_timeout. Ready spares: erin.", promote},
-		"an unfit spare":   {member.Peer{Node: spare, PassedOver: true}, "No spare is ready.", invite},
+		"an unfit spare":   {member.Peer{Node: spare, SpareNotReady: true}, "No spare is ready.", invite},
 		"a promoted spare": {member.Peer{Node: promoted}, warnMayBeAttacked, promote},
 	}
 	dave := new(membership.Card)

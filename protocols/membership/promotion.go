@@ -32,7 +32,7 @@ func (r *Reactor) duePromotions(local module.Local) []message {
 		return nil
 	}
 
-	unwanted := slices.Concat(r.PassedOver(local), votedToRemove(local))
+	unwanted := slices.Concat(r.UnreadySpares(local), votedToRemove(local))
 	spares := r.state.spares().filter(func(n *Node) bool {
 		return !slices.Contains(unwanted, n.ID) && !r.state.isObsoleteSpare(n.ID)
 	})

@@ -157,8 +157,8 @@ func (r *Reactor) isMissingReport(local module.Local, spare module.MemberID) boo
 	return r.readiness.validUntil[spare] <= local.Now()
 }
 
-// PassedOver returns the spares that aren't ready, as far as this node knows (spec M11).
-func (r *Reactor) PassedOver(local module.Local) []module.MemberID {
+// UnreadySpares returns the spares that aren't ready, as far as this node knows (spec M11).
+func (r *Reactor) UnreadySpares(local module.Local) []module.MemberID {
 	return r.state.spares().filter(func(n *Node) bool {
 		return r.isMissingReport(local, n.ID) || !r.state.mayEnter(n.ID)
 	}).ids()

@@ -383,7 +383,7 @@ func TestMalformedReportIsAFault(t *testing.T) {
 			t.Errorf("faults for a %d-byte report = %v, want one", size, effects.Faults)
 		}
 	}
-	wantNodes(t, "the spares that are passed over", o.reactor.PassedOver(o), erin, frank)
+	wantNodes(t, "unready spares", o.reactor.UnreadySpares(o), erin, frank)
 }
 
 // asErin is the module.Local of the spare erin.
@@ -444,8 +444,8 @@ func TestSpareReportsOnlyWhileItCouldServe(t *testing.T) {
 func TestSpareKnowsThatAnotherSpareIsOff(t *testing.T) {
 	b, _ := newBenchWithSpares(t)
 	local := asErin{newObserver(b)}
-	wantNodes(t, "passed over while frank is offline", local.reactor.PassedOver(local), frank)
+	wantNodes(t, "unready spares while frank is offline", local.reactor.UnreadySpares(local), frank)
 
 	local.reactor.Handle(local, module.PeerUp{Peer: idOf(frank)})
-	wantNodes(t, "passed over while frank runs", local.reactor.PassedOver(local))
+	wantNodes(t, "unready spares while frank runs", local.reactor.UnreadySpares(local))
 }

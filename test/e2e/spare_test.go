@@ -66,7 +66,7 @@ func (h *hubs) admitSpare(name rune) {
 func (h *hubs) readySpares() int {
 	list, err := h.front.API.ListMembers(h.T.Context(), new(pb.ListMembersRequest))
 	h.check("list the members", err)
-	return xslices.Count(list.Members, func(m *pb.Member) bool { return m.Spare && !m.PassedOver })
+	return xslices.Count(list.Members, func(m *pb.Member) bool { return m.Spare && !m.SpareNotReady })
 }
 
 // awaitSuccessor keeps working until any spare has taken a member's seat.

@@ -208,7 +208,7 @@ func TestSparesTakeNoSeatWithoutALongSilence(t *testing.T) {
 	}
 }
 
-func TestSparesThatAreNotReadyArePassedOver(t *testing.T) {
+func TestUnreadySparesAreNotPromoted(t *testing.T) {
 	const long = 30 * shortDay
 	stories := map[string]struct {
 		funds *Funds

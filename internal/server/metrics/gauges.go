@@ -187,7 +187,7 @@ func (s *sample) collectSpares(ch chan<- prometheus.Metric) {
 	for _, m := range s.members.GetMembers() {
 		if m.Spare && isOpen {
 			count++
-			setFlag(ch, spareReady, !m.PassedOver, m.DisplayName)
+			setFlag(ch, spareReady, !m.SpareNotReady, m.DisplayName)
 		}
 	}
 	set(ch, spares, count)

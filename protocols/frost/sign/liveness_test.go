@@ -40,7 +40,7 @@ func TestTakeover(t *testing.T) {
 }
 
 // A member offers its nonces to the next coordinator as soon as the first one lags.
-func TestLaggingCoordinatorIsPassedOver(t *testing.T) {
+func TestLaggingCoordinatorIsSkipped(t *testing.T) {
 	for now, want := range map[protocols.Time]int{protocols.MinBound - 1: 1, protocols.MinBound: 2} {
 		w := newWorld(t, 4, 2, 3, nil)
 		m := w.nodes[1].M

@@ -25,7 +25,7 @@ func TestDashboardAndLibraryShowASpare(t *testing.T) {
 
 	status, err := p.cluster.Member("alice").Status(t.Context())
 	p.check("status", err)
-	if erin := status.PendingMembers[0]; !erin.Spare || !erin.PassedOver {
-		t.Errorf("pending member = %+v, want a spare that was passed over", erin)
+	if erin := status.PendingMembers[0]; !erin.Spare || !erin.SpareNotReady {
+		t.Errorf("pending member = %+v, want a spare that isn't ready", erin)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // RoleText formats a node's role, distinguishing spares from other pending members.
 func RoleText(m *pb.Member) string {
 	switch {
-	case m.PassedOver:
+	case m.SpareNotReady:
 		return "spare, not ready"
 	case m.Spare:
 		return "spare"

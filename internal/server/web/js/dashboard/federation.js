@@ -34,7 +34,7 @@ const memberRow = m => html`<li>
   <span class="dot ${mark(m)}"></span>
   <span class="grow"><b title=${idOf(m.name)}>${foreign(m.displayName)}</b>
     ${m.role === 'ROLE_MEMBER' ? '' : badge(m.spare ? 'spare' : enumText(m.role))}
-    ${m.passedOver ? html`<small class="warn">not ready</small>` : ''}
+    ${m.spareNotReady ? html`<small class="warn">not ready</small>` : ''}
     ${m.causes.length ? html`<small>${m.causes.map(causeText).join(', ')}</small>` : ''}</span>
   <span class="soft">${route(m)}</span></li>`;
 
