@@ -94,7 +94,7 @@ func (f *frozenLocal) obstacle(req *trackedRequest) (module.Wait, bool) {
 		return module.Wait{Reason: WaitMembership, Until: "the proposer and this node are both in the committee"}, true
 	}
 	if _, hasKey := f.key(req); !hasKey {
-		return module.Wait{Reason: WaitKey, Until: "the key becomes usable"}, true
+		return module.Wait{Reason: WaitKeyUnusable, Until: "the key becomes usable"}, true
 	}
 	return module.Wait{}, false
 }

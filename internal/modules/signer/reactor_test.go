@@ -257,7 +257,7 @@ func TestMemberWaitsForAnUnknownKey(t *testing.T) {
 		t.Helper()
 		behind.settle()
 		c.run(second)
-		behind.wantWait(id, WaitKey)
+		behind.wantWait(id, WaitKeyUnusable)
 		if got := verdictOf(proposer.wantState(id, Open), behind); got.Vote != RetryLater || len(behind.asked) > 0 {
 			t.Fatalf("verdict = %+v after %d validations, want RetryLater after none", got, len(behind.asked))
 		}

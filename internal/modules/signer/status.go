@@ -58,19 +58,19 @@ func Outcomes() []State {
 
 // Reasons for the [module.Wait] values reported by this package (spec G11).
 const (
-	WaitMembership = "signer_membership" // this member's log doesn't show the proposer or this node as a member
-	WaitKey        = "signer_key"        // this member's log doesn't show the key as usable
-	WaitPaused     = "signer_paused"     // this member is paused (spec G17)
-	WaitOldState   = "old_state"         // this member hasn't caught up with the log since it started
-	WaitQueue      = "signer_queue"      // the payload is being decoded, or the proposer has MaxValidations running
-	WaitValidator  = "signer_validator"  // this member's validator is running
-	WaitOperator   = "signer_operator"   // this member has no validator, and its operator hasn't answered
-	WaitRetry      = "signer_retry"      // this member's validator returned RetryLater
-	WaitApprovals  = "signer_approvals"  // the proposer hasn't received a threshold of approvals
-	WaitBinding    = "signer_binding"    // enough members approved, but the log hasn't bound the reference yet
-	WaitSignatures = "signer_signatures" // enough members approved, and signing is in progress
-	WaitProposer   = "signer_proposer"   // this member answered, but the proposer hasn't ended the request
-	WaitLimit      = "signer_limit"      // this member doesn't have the quota or disk space for more requests
+	WaitMembership  = "signer_membership" // this member's log doesn't show the proposer or this node as a member
+	WaitKeyUnusable = "key_unusable"      // this member's log doesn't show the key as usable
+	WaitPaused      = "signer_paused"     // this member is paused (spec G17)
+	WaitOldState    = "old_state"         // this member hasn't caught up with the log since it started
+	WaitQueue       = "signer_queue"      // the payload is being decoded, or the proposer has MaxValidations running
+	WaitValidator   = "signer_validator"  // this member's validator is running
+	WaitOperator    = "signer_operator"   // this member has no validator, and its operator hasn't answered
+	WaitRetry       = "signer_retry"      // this member's validator returned RetryLater
+	WaitApprovals   = "signer_approvals"  // the proposer hasn't received a threshold of approvals
+	WaitBinding     = "signer_binding"    // enough members approved, but the log hasn't bound the reference yet
+	WaitSignatures  = "signer_signatures" // enough members approved, and signing is in progress
+	WaitProposer    = "signer_proposer"   // this member answered, but the proposer hasn't ended the request
+	WaitLimit       = "signer_limit"      // this member doesn't have the quota or disk space for more requests
 )
 
 // A Status is a snapshot of what this member knows about a request. A member keeps its own requests for Retention after
