@@ -29,7 +29,7 @@ func shortBonds() funds.BondTerms {
 // mineAlone mines blocks without waiting for the members.
 func mineAlone(t *testing.T, c *frostfedtest.Cluster, blocks int) {
 	t.Helper()
-	_, err := c.Regtest().Mine(blocks, anybody)
+	_, err := c.Regtest().Mine(blocks, anyoneCanSpend)
 	must.Succeed(t, "Mine", err)
 }
 

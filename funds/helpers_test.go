@@ -35,8 +35,8 @@ func wantEqual[T comparable](t *testing.T, what string, got, want T) {
 	}
 }
 
-// anybody is an OP_TRUE script that receives the rewards of blocks mined directly by a test.
-var anybody = []byte{0x51}
+// anyoneCanSpend is an OP_TRUE script that receives the rewards of blocks mined directly by a test.
+var anyoneCanSpend = []byte{0x51}
 
 // newMember creates a data directory for a member that isn't part of a cluster.
 func newMember(t *testing.T, name, refundAddress string) (frostfed.Config, frostfed.Card) {

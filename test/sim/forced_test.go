@@ -155,8 +155,8 @@ func TestAdviceAfterARestoreDoesNotForkTheLog(t *testing.T) {
 			}
 			a.Run(i * 37 * Second)
 
-			isBack := a.bringBack()
-			if !isBack || !slices.Contains(a.steps, "deadlock") {
+			hasRecovered := a.recoverFederation()
+			if !hasRecovered || !slices.Contains(a.steps, "deadlock") {
 				t.Fatalf("the operators followed %q, want forced voting and no rescue", a.steps)
 			}
 			if !slices.Equal(a.ledger.entries[x.at.slot].encode(), x.hidden) {

@@ -122,14 +122,14 @@ func (s *scenario) cast() {
 			s.fragile = s.Nodes[i]
 			s.backup = s.Nodes[i].Backup()
 		} else {
-			s.Corrupt(s.Nodes[i], s.patientTactics()...)
+			s.Corrupt(s.Nodes[i], s.delayingTactics()...)
 		}
 	}
 }
 
-// patientTactics picks tactics for one faulty node. Costly tactics are rare, and never used in worlds with funds.
-func (s *scenario) patientTactics() []Tactic {
-	tactics := filter(PatientTactics(), func(t Tactic) bool {
+// delayingTactics picks tactics for one faulty node. Costly tactics are rare, and never used in worlds with funds.
+func (s *scenario) delayingTactics() []Tactic {
+	tactics := filter(DelayingTactics(), func(t Tactic) bool {
 		if !s.chance(2) {
 			return false
 		}
@@ -279,7 +279,7 @@ func (s *scenario) leave() {
 func (s *scenario) admitBlocker() {
 	if s.hasRoom() && len(s.staying()) >= 4 {
 		extra := pick(s.World, []Tactic{BroadcastToFew, BroadcastSelectively, CheatInKeyGeneration, KeepBusy, KeepBusy})
-		s.JoinFaulty(nil, append(s.patientTactics(), NeverAcknowledge, extra)...)
+		s.JoinFaulty(nil, append(s.delayingTactics(), NeverAcknowledge, extra)...)
 	}
 }
 
@@ -294,12 +294,12 @@ func (s *scenario) escalate() {
 	if s.chance(8) {
 		n.SwitchOff()
 	} else {
-		patient := s.patientTactics()
+		delaying := s.delayingTactics()
 		attack := pick(s.World, []Tactic{
 			AcknowledgeLast, NeverAcknowledge, BroadcastToFew, BroadcastSelectively, HideBehindBundles,
 			CheatInResharing, CheatInKeyGeneration, BroadcastTwice, SignBadly, VoteTwice,
 		})
-		s.Corrupt(n, append(patient, attack)...)
+		s.Corrupt(n, append(delaying, attack)...)
 	}
 
 	s.leaving = append(s.leaving, n)

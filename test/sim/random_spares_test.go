@@ -86,7 +86,7 @@ func (s *spareScenario) restock() {
 	for len(s.stock()) < 2 {
 		spare := s.Spare()
 		if s.faults()+len(colluders(s.stock())) < s.Committee().MaxFaulty() && s.chance(2) {
-			s.Corrupt(spare, s.patientTactics()...)
+			s.Corrupt(spare, s.delayingTactics()...)
 			s.faultySpares++
 		}
 		s.Settle()
@@ -114,7 +114,7 @@ func (s *spareScenario) loseByFault() {
 	}
 
 	tactic := pick(s.World, []Tactic{NeverAcknowledge, BroadcastToFew, CheatInKeyGeneration, CheatInKeyGeneration})
-	s.Corrupt(n, append(s.patientTactics(), tactic)...)
+	s.Corrupt(n, append(s.delayingTactics(), tactic)...)
 	s.Rotate()
 	s.noteLoss(n, tactic.Name)
 	if tactic.Name != CheatInKeyGeneration.Name { // A member that stalls but answers needs a vote.

@@ -742,10 +742,10 @@ func TestRandomWorldsWithSkips(t *testing.T) {
 			if founders == 3*protocols.MaxFaulty(founders)+1 { // Otherwise, a conviction starts a reconfiguration.
 				blocking = append(blocking, CheatInResharing, afterSkip(CheatInKeyGeneration))
 			}
-			patient := filter(PatientTactics(), func(tactic Tactic) bool { return !tactic.isCostly })
+			delaying := filter(DelayingTactics(), func(tactic Tactic) bool { return !tactic.isCostly })
 			honest := w.Nodes[protocols.MaxFaulty(founders):]
 			for _, n := range w.Nodes[:protocols.MaxFaulty(founders)] {
-				w.Corrupt(n, pick(w, blocking), pick(w, blocking), pick(w, patient))
+				w.Corrupt(n, pick(w, blocking), pick(w, blocking), pick(w, delaying))
 			}
 
 			requestKey(w)

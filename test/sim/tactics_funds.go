@@ -22,7 +22,7 @@ import (
 
 // This file contains the adversary's attacks on funds.
 
-// FundsTactics returns the patient tactics for a world with funds.
+// FundsTactics returns the delaying tactics for a world with funds.
 func FundsTactics() []Tactic {
 	return []Tactic{BankSignatures, Pin, MisreportFees, GrabAddresses, Embezzle, Exit}
 }

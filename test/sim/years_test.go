@@ -96,7 +96,7 @@ func TestChangesWaitForAnExpiredSweep(t *testing.T) {
 
 // years is the world of TestYears.
 type years struct {
-	*advised
+	*adviceFollowers
 
 	// leaver is the member that has asked to leave and still has its seat, or nil.
 	leaver *Node
@@ -119,7 +119,7 @@ func newYears(t *testing.T) *years {
 	w.NewKey("c", rfc9591.Ed25519, keys.Options{Majority: true})
 	w.Settle()
 
-	y := &years{advised: advise(w)}
+	y := &years{adviceFollowers: advise(w)}
 	y.admitSpares()
 	y.Mine(chainstate.SafeDepth)
 	return y

@@ -201,7 +201,7 @@ func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 	case isOld && len(r.Stuck[kind]) > 0:
 		return r.render(levelProblem, "deadlock", "the log is stalled, and "+old, r.deadlockAdvice(absent), absent...)
 	case isOld && len(absent) > 0 && isVoteNeeded:
-		action := steps(bringBack, r.forkRiskStep(), followGuide, "see 'frostfed admin force-voting --help'")
+		action := steps(tryStarting, r.forkRiskStep(), followGuide, "see 'frostfed admin force-voting --help'")
 		return r.render(levelProblem, kind, old, action, absent...)
 	case isOld:
 		return r.render(levelProblem, kind, old,
@@ -227,7 +227,7 @@ func (r report) diagnoseSeatedRestoredSpare(absent []module.MemberID) Diagnosis 
 
 // Steps to take before forced voting.
 const (
-	bringBack   = "{operators} must start the daemon; continue only if that's impossible"
+	tryStarting = "{operators} must start the daemon; continue only if that's impossible"
 	followGuide = "everyone must pause and stop their applications; follow docs/operations/force-voting.md"
 )
 
@@ -242,7 +242,7 @@ func (r report) forkRiskStep() string {
 func (r report) deadlockAdvice(absent []module.MemberID) string {
 	var advice []string
 	if len(absent) > 0 {
-		advice = append(advice, bringBack)
+		advice = append(advice, tryStarting)
 	}
 	advice = append(advice,
 		fmt.Sprintf("ask everyone who hasn't restored whether their log is also stalled at %d entries", r.Log.Slot),

@@ -12,7 +12,7 @@ import (
 )
 
 func TestSharesAndProofsAreRefusedWithTheReason(t *testing.T) {
-	keys := duelKeys(t)
+	keys := keysByScheme(t)
 	taproot := oneProof(t, keys["bip445"])
 	ed := oneProof(t, keys["rfc9591"])
 

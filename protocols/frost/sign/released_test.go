@@ -13,7 +13,7 @@ import (
 // of earlier releases; see docs/development/releasing.md. Each file holds a correct answer in the form of a proof, and
 // must never be recorded again.
 func TestHonestAnswersOfEarlierReleasesConvictNobody(t *testing.T) {
-	for scheme := range duelKeys(t) {
+	for scheme := range keysByScheme(t) {
 		proof, err := os.ReadFile("testdata/honest-0.2.0-" + scheme + ".bin")
 		must.Do(t, err)
 		// The reason shows that the file passes all other checks. It changes with the tag of digestItems.

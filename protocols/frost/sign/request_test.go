@@ -137,21 +137,21 @@ func TestConcurrentRequestsUseTheirOwnKeys(t *testing.T) {
 // again before the job finishes.
 func TestCancelDiscardsRunningSignature(t *testing.T) {
 	for _, first := range []int{0, maxBatch} {
-		d := newDuel(t, dealBitcoin(1, 2, 3, all(3)), 1)
-		items := slices.Repeat(d.items, first+1)
-		d.signer.Approve(d.Now, d.id, d.keys[1].ID, items, name(0))
-		ready, _ := d.ask(0, message{kind: kindNeed, batch: batchID{d.id, first}})
-		d.signer.inlineLimit = 0
-		msg := d.craft(ready[0])
-		signing := d.signer.Step(d.Now, name(0), msg.encode())
+		tm := newTwoMembers(t, dealBitcoin(1, 2, 3, all(3)), 1)
+		items := slices.Repeat(tm.items, first+1)
+		tm.signer.Approve(tm.Now, tm.id, tm.keys[1].ID, items, name(0))
+		ready, _ := tm.ask(0, message{kind: kindNeed, batch: batchID{tm.id, first}})
+		tm.signer.inlineLimit = 0
+		msg := tm.craft(ready[0])
+		signing := tm.signer.Step(tm.Now, name(0), msg.encode())
 		if len(signing.Work) != 1 {
 			t.Fatalf("SIGN started %d jobs, want 1", len(signing.Work))
 		}
 
-		d.signer.Cancel(d.Now, d.id)
-		d.signer.Approve(d.Now, d.id, d.keys[1].ID, items, name(0))
+		tm.signer.Cancel(tm.Now, tm.id)
+		tm.signer.Approve(tm.Now, tm.id, tm.keys[1].ID, items, name(0))
 
-		if got, _ := d.answers(0, signing); len(got) > 0 {
+		if got, _ := tm.answers(0, signing); len(got) > 0 {
 			t.Errorf("batch at item %d: answers = %v, want none", first, kinds(got))
 		}
 	}
@@ -159,32 +159,32 @@ func TestCancelDiscardsRunningSignature(t *testing.T) {
 
 // Batches finish in any order, so Cancel must also stop the ones that follow a signed batch.
 func TestCancelAfterASignedBatchDiscardsRunningSignature(t *testing.T) {
-	d := newDuel(t, dealBitcoin(1, 2, 3, all(3)), 1)
-	w := newKeyWorld(t, 1, d.keys, nil)
-	w.approveAll(reqID(9), d.items)
+	tm := newTwoMembers(t, dealBitcoin(1, 2, 3, all(3)), 1)
+	w := newKeyWorld(t, 1, tm.keys, nil)
+	w.approveAll(reqID(9), tm.items)
 	w.Run(1_000)
 	signatures := slices.Repeat(w.nodes[0].signed[reqID(9)], maxBatch)
 
 	// The first of two batches is signed.
-	d.signer.inlineLimit = 1 << 20
-	d.signer.Approve(d.Now, d.id, d.keys[1].ID, slices.Repeat(d.items, maxBatch+1), name(0))
-	d.ask(0, message{kind: kindDone, batch: batchID{d.id, 0}, list: signatures})
-	if left := d.signer.requests[d.id].left; left != 1 {
+	tm.signer.inlineLimit = 1 << 20
+	tm.signer.Approve(tm.Now, tm.id, tm.keys[1].ID, slices.Repeat(tm.items, maxBatch+1), name(0))
+	tm.ask(0, message{kind: kindDone, batch: batchID{tm.id, 0}, list: signatures})
+	if left := tm.signer.requests[tm.id].left; left != 1 {
 		t.Fatalf("%d batches are left, want 1", left)
 	}
 
 	// The second one's partial signature is still being computed.
-	ready, _ := d.ask(0, message{kind: kindNeed, batch: batchID{d.id, maxBatch}})
-	d.signer.inlineLimit = 0
-	msg := d.craft(ready[0])
-	signing := d.signer.Step(d.Now, name(0), msg.encode())
+	ready, _ := tm.ask(0, message{kind: kindNeed, batch: batchID{tm.id, maxBatch}})
+	tm.signer.inlineLimit = 0
+	msg := tm.craft(ready[0])
+	signing := tm.signer.Step(tm.Now, name(0), msg.encode())
 	if len(signing.Work) != 1 {
 		t.Fatalf("SIGN started %d jobs, want 1", len(signing.Work))
 	}
 
-	d.signer.Cancel(d.Now, d.id)
+	tm.signer.Cancel(tm.Now, tm.id)
 
-	if got, _ := d.answers(0, signing); len(got) > 0 {
+	if got, _ := tm.answers(0, signing); len(got) > 0 {
 		t.Errorf("answers = %v, want none", kinds(got))
 	}
 }

@@ -21,9 +21,9 @@ const (
 	maxLooks  = 30
 )
 
-// advised models operators who only do what their nodes' status tells them to (R10). They can call each other to find
-// out what another screen shows and whether another machine can be started.
-type advised struct {
+// adviceFollowers models operators who only do what their nodes' status tells them to (R10). They can call each other
+// to find out what another screen shows and whether another machine can be started.
+type adviceFollowers struct {
 	*World
 
 	// removes makes the operators choose the removal wherever a notice offers one.
@@ -60,8 +60,8 @@ func (s screen) shows(kind string) bool {
 }
 
 // advise adds operators who follow the status advice to a world. It replaces w.OnEvent.
-func advise(w *World) *advised {
-	a := &advised{World: w, monitors: make(map[*process]*member.Monitor)}
+func advise(w *World) *adviceFollowers {
+	a := &adviceFollowers{World: w, monitors: make(map[*process]*member.Monitor)}
 	w.OnEvent = func(n *Node, event module.Event) {
 		if m := a.monitors[n.process]; m != nil {
 			m.Handle(event)
@@ -70,17 +70,17 @@ func advise(w *World) *advised {
 	return a
 }
 
-// bringBack follows the advice until the federation works, and reports whether it does. It returns false if a status
-// directs the operators to the rescue procedure, and fails the test if that was unnecessary or the advice leads
+// recoverFederation follows the advice until the federation works, and reports whether it does. It returns false if a
+// status directs the operators to the rescue procedure, and fails the test if that was unnecessary or the advice leads
 // nowhere.
-func (a *advised) bringBack() bool {
+func (a *adviceFollowers) recoverFederation() bool {
 	if !slices.ContainsFunc(a.Members(), func(n *Node) bool { return !n.isGone }) {
 		return false // No member is left to show a status.
 	}
 
-	isBack := a.followAdvice(maxLooks)
-	if isBack || slices.Contains(a.steps, "rescue") {
-		return isBack
+	hasRecovered := a.followAdvice(maxLooks)
+	if hasRecovered || slices.Contains(a.steps, "rescue") {
+		return hasRecovered
 	}
 
 	for _, n := range a.Nodes {
@@ -92,15 +92,15 @@ func (a *advised) bringBack() bool {
 	return false
 }
 
-// followAdvice is like bringBack, but the operators may give up after the given number of status checks.
-func (a *advised) followAdvice(looks int) bool {
+// followAdvice is like recoverFederation, but the operators may give up after the given number of status checks.
+func (a *adviceFollowers) followAdvice(looks int) bool {
 	if len(a.steps) == 0 {
 		a.firstProposal = len(a.proposals)
 	}
 
 	for a.looksLeft = looks; a.looksLeft > 0; a.looksLeft-- {
 		a.look()
-		if a.isBack() {
+		if a.hasRecovered() {
 			return true
 		}
 
@@ -122,7 +122,7 @@ func (a *advised) followAdvice(looks int) bool {
 }
 
 // look runs 'frostfed status' at every node.
-func (a *advised) look() {
+func (a *adviceFollowers) look() {
 	for _, n := range filter(a.Nodes, func(n *Node) bool { return n.process != nil }) {
 		if a.monitors[n.process] == nil {
 			cfg := core.Config{Charter: a.Charter, Keys: n.keys, Invitation: n.invitation, Date: a.date}
@@ -150,13 +150,13 @@ func (a *advised) look() {
 	}
 }
 
-// isBack reports whether all ceremonies have finished, and every honest member is voting and problem-free.
-func (a *advised) isBack() bool {
+// hasRecovered reports whether all ceremonies have finished, and every honest member is voting and problem-free.
+func (a *adviceFollowers) hasRecovered() bool {
 	return a.ledger.targetCommittee == nil && !slices.ContainsFunc(a.Members(), a.needsAttention)
 }
 
 // needsAttention reports whether a member shows no status, or is honest and still has a problem or unfinished work.
-func (a *advised) needsAttention(n *Node) bool {
+func (a *adviceFollowers) needsAttention(n *Node) bool {
 	s, ok := a.screens[n]
 	if !ok {
 		return true
@@ -170,7 +170,7 @@ func (a *advised) needsAttention(n *Node) bool {
 }
 
 // act follows the first persistent diagnosis that gives someone something to do. The operators then check again.
-func (a *advised) act() {
+func (a *adviceFollowers) act() {
 	for _, n := range a.Nodes {
 		for _, d := range a.screens[n].diagnoses {
 			isLasting := a.screens[n].shows(d.Kind) && a.last[n].shows(d.Kind)
@@ -191,7 +191,7 @@ func (a *advised) act() {
 
 // follow does what a diagnosis at a node says, and reports whether there was anything to do.
 // Each remedy reports the same, so a remedy after || is tried only if the one before it had nothing to do.
-func (a *advised) follow(n *Node, kind string, named []*Node) bool {
+func (a *adviceFollowers) follow(n *Node, kind string, named []*Node) bool {
 	switch kind {
 	case "member_away", "pending_member_away", "founders_missing", "not_voting":
 		return startAll(named)
@@ -234,14 +234,14 @@ func startAll(nodes []*Node) bool {
 }
 
 // rescue records that the operators give up on the log and turn to their backups. That always counts as acting.
-func (a *advised) rescue() bool {
+func (a *adviceFollowers) rescue() bool {
 	a.steps = append(a.steps, "rescue")
 	return true
 }
 
 // forceVoting forces a member to vote if all non-restored members are stuck at its entry, and any earlier forced voting
 // has already taken effect.
-func (a *advised) forceVoting(n *Node) bool {
+func (a *adviceFollowers) forceVoting(n *Node) bool {
 	mustSkipRound := func(m *Node) bool {
 		reasons := errors.Join(a.last[m].Log.NotVoting, a.screens[m].Log.NotVoting)
 		return m.IsHonest() && errors.Is(reasons, consensus.ErrForced)
@@ -271,7 +271,7 @@ func (a *advised) forceVoting(n *Node) bool {
 }
 
 // rejoin starts a node with an invitation from another member.
-func (a *advised) rejoin(n *Node) bool {
+func (a *adviceFollowers) rejoin(n *Node) bool {
 	issuer := n.nextIssuer()
 	if !issuer.canInvite() {
 		return startAll(a.Members()) || a.rescue()
@@ -288,7 +288,7 @@ func (a *advised) rejoin(n *Node) bool {
 }
 
 // unseat replaces members, or votes for every removal offered by a node's notices.
-func (a *advised) unseat(n *Node, members []*Node) bool {
+func (a *adviceFollowers) unseat(n *Node, members []*Node) bool {
 	if a.screens[n].HealthWait.Reason != "" && a.screens[n].Committee.Number > 0 {
 		return false // The status shows first why no vote can pass.
 	}
