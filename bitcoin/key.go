@@ -55,6 +55,9 @@ func (p Path) check() error {
 	return nil
 }
 
+// A PublicKey is a compressed secp256k1 public key.
+type PublicKey [33]byte
+
 // A Key is a threshold public key that derives addresses for one network using unhardened BIP 32 derivation. It's
 // immutable and safe for concurrent use.
 type Key struct {
@@ -78,13 +81,12 @@ type node struct {
 
 // ChainCode returns the BIP 32 chain code for a federation's key: the tagged hash of the federation ID and the key.
 // This gives two federations different addresses even if they hold the same key, without using any space on chain.
-func ChainCode(federation [32]byte, key [33]byte) [32]byte {
+func ChainCode(federation [32]byte, key PublicKey) [32]byte {
 	return *chainhash.TaggedHash([]byte("frostfed/v1/chain code"), federation[:], key[:])
 }
 
-// NewKey returns the Key for the compressed threshold public key pub. It returns an error if the network is unknown or
-// pub is not a point on the curve.
-func NewKey(network Network, pub [33]byte, chainCode [32]byte) (Key, error) {
+// NewKey returns the Key for a threshold public key, or an error if the network is unknown or pub isn't on the curve.
+func NewKey(network Network, pub PublicKey, chainCode [32]byte) (Key, error) {
 	if network == 0 {
 		return Key{}, ErrNoNetwork
 	}
@@ -103,8 +105,8 @@ func NewKey(network Network, pub [33]byte, chainCode [32]byte) (Key, error) {
 	return k, nil
 }
 
-// PublicKey returns the untweaked, compressed threshold public key.
-func (k Key) PublicKey() [33]byte { return k.root.point.bytes() }
+// PublicKey returns the untweaked threshold public key.
+func (k Key) PublicKey() PublicKey { return k.root.point.bytes() }
 
 // Xpub returns the BIP 32 serialization of the key. Its depth, parent fingerprint and child number are 0 (BIP 328).
 func (k Key) Xpub() string {

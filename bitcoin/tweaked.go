@@ -22,7 +22,7 @@ const (
 type Root struct{ node node }
 
 // NewRoot returns the Root for a compressed public key, or an error if public isn't a point on the curve.
-func NewRoot(public [33]byte, chainCode [32]byte) (Root, error) {
+func NewRoot(public PublicKey, chainCode [32]byte) (Root, error) {
 	p, err := parsePoint(public)
 	if err != nil {
 		return Root{}, fmt.Errorf("threshold key: %w", err)

@@ -116,7 +116,7 @@ func (f *File) ChainCode(key Key) [32]byte {
 	if key.Suite != reshare.Bitcoin || len(key.Public) != 33 {
 		return [32]byte{}
 	}
-	return bitcoin.ChainCode(f.Federation, [33]byte(key.Public))
+	return bitcoin.ChainCode(f.Federation, bitcoin.PublicKey(key.Public))
 }
 
 // Root returns a Bitcoin key in the form used to derive its addresses. It returns an error if the key uses another
@@ -125,7 +125,7 @@ func (f *File) Root(key Key) (bitcoin.Key, error) {
 	if key.Suite != reshare.Bitcoin || len(key.Public) != 33 {
 		return bitcoin.Key{}, fmt.Errorf("key %q is not a Bitcoin key", key.Name)
 	}
-	return bitcoin.NewKey(f.Network, [33]byte(key.Public), f.ChainCode(key))
+	return bitcoin.NewKey(f.Network, bitcoin.PublicKey(key.Public), f.ChainCode(key))
 }
 
 // Key returns the key with the given public key.

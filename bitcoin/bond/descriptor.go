@@ -38,7 +38,7 @@ type Descriptor struct {
 	Previous [32]byte
 
 	// Key is the treasury key that controls the state output and the bonds.
-	Key [33]byte
+	Key bitcoin.PublicKey
 
 	// Committee is the number of the committee that generated Key, and Members lists its members, who don't necessarily
 	// have bonds. Members is only empty in the descriptor that closes the federation.
@@ -89,7 +89,7 @@ type Deposit struct {
 	OutPoint wire.OutPoint
 
 	// Key is the treasury key that the deposit was paid to.
-	Key [33]byte
+	Key bitcoin.PublicKey
 }
 
 // A Refund is a bond being paid back, minus the penalty for any offense.

@@ -41,8 +41,8 @@ func holderOf(node int) bond.Holder {
 	return bond.Holder{Name: fmt.Sprint("node", node), Identity: [32]byte{byte(node)}, BondKey: [32]byte(key[1:])}
 }
 
-func treasuryKey(committee uint32) [33]byte {
-	return [33]byte(moduletest.TreasurySecret(committee).PubKey().SerializeCompressed())
+func treasuryKey(committee uint32) bitcoin.PublicKey {
+	return bitcoin.PublicKey(moduletest.TreasurySecret(committee).PubKey().SerializeCompressed())
 }
 
 // A history simulates a federation of four founders. It holds the treasury's secret keys itself.
@@ -129,7 +129,7 @@ func (h *history) sign(tx *wire.MsgTx, inputs []bond.UTXO) *wire.MsgTx {
 	hashes := txscript.NewTxSigHashes(tx, prevouts)
 	for i, in := range inputs {
 		output := must.Get(in.Lock.Output())
-		committee := slices.Index([][33]byte{{}, treasuryKey(1), treasuryKey(2)}, in.Lock.Key)
+		committee := slices.Index([]bitcoin.PublicKey{{}, treasuryKey(1), treasuryKey(2)}, in.Lock.Key)
 		message := must.Get(txscript.CalcTaprootSignatureHash(hashes, h.hashTypes[i], tx, i, prevouts))
 		item := module.SigningItem{Message: message, Tweaks: output.Tweaks, XOnly: output.XOnly}
 		tx.TxIn[i].Witness = wire.TxWitness{moduletest.Sign(moduletest.TreasurySecret(uint32(committee)), item)}

@@ -53,7 +53,7 @@ func TestBondTxsAreRefusedWithTheReason(t *testing.T) {
 		change(next.Descriptor)
 		return build(next)
 	}
-	donate := func(value bitcoin.Sat, key [33]byte) error {
+	donate := func(value bitcoin.Sat, key bitcoin.PublicKey) error {
 		next := h.next()
 		next.Donations = []bond.Donation{{Value: value, Key: key}}
 		return build(next)
@@ -76,7 +76,7 @@ func TestBondTxsAreRefusedWithTheReason(t *testing.T) {
 			d.Refunds = []bond.Refund{{Bond: d.Bonds[0], Offense: bond.Equivocation + 1}}
 			d.Bonds = d.Bonds[1:]
 		}), "refund 0"},
-		{"a donation without a key", donate(1000, [33]byte{}), "has no treasury key"},
+		{"a donation without a key", donate(1000, bitcoin.PublicKey{}), "has no treasury key"},
 		{"a negative donation", donate(-1, treasuryKey(1)), "has invalid amount -"},
 		{"a huge donation", donate(bitcoin.MaxMoney, treasuryKey(1)), "invalid amount " + bitcoin.MaxMoney.String()},
 	})

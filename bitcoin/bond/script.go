@@ -26,7 +26,7 @@ type Lock struct {
 
 	// Key is the treasury key, which can spend the output at any time. The output's internal key is derived from Key,
 	// ChainCode and Path.
-	Key       [33]byte
+	Key       bitcoin.PublicKey
 	ChainCode [32]byte
 	Path      bitcoin.Path
 
@@ -37,7 +37,7 @@ type Lock struct {
 }
 
 // DepositLock returns the lock for a deposit, given the treasury key and the owner's bond key.
-func (f *Federation) DepositLock(key [33]byte, owner [32]byte) Lock {
+func (f *Federation) DepositLock(key bitcoin.PublicKey, owner [32]byte) Lock {
 	return Lock{
 		Network:   f.Network,
 		Key:       key,
@@ -49,7 +49,7 @@ func (f *Federation) DepositLock(key [33]byte, owner [32]byte) Lock {
 }
 
 // DonationLock returns the lock that anyone can pay to top up the fee reserve.
-func (f *Federation) DonationLock(key [33]byte) Lock {
+func (f *Federation) DonationLock(key bitcoin.PublicKey) Lock {
 	return Lock{Network: f.Network, Key: key, ChainCode: bitcoin.ChainCode(f.ID, key), Path: DonationPath}
 }
 

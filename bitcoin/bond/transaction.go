@@ -41,7 +41,7 @@ type Donation struct {
 	Value    bitcoin.Sat
 
 	// Key is the treasury key that the donation was paid to.
-	Key [33]byte
+	Key bitcoin.PublicKey
 }
 
 // Layout reads or writes the donation. It's for packages in this module that embed it in their own encodings.
@@ -203,7 +203,7 @@ func checkInputs(inputs []UTXO) error {
 		if seen[in.OutPoint] {
 			return fmt.Errorf("%w: spends %v twice", ErrTransaction, in.OutPoint)
 		}
-		if in.Lock.Key == [33]byte{} {
+		if in.Lock.Key == (bitcoin.PublicKey{}) {
 			return fmt.Errorf("%w: input %v has no treasury key", ErrTransaction, in.OutPoint)
 		}
 		if !in.Value.Valid() || total+in.Value > bitcoin.MaxMoney {

@@ -53,7 +53,7 @@ func (f *Federation) Verify(proofs []*Proof, headers Headers) ([]Verified, error
 
 	var history []Verified
 	var previous *State
-	committees := make(map[[33]byte]uint32) // the committee that generated each key
+	committees := make(map[bitcoin.PublicKey]uint32) // the committee that generated each key
 	for i, p := range proofs {
 		v, err := f.verifyTransaction(previous, p, headers)
 		if err != nil {

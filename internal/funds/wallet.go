@@ -232,7 +232,7 @@ type ChainStatus struct {
 
 	// Keys lists the live treasury keys, oldest first. CurrentKey is zero until setup is complete.
 	Keys       []bitcoin.Key
-	CurrentKey [33]byte
+	CurrentKey bitcoin.PublicKey
 }
 
 // ChainStatus returns the current status of the chain and wallet.

@@ -176,5 +176,5 @@ func (s *service) root(key keys.Key) (bitcoin.Key, error) {
 	if err != nil {
 		return bitcoin.Key{}, err
 	}
-	return bitcoin.NewKey(network, [33]byte(key.Public), key.ChainCode)
+	return bitcoin.NewKey(network, bitcoin.PublicKey(key.Public), key.ChainCode)
 }

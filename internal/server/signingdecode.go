@@ -45,7 +45,7 @@ func decodedPayload(network bitcoin.Network, payload signer.Payload, d *signer.D
 	if err != nil {
 		return nil, err
 	}
-	root, err := bitcoin.NewRoot([33]byte(d.Key.Public), d.Key.ChainCode)
+	root, err := bitcoin.NewRoot(bitcoin.PublicKey(d.Key.Public), d.Key.ChainCode)
 	if err != nil {
 		return nil, err
 	}

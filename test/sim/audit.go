@@ -113,7 +113,7 @@ func (a *audit) record(event module.Event) {
 
 // addKey derives the addresses of a new key. The UTXOs of all older keys must now be swept (L4).
 func (a *audit) addKey(key keys.Key) {
-	a.keys = append(a.keys, must.Get(bitcoin.NewKey(bitcoin.Regtest, [33]byte(key.Public), key.ChainCode)))
+	a.keys = append(a.keys, must.Get(bitcoin.NewKey(bitcoin.Regtest, bitcoin.PublicKey(key.Public), key.ChainCode)))
 	for _, utxo := range a.unspent(treasury.Name) {
 		a.requireSweep(utxo.OutPoint, utxo.Value)
 	}

@@ -33,11 +33,11 @@ func parseOutPoint(text string) (wire.OutPoint, error) {
 	return wire.OutPoint{Hash: txid, Index: uint32(index)}, nil
 }
 
-func parseTreasuryKey(key []byte) ([33]byte, error) {
+func parseTreasuryKey(key []byte) (bitcoin.PublicKey, error) {
 	if len(key) != 33 {
-		return [33]byte{}, rpc.Invalid("treasury_key is %d bytes, expected 33", len(key))
+		return bitcoin.PublicKey{}, rpc.Invalid("treasury_key is %d bytes, expected 33", len(key))
 	}
-	return [33]byte(key), nil
+	return bitcoin.PublicKey(key), nil
 }
 
 // address returns the address for script, or "" if script is empty.

@@ -308,7 +308,7 @@ func (b *bank) testImport(t *testing.T) {
 	s := b.status(t)
 	id, err := hex.DecodeString(rpctest.Call(t, b.one.GetStatus, new(pb.GetStatusRequest)).FederationId)
 	must.Succeed(t, "decode the federation's ID", err)
-	public := [33]byte(s.TreasuryKeys[0].PublicKey)
+	public := bitcoin.PublicKey(s.TreasuryKeys[0].PublicKey)
 	key, err := bitcoin.NewKey(bitcoin.Regtest, public, bitcoin.ChainCode([32]byte(id), public))
 	must.Succeed(t, "make the treasury key", err)
 	far, err := key.Derive(bitcoin.Path{Index: 50_000})

@@ -38,12 +38,12 @@ func (b *Bitcoin) AddToRecovery(f *recovery.File) {
 			continue
 		}
 
-		extents, isUsable := usable[[33]byte(key.Public)]
+		extents, isUsable := usable[bitcoin.PublicKey(key.Public)]
 		if !isUsable {
 			extents = b.Chain.SharedExtents()
 		}
 		f.Keys[i].Branches = roundedBranches(extents)
-		f.Keys[i].Superseded = isUsable && [33]byte(key.Public) != current.PublicKey()
+		f.Keys[i].Superseded = isUsable && bitcoin.PublicKey(key.Public) != current.PublicKey()
 	}
 
 	if b.Bonds != nil {

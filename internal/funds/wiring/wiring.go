@@ -88,7 +88,7 @@ type Bitcoin struct {
 	BondsReactor *bonds.Reactor
 
 	// BondKey is the compressed public key that can withdraw this member's bond. It's zero if Bonds is nil.
-	BondKey [33]byte
+	BondKey bitcoin.PublicKey
 
 	// Hub and HubReactor are nil unless the charter includes the hub module.
 	Hub        *hub.Module

@@ -196,7 +196,7 @@ func (m *Module) finish(env module.Env) {
 		key.Record = c.sessions[0].record
 	}
 	if key.Suite == Bitcoin {
-		key.ChainCode = bitcoin.ChainCode(committee.Federation, [33]byte(key.Public))
+		key.ChainCode = bitcoin.ChainCode(committee.Federation, bitcoin.PublicKey(key.Public))
 	}
 
 	m.keys = append(m.keys, key)

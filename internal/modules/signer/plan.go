@@ -65,7 +65,7 @@ func newPlan(key keys.Key, payload Payload) (*plan, error) {
 		return p, nil
 	}
 
-	root, err := bitcoin.NewRoot([33]byte(key.Public), key.ChainCode)
+	root, err := bitcoin.NewRoot(bitcoin.PublicKey(key.Public), key.ChainCode)
 	if err != nil {
 		return nil, err
 	}

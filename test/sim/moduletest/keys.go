@@ -110,7 +110,7 @@ func (k keysModule) Decide(env module.Env, p module.Motion) error {
 func (k keysModule) OnHandover(env module.Env) {
 	committee := env.Committee()
 	public := TreasurySecret(committee.Number).PubKey().SerializeCompressed()
-	key := treasuryKey(committee.Number, public, bitcoin.ChainCode(committee.Federation, [33]byte(public)))
+	key := treasuryKey(committee.Number, public, bitcoin.ChainCode(committee.Federation, bitcoin.PublicKey(public)))
 	k.live = append(k.live, key)
 	env.Emit(keys.KeyCreated{Key: key})
 }

@@ -88,7 +88,7 @@ func keyOf(network bitcoin.Network, descriptor string) (bitcoin.Key, error) {
 	if err != nil {
 		return bitcoin.Key{}, fmt.Errorf("parse key descriptor: %w", err)
 	}
-	return bitcoin.NewKey(network, [33]byte(public.SerializeCompressed()), [32]byte(xpub.ChainCode()))
+	return bitcoin.NewKey(network, bitcoin.PublicKey(public.SerializeCompressed()), [32]byte(xpub.ChainCode()))
 }
 
 // HexFingerprint returns the BIP 32 fingerprint that the wallet uses to identify its signer.

@@ -34,7 +34,7 @@ type account struct {
 	// addresses lists every deposit script offered for this bond key, oldest first, unless a later admission has taken
 	// them over. They stay watched. key is the treasury key for the last script, or zero.
 	addresses [][]byte
-	key       [33]byte
+	key       bitcoin.PublicKey
 
 	// The UTXOs at these addresses, as classified by the last scan. deposit is the one that will become the node's
 	// bond, or zero. surplus lists the largest of the rest, in descending order of value.
@@ -169,7 +169,7 @@ func (m *Module) shouldPayDeposit(a *account) bool {
 
 // owesDeposit reports whether a node needs a bond and has no deposit, even though there's a treasury key to pay.
 func (m *Module) owesDeposit(a *account) bool {
-	hasKey := m.key != [33]byte{}
+	hasKey := m.key != bitcoin.PublicKey{}
 	hasDeposit := a.deposit != wire.OutPoint{}
 	return hasKey && !hasDeposit && m.needsBond(a)
 }

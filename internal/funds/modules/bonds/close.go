@@ -60,7 +60,7 @@ func (m *Module) checkClose(p module.Motion) error {
 }
 
 func (m *Module) isDonationScript(script []byte) bool {
-	return slices.ContainsFunc(m.chain.TreasuryKeys(), func(key [33]byte) bool {
+	return slices.ContainsFunc(m.chain.TreasuryKeys(), func(key bitcoin.PublicKey) bool {
 		output, _ := m.federation.DonationLock(key).Output() // treasury keys are always on the curve
 		return bytes.Equal(output.Script, script)
 	})

@@ -102,7 +102,7 @@ type state struct {
 	donations []bond.Donation
 
 	// key is the treasury key used for new deposit addresses. It's zero until there is one.
-	key [33]byte
+	key bitcoin.PublicKey
 
 	// scannedRevision is the chain's revision when its outputs were last scanned, or needsScan.
 	scannedRevision uint64

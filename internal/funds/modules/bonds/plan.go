@@ -100,7 +100,7 @@ func (m *Module) plan(committee module.Committee) (bond.Transaction, error) {
 		return bond.Transaction{}, errKeyNotReady
 	}
 
-	d := &bond.Descriptor{Federation: m.federation.ID, Key: [33]byte(key.Public), Committee: committee.Number}
+	d := &bond.Descriptor{Federation: m.federation.ID, Key: bitcoin.PublicKey(key.Public), Committee: committee.Number}
 	isLast := m.isClosingTxDue()
 	m.listBonds(d, last, isLast)
 	t := bond.Transaction{Descriptor: d}

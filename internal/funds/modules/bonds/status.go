@@ -172,8 +172,8 @@ func (m *Module) Claims(bondKey [32]byte) []bond.UTXO {
 // appendDeposits appends bondKey's deposits to claims: the largest unspent ones, plus any spent by the attempts in
 // open.
 func (m *Module) appendDeposits(claims []bond.UTXO, bondKey [32]byte, open []wallet.Attempt) []bond.UTXO {
-	scripts := make(map[[33]byte][]byte) // cache of deposit scripts by treasury key
-	asDeposit := func(at wire.OutPoint, value bitcoin.Sat, key [33]byte, script []byte) (bond.UTXO, bool) {
+	scripts := make(map[bitcoin.PublicKey][]byte) // cache of deposit scripts by treasury key
+	asDeposit := func(at wire.OutPoint, value bitcoin.Sat, key bitcoin.PublicKey, script []byte) (bond.UTXO, bool) {
 		u := bond.UTXO{OutPoint: at, Value: value, Lock: m.federation.DepositLock(key, bondKey)}
 		if _, ok := scripts[key]; !ok {
 			output, _ := u.Lock.Output() // an invalid bond key has no script, and therefore no deposits

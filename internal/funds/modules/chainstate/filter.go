@@ -20,7 +20,7 @@ type addressCache struct {
 }
 
 type address struct {
-	key  [33]byte
+	key  bitcoin.PublicKey
 	path bitcoin.Path
 }
 

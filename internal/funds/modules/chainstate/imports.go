@@ -25,7 +25,7 @@ type Import struct {
 
 	// Key is a treasury key, and Path is the derivation path to a key-path-only address on a watched branch. The index
 	// may be outside the watched range.
-	Key  [33]byte
+	Key  bitcoin.PublicKey
 	Path bitcoin.Path
 }
 

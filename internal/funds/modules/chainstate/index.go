@@ -27,7 +27,7 @@ type index struct {
 // An ownerAndKey pairs a module name with a treasury key.
 type ownerAndKey struct {
 	owner string
-	key   [33]byte
+	key   bitcoin.PublicKey
 }
 
 func newIndex() index {
@@ -117,13 +117,13 @@ func (m *Module) Unspent(owner string) iter.Seq[Output] {
 }
 
 // Largest yields a module's UTXOs under one treasury key, sorted by descending value and then by outpoint.
-func (m *Module) Largest(owner string, key [33]byte) iter.Seq[Output] {
+func (m *Module) Largest(owner string, key bitcoin.PublicKey) iter.Seq[Output] {
 	return outputsFrom(m.unspent.byValue, ownerPrefix(owner)+string(key[:]), "")
 }
 
 // Total returns the number and total value of the UTXOs from Largest with a value of least or more. It only reads one
 // counter per distinct value, rather than the UTXOs themselves.
-func (m *Module) Total(owner string, key [33]byte, least bitcoin.Sat) (count int, sum bitcoin.Sat) {
+func (m *Module) Total(owner string, key bitcoin.PublicKey, least bitcoin.Sat) (count int, sum bitcoin.Sat) {
 	for value, n := range m.unspent.counts[ownerAndKey{owner, key}] {
 		if value >= least {
 			count += n

@@ -11,7 +11,7 @@ import (
 
 // A watchedKey is a usable treasury key and its watched addresses.
 type watchedKey struct {
-	public    [33]byte
+	public    bitcoin.PublicKey
 	chainCode [32]byte
 
 	// isRetired is a copy of keys.Key.Retired.
@@ -35,13 +35,13 @@ func (k *watchedKey) layout(c *codec.Codec) {
 }
 
 // watchedKey returns the usable treasury key with the given public key, or nil.
-func (s *state) watchedKey(public [33]byte) *watchedKey {
+func (s *state) watchedKey(public bitcoin.PublicKey) *watchedKey {
 	return xslices.Find(s.treasury, func(key *watchedKey) bool { return key.public == public })
 }
 
 // Key returns the BIP 32 root of the treasury key with the given public key, or false if it isn't usable. The result is
 // safe to use in jobs.
-func (m *Module) Key(public [33]byte) (bitcoin.Key, bool) {
+func (m *Module) Key(public bitcoin.PublicKey) (bitcoin.Key, bool) {
 	key := m.watchedKey(public)
 	if key == nil {
 		return bitcoin.Key{}, false
@@ -78,13 +78,13 @@ func (m *Module) NewestKey() (keys.Key, bool) {
 }
 
 // TreasuryKeys returns the public keys of the usable treasury keys, including retired ones, oldest first.
-func (m *Module) TreasuryKeys() [][33]byte {
-	return xslices.Map(m.treasury, func(key *watchedKey) [33]byte { return key.public })
+func (m *Module) TreasuryKeys() []bitcoin.PublicKey {
+	return xslices.Map(m.treasury, func(key *watchedKey) bitcoin.PublicKey { return key.public })
 }
 
 // CacheAddress supplies the script for one of a key's receiving addresses. Calls must be in index order. It doesn't
 // change the state, but avoids deriving the address at startup, which is much slower than loading it.
-func (m *Module) CacheAddress(public [33]byte, index uint32, script []byte) {
+func (m *Module) CacheAddress(public bitcoin.PublicKey, index uint32, script []byte) {
 	if key := m.watchedKey(public); key != nil && index == uint32(len(key.receiving)) {
 		key.receiving = append(key.receiving, script)
 	}
@@ -93,7 +93,7 @@ func (m *Module) CacheAddress(public [33]byte, index uint32, script []byte) {
 // IsRetired reports whether the operators have retired a treasury key (spec C10). Former members could spend its UTXOs
 // at any time, so a new payment must not combine them with another key's UTXOs. A double-spend could kill the payment
 // and leave its other inputs reserved for 100 blocks.
-func (m *Module) IsRetired(public [33]byte) bool {
+func (m *Module) IsRetired(public bitcoin.PublicKey) bool {
 	key := m.watchedKey(public)
 	return key != nil && key.isRetired
 }
@@ -125,7 +125,7 @@ func (m *Module) followKeys() {
 			continue
 		}
 
-		if public := [33]byte(key.Public); i == len(m.treasury) || m.treasury[i].public != public {
+		if public := bitcoin.PublicKey(key.Public); i == len(m.treasury) || m.treasury[i].public != public {
 			added := &watchedKey{public: public, chainCode: key.ChainCode, branches: m.branches}
 			m.treasury = slices.Insert(m.treasury, i, added)
 			m.revision++

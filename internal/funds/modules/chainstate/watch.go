@@ -23,7 +23,7 @@ type Watch struct {
 
 	// Key is the treasury key that can spend the outputs, and Path is the derivation path from it to the script's
 	// internal key. Both are zero for a third party's script.
-	Key  [33]byte
+	Key  bitcoin.PublicKey
 	Path bitcoin.Path
 }
 
@@ -125,8 +125,8 @@ func (m *Module) SharedExtents() [bitcoin.Branches]uint32 {
 
 // KeyExtents yields the public key and the extents of each usable treasury key, oldest first. They cover SharedExtents
 // and the key's own ranges, and never decrease.
-func (m *Module) KeyExtents() iter.Seq2[[33]byte, [bitcoin.Branches]uint32] {
-	return func(yield func([33]byte, [bitcoin.Branches]uint32) bool) {
+func (m *Module) KeyExtents() iter.Seq2[bitcoin.PublicKey, [bitcoin.Branches]uint32] {
+	return func(yield func(bitcoin.PublicKey, [bitcoin.Branches]uint32) bool) {
 		shared := m.SharedExtents()
 		for _, key := range m.treasury {
 			if !yield(key.public, covering(shared, key.branches)) {
@@ -182,7 +182,7 @@ func (m *Module) isOnBranch(w Watch) bool {
 }
 
 // scriptAt returns the script for a treasury key's address, or nil if there's no such address.
-func (m *Module) scriptAt(public [33]byte, path bitcoin.Path) []byte {
+func (m *Module) scriptAt(public bitcoin.PublicKey, path bitcoin.Path) []byte {
 	key, ok := m.Key(public)
 	if !ok {
 		return nil

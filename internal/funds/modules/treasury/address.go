@@ -23,7 +23,7 @@ type Address struct {
 
 	// Index is the address's position on Key's bitcoin.Receive branch. It restarts at 0 for each key.
 	Index uint32
-	Key   [33]byte
+	Key   bitcoin.PublicKey
 
 	// Retired reports whether Key is retired, in which case the address must no longer be given out. Not stored.
 	Retired bool

@@ -11,7 +11,7 @@ const ChangeAddresses = 20
 
 // A changeCache contains one key's change scripts.
 type changeCache struct {
-	key     [33]byte
+	key     bitcoin.PublicKey
 	scripts map[string]bool
 }
 

@@ -66,7 +66,7 @@ func (m *Module) atOlderKeys() [][]chainstate.Output {
 }
 
 // worthMoving returns the largest free UTXOs at key that are worth sweeping, up to as many as fit in one sweep.
-func (m *Module) worthMoving(key [33]byte) []chainstate.Output {
+func (m *Module) worthMoving(key bitcoin.PublicKey) []chainstate.Output {
 	var utxos []chainstate.Output
 	rate, _ := m.chain.FeeRate() // Fees count as 0 until members report a rate.
 	for utxo := range m.wallet.Free(Name, key, SweepFactor*bitcoin.InputFee(rate)) {

@@ -19,7 +19,7 @@ const largePayment bitcoin.Sat = 100_000
 // A paidAddress identifies a receiving address that has been paid. It's kept even if the output is spent or removed by
 // a reorg, since the payment still shows how far the external wallet has advanced.
 type paidAddress struct {
-	key   [33]byte
+	key   bitcoin.PublicKey
 	index uint32
 }
 

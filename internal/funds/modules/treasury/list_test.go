@@ -336,10 +336,10 @@ func TestOlderKeysAreSpentFirstAndChangeIsSplit(t *testing.T) {
 	}
 }
 
-func currentKey(w *world) ([33]byte, error) {
+func currentKey(w *world) (bitcoin.PublicKey, error) {
 	key, ok := w.node().chain.CurrentKey()
 	if !ok {
-		return [33]byte{}, treasury.ErrNoKey
+		return bitcoin.PublicKey{}, treasury.ErrNoKey
 	}
 	return key.PublicKey(), nil
 }

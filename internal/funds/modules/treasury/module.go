@@ -30,7 +30,7 @@ type Module struct {
 	// byReservation maps each reservation to the number of its newest address. byKey lists each key's address numbers
 	// in index order. Both are derived from addresses.
 	byReservation map[reservation]uint32
-	byKey         map[[33]byte][]uint32
+	byKey         map[bitcoin.PublicKey][]uint32
 
 	// displaced contains the deposits that no reservation may claim even if they confirm in a later block, by outpoint.
 	// Only reorgs add to it.
@@ -81,8 +81,8 @@ type state struct {
 
 // conditions changes whenever a waiting payout or a sweep may have become possible.
 type conditions struct {
-	revision uint64   // sum of the chain and wallet revisions
-	key      [33]byte // current treasury key
+	revision uint64            // sum of the chain and wallet revisions
+	key      bitcoin.PublicKey // current treasury key
 }
 
 // entryChanges records the changes made so far by the current log entry. It's empty between entries.
@@ -106,7 +106,7 @@ func New(chain *chainstate.Module, wallet *wallet.Module) *Module {
 		payouts:       newPayoutStore(),
 		addresses:     blobmap.New(encodeAddress, decodeAddress),
 		byReservation: make(map[reservation]uint32),
-		byKey:         make(map[[33]byte][]uint32),
+		byKey:         make(map[bitcoin.PublicKey][]uint32),
 		displaced:     blobmap.WithLayout((*displacedDeposit).layout),
 		entry:         entryChanges{changed: make(map[uint64]bool)},
 		decoded:       make(map[module.ProposalID]*decodedProposal),
@@ -181,7 +181,7 @@ func (m *Module) prepare(p module.Motion, proposal *decodedProposal) (effect, er
 // A checkedState captures all the state that validating a list depends on.
 type checkedState struct {
 	// key is the current key. A list must not pay its change addresses.
-	key [33]byte
+	key bitcoin.PublicKey
 
 	// retired is the number of retired keys. A list must not pay those either.
 	retired int

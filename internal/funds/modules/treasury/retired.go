@@ -13,8 +13,8 @@ type retiredCache struct {
 	scripts map[string]bool
 }
 
-func (m *Module) retiredKeys() [][33]byte {
-	return slices.DeleteFunc(m.chain.TreasuryKeys(), func(key [33]byte) bool { return !m.chain.IsRetired(key) })
+func (m *Module) retiredKeys() []bitcoin.PublicKey {
+	return slices.DeleteFunc(m.chain.TreasuryKeys(), func(k bitcoin.PublicKey) bool { return !m.chain.IsRetired(k) })
 }
 
 // IsRetired reports whether script is the scriptPubKey of an address that the federation gave out at a now-retired key.

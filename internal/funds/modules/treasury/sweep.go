@@ -71,7 +71,7 @@ func (m *Module) CheckSweeps() error {
 	if !ok {
 		return nil
 	}
-	newest := [33]byte(key.Public)
+	newest := bitcoin.PublicKey(key.Public)
 
 	behind := m.valueAtOlderKeys(newest)
 	_, arrived := m.chain.Total(Name, newest, 0)
@@ -83,7 +83,7 @@ func (m *Module) CheckSweeps() error {
 
 // valueAtOlderKeys returns the value at keys other than newest, ignoring UTXOs that aren't worth sweeping. Retired keys
 // don't count, because former members could cause a hold for free by paying one and taking the payment back.
-func (m *Module) valueAtOlderKeys(newest [33]byte) bitcoin.Sat {
+func (m *Module) valueAtOlderKeys(newest bitcoin.PublicKey) bitcoin.Sat {
 	rate, _ := m.chain.FeeRate()              // Fees count as 0 until members report a rate.
 	rate = min(rate, m.wallet.BaselineRate()) // A fee spike must not make real funds look like dust.
 

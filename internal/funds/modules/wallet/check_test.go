@@ -35,7 +35,7 @@ func addInput(a *wallet.Attempt, in wallet.Input) {
 // TestBadAttemptsAreRefused checks rules W2, W3 and W12: an owner's mistakes don't reach the state.
 func TestBadAttemptsAreRefused(t *testing.T) {
 	w := newWorld(t)
-	lost := chainstate.Watch{Script: market.Script("lost"), Owner: shop, Key: [33]byte{2}}
+	lost := chainstate.Watch{Script: market.Script("lost"), Owner: shop, Key: bitcoin.PublicKey{2}}
 	err := w.decide(func(t *toy, env module.Env) error {
 		if _, ok := env.(dryRun); !ok {
 			t.chain.WatchScript(lost)
@@ -138,7 +138,7 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		{"a third party's UTXO", spending(wallet.Input{Value: 9}), notOurs},
 		{"a spent UTXO", spending(spentInput), notOurs},
 		{"unconfirmed change", spending(unconfirmed), notOurs},
-		{"an input without a key", with(func(a attempt) { a.Inputs[0].Key = [33]byte{} }), differs},
+		{"an input without a key", with(func(a attempt) { a.Inputs[0].Key = bitcoin.PublicKey{} }), differs},
 		{"a false value", with(func(a attempt) { a.Inputs[0].Value++ }), differs},
 		{"a false script", with(func(a attempt) { a.Inputs[0].Script = market.Script("x") }), differs},
 		{"a UTXO whose key is gone", spending(keyless), "not at a live key"},
@@ -150,7 +150,7 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		{"change without an output", with(func(a attempt) { a.Change[0] = unused }), notChange},
 		{"a second change without one", with(func(a attempt) { a.Change = append(a.Change, unused) }), notChange},
 		{"a payee as change", with(func(a attempt) { a.Change[0].Script = a.Tx.TxOut[0].PkScript }), notChange},
-		{"change to an unknown key", with(func(a attempt) { a.Change[0].Key = [33]byte{2} }), notChange},
+		{"change to an unknown key", with(func(a attempt) { a.Change[0].Key = bitcoin.PublicKey{2} }), notChange},
 		{"change for another owner", with(func(a attempt) { a.Change[0].Owner = bank }), notChange},
 
 		{"version 2", with(func(a attempt) { a.Tx.Version = 2 }), "version 2"},

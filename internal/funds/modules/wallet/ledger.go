@@ -54,7 +54,7 @@ type Entry struct {
 
 	// Script is the scriptPubKey that a deposit paid, and Key is its treasury key. Both are unset for a spend.
 	Script []byte
-	Key    [33]byte
+	Key    bitcoin.PublicKey
 
 	// Label is the label that the owner's DepositLabeler assigned to a deposit, or "".
 	Label string

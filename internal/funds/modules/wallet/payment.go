@@ -131,7 +131,7 @@ type Input struct {
 	Script   []byte
 
 	// Key is the treasury key that signs, using the key path and SIGHASH_DEFAULT.
-	Key [33]byte
+	Key bitcoin.PublicKey
 
 	// Tweaks and XOnly turn Key into Script's output key, as in module.SigningItem.
 	Tweaks [][32]byte

@@ -7,6 +7,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -20,13 +21,13 @@ import (
 const tagTask = "frostfed/v1/wallet/attempt"
 
 // taskID returns the ID of the task that signs the given attempt's inputs at key.
-func (p Payment) taskID(attempt int, key [33]byte) module.Hash {
+func (p Payment) taskID(attempt int, key bitcoin.PublicKey) module.Hash {
 	return module.Sum(tagTask, slices.Concat([]byte(attemptKey(p.ID, attempt)), p.Attempts[attempt].TxID[:], key[:]))
 }
 
 // keys returns the keys that sign an attempt, in the order they first appear among its inputs.
-func (a Attempt) keys() [][33]byte {
-	var keys [][33]byte
+func (a Attempt) keys() []bitcoin.PublicKey {
+	var keys []bitcoin.PublicKey
 	for _, in := range a.Inputs {
 		if !slices.Contains(keys, in.Key) {
 			keys = append(keys, in.Key)
@@ -44,7 +45,7 @@ func (p Payment) tasks() []module.SigningTask {
 	}
 	midstate := txscript.NewTxSigHashes(a.Tx, spent)
 
-	return xslices.Map(a.keys(), func(key [33]byte) module.SigningTask {
+	return xslices.Map(a.keys(), func(key bitcoin.PublicKey) module.SigningTask {
 		task := module.SigningTask{ID: p.taskID(len(p.Attempts)-1, key), Key: key[:]}
 		for i, in := range a.Inputs {
 			if in.Key == key {
@@ -154,7 +155,7 @@ func (r *Reactor) newestSigned(p Payment) int {
 
 // hasSignatures reports whether this member has signatures for all of an attempt's inputs.
 func (r *Reactor) hasSignatures(p Payment, attempt int) bool {
-	isMissing := func(key [33]byte) bool { return r.Signatures(p.taskID(attempt, key)) == nil }
+	isMissing := func(key bitcoin.PublicKey) bool { return r.Signatures(p.taskID(attempt, key)) == nil }
 	return !slices.ContainsFunc(p.Attempts[attempt].keys(), isMissing)
 }
 

@@ -35,7 +35,7 @@ func (m *Module) Spendable(owner string) []chainstate.Output {
 }
 
 // Free returns owner's free UTXOs at key worth at least minValue, largest first. It doesn't visit smaller UTXOs.
-func (m *Module) Free(owner string, key [33]byte, minValue bitcoin.Sat) iter.Seq[chainstate.Output] {
+func (m *Module) Free(owner string, key bitcoin.PublicKey, minValue bitcoin.Sat) iter.Seq[chainstate.Output] {
 	return func(yield func(chainstate.Output) bool) {
 		for utxo := range m.chain.Largest(owner, key) {
 			if utxo.Value < minValue {
@@ -49,7 +49,7 @@ func (m *Module) Free(owner string, key [33]byte, minValue bitcoin.Sat) iter.Seq
 }
 
 // FreeTotal returns the number and total value of the UTXOs in Free. It only visits reserved and recent UTXOs.
-func (m *Module) FreeTotal(owner string, key [33]byte, minValue bitcoin.Sat) (count int, sum bitcoin.Sat) {
+func (m *Module) FreeTotal(owner string, key bitcoin.PublicKey, minValue bitcoin.Sat) (count int, sum bitcoin.Sat) {
 	count, sum = m.chain.Total(owner, key, minValue)
 	subtract := func(utxo chainstate.Output) {
 		if utxo.Key == key && utxo.Value >= minValue {

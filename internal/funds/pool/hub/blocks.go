@@ -7,6 +7,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
@@ -141,7 +142,7 @@ func newFallback(utxo pool.UTXO, state pool.State, terms pool.Terms) (*pool.Fall
 
 // recordFallback creates records for all of a fallback payout's outputs that stay in the pool, and notes which of its
 // transactions spend them.
-func (m *Module) recordFallback(fallback *pool.FallbackPayout, key [33]byte) {
+func (m *Module) recordFallback(fallback *pool.FallbackPayout, key bitcoin.PublicKey) {
 	isParent := make(map[chainhash.Hash]bool)
 	for _, tx := range fallback.Txs {
 		isParent[tx.Spends.Hash] = true

@@ -22,7 +22,7 @@ var poolPath = bitcoin.Path{Branch: bitcoin.Pool}
 
 // A poolKey is the pool's address under one treasury key. Successive poolKeys are called generations.
 type poolKey struct {
-	treasury [33]byte
+	treasury bitcoin.PublicKey
 
 	// output is the Taproot output key at poolPath.
 	output [32]byte

@@ -20,7 +20,7 @@ import (
 type record struct {
 	outPoint wire.OutPoint
 	value    bitcoin.Sat
-	key      [33]byte // treasury key
+	key      bitcoin.PublicKey // treasury key
 	script   []byte
 	state    pool.State
 
