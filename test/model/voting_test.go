@@ -48,7 +48,7 @@ func TestModelsAreMappedToTheCode(t *testing.T) {
 
 // wantMapped checks that the table in text lists every step of a model, and quotes the code in dir correctly.
 func wantMapped(t *testing.T, model, text, dir string) {
-	tableRow := regexp.MustCompile("(?m)^\\| (.+) \\| [AR]\\d+ \\| .+ \\| `(\\S+\\.go)`, `(\\w+)` \\| `(.+)` \\|$")
+	tableRow := regexp.MustCompile("(?m)^\\| (.+) \\| \\S+\\d \\| .+ \\| `(\\S+\\.go)`, `(\\w+)` \\| `(.+)` \\|$")
 	mapped := make(map[string]bool)
 	for _, cells := range tableRow.FindAllStringSubmatch(text, -1) {
 		file := cells[2]

@@ -16,10 +16,10 @@ import (
 // violations lets a world continue after a safety violation, so that a test can measure the damage from a fork.
 type violations struct {
 	testing.TB
-	seen map[string]bool // by property, such as "S1"; Fatalf writes it
+	seen map[string]bool // by property, such as "S1" or "signer-14"; Fatalf writes it
 }
 
-var violatedProperty = regexp.MustCompile(`^seed \d+, after \S+: ([A-Z]\d+): `)
+var violatedProperty = regexp.MustCompile(`^seed \d+, after \S+: ([A-Z]\d+|[a-z]+-\d+): `)
 
 func (v violations) Fatalf(format string, args ...any) {
 	match := violatedProperty.FindStringSubmatch(fmt.Sprintf(format, args...))
