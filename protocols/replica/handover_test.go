@@ -137,7 +137,7 @@ func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
 		wantProgress    bool
 	}{
 		{"leaver stays until it is released", false, true},
-		{"leaver stops at the handover, against M7", true, false},
+		{"leaver stops at the handover, against membership-7", true, false},
 	}
 
 	for _, tt := range tests {

@@ -42,6 +42,6 @@ func TestAbsentMemberLearnsItsRemovalFromClosingEntries(t *testing.T) {
 		t.Errorf("newest committee = %v, want %v", got, want)
 	}
 	if rest := source.Successions(idOf(0), 2, 1<<20); rest != nil {
-		t.Errorf("Successions after the release (R12) = %x, want nil", rest)
+		t.Errorf("Successions after the release (replica-12) = %x, want nil", rest)
 	}
 }

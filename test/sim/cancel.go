@@ -107,7 +107,8 @@ func (a *audit) checkCancellations(n *Node) {
 		saysLate := status.Cancellation == lateResult
 		failsWithoutPayment := !isPaid && status.Cancellation == wallet.CancellationFailed
 		if wasLate != saysLate || failsWithoutPayment {
-			a.world.failf("W16: the cancellation of %q is %s; a row is paid: %t", p.ID, status.Cancellation, isPaid)
+			a.world.failf("wallet-16: the cancellation of %q is %s; a row is paid: %t",
+				p.ID, status.Cancellation, isPaid)
 		}
 	}
 
@@ -117,7 +118,7 @@ func (a *audit) checkCancellations(n *Node) {
 		isVoid := state.State == wallet.Conflicted && a.market.Depth(state.Conflict.Hash) == 0
 		hasSucceeded := depth > 0 || isVoid
 		if isOpen && hasSucceeded != (state.Cancellation() == wallet.CancellationSucceeded) {
-			a.world.failf("W16: the cancellation of %v is %s at a depth of %d", p, state.Cancellation(), depth)
+			a.world.failf("wallet-16: the cancellation of %v is %s at a depth of %d", p, state.Cancellation(), depth)
 		}
 	}
 }

@@ -62,10 +62,10 @@ func (w *World) Close() {
 
 	for _, utxo := range e.audit.unspent(hub.Name) {
 		if utxo.Value >= bond.MinAmount {
-			w.failf("B14: the federation is closed, but the pool still has %v", utxo.Value)
+			w.failf("bonds-14: the federation is closed, but the pool still has %v", utxo.Value)
 		}
 	}
 	if e.Bonds && e.received(market.Script(heir)) == 0 {
-		w.failf("B14: the federation is closed, but still has its fee reserve")
+		w.failf("bonds-14: the federation is closed, but still has its fee reserve")
 	}
 }

@@ -23,7 +23,7 @@ func (w *World) checkOnlySafety() { w.isSafetyOnly = true }
 // checkRemoval checks that a timeout is never recorded as the cause for removing a member.
 func (w *World) checkRemoval(n *Node, reason membership.Reason) {
 	if n.IsMember() && (reason == membership.Silent || reason == membership.Stalled || reason == membership.Unbonded) {
-		w.t.Errorf("M3: after %v a timer removed member %v as %v", duration(w.Now()), n, reason)
+		w.t.Errorf("membership-3: after %v a timer removed member %v as %v", duration(w.Now()), n, reason)
 	}
 }
 

@@ -131,12 +131,13 @@ func raceRefusals(w *World, delay Time, hasRival bool, partials map[contribution
 	for i, n := range refusers {
 		isInTime := stages[i] == beforeVote || stages[i] == afterVote
 		if isInTime && partials[contribution{n.ID, id}] {
-			w.failf("G20: %v refused before the binding, after %d ms, but sent a partial signature", n, delay)
+			w.failf("signer-20: %v refused before the binding, after %d ms, but sent a partial signature", n, delay)
 		}
 	}
 	areBothEarly := stages[0] == beforeVote && stages[1] == beforeVote
 	if areBothEarly && (request.hasPartial || honest.State != signer.Signed) {
-		w.failf("G20: the request won its reference although both members refused before voting, after %d ms", delay)
+		w.failf("signer-20: the request won its reference although both members refused before voting, after %d ms",
+			delay)
 	}
 	return stages
 }

@@ -104,14 +104,14 @@ func raceForReferences(w *World) {
 		late := askLate(o)
 		winner := xslices.Find(w.signings, func(s *Signing) bool { return bytes.Equal(s.Message, late.winner) })
 		if winner == nil || winner.order != o {
-			w.failf("G15: a late rival for order %d learns the winner %x", o, late.winner)
+			w.failf("signer-15: a late rival for order %d learns the winner %x", o, late.winner)
 		}
 
 		again := ask(joiner, o, late.winner)
 		again.approvers = winner.approvers
 		finish()
 		if again.State != signer.Signed {
-			w.failf("G16: a request for the winner of order %d is %v", o, again.State)
+			w.failf("signer-16: a request for the winner of order %d is %v", o, again.State)
 		}
 	}
 
@@ -130,6 +130,6 @@ func raceForReferences(w *World) {
 		w.failf("a new order with the successor is %v", fresh.State)
 	}
 	if open := joiner.Core.Replica.Local(joiner.Now(), signer.Name).Proposals(); len(open) > 0 {
-		w.failf("R13: %d proposals of losers are still open", len(open))
+		w.failf("replica-13: %d proposals of losers are still open", len(open))
 	}
 }

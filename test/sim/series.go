@@ -126,7 +126,7 @@ func (w *World) checkSeries(s *Signing) {
 	series := filter(w.signings, func(o *Signing) bool { return keys.Series(o.Key.Name) == keys.Series(s.Key.Name) })
 	rival := xslices.Find(series, func(o *Signing) bool { return o.State == signer.Signed && o.isRivalOf(s) })
 	if s.State == signer.Signed && rival != nil {
-		w.failf("G14: %q signed reference %q after %q", s.Key.Name, s.order.reference(), rival.Key.Name)
+		w.failf("signer-14: %q signed reference %q after %q", s.Key.Name, s.order.reference(), rival.Key.Name)
 	}
 
 	higher := make(map[order]bool)
@@ -136,7 +136,7 @@ func (w *World) checkSeries(s *Signing) {
 		}
 	}
 	if window := w.cfg.Tuning.KeepBindings; s.State == signer.ReferenceTooOld && (window == 0 || len(higher) < window) {
-		w.failf("G22: only %d higher orders were approved, but reference %q is too old",
+		w.failf("signer-22: only %d higher orders were approved, but reference %q is too old",
 			len(higher), s.order.reference())
 	}
 }
@@ -154,7 +154,8 @@ func (n *Node) checkPartial(request module.Hash) {
 
 	s.hasPartial = true
 	if slices.ContainsFunc(w.signings, func(o *Signing) bool { return o.hasPartial && o.isRivalOf(s) }) {
-		w.failf("G14: %v sent a partial signature for a second payload with the reference %q", n, s.order.reference())
+		w.failf("signer-14: %v sent a partial signature for a second payload with the reference %q",
+			n, s.order.reference())
 	}
 }
 

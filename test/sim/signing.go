@@ -133,7 +133,7 @@ func (s *Signing) submit() {
 	case status.State != signer.Open:
 		n.finishSigning(status)
 	case status.Wait.Reason == "":
-		n.world.failf("R10: a signing request of %v is open without a visible wait", n)
+		n.world.failf("replica-10: a signing request of %v is open without a visible wait", n)
 	case !slices.Contains(s.requests, status.ID):
 		s.requests = append(s.requests, status.ID)
 	}

@@ -56,7 +56,7 @@ func (w *World) recordPromotion(spare, replaced *Node) {
 // seats can't verify it in a world with only f faulty nodes.
 func (w *World) checkSpares(targetCommittee []*Node) {
 	if n := xslices.Find(targetCommittee, func(n *Node) bool { return n.isSpare }); n != nil {
-		w.failf("M11: spare %v is in the next committee %v", n, targetCommittee)
+		w.failf("membership-11: spare %v is in the next committee %v", n, targetCommittee)
 	}
 	if !w.cfg.OnlySpares {
 		return
@@ -66,12 +66,13 @@ func (w *World) checkSpares(targetCommittee []*Node) {
 	for _, n := range filter(targetCommittee, func(n *Node) bool { return !slices.Contains(w.Members(), n) }) {
 		seat := slices.Index(want, n.promotedFor)
 		if seat < 0 {
-			w.failf("M11: %v is in the next committee %v without being promoted to its own seat", n, targetCommittee)
+			w.failf("membership-11: %v is in the next committee %v without being promoted to its own seat",
+				n, targetCommittee)
 		}
 		want[seat] = n
 	}
 	if !sameNodes(targetCommittee, want) {
-		w.failf("M11: the next committee is %v, want %v from the promotions", targetCommittee, want)
+		w.failf("membership-11: the next committee is %v, want %v from the promotions", targetCommittee, want)
 	}
 }
 

@@ -260,7 +260,7 @@ func (y *years) wantNoChange() {
 	y.askToLeave()
 	y.Run(operatorDelay)
 	if !y.leaver.IsMember() || y.ledger.targetCommittee != nil {
-		y.failf("M10: %v is replaced in week %d, before the operators have acted", y.leaver, y.week())
+		y.failf("membership-10: %v is replaced in week %d, before the operators have acted", y.leaver, y.week())
 	}
 }
 

@@ -462,7 +462,7 @@ func TestVoteIsOnlyForTheApprovedRequest(t *testing.T) {
 	voter.jump = 0
 
 	voter.reactor.cfg.PauseOf = func(module.MemberID) (string, bool) { return "", true }
-	wantVote("during a pause (G17)", voter, motion, false)
+	wantVote("during a pause (signer-17)", voter, motion, false)
 	voter.reactor.cfg.PauseOf = nil
 
 	proposer.cancel(id)

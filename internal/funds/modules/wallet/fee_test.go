@@ -438,7 +438,7 @@ func TestMarketAboveFeeMaxDoesNotTriggerABump(t *testing.T) {
 	w.wantAttempts("during the spike", id, 1)
 	wait := w.wantWait("during the spike", id, wallet.WaitAtLimit)
 	if !strings.Contains(wait.Until, "confirms at 2.0 sat/vB") || !strings.Contains(wait.Until, "changes: fee_max") {
-		t.Errorf("the payment is waiting until %q, want its fee rate and the limit (W20)", wait.Until)
+		t.Errorf("the payment is waiting until %q, want its fee rate and the limit (wallet-20)", wait.Until)
 	}
 	w.market.SetFeeRate(bitcoin.PerVByte(2))
 	w.mine(2)
