@@ -25,6 +25,9 @@ func flat(source string) string {
 	return text.String()
 }
 
+// proseFiles lists the extensions of the files that can contain prose.
+var proseFiles = []string{".md", ".go", ".proto", ".yml", ".yaml", ".js", ".txt", ".pml", ".py"}
+
 // walk calls f for each file that can contain prose, with its path relative to the root.
 func walk(t *testing.T, f func(path, source string)) {
 	t.Helper()
@@ -39,7 +42,7 @@ func walk(t *testing.T, f func(path, source string)) {
 			return nil
 		}
 		name := filepath.ToSlash(strings.TrimPrefix(path, root+string(filepath.Separator)))
-		if !slices.Contains([]string{".md", ".go", ".proto", ".yml", ".yaml", ".js", ".txt"}, filepath.Ext(name)) ||
+		if !slices.Contains(proseFiles, filepath.Ext(name)) ||
 			name == "test/lint/names_test.go" || name == "test/lint/links_test.go" {
 			return nil
 		}
@@ -65,7 +68,7 @@ var (
 	file = regexp.MustCompile("`((?:[\\w.-]+/)+[\\w-]+\\.(?:go|txt|proto|yml|yaml|pml|targets))`")
 )
 
-// anchors returns the anchors that GitHub generates for a page's headings.
+// anchors returns the anchors that GitHub generates for a page's headings, and those of its rules.
 func anchors(t *testing.T, page string) (out []string) {
 	t.Helper()
 	source, err := os.ReadFile(page)
@@ -74,6 +77,9 @@ func anchors(t *testing.T, page string) (out []string) {
 	}
 	for _, m := range heading.FindAllStringSubmatch(fence.ReplaceAllString(string(source), ""), -1) {
 		out = append(out, anchor(m[1]))
+	}
+	for _, m := range ruleHeading.FindAllStringSubmatch(string(source), -1) {
+		out = append(out, m[1])
 	}
 	return out
 }
