@@ -13,8 +13,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestKeyIsRecognizedHoweverAWalletWritesIt checks rule G12. A real wallet fills in each PSBT, and the node runs the
-// scripts of the signed result.
+// TestKeyIsRecognizedHoweverAWalletWritesIt checks rule signer-12. A real wallet fills in each PSBT, and the node runs
+// the scripts of the signed result.
 func TestKeyIsRecognizedHoweverAWalletWritesIt(t *testing.T) {
 	node := kit.NewBitcoind(t, "-keypool=1", "-unsafesqlitesync")
 	node.Start(t, testAddress(t, 4))

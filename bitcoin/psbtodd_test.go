@@ -18,7 +18,7 @@ func bareInput(path ...uint32) psbt.PInput {
 	return psbt.PInput{WitnessUtxo: taprootInput(child).WitnessUtxo}
 }
 
-// TestOwnInputsAreFoundByTheirScripts checks rule G12 with the script engine.
+// TestOwnInputsAreFoundByTheirScripts checks rule signer-12 with the script engine.
 func TestOwnInputsAreFoundByTheirScripts(t *testing.T) {
 	noInternalKey := bareInput(7, 7, 7)
 	_, noInternalKey.TaprootBip32Derivation = derivation(7, 7, 7)

@@ -142,8 +142,8 @@ func runInput(p *PSBT, i int, witness wire.TxWitness, spent ...*wire.TxOut) erro
 	return runScripts(tx, i, spent[i], txscript.NewTxSigHashes(tx, prevouts), prevouts, nil)
 }
 
-// TestEveryPathThatNamesTheKeyIsSigned checks rule G12 with the script engine. It signs key paths and leaves for the
-// root key and its children, using each sighash type, alongside another owner's input.
+// TestEveryPathThatNamesTheKeyIsSigned checks rule signer-12 with the script engine. It signs key paths and leaves for
+// the root key and its children, using each sighash type, alongside another owner's input.
 func TestEveryPathThatNamesTheKeyIsSigned(t *testing.T) {
 	child, path := derivation(86, 0, 7)
 	derived := func(in psbt.PInput) psbt.PInput {
@@ -219,7 +219,8 @@ func TestSigningTwiceKeepsTheSignaturesOfOthers(t *testing.T) {
 	}
 }
 
-// TestPSBTThatMisleadsIsNotSigned checks rule G12: an input that refers to the key but can't be signed is an error.
+// TestPSBTThatMisleadsIsNotSigned checks rule signer-12: an input that refers to the key but can't be signed is an
+// error.
 func TestPSBTThatMisleadsIsNotSigned(t *testing.T) {
 	child, _ := derivation(1)
 	tests := map[string]struct {
@@ -284,8 +285,8 @@ func FuzzSlots(f *testing.F) {
 	})
 }
 
-// TestLargeLeafIsNotSignedByManyKeys checks rule G12: each signature hashes its leaf, and the validator gets a copy of
-// that leaf with each slot. Without a limit, half a megabyte would become more than a hundred.
+// TestLargeLeafIsNotSignedByManyKeys checks rule signer-12: each signature hashes its leaf, and the validator gets a
+// copy of that leaf with each slot. Without a limit, half a megabyte would become more than a hundred.
 func TestLargeLeafIsNotSignedByManyKeys(t *testing.T) {
 	for keys, want := range map[uint32]error{2: nil, 3: ErrPSBT} {
 		script := bytes.Repeat([]byte{txscript.OP_NOP}, 450<<10)

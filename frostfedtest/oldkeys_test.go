@@ -16,9 +16,9 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/thief"
 )
 
-// TestFormerMembersGetNoCredit checks rules K8, M10, T9, W10 and W18. Three former members out of four reconstruct the
-// first key, pay to its address as a customer, and steal the payments back. The shop credits whatever Wallet.Deposits
-// returns.
+// TestFormerMembersGetNoCredit checks rules keys-8, membership-10, treasury-9, wallet-10 and wallet-18. Three former
+// members out of four reconstruct the first key, pay to its address as a customer, and steal the payments back. The
+// shop credits whatever Wallet.Deposits returns.
 func TestFormerMembersGetNoCredit(t *testing.T) {
 	level.Need(t, level.CI)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)

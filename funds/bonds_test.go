@@ -91,8 +91,8 @@ func wantReturned(t *testing.T, c *frostfedtest.Cluster, owner, address string, 
 	}
 }
 
-// A replaced member gets its bond back, and closing the federation returns the other bonds and the fee reserve (B13,
-// B14 in docs/spec/funds/bonds.md).
+// A replaced member gets its bond back, and closing the federation returns the other bonds and the fee reserve
+// (bonds-13, bonds-14 in docs/spec/funds/bonds.md).
 func TestBondsReturnAfterAReplacementAndAClosing(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
@@ -119,7 +119,7 @@ func TestBondsReturnAfterAReplacementAndAClosing(t *testing.T) {
 }
 
 // The other members renew the bonds twice while member3 is offline, so its files don't list its bond's current output
-// (spec B10).
+// (spec bonds-10).
 func TestExitFindsABondThatWasRenewedWithoutItsOwner(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
@@ -138,7 +138,7 @@ func TestExitFindsABondThatWasRenewedWithoutItsOwner(t *testing.T) {
 	wantExit(t, c, c.Config("member3"), bondAmount)
 }
 
-// TestPendingMemberWithdrawsADepositThatItHasNeverSeen checks rules B10 and B13.
+// TestPendingMemberWithdrawsADepositThatItHasNeverSeen checks rules bonds-10 and bonds-13.
 func TestPendingMemberWithdrawsADepositThatItHasNeverSeen(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()

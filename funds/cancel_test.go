@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestCancelSaysWhetherItWorked checks rule W16 for a payout, while all members are paused.
+// TestCancelSaysWhetherItWorked checks rule wallet-16 for a payout, while all members are paused.
 func TestCancelSaysWhetherItWorked(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestLoginIsReadByOneRule checks rule P2.
+// TestLoginIsReadByOneRule checks rule hub-2.
 func TestLoginIsReadByOneRule(t *testing.T) {
 	alice := address(miner(0))
 	mainnet := miner(0).Text(bitcoin.Mainnet)

@@ -14,7 +14,7 @@ const (
 	InitialBound Time = 500
 )
 
-// An Estimate tracks this node's round-trip measurements for one peer (spec E1). The acked package times the
+// An Estimate tracks this node's round-trip measurements for one peer (spec timing-1). The acked package times the
 // acknowledgements of its own messages and doesn't rely on anything the peer reports. Estimates only affect timeouts,
 // never validity. The zero value represents an unmeasured peer.
 type Estimate struct {
@@ -65,7 +65,7 @@ func (e Estimate) Bound() Time {
 // An Estimator returns the current estimate for a peer. A nil Estimator treats every peer as unmeasured.
 type Estimator func(peer NodeID) Estimate
 
-// Pace returns how quickly a quorum of members responds to self, which doesn't have to be a member (spec E2).
+// Pace returns how quickly a quorum of members responds to self, which doesn't have to be a member (spec timing-2).
 func (estimate Estimator) Pace(self NodeID, members []NodeID) Pace {
 	return estimate.PaceOf(Threshold(len(members)), self, members)
 }
@@ -106,9 +106,9 @@ type Pace struct {
 	estimate Estimator // nil unless a quorum has been measured
 }
 
-// LagsFrom returns the time at which a peer will count as lagging unless it responds first, or Never (spec E3). A peer
-// is lagging if its RTT is more than twice the quorum's, or if it has owed an acknowledgement for Bound. At that point,
-// it's faster to try the next member than to keep waiting.
+// LagsFrom returns the time at which a peer will count as lagging unless it responds first, or Never (spec timing-3). A
+// peer is lagging if its RTT is more than twice the quorum's, or if it has owed an acknowledgement for Bound. At that
+// point, it's faster to try the next member than to keep waiting.
 func (p Pace) LagsFrom(peer NodeID) Time {
 	if p.estimate != nil {
 		if e := p.estimate(peer); e.Measured && e.RTT > 2*p.rtt+MinBound/2 {

@@ -2,7 +2,7 @@ package protocols
 
 import "testing"
 
-// TestEstimateFollowsRoundTrips checks rule E1.
+// TestEstimateFollowsRoundTrips checks rule timing-1.
 func TestEstimateFollowsRoundTrips(t *testing.T) {
 	var e Estimate
 	if got := e.Bound(); got != InitialBound {
@@ -32,7 +32,7 @@ func TestEstimateFollowsRoundTrips(t *testing.T) {
 	}
 }
 
-// TestStaleEstimateYieldsOnlyToAFasterRoundTrip checks rule E1.
+// TestStaleEstimateYieldsOnlyToAFasterRoundTrip checks rule timing-1.
 func TestStaleEstimateYieldsOnlyToAFasterRoundTrip(t *testing.T) {
 	tests := []struct{ age, rtt, want Time }{
 		{staleAfter - 1, 200, 900},
@@ -59,7 +59,7 @@ func estimatorOf(rtts map[NodeID]Time) Estimator {
 	}
 }
 
-// TestFaultyMembersCannotSetThePace checks rule E2: whatever x and y do, the pace stays that of an honest member.
+// TestFaultyMembersCannotSetThePace checks rule timing-2: whatever x and y do, the pace stays that of an honest member.
 func TestFaultyMembersCannotSetThePace(t *testing.T) {
 	tests := []struct{ faulty, want Time }{
 		{0, 2 * 110},
@@ -75,7 +75,7 @@ func TestFaultyMembersCannotSetThePace(t *testing.T) {
 	}
 }
 
-// TestMajoritySetsThePaceWithoutAQuorum checks rule E2.
+// TestMajoritySetsThePaceWithoutAQuorum checks rule timing-2.
 func TestMajoritySetsThePaceWithoutAQuorum(t *testing.T) {
 	estimate := estimatorOf(map[NodeID]Time{"a": 900, "b": 1000, "c": 1100})
 	if got := estimate.PaceOf(4, "self", seven).Bound; got != 2200 {
@@ -83,7 +83,7 @@ func TestMajoritySetsThePaceWithoutAQuorum(t *testing.T) {
 	}
 }
 
-// TestOnlyMembersOutsideTheQuorumLag checks rule E3.
+// TestOnlyMembersOutsideTheQuorumLag checks rule timing-3.
 func TestOnlyMembersOutsideTheQuorumLag(t *testing.T) {
 	rtts := map[NodeID]Time{"a": 100, "b": 100, "c": 100, "d": 100, "x": 250, "y": 251}
 	estimate := Estimator(func(id NodeID) Estimate {

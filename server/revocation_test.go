@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestRevocationTakesBackEachKindOfApproval checks rule G18 end to end, from the listener to the signer.
+// TestRevocationTakesBackEachKindOfApproval checks rule signer-18 end to end, from the listener to the signer.
 func TestRevocationTakesBackEachKindOfApproval(t *testing.T) {
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "") // t.TempDir's path is too long for a socket

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestOnlyTheOwnerExitsAndOnlyAfterTheDelay checks rule B10 for a bond and a deposit.
+// TestOnlyTheOwnerExitsAndOnlyAfterTheDelay checks rule bonds-10 for a bond and a deposit.
 func TestOnlyTheOwnerExitsAndOnlyAfterTheDelay(t *testing.T) {
 	h := newHistory(t)
 	home := market.Script("home")
@@ -58,7 +58,7 @@ func TestOnlyTheOwnerExitsAndOnlyAfterTheDelay(t *testing.T) {
 	}
 }
 
-// TestBitcoindWalletSignsTheExit checks rule B10 on a real node: its wallet computes our addresses from the output
+// TestBitcoindWalletSignsTheExit checks rule bonds-10 on a real node: its wallet computes our addresses from the output
 // descriptors, and signs an exit that the node accepts.
 func TestBitcoindWalletSignsTheExit(t *testing.T) {
 	node := kit.NewBitcoind(t)

@@ -44,7 +44,7 @@ func TestTermsAndExitsAreRefusedWithTheReason(t *testing.T) {
 	})
 }
 
-// TestBondTxsAreRefusedWithTheReason checks rules B2 and B7.
+// TestBondTxsAreRefusedWithTheReason checks rules bonds-2 and bonds-7.
 func TestBondTxsAreRefusedWithTheReason(t *testing.T) {
 	h := newHistory(t)
 	build := func(next bond.Transaction) error { return refusal.Of(h.NewBuilder().Build(next, 3, fee)) }
@@ -82,7 +82,7 @@ func TestBondTxsAreRefusedWithTheReason(t *testing.T) {
 	})
 }
 
-// TestBlocksAreRefusedWithTheReason checks rule B7 against a miner, whose headers commit to whatever it likes.
+// TestBlocksAreRefusedWithTheReason checks rule bonds-7 against a miner, whose headers commit to whatever it likes.
 func TestBlocksAreRefusedWithTheReason(t *testing.T) {
 	h := newHistory(t)
 	genuine := h.proofs[0].Inclusion

@@ -110,7 +110,7 @@ func (t Terms) Check() error {
 	}
 
 	// A deposit can only be used during the first half of its delay, so it has to confirm by then. The second half
-	// gives the bond transaction time to confirm before the owner can take the deposit back (spec B1).
+	// gives the bond transaction time to confirm before the owner can take the deposit back (spec bonds-1).
 	if t.DepositDelay/2 <= Confirmations {
 		return fmt.Errorf("%w: half the deposit delay must exceed %d blocks", ErrTerms, Confirmations)
 	}

@@ -35,8 +35,8 @@ type Release struct {
 	HasExited bool
 }
 
-// Verify checks a federation's history from its first bond transaction, using only block headers (spec B7). Every bond
-// transaction must have [Confirmations] confirmations.
+// Verify checks a federation's history from its first bond transaction, using only block headers (spec bonds-7). Every
+// bond transaction must have [Confirmations] confirmations.
 //
 // If a history passes, every bond it lists was created with the stated value, owner and delay, from a deposit by the
 // same owner. Verify can't show that the history is complete. To check that, ask a Bitcoin node whether the last
@@ -76,7 +76,7 @@ func (f *Federation) Verify(proofs []*Proof, headers Headers) ([]Verified, error
 func (f *Federation) Endorsers() int { return (2*len(f.Founders) + 2) / 3 }
 
 // checkEndorsements checks that enough distinct founders signed the first proof's descriptor. The charter predates
-// every treasury key, so without this check anyone could start a fake history from a genuine charter (spec B7).
+// every treasury key, so without this check anyone could start a fake history from a genuine charter (spec bonds-7).
 func (f *Federation) checkEndorsements(p *Proof) error {
 	hash := p.Descriptor.Hash()
 	founders := make(map[int]bool)

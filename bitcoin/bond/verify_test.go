@@ -16,8 +16,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestOutsiderFollowsTheHistory checks rules B2 and B7: headers and proofs show who joined, exited and was refunded,
-// and the fee reserve receives entry fees, penalties and donations.
+// TestOutsiderFollowsTheHistory checks rules bonds-2 and bonds-7: headers and proofs show who joined, exited and was
+// refunded, and the fee reserve receives entry fees, penalties and donations.
 func TestOutsiderFollowsTheHistory(t *testing.T) {
 	h := live(t)
 	verified, err := h.Verify(h.copies(), h.header)
@@ -40,7 +40,7 @@ func TestOutsiderFollowsTheHistory(t *testing.T) {
 	}
 }
 
-// TestChangedProofsAreRefused checks rule B7: no part of a proof can be changed.
+// TestChangedProofsAreRefused checks rule bonds-7: no part of a proof can be changed.
 func TestChangedProofsAreRefused(t *testing.T) {
 	h := live(t)
 	if index := h.proofs[1].Inclusion.Index; index != 4 {
@@ -114,8 +114,8 @@ func TestFirstDescriptorNeedsTwoThirdsOfTheFounders(t *testing.T) {
 	}
 }
 
-// TestBranchesOfDifferentLengthsAreRefused checks rule B7 with a header whose tree is one level deeper than the witness
-// tree. Both branches lead to their roots, so only their lengths reveal that one doesn't start at a leaf.
+// TestBranchesOfDifferentLengthsAreRefused checks rule bonds-7 with a header whose tree is one level deeper than the
+// witness tree. Both branches lead to their roots, so only their lengths reveal that one doesn't start at a leaf.
 func TestBranchesOfDifferentLengthsAreRefused(t *testing.T) {
 	h := newHistory(t)
 	proofs := h.copies()
@@ -133,8 +133,8 @@ func TestBranchesOfDifferentLengthsAreRefused(t *testing.T) {
 	}
 }
 
-// TestSignersCannotInventADeposit checks rule B7: signers that fund a bond from their own UTXO cannot present that UTXO
-// as a new member's deposit, even with signatures made for that false claim.
+// TestSignersCannotInventADeposit checks rule bonds-7: signers that fund a bond from their own UTXO cannot present that
+// UTXO as a new member's deposit, even with signatures made for that false claim.
 func TestSignersCannotInventADeposit(t *testing.T) {
 	h := newHistory(t)
 	next := h.next()
@@ -158,7 +158,7 @@ func TestSignersCannotInventADeposit(t *testing.T) {
 	}
 }
 
-// TestEverySignatureMustCoverAllInputs checks rule B7 with a signature that is valid in a block.
+// TestEverySignatureMustCoverAllInputs checks rule bonds-7 with a signature that is valid in a block.
 func TestEverySignatureMustCoverAllInputs(t *testing.T) {
 	for _, weak := range []int{0, 2, 4} { // The inputs are the state output and four bonds.
 		h := newHistory(t)
@@ -172,7 +172,7 @@ func TestEverySignatureMustCoverAllInputs(t *testing.T) {
 	}
 }
 
-// TestTheftIsNotAnExit checks rule B7: a bond that the treasury key has spent cannot be shown as its owner's exit.
+// TestTheftIsNotAnExit checks rule bonds-7: a bond that the treasury key has spent cannot be shown as its owner's exit.
 func TestTheftIsNotAnExit(t *testing.T) {
 	h := newHistory(t)
 	h.market.Mine(int(terms.Delay))
@@ -192,7 +192,7 @@ func TestTheftIsNotAnExit(t *testing.T) {
 	}
 }
 
-// TestOldKeyCannotReturn checks rule B7: a later committee cannot claim the key of an earlier committee.
+// TestOldKeyCannotReturn checks rule bonds-7: a later committee cannot claim the key of an earlier committee.
 func TestOldKeyCannotReturn(t *testing.T) {
 	h := live(t)
 	next := h.next()
@@ -205,7 +205,7 @@ func TestOldKeyCannotReturn(t *testing.T) {
 	}
 }
 
-// TestDescriptorMustFollowItsPredecessor checks rules B2 and B7.
+// TestDescriptorMustFollowItsPredecessor checks rules bonds-2 and bonds-7.
 func TestDescriptorMustFollowItsPredecessor(t *testing.T) {
 	h := newHistory(t)
 	newBond := h.deposit(4)

@@ -10,8 +10,8 @@ import (
 )
 
 // This file implements verifiable encryption for absent receivers, which can't check their shares or complain. It
-// follows rule D12 in docs/spec/resharing.md section by section, and comments give the rule's symbols. The proof hasn't
-// had outside review.
+// follows rule resharing-12 in docs/spec/resharing.md section by section, and comments give the rule's symbols. The
+// proof hasn't had outside review.
 //
 // A dealer prepares 256 copies of the pads and commits to them. A hash selects 30 copies to stay closed, and each of
 // those encrypts the shares. The dealer opens the others. A receiver only needs one good closed copy, so a cheating
@@ -218,7 +218,7 @@ func (s *Session) verifyEncryptions(dealings []*Dealing) ([]bundle, error) {
 	for _, d := range dealings {
 		b, err := s.verifyEncryption(d)
 		if err != nil {
-			// The reason doesn't matter, because every invalid proof gets its dealer skipped (spec K13).
+			// The reason doesn't matter, because every invalid proof gets its dealer skipped (spec keys-13).
 			unproven = append(unproven, d.dealer)
 			continue
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // BenchmarkProofs measures the CPU time that each member spends verifying one session's proofs for absent receivers.
-// Each committee skips as many members as rule K12 allows. 32 members have the most pairs of a dealer and an absent
+// Each committee skips as many members as rule keys-12 allows. 32 members have the most pairs of a dealer and an absent
 // receiver, and 128 members have the most dealers.
 func BenchmarkProofs(b *testing.B) {
 	sizes := []struct{ t, n, absent int }{{3, 4, 1}, {11, 16, 5}, {22, 32, 4}, {86, 128, 1}}

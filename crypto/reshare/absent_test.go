@@ -94,7 +94,8 @@ func TestThereAreEnoughChallenges(t *testing.T) {
 	}
 }
 
-// TestAbsentReceiversSign checks rule D12 from key generation to a signature that needs the absent receivers' shares.
+// TestAbsentReceiversSign checks rule resharing-12 from key generation to a signature that needs the absent receivers'
+// shares.
 func TestAbsentReceiversSign(t *testing.T) {
 	level.Need(t, level.CI)
 	eachSuite(t, func(t *testing.T, suite Suite) {
@@ -127,7 +128,8 @@ func TestAbsentReceiversAreLimited(t *testing.T) {
 	}
 }
 
-// TestCombineNamesDealersWithInvalidProofs checks rule D12: a transcript can only be built from verified dealings.
+// TestCombineNamesDealersWithInvalidProofs checks rule resharing-12: a transcript can only be built from verified
+// dealings.
 func TestCombineNamesDealersWithInvalidProofs(t *testing.T) {
 	h := oneAbsent()
 	for _, cheaters := range [][]int{{0}, {1}, {2}, {0, 1, 2}} {
@@ -144,7 +146,8 @@ func TestCombineNamesDealersWithInvalidProofs(t *testing.T) {
 	}
 }
 
-// TestProofCoversEveryAbsentReceiver checks rule D12 with a dealer that cheats only one of the absent receivers.
+// TestProofCoversEveryAbsentReceiver checks rule resharing-12 with a dealer that cheats only one of the absent
+// receivers.
 func TestProofCoversEveryAbsentReceiver(t *testing.T) {
 	level.Need(t, level.CI)
 	h := withAbsent(Bitcoin, 6, 9, 0, 4, 8)
@@ -188,7 +191,8 @@ func TestIdentityInAProof(t *testing.T) {
 	})
 }
 
-// TestAbsentReceiverTriesEveryCopy checks rule D12 with only one good copy, in each position of each dealer's bundle.
+// TestAbsentReceiverTriesEveryCopy checks rule resharing-12 with only one good copy, in each position of each dealer's
+// bundle.
 func TestAbsentReceiverTriesEveryCopy(t *testing.T) {
 	h := oneAbsent()
 	secret := h.to.hostSecrets[absentReceiver]
@@ -264,7 +268,8 @@ func TestRecordNeedsEveryPresentReceiver(t *testing.T) {
 	}
 }
 
-// TestNoNonceIsUsedTwice checks rule D12 for a dealer that restarts, and deals the same shares with a different proof.
+// TestNoNonceIsUsedTwice checks rule resharing-12 for a dealer that restarts, and deals the same shares with a
+// different proof.
 func TestNoNonceIsUsedTwice(t *testing.T) {
 	h := oneAbsent()
 	first := h.encoded[0]
@@ -307,8 +312,8 @@ func TestDealingCannotReuseAClosedNonce(t *testing.T) {
 	}
 }
 
-// TestCiphertextsCannotMoveToAnotherRecord checks rule D12: an absent receiver's ciphertexts don't decrypt in a record
-// that strangers have acknowledged.
+// TestCiphertextsCannotMoveToAnotherRecord checks rule resharing-12: an absent receiver's ciphertexts don't decrypt in
+// a record that strangers have acknowledged.
 func TestCiphertextsCannotMoveToAnotherRecord(t *testing.T) {
 	h := oneAbsent()
 	strangers := newCommittee(Bitcoin, 100, 3, 4)

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// The vectors come from a separate implementation in Python, which was written from the text of rule D12.
+// The vectors come from a separate implementation in Python, which was written from the text of rule resharing-12.
 const absentVectorsHash = "edeba5e78cd0eb9cbc0886c988a6397d66a67eea86f9f2c0827130794dcac08a"
 
 type absentVectors struct {
@@ -97,7 +97,7 @@ func readAbsentVectors(t testing.TB) (file absentVectors) {
 	return file
 }
 
-// TestAbsentCeremonyVectors checks rule D12 byte by byte in every suite.
+// TestAbsentCeremonyVectors checks rule resharing-12 byte by byte in every suite.
 func TestAbsentCeremonyVectors(t *testing.T) {
 	ceremonies := readAbsentVectors(t).Ceremonies
 	for _, v := range ceremonies {
@@ -147,7 +147,7 @@ func runAbsentCeremony(t *testing.T, v absentCeremony) {
 	}
 }
 
-// TestAbsentSessionVectors checks the limits that rule D12 puts on a header.
+// TestAbsentSessionVectors checks the limits that rule resharing-12 puts on a header.
 func TestAbsentSessionVectors(t *testing.T) {
 	sessions := readAbsentVectors(t).Sessions
 	for _, v := range sessions {
@@ -158,7 +158,7 @@ func TestAbsentSessionVectors(t *testing.T) {
 	t.Logf("testdata/absent_vectors.json: %d sessions", len(sessions))
 }
 
-// TestAbsentDealingVectors checks that each step of the verification in rule D12 rejects a bad proof.
+// TestAbsentDealingVectors checks that each step of the verification in rule resharing-12 rejects a bad proof.
 func TestAbsentDealingVectors(t *testing.T) {
 	file := readAbsentVectors(t)
 	s := file.Ceremonies[0].session()
@@ -175,7 +175,8 @@ func TestAbsentDealingVectors(t *testing.T) {
 	t.Logf("testdata/absent_vectors.json: %d dealings", len(file.Dealings))
 }
 
-// TestAbsentRecordVectors checks rule D12: a damaged or forged record gives an absent receiver an error or its share.
+// TestAbsentRecordVectors checks rule resharing-12: a damaged or forged record gives an absent receiver an error or its
+// share.
 func TestAbsentRecordVectors(t *testing.T) {
 	file := readAbsentVectors(t)
 	ceremony := file.Ceremonies[0]

@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestBadShareConvictsItsDealer checks rules D6 and D7: the victim does not acknowledge, its complaint names the right
-// dealer, and the session completes with the next dealing.
+// TestBadShareConvictsItsDealer checks rules resharing-6 and resharing-7: the victim does not acknowledge, its
+// complaint names the right dealer, and the session completes with the next dealing.
 func TestBadShareConvictsItsDealer(t *testing.T) {
 	const dealer, victim = 2, 3
 	eachSuite(t, func(t *testing.T, suite Suite) {
@@ -47,8 +47,8 @@ func TestBadShareConvictsItsDealer(t *testing.T) {
 	})
 }
 
-// TestWrongConstantTermIsABadShareForAll checks rule D3: a dealer that shares anything but its old share is convicted
-// by every receiver.
+// TestWrongConstantTermIsABadShareForAll checks rule resharing-3: a dealer that shares anything but its old share is
+// convicted by every receiver.
 func TestWrongConstantTermIsABadShareForAll(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		h := newHandover(suite)
@@ -62,8 +62,8 @@ func TestWrongConstantTermIsABadShareForAll(t *testing.T) {
 	})
 }
 
-// TestFalseComplaintConvictsNobody checks rule D7 for a complaint with a true proof about good shares, for a true
-// complaint with a changed byte, and for a true complaint in a later session.
+// TestFalseComplaintConvictsNobody checks rule resharing-7 for a complaint with a true proof about good shares, for a
+// true complaint with a changed byte, and for a true complaint in a later session.
 func TestFalseComplaintConvictsNobody(t *testing.T) {
 	h := newHandover(Bitcoin)
 	honest := h.dealings(0)[0]
@@ -100,8 +100,8 @@ func TestFalseComplaintConvictsNobody(t *testing.T) {
 	}
 }
 
-// TestComplaintRevealsNoGoodDealing checks rule D8: a receiver never publishes the key of a good dealing, and a faulty
-// dealer cannot obtain that key by copying the good dealing's nonce.
+// TestComplaintRevealsNoGoodDealing checks rule resharing-8: a receiver never publishes the key of a good dealing, and
+// a faulty dealer cannot obtain that key by copying the good dealing's nonce.
 func TestComplaintRevealsNoGoodDealing(t *testing.T) {
 	h := newHandover(Bitcoin)
 	b, err := h.Complain(h.dealings(0, 1), h.to.hostSecrets[0], [32]byte{})

@@ -103,7 +103,7 @@ func (s *Session) Deal(dealer int, hostSecret []byte, shares [][]byte, aux [32]b
 }
 
 // verifyOwnDealing runs before anyone else sees a proof for absent receivers, because a miscomputed one could reveal a
-// share (spec D12).
+// share (spec resharing-12).
 func (s *Session) verifyOwnDealing(dealer int, b []byte) error {
 	d, err := s.CheckDealing(dealer, b)
 	if err != nil {

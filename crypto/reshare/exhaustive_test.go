@@ -86,8 +86,8 @@ func anyToyDealing(t *testing.T, s *Session, dealer int, l line) *Dealing {
 	return nil
 }
 
-// TestEveryResharingKeepsTheKey checks rule D5 for every old polynomial, every pair of dealers, and every pair of
-// polynomials that they can deal. That includes old and new shares of zero, and sums whose slope is zero.
+// TestEveryResharingKeepsTheKey checks rule resharing-5 for every old polynomial, every pair of dealers, and every pair
+// of polynomials that they can deal. That includes old and new shares of zero, and sums whose slope is zero.
 func TestEveryResharingKeepsTheKey(t *testing.T) {
 	cases := 0
 	for secret := 1; secret < q; secret++ {
@@ -139,8 +139,8 @@ func checkSum(t *testing.T, s *Session, dealings []*Dealing, want line) {
 	}
 }
 
-// TestExactlyTheBadSharesConvict checks rules D3, D6, D7 and D8 for every nonce, every polynomial with a right or wrong
-// constant term, every receiver, and every error in its encrypted share.
+// TestExactlyTheBadSharesConvict checks rules resharing-3, resharing-6, resharing-7 and resharing-8 for every nonce,
+// every polynomial with a right or wrong constant term, every receiver, and every error in its encrypted share.
 func TestExactlyTheBadSharesConvict(t *testing.T) {
 	old := line{5, 7}
 	s := toySession(t, old)
@@ -212,8 +212,8 @@ func withToyProof(s *Session, d Dealing, share int, spoil func(r int) int) (*Dea
 
 func unspoiled(int) int { return 0 }
 
-// TestExactlyTheRightShareIsProved checks rule D12 for every absent receiver, every polynomial that a dealer can deal,
-// and every share that it can encrypt. That includes shares and pads of zero.
+// TestExactlyTheRightShareIsProved checks rule resharing-12 for every absent receiver, every polynomial that a dealer
+// can deal, and every share that it can encrypt. That includes shares and pads of zero.
 func TestExactlyTheRightShareIsProved(t *testing.T) {
 	cases := 0
 	for absent := range members {
@@ -240,8 +240,8 @@ func TestExactlyTheRightShareIsProved(t *testing.T) {
 	t.Logf("%d proofs", cases)
 }
 
-// TestEverySpoiledCopyIsCaughtOrHarmless checks rule D12 for every copy and every error in its pad. The proof must fail
-// if that copy is opened. If it stays closed, the absent receiver must still get its share.
+// TestEverySpoiledCopyIsCaughtOrHarmless checks rule resharing-12 for every copy and every error in its pad. The proof
+// must fail if that copy is opened. If it stays closed, the absent receiver must still get its share.
 func TestEverySpoiledCopyIsCaughtOrHarmless(t *testing.T) {
 	const absent = 2
 	old := line{5, 7}

@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// Each mutant breaks a part of rule D12, and the named test must fail with the given text. All of those tests run at
-// the default level.
+// Each mutant breaks a part of rule resharing-12, and the named test must fail with the given text. All of those tests
+// run at the default level.
 var mutants = []mutant.Case{
 	{"Combine skips the proofs", "TestCombineNamesDealersWithInvalidProofs", "want an EncryptionError", "transcript.go",
 		"s.verifyEncryptions(dealings)", "s.verifyEncryptions(nil)"},

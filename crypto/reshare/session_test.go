@@ -23,8 +23,8 @@ func (h *handover) changedParams(change func(*Params)) Params {
 	return p
 }
 
-// TestDealingIsBoundToEveryParameter checks rule D1: a change of any parameter changes the session ID, and the old
-// session's dealings are refused.
+// TestDealingIsBoundToEveryParameter checks rule resharing-1: a change of any parameter changes the session ID, and the
+// old session's dealings are refused.
 func TestDealingIsBoundToEveryParameter(t *testing.T) {
 	h := newHandover(Bitcoin)
 	dealing := h.deal(0)
@@ -47,7 +47,7 @@ func TestDealingIsBoundToEveryParameter(t *testing.T) {
 	}
 }
 
-// TestInvalidParametersAreRefused checks the limits of rule D1.
+// TestInvalidParametersAreRefused checks the limits of rule resharing-1.
 func TestInvalidParametersAreRefused(t *testing.T) {
 	h := newHandover(Bitcoin)
 
@@ -79,7 +79,8 @@ func TestInvalidParametersAreRefused(t *testing.T) {
 	}
 }
 
-// TestDealingIsDeterministic checks rule D2: a restart gives the same dealing, and a new session gives new polynomials.
+// TestDealingIsDeterministic checks rule resharing-2: a restart gives the same dealing, and a new session gives new
+// polynomials.
 func TestDealingIsDeterministic(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		h := newHandover(suite)
@@ -105,7 +106,8 @@ func TestDealingIsDeterministic(t *testing.T) {
 	})
 }
 
-// TestDealerChecksItsShares checks rule D2: a member with a wrong share returns an error instead of convicting itself.
+// TestDealerChecksItsShares checks rule resharing-2: a member with a wrong share returns an error instead of convicting
+// itself.
 func TestDealerChecksItsShares(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		h := newHandover(suite)
@@ -133,7 +135,7 @@ func TestDealerChecksItsShares(t *testing.T) {
 	})
 }
 
-// TestChangedDealingIsRefused checks rule D4: a dealing passes only unchanged and under its dealer's index.
+// TestChangedDealingIsRefused checks rule resharing-4: a dealing passes only unchanged and under its dealer's index.
 func TestChangedDealingIsRefused(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		h := newHandover(suite)
@@ -152,7 +154,7 @@ func TestChangedDealingIsRefused(t *testing.T) {
 	})
 }
 
-// TestTranscriptNeedsExactlyTDealers checks rule D5.
+// TestTranscriptNeedsExactlyTDealers checks rule resharing-5.
 func TestTranscriptNeedsExactlyTDealers(t *testing.T) {
 	h := newHandover(Bitcoin)
 	if a, b := must.Get(h.Combine(h.dealings(0, 2))), must.Get(h.Combine(h.dealings(2, 0))); a.hash != b.hash {
@@ -170,7 +172,7 @@ func TestTranscriptNeedsExactlyTDealers(t *testing.T) {
 	}
 }
 
-// TestAckIsBoundToReceiverAndTranscript checks rule D6.
+// TestAckIsBoundToReceiverAndTranscript checks rule resharing-6.
 func TestAckIsBoundToReceiverAndTranscript(t *testing.T) {
 	h := newHandover(Bitcoin)
 	transcript, other := must.Get(h.Combine(h.dealings(0, 1))), must.Get(h.Combine(h.dealings(0, 2)))
@@ -191,7 +193,8 @@ func TestAckIsBoundToReceiverAndTranscript(t *testing.T) {
 	}
 }
 
-// TestRecordNeedsEveryReceiver checks rule D9: all receivers must acknowledge, and no byte of a record can change.
+// TestRecordNeedsEveryReceiver checks rule resharing-9: all receivers must acknowledge, and no byte of a record can
+// change.
 func TestRecordNeedsEveryReceiver(t *testing.T) {
 	h := newHandover(Bitcoin)
 	transcript := must.Get(h.Combine(h.dealings(0, 1)))

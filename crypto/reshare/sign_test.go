@@ -82,8 +82,8 @@ func (c *committee) signBitcoin(k int, signers []int, public []byte) error {
 	return nil
 }
 
-// TestKeysSignAfterRepeatedResharing checks rules D5 and D10: in every suite, keys from key generation sign under their
-// first public key while the committee grows, shrinks and changes its threshold.
+// TestKeysSignAfterRepeatedResharing checks rules resharing-5 and resharing-10: in every suite, keys from key
+// generation sign under their first public key while the committee grows, shrinks and changes its threshold.
 func TestKeysSignAfterRepeatedResharing(t *testing.T) {
 	level.Need(t, level.CI)
 	eachSuite(t, func(t *testing.T, suite Suite) {
@@ -113,8 +113,8 @@ func TestKeysSignAfterRepeatedResharing(t *testing.T) {
 	})
 }
 
-// TestZeroShareHarmsOnlyItsOwner checks rule D10: a member that is both dealer and receiver can make its own new share
-// zero. The others sign without it, and it can deal in the next resharing.
+// TestZeroShareHarmsOnlyItsOwner checks rule resharing-10: a member that is both dealer and receiver can make its own
+// new share zero. The others sign without it, and it can deal in the next resharing.
 func TestZeroShareHarmsOnlyItsOwner(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		h := newHandover(suite)

@@ -57,7 +57,7 @@ func (s *Session) Combine(dealings []*Dealing) (*Transcript, error) {
 		t.nonces = append(t.nonces, d.nonce)
 	}
 
-	// The record doesn't keep the proofs, so an acknowledgement has to vouch for them (spec D12).
+	// The record doesn't keep the proofs, so an acknowledgement has to vouch for them (spec resharing-12).
 	bundles, err := s.verifyEncryptions(dealings)
 	if err != nil {
 		return nil, err

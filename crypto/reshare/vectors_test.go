@@ -189,7 +189,8 @@ func (l *vectorLog) ack(step vectorStep, chosen []*Dealing) (string, error) {
 	return "complete", err
 }
 
-// TestCeremonyVectors checks rules D1, D2, D4, D5, D6, D7 and D9 byte by byte, for honest and faulty members.
+// TestCeremonyVectors checks rules resharing-1, resharing-2, resharing-4, resharing-5, resharing-6, resharing-7 and
+// resharing-9 byte by byte, for honest and faulty members.
 func TestCeremonyVectors(t *testing.T) {
 	ceremonies := readVectors(t).Ceremonies
 	if len(ceremonies) != 18 {
@@ -256,7 +257,7 @@ func runCeremony(t *testing.T, v vectorCeremony) {
 	}
 }
 
-// TestRecordVectors checks rule D9: damaged records and foreign host keys don't produce a share.
+// TestRecordVectors checks rule resharing-9: damaged records and foreign host keys don't produce a share.
 func TestRecordVectors(t *testing.T) {
 	records := readVectors(t).Records
 	if len(records) != 7 {

@@ -18,7 +18,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestLabelGetsAnAddressWhileTheKeyChanges checks rule T9: a reservation can share its entry with the next key's proof.
+// TestLabelGetsAnAddressWhileTheKeyChanges checks rule treasury-9: a reservation can share its entry with the next
+// key's proof.
 func TestLabelGetsAnAddressWhileTheKeyChanges(t *testing.T) {
 	level.Need(t, level.CI)
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
@@ -56,7 +57,7 @@ func TestLabelGetsAnAddressWhileTheKeyChanges(t *testing.T) {
 	})
 }
 
-// TestCustomerIsNotCreditedWithAnEarlierDeposit checks rule T9 for each way of reading the ledger.
+// TestCustomerIsNotCreditedWithAnEarlierDeposit checks rule treasury-9 for each way of reading the ledger.
 func TestCustomerIsNotCreditedWithAnEarlierDeposit(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		var key bitcoin.Key

@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 )
 
-// Cancel votes to cancel a payout, waits for the decision, and returns the cancellation's status (spec T8).
+// Cancel votes to cancel a payout, waits for the decision, and returns the cancellation's status (spec treasury-8).
 func (ps Payouts) Cancel(ctx context.Context, id string) (wallet.Cancellation, error) {
 	proposal, err := treasury.CancelProposal(id)
 	if err != nil {
@@ -25,7 +25,7 @@ func (ps Payouts) Cancel(ctx context.Context, id string) (wallet.Cancellation, e
 	return p.Cancellation, nil
 }
 
-// Cancel is like [Payouts.Cancel], but for a sweep or payday payment (spec W16).
+// Cancel is like [Payouts.Cancel], but for a sweep or payday payment (spec wallet-16).
 func (w Wallet) Cancel(ctx context.Context, id wallet.PaymentID) (wallet.Cancellation, error) {
 	if err := w.f.decideCancel(ctx, wallet.Name, wallet.CancelProposal(id)); err != nil {
 		return wallet.NotCanceled, err

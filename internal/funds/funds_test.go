@@ -448,7 +448,7 @@ func TestAbandonedPaymentIsPaidFromOtherUTXOs(t *testing.T) {
 	})
 }
 
-// TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss checks rules W22 and W23.
+// TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss checks rules wallet-22 and wallet-23.
 func TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss(t *testing.T) {
 	inBank(t, nil, func(cfg *nodeConfig) { cfg.Core.Tuning = core.Tuning{KeepEntries: 4, KeepTime: 1} },
 		func(t *testing.T, b *bank) {
@@ -489,7 +489,7 @@ func TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss(t *testing.T) {
 		})
 }
 
-// TestOnlyTheOwnerOfTheRegisteredRefundAddressIsAskedForADeposit checks rule B13.
+// TestOnlyTheOwnerOfTheRegisteredRefundAddressIsAskedForADeposit checks rule bonds-13.
 func TestOnlyTheOwnerOfTheRegisteredRefundAddressIsAskedForADeposit(t *testing.T) {
 	modules := []membership.ModuleSpec{{Name: bonds.Name, Version: 1, Params: bonds.DefaultParams(1_000_000).Encode()}}
 	var first sync.Once

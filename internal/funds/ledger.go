@@ -40,7 +40,7 @@ type LedgerRow struct {
 	// Address is empty unless the row is a deposit.
 	Address string
 
-	// Retired reports whether the key for Address is currently retired (spec W18).
+	// Retired reports whether the key for Address is currently retired (spec wallet-18).
 	Retired bool
 }
 
@@ -95,8 +95,8 @@ func (l Ledger) describe(lc loopContext, row ledger.Row) LedgerRow {
 	}
 }
 
-// Deposits returns the next treasury deposits that an application may credit (spec W18). It only returns rows with
-// numbers greater than after and at least the given number of confirmations.
+// Deposits returns the next treasury deposits that an application may credit (spec wallet-18). It only returns rows
+// with numbers greater than after and at least the given number of confirmations.
 func (l Ledger) Deposits(ctx context.Context, after uint64, confirmations int) ([]LedgerRow, error) {
 	// Deposits to a stolen key must not be credited, so read the chain status before the rows. Any theft up to that tip
 	// will then show up in UnrecognizedSpends or, if the operators have already retired the key and resumed spending,

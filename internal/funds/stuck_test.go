@@ -60,7 +60,8 @@ func (n *testNode) lose(prefixes ...string) {
 	})
 }
 
-// TestStuckTransactionNamesOnlyItsOwnSigners checks rule R10 while a signing request is waiting for a different member.
+// TestStuckTransactionNamesOnlyItsOwnSigners checks rule replica-10 while a signing request is waiting for a different
+// member.
 func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
 	level.Need(t, level.CI)
 	approveAll := func(cfg *nodeConfig) {
@@ -100,8 +101,8 @@ func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
 	})
 }
 
-// TestPausesThatStopSigningBlameNobodyElse checks rule R10 for members that forgot each other's approvals during a
-// pause.
+// TestPausesThatStopSigningBlameNobodyElse checks rule replica-10 for members that forgot each other's approvals during
+// a pause.
 func TestPausesThatStopSigningBlameNobodyElse(t *testing.T) {
 	level.Need(t, level.CI)
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
@@ -135,7 +136,7 @@ func TestPausesThatStopSigningBlameNobodyElse(t *testing.T) {
 	})
 }
 
-// TestPausedMembersMustStillSignACancellation checks rule R10 while the pauses are also holding back a payout.
+// TestPausedMembersMustStillSignACancellation checks rule replica-10 while the pauses are also holding back a payout.
 func TestPausedMembersMustStillSignACancellation(t *testing.T) {
 	level.Need(t, level.CI)
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
@@ -174,7 +175,7 @@ func (n failingNode) Status() (chainstate.NodeStatus, error) {
 	return n.bank.Status()
 }
 
-// TestLaggingChainNamesTheMembersWithoutANode checks rule R10.
+// TestLaggingChainNamesTheMembersWithoutANode checks rule replica-10.
 func TestLaggingChainNamesTheMembersWithoutANode(t *testing.T) {
 	level.Need(t, level.CI)
 	var isDown atomic.Bool
@@ -237,7 +238,7 @@ func (n *rejectingNode) warningsAbout(reason string) int {
 
 const rejectionWarning = "WARNING your Bitcoin node rejected a payment.*corepolicy=1"
 
-// TestPermanentRejectionWarnsUntilTheNodeAccepts checks rules W15 and W20.
+// TestPermanentRejectionWarnsUntilTheNodeAccepts checks rules wallet-15 and wallet-20.
 func TestPermanentRejectionWarnsUntilTheNodeAccepts(t *testing.T) {
 	node := &rejectingNode{reason: "tokens-olga"}
 	inBank(t, nil, node.configure, func(t *testing.T, b *bank) {
@@ -275,7 +276,7 @@ func TestPermanentRejectionWarnsUntilTheNodeAccepts(t *testing.T) {
 	})
 }
 
-// TestRejectedVersionOnlyWarnsIfTooFewNodesRelayIt checks rule W15.
+// TestRejectedVersionOnlyWarnsIfTooFewNodesRelayIt checks rule wallet-15.
 func TestRejectedVersionOnlyWarnsIfTooFewNodesRelayIt(t *testing.T) {
 	const btcd = "transaction 11 is not standard: transaction version 3 is not in the valid range of 1-2"
 	node := &rejectingNode{reason: btcd}
@@ -307,7 +308,7 @@ func TestRejectedVersionOnlyWarnsIfTooFewNodesRelayIt(t *testing.T) {
 	})
 }
 
-// TestPermanentlyRejectedCancellationDoesNotAskForABump checks rule W20.
+// TestPermanentlyRejectedCancellationDoesNotAskForABump checks rule wallet-20.
 func TestPermanentlyRejectedCancellationDoesNotAskForABump(t *testing.T) {
 	node := &rejectingNode{reason: "tokens-olga"}
 	inBank(t, nil, node.configure, func(t *testing.T, b *bank) {
@@ -326,7 +327,7 @@ func TestPermanentlyRejectedCancellationDoesNotAskForABump(t *testing.T) {
 	})
 }
 
-// TestPermanentRejectionOutlastsAnUnsignedBump checks rule W20: neither problem hides the other.
+// TestPermanentRejectionOutlastsAnUnsignedBump checks rule wallet-20: neither problem hides the other.
 func TestPermanentRejectionOutlastsAnUnsignedBump(t *testing.T) {
 	node := &rejectingNode{reason: "tokens-olga"}
 	inBank(t, nil, node.configure, func(t *testing.T, b *bank) {

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Answer records the operator's verdict on a signing request and returns once it's on disk (spec G18). See
+// Answer records the operator's verdict on a signing request and returns once it's on disk (spec signer-18). See
 // [signer.Reactor.Answer] for the errors.
 func (s Signing) Answer(ctx context.Context, id module.Hash, p signer.AnswerParams) error {
 	var isAnswered bool

@@ -43,7 +43,7 @@ type Approval struct {
 	// node and validator allow it to, and a change that exceeds a limit on its own is refused.
 	Override bool
 
-	// Weaken accepts a change even if its preview shows that it weakens the federation (spec M8).
+	// Weaken accepts a change even if its preview shows that it weakens the federation (spec membership-8).
 	Weaken bool
 
 	// Credential identifies the caller for [Member.Revoke]. If it's empty, the approval isn't affected by revocations.
@@ -62,7 +62,8 @@ type Approval struct {
 // decided the change without it. The call is safe to retry if the module reports [module.ErrDecided].
 //
 // The log collects approvals of identical changes in a single proposal, and a member can't withdraw a proposal that
-// others have approved (spec R4). Once the approval is committed, it no longer depends on this call or this process.
+// others have approved (spec replica-4). Once the approval is committed, it no longer depends on this call or this
+// process.
 func (ps Proposals) Approve(ctx context.Context, given Approval) (module.ProposalID, error) {
 	a := &approvalTask{Approval: given, m: ps.m}
 	var isDone bool

@@ -54,7 +54,7 @@ func (lc LoopContext) advanceOpening(o Opening, awaited replica.Ticket) (archive
 	case receipt.WasSent() && lc.Local(replica.Name).LastCommand() == protocols.Never:
 		// An earlier process signed a command containing this proposal. That command could be in a log entry we haven't
 		// seen, or could still be committed. We can rule out both once a command from this process is committed (spec
-		// R6).
+		// replica-6).
 		if !lc.newestCommittee().Has(lc.Self) {
 			return receipt, unknownOutcome(0, ErrNotMember)
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// Wait reasons for incorrect clocks (spec E6).
+// Wait reasons for incorrect clocks (spec timing-6).
 const (
 	WaitOwnClock  = "own_clock"
 	WaitPeerClock = "peer_clock"
@@ -34,8 +34,9 @@ const connectTime protocols.Time = 60_000
 
 // A clock protects the member from a wall clock that's wrong or jumps, which could otherwise end retention periods
 // early. A wall clock reading only counts once other members' clocks agree with it. The confirmed date is the latest
-// such reading plus the monotonic time elapsed since then (spec E5). Peers can only accept or reject local readings, so
-// they can't choose the date. The same comparison identifies incorrect clocks for the status report (spec E6).
+// such reading plus the monotonic time elapsed since then (spec timing-5). Peers can only accept or reject local
+// readings, so they can't choose the date. The same comparison identifies incorrect clocks for the status report
+// (spec timing-6).
 //
 // Each wall clock is represented by its origin: its date minus this process's monotonic time, in milliseconds. The
 // origin only changes when that clock jumps or drifts, so readings taken at different times are comparable.

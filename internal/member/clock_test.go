@@ -39,7 +39,7 @@ func (f *federation) setClock(n *testNode, skew int64) {
 	f.pass()
 }
 
-// TestWhichClocksAreConfirmedAndReported checks rules E5 and E6 on member 0.
+// TestWhichClocksAreConfirmedAndReported checks rules timing-5 and timing-6 on member 0.
 func TestWhichClocksAreConfirmedAndReported(t *testing.T) {
 	tests := map[string]struct {
 		n           int
@@ -90,7 +90,8 @@ func TestWhichClocksAreConfirmedAndReported(t *testing.T) {
 	}
 }
 
-// TestFirstConnectionDoesNotConfirmTheClock checks rule E5: a liar could connect first and echo a member's wrong clock.
+// TestFirstConnectionDoesNotConfirmTheClock checks rule timing-5: a liar could connect first and echo a member's wrong
+// clock.
 func TestFirstConnectionDoesNotConfirmTheClock(t *testing.T) {
 	committee := module.Committee{Members: []module.MemberID{"0", "1", "2", "3"}}
 	c := clock{wall: func() int64 { return 1000 * days }, now: func() protocols.Time { return connectTime - 1 }}
@@ -105,7 +106,7 @@ func TestFirstConnectionDoesNotConfirmTheClock(t *testing.T) {
 	}
 }
 
-// TestVoteSurvivesAnUnconfirmedClockJump checks rule E5.
+// TestVoteSurvivesAnUnconfirmedClockJump checks rule timing-5.
 func TestVoteSurvivesAnUnconfirmedClockJump(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n := f.nodes[3]
@@ -148,8 +149,8 @@ func TestVoteSurvivesAnUnconfirmedClockJump(t *testing.T) {
 	})
 }
 
-// TestSigningWithAWrongClock checks rules G5 and E6 with signing sessions that depend on the member with the wrong
-// clock.
+// TestSigningWithAWrongClock checks rules signer-5 and timing-6 with signing sessions that depend on the member with
+// the wrong clock.
 func TestSigningWithAWrongClock(t *testing.T) {
 	level.Need(t, level.CI)
 	approve := func(cfg *LoopConfig) {

@@ -23,6 +23,4 @@
 //
 // A binding is the log's permanent decision on which payload a key with double-sign protection may sign for a
 // reference.
-//
-// The rules cited here are in docs/spec: see consensus.md, timing.md, signer.md, keys.md, membership.md and replica.md.
 package member

@@ -109,7 +109,8 @@ func (l *loop) announce(event module.Event, isOld bool) {
 	}
 
 	if _, isReleased := event.(replica.Released); !isReleased && !l.core.IsTrusted() {
-		l.member.feed.skip() // Former members could have forged the entry, including any key or payment (spec R11).
+		// Former members could have forged the entry, including any key or payment (spec replica-11).
+		l.member.feed.skip()
 		return
 	}
 	l.member.feed.publish(event, notice)

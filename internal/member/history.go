@@ -114,7 +114,7 @@ func (l *loop) checkHistory() error {
 }
 
 // withIssuerHint adds a hint to an error about a false log, but only while the state isn't trusted. In that case, the
-// log came from the invitation's issuer (spec R11).
+// log came from the invitation's issuer (spec replica-11).
 func (l *loop) withIssuerHint(err error) error {
 	if l.core.IsTrusted() {
 		return err

@@ -17,7 +17,7 @@ import (
 // WaitOverBudget is the wait reason for peers that recently used up their budget of event loop time.
 const WaitOverBudget = "over_budget"
 
-// Limits on how much event loop time and memory peers can use (spec E7).
+// Limits on how much event loop time and memory peers can use (spec timing-7).
 const (
 	// budgetRate is how much of each second the loop can spend on one peer after it has used up budgetBurst. It doesn't
 	// shrink as the number of peers grows, because a single honest proposer can account for most of the work.
@@ -43,7 +43,7 @@ const (
 )
 
 // An inbox buffers network events until the loop processes them. With a single FIFO queue, one peer could flood the
-// loop and delay everyone's votes, so the inbox limits each peer in three ways (spec E7).
+// loop and delay everyone's votes, so the inbox limits each peer in three ways (spec timing-7).
 //
 // Order: each peer has two queues, called lanes. The loop measures how long each event takes, and the lane that has
 // used the least time is served next.

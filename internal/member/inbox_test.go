@@ -24,7 +24,7 @@ type flooder struct {
 	want     protocols.Time // its share of the loop's time, in percent
 }
 
-// TestPeersShareTheLoopByTime checks rule E7.
+// TestPeersShareTheLoopByTime checks rule timing-7.
 func TestPeersShareTheLoopByTime(t *testing.T) {
 	tests := map[string]map[module.MemberID]flooder{
 		"alone":           {"a": {cost: 5, want: 50}},
@@ -61,7 +61,7 @@ func TestPeersShareTheLoopByTime(t *testing.T) {
 	}
 }
 
-// TestIdlePeerGoesNextButEarnsNoCredit checks rule E7.
+// TestIdlePeerGoesNextButEarnsNoCredit checks rule timing-7.
 func TestIdlePeerGoesNextButEarnsNoCredit(t *testing.T) {
 	in := newInbox()
 	var order module.MemberID
@@ -81,7 +81,7 @@ func TestIdlePeerGoesNextButEarnsNoCredit(t *testing.T) {
 	}
 }
 
-// TestForwarderDoesNotPayForTheSource checks rule E7.
+// TestForwarderDoesNotPayForTheSource checks rule timing-7.
 func TestForwarderDoesNotPayForTheSource(t *testing.T) {
 	in := newInbox()
 	for range maxLaneBytes >> 16 {
@@ -110,7 +110,7 @@ func TestForwarderDoesNotPayForTheSource(t *testing.T) {
 	}
 }
 
-// TestProcessSuspensionIsNotBlamedOnAPeer checks rule E7.
+// TestProcessSuspensionIsNotBlamedOnAPeer checks rule timing-7.
 func TestProcessSuspensionIsNotBlamedOnAPeer(t *testing.T) {
 	in := newInbox()
 	for _, cost := range []time.Duration{time.Hour, maxBatchTime} {
@@ -125,7 +125,7 @@ func TestProcessSuspensionIsNotBlamedOnAPeer(t *testing.T) {
 	}
 }
 
-// TestFullLaneKeepsTheStateOfTheLink checks the memory bound in rule E7.
+// TestFullLaneKeepsTheStateOfTheLink checks the memory bound in rule timing-7.
 func TestFullLaneKeepsTheStateOfTheLink(t *testing.T) {
 	in := newInbox()
 	frame := p2p.Frame{From: "a", Body: make([]byte, 1<<16)}
@@ -171,7 +171,7 @@ func forwardedBy(id module.MemberID, source byte) p2p.Frame {
 	return p2p.Frame{From: id, Protocol: protocols.Overlay, Body: body}
 }
 
-// TestSourcesShareTheLaneOfTheirForwarder checks rule E7.
+// TestSourcesShareTheLaneOfTheirForwarder checks rule timing-7.
 func TestSourcesShareTheLaneOfTheirForwarder(t *testing.T) {
 	in := newInbox()
 	flood, honest := forwardedBy("a", 2), forwardedBy("a", 3)
@@ -187,7 +187,7 @@ func TestSourcesShareTheLaneOfTheirForwarder(t *testing.T) {
 	}
 }
 
-// TestFullInboxDropsOnlyFromTheLargestLanes checks the memory bounds in rule E7.
+// TestFullInboxDropsOnlyFromTheLargestLanes checks the memory bounds in rule timing-7.
 func TestFullInboxDropsOnlyFromTheLargestLanes(t *testing.T) {
 	in := newInbox()
 	body := make([]byte, p2p.MaxFrame)
@@ -218,7 +218,7 @@ func overdraw(in *inbox, now protocols.Time, id module.MemberID) {
 	}
 }
 
-// TestLoopReportsAndDelaysOnlyOverBudgetPeers checks rule E7 in a running member.
+// TestLoopReportsAndDelaysOnlyOverBudgetPeers checks rule timing-7 in a running member.
 func TestLoopReportsAndDelaysOnlyOverBudgetPeers(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n, over, other := f.nodes[0], f.nodes[1], f.nodes[2]
@@ -245,7 +245,7 @@ func TestLoopReportsAndDelaysOnlyOverBudgetPeers(t *testing.T) {
 	})
 }
 
-// TestOverBudgetSourceCannotUseAForwarder checks rule E7.
+// TestOverBudgetSourceCannotUseAForwarder checks rule timing-7.
 func TestOverBudgetSourceCannotUseAForwarder(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n := f.nodes[0]
@@ -271,7 +271,7 @@ func TestOverBudgetSourceCannotUseAForwarder(t *testing.T) {
 	})
 }
 
-// TestPeerDoesNotPayForNewEntries checks rule E7.
+// TestPeerDoesNotPayForNewEntries checks rule timing-7.
 func TestPeerDoesNotPayForNewEntries(t *testing.T) {
 	level.Need(t, level.CI)
 	inFederation(t, func(t *testing.T, f *federation) {

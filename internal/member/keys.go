@@ -81,8 +81,8 @@ func (ks Keys) LowWatermarks(ctx context.Context) (map[string]string, error) {
 }
 
 // Get returns the usable application key with the given name. After startup, it first waits until this member has
-// caught up or the log has stopped advancing (spec K11). It also waits for this node to be seated, because without a
-// trusted state it can't tell whether a key is missing.
+// caught up or the log has stopped advancing (spec keys-11). It also waits for this node to be seated, because without
+// a trusted state it can't tell whether a key is missing.
 func (ks Keys) Get(ctx context.Context, name string) (keys.Key, error) {
 	if err := ks.m.awaitMember(ctx, view.mayUseKeys); err != nil {
 		return keys.Key{}, err

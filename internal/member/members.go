@@ -80,7 +80,7 @@ type Nodes struct {
 	Directory                       Directory
 	Members, PendingMembers, Former []membership.Node
 	Links                           []channels.Status
-	UnreadySpares                   []module.MemberID // spares that aren't ready (spec M11)
+	UnreadySpares                   []module.MemberID // spares that aren't ready (spec membership-11)
 }
 
 // Nodes returns the members, the pending members and the nodes that left recently.

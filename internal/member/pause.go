@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Pause stops this member from signing and from voting for spends (spec G17). It returns once the pause is on this
-// member's disk. It accepts any reason; see [pause.Reactor.Pause].
+// Pause stops this member from signing and from voting for spends (spec signer-17). It returns once the pause is on
+// this member's disk. It accepts any reason; see [pause.Reactor.Pause].
 func (m *Member) Pause(ctx context.Context, reason string) error {
 	return m.changePause(ctx, func(lc LoopContext, local module.Local) module.Effects {
 		return lc.Pauses.Pause(local, reason)
@@ -80,7 +80,7 @@ func (l *loop) savePauseMark() {
 }
 
 // MissingPauses returns how many more members have to pause to stop every key from signing, as far as this member knows
-// (spec G17).
+// (spec signer-17).
 func (m *Member) MissingPauses(ctx context.Context) (int, error) {
 	return query(ctx, m, func(lc LoopContext) (int, error) { return lc.missingPauses(), nil })
 }

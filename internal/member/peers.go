@@ -110,7 +110,7 @@ func (l *loop) updateLinks() {
 }
 
 // receive passes a network event to the core. It returns the peer whose budget of event loop time should be charged for
-// it, or "" if there isn't one (spec E7).
+// it, or "" if there isn't one (spec timing-7).
 func (l *loop) receive(event p2p.Event) (author module.MemberID) {
 	switch event := event.(type) {
 	case p2p.Frame:

@@ -24,9 +24,9 @@ func (m *Member) SubmitUntil(
 	})
 }
 
-// A pendingOp tracks an operator's vote, withdrawal or direct operation on its way into the log (spec R6). The replica
-// returns a ticket (a process-local ID) when it accepts the operation, and later emits a replica.Confirmed event with
-// that ticket and the result.
+// A pendingOp tracks an operator's vote, withdrawal or direct operation on its way into the log (spec replica-6). The
+// replica returns a ticket (a process-local ID) when it accepts the operation, and later emits a replica.Confirmed
+// event with that ticket and the result.
 type pendingOp struct {
 	start func(lc LoopContext) (replica.Ticket, error)
 

@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A Preview is a membership change preview (spec M8), extended with this member's local knowledge.
+// A Preview is a membership change preview (spec membership-8), extended with this member's local knowledge.
 type Preview struct {
 	membership.Preview
 
@@ -24,7 +24,7 @@ type Preview struct {
 
 	Absent        []module.MemberID // members that aren't responding to this one
 	Silence       time.Duration     // how long the outgoing member has been silent; see membership.Reactor.Silence
-	UnreadySpares []module.MemberID // spares that aren't ready (spec M11)
+	UnreadySpares []module.MemberID // spares that aren't ready (spec membership-11)
 
 	// HasMajorityKeys is true if any live key has a majority threshold. Exposed lists the application keys that former
 	// members could sign with after the change, either alone or with help from up to f members.
@@ -103,8 +103,8 @@ func (v view) exposedKeys(members []module.MemberID) []string {
 	return names
 }
 
-// ExposureWarning formats Preview.Exposed as a warning for a committee of n members (spec M8). It returns "" if there
-// are no exposed keys.
+// ExposureWarning formats Preview.Exposed as a warning for a committee of n members (spec membership-8). It returns ""
+// if there are no exposed keys.
 func ExposureWarning(exposed []string, n int) string {
 	if len(exposed) == 0 {
 		return ""

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestOldMajoritiesExposeAKey checks rule M8. Each letter is a member.
+// TestOldMajoritiesExposeAKey checks rule membership-8. Each letter is a member.
 func TestOldMajoritiesExposeAKey(t *testing.T) {
 	ids := func(letters string) []module.MemberID {
 		return xslices.Map(strings.Split(letters, ""), func(s string) module.MemberID { return module.MemberID(s) })

@@ -94,8 +94,8 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 	})
 }
 
-// TestMonitoringDoesNotCrowdOutLogEntries checks rule R9: members share their probes, and ten probes count as one
-// entry.
+// TestMonitoringDoesNotCrowdOutLogEntries checks rule replica-9: members share their probes, and ten probes count as
+// one entry.
 func TestMonitoringDoesNotCrowdOutLogEntries(t *testing.T) {
 	level.Need(t, level.CI)
 	const kept = 2

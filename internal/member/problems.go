@@ -18,8 +18,8 @@ type problems struct {
 }
 
 // SetProblem shows a failure in the status, and therefore in alerts, until it's called again with the same remedy and a
-// nil error (spec R10). remedy completes the sentence "the member waits until ...", and must come from a fixed set of
-// strings.
+// nil error (spec replica-10). remedy completes the sentence "the member waits until ...", and must come from a fixed
+// set of strings.
 func (m *Member) SetProblem(remedy string, err error) {
 	p := &m.problems
 	p.mu.Lock()

@@ -16,7 +16,7 @@ type rigidNetwork struct{ Network }
 
 func (rigidNetwork) SetMembers([]p2p.Member) error { return errors.New("no room") }
 
-// TestFailuresOfTheLoopShowInTheStatus checks rule R10.
+// TestFailuresOfTheLoopShowInTheStatus checks rule replica-10.
 func TestFailuresOfTheLoopShowInTheStatus(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n := f.nodes[0]

@@ -34,7 +34,7 @@ func (ps Proposals) Get(ctx context.Context, id module.ProposalID) (Proposal, er
 	})
 }
 
-// List returns a page of open and archived proposals. The page is empty until the state is trusted (spec R11).
+// List returns a page of open and archived proposals. The page is empty until the state is trusted (spec replica-11).
 func (ps Proposals) List(ctx context.Context, q archive.ProposalQuery, limit int) (Page[Proposal], error) {
 	return query(ctx, ps.m, func(lc LoopContext) (Page[Proposal], error) {
 		if !lc.IsTrusted() {

@@ -22,7 +22,7 @@ func (q *waitQueue) first() *loopTask {
 
 // waitQueues contains all of a member's queues. Only the loop uses them.
 type waitQueues struct {
-	// requests contains the tasks waiting for room in this member's signing request quota (spec G6).
+	// requests contains the tasks waiting for room in this member's signing request quota (spec signer-6).
 	requests map[string]*waitQueue
 
 	// These tasks are waiting for room in this member's proposal quota and in the queue of pending operations,

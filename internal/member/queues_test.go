@@ -40,8 +40,8 @@ func inBackground(call func() error) chan error {
 	return result
 }
 
-// TestRequestsWaitInOrder checks rule G6: a small request doesn't jump ahead of a large one, retries and other keys
-// don't have to wait, and a caller that gives up leaves nothing behind.
+// TestRequestsWaitInOrder checks rule signer-6: a small request doesn't jump ahead of a large one, retries and other
+// keys don't have to wait, and a caller that gives up leaves nothing behind.
 func TestRequestsWaitInOrder(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n := f.nodes[0]
@@ -127,8 +127,8 @@ func withSink(t *testing.T, test func(t *testing.T, f *federation)) {
 	inFederationWith(t, []membership.ModuleSpec{{Name: "sink", Version: 1}}, configure, test)
 }
 
-// TestDirectOpsWaitForRoom checks rules R6 and R8: all calls succeed even if there are more than the replica can queue,
-// and sequential calls aren't throttled to one per second.
+// TestDirectOpsWaitForRoom checks rules replica-6 and replica-8: all calls succeed even if there are more than the
+// replica can queue, and sequential calls aren't throttled to one per second.
 func TestDirectOpsWaitForRoom(t *testing.T) {
 	withSink(t, func(t *testing.T, f *federation) {
 		n := f.nodes[0]
@@ -165,8 +165,8 @@ func TestDirectOpsWaitForRoom(t *testing.T) {
 	})
 }
 
-// TestProposalsWaitForQuota checks rule R6: every way of opening a proposal waits for quota, while a withdrawal skips
-// the queue.
+// TestProposalsWaitForQuota checks rule replica-6: every way of opening a proposal waits for quota, while a withdrawal
+// skips the queue.
 func TestProposalsWaitForQuota(t *testing.T) {
 	withSink(t, func(t *testing.T, f *federation) {
 		n := f.nodes[0]

@@ -24,8 +24,8 @@ func (n *testNode) saveApprovals(lines []byte) error {
 	return err
 }
 
-// TestNothingIsSignedWithoutARecord checks rules G10 and G19: a full or failing disk holds up a request and is reported
-// in the status, and the logged line describes the request even if the validator modifies its copy.
+// TestNothingIsSignedWithoutARecord checks rules signer-10 and signer-19: a full or failing disk holds up a request and
+// is reported in the status, and the logged line describes the request even if the validator modifies its copy.
 func TestNothingIsSignedWithoutARecord(t *testing.T) {
 	configure := func(cfg *LoopConfig) {
 		cfg.Validator = func(_ context.Context, v signer.Validate, _ string) signer.Verdict {
@@ -94,7 +94,7 @@ func TestNothingIsSignedWithoutARecord(t *testing.T) {
 	})
 }
 
-// A proposer that exceeds its disk quota only holds up its own requests (spec G19).
+// A proposer that exceeds its disk quota only holds up its own requests (spec signer-19).
 func TestOneProposerCannotFillTheRecord(t *testing.T) {
 	configure := func(cfg *LoopConfig) {
 		cfg.ExceedsDiskQuota = func(added uint64) bool { return added > 0 }

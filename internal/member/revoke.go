@@ -34,10 +34,10 @@ func (a *approvalTask) noteApprover(lc LoopContext) {
 	lc.Effects.Persist = append(lc.Effects.Persist, record)
 }
 
-// Revoke takes back the approvals given with a credential. It voids signing request approvals (spec G18), retracts the
-// votes they led this member to cast for double-sign protection, and rejects the open proposals. Anything the log
-// decides before then remains valid. If the log is slow, Revoke returns an error but keeps working in the background
-// until the member stops.
+// Revoke takes back the approvals given with a credential. It voids signing request approvals (spec signer-18),
+// retracts the votes they led this member to cast for double-sign protection, and rejects the open proposals. Anything
+// the log decides before then remains valid. If the log is slow, Revoke returns an error but keeps working in the
+// background until the member stops.
 func (m *Member) Revoke(ctx context.Context, credential string) error {
 	var staleVotes []module.ProposalID
 	hasApprovedChanges, err := query(ctx, m, func(lc LoopContext) (bool, error) {
@@ -80,7 +80,8 @@ func (s Signing) awaitRetractions(proposals []module.ProposalID) error {
 	})
 }
 
-// voidApprovals voids all signing request approvals, because an old database may have brought them back (spec G18).
+// voidApprovals voids all signing request approvals, because an old database may have brought them back
+// (spec signer-18).
 func (l *loop) voidApprovals() {
 	// Call only fails if the core has stopped, in which case it won't sign anything.
 	effects, _ := l.core.Call(l.member.now(), signer.Name, func(module.Local) (module.Effects, error) {
@@ -93,7 +94,7 @@ func (l *loop) voidApprovals() {
 func (ps Proposals) rejectApprovedBy(credential string) error {
 	var approved []module.ProposalID
 	err := ps.m.Await(ps.m.ctx, func(lc LoopContext) (bool, error) {
-		// An approval from this process or an earlier one may still be on its way into the log (spec R6).
+		// An approval from this process or an earlier one may still be on its way into the log (spec replica-6).
 		if lc.loop.lastRevocable != 0 || lc.Local(replica.Name).LastCommand() == protocols.Never {
 			return !lc.newestCommittee().Has(ps.m.self), nil
 		}

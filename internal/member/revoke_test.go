@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestRevocationWaitsForBindingVotes checks rule G18. Alice has a validator, and the other members have operators. Bob
-// approves a request with a token, and revokes it while he can't reach the log.
+// TestRevocationWaitsForBindingVotes checks rule signer-18. Alice has a validator, and the other members have
+// operators. Bob approves a request with a token, and revokes it while he can't reach the log.
 func TestRevocationWaitsForBindingVotes(t *testing.T) {
 	configure := func(cfg *LoopConfig) {
 		cfg.Core.HasValidator = cfg.Name == "node0"
@@ -82,7 +82,7 @@ func TestRevocationWaitsForBindingVotes(t *testing.T) {
 	})
 }
 
-// TestProposeOnlyCallerCannotUndoAnApproval checks rule G20.
+// TestProposeOnlyCallerCannotUndoAnApproval checks rule signer-20.
 func TestProposeOnlyCallerCannotUndoAnApproval(t *testing.T) {
 	approveByHand := func(cfg *LoopConfig) {
 		cfg.Core.HasValidator = false

@@ -15,8 +15,8 @@ var errMissingVote = errors.New("a peer has a vote that is missing from the data
 const remedyMissingVote = "the operator stops this member and runs 'frostfed join --restored' if its data directory " +
 	"is an old copy, or else follows 'If the log has forked' in docs/operations/force-voting.md and restarts"
 
-// checkRollback returns an error if the batch proves that the database is an old copy (spec A10). An old copy may
-// contain approvals and tokens that have since been revoked, so the caller must not write or send the batch.
+// checkRollback returns an error if the batch proves that the database is an old copy (spec consensus-10). An old copy
+// may contain approvals and tokens that have since been revoked, so the caller must not write or send the batch.
 func (l *loop) checkRollback() error {
 	for _, event := range l.batch.Out {
 		missing, ok := event.(consensus.MissingVote)

@@ -12,7 +12,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestForgottenVoteEndsOldConsent checks rule A10 for each reason that a vote could be missing from the database.
+// TestForgottenVoteEndsOldConsent checks rule consensus-10 for each reason that a vote could be missing from the
+// database.
 func TestForgottenVoteEndsOldConsent(t *testing.T) {
 	configure := func(cfg *LoopConfig) {
 		cfg.Core.HasValidator = false
@@ -63,7 +64,7 @@ func TestForgottenVoteEndsOldConsent(t *testing.T) {
 	})
 }
 
-// TestForcedMemberShowsAForgottenVoteInItsStatus checks rule A10 for a member that does not halt.
+// TestForcedMemberShowsAForgottenVoteInItsStatus checks rule consensus-10 for a member that does not halt.
 func TestForcedMemberShowsAForgottenVoteInItsStatus(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n := f.nodes[0]

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// AsSpare returns this node if it's a spare awaiting promotion (spec M11).
+// AsSpare returns this node if it's a spare awaiting promotion (spec membership-11).
 func (r Report) AsSpare() (Peer, bool) {
 	self := xslices.Find(r.PendingMembers, func(p Peer) bool { return p.ID == r.Self })
 	return self, self.Spare && r.Role == RolePending
@@ -20,7 +20,7 @@ func (ms Members) SpareSerial(ctx context.Context, id module.MemberID) (uint64, 
 	return query(ctx, ms.m, func(lc LoopContext) (uint64, error) { return lc.Membership.SpareSerial(id), nil })
 }
 
-// unreadySpares returns the spares that wouldn't be promoted because they aren't ready (spec M11).
+// unreadySpares returns the spares that wouldn't be promoted because they aren't ready (spec membership-11).
 func (lc LoopContext) unreadySpares() []module.MemberID {
 	return lc.MembershipReactor.UnreadySpares(lc.Local(membership.Name))
 }
@@ -37,7 +37,8 @@ func (v view) isRestoredSpare() bool {
 	return v.Replica.IsRestored() && self.SpareSerial != 0 && !v.invited.Has(v.Self)
 }
 
-// IsUnusableSpare reports whether this node is a spare that will never be promoted because it was restored (spec M11).
+// IsUnusableSpare reports whether this node is a spare that will never be promoted because it was restored
+// (spec membership-11).
 func (lc LoopContext) IsUnusableSpare() bool { return lc.isSpare() && lc.Replica.IsRestored() }
 
 // spareHealthWait returns the reason this spare wouldn't be promoted, or the zero value.

@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestStuckCeremonyReportsWhoIsBlocking checks rule R10 for a member that has never been asked for a report.
+// TestStuckCeremonyReportsWhoIsBlocking checks rule replica-10 for a member that has never been asked for a report.
 func TestStuckCeremonyReportsWhoIsBlocking(t *testing.T) {
 	level.Need(t, level.CI)
 	inFederation(t, func(t *testing.T, f *federation) {
@@ -26,7 +26,7 @@ func TestStuckCeremonyReportsWhoIsBlocking(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for _, n := range f.nodes[:3] {
-			// Unlike an application key, a rotation can't skip the member (spec K12).
+			// Unlike an application key, a rotation can't skip the member (spec keys-12).
 			go func() { _ = n.Members().Rotate(ctx, 1) }() // the report shows how far it gets
 		}
 		f.pass()
@@ -39,7 +39,7 @@ func TestStuckCeremonyReportsWhoIsBlocking(t *testing.T) {
 	})
 }
 
-// TestStalledLogSuggestsNoRemoval checks rule M9 when t members respond but one of them isn't voting.
+// TestStalledLogSuggestsNoRemoval checks rule membership-9 when t members respond but one of them isn't voting.
 func TestStalledLogSuggestsNoRemoval(t *testing.T) {
 	level.Need(t, level.CI)
 	inFederation(t, func(t *testing.T, f *federation) {
@@ -60,7 +60,7 @@ func TestStalledLogSuggestsNoRemoval(t *testing.T) {
 	})
 }
 
-// TestLateFounderGetsANoticeAfterAMinute checks rule M9.
+// TestLateFounderGetsANoticeAfterAMinute checks rule membership-9.
 func TestLateFounderGetsANoticeAfterAMinute(t *testing.T) {
 	level.Need(t, level.CI)
 	synctest.Test(t, func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestLateFounderGetsANoticeAfterAMinute(t *testing.T) {
 	})
 }
 
-// TestFailedValidatorIsDiagnosedUntilItAnswers checks that rule R10 holds after the request has ended.
+// TestFailedValidatorIsDiagnosedUntilItAnswers checks that rule replica-10 holds after the request has ended.
 func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 	level.Need(t, level.CI)
 	var step atomic.Int32
@@ -134,7 +134,7 @@ func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 	})
 }
 
-// TestPauseIsPendingWhileAnyKeyCanSign checks rule G17.
+// TestPauseIsPendingWhileAnyKeyCanSign checks rule signer-17.
 func TestPauseIsPendingWhileAnyKeyCanSign(t *testing.T) {
 	for hasMajorityKey, threshold := range map[bool]int{false: 4, true: 3} {
 		for left := range 5 {

@@ -9,7 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-// SafeTimeout is the shortest Config.MemberTimeout suitable for production. It spans four default heartbeats (spec R6).
+// SafeTimeout is the shortest Config.MemberTimeout suitable for production. It spans four default heartbeats
+// (spec replica-6).
 const SafeTimeout = 24 * time.Hour
 
 // CheckTimeout verifies that d is an acceptable value for Config.MemberTimeout. There's an upper limit so that the
@@ -21,7 +22,7 @@ func CheckTimeout(d time.Duration) error {
 	return nil
 }
 
-// tuning derives the core's heartbeat and its timeouts for overdue members (spec M3) from MemberTimeout.
+// tuning derives the core's heartbeat and its timeouts for overdue members (spec membership-3) from MemberTimeout.
 func (c Config) tuning() core.Tuning {
 	timeout := protocols.Time(c.MemberTimeout.Milliseconds())
 	tuning := core.Tuning{Timeouts: membership.Timeouts{Silence: timeout, MemberSteps: timeout}}

@@ -79,7 +79,7 @@ func (l *loop) startValidation(v signer.Validate) {
 		verdict = validate(ctx, validator, v, proposer)
 		hasFailed = verdict.Cause == signer.CauseValidatorFailed && ctx.Err() == nil
 
-		// An approval only takes effect once it's recorded on disk (spec G19).
+		// An approval only takes effect once it's recorded on disk (spec signer-19).
 		if verdict.Vote == signer.Approve && !m.approvalLog.record(m.ctx, record) {
 			verdict = signer.Verdict{Vote: signer.RetryLater, Cause: signer.CauseUnavailable, Reason: unrecordedReason}
 		}

@@ -11,7 +11,7 @@ import (
 const DefaultGapLimit = 2000
 
 // MaxPartSize is the largest number of addresses in one scantxoutset call. The node keeps all of them in memory, so the
-// limit is chosen to keep a scan and its results within about 1 GB (spec X8).
+// limit is chosen to keep a scan and its results within about 1 GB (spec rescue-8).
 const MaxPartSize = 1_500_000
 
 const (
@@ -62,7 +62,8 @@ type Part []Descriptor
 
 // FundParts returns descriptors for every branch of every key, newest key first, in parts of at most partSize
 // addresses. partSize must be positive. Each branch's range extends at least gapLimit addresses past those listed in
-// the recovery file, or a hundredth of gapLimit if none are listed (spec X1). It returns ErrTooManyParts on failure.
+// the recovery file, or a hundredth of gapLimit if none are listed (spec rescue-1). It returns ErrTooManyParts on
+// failure.
 func (f *Federation) FundParts(gapLimit, partSize uint32) ([]Part, error) {
 	return f.labeledParts(Funds, f.fundDescriptors(gapLimit), partSize)
 }

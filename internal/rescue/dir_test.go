@@ -21,7 +21,7 @@ const (
 	bob
 )
 
-// This test checks rule X5. Each signer has its own directory, and files arrive in halves.
+// This test checks rule rescue-5. Each signer has its own directory, and files arrive in halves.
 func TestSignersWaitForFilesThatArriveInParts(t *testing.T) {
 	t.Parallel()
 	central, job := smallRescue(t)
@@ -72,7 +72,7 @@ func TestSignersWaitForFilesThatArriveInParts(t *testing.T) {
 	}
 }
 
-// This test checks rule X4.
+// This test checks rule rescue-4.
 func TestAnInterruptedSignerNeverUsesANonceAgain(t *testing.T) {
 	dir, job := smallRescue(t)
 	name := job.fileName(nonceFile, alice)
@@ -104,7 +104,7 @@ func TestAnInterruptedSignerNeverUsesANonceAgain(t *testing.T) {
 	}
 }
 
-// This test checks rule X4.
+// This test checks rule rescue-4.
 func TestSecretNoncesSignOnlyOnce(t *testing.T) {
 	dir, job := smallRescue(t)
 	attempts := beginAll(dir, job)
@@ -132,7 +132,7 @@ func TestASignerRestoresItsLostNonceFileButNoticesASecondProcess(t *testing.T) {
 	}
 }
 
-// This test checks rules X5 and X6.
+// This test checks rules rescue-5 and rescue-6.
 func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
 	t.Parallel()
 	_, other := smallRescue(t)
@@ -205,7 +205,8 @@ func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
 	}
 }
 
-// This test checks rule X6. Bob shows alice different nonces than he shows erin, so her partial signatures look wrong.
+// This test checks rule rescue-6. Bob shows alice different nonces than he shows erin, so her partial signatures look
+// wrong.
 func TestASignerWithTwoNonceFilesCannotFrameAnother(t *testing.T) {
 	dir, job := smallRescue(t)
 	attempts := beginAll(dir, job)

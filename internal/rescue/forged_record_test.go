@@ -19,7 +19,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// These describe a dealer's bundle for one absent receiver (spec D12): a public share, and then the closed copies.
+// These describe a dealer's bundle for one absent receiver (spec resharing-12): a public share, and then the closed
+// copies.
 const (
 	closedCopies   = 30
 	closedCopySize = 33 + 32

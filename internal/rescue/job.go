@@ -162,7 +162,7 @@ func (j *Job) checkAmounts(network bitcoin.Network) error {
 }
 
 // deriveTasks sets j.prevouts and j.tasks. The planner isn't trusted, so each signer computes the scriptPubKeys and
-// sighashes itself. This ensures that it only signs the transaction its operator reviewed (spec X3).
+// sighashes itself. This ensures that it only signs the transaction its operator reviewed (spec rescue-3).
 func (j *Job) deriveTasks() error {
 	untweaked := make(map[[33]byte]bitcoinTask)
 	for _, key := range j.Keys {

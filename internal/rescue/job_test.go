@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// This test checks rule X3.
+// This test checks rule rescue-3.
 func TestAForgedPlanIsRefused(t *testing.T) {
 	_, job := smallRescue(t)
 	retired := federation().Keys[retiredKey]
@@ -81,7 +81,7 @@ func TestADamagedPlanIsRefused(t *testing.T) {
 	}
 }
 
-// This test checks rule X3. The planner understates an input in order to hide a high fee.
+// This test checks rule rescue-3. The planner understates an input in order to hide a high fee.
 func TestAFalseAmountOnlySpoilsTheSignatures(t *testing.T) {
 	u := utxoAt(currentKey, bitcoin.Receive, 0, 1e6)
 	dir := newDir(t, sweep(trio, u).Jobs...)
@@ -93,7 +93,7 @@ func TestAFalseAmountOnlySpoilsTheSignatures(t *testing.T) {
 	}
 }
 
-// This test checks rule X3. Every output pays the agreed address, and the fee rate is not high.
+// This test checks rule rescue-3. Every output pays the agreed address, and the fee rate is not high.
 func TestAPlannerCannotBurnFundsWithFurtherOutputs(t *testing.T) {
 	p := sweep(trio, utxoAt(currentKey, bitcoin.Receive, 0, 1e9)).Jobs[0].Plan
 	p.Outputs = slices.Repeat([]Output{{p.Outputs[0].Script, 320_000}}, 3000)
@@ -102,7 +102,7 @@ func TestAPlannerCannotBurnFundsWithFurtherOutputs(t *testing.T) {
 	}
 }
 
-// This test checks rule X3. A plan that overstates an input can never confirm, so it must not excuse the fee of
+// This test checks rule rescue-3. A plan that overstates an input can never confirm, so it must not excuse the fee of
 // another.
 func TestDecoyPlanDoesNotHideAHighFee(t *testing.T) {
 	_, job := smallRescue(t)

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 )
 
-// This file implements plans that sign a message with an application key of any suite (spec X7).
+// This file implements plans that sign a message with an application key of any suite (spec rescue-7).
 
 // MaxMessage is the maximum length of a plan's message, in bytes.
 const MaxMessage = 512 << 10

@@ -60,7 +60,7 @@ var mixedFederation = sync.OnceValue(func() *Federation {
 	return must.Get(Open(must.Get(recovery.Parse(must.Get(file.Encode())))))
 })
 
-// This test checks rules X6 and X7.
+// This test checks rules rescue-6 and rescue-7.
 func TestThreeOfFiveSignAMessageInEverySuite(t *testing.T) {
 	t.Parallel()
 	f := mixedFederation()
@@ -117,7 +117,7 @@ func TestThreeOfFiveSignAMessageInEverySuite(t *testing.T) {
 	}
 }
 
-// This test checks rule X7.
+// This test checks rule rescue-7.
 func TestMessagePlansThatAreRefused(t *testing.T) {
 	f := mixedFederation()
 	for _, c := range []struct {
@@ -135,7 +135,7 @@ func TestMessagePlansThatAreRefused(t *testing.T) {
 	}
 }
 
-// This test checks rule X2.
+// This test checks rule rescue-2.
 func TestEachThresholdGetsItsOwnPlan(t *testing.T) {
 	f := mixedFederation()
 	scan := must.Get(parseResult(scanText(utxoOf(f.Keys[0], 0, 0, 1e6), utxoOf(f.Keys[1], 0, 0, 1e6))))

@@ -17,7 +17,8 @@ import (
 )
 
 // The result of scantxoutset doesn't say what was scanned, so the result for one part looks like a complete scan. Every
-// scan is therefore saved as a transcript, with each part followed by its result, and each part has a label (spec X8).
+// scan is therefore saved as a transcript, with each part followed by its result, and each part has a label
+// (spec rescue-8).
 
 // A label identifies a part and the descriptor list that it belongs to. It's encoded as the descriptor of an OP_RETURN
 // script, which is a valid scan object but is never in the UTXO set.

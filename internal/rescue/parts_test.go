@@ -62,7 +62,7 @@ func coverage(t *testing.T, parts []Part, partSize uint32) map[string]uint32 {
 	return covered
 }
 
-// This test checks rules X1 and X8.
+// This test checks rules rescue-1 and rescue-8.
 func TestPartsCoverEveryBranchExactlyOnce(t *testing.T) {
 	const addressesAtGap100 = 3 * (1200 + 110 + 101 + 3)
 	cases := []struct {
@@ -97,7 +97,7 @@ func TestPartsCoverEveryBranchExactlyOnce(t *testing.T) {
 	}
 }
 
-// This test checks rule X8.
+// This test checks rule rescue-8.
 func TestOldFederationIsScannedInPartsFromTheNewestKey(t *testing.T) {
 	old := withKeys(slices.Repeat([]uint32{1 << 17}, 101)...)
 	parts := must.Get(old.FundParts(DefaultGapLimit, MaxPartSize))
@@ -113,8 +113,8 @@ func TestOldFederationIsScannedInPartsFromTheNewestKey(t *testing.T) {
 	}
 }
 
-// This test checks rule X8. With a small part size, even a young federation is scanned in parts, so a result on its own
-// could be any one of them.
+// This test checks rule rescue-8. With a small part size, even a young federation is scanned in parts, so a result on
+// its own could be any one of them.
 func TestResultWithoutItsPartIsRejected(t *testing.T) {
 	b := newBonded()
 	result := scanText(utxoAt(appKey, bitcoin.Receive, 0, 1000))
@@ -136,7 +136,7 @@ func TestResultWithoutItsPartIsRejected(t *testing.T) {
 	}
 }
 
-// This test checks rule X1.
+// This test checks rule rescue-1.
 func TestOnlyKeysStillInUseAreScannedAsDeeplyAsTheBusiest(t *testing.T) {
 	const quiet, busy = 1 << 10, 1 << 17
 	keys := []struct {
@@ -178,7 +178,7 @@ func TestForgedCountsDoNotExhaustMemory(t *testing.T) {
 	}
 }
 
-// This test checks rule X8.
+// This test checks rule rescue-8.
 func TestBondsAreSplitIntoParts(t *testing.T) {
 	b := newBonded()
 	whole := must.Get(b.BondParts(MaxPartSize))
@@ -207,7 +207,7 @@ func TestBondsAreSplitIntoParts(t *testing.T) {
 	}
 }
 
-// This test checks rule X8.
+// This test checks rule rescue-8.
 func TestOnlyACompleteTranscriptIsAccepted(t *testing.T) {
 	const partSize = 1500
 	parts := must.Get(federation().FundParts(100, partSize))
@@ -294,8 +294,8 @@ func TestTruncatedTranscriptIsRejected(t *testing.T) {
 	}
 }
 
-// This test checks rule X8. The federation fits in one part by default, so only the transcript shows that parts are
-// missing.
+// This test checks rule rescue-8. The federation fits in one part by default, so only the transcript shows that parts
+// are missing.
 func TestPartialScanMustBeAskedFor(t *testing.T) {
 	parts := must.Get(federation().FundParts(100, 1500))
 	result := scanText(utxoAt(appKey, bitcoin.Receive, 0, 1000))

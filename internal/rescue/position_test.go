@@ -40,7 +40,7 @@ func checkForged(job *Job, change func(*Plan)) error {
 	return err
 }
 
-// This test checks rule X3.
+// This test checks rule rescue-3.
 func TestBadInputIsRefusedInAnyPosition(t *testing.T) {
 	job := threeInputJob()
 	asBond := func(in *Input) {
@@ -79,7 +79,7 @@ func TestBadInputIsRefusedInAnyPosition(t *testing.T) {
 	}
 }
 
-// This test checks rule X3.
+// This test checks rule rescue-3.
 func TestExtraOutputIsRefusedInAnyPosition(t *testing.T) {
 	job := threeInputJob()
 	extra := Output{Script: walletOf("alice"), Amount: 1000}
@@ -89,7 +89,7 @@ func TestExtraOutputIsRefusedInAnyPosition(t *testing.T) {
 	}
 }
 
-// This test checks rule X3.
+// This test checks rule rescue-3.
 func TestBadSignerIsRefusedInAnyPosition(t *testing.T) {
 	job := threeInputJob()
 	lists := [][]int{
@@ -104,7 +104,7 @@ func TestBadSignerIsRefusedInAnyPosition(t *testing.T) {
 	}
 }
 
-// This test checks rule X3.
+// This test checks rule rescue-3.
 func TestDifferentHolderIsNoticedInAnyPosition(t *testing.T) {
 	keys := federation().Keys
 	for i, key := range keys {
@@ -131,7 +131,7 @@ func TestDifferentHolderIsNoticedInAnyPosition(t *testing.T) {
 	}
 }
 
-// This test checks rule X3. If the planner understates one input, none of the signatures may be usable.
+// This test checks rule rescue-3. If the planner understates one input, none of the signatures may be usable.
 func TestEverySighashCommitsToEveryAmount(t *testing.T) {
 	job := threeInputJob()
 	for position := range job.Plan.Inputs {
@@ -147,7 +147,7 @@ func TestEverySighashCommitsToEveryAmount(t *testing.T) {
 	}
 }
 
-// This test checks rule X3. The fee is far less than a tenth of the funds.
+// This test checks rule rescue-3. The fee is far less than a tenth of the funds.
 func TestHighFeeRateIsRefusedInAnyPosition(t *testing.T) {
 	normal := threeInputJob()
 	plan := must.Get(ParsePlan(normal.Plan.Bytes()))
@@ -194,7 +194,7 @@ func TestBadPlanFileIsRefusedInAnyPosition(t *testing.T) {
 	}
 }
 
-// This test checks rule X4.
+// This test checks rule rescue-4.
 func TestInterruptedPlanIsNoticedInAnyPosition(t *testing.T) {
 	jobs := []*Job{threeInputJob(), threeInputJob(), threeInputJob()}
 	signer := operator("alice")
@@ -207,7 +207,7 @@ func TestInterruptedPlanIsNoticedInAnyPosition(t *testing.T) {
 	}
 }
 
-// This test checks rules X5 and X6 for every signer, and every item in their files.
+// This test checks rules rescue-5 and rescue-6 for every signer, and every item in their files.
 func TestCheatingSignerIsBlamedInAnyPosition(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
@@ -266,7 +266,7 @@ func TestCheatingSignerIsBlamedInAnyPosition(t *testing.T) {
 	}
 }
 
-// This test checks rule X5.
+// This test checks rule rescue-5.
 func TestSignerWaitsForAMissingNonceFileInAnyPosition(t *testing.T) {
 	job := threeInputJob()
 	dir := newDir(t, job)

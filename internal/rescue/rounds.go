@@ -122,7 +122,7 @@ func (j *Job) parseResponse(author int, body []byte, nonces []receipt) ([][32]by
 		}
 
 		// The author used different nonces from the ones in the directory. If their signer signed those too, it
-		// generated nonces twice. Otherwise the author is at fault (spec X6).
+		// generated nonces twice. Otherwise the author is at fault (spec rescue-6).
 		if nonceFile.verify(j.id, j.Signers[signer].HostKey, used) {
 			return nil, j.blame(nonceFile, signer, ErrTwoNonces)
 		}

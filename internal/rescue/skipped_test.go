@@ -29,7 +29,7 @@ type skippedKey struct {
 	record           []byte
 }
 
-// createWithout has the other holders generate a key and reshare it to all of them (spec K13).
+// createWithout has the other holders generate a key and reshare it to all of them (spec keys-13).
 func createWithout(name string, holders []string, skipped ...string) skippedKey {
 	k := skippedKey{name: name, skipped: skipped}
 	var absent []int

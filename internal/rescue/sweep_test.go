@@ -14,7 +14,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// This test checks rules X1 and X2. The script engine sees the outputs of the scan, not those that the package derives.
+// This test checks rules rescue-1 and rescue-2. The script engine sees the outputs of the scan, not those that the
+// package derives.
 func TestBackupsAloneSweepEveryBranchOfEveryKey(t *testing.T) {
 	var utxos []UTXO
 	prevouts := make(map[wire.OutPoint]*wire.TxOut)
@@ -61,7 +62,7 @@ func TestBackupsAloneSweepEveryBranchOfEveryKey(t *testing.T) {
 	}
 }
 
-// This test checks rule X2.
+// This test checks rule rescue-2.
 func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 	coinbase := func(height bitcoin.Height) UTXO {
 		u := utxoAt(currentKey, bitcoin.Receive, 0, 50e8)
@@ -170,7 +171,7 @@ func TestUnusualFeesAreNoticed(t *testing.T) {
 		}
 	}
 
-	// A small payment to another committee's key doesn't make the check fail (spec X2).
+	// A small payment to another committee's key doesn't make the check fail (spec rescue-2).
 	o := order(everybody())
 	o.LeaveCostly = true
 	utxos := []UTXO{utxoAt(currentKey, bitcoin.Receive, 0, 9_900), utxoAt(retiredKey, bitcoin.Receive, 0, 9_800)}

@@ -27,7 +27,7 @@ type task interface {
 const noCulprit = -1
 
 // A nonce is a signer's state between a task's two rounds. The secret is only reachable through its functions, and can
-// sign at most once, because reusing a nonce can reveal the operator's share (spec X4).
+// sign at most once, because reusing a nonce can reveal the operator's share (spec rescue-4).
 type nonce struct {
 	public []byte
 	sign   func(nonces [][]byte) ([32]byte, error)

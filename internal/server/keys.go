@@ -134,7 +134,7 @@ func (s *service) key(ctx context.Context, name string) (keys.Key, error) {
 }
 
 // newKey converts a key to its API message. The public key is withheld until the key is usable, so that no one relies
-// on it before the committee has proven that it can sign with it (spec K6).
+// on it before the committee has proven that it can sign with it (spec keys-6).
 func (s *service) newKey(key keys.Key, watermark string) *pb.Key {
 	out := &pb.Key{
 		Name:                 rpc.KeyCollection + key.Name,

@@ -18,7 +18,7 @@ func (conv converter) notices(report member.Report) []*pb.Notice {
 	})
 }
 
-// notice describes a failed member and lists the commands that resolve the problem (spec M9).
+// notice describes a failed member and lists the commands that resolve the problem (spec membership-9).
 func (conv converter) notice(n membership.Notice, pending []member.Peer) *pb.Notice {
 	out := &pb.Notice{Member: conv.Ref(n.Member.NodeID()), Text: n.Member.Name + " " + n.Problem + ".", Due: n.Due}
 	if !n.Proved {

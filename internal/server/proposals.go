@@ -19,7 +19,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// proposalLifetime is how long a proposal stays open before members vote no on it (spec R4).
+// proposalLifetime is how long a proposal stays open before members vote no on it (spec replica-4).
 const proposalLifetime = 7 * 24 * time.Hour
 
 func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.Proposal, error) {

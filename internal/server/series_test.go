@@ -76,7 +76,7 @@ func startSeries(t *testing.T) (last *member.Member) {
 	return last
 }
 
-// TestBadReferenceSaysWhetherItMayBeSigned checks rules G14 and G22.
+// TestBadReferenceSaysWhetherItMayBeSigned checks rules signer-14 and signer-22.
 func TestBadReferenceSaysWhetherItMayBeSigned(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -4,8 +4,6 @@
 //
 // The handlers are stateless and only translate between the API and the member, which owns everything that must survive
 // a restart. The API is defined in api/proto, and its conventions are described in docs/library/api.md.
-//
-// The spec rules cited here are in docs/spec/signer.md, keys.md, membership.md, replica.md and rescue.md.
 package server
 
 import (

@@ -246,7 +246,7 @@ func testMembership(t *testing.T, f federation) {
 	rpctest.RefusePrecondition(t, joiner.CreateProposal, keyRequest("x", ""), pb.ErrorInfo_REASON_NOT_MEMBER)
 	wantNothingDenied(t, joiner)
 
-	// A membership change must specify its committee, which the preview fills in (spec M2).
+	// A membership change must specify its committee, which the preview fills in (spec membership-2).
 	previewed := func(p *pb.Proposal) *pb.Proposal {
 		rpctest.RefuseInvalid(t, c.Approve, &pb.ApproveRequest{Proposal: p})
 		p = rpctest.Call(t, c.CreateProposal, &pb.CreateProposalRequest{Proposal: p, PreviewOnly: true})

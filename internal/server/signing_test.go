@@ -51,7 +51,7 @@ func (f federation) sign(
 	if r.State != want {
 		t.Fatalf("WaitSigningRequest = {%v}, want %v", r, want)
 	}
-	if want == pb.SigningRequest_STATE_SIGNED { // other outcomes only keep hashes (spec G10)
+	if want == pb.SigningRequest_STATE_SIGNED { // other outcomes only keep hashes (spec signer-10)
 		rpctest.WantEqual(t, "the signing request",
 			&pb.SigningRequest{Key: r.Key, Context: r.Context, Payload: r.Payload},
 			request.SigningRequest)

@@ -16,7 +16,7 @@ import (
 const maxChangeChecks = 32
 
 // maxOwnAddresses is the number of addresses per branch that count as the key's own. It matches the range that a rescue
-// scans by default (spec X1).
+// scans by default (spec rescue-1).
 const maxOwnAddresses = 2000
 
 // decodedRequest converts a signing request, including what this member decoded from its payload.
@@ -28,7 +28,7 @@ func (s *service) decodedRequest(ctx context.Context, status signer.Status) (*pb
 	out := conv.signingRequest(status)
 	if status.Decoded != nil {
 		// The error is safe to ignore. Without a network in the charter, PSBTs aren't decoded, so we won't need to
-		// encode any addresses (spec G12).
+		// encode any addresses (spec signer-12).
 		network, _ := bitcoin.ParseNetwork(s.member.Charter.Network)
 		out.Decoded, err = decodedPayload(network, status.Payload, status.Decoded)
 	}

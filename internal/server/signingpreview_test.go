@@ -9,8 +9,8 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-// TestEverySighashTypeHasItsWarnings checks rule G13 for the seven types in BIP 341, with each one in every position
-// among ordinary inputs.
+// TestEverySighashTypeHasItsWarnings checks rule signer-13 for the seven types in BIP 341, with each one in every
+// position among ordinary inputs.
 func TestEverySighashTypeHasItsWarnings(t *testing.T) {
 	const anyoneCanPay = txscript.SigHashAnyOneCanPay
 	warnings := map[txscript.SigHashType][]string{

@@ -588,7 +588,7 @@ func TestOutOfOrderFramesAreBounded(t *testing.T) {
 	}
 }
 
-// TestFrameWithTooManyMessagesIsMalformed checks the bound on the work for one frame (E7).
+// TestFrameWithTooManyMessagesIsMalformed checks the bound on the work for one frame (timing-7).
 func TestFrameWithTooManyMessagesIsMalformed(t *testing.T) {
 	full := frame{kind: kindData, segments: slices.Repeat([]segment{{data: []byte{1}}}, maxFrameMessages)}.encode()
 	if _, err := decode(full); err != nil {
@@ -645,8 +645,8 @@ func TestRoundTripTime(t *testing.T) {
 	}
 }
 
-// TestLongRoundTripIsMeasured checks rule E1 for a peer that answers after the first timeout. The retransmitted frame
-// doesn't yield a measurement, so later frames must get a longer timeout.
+// TestLongRoundTripIsMeasured checks rule timing-1 for a peer that answers after the first timeout. The retransmitted
+// frame doesn't yield a measurement, so later frames must get a longer timeout.
 func TestLongRoundTripIsMeasured(t *testing.T) {
 	const rtt = 3 * resendMin
 	m := mustNew(t, "alice", 1, "bob")
@@ -669,8 +669,8 @@ func TestLongRoundTripIsMeasured(t *testing.T) {
 	}
 }
 
-// TestSlowForwarderCannotMakeAPeerLookSilent checks rule E4. A forwarder delays frames, then drops their first copies,
-// and then drops everything. The caller tries better routes with each timeout, so three must precede Stalled.
+// TestSlowForwarderCannotMakeAPeerLookSilent checks rule timing-4. A forwarder delays frames, then drops their first
+// copies, and then drops everything. The caller tries better routes with each timeout, so three must precede Stalled.
 func TestSlowForwarderCannotMakeAPeerLookSilent(t *testing.T) {
 	for _, rtt := range []protocols.Time{10, 500, 900, 1_700, 3_900} {
 		m := mustNew(t, "alice", 1, "bob")
@@ -770,8 +770,8 @@ func TestQuiet(t *testing.T) {
 	}
 }
 
-// TestQuietFramesAreNotStuck checks rule E4: no acknowledgement is due for quiet frames, so their age doesn't count as
-// a timeout.
+// TestQuietFramesAreNotStuck checks rule timing-4: no acknowledgement is due for quiet frames, so their age doesn't
+// count as a timeout.
 func TestQuietFramesAreNotStuck(t *testing.T) {
 	for _, send := range []func(*Machine, protocols.Time, protocols.NodeID, protocols.Protocol, []byte){
 		(*Machine).Send, (*Machine).SendQuietly,

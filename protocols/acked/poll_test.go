@@ -21,8 +21,8 @@ func newLinkedPair(t *testing.T, rate int) *pair {
 	return p
 }
 
-// TestEachByteCrossesAWorkingLinkOnce checks rule E4 on links so slow that acknowledgements wait for minutes behind the
-// data of the other direction. Stalled would make the protocols above send their messages again.
+// TestEachByteCrossesAWorkingLinkOnce checks rule timing-4 on links so slow that acknowledgements wait for minutes
+// behind the data of the other direction. Stalled would make the protocols above send their messages again.
 func TestEachByteCrossesAWorkingLinkOnce(t *testing.T) {
 	for _, rate := range []int{2_000, 10_000, 125_000} {
 		p := newLinkedPair(t, rate)
@@ -38,8 +38,9 @@ func TestEachByteCrossesAWorkingLinkOnce(t *testing.T) {
 	}
 }
 
-// TestDirectLinkResendsOnlyWhatWasLost checks rule E4 for every pattern of losses among the first eight frames, whether
-// data, acknowledgements, polls or reports. The link is so slow that several polls are in flight at the same time.
+// TestDirectLinkResendsOnlyWhatWasLost checks rule timing-4 for every pattern of losses among the first eight frames,
+// whether data, acknowledgements, polls or reports. The link is so slow that several polls are in flight at the same
+// time.
 func TestDirectLinkResendsOnlyWhatWasLost(t *testing.T) {
 	for losses := range 1 << 8 {
 		p := newLinkedPair(t, 4_000)
@@ -61,8 +62,8 @@ func TestDirectLinkResendsOnlyWhatWasLost(t *testing.T) {
 	}
 }
 
-// TestReportedLossesDoNotEndTheBackoff checks rule E4. Otherwise a peer that answers every poll but never acknowledges
-// could trigger a whole window of retransmissions every second, forever.
+// TestReportedLossesDoNotEndTheBackoff checks rule timing-4. Otherwise a peer that answers every poll but never
+// acknowledges could trigger a whole window of retransmissions every second, forever.
 func TestReportedLossesDoNotEndTheBackoff(t *testing.T) {
 	for _, isBusy := range []bool{false, true} {
 		p := newLinkedPair(t, 125_000)

@@ -27,7 +27,7 @@ const (
 	window = 32
 
 	// maxFrameMessages limits the number of segments per frame. A driver can't interrupt the processing of a frame, and
-	// each message may require verification (spec E7).
+	// each message may require verification (spec timing-7).
 	maxFrameMessages = 64
 )
 

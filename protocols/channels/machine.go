@@ -182,8 +182,8 @@ func (m *Machine) receiveOverlayFrame(now protocols.Time, from protocols.NodeID,
 	acceptedBefore := via.overlay.Stats().Accepted
 	m.handleOverlay(now, via, via.overlay.Step(now, from, frame), e)
 
-	// The driver charges this frame's processing time to lastAuthor (spec E7). Only charge the claimed source if the
-	// frame was fresh and correctly signed, so that forgeries and replays can't use up its budget.
+	// The driver charges this frame's processing time to lastAuthor (spec timing-7). Only charge the claimed source if
+	// the frame was fresh and correctly signed, so that forgeries and replays can't use up its budget.
 	if via.overlay.Stats().Accepted > acceptedBefore {
 		m.lastAuthor = source
 	}
@@ -207,7 +207,7 @@ func (m *Machine) ClaimedSource(from protocols.NodeID, p protocols.Protocol, fra
 	return m.meshForFrame(from, frame).overlay.ClaimedSource(frame)
 }
 
-// LastAuthor returns the node responsible for the work done in the last [Machine.Step] (spec E7). For a fresh,
+// LastAuthor returns the node responsible for the work done in the last [Machine.Step] (spec timing-7). For a fresh,
 // correctly signed forwarded frame, that's the frame's source. Otherwise it's the immediate sender.
 func (m *Machine) LastAuthor() protocols.NodeID { return m.lastAuthor }
 

@@ -27,7 +27,7 @@ func TestLineForwardsAndShowsTheRoute(t *testing.T) {
 	w.wantFaultsOnlyOf()
 }
 
-// TestSourceIsTheAuthorOfNeitherForgeriesNorReplays checks rule E7.
+// TestSourceIsTheAuthorOfNeitherForgeriesNorReplays checks rule timing-7.
 func TestSourceIsTheAuthorOfNeitherForgeriesNorReplays(t *testing.T) {
 	w := newNetwork(t, 3, upTo(3)).link(0, 1, 2).run(3 * second)
 	receiver := w.nodes[2]
@@ -386,7 +386,8 @@ func TestNodeWithoutARouteCausesNoFlood(t *testing.T) {
 	}
 }
 
-// TestBusyChannelDoesNotHideALossOnAnother checks rule E4 while acknowledgements keep restarting the peer's timer.
+// TestBusyChannelDoesNotHideALossOnAnother checks rule timing-4 while acknowledgements keep restarting the peer's
+// timer.
 func TestBusyChannelDoesNotHideALossOnAnother(t *testing.T) {
 	level.Need(t, level.CI)
 	large := strings.Repeat(".", 5_000)
@@ -432,7 +433,8 @@ func TestBusyChannelDoesNotHideALossOnAnother(t *testing.T) {
 	}
 }
 
-// TestThrottleLetsThePollOfAStuckChannelPass checks rule E4 when each poll is due together with an acknowledgement.
+// TestThrottleLetsThePollOfAStuckChannelPass checks rule timing-4 when each poll is due together with an
+// acknowledgement.
 func TestThrottleLetsThePollOfAStuckChannelPass(t *testing.T) {
 	w := newNetwork(t, 3, upTo(3)).link(0, 1, 2).run(10 * second)
 	large := strings.Repeat(".", 5_000)
@@ -465,8 +467,9 @@ func TestThrottleLetsThePollOfAStuckChannelPass(t *testing.T) {
 	}
 }
 
-// TestForwarderCannotSuppressTheReportsOfAStuckChannel checks rule E4 in a ring. The forwarder drops large frames, and
-// what node 2 sends just after a poll. It can recognize a poll, because that arrives as a flood or off the best route.
+// TestForwarderCannotSuppressTheReportsOfAStuckChannel checks rule timing-4 in a ring. The forwarder drops large
+// frames, and what node 2 sends just after a poll. It can recognize a poll, because that arrives as a flood or off the
+// best route.
 func TestForwarderCannotSuppressTheReportsOfAStuckChannel(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, isAnswered := range []bool{false, true} {
@@ -501,7 +504,7 @@ func TestForwarderCannotSuppressTheReportsOfAStuckChannel(t *testing.T) {
 	}
 }
 
-// TestCopiesDoNotFillAThinRoute checks rule E4 on lossless links, with one route and with two.
+// TestCopiesDoNotFillAThinRoute checks rule timing-4 on lossless links, with one route and with two.
 func TestCopiesDoNotFillAThinRoute(t *testing.T) {
 	level.Need(t, level.CI)
 	const size, rate = 900_000, 8 // kB/s

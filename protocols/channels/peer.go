@@ -14,7 +14,7 @@ const (
 	probeAfter = 10_000
 
 	// remeasureAfter is how long we wait before probing a peer with a high round-trip estimate, in milliseconds (spec
-	// E1).
+	// timing-1).
 	remeasureAfter = 4 * 60_000
 
 	// remindEvery is the interval between Up events for a neighbor with a different roster, in milliseconds. One event

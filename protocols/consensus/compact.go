@@ -12,7 +12,8 @@ import (
 
 // An entry consists mostly of commands that their authors have already sent to every member, so sending it in full
 // would waste the leader's bandwidth. Instead, messages carry a compact entry, in which each large part is replaced by
-// its hash (spec A15). The receiver fills in the parts it already has and requests the rest from the sender with WANT.
+// its hash (spec consensus-15). The receiver fills in the parts it already has and requests the rest from the sender
+// with WANT.
 //
 // This can't affect safety, because the voting rules only see an entry once it's complete. From their point of view, a
 // missing part is a delayed message, and a withheld part is a message that was never sent.

@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// This file checks rule A15. A node from [alone] considers largeEntry valid, but is missing its part.
+// This file checks rule consensus-15. A node from [alone] considers largeEntry valid, but is missing its part.
 
 var largeEntry = new(state).largeEntry(0, 1)
 

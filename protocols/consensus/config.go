@@ -21,13 +21,14 @@ type Config struct {
 
 	Entries EntrySource
 
-	// Estimate provides the round-trip times used to compute timeouts and skip slow leaders (spec A6, A7). It may be
-	// nil.
+	// Estimate provides the round-trip times used to compute timeouts and skip slow leaders (spec consensus-6,
+	// consensus-7). It may be nil.
 	Estimate protocols.Estimator
 
 	// Restored must be set if the operator restored an older database, which may be missing votes that this member
 	// cast. The member will then abstain, even across restarts, until [Machine.Recovered] or [Machine.ForceVoting] is
-	// called. If the caller starts a machine for a later committee before then, it must set Restored again (spec A11).
+	// called. If the caller starts a machine for a later committee before then, it must set Restored again
+	// (spec consensus-11).
 	Restored bool
 }
 
@@ -42,7 +43,7 @@ type EntrySource interface {
 	Valid(now protocols.Time, entry []byte) Validity
 
 	// Split divides an entry into parts that members may receive outside of consensus, so that messages can omit them
-	// (spec A15). Parts must not be empty. An entry with more than MaxParts parts is sent in full.
+	// (spec consensus-15). Parts must not be empty. An entry with more than MaxParts parts is sent in full.
 	Split(entry []byte) [][]byte
 
 	// Find returns the part with the given [HashPart] hash, or nil. The machine retains the slice. The caller should

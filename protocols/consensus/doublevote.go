@@ -43,7 +43,7 @@ func (p *doubleVoteProof) layout(c *codec.Codec) {
 
 // reportDoubleVote reports a verified double vote. Double voting in a single slot doesn't count as proof of
 // misbehavior, because an operator can cause it by accident before the double-vote guard stops the member. A double
-// vote in a second slot completes the proof (spec A12).
+// vote in a second slot completes the proof (spec consensus-12).
 func (m *Machine) reportDoubleVote(member int, d doubleVote, out *Effects) {
 	p := &m.peers[member]
 	id := m.cfg.Members[member]

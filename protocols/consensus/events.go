@@ -34,7 +34,8 @@ type MissingVote struct {
 	Slot   uint64 // slot of the missing vote
 	Copied bool
 
-	// Restored is true if the member is still recovering from a restore, when missing votes are expected (spec A11).
+	// Restored is true if the member is still recovering from a restore, when missing votes are expected
+	// (spec consensus-11).
 	Restored bool
 
 	// Forced is true if the member was forced to vote in this committee. In that case the log may have lost a branch,
@@ -43,7 +44,7 @@ type MissingVote struct {
 }
 
 // ProvesRollback reports whether the vote shows that the database was rolled back without the operator declaring a
-// restore (spec A10).
+// restore (spec consensus-10).
 func (e MissingVote) ProvesRollback() bool { return !e.Copied && !e.Restored && !e.Forced }
 
 // Forked reports that two different entries were decided for Slot, which means that more than f members are faulty or

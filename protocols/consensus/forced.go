@@ -6,14 +6,14 @@ import (
 )
 
 // A member abstains if its database may be missing some of its votes (see guard.go). If that leaves too few members for
-// a quorum, the operator can force it to vote. This file limits the risk of doing so (spec A11).
+// a quorum, the operator can force it to vote. This file limits the risk of doing so (spec consensus-11).
 //
 // The danger is a forgotten precommit. Faulty members may have used it to complete a certificate and kept the decision
 // secret, in which case voting for a different entry could fork the log. However, another honest member would then be
 // locked on the decided entry, and a locked member sends its prevote certificate to the leader of every round it
-// requests (spec A5). The forced member therefore doesn't vote until it has had a turn as leader and collected these
-// lock reports. If any of them has a certificate, it inherits the lock: it will only prevote the entry with the latest
-// certificate.
+// requests (spec consensus-5). The forced member therefore doesn't vote until it has had a turn as leader and collected
+// these lock reports. If any of them has a certificate, it inherits the lock: it will only prevote the entry with the
+// latest certificate.
 
 // ForceVoting records that the operator has checked that no other process is running with this identity, and accepts
 // the risk of forgotten votes. The member resumes voting after some rounds, unless the log has forked. ForceVoting has
@@ -23,7 +23,8 @@ func (m *Machine) ForceVoting(now protocols.Time) Effects {
 	var out Effects
 	g := m.guard
 	if !g.restored && !g.copied && m.slot >= g.abstainBelow {
-		// A repeated or mistaken call must not make the member skip rounds or excuse a later rollback (spec A10).
+		// A repeated or mistaken call must not make the member skip rounds or excuse a later rollback
+		// (spec consensus-10).
 		return out
 	}
 

@@ -130,8 +130,8 @@ var forcedStories = map[string]func(a *ambush, delay int){
 	},
 }
 
-// TestForceVotingKeepsAHiddenDecision checks rule A11. The honest members must decide the hidden entry, and then
-// another one.
+// TestForceVotingKeepsAHiddenDecision checks rule consensus-11. The honest members must decide the hidden entry, and
+// then another one.
 func TestForceVotingKeepsAHiddenDecision(t *testing.T) {
 	for story, play := range forcedStories {
 		for n := 4; n <= level.Pick(4, 7, 10); n++ {
@@ -148,8 +148,8 @@ func TestForceVotingKeepsAHiddenDecision(t *testing.T) {
 	}
 }
 
-// TestFiveMembersSurviveOneForcedMember checks the bound of rule A11. One member is Byzantine, one is forced to vote,
-// and one is locked on the hidden entry but offline.
+// TestFiveMembersSurviveOneForcedMember checks the bound of rule consensus-11. One member is Byzantine, one is forced
+// to vote, and one is locked on the hidden entry but offline.
 func TestFiveMembersSurviveOneForcedMember(t *testing.T) {
 	for members, wantFork := range map[int]bool{4: true, 5: false} {
 		a := newAmbush(t, members)
@@ -168,7 +168,7 @@ func TestFiveMembersSurviveOneForcedMember(t *testing.T) {
 	}
 }
 
-// TestRoundsThatAForcedMemberSkips checks rule A11 for member 1 of four, which leads rounds 1, 5, 9 and so on.
+// TestRoundsThatAForcedMemberSkips checks rule consensus-11 for member 1 of four, which leads rounds 1, 5, 9 and so on.
 func TestRoundsThatAForcedMemberSkips(t *testing.T) {
 	ask := func(n *node, round uint32, peers ...int) {
 		for _, i := range peers {
@@ -239,7 +239,8 @@ func TestRoundsThatAForcedMemberSkips(t *testing.T) {
 	}
 }
 
-// TestForceVotingDoesNotCoverALaterVote checks rule A10 for a member that was behind when its operator forced it.
+// TestForceVotingDoesNotCoverALaterVote checks rule consensus-10 for a member that was behind when its operator forced
+// it.
 func TestForceVotingDoesNotCoverALaterVote(t *testing.T) {
 	n := newWorld(t, 1, 4).nodes[1]
 	n.startAs(true)
@@ -249,7 +250,8 @@ func TestForceVotingDoesNotCoverALaterVote(t *testing.T) {
 	wantAbstains(t, n, "after a peer has shown its vote in slot 3", ErrMissingVote)
 }
 
-// TestForcedMemberInheritsTheLatestLock checks rule A11 when two peers report different locks, in either order.
+// TestForcedMemberInheritsTheLatestLock checks rule consensus-11 when two peers report different locks, in either
+// order.
 func TestForcedMemberInheritsTheLatestLock(t *testing.T) {
 	older := withCertificate(entryA, kindPrevote, 0, 2, 0, 2, 3)
 	latest := withCertificate(entryB, kindPrevote, 0, 3, 0, 2, 3)

@@ -72,8 +72,8 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// FuzzStep checks rule A14: a machine survives any message in any state, and uses bounded memory per member. Each byte
-// of the script selects a message, its sender, and whether the sender connects or disconnects first.
+// FuzzStep checks rule consensus-14: a machine survives any message in any state, and uses bounded memory per member.
+// Each byte of the script selects a message, its sender, and whether the sender connects or disconnects first.
 func FuzzStep(f *testing.F) {
 	first := proposal(0, 0, 0, entryA).encode()
 	for _, s := range samples() {

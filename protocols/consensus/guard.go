@@ -22,11 +22,11 @@ var (
 // effectively becoming one more faulty member. To prevent that, it abstains wherever its records may be incomplete.
 // Every change to the guard is persisted.
 type guard struct {
-	abstainBelow uint64 // one past the slot of a forgotten vote that a peer showed us (spec A10)
+	abstainBelow uint64 // one past the slot of a forgotten vote that a peer showed us (spec consensus-10)
 	forcedBelow  uint64 // the operator accepts the risk of forgotten votes in slots below this
-	restored     bool   // set by Config.Restored; cleared by Recovered or ForceVoting (spec A11)
-	copied       bool   // a second process has voted; cleared by ForceVoting (spec A10)
-	forked       bool   // two entries were decided for the same slot; never cleared (spec A13)
+	restored     bool   // set by Config.Restored; cleared by Recovered or ForceVoting (spec consensus-11)
+	copied       bool   // a second process has voted; cleared by ForceVoting (spec consensus-10)
+	forked       bool   // two entries were decided for the same slot; never cleared (spec consensus-13)
 }
 
 // checkMayVote returns the reason this member must abstain, or nil if it may vote.
@@ -37,7 +37,8 @@ func (m *Machine) checkMayVote() error {
 	case m.guard.copied:
 		return ErrCopied
 	case 1+xslices.Count(m.peers, peer.hasSentStatus) < m.quorum:
-		// Status messages reveal votes we may have forgotten, so wait until t-1 peers have sent one (spec A10).
+		// Status messages reveal votes we may have forgotten, so wait until t-1 peers have sent one
+		// (spec consensus-10).
 		return ErrAwaitingPeers
 	case m.guard.restored && m.quorum < len(m.peers):
 		// Committees of one or two are exempt, because they can't decide anything without this member and are assumed
@@ -121,7 +122,7 @@ func (m *Machine) abstainIfForgotten(v vote, sinceStart bool, out *Effects) {
 
 // Recovered ends the abstention started by [Config].Restored, if any. Call it once a decided entry contains something
 // that didn't exist before this process started, such as a command with the process's random nonce. At that point,
-// every forgotten vote belongs to a decided slot (spec A11).
+// every forgotten vote belongs to a decided slot (spec consensus-11).
 func (m *Machine) Recovered(now protocols.Time) Effects {
 	m.noteInput(now)
 	var out Effects

@@ -19,7 +19,8 @@ func wantAbstains(t *testing.T, n *node, when string, want error) {
 	}
 }
 
-// TestMemberListensBeforeItVotes checks rule A10: a process only votes after receiving status messages from t-1 peers.
+// TestMemberListensBeforeItVotes checks rule consensus-10: a process only votes after receiving status messages from
+// t-1 peers.
 func TestMemberListensBeforeItVotes(t *testing.T) {
 	n := newWorld(t, 1, 4).nodes[1]
 	n.start()
@@ -29,8 +30,8 @@ func TestMemberListensBeforeItVotes(t *testing.T) {
 	wantAbstains(t, n, "after two status messages", nil)
 }
 
-// TestForgottenVoteMakesMemberAbstain checks rule A10: a member that lost its lock along with its database is shown its
-// own precommit, and doesn't help decide another entry.
+// TestForgottenVoteMakesMemberAbstain checks rule consensus-10: a member that lost its lock along with its database is
+// shown its own precommit, and doesn't help decide another entry.
 func TestForgottenVoteMakesMemberAbstain(t *testing.T) {
 	w := scripted(t, 3)
 	n := w.nodes[2]
@@ -50,8 +51,8 @@ func TestForgottenVoteMakesMemberAbstain(t *testing.T) {
 	wantAbstains(t, n, "in the next slot", nil)
 }
 
-// TestRestoredMemberTrustsNoStatusMessage checks rule A11. No reachable honest member has seen the forgotten precommit,
-// and the Byzantine member claims an early slot. Only Config.Restored keeps the log from forking.
+// TestRestoredMemberTrustsNoStatusMessage checks rule consensus-11. No reachable honest member has seen the forgotten
+// precommit, and the Byzantine member claims an early slot. Only Config.Restored keeps the log from forking.
 func TestRestoredMemberTrustsNoStatusMessage(t *testing.T) {
 	w := scripted(t, 3)
 	n := w.nodes[2]
@@ -85,8 +86,8 @@ func TestRestoredMemberReportsTheRestore(t *testing.T) {
 	wantAbstains(t, n, "in the slot of the forgotten vote", ErrRestored)
 }
 
-// TestRestoredMemberVotesAfterRecovered checks rule A11: the abstention survives restarts and catching up, and ends
-// when something new is decided.
+// TestRestoredMemberVotesAfterRecovered checks rule consensus-11: the abstention survives restarts and catching up, and
+// ends when something new is decided.
 func TestRestoredMemberVotesAfterRecovered(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	n := w.nodes[1]
@@ -112,8 +113,9 @@ func TestRestoredMemberVotesAfterRecovered(t *testing.T) {
 	w.wantAllApplied()
 }
 
-// TestForgottenVoteIsNotTakenForASecondProcess checks rules A10 and A11: a forgotten vote doesn't require operator
-// action, even if it arrives in a decision before most status messages, or a Byzantine member reveals it late.
+// TestForgottenVoteIsNotTakenForASecondProcess checks rules consensus-10 and consensus-11: a forgotten vote doesn't
+// require operator action, even if it arrives in a decision before most status messages, or a Byzantine member reveals
+// it late.
 func TestForgottenVoteIsNotTakenForASecondProcess(t *testing.T) {
 	forgotten := signed(1, kindPrecommit, 0, 0, entryA.hash)
 	cases := []struct {
@@ -132,7 +134,8 @@ func TestForgottenVoteIsNotTakenForASecondProcess(t *testing.T) {
 	}
 }
 
-// TestRestoredMemberOfTwoVotes checks rule A11: if every vote is needed, abstaining would halt the log forever.
+// TestRestoredMemberOfTwoVotes checks rule consensus-11: if every vote is needed, abstaining would halt the log
+// forever.
 func TestRestoredMemberOfTwoVotes(t *testing.T) {
 	w := newWorld(t, 1, 2)
 	w.nodes[0].start()
@@ -141,8 +144,8 @@ func TestRestoredMemberOfTwoVotes(t *testing.T) {
 	w.wantAllApplied()
 }
 
-// TestRestoredMemberOfThreeOrMoreAbstains checks rule A11. Three members can't tolerate a fault, but two of them are
-// enough to decide.
+// TestRestoredMemberOfThreeOrMoreAbstains checks rule consensus-11. Three members can't tolerate a fault, but two of
+// them are enough to decide.
 func TestRestoredMemberOfThreeOrMoreAbstains(t *testing.T) {
 	for size := 3; size <= 7; size++ {
 		n := newWorld(t, 1, size).nodes[0]
@@ -154,8 +157,8 @@ func TestRestoredMemberOfThreeOrMoreAbstains(t *testing.T) {
 	}
 }
 
-// TestSecondProcessIsNoticed checks rules A10 and A12. Two processes run with the same identity, and the peers connect
-// to them alternately. One of them notices and abstains before the double votes add up to a proof.
+// TestSecondProcessIsNoticed checks rules consensus-10 and consensus-12. Two processes run with the same identity, and
+// the peers connect to them alternately. One of them notices and abstains before the double votes add up to a proof.
 func TestSecondProcessIsNoticed(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	w.onFault = func(_ *node, f protocols.Fault) {
@@ -195,12 +198,12 @@ func TestSecondProcessIsNoticed(t *testing.T) {
 	// The operator stops one process and forces the other to vote, because its vote is then needed.
 	b.do(b.M.ForceVoting(w.Now))
 	w.nodes[2].kill()
-	w.decide(1, 120_000) // It skips some rounds first (spec A11).
+	w.decide(1, 120_000) // It skips some rounds first (spec consensus-11).
 	w.wantAllApplied()
 }
 
-// TestOlderForgottenVoteDoesNotShortenTheAbstention checks rule A10. Otherwise a faulty peer could make a member vote
-// twice in a slot.
+// TestOlderForgottenVoteDoesNotShortenTheAbstention checks rule consensus-10. Otherwise a faulty peer could make a
+// member vote twice in a slot.
 func TestOlderForgottenVoteDoesNotShortenTheAbstention(t *testing.T) {
 	n := newWorld(t, 1, 4).nodes[1]
 	n.start()
@@ -211,7 +214,7 @@ func TestOlderForgottenVoteDoesNotShortenTheAbstention(t *testing.T) {
 	}
 }
 
-// TestLaterForgottenVoteExtendsTheAbstention checks rule A10 when the peers show different votes.
+// TestLaterForgottenVoteExtendsTheAbstention checks rule consensus-10 when the peers show different votes.
 func TestLaterForgottenVoteExtendsTheAbstention(t *testing.T) {
 	n := newWorld(t, 1, 4).nodes[1]
 	n.start()
@@ -229,8 +232,8 @@ func (n *node) restartAlone() {
 	n.connectAlone()
 }
 
-// TestAbstentionLastsUntilVotingIsForced checks rules A10 and A11 with a restart after each step. The peer that showed
-// the vote may be offline by then, so the member has to remember why it abstains.
+// TestAbstentionLastsUntilVotingIsForced checks rules consensus-10 and consensus-11 with a restart after each step. The
+// peer that showed the vote may be offline by then, so the member has to remember why it abstains.
 func TestAbstentionLastsUntilVotingIsForced(t *testing.T) {
 	forgotten := signed(1, kindPrecommit, 0, 0, entryB.hash)
 	tests := map[string]struct {
@@ -264,7 +267,7 @@ func TestAbstentionLastsUntilVotingIsForced(t *testing.T) {
 	}
 }
 
-// TestSecondProcessStopsVotingInLaterSlots checks rule A10: only the operator can end this abstention.
+// TestSecondProcessStopsVotingInLaterSlots checks rule consensus-10: only the operator can end this abstention.
 func TestSecondProcessStopsVotingInLaterSlots(t *testing.T) {
 	n := newWorld(t, 1, 4).nodes[1]
 	n.start()
@@ -281,7 +284,7 @@ func TestSecondProcessStopsVotingInLaterSlots(t *testing.T) {
 	wantAbstains(t, n, "after ForceVoting", nil)
 }
 
-// TestShownVoteMustMatchTheStoredVote checks rule A10 for a member that prevoted entry A in round 2 of slot 0.
+// TestShownVoteMustMatchTheStoredVote checks rule consensus-10 for a member that prevoted entry A in round 2 of slot 0.
 func TestShownVoteMustMatchTheStoredVote(t *testing.T) {
 	tests := map[string]struct {
 		shown vote
@@ -303,8 +306,8 @@ func TestShownVoteMustMatchTheStoredVote(t *testing.T) {
 	}
 }
 
-// TestUnknownOwnVoteIsFoundInACertificate checks rule A10. The vote came from a second process if its slot opened after
-// this process started. One faulty peer must not be able to move that boundary in either direction.
+// TestUnknownOwnVoteIsFoundInACertificate checks rule consensus-10. The vote came from a second process if its slot
+// opened after this process started. One faulty peer must not be able to move that boundary in either direction.
 func TestUnknownOwnVoteIsFoundInACertificate(t *testing.T) {
 	const slot = 4 // Member 1 leads round 1.
 	prevotes := roundChange(slot, 1, withCertificate(entryA, kindPrevote, slot, 0, 0, 1, 2))
@@ -348,8 +351,8 @@ func shownVotes(t *testing.T, out Effects) []vote {
 	return shown
 }
 
-// TestPeersLatestVoteIsShownAfterARestart checks rule A10. Otherwise an old database would go unnoticed whenever the
-// other members restarted too.
+// TestPeersLatestVoteIsShownAfterARestart checks rule consensus-10. Otherwise an old database would go unnoticed
+// whenever the other members restarted too.
 func TestPeersLatestVoteIsShownAfterARestart(t *testing.T) {
 	n := alone(t)
 	for _, round := range []uint32{2, 6} { // Member 2 leads both.
@@ -365,7 +368,8 @@ func TestPeersLatestVoteIsShownAfterARestart(t *testing.T) {
 	}
 }
 
-// TestDoubleVoterIsShownItsFirstVote checks rule A10: this is how a second process finds out about the first one.
+// TestDoubleVoterIsShownItsFirstVote checks rule consensus-10: this is how a second process finds out about the first
+// one.
 func TestDoubleVoterIsShownItsFirstVote(t *testing.T) {
 	n := alone(t)
 	votes := doubleVoteOf(3, 0)
@@ -377,7 +381,8 @@ func TestDoubleVoterIsShownItsFirstVote(t *testing.T) {
 	}
 }
 
-// TestForcedVotingDoesNotClearAFork checks rule A13 for a restored member, where ForceVoting has an abstention to end.
+// TestForcedVotingDoesNotClearAFork checks rule consensus-13 for a restored member, where ForceVoting has an abstention
+// to end.
 func TestForcedVotingDoesNotClearAFork(t *testing.T) {
 	n := newWorld(t, 1, 4).nodes[1]
 	n.startAs(true)

@@ -10,10 +10,10 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestHistories checks rules A1, A4, A9 and A15 in random runs. Committees of 1 to 10 members go through crashes,
-// partitions and a disk rollback, with up to f Byzantine members. No honest member may vote twice, decide differently
-// or be blamed. Once the network recovers, every command must be decided even though the attack continues. To repeat a
-// run:
+// TestHistories checks rules consensus-1, consensus-4, consensus-9 and consensus-15 in random runs. Committees of 1 to
+// 10 members go through crashes, partitions and a disk rollback, with up to f Byzantine members. No honest member may
+// vote twice, decide differently or be blamed. Once the network recovers, every command must be decided even though the
+// attack continues. To repeat a run:
 //
 //	FROSTFED_TEST=long go test ./protocols/consensus -run 'TestHistories/^SEED$'
 func TestHistories(t *testing.T) {
@@ -74,7 +74,7 @@ func (w *world) runHistory(total *tally) {
 			total.forced++
 			x.do(x.M.ForceVoting(w.Now))
 			x.restored = false
-			w.Run(protocols.Time(2*len(w.nodes)+1) * maxTimeout) // the rounds that it may skip (spec A11)
+			w.Run(protocols.Time(2*len(w.nodes)+1) * maxTimeout) // the rounds that it may skip (spec consensus-11)
 		}
 	}
 

@@ -52,16 +52,17 @@ type peer struct {
 	// 0 if there hasn't been one.
 	firstUnopened uint64
 
-	// leftSlot and leftRound record the peer's latest ROUND-CHANGE, even if its slot is outside the window (spec A8).
+	// leftSlot and leftRound record the peer's latest ROUND-CHANGE, even if its slot is outside the window
+	// (spec consensus-8).
 	leftSlot  uint64
 	leftRound uint32
 
-	latest       vote // the peer's latest vote, unverified; sent back to it in status messages (spec A10)
+	latest       vote // the peer's latest vote, unverified; sent back to it in status messages (spec consensus-10)
 	latestStored bool // whether latest is in the records
 
-	doubleVote *doubleVote // the peer's first verified double vote, or nil (spec A12)
+	doubleVote *doubleVote // the peer's first verified double vote, or nil (spec consensus-12)
 
-	// The latest compact entries sent to and received from the peer, at most one per message kind (spec A15).
+	// The latest compact entries sent to and received from the peer, at most one per message kind (spec consensus-15).
 	offers     []offer
 	assemblies []*assembly
 

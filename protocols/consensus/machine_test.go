@@ -43,7 +43,8 @@ func sentKinds(out Effects) []kind {
 	return xslices.Map(out.Send, func(e protocols.Envelope) kind { return kind(e.Body[0]) })
 }
 
-// TestIdleCommitteeIsSilent checks rules A1 and A7: members decide what's proposed, and then stop sending and waiting.
+// TestIdleCommitteeIsSilent checks rules consensus-1 and consensus-7: members decide what's proposed, and then stop
+// sending and waiting.
 func TestIdleCommitteeIsSilent(t *testing.T) {
 	for n := 1; n <= 8; n++ {
 		w := newWorld(t, 1, n).start()
@@ -58,7 +59,7 @@ func TestIdleCommitteeIsSilent(t *testing.T) {
 	}
 }
 
-// TestOnlyValidProposalsArePrevoted checks rule A2: a member prevotes only when its entry source returns yes.
+// TestOnlyValidProposalsArePrevoted checks rule consensus-2: a member prevotes only when its entry source returns yes.
 func TestOnlyValidProposalsArePrevoted(t *testing.T) {
 	n := alone(t)
 	n.known = nil
@@ -86,7 +87,8 @@ type fixedSource struct {
 func (s fixedSource) Propose(protocols.Time) []byte         { return s.entry }
 func (s fixedSource) Valid(protocols.Time, []byte) Validity { return s.validity }
 
-// TestLeaderValidatesItsOwnProposal checks rules A2 and A14. A proposal counts as the leader's prevote.
+// TestLeaderValidatesItsOwnProposal checks rules consensus-2 and consensus-14. A proposal counts as the leader's
+// prevote.
 func TestLeaderValidatesItsOwnProposal(t *testing.T) {
 	tests := map[string]struct {
 		size     int
@@ -110,7 +112,7 @@ func TestLeaderValidatesItsOwnProposal(t *testing.T) {
 	}
 }
 
-// TestBadMessagesAreFaults checks rule A14: each bad message is blamed on its sender and nobody else.
+// TestBadMessagesAreFaults checks rule consensus-14: each bad message is blamed on its sender and nobody else.
 func TestBadMessagesAreFaults(t *testing.T) {
 	prevoteA := voteMessage(2, kindPrevote, 0, 0, entryA)
 	prevoteB := voteMessage(2, kindPrevote, 0, 0, entryB)
@@ -153,7 +155,7 @@ func TestBadMessagesAreFaults(t *testing.T) {
 	}
 }
 
-// TestVotesSurviveCrashes checks rule A9: a stored vote counts, even if a crash kept it from being sent.
+// TestVotesSurviveCrashes checks rule consensus-9: a stored vote counts, even if a crash kept it from being sent.
 func TestVotesSurviveCrashes(t *testing.T) {
 	for n := 1; n <= 4; n++ {
 		w := newWorld(t, 1, n).start()
@@ -182,8 +184,8 @@ func TestVotesSurviveCrashes(t *testing.T) {
 	}
 }
 
-// TestVotesOfALaterSlotAreNotOverwritten checks rule A9: a caller that lost its log can't start a machine that would
-// vote in the earlier slots again.
+// TestVotesOfALaterSlotAreNotOverwritten checks rule consensus-9: a caller that lost its log can't start a machine that
+// would vote in the earlier slots again.
 func TestVotesOfALaterSlotAreNotOverwritten(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	w.decide(3, 100)
@@ -212,8 +214,8 @@ func TestNewRefusesBadConfig(t *testing.T) {
 	}
 }
 
-// TestNewRefusesADamagedDiskWithTheReason checks rule A9. A leader that's missing its locked entry would propose a
-// different one.
+// TestNewRefusesADamagedDiskWithTheReason checks rule consensus-9. A leader that's missing its locked entry would
+// propose a different one.
 func TestNewRefusesADamagedDiskWithTheReason(t *testing.T) {
 	n := alone(t)
 	start := func(slot uint64, last []byte, records ...protocols.Record) error {

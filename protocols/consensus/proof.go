@@ -5,8 +5,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// VerifyProof reports whether a quorum of the given committee precommitted the entry in proof for this slot (spec A4).
-// The returned entry aliases proof. The caller doesn't have to be a member.
+// VerifyProof reports whether a quorum of the given committee precommitted the entry in proof for this slot
+// (spec consensus-4). The returned entry aliases proof. The caller doesn't have to be a member.
 func VerifyProof(
 	committeeID [32]byte, members []protocols.NodeID, verify protocols.Verify, slot uint64, proof []byte,
 ) (entry []byte, ok bool) {

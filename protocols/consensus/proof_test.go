@@ -12,8 +12,8 @@ import (
 
 var fourMembers = []protocols.NodeID{name(0), name(1), name(2), name(3)}
 
-// TestProofHoldsForOneSlotOfOneCommittee checks rule A4: only a quorum's precommits for this entry, slot and committee
-// prove a decision.
+// TestProofHoldsForOneSlotOfOneCommittee checks rule consensus-4: only a quorum's precommits for this entry, slot and
+// committee prove a decision.
 func TestProofHoldsForOneSlotOfOneCommittee(t *testing.T) {
 	genuine := withCertificate(entryA, kindPrecommit, 7, 2, 0, 1, 3)
 	proof := encodeProof(genuine)
@@ -58,8 +58,8 @@ func TestMalformedProofIsRejected(t *testing.T) {
 	}
 }
 
-// TestProofNeedsTwoThirdsAtEverySize checks rules A1 and A4. With four members, two-thirds, 2f+1 and a majority are all
-// the same number, so it takes other sizes to tell them apart.
+// TestProofNeedsTwoThirdsAtEverySize checks rules consensus-1 and consensus-4. With four members, two-thirds, 2f+1 and
+// a majority are all the same number, so it takes other sizes to tell them apart.
 func TestProofNeedsTwoThirdsAtEverySize(t *testing.T) {
 	var members []protocols.NodeID
 	for last, quorum := range []int{1, 2, 2, 3, 4, 4, 5, 6, 6, 7} {
@@ -81,8 +81,8 @@ func doubleVoteOf(i int, slot uint64) doubleVote {
 	return doubleVote{signed(i, kindPrecommit, slot, 0, entryA.hash), signed(i, kindPrecommit, slot, 0, entryB.hash)}
 }
 
-// TestDoubleVotesInTwoSlotsAreAProof checks rule A12: the first slot is only reported, and the second slot completes a
-// proof, even after a restart.
+// TestDoubleVotesInTwoSlotsAreAProof checks rule consensus-12: the first slot is only reported, and the second slot
+// completes a proof, even after a restart.
 func TestDoubleVotesInTwoSlotsAreAProof(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	var faults []protocols.Fault
@@ -110,7 +110,8 @@ func TestDoubleVotesInTwoSlotsAreAProof(t *testing.T) {
 	}
 }
 
-// TestHonestVotesAreNoProof checks rule A12: nobody can assemble a proof from votes that do not conflict in two slots.
+// TestHonestVotesAreNoProof checks rule consensus-12: nobody can assemble a proof from votes that do not conflict in
+// two slots.
 func TestHonestVotesAreNoProof(t *testing.T) {
 	first := doubleVoteOf(3, 0)
 	cast := signed(3, kindPrecommit, 1, 0, entryA.hash)
@@ -131,7 +132,8 @@ func TestHonestVotesAreNoProof(t *testing.T) {
 	}
 }
 
-// TestDoubleVoteIsFoundInACertificate checks rule A12 for a member that sends different votes to different peers.
+// TestDoubleVoteIsFoundInACertificate checks rule consensus-12 for a member that sends different votes to different
+// peers.
 func TestDoubleVoteIsFoundInACertificate(t *testing.T) {
 	n := alone(t)
 	n.receive(3, voteMessage(3, kindPrecommit, 0, 0, entryA))

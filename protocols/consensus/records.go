@@ -11,7 +11,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Record keys (spec A9). Each value starts with recordVersion, followed by these fields, in the notation of [message]:
+// Record keys (spec consensus-9). Each value starts with recordVersion, followed by these fields, in the notation of
+// [message]:
 //
 //	ballot           our own messages in a slot: slot u64 | requested round u32 | up to two votes
 //	prepared         the entry we're locked on, with its prevotes: slot u64 | entry

@@ -28,7 +28,8 @@ func durableStateOf(m *Machine) durableState {
 }
 
 // checkDurable simulates a power failure after the step that returned out. It loads a second machine from the synced
-// records, and fails the test unless both machines have the same durable state (spec A9 to A11 and A13).
+// records, and fails the test unless both machines have the same durable state (spec consensus-9 to consensus-11 and
+// consensus-13).
 //
 // The world and [node.receive] call it after every step, so a missing or deferred write fails any test that reaches
 // it, even if that test never restarts the member.
@@ -58,7 +59,7 @@ func (n *node) checkDurable(out Effects) {
 	}
 }
 
-// TestCorruptRecordIsRejected checks rule A9. Skipping a damaged record could drop a vote or an abstention.
+// TestCorruptRecordIsRejected checks rule consensus-9. Skipping a damaged record could drop a vote or an abstention.
 func TestCorruptRecordIsRejected(t *testing.T) {
 	laterVote := signed(1, kindPrevote, 1, 0, entryA.hash)
 	empty := func(*codec.Codec) {}

@@ -17,8 +17,8 @@ import (
 
 const modelFile = "../../test/model/voting_rules.py"
 
-// TestCodeFollowsTheModel replays random histories through the proved model of rules A1 to A4 and A9. A vote that
-// breaks the rules fails the test even if it doesn't lead to a fork.
+// TestCodeFollowsTheModel replays random histories through the proved model of rules consensus-1 to consensus-4 and
+// consensus-9. A vote that breaks the rules fails the test even if it doesn't lead to a fork.
 func TestCodeFollowsTheModel(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Run("split locks", func(t *testing.T) {

@@ -15,7 +15,8 @@ func (n *node) takesForRollback(v vote) bool {
 	return slices.ContainsFunc(eventsOf[MissingVote](effects.Out), MissingVote.ProvesRollback)
 }
 
-// TestOnlyAnUndeclaredRollbackIsProved checks rule A10: a peer cannot halt a member by replaying the member's votes.
+// TestOnlyAnUndeclaredRollbackIsProved checks rule consensus-10: a peer cannot halt a member by replaying the member's
+// votes.
 func TestOnlyAnUndeclaredRollbackIsProved(t *testing.T) {
 	stories := map[string]struct {
 		play      func(n *node, backup map[string][]byte)
@@ -80,7 +81,8 @@ func TestOnlyAnUndeclaredRollbackIsProved(t *testing.T) {
 	}
 }
 
-// TestVotesOfTheOpenSlotProveNoRollback checks rule A10 for a member that stores only the last of several prevotes.
+// TestVotesOfTheOpenSlotProveNoRollback checks rule consensus-10 for a member that stores only the last of several
+// prevotes.
 func TestVotesOfTheOpenSlotProveNoRollback(t *testing.T) {
 	n := alone(t)
 	for _, leader := range []int{2, 3} {
@@ -95,8 +97,8 @@ func TestVotesOfTheOpenSlotProveNoRollback(t *testing.T) {
 	}
 }
 
-// TestLateForceVotingDoesNotExcuseARollback checks rule A10 for an operator who forces voting after the abstention has
-// already ended.
+// TestLateForceVotingDoesNotExcuseARollback checks rule consensus-10 for an operator who forces voting after the
+// abstention has already ended.
 func TestLateForceVotingDoesNotExcuseARollback(t *testing.T) {
 	n := newWorld(t, 1, 4).nodes[1]
 	n.start()

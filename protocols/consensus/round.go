@@ -10,7 +10,7 @@ import (
 //
 //  1. The leader proposes an entry.
 //  2. Each member prevotes the entry, unless it's invalid or the member is locked on a different one. A proposal
-//     overrides a lock if it has a prevote certificate from the lock's round or later (spec A3).
+//     overrides a lock if it has a prevote certificate from the lock's round or later (spec consensus-3).
 //  3. A member that sees a quorum of prevotes precommits the entry and becomes locked on it.
 //  4. A quorum of precommits decides the slot.
 //
@@ -36,7 +36,7 @@ func (m *Machine) act(out *Effects) bool {
 	}
 	if m.own().roundChange > m.round {
 		// We've already sent a ROUND-CHANGE. If we precommitted now, the next leader wouldn't hear about the lock and
-		// might propose an entry that we'd have to reject (spec A5).
+		// might propose an entry that we'd have to reject (spec consensus-5).
 		return false
 	}
 
@@ -85,7 +85,7 @@ func (m *Machine) precommit(out *Effects) bool {
 	}
 
 	// The precommit is the lock. Store its entry and certificate in the same batch, so that we can show them to a later
-	// leader even after a restart (spec A9).
+	// leader even after a restart (spec consensus-9).
 	m.prepared = x
 	m.savePrepared(out)
 	return true
@@ -93,7 +93,7 @@ func (m *Machine) precommit(out *Effects) bool {
 
 // propose returns the entry to propose as leader of the current round, or nil if there isn't one yet.
 func (m *Machine) propose() *entry {
-	// Locked members reject other entries, so give peers some time to report their locks first (spec A5).
+	// Locked members reject other entries, so give peers some time to report their locks first (spec consensus-5).
 	if until := m.roundStart + m.timeout()/4; m.now < until && m.mayMissLock() {
 		m.wakeAt(until)
 		return nil
@@ -109,7 +109,7 @@ func (m *Machine) propose() *entry {
 
 	// Without a prevote certificate, we propose the same entry in every round that we lead in this slot, so the parts
 	// our peers have already fetched stay useful. Otherwise, a faulty member could hand each leader a new part every
-	// round, each too large to pass on before the round times out (spec A15).
+	// round, each too large to pass on before the round times out (spec consensus-15).
 	data := m.proposed
 	if data == nil {
 		data = m.cfg.Entries.Propose(m.now)
@@ -139,7 +139,7 @@ func (m *Machine) acceptedProposal(out *Effects) *entry {
 	leader := m.leader(m.slot, m.round)
 
 	// The entry we precommitted may have been decided. The only proof that it wasn't is a prevote certificate for a
-	// different entry from the same round or later (spec A3).
+	// different entry from the same round or later (spec consensus-3).
 	lock := m.own().precommit
 	switch {
 	case lock.exists() && lock.hash == x.hash:
@@ -153,7 +153,8 @@ func (m *Machine) acceptedProposal(out *Effects) *entry {
 		return nil // We're locked on a different entry, and the proposal's certificate is too old or missing.
 	}
 
-	// There's no certificate to show that others validated the entry, so we have to validate it ourselves (spec A2).
+	// There's no certificate to show that others validated the entry, so we have to validate it ourselves
+	// (spec consensus-2).
 	switch m.cfg.Entries.Valid(m.now, x.data) {
 	case Yes:
 		return x
@@ -188,7 +189,7 @@ func (m *Machine) cast(kind kind, x *entry, out *Effects) bool {
 	}
 
 	// The caller persists the ballot before sending the vote. Otherwise, a crash could make us forget a vote we've sent
-	// and cast a different one in the same round (spec A9).
+	// and cast a different one in the same round (spec consensus-9).
 	own := m.own()
 	*own.vote(kind) = heldVote{vote: v, verified: true}
 	if kind == kindPrevote {

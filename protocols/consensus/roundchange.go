@@ -8,10 +8,10 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A round change replaces a leader that isn't making progress (spec A5). A member that gives up on its round sends
-// ROUND-CHANGE for a later round and stops voting in earlier ones. The others join in once f+1 members have requested
-// the change, and enter the new round once a quorum has. Each member also sends the new leader its latest prevote
-// certificate, so that the leader can propose an entry that locked members will accept.
+// A round change replaces a leader that isn't making progress (spec consensus-5). A member that gives up on its round
+// sends ROUND-CHANGE for a later round and stops voting in earlier ones. The others join in once f+1 members have
+// requested the change, and enter the new round once a quorum has. Each member also sends the new leader its latest
+// prevote certificate, so that the leader can propose an entry that locked members will accept.
 
 // watchLeader runs the round timer while there's something to decide. It leaves the round when the timer expires or the
 // leader is skipped, and reports whether it did.
@@ -145,7 +145,7 @@ func (m *Machine) isFetchingLock() bool {
 }
 
 // handleRoundChange records that a peer has left its round. If we lead the requested round, it also adopts the peer's
-// certificate (spec A5). The next Tick decides whether we follow the peer.
+// certificate (spec consensus-5). The next Tick decides whether we follow the peer.
 func (m *Machine) handleRoundChange(from int, msg *message, out *Effects) {
 	if msg.entry != nil && (msg.entry.round >= msg.round || m.leader(msg.slot, msg.round) != m.self) {
 		out.Blame(m.cfg.Members[from], FaultMalformed, "misplaced certificate in a round change")

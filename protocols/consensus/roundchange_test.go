@@ -35,8 +35,8 @@ func (w *world) timeToDecide() protocols.Time {
 	return w.Now - start
 }
 
-// TestDeadLeadersCostOneMessageDelay checks rule A6. Counted from the broadcast of a command, a slot takes four message
-// delays, and five if it begins with up to f dead leaders in a row.
+// TestDeadLeadersCostOneMessageDelay checks rule consensus-6. Counted from the broadcast of a command, a slot takes
+// four message delays, and five if it begins with up to f dead leaders in a row.
 func TestDeadLeadersCostOneMessageDelay(t *testing.T) {
 	for _, n := range []int{4, 7, 16, 31} {
 		for _, dead := range []int{1, protocols.MaxFaulty(n)} {
@@ -58,8 +58,8 @@ func TestDeadLeadersCostOneMessageDelay(t *testing.T) {
 	}
 }
 
-// TestSkippedRoundsDoNotLengthenTheTimeout checks rule A7: a silent leader after four dead leaders costs one short
-// timeout.
+// TestSkippedRoundsDoNotLengthenTheTimeout checks rule consensus-7: a silent leader after four dead leaders costs one
+// short timeout.
 func TestSkippedRoundsDoNotLengthenTheTimeout(t *testing.T) {
 	w := newTimedWorld(t, 16)
 	for _, x := range w.nodes[:4] {
@@ -72,15 +72,16 @@ func TestSkippedRoundsDoNotLengthenTheTimeout(t *testing.T) {
 	}
 }
 
-// TestTimeoutGrowsUntilMessagesArriveInTime checks rule A7 on a network that's far too slow for the first timeout, even
-// at maximum backoff.
+// TestTimeoutGrowsUntilMessagesArriveInTime checks rule consensus-7 on a network that's far too slow for the first
+// timeout, even at maximum backoff.
 func TestTimeoutGrowsUntilMessagesArriveInTime(t *testing.T) {
 	w := newTimedWorld(t, 4)
 	w.Delay = func(int, int) protocols.Time { return baseTimeout << maxDoublings }
 	w.timeToDecide()
 }
 
-// TestSilentLeadersAreReplaced checks rule A5: with f members connected but silent, a slot takes at most f+1 rounds.
+// TestSilentLeadersAreReplaced checks rule consensus-5: with f members connected but silent, a slot takes at most f+1
+// rounds.
 func TestSilentLeadersAreReplaced(t *testing.T) {
 	for n := 4; n <= 10; n++ {
 		w := newWorld(t, 1, n).start()
@@ -98,8 +99,8 @@ func TestSilentLeadersAreReplaced(t *testing.T) {
 	}
 }
 
-// TestMembersMayDisagreeAboutWhoIsDown checks rule A6. The first two of seven leaders are silent, and each honest
-// member considers some subset of them down. This must never take longer than waiting for both leaders.
+// TestMembersMayDisagreeAboutWhoIsDown checks rule consensus-6. The first two of seven leaders are silent, and each
+// honest member considers some subset of them down. This must never take longer than waiting for both leaders.
 func TestMembersMayDisagreeAboutWhoIsDown(t *testing.T) {
 	const most = baseTimeout + 2*baseTimeout + 3*baseTimeout/4 + 8*oneWay
 	for opinions := 0; opinions < 1<<10; opinions += level.Pick(11, 3, 3) {
@@ -117,8 +118,8 @@ func TestMembersMayDisagreeAboutWhoIsDown(t *testing.T) {
 	}
 }
 
-// TestFlappingMemberDelaysOnlyItsOwnRounds checks rule A6: a silent member that keeps connecting and disconnecting
-// costs at most one timeout in the slots it leads, and nothing in the others.
+// TestFlappingMemberDelaysOnlyItsOwnRounds checks rule consensus-6: a silent member that keeps connecting and
+// disconnecting costs at most one timeout in the slots it leads, and nothing in the others.
 func TestFlappingMemberDelaysOnlyItsOwnRounds(t *testing.T) {
 	w := newTimedWorld(t, 4)
 	w.nodes[0].stop()
@@ -146,7 +147,8 @@ func TestFlappingMemberDelaysOnlyItsOwnRounds(t *testing.T) {
 	}
 }
 
-// TestIsolatedMemberSkipsNobody checks rule A6: a member that has just started, or is cut off, stays in the round.
+// TestIsolatedMemberSkipsNobody checks rule consensus-6: a member that has just started, or is cut off, stays in the
+// round.
 func TestIsolatedMemberSkipsNobody(t *testing.T) {
 	n := alone(t)
 	n.M.PeerDown(0, name(0))
@@ -161,8 +163,8 @@ func TestIsolatedMemberSkipsNobody(t *testing.T) {
 	}
 }
 
-// TestRoundChangeIsRepeatedForLatecomer checks rule A5. A member was too far behind to store its peers' round changes.
-// They're now waiting for it in a later round and aren't sending anything else.
+// TestRoundChangeIsRepeatedForLatecomer checks rule consensus-5. A member was too far behind to store its peers' round
+// changes. They're now waiting for it in a later round and aren't sending anything else.
 func TestRoundChangeIsRepeatedForLatecomer(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	w.nodes[3].stop()
@@ -181,8 +183,8 @@ func TestRoundChangeIsRepeatedForLatecomer(t *testing.T) {
 	w.wantAllApplied()
 }
 
-// TestRoundChangeIsRepeatedForOlderDisk checks rule A5 for a member with an older database. Its peers already have its
-// ROUND-CHANGE, and it has forgotten theirs.
+// TestRoundChangeIsRepeatedForOlderDisk checks rule consensus-5 for a member with an older database. Its peers already
+// have its ROUND-CHANGE, and it has forgotten theirs.
 func TestRoundChangeIsRepeatedForOlderDisk(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	backup := maps.Clone(w.nodes[3].Disk)

@@ -98,8 +98,8 @@ func (n *node) learn(slot uint64) {
 	n.state.slot = slot + 1
 }
 
-// TestLockedMemberPrevotesNoOtherEntry checks rule A3: once a single member has decided an entry, no other entry can be
-// decided.
+// TestLockedMemberPrevotesNoOtherEntry checks rule consensus-3: once a single member has decided an entry, no other
+// entry can be decided.
 func TestLockedMemberPrevotesNoOtherEntry(t *testing.T) {
 	w := scripted(t, 3)
 	w.decideAtOneMember(true)
@@ -108,8 +108,8 @@ func TestLockedMemberPrevotesNoOtherEntry(t *testing.T) {
 	w.wantAllApplied()
 }
 
-// TestOnlyALaterCertificateUnlocks checks rule A3: a certificate from before the lock has no effect, but a later one
-// unlocks the member.
+// TestOnlyALaterCertificateUnlocks checks rule consensus-3: a certificate from before the lock has no effect, but a
+// later one unlocks the member.
 func TestOnlyALaterCertificateUnlocks(t *testing.T) {
 	for certified, want := range map[uint32]bool{1: false, 3: true} {
 		n := alone(t)
@@ -126,7 +126,8 @@ func TestOnlyALaterCertificateUnlocks(t *testing.T) {
 	}
 }
 
-// TestForgedCertificateDoesNotUnlock checks rule A3. The leader presents the prevotes of an early round as later ones.
+// TestForgedCertificateDoesNotUnlock checks rule consensus-3. The leader presents the prevotes of an early round as
+// later ones.
 func TestForgedCertificateDoesNotUnlock(t *testing.T) {
 	n := alone(t)
 	n.enter(2)
@@ -143,7 +144,8 @@ func TestForgedCertificateDoesNotUnlock(t *testing.T) {
 	}
 }
 
-// TestOlderCertificateIsNotAdopted checks rule A5. A leader proposes its prepared entry without looking at its lock.
+// TestOlderCertificateIsNotAdopted checks rule consensus-5. A leader proposes its prepared entry without looking at its
+// lock.
 func TestOlderCertificateIsNotAdopted(t *testing.T) {
 	n := alone(t)
 	older := withCertificate(entryB, kindPrevote, 0, 0, 0, 2, 3)
@@ -156,8 +158,8 @@ func TestOlderCertificateIsNotAdopted(t *testing.T) {
 	}
 }
 
-// TestLaterCertificateIsNotUsedInAnEarlierRound checks rule A3: a prevote can only rely on a certificate from an
-// earlier round.
+// TestLaterCertificateIsNotUsedInAnEarlierRound checks rule consensus-3: a prevote can only rely on a certificate from
+// an earlier round.
 func TestLaterCertificateIsNotUsedInAnEarlierRound(t *testing.T) {
 	later := withCertificate(entryB, kindPrevote, 0, 3, 0, 2, 3)
 
@@ -176,7 +178,7 @@ func TestLaterCertificateIsNotUsedInAnEarlierRound(t *testing.T) {
 	}
 }
 
-// TestRestartKeepsTheRoundOfTheLastVote checks rule A9.
+// TestRestartKeepsTheRoundOfTheLastVote checks rule consensus-9.
 func TestRestartKeepsTheRoundOfTheLastVote(t *testing.T) {
 	n := alone(t)
 	n.enter(2)
@@ -187,9 +189,9 @@ func TestRestartKeepsTheRoundOfTheLastVote(t *testing.T) {
 	}
 }
 
-// TestNoPrecommitAfterRoundChange checks rule A5. In each round the Byzantine member completes a quorum of prevotes at
-// one member, just after that member has left the round. If the member locked then, the next leader would not know, and
-// would propose an entry that the member must refuse.
+// TestNoPrecommitAfterRoundChange checks rule consensus-5. In each round the Byzantine member completes a quorum of
+// prevotes at one member, just after that member has left the round. If the member locked then, the next leader would
+// not know, and would propose an entry that the member must refuse.
 func TestNoPrecommitAfterRoundChange(t *testing.T) {
 	const slot = 5 // Members 1, 2 and 3 lead first.
 	w := scripted(t, slot)
@@ -214,9 +216,9 @@ func TestNoPrecommitAfterRoundChange(t *testing.T) {
 	}
 }
 
-// TestMemberThatLeftTheRoundLearnsTheDecision checks rule A8. A member asks for the next round just before its peers
-// decide with help from the Byzantine member, which doesn't send it any votes. After that, nobody has anything left to
-// send.
+// TestMemberThatLeftTheRoundLearnsTheDecision checks rule consensus-8. A member asks for the next round just before its
+// peers decide with help from the Byzantine member, which doesn't send it any votes. After that, nobody has anything
+// left to send.
 func TestMemberThatLeftTheRoundLearnsTheDecision(t *testing.T) {
 	w := scripted(t, 3)
 	w.filter = func(_, to int, msg *message) bool { return to != 1 || msg.kind != kindPrevote || msg.entry != nil }

@@ -10,8 +10,9 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestSplitLocks checks rules A3, A5 and A9 in random runs where honest members are locked on different entries. No two
-// entries may get a quorum of precommits, and the honest members must decide on their own once the network recovers.
+// TestSplitLocks checks rules consensus-3, consensus-5 and consensus-9 in random runs where honest members are locked
+// on different entries. No two entries may get a quorum of precommits, and the honest members must decide on their own
+// once the network recovers.
 func TestSplitLocks(t *testing.T) {
 	const few = 10
 	var runs, splits, unlocks int

@@ -5,7 +5,7 @@ import "github.com/frostfed/frostfed/protocols"
 // Votes aren't gossiped and an idle committee is silent, so a member could miss a decision without noticing. To prevent
 // this, members exchange status messages when they connect and whenever one of them appears to be behind. A status
 // message contains the sender's open slot, and a peer that's one slot ahead replies with the missing decision
-// (spec A8).
+// (spec consensus-8).
 //
 // It also carries the receiver's own latest vote, which lets the receiver detect lost records (see guard.go), and the
 // hash of the last entry, which lets it detect a fork.
@@ -34,9 +34,9 @@ func (m *Machine) resend(to int, out *Effects) {
 	}
 }
 
-// handleStatus helps whichever of the two members is behind to catch up (spec A8). The exchange always terminates: the
-// member that's ahead only replies with a status message if the gap is two or more slots, and the member that's behind
-// only does so if the gap is exactly one.
+// handleStatus helps whichever of the two members is behind to catch up (spec consensus-8). The exchange always
+// terminates: the member that's ahead only replies with a status message if the gap is two or more slots, and the
+// member that's behind only does so if the gap is exactly one.
 func (m *Machine) handleStatus(from int, msg *message, out *Effects) {
 	if !m.checkShownVote(from, msg.shown, out) {
 		return
@@ -142,7 +142,7 @@ func (m *Machine) handleDecision(from int, msg *message, out *Effects) {
 		return
 	}
 
-	// Two entries have valid certificates for the same slot. Never vote in this committee again (spec A13).
+	// Two entries have valid certificates for the same slot. Never vote in this committee again (spec consensus-13).
 	m.guard.forked = true
 	m.saveGuard(out)
 	out.Out = append(out.Out, Forked{Slot: msg.slot})

@@ -8,8 +8,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// TestMemberOneSlotBehindGetsTheDecision checks rule A8: a status message closes a one-slot gap without the caller's
-// help, even if all members have restarted since.
+// TestMemberOneSlotBehindGetsTheDecision checks rule consensus-8: a status message closes a one-slot gap without the
+// caller's help, even if all members have restarted since.
 func TestMemberOneSlotBehindGetsTheDecision(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	late := w.nodes[3]
@@ -26,7 +26,8 @@ func TestMemberOneSlotBehindGetsTheDecision(t *testing.T) {
 	}
 }
 
-// TestMemberFarBehindReportsAhead checks rule A8: a longer gap is left to the caller, and after Learn the member votes.
+// TestMemberFarBehindReportsAhead checks rule consensus-8: a longer gap is left to the caller, and after Learn the
+// member votes.
 func TestMemberFarBehindReportsAhead(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	late := w.nodes[3]
@@ -44,7 +45,7 @@ func TestMemberFarBehindReportsAhead(t *testing.T) {
 	w.wantAllApplied()
 }
 
-// TestMemberThatMissedAllVotesIsReminded checks rule A8 for an idle member, which has no timer running.
+// TestMemberThatMissedAllVotesIsReminded checks rule consensus-8 for an idle member, which has no timer running.
 func TestMemberThatMissedAllVotesIsReminded(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	w.filter = func(_, to int, msg *message) bool { return to != 3 || msg.kind > kindPrecommit }
@@ -70,7 +71,8 @@ func TestMemberThatHasCaughtUpIsNotReminded(t *testing.T) {
 	}
 }
 
-// TestVoteInTheNextSlotLeadsToARequest checks rule A8: the member first waits for the missing votes, and asks once.
+// TestVoteInTheNextSlotLeadsToARequest checks rule consensus-8: the member first waits for the missing votes, and asks
+// once.
 func TestVoteInTheNextSlotLeadsToARequest(t *testing.T) {
 	n := alone(t)
 	n.known = nil
@@ -84,7 +86,8 @@ func TestVoteInTheNextSlotLeadsToARequest(t *testing.T) {
 	}
 }
 
-// TestDecisionIsSentOncePerConnection checks rule A14: small status messages cannot make a member send large messages.
+// TestDecisionIsSentOncePerConnection checks rule consensus-14: small status messages cannot make a member send large
+// messages.
 func TestDecisionIsSentOncePerConnection(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	w.decide(1, 5000)
@@ -113,7 +116,8 @@ func TestLearnNeverGoesBack(t *testing.T) {
 	}
 }
 
-// TestForkStopsVotingForever checks rule A13. It takes more than f faulty members to make the second certificate.
+// TestForkStopsVotingForever checks rule consensus-13. It takes more than f faulty members to make the second
+// certificate.
 func TestForkStopsVotingForever(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	w.decide(1, 5000)
@@ -144,9 +148,9 @@ func TestForkStopsVotingForever(t *testing.T) {
 	}
 }
 
-// TestPeerThatLeftGetsAStatusMessageAfterCatchingUp checks rule A8: a peer's ROUND-CHANGE counts even if this member
-// was far behind when it arrived. The peer isn't running a timer, and may have no other honest member to learn the
-// decision from.
+// TestPeerThatLeftGetsAStatusMessageAfterCatchingUp checks rule consensus-8: a peer's ROUND-CHANGE counts even if this
+// member was far behind when it arrived. The peer isn't running a timer, and may have no other honest member to learn
+// the decision from.
 func TestPeerThatLeftGetsAStatusMessageAfterCatchingUp(t *testing.T) {
 	const slot = 7
 	n := alone(t)

@@ -18,8 +18,8 @@ const (
 	forgetAfter = 10 * maxTimeout
 )
 
-// A backoff lengthens the timeouts when the round-trip estimates turn out to be too low (spec A7). Faulty members can
-// keep the estimates low by acknowledging messages quickly but only voting in the rounds they lead.
+// A backoff lengthens the timeouts when the round-trip estimates turn out to be too low (spec consensus-7). Faulty
+// members can keep the estimates low by acknowledging messages quickly but only voting in the rounds they lead.
 //
 // The backoff carries over from slot to slot. If it were reset each time, the timeout would always be too short for
 // honest leaders, and faulty leaders would get to choose every entry.
@@ -83,12 +83,12 @@ func (m *Machine) firstTimeout() protocols.Time {
 }
 
 // timeout returns how long to wait for a decision in the current round. It depends on the number of failed rounds
-// rather than the round number, so skipped rounds don't lengthen it (spec A7).
+// rather than the round number, so skipped rounds don't lengthen it (spec consensus-7).
 func (m *Machine) timeout() protocols.Time {
 	return min(m.firstTimeout()*protocols.Time(m.failedRounds+1), maxTimeout)
 }
 
-// isSkipped reports whether this member would leave the leader's round without waiting for it (spec A6).
+// isSkipped reports whether this member would leave the leader's round without waiting for it (spec consensus-6).
 func (m *Machine) isSkipped(leader int) bool { return m.skipFrom(leader) <= m.now }
 
 // skipFrom returns when this member will stop waiting for a leader, or protocols.Never. We skip a leader that's down or

@@ -19,7 +19,7 @@ func newEstimatingWorld(t *testing.T, n int, rtt func(member, peer int) protocol
 	return w.start()
 }
 
-// TestLaggingLeadersCostOneMessageDelay checks rule A6 for f leaders in a row that are connected but slow.
+// TestLaggingLeadersCostOneMessageDelay checks rule consensus-6 for f leaders in a row that are connected but slow.
 func TestLaggingLeadersCostOneMessageDelay(t *testing.T) {
 	const n, slow = 16, 5
 	w := newEstimatingWorld(t, n, func(_, peer int) protocols.Time {
@@ -38,8 +38,8 @@ func TestLaggingLeadersCostOneMessageDelay(t *testing.T) {
 	}
 }
 
-// TestSilentLeaderCannotInflateTheTimeout checks rule A7: a member that acknowledges immediately but never proposes
-// costs the same timeout every time it leads, and that timeout tracks the round-trip times.
+// TestSilentLeaderCannotInflateTheTimeout checks rule consensus-7: a member that acknowledges immediately but never
+// proposes costs the same timeout every time it leads, and that timeout tracks the round-trip times.
 func TestSilentLeaderCannotInflateTheTimeout(t *testing.T) {
 	const timeout = 8 * oneWay
 	w := newEstimatingWorld(t, 4, func(int, int) protocols.Time { return 2 * oneWay })
@@ -51,8 +51,8 @@ func TestSilentLeaderCannotInflateTheTimeout(t *testing.T) {
 	}
 }
 
-// TestWrongEstimatesDoNotSilenceLeaders checks rule A7. The estimates stay wrong forever, which faulty members or
-// forwarders can arrange. Every member must still get its turn to choose an entry, or faulty leaders could censor
+// TestWrongEstimatesDoNotSilenceLeaders checks rule consensus-7. The estimates stay wrong forever, which faulty members
+// or forwarders can arrange. Every member must still get its turn to choose an entry, or faulty leaders could censor
 // commands.
 func TestWrongEstimatesDoNotSilenceLeaders(t *testing.T) {
 	const n = 4
@@ -83,8 +83,9 @@ func TestWrongEstimatesDoNotSilenceLeaders(t *testing.T) {
 	}
 }
 
-// TestArbitraryEstimatesDoNotStopTheLog checks rules A6 and A7 while f members are silent, so that every round needs
-// all honest members. The members disagree about whom to skip, and the network is slower than most estimates.
+// TestArbitraryEstimatesDoNotStopTheLog checks rules consensus-6 and consensus-7 while f members are silent, so that
+// every round needs all honest members. The members disagree about whom to skip, and the network is slower than most
+// estimates.
 func TestArbitraryEstimatesDoNotStopTheLog(t *testing.T) {
 	level.Need(t, level.CI)
 	for seed := range uint64(40) {
@@ -111,7 +112,8 @@ func TestArbitraryEstimatesDoNotStopTheLog(t *testing.T) {
 	}
 }
 
-// TestTimeoutForgetsOldFailures checks rule A7, including for a slot that stays open because there's no work left.
+// TestTimeoutForgetsOldFailures checks rule consensus-7, including for a slot that stays open because there's no work
+// left.
 func TestTimeoutForgetsOldFailures(t *testing.T) {
 	n := alone(t)
 	first := n.M.timeout()
@@ -127,7 +129,7 @@ func TestTimeoutForgetsOldFailures(t *testing.T) {
 	}
 }
 
-// TestSilentLeaderIsSkippedDuringABackoff checks rule A7: silent leaders in a row share one doubled timeout.
+// TestSilentLeaderIsSkippedDuringABackoff checks rule consensus-7: silent leaders in a row share one doubled timeout.
 func TestSilentLeaderIsSkippedDuringABackoff(t *testing.T) {
 	m := alone(t).M
 	m.backoff.doublings = 2

@@ -16,7 +16,7 @@ type ballot struct {
 	distrusted  bool     // the member was caught misbehaving; its certificates and second votes are ignored
 
 	// lockReport is the first round led by us for which the peer's ROUND-CHANGE, and therefore its lock, arrived while
-	// the slot was open, or 0. It's set by handleRoundChange and cleared by ForceVoting (spec A11).
+	// the slot was open, or 0. It's set by handleRoundChange and cleared by ForceVoting (spec consensus-11).
 	lockReport uint32
 }
 
@@ -105,7 +105,8 @@ func (m *Machine) handleVote(from int, msg *message, out *Effects) {
 			b.proposal = msg.entry
 		}
 	default:
-		// If two processes are using the peer's identity, this shows the sender what the other one voted (spec A10).
+		// If two processes are using the peer's identity, this shows the sender what the other one voted
+		// (spec consensus-10).
 		m.sendStatusWith(from, held.vote, out)
 		if !m.checkVote(from, msg.vote, out) {
 			b.distrusted = true

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestForgedVoteDoesNotCompleteAQuorum checks rules A4 and A14. Signatures are verified lazily, so the forgery is only
-// noticed once it would count.
+// TestForgedVoteDoesNotCompleteAQuorum checks rules consensus-4 and consensus-14. Signatures are verified lazily, so
+// the forgery is only noticed once it would count.
 func TestForgedVoteDoesNotCompleteAQuorum(t *testing.T) {
 	const leader, mallory, carol = 0, 2, 3
 	n := alone(t)
@@ -37,8 +37,8 @@ func TestForgedVoteDoesNotCompleteAQuorum(t *testing.T) {
 	}
 }
 
-// TestVerifiedVotesDoNotVouchForAForgedCertificate checks rule A3. The member has already verified a prevote from each
-// supposed signer, but for another entry or round.
+// TestVerifiedVotesDoNotVouchForAForgedCertificate checks rule consensus-3. The member has already verified a prevote
+// from each supposed signer, but for another entry or round.
 func TestVerifiedVotesDoNotVouchForAForgedCertificate(t *testing.T) {
 	otherEntry := forged(entryB, 3)
 	otherRound := withCertificate(entryA, kindPrevote, 0, 0, 0, 1, 2)
@@ -64,7 +64,7 @@ func TestVerifiedVotesDoNotVouchForAForgedCertificate(t *testing.T) {
 	}
 }
 
-// TestEarlyVotesOnlyCountInTheirOwnSlot checks rules A4 and A14 as the window of slots moves forward.
+// TestEarlyVotesOnlyCountInTheirOwnSlot checks rules consensus-4 and consensus-14 as the window of slots moves forward.
 func TestEarlyVotesOnlyCountInTheirOwnSlot(t *testing.T) {
 	const slot, leader = 3, 3
 	n := alone(t)

@@ -77,7 +77,7 @@ func TestEncodingsAreAsDocumented(t *testing.T) {
 	}
 }
 
-// TestMalformedMessagesDoNotDecode checks rule A14.
+// TestMalformedMessagesDoNotDecode checks rule consensus-14.
 func TestMalformedMessagesDoNotDecode(t *testing.T) {
 	encodeCompact := func(parts ...part) []byte {
 		msg := proposal(0, 0, 0, entryA)

@@ -344,7 +344,7 @@ func (n *node) send(to int, envelope protocols.Envelope) {
 
 	if msg.kind == kindPrevote || msg.kind == kindPrecommit {
 		step := vote{kind: msg.kind, slot: msg.slot, round: msg.round}
-		// A member that has lost records counts as faulty, unless its operator has declared the restore (A10).
+		// A member that has lost records counts as faulty, unless its operator has declared the restore (consensus-10).
 		isHonest := n.byzantine == nil && (!n.hasLostState || n.restored)
 		if h, ok := n.sent[step]; ok && h != msg.hash && isHonest {
 			w.Fatalf("%s votes twice in slot %d, round %d", n.ID, msg.slot, msg.round)

@@ -52,8 +52,8 @@ func mustProveNothing(t *testing.T, what string, e *Evidence) {
 	}
 }
 
-// TestEveryOffenseConvictsFromTheFileAlone checks rule D11 of docs/spec/resharing.md, and the same for every other kind
-// of evidence.
+// TestEveryOffenseConvictsFromTheFileAlone checks rule resharing-11 of docs/spec/resharing.md, and the same for every
+// other kind of evidence.
 func TestEveryOffenseConvictsFromTheFileAlone(t *testing.T) {
 	seen := make(map[module.Hash]bool)
 	eachKind(t, func(t *testing.T, kind string, e *Evidence) {
@@ -128,8 +128,8 @@ func TestInventedScopeProvesNothing(t *testing.T) {
 	}
 }
 
-// TestHonestDealerCannotBeFramed checks rule D11 against an accuser that owns the receivers' host keys, and may invent
-// the session, the dealer's index and the dealer's name.
+// TestHonestDealerCannotBeFramed checks rule resharing-11 against an accuser that owns the receivers' host keys, and
+// may invent the session, the dealer's index and the dealer's name.
 func TestHonestDealerCannotBeFramed(t *testing.T) {
 	honest, bad := newResharing(true), newResharing(false)
 	complaint := bad.complaint()

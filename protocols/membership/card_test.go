@@ -173,8 +173,8 @@ func FuzzParseCard(f *testing.F) {
 	})
 }
 
-// TestNobodyElseCanChangeTheRefundAddress checks rule B13: the refund address is signed, so a card is invalid if that
-// address was changed or removed.
+// TestNobodyElseCanChangeTheRefundAddress checks rule bonds-13: the refund address is signed, so a card is invalid if
+// that address was changed or removed.
 func TestNobodyElseCanChangeTheRefundAddress(t *testing.T) {
 	random := func() [32]byte { return [32]byte{} }
 	card, err := cardOf(0).WithRefundAddress(keysOf(0), "home", random)

@@ -62,7 +62,7 @@ type ModuleSpec struct {
 	// Name is the module's [module.Module.Name]: 1 to 64 printable ASCII characters without spaces.
 	Name string
 
-	// Version is the module's initial version (spec U1 in docs/spec/replica.md). It must be at least 1.
+	// Version is the module's initial version (spec upgrades-1). It must be at least 1.
 	Version uint32
 
 	// Params contains up to 512 bytes of settings, which are opaque to everything but the module.
@@ -82,7 +82,7 @@ func NewCharter(name, network string, founders []*Card, modules []ModuleSpec) (*
 // ID returns the federation ID, a tagged hash of the charter's binary encoding.
 func (c *Charter) ID() module.Hash { return module.Sum(tagCharter, c.Bytes()) }
 
-// Committee returns committee 0, which consists of the founders (spec M1).
+// Committee returns committee 0, which consists of the founders (spec membership-1).
 func (c *Charter) Committee() module.Committee {
 	return module.NewCommittee(c.ID(), 0, idsOf(c.Founders))
 }

@@ -10,9 +10,9 @@ import (
 // ErrHeld is returned for an automatic change (one without an operator vote) during a hold; see [Module.SetHold].
 var ErrHeld = errors.New("automatic membership changes are on hold")
 
-// SetHold makes the module reject new automatic membership changes while reason returns an error (spec M10). Every
-// change leaves former members with more shares of the old keys, so changes have to wait while funds can't be moved off
-// those keys.
+// SetHold makes the module reject new automatic membership changes while reason returns an error (spec membership-10).
+// Every change leaves former members with more shares of the old keys, so changes have to wait while funds can't be
+// moved off those keys.
 //
 // The function must read only replicated state. Every member must call SetHold with the same function before the first
 // entry is applied.

@@ -9,7 +9,8 @@ import (
 
 func stuckFunds() error { return errors.New("the funds are stuck") }
 
-// TestHoldRefusesOnlyNewAutomaticChanges checks rule M10. One promotion has been decided when the hold begins.
+// TestHoldRefusesOnlyNewAutomaticChanges checks rule membership-10. One promotion has been decided when the hold
+// begins.
 func TestHoldRefusesOnlyNewAutomaticChanges(t *testing.T) {
 	b := newBench(t, 5)
 	b.decide(b.admitSpare(erin), b.admitSpare(frank))
@@ -39,8 +40,8 @@ func TestHoldRefusesOnlyNewAutomaticChanges(t *testing.T) {
 	}
 }
 
-// TestHeldPromotionSaysWhyItWaits checks rules M10 and R10: a hold on changes appears as a wait, but only while it
-// delays a promotion.
+// TestHeldPromotionSaysWhyItWaits checks rules membership-10 and replica-10: a hold on changes appears as a wait, but
+// only while it delays a promotion.
 func TestHeldPromotionSaysWhyItWaits(t *testing.T) {
 	o := newObserver(newBench(t, 4), 1, 2, 3)
 	o.decide(o.admitSpare(erin))

@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A Notice tells the operator that a member may need to be replaced or removed (spec M9).
+// A Notice tells the operator that a member may need to be replaced or removed (spec membership-9).
 type Notice struct {
 	Member *Card
 
@@ -28,16 +28,17 @@ type Notice struct {
 	Irreplaceable bool
 
 	// Spare is a spare that it would help to give this seat to, either by promoting it or by reassigning it from
-	// another seat (spec M11). It's nil if there is none.
+	// another seat (spec membership-11). It's nil if there is none.
 	Spare *Card
 
-	// Successor is a pending member that was admitted without replacing anyone. It can't be admitted again (spec M2),
-	// but takes this member's place if the operators remove the member. It's nil unless that's the best way out.
+	// Successor is a pending member that was admitted without replacing anyone. It can't be admitted again
+	// (spec membership-2), but takes this member's place if the operators remove the member. It's nil unless that's the
+	// best way out.
 	Successor *Card
 
 	// RemoveAfter is the member whose removal should be decided first. It's nil for the most urgent notice, which is
 	// the only one that suggests a removal. If two removal proposals were open at the same time, the first to pass
-	// would invalidate the other (spec M2).
+	// would invalidate the other (spec membership-2).
 	RemoveAfter *Card
 }
 
@@ -52,7 +53,7 @@ var problems = map[Reason]string{
 
 // Notices returns at most one notice per member, in committee order. It skips members that will leave anyway once the
 // pending members join. absent lists the members that are currently unresponsive, and skippable lists those that
-// the current key ceremony can do without (spec K12).
+// the current key ceremony can do without (spec keys-12).
 func (r *Reactor) Notices(absent, skippable []module.MemberID) []Notice {
 	overdue := r.watchdog.overdue()
 	awaitedNodes := r.awaitedNodes()

@@ -10,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestFollowingANoticeEndsIt checks rule M9 for each problem and each remedy, at the committee sizes where a member
-// can't leave without a vote or a replacement.
+// TestFollowingANoticeEndsIt checks rule membership-9 for each problem and each remedy, at the committee sizes where a
+// member can't leave without a vote or a replacement.
 func TestFollowingANoticeEndsIt(t *testing.T) {
 	culprit := []module.MemberID{idOf(1)}
 	causes := map[string]func(*observer){
@@ -65,7 +65,8 @@ func TestFollowingANoticeEndsIt(t *testing.T) {
 	}
 }
 
-// TestNoticeIsNotDueForASkippableMember checks rule M9 for a ceremony that can do without the member (spec K12).
+// TestNoticeIsNotDueForASkippableMember checks rule membership-9 for a ceremony that can do without the member
+// (spec keys-12).
 func TestNoticeIsNotDueForASkippableMember(t *testing.T) {
 	o := newObserver(newBench(t, 5), 2, 3, 4)
 	absent := []module.MemberID{idOf(1)}
@@ -79,8 +80,8 @@ func TestNoticeIsNotDueForASkippableMember(t *testing.T) {
 	}
 }
 
-// TestNoticeOfAFounderOutlastsAReplacementThatCannotPay checks rule M9: before the first key there is no address for a
-// deposit, so such a pending member neither enters nor times out.
+// TestNoticeOfAFounderOutlastsAReplacementThatCannotPay checks rule membership-9: before the first key there is no
+// address for a deposit, so such a pending member neither enters nor times out.
 func TestNoticeOfAFounderOutlastsAReplacementThatCannotPay(t *testing.T) {
 	b := newBenchInSetup(t, 5)
 	b.m.SetGate(&fakeEscrow{unbonded: []module.MemberID{idOf(9)}})
@@ -99,7 +100,7 @@ func TestNoticeOfAFounderOutlastsAReplacementThatCannotPay(t *testing.T) {
 	}
 }
 
-// TestNoticeNamesASuccessorOnlyIfARemovalCanPass checks rule M9.
+// TestNoticeNamesASuccessorOnlyIfARemovalCanPass checks rule membership-9.
 func TestNoticeNamesASuccessorOnlyIfARemovalCanPass(t *testing.T) {
 	cases := map[string]struct {
 		n         int

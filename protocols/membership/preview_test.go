@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestPreviewShowsTheCommitteeThatFollows checks rule M8 by carrying out each change after its preview.
+// TestPreviewShowsTheCommitteeThatFollows checks rule membership-8 by carrying out each change after its preview.
 func TestPreviewShowsTheCommitteeThatFollows(t *testing.T) {
 	removal := func(remaining int) module.Motion { return proposal(RemoveProposal(1, idOf(0), remaining)) }
 	cases := map[string]struct {
@@ -57,8 +57,8 @@ func TestPreviewShowsTheCommitteeThatFollows(t *testing.T) {
 	}
 }
 
-// TestPreviewCountsNoOtherPendingMember checks rule M8: a pending member may time out, so it must not hide a lower
-// threshold.
+// TestPreviewCountsNoOtherPendingMember checks rule membership-8: a pending member may time out, so it must not hide a
+// lower threshold.
 func TestPreviewCountsNoOtherPendingMember(t *testing.T) {
 	b := newBench(t, 4)
 	b.decide(b.admit(4))

@@ -14,11 +14,11 @@ import (
 // and applies them.
 
 // maxPairing limits how many spares and how many seats a member pairs up in its votes, since a command can only carry
-// 256 observations (spec R3 in docs/spec/replica.md).
+// 256 observations (spec replica-3).
 const maxPairing = 10
 
 // duePromotions returns a promotion for every combination of a ready spare and a vacant seat, up to maxPairing of each
-// (spec M11).
+// (spec membership-11).
 //
 // Members can disagree about which spares are ready and which seats are vacant, so the vote could split if each picked
 // a single pair. By voting for all pairs, they ensure that a pair seen by every honest member gets all of their votes,

@@ -23,7 +23,7 @@ func (m *Module) proofOf(e *evidence.Evidence) (message, error) {
 // isNewOffense reports whether applying proof would change the state.
 func (m *Module) isNewOffense(proof message) bool {
 	// After a rollback, honest members vote again in the slots that were lost. Anyone who kept the lost entries could
-	// prove that all of them voted twice, so we leave this kind of evidence to the operators (spec M3).
+	// prove that all of them voted twice, so we leave this kind of evidence to the operators (spec membership-3).
 	if proof.offense == evidence.KindDoubleVotes {
 		return false
 	}
@@ -32,7 +32,7 @@ func (m *Module) isNewOffense(proof message) bool {
 	return n != nil && !n.hasCause(Cause{Reason: Cheated, Offense: proof.offense})
 }
 
-// applyProof convicts the culprit if the proof is valid (spec M3).
+// applyProof convicts the culprit if the proof is valid (spec membership-3).
 //
 // Verifying evidence can take 0.5 s, and a faulty member could attach some to every command, so we skip verification in
 // two cases:

@@ -17,7 +17,7 @@ import (
 const FaultBadReport = "bad_spare_report"
 
 const (
-	// A ready spare reports every reportInterval, and each report is valid for reportLifetime (spec M11).
+	// A ready spare reports every reportInterval, and each report is valid for reportLifetime (spec membership-11).
 	reportInterval protocols.Time = 20_000
 	reportLifetime                = 3 * reportInterval
 
@@ -27,11 +27,11 @@ const (
 	maxLag     = 64
 )
 
-// A Condition is the part of this node's status that determines whether a spare is ready (spec M11).
+// A Condition is the part of this node's status that determines whether a spare is ready (spec membership-11).
 type Condition struct {
 	Entries     uint64 // number of log entries applied
 	Lag         uint64 // number of additional entries the members are known to have
-	IsRestored  bool   // would abstain from consensus because it was restored (spec A11)
+	IsRestored  bool   // would abstain from consensus because it was restored (spec consensus-11)
 	LacksBlocks bool   // needs a Bitcoin node, which is unusable or behind the replicated state
 }
 
@@ -157,7 +157,7 @@ func (r *Reactor) isMissingReport(local module.Local, spare module.MemberID) boo
 	return r.readiness.validUntil[spare] <= local.Now()
 }
 
-// UnreadySpares returns the spares that aren't ready, as far as this node knows (spec M11).
+// UnreadySpares returns the spares that aren't ready, as far as this node knows (spec membership-11).
 func (r *Reactor) UnreadySpares(local module.Local) []module.MemberID {
 	return r.state.spares().filter(func(n *Node) bool {
 		return r.isMissingReport(local, n.ID) || !r.state.mayEnter(n.ID)

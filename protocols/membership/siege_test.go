@@ -81,8 +81,8 @@ func (s *siege) attackPendingMember(n, seat *Node) {
 	}
 }
 
-// TestNoNextCommitteeHasMoreThanFAttackers checks the guarantee of rule M11, and that the operators can still admit a
-// member after every history.
+// TestNoNextCommitteeHasMoreThanFAttackers checks the guarantee of rule membership-11, and that the operators can still
+// admit a member after every history.
 func TestNoNextCommitteeHasMoreThanFAttackers(t *testing.T) {
 	var chosen, seatedSpares int
 	for seed := range uint64(level.Pick(40, 300, 3000)) {

@@ -8,8 +8,9 @@ import (
 )
 
 // Replacing a failed member normally takes votes from t operators, who may not be available. A spare is a pending
-// member that they admit ahead of time. It stays out of the committee until the members promote it (spec M11).
-// Operators can also promote a spare manually by admitting it again, or reassign a promoted spare to another seat.
+// member that they admit ahead of time. It stays out of the committee until the members promote it
+// (spec membership-11). Operators can also promote a spare manually by admitting it again, or reassign a promoted spare
+// to another seat.
 //
 // This file contains the replicated rules. See readiness.go and promotion.go for when a member votes to promote.
 
@@ -91,7 +92,7 @@ func (m *Module) checkPromotion(id module.MemberID, admission uint64, seat modul
 }
 
 // checkMayBond returns an error if the card's owner wouldn't be able to lock a bond. For an admitted card, it only
-// fails if the operators have since closed the federation (spec B14).
+// fails if the operators have since closed the federation (spec bonds-14).
 func (m *Module) checkMayBond(card *Card) error {
 	if m.escrow == nil {
 		return nil

@@ -38,8 +38,8 @@ func newBenchWithSpares(t *testing.T) (*bench, *fakeEscrow) {
 
 func (b *bench) holdChanges() { b.m.SetHold(func() error { return errors.New("a sweep waits") }) }
 
-// TestSpareEntersOnlyWhenItIsPromoted checks rule M11: a spare stays out of the next committee until the members decide
-// to give it a seat.
+// TestSpareEntersOnlyWhenItIsPromoted checks rule membership-11: a spare stays out of the next committee until the
+// members decide to give it a seat.
 func TestSpareEntersOnlyWhenItIsPromoted(t *testing.T) {
 	b, escrow := newBenchWithSpares(t)
 	b.wantTargetCommittee()
@@ -60,8 +60,8 @@ func TestSpareEntersOnlyWhenItIsPromoted(t *testing.T) {
 	b.wantRefusal("a late vote for the seated spare", b.admitSpare(frank), module.ErrDecided)
 }
 
-// TestLatePromotionChangesNothing checks rule M11. In each case, something happens before erin's promotion to node 1's
-// seat is decided.
+// TestLatePromotionChangesNothing checks rule membership-11. In each case, something happens before erin's promotion to
+// node 1's seat is decided.
 func TestLatePromotionChangesNothing(t *testing.T) {
 	readmit := func(b *bench, _ *fakeEscrow) {
 		b.decide(b.remove(erin))
@@ -93,7 +93,7 @@ func TestLatePromotionChangesNothing(t *testing.T) {
 	}
 }
 
-// TestLateVoteKeepsItsMeaning checks rule M11: a faulty member gains nothing by holding back the last vote.
+// TestLateVoteKeepsItsMeaning checks rule membership-11: a faulty member gains nothing by holding back the last vote.
 func TestLateVoteKeepsItsMeaning(t *testing.T) {
 	b := newBench(t, 4)
 	admission := b.admit(erin)
@@ -112,8 +112,8 @@ func TestLateVoteKeepsItsMeaning(t *testing.T) {
 	b.wantRefusal("a promotion from the first admission", toFirst, ErrLapsed)
 }
 
-// TestLateVoteBringsNoDroppedSpareBack checks rule M11. Two operators have voted for a second proposal to admit a node
-// that then becomes a spare. A faulty member casts the third vote after that spare is gone.
+// TestLateVoteBringsNoDroppedSpareBack checks rule membership-11. Two operators have voted for a second proposal to
+// admit a node that then becomes a spare. A faulty member casts the third vote after that spare is gone.
 func TestLateVoteBringsNoDroppedSpareBack(t *testing.T) {
 	drops := map[string]func(*bench){
 		"left":      func(b *bench) { b.leave(erin) },
@@ -140,7 +140,7 @@ func TestLateVoteBringsNoDroppedSpareBack(t *testing.T) {
 	}
 }
 
-// TestOperatorsPromoteAndRedirectSpares checks rule M11, during a hold.
+// TestOperatorsPromoteAndRedirectSpares checks rule membership-11, during a hold.
 func TestOperatorsPromoteAndRedirectSpares(t *testing.T) {
 	b, _ := newBenchWithSpares(t)
 	b.holdChanges()
@@ -171,7 +171,7 @@ func TestOperatorsPromoteAndRedirectSpares(t *testing.T) {
 }
 
 // TestSpareIsNotPromotedWithAnotherRefundAddress checks that operators can't approve a refund address that won't be
-// used, since a promotion keeps the stored card (spec M11).
+// used, since a promotion keeps the stored card (spec membership-11).
 func TestSpareIsNotPromotedWithAnotherRefundAddress(t *testing.T) {
 	b, _ := newBenchWithSpares(t)
 	card := must.Get(cardOf(erin).WithRefundAddress(keysOf(erin), "elsewhere", func() [32]byte { return [32]byte{} }))
@@ -182,7 +182,7 @@ func TestSpareIsNotPromotedWithAnotherRefundAddress(t *testing.T) {
 }
 
 // TestRedirectionVoidsOnlyThatSparesProposals checks that a withheld vote can't undo a redirection, and that proposals
-// about another spare stay valid (spec M11).
+// about another spare stay valid (spec membership-11).
 func TestRedirectionVoidsOnlyThatSparesProposals(t *testing.T) {
 	b, _ := newBenchWithSpares(t)
 	promoteFrank := b.replace(0, frank)
@@ -197,7 +197,7 @@ func TestRedirectionVoidsOnlyThatSparesProposals(t *testing.T) {
 }
 
 // TestPromotedSpareStillNeedsItsBond checks that the operators' promotion doesn't bypass the gate, even if the spare
-// had a bond earlier (spec M4, M11).
+// had a bond earlier (spec membership-4, membership-11).
 func TestPromotedSpareStillNeedsItsBond(t *testing.T) {
 	b, escrow := newBenchWithSpares(t)
 	b.events = nil
@@ -235,7 +235,7 @@ func hasWait(waits []module.Wait, reason string) bool {
 	return slices.ContainsFunc(waits, func(w module.Wait) bool { return w.Reason == reason })
 }
 
-// TestMemberPairsSparesWithSilentAndWaitingMembers checks rule M11. Node 1 leaves, 2 stalls, and 3 is silent.
+// TestMemberPairsSparesWithSilentAndWaitingMembers checks rule membership-11. Node 1 leaves, 2 stalls, and 3 is silent.
 func TestMemberPairsSparesWithSilentAndWaitingMembers(t *testing.T) {
 	b, _ := newBenchWithSpares(t)
 	o := newObserver(b, 1, 2)
@@ -265,7 +265,7 @@ func TestMemberPairsSparesWithSilentAndWaitingMembers(t *testing.T) {
 	o.wantPromotions("after the pause", "node9 for node1")
 }
 
-// TestLastSpareGoesToTheWaitingMemberThatBlocks checks rule M11. Nodes 0 and 1 have left, and keep running.
+// TestLastSpareGoesToTheWaitingMemberThatBlocks checks rule membership-11. Nodes 0 and 1 have left, and keep running.
 func TestLastSpareGoesToTheWaitingMemberThatBlocks(t *testing.T) {
 	cases := map[string]func(*observer){
 		"a cheat": func(o *observer) { o.m.Convict(o.bench, idOf(2), "an offense") },
@@ -291,8 +291,9 @@ func TestLastSpareGoesToTheWaitingMemberThatBlocks(t *testing.T) {
 	}
 }
 
-// TestMemberPromotesOnlyAReadySpare checks rules M11 and R10: a member votes to seat a spare only if the spare is
-// reachable, has paid, and has recently reported that it follows the log. Otherwise a wait gives the reason.
+// TestMemberPromotesOnlyAReadySpare checks rules membership-11 and replica-10: a member votes to seat a spare only if
+// the spare is reachable, has paid, and has recently reported that it follows the log. Otherwise a wait gives the
+// reason.
 func TestMemberPromotesOnlyAReadySpare(t *testing.T) {
 	const entries = 1000
 	disconnect := func(o *observer) { o.reactor.Handle(o, module.PeerDown{Peer: idOf(erin)}) }
@@ -338,7 +339,8 @@ func TestMemberPromotesOnlyAReadySpare(t *testing.T) {
 	}
 }
 
-// TestNoticeOffersOnlyASpareThatHelps checks rules M9 and M11 with the notice of node 1, which has left.
+// TestNoticeOffersOnlyASpareThatHelps checks rules membership-9 and membership-11 with the notice of node 1, which has
+// left.
 func TestNoticeOffersOnlyASpareThatHelps(t *testing.T) {
 	report := func(o *observer) { o.hearReport(erin, 0) }
 	promote := func(o *observer) { o.decide(o.promote(erin, 2)) }
@@ -391,8 +393,8 @@ type asErin struct{ *observer }
 
 func (asErin) Self() module.MemberID { return idOf(erin) }
 
-// TestSpareReportsOnlyWhileItCouldServe checks rules M11 and R10: a spare that could not take a seat stops telling the
-// members that it is ready, and shows a wait instead.
+// TestSpareReportsOnlyWhileItCouldServe checks rules membership-11 and replica-10: a spare that could not take a seat
+// stops telling the members that it is ready, and shows a wait instead.
 func TestSpareReportsOnlyWhileItCouldServe(t *testing.T) {
 	cases := map[string]struct {
 		condition Condition

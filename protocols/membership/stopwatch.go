@@ -7,11 +7,11 @@ import (
 
 // confirmations is the minimum number of its own commands (signed submissions to the log) that a member must see
 // applied before a timeout can expire. For a three-day timeout, that's one command every six hours, which members send
-// anyway (spec R6 in docs/spec/replica.md).
+// anyway (spec replica-6).
 const confirmations = 12
 
 // A stopwatch measures progress toward a timeout. It only counts time while the log is applying this member's commands,
-// so a member that's cut off doesn't blame other nodes for its own outage (spec M3).
+// so a member that's cut off doesn't blame other nodes for its own outage (spec membership-3).
 //
 // Elapsed time is provisional until the log applies another of this member's commands, which confirms it. When the
 // provisional time reaches a twelfth of the timeout, the stopwatch pauses and the reactor submits a [ProbeOp] to get a

@@ -7,7 +7,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestOneVacancyGivesOneSeat checks rule M2. The preview of each replacement shows a committee of the same size.
+// TestOneVacancyGivesOneSeat checks rule membership-2. The preview of each replacement shows a committee of the same
+// size.
 func TestOneVacancyGivesOneSeat(t *testing.T) {
 	b := newBench(t, 4)
 	b.decide(b.replace(3, 4))
@@ -16,7 +17,8 @@ func TestOneVacancyGivesOneSeat(t *testing.T) {
 	b.wantTargetCommittee(0, 1, 2, 5)
 }
 
-// TestVoteHoldsForOneCommittee checks rule M2. Each removal keeps f among six members, and would lower it among seven.
+// TestVoteHoldsForOneCommittee checks rule membership-2. Each removal keeps f among six members, and would lower it
+// among seven.
 func TestVoteHoldsForOneCommittee(t *testing.T) {
 	changes := map[string]func(committee uint32) []byte{
 		"admit":   func(c uint32) []byte { return AdmitProposal(c, cardOf(7), "", 0) },

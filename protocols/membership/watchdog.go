@@ -20,13 +20,13 @@ const (
 )
 
 // Timeouts specifies how long a member waits for another node, in milliseconds. When a timeout expires, the member
-// warns its operator if the node is a member, or votes to drop it if it's a pending member (spec M3).
+// warns its operator if the node is a member, or votes to drop it if it's a pending member (spec membership-3).
 //
 // Zero selects the default, which is suitable for mainnet, and protocols.Never disables the timeout. Members don't have
 // to use the same values.
 type Timeouts struct {
 	// Silence is how long a member may go without sending a command or consensus message. After that, a spare may take
-	// its seat (spec M11). The default is three days.
+	// its seat (spec membership-11). The default is three days.
 	Silence protocols.Time
 
 	// MemberSteps is the total time that key ceremonies may spend waiting for one member's messages (steps), either

@@ -1,7 +1,7 @@
 package module
 
-// An Automatic is a Module whose proposals operators can't open or vote on (spec R13). They're opened by its reactor,
-// which is a [Proposer], and only [Reactor.Review] can approve them. They aren't listed and don't emit events.
+// An Automatic is a Module whose proposals operators can't open or vote on (spec replica-13). They're opened by its
+// reactor, which is a [Proposer], and only [Reactor.Review] can approve them. They aren't listed and don't emit events.
 type Automatic interface {
 	// Automatic is a marker method. It's never called.
 	Automatic()

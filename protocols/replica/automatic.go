@@ -11,7 +11,7 @@ import (
 // keep refusing would generate a constant stream of entries.
 const reopenDelay = 5 * second
 
-// isAutomatic reports whether a module's proposals are opened and approved only by reactors (spec R13).
+// isAutomatic reports whether a module's proposals are opened and approved only by reactors (spec replica-13).
 func (s *state) isAutomatic(name string) bool {
 	_, ok := s.installed[name].(module.Automatic)
 	return ok
@@ -22,8 +22,8 @@ func (s *state) operatorProposals() []*proposal {
 	return slices.DeleteFunc(slices.Clone(s.proposals.open), func(p *proposal) bool { return s.isAutomatic(p.module) })
 }
 
-// An opener keeps this member's automatic proposals in sync with the ones its reactors want (spec R13). It shares the
-// operator's queue, because the parts of two large proposals from the same author must not be interleaved.
+// An opener keeps this member's automatic proposals in sync with the ones its reactors want (spec replica-13). It
+// shares the operator's queue, because the parts of two large proposals from the same author must not be interleaved.
 type opener struct {
 	// last is the ticket of the opener's latest pending operation. The opener doesn't queue anything else until that
 	// one has left the queue, so it won't duplicate an operation in flight or fill the queue while the log is stalled.

@@ -26,7 +26,7 @@ func (p *toyProposer) Review(_ module.Local, motion module.Motion) error {
 	return p.objection
 }
 
-// TestAutomaticProposalsFollowTheReactors checks rule R13.
+// TestAutomaticProposalsFollowTheReactors checks rule replica-13.
 func TestAutomaticProposalsFollowTheReactors(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	var reactors [4]toyProposer

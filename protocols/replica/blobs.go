@@ -53,8 +53,8 @@ type blobStore struct {
 	pins    map[module.Hash]int // number of pinSets containing each blob; same keys as content
 
 	// listed pins every observation that this member has put in a command, until the log shows that the vote is gone. A
-	// member that votes for an observation must be able to serve its blob (spec R5). At startup, listed pins all blobs,
-	// since an earlier process may have voted for any of them.
+	// member that votes for an observation must be able to serve its blob (spec replica-5). At startup, listed pins all
+	// blobs, since an earlier process may have voted for any of them.
 	listed pinSet
 }
 

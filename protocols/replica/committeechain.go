@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A succession proves that one committee handed the log over to the next (spec M6).
+// A succession proves that one committee handed the log over to the next (spec membership-6).
 type succession struct {
 	slot    uint64            // slot of the closing entry
 	proof   []byte            // closing entry with the old committee's certificate
@@ -25,7 +25,7 @@ func (s *succession) layout(c *codec.Codec) {
 }
 
 // A committeeChain is the sequence of committees, starting with the founders. It's never pruned, because a node that
-// only knows the charter needs it to verify a snapshot's certificate (spec R9). It can be ahead of the state.
+// only knows the charter needs it to verify a snapshot's certificate (spec replica-9). It can be ahead of the state.
 type committeeChain struct {
 	verify protocols.Verify
 
@@ -117,8 +117,8 @@ func (cc *committeeChain) load(number uint64, value []byte) bool {
 	return entry != nil && entry.NextCommittee == cc.newest().ID
 }
 
-// releaseLength returns the number of entries up to and including the first one after a member's departure (spec M7).
-// It returns wholeLog if the node is still a member or never was one.
+// releaseLength returns the number of entries up to and including the first one after a member's departure
+// (spec membership-7). It returns wholeLog if the node is still a member or never was one.
 func (cc *committeeChain) releaseLength(id module.MemberID) uint64 {
 	if cc.newest().Has(id) {
 		return wholeLog

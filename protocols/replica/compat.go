@@ -14,7 +14,7 @@ import (
 // versions are still active.
 //
 // This record's key and format must never change. It may be the only record from a newer release that an older release
-// can decode, and the older release needs it to report which version it's missing (spec U3).
+// can decode, and the older release needs it to report which version it's missing (spec upgrades-3).
 const versionsKey = "versions"
 
 type versionList []ModuleVersion

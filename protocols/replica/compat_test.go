@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Rule U3. The bytes are spelled out, because every release must write and read exactly this encoding.
+// Rule upgrades-3. The bytes are spelled out, because every release must write and read exactly this encoding.
 func TestRecordsOfANewerReleaseAreRefusedByTheirVersion(t *testing.T) {
 	records := []protocols.Record{
 		{Key: "a kind of record that only the newer release knows", Value: []byte{1}},

@@ -8,8 +8,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestApprovalsOutlastTheirProposalsAuthor checks rule R4. The author can't withdraw a proposal that another member
-// cosponsors, and if the author leaves, the proposal passes to a cosponsor.
+// TestApprovalsOutlastTheirProposalsAuthor checks rule replica-4. The author can't withdraw a proposal that another
+// member cosponsors, and if the author leaves, the proposal passes to a cosponsor.
 func TestApprovalsOutlastTheirProposalsAuthor(t *testing.T) {
 	const leaver = 0
 	c := newCluster(t, 5, 1)
@@ -28,7 +28,7 @@ func TestApprovalsOutlastTheirProposalsAuthor(t *testing.T) {
 	c.waitPaid("rent")
 }
 
-// TestApprovalsOfOneChangeAddUp checks rule R4: three approvals make one decision, whatever member 3 does.
+// TestApprovalsOfOneChangeAddUp checks rule replica-4: three approvals make one decision, whatever member 3 does.
 func TestApprovalsOfOneChangeAddUp(t *testing.T) {
 	body := newList(t, "rent", 1, 5*autoLimit)
 	open := func(o OpenOptions) []Op { return openOps(payoutName, body, o) }
@@ -63,7 +63,7 @@ func TestApprovalsOfOneChangeAddUp(t *testing.T) {
 	}
 }
 
-// TestRetractionTakesBackOnlyAYes checks rule R4.
+// TestRetractionTakesBackOnlyAYes checks rule replica-4.
 func TestRetractionTakesBackOnlyAYes(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -81,8 +81,8 @@ func TestRetractionTakesBackOnlyAYes(t *testing.T) {
 	}
 }
 
-// TestApprovalOnlyJoinsAnIdenticalProposal checks rule R4. Otherwise an operator's approval would count toward a change
-// that the operator never saw.
+// TestApprovalOnlyJoinsAnIdenticalProposal checks rule replica-4. Otherwise an operator's approval would count toward a
+// change that the operator never saw.
 func TestApprovalOnlyJoinsAnIdenticalProposal(t *testing.T) {
 	body := removeProposal(idOf(3)) // The vault accepts these bytes too.
 	approve := openOps(vaultName, body, OpenOptions{Support: CosponsorAndVote})
@@ -106,7 +106,8 @@ func TestApprovalOnlyJoinsAnIdenticalProposal(t *testing.T) {
 	}
 }
 
-// TestEachApprovingOperatorIsACosponsorOnce checks rule R4. Policies rely on the cosponsors to tell who approved.
+// TestEachApprovingOperatorIsACosponsorOnce checks rule replica-4. Policies rely on the cosponsors to tell who
+// approved.
 func TestEachApprovingOperatorIsACosponsorOnce(t *testing.T) {
 	cosponsor := proposalOp(OpCosponsor, 1)
 	no := proposalOp(OpNo, 1)
@@ -140,8 +141,8 @@ func removeFirstFounder(t *testing.T, s *state) []module.Event {
 	return apply(t, s, opsByAuthor{})
 }
 
-// TestProposalPassesToTheFirstCosponsorWithRoom checks rules R4 and M6. Alice leaves two proposals behind, and Bob only
-// has room for one of them.
+// TestProposalPassesToTheFirstCosponsorWithRoom checks rules replica-4 and membership-6. Alice leaves two proposals
+// behind, and Bob only has room for one of them.
 func TestProposalPassesToTheFirstCosponsorWithRoom(t *testing.T) {
 	const alice, bob, carol, dave = 0, 1, 2, 3
 	open := func(key string) Op { return openOps(vaultName, []byte(key), OpenOptions{Key: key})[0] }
@@ -175,8 +176,8 @@ func TestProposalPassesToTheFirstCosponsorWithRoom(t *testing.T) {
 	}
 }
 
-// TestMembershipProposalLapsesAtAHandover checks rule M2. Two votes weren't enough to admit Mallory to a committee of
-// four, but would be in the new committee of three.
+// TestMembershipProposalLapsesAtAHandover checks rule membership-2. Two votes weren't enough to admit Mallory to a
+// committee of four, but would be in the new committee of three.
 func TestMembershipProposalLapsesAtAHandover(t *testing.T) {
 	s := newTestState(t)
 	admit := openOps(rosterName, admitProposal("mallory", ""), OpenOptions{Support: CosponsorAndVote})

@@ -32,7 +32,7 @@ func (c *cluster) work(count int) {
 }
 
 // BenchmarkEntry measures one entry across all four members, after histories of different lengths. The results must not
-// depend on the length (spec R9).
+// depend on the length (spec replica-9).
 func BenchmarkEntry(b *testing.B) {
 	for _, history := range []int{300, 3000, 30000} {
 		b.Run(fmt.Sprint("history=", history), func(b *testing.B) {

@@ -19,7 +19,7 @@ const (
 	downloadStallLimit = 8
 )
 
-// A downloader fetches a snapshot when peers have pruned the entries that this node needs (spec R9).
+// A downloader fetches a snapshot when peers have pruned the entries that this node needs (spec replica-9).
 //
 // Every entry certifies some snapshot, so a faulty peer could offer a genuine snapshot that no node actually has. For
 // that reason, we download each snapshot from the peer that offered it. Up to f+1 downloads run at a time, and the
@@ -38,8 +38,8 @@ type downloader struct {
 	recent        module.Committee                    // Config.Recent
 	claimed       map[module.MemberID]*committeeChain // the chain as extended by each peer's offers; not persisted
 
-	// outdated is set while the next entry needs a version that's too old for this release (spec U3). Entries aren't
-	// applied until a snapshot replaces the state.
+	// outdated is set while the next entry needs a version that's too old for this release (spec upgrades-3). Entries
+	// aren't applied until a snapshot replaces the state.
 	outdated *VersionError
 
 	offerFetch fetch
@@ -106,7 +106,8 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 	committee := d.committeeChain.newest()
 	isPruned := xslices.Count(sources, committee.Has) > committee.MaxFaulty()
 	if d.isJoiningNode() {
-		// A joining node doesn't accept entries from past committees, so there's no point waiting for them (spec R11).
+		// A joining node doesn't accept entries from past committees, so there's no point waiting for them
+		// (spec replica-11).
 		committee = d.recent
 		isPruned = true
 	}
@@ -179,7 +180,7 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 		return true
 	}
 	if d.isJoiningNode() && chain.at(o.slot).Number < d.recent.Number {
-		return true // Members of a past committee could have forged this snapshot (spec R11).
+		return true // Members of a past committee could have forged this snapshot (spec replica-11).
 	}
 	entry := chain.certified(o.slot, o.proof)
 	if entry == nil {

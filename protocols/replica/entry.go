@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Command limits (spec R3).
+// Command limits (spec replica-3).
 const (
 	// MaxCommandSize is the maximum size of an encoded command in bytes.
 	MaxCommandSize = 240 << 10
@@ -48,10 +48,10 @@ const (
 
 type signature = [consensus.SignatureSize]byte
 
-// An Entry is the content of one log slot (spec R1).
+// An Entry is the content of one log slot (spec replica-1).
 type Entry struct {
 	PrevState     module.Hash // hash of the state before this entry
-	NextCommittee module.Hash // in a closing entry, the next committee's ID (spec M6); otherwise zero
+	NextCommittee module.Hash // in a closing entry, the next committee's ID (spec membership-6); otherwise zero
 	Commands      []Command
 }
 
@@ -112,7 +112,7 @@ func (cmd *Command) hasOnlyVotes() bool {
 }
 
 // An Op is one operation in a command. Every kind and body decodes successfully, so that a malformed operation doesn't
-// invalidate the entry containing it (spec R3).
+// invalidate the entry containing it (spec replica-3).
 type Op struct {
 	Kind OpKind
 	Body string // arbitrary bytes, stored as a string so that Ops are comparable
@@ -143,7 +143,8 @@ func newDirectOp(name string, directOp []byte) Op {
 }
 
 // approves reports whether operations of this kind help a proposal pass. They must specify its content, because a
-// rollback reuses proposal numbers, and a faulty leader could replay lost approvals for its own proposal (spec R4).
+// rollback reuses proposal numbers, and a faulty leader could replay lost approvals for its own proposal
+// (spec replica-4).
 func (k OpKind) approves() bool { return k == OpYes || k == OpCosponsor }
 
 // A proposalRef is the body of a vote, cosponsorship, retraction or withdrawal.
@@ -209,7 +210,7 @@ func (p *part) layout(c *codec.Codec) {
 	c.Next(chunkSize, &p.data)
 }
 
-// openOps returns the operations needed to open a proposal of at most MaxOpenBytes (spec R4).
+// openOps returns the operations needed to open a proposal of at most MaxOpenBytes (spec replica-4).
 func openOps(name string, body []byte, options OpenOptions) []Op {
 	var ops []Op
 	var hashes []module.Hash

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Reasons for an entry or command to be invalid (spec R2).
+// Reasons for an entry or command to be invalid (spec replica-2).
 var (
 	errWrongHash       = errors.New("wrong state or committee hash")
 	errCommandCount    = errors.New("entry must have commands if and only if it is not a closing entry")
@@ -14,7 +14,7 @@ var (
 	errBadSignature    = errors.New("not signed for this committee")
 )
 
-// Reasons for an operation or decision to have no effect (spec R3). Modules add their own.
+// Reasons for an operation or decision to have no effect (spec replica-3). Modules add their own.
 var (
 	ErrMalformed     = errors.New("malformed operation")
 	ErrTooLarge      = errors.New("too large")
@@ -34,7 +34,7 @@ var (
 	ErrPanic         = errors.New("panic")
 )
 
-// Reasons for an operator's call to be refused or lost (spec R6).
+// Reasons for an operator's call to be refused or lost (spec replica-6).
 var (
 	ErrNotMember     = errors.New("this node is not in the committee")
 	ErrExpired       = errors.New("proposal has expired")
@@ -42,13 +42,13 @@ var (
 	ErrResultUnknown = errors.New("operation may or may not have entered the log")
 )
 
-// Reasons for a member not to vote in consensus, in addition to those in package consensus (spec R10).
+// Reasons for a member not to vote in consensus, in addition to those in package consensus (spec replica-10).
 var (
 	ErrBehind   = errors.New("this node has not applied all committed entries")
 	ErrDiverged = errors.New("this node's state has diverged from the federation's")
 )
 
-// A VersionError reports that this release doesn't support a module's active version (spec U3).
+// A VersionError reports that this release doesn't support a module's active version (spec upgrades-3).
 type VersionError struct {
 	ModuleVersion         // active version
 	Oldest, Newest uint32 // range supported by this release; 0 if it doesn't have the module

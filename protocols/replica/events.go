@@ -42,11 +42,11 @@ type Observed struct {
 	Err         error // why the module refused the observation; nil if it took effect
 }
 
-// HandedOver reports that a new committee has taken over (spec M6). Installing a snapshot can change the committee
-// without this event, so treat [Replica.Committee] as authoritative.
+// HandedOver reports that a new committee has taken over (spec membership-6). Installing a snapshot can change the
+// committee without this event, so treat [Replica.Committee] as authoritative.
 type HandedOver struct{ Committee module.Committee }
 
-// Upgraded reports a version that takes effect with the next entry (spec U2).
+// Upgraded reports a version that takes effect with the next entry (spec upgrades-2).
 type Upgraded struct{ ModuleVersion }
 
 // Applied is the last event of each entry. A caller that stores events should remember the latest Slot and drop the
@@ -58,7 +58,8 @@ type Applied struct {
 }
 
 // Confirmed reports the result of an operator's call, such as Open or Vote. It's emitted exactly once per ticket,
-// unless the process exits first (spec R6). It follows the events of the entry that contains the call's operation.
+// unless the process exits first (spec replica-6). It follows the events of the entry that contains the call's
+// operation.
 type Confirmed struct {
 	Ticket Ticket
 
@@ -85,21 +86,21 @@ type AutoRejected struct {
 type Failed struct{ Err error }
 
 // Gap reports that the state was replaced with a peer's snapshot. This node will never emit the events for slots From
-// through To-1 (spec R9).
+// through To-1 (spec replica-9).
 type Gap struct{ From, To uint64 }
 
 // Released reports that a member that left the committee can now be shut down. The node knows that the next committee
 // has decided an entry, which means that honest members of that committee have the old committee's last entry
-// (spec M7). Each process emits Released at most once per departure.
+// (spec membership-7). Each process emits Released at most once per departure.
 type Released struct{}
 
 // Diverged reports that the state hash in a committed entry doesn't match this member's state. The likely cause is a
-// nondeterministic module. The replica stops applying entries and stops signing (spec R10).
+// nondeterministic module. The replica stops applying entries and stops signing (spec replica-10).
 type Diverged struct{ Slot uint64 }
 
 // Halted reports that this member can't apply an entry. Err wraps ErrPanic if a module panicked, and is a
 // [*VersionError] if this release doesn't support a version. The replica stops as it does for [Diverged], but keeps
-// serving entries and blobs. A fixed release will resume at the same slot (spec U3).
+// serving entries and blobs. A fixed release will resume at the same slot (spec upgrades-3).
 type Halted struct {
 	Slot uint64
 	Err  error

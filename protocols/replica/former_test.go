@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestFormerMemberReadsOnlyItsReleaseUntilItIsAdmittedAgain checks rule R12.
+// TestFormerMemberReadsOnlyItsReleaseUntilItIsAdmittedAgain checks rule replica-12.
 func TestFormerMemberReadsOnlyItsReleaseUntilItIsAdmittedAgain(t *testing.T) {
 	const former = 4
 	c := newPruningCluster(t, 5, 1)
@@ -55,7 +55,8 @@ func TestFormerMemberReadsOnlyItsReleaseUntilItIsAdmittedAgain(t *testing.T) {
 	c.waitCommittee(0, 1, 2, 3, former)
 }
 
-// TestFaultyMemberCannotReleaseAFormerMember checks rule R12: a report that the release is pruned needs f+1 members.
+// TestFaultyMemberCannotReleaseAFormerMember checks rule replica-12: a report that the release is pruned needs f+1
+// members.
 func TestFaultyMemberCannotReleaseAFormerMember(t *testing.T) {
 	for _, q := range quorums {
 		c := newCluster(t, q.n+1, 1)

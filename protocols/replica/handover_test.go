@@ -64,9 +64,9 @@ func (c *cluster) waitCommittee(members ...int) {
 	}
 }
 
-// TestReplaceAllFounders checks rules M6 and M7: the log outlives all its founders. Each new member starts with an
-// empty disk and follows the log through all earlier committees, whose members are gone. A block and a payout race each
-// handover, and in half of the runs members crash at random points.
+// TestReplaceAllFounders checks rules membership-6 and membership-7: the log outlives all its founders. Each new member
+// starts with an empty disk and follows the log through all earlier committees, whose members are gone. A block and a
+// payout race each handover, and in half of the runs members crash at random points.
 func TestReplaceAllFounders(t *testing.T) {
 	for _, n := range append(sizes(), 2) {
 		for seed := range seeds(2) {
@@ -124,10 +124,10 @@ func (c *cluster) crashOnce(candidates []int) {
 	}
 }
 
-// TestClosingCertificateShownToLeaverOnly checks rule M7: the log only continues if the leaving member stays until it's
-// released. One honest member is cut off during the vote on the closing entry, and the faulty member shows its
-// precommit only to the leaving member. The faulty member then goes silent, so no other honest member has the closing
-// certificate.
+// TestClosingCertificateShownToLeaverOnly checks rule membership-7: the log only continues if the leaving member stays
+// until it's released. One honest member is cut off during the vote on the closing entry, and the faulty member shows
+// its precommit only to the leaving member. The faulty member then goes silent, so no other honest member has the
+// closing certificate.
 func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
 	const leaver, bad, informed, cutOff = 0, 1, 2, 3
 	const prevote, roundChange = 1, 3 // first bytes of these consensus messages
@@ -198,8 +198,8 @@ func (c *cluster) reconnect() {
 	}
 }
 
-// TestProposalsSurviveHandover checks rule M6: open proposals are counted again under the new committee. Five members
-// become four, so the threshold drops from four to three.
+// TestProposalsSurviveHandover checks rule membership-6: open proposals are counted again under the new committee. Five
+// members become four, so the threshold drops from four to three.
 func TestProposalsSurviveHandover(t *testing.T) {
 	const leaver = 0
 	tests := []struct {
@@ -239,8 +239,8 @@ func TestProposalsSurviveHandover(t *testing.T) {
 	}
 }
 
-// TestHandoverUnderAttack checks rule M6: the handover happens while faulty members attack the log. The faulty members
-// keep attacking and never acknowledge the ceremony. They must be voted out without any operator.
+// TestHandoverUnderAttack checks rule membership-6: the handover happens while faulty members attack the log. The
+// faulty members keep attacking and never acknowledge the ceremony. They must be voted out without any operator.
 func TestHandoverUnderAttack(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, attack := range attacks {
@@ -258,8 +258,8 @@ func TestHandoverUnderAttack(t *testing.T) {
 	}
 }
 
-// TestRefreshWakesAnIdleLog checks rule R6: a module's reactor is asked again after a refresh. Here it drops a pending
-// member that never starts.
+// TestRefreshWakesAnIdleLog checks rule replica-6: a module's reactor is asked again after a refresh. Here it drops a
+// pending member that never starts.
 func TestRefreshWakesAnIdleLog(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -276,8 +276,8 @@ func TestRefreshWakesAnIdleLog(t *testing.T) {
 	c.waitIdle()
 }
 
-// TestGuestOpIsRelayed checks rules R3 and R6: members relay a guest's direct operation, and the guest learns the
-// result.
+// TestGuestOpIsRelayed checks rules replica-3 and replica-6: members relay a guest's direct operation, and the guest
+// learns the result.
 func TestGuestOpIsRelayed(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -289,8 +289,9 @@ func TestGuestOpIsRelayed(t *testing.T) {
 	}
 }
 
-// TestRestoreAcrossHandovers checks rule M6: a restored member counts as restored in each committee that it opens.
-// Member 3 is restored from a disk that's two handovers old. It must find the current committee and vote in it again.
+// TestRestoreAcrossHandovers checks rule membership-6: a restored member counts as restored in each committee that it
+// opens. Member 3 is restored from a disk that's two handovers old. It must find the current committee and vote in it
+// again.
 func TestRestoreAcrossHandovers(t *testing.T) {
 	for seed := range seeds(2) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -323,8 +324,8 @@ func TestRestoreAcrossHandovers(t *testing.T) {
 	}
 }
 
-// TestFollowerChecksCertificates checks rule R9: an entry from a peer needs the certificate of its committee. A faulty
-// member serves a new node an entry that only the faulty member has signed, under the names of a quorum.
+// TestFollowerChecksCertificates checks rule replica-9: an entry from a peer needs the certificate of its committee. A
+// faulty member serves a new node an entry that only the faulty member has signed, under the names of a quorum.
 func TestFollowerChecksCertificates(t *testing.T) {
 	const bad = 3
 	c := newCluster(t, 4, 1)
@@ -345,8 +346,8 @@ func TestFollowerChecksCertificates(t *testing.T) {
 	}
 }
 
-// TestClosingEntryCannotBePutOff checks rules R2 and M6: once the next committee is ready, only its closing entry is
-// valid.
+// TestClosingEntryCannotBePutOff checks rules replica-2 and membership-6: once the next committee is ready, only its
+// closing entry is valid.
 func TestClosingEntryCannotBePutOff(t *testing.T) {
 	s := newTestState(t)
 	yes := []Op{proposalOp(OpYes, 1)}

@@ -20,7 +20,7 @@ const maxKeptSize = 64 << 20
 // they use memory.
 const probesPerEntry = 10
 
-// A history is the recent part of the log that this node keeps, in memory and on disk (spec R9).
+// A history is the recent part of the log that this node keeps, in memory and on disk (spec replica-9).
 type history struct {
 	// proofs holds the committed entries and their certificates, starting at slot first. All of them are decodable.
 	proofs [][]byte

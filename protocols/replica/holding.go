@@ -9,10 +9,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A leader has to upload a command to every follower that doesn't have it (spec A15). An author could exploit this to
-// saturate every leader's uplink, by sending each member a different large command. To prevent that, members tell each
-// other which large command they hold from each author, and only propose one when a quorum holds the same version
-// (spec R8).
+// A leader has to upload a command to every follower that doesn't have it (spec consensus-15). An author could exploit
+// this to saturate every leader's uplink, by sending each member a different large command. To prevent that, members
+// tell each other which large command they hold from each author, and only propose one when a quorum holds the same
+// version (spec replica-8).
 
 // minHoldTime is the minimum time that a member holds one version of a command. It has to be able to switch eventually,
 // because an honest author that restarts can leave members holding different versions.

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestNoPeerCanBlockAJoiningNode checks rule R11. The invitation's issuer has all the founders' keys, and is the
+// TestNoPeerCanBlockAJoiningNode checks rule replica-11. The invitation's issuer has all the founders' keys, and is the
 // joining node's only peer at first. After that, one honest member must be enough.
 func TestNoPeerCanBlockAJoiningNode(t *testing.T) {
 	const issuer, honest = 0, 1
@@ -94,8 +94,8 @@ func TestNoPeerCanBlockAJoiningNode(t *testing.T) {
 	}
 }
 
-// TestSnapshotMustConfirmItsClosingEntries checks rule R11. The snapshot is genuine, and its sender has the keys of all
-// past committees.
+// TestSnapshotMustConfirmItsClosingEntries checks rule replica-11. The snapshot is genuine, and its sender has the keys
+// of all past committees.
 func TestSnapshotMustConfirmItsClosingEntries(t *testing.T) {
 	c := newCluster(t, 7, 1)
 	c.startAll()
@@ -164,8 +164,8 @@ func TestSnapshotMustConfirmItsClosingEntries(t *testing.T) {
 	}
 }
 
-// TestFormerMemberRejoinsAsANewMember checks rules R11 and M7. Its snapshot is older than its new admission, and it
-// must not take that for a release.
+// TestFormerMemberRejoinsAsANewMember checks rules replica-11 and membership-7. Its snapshot is older than its new
+// admission, and it must not take that for a release.
 func TestFormerMemberRejoinsAsANewMember(t *testing.T) {
 	level.Need(t, level.CI)
 	const former = 5
@@ -215,8 +215,8 @@ func isEvent[T any](event module.Event) bool {
 	return is
 }
 
-// TestClosingEntryOvertakesASnapshot checks rule R9. Committee 1 certifies a snapshot for a slot after its term, and
-// the node learns of committee 2 during the download.
+// TestClosingEntryOvertakesASnapshot checks rule replica-9. Committee 1 certifies a snapshot for a slot after its term,
+// and the node learns of committee 2 during the download.
 func TestClosingEntryOvertakesASnapshot(t *testing.T) {
 	const slot = 99
 	c := newCluster(t, 4, 1)

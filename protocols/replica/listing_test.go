@@ -10,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestStateHasExactlyTheListedBlobs checks rule R9 for a module that adds, drops, repeats and reorders its blobs: the
-// state does not depend on what was listed before.
+// TestStateHasExactlyTheListedBlobs checks rule replica-9 for a module that adds, drops, repeats and reorders its
+// blobs: the state does not depend on what was listed before.
 func TestStateHasExactlyTheListedBlobs(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	s := newTestState(t)

@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/consensus"
 )
 
-// Per-author rate limit, in bytes (spec R8).
+// Per-author rate limit, in bytes (spec replica-8).
 const (
 	authorRate  = 16 << 10 // per second
 	authorBurst = 1 << 20
@@ -21,7 +21,8 @@ const (
 	pairCost = 16
 )
 
-// An author can revise its command while a leader is proposing it, so we keep the last few versions (spec A15).
+// An author can revise its command while a leader is proposing it, so we keep the last few versions
+// (spec consensus-15).
 const (
 	keptVersions     = 8
 	keptVersionBytes = 2 * MaxCommandSize
@@ -47,7 +48,7 @@ type authorQueue struct {
 	budget protocols.Bucket
 
 	// recent holds the commands received directly from the author, oldest first, because a leader's proposal may refer
-	// to any of them by hash (spec A15). Their sequence numbers are greater than applied.
+	// to any of them by hash (spec consensus-15). Their sequence numbers are greater than applied.
 	recent []encodedCommand
 
 	// held is zero until holdCommands sees a large command with the next sequence number.
@@ -138,7 +139,7 @@ func (p mempool) markApplied(now protocols.Time, cmd *Command) {
 }
 
 // batch returns the commands for the next entry: those within their author's budget, starting with the one that has
-// waited longest (spec R8).
+// waited longest (spec replica-8).
 func (p mempool) batch(now protocols.Time) []Command {
 	var waiting []*Command
 	for author, q := range p {

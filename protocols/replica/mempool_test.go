@@ -9,7 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// TestLeaderTakesLongestWaitingAuthors checks rule R8: the longest waiting authors go first, each within its budget.
+// TestLeaderTakesLongestWaitingAuthors checks rule replica-8: the longest waiting authors go first, each within its
+// budget.
 func TestLeaderTakesLongestWaitingAuthors(t *testing.T) {
 	small := func(author int, seq uint64) *Command { return &Command{Author: author, Seq: seq} }
 	large := func(author int, seq uint64) *Command {
@@ -53,8 +54,8 @@ func TestLeaderTakesLongestWaitingAuthors(t *testing.T) {
 	}
 }
 
-// TestRateOfSmallCommands checks rule R8: after its burst, an author's rate falls with the square of the committee's
-// size, and guests cause one command a second.
+// TestRateOfSmallCommands checks rule replica-8: after its burst, an author's rate falls with the square of the
+// committee's size, and guests cause one command a second.
 func TestRateOfSmallCommands(t *testing.T) {
 	tests := []struct {
 		members int

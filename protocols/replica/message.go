@@ -8,7 +8,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// largeMessage is the size in bytes above which a replica avoids resending the same content (spec R6, R8, R9).
+// largeMessage is the size in bytes above which a replica avoids resending the same content (spec replica-6, replica-8,
+// replica-9).
 const largeMessage = 16 << 10
 
 // A message is sent from one replica to another.
@@ -46,12 +47,12 @@ type messageKind uint8
 const (
 	msgConsensus messageKind = 1  // body: a message from package consensus
 	msgCommand   messageKind = 2  // body: Command
-	msgJoined    messageKind = 3  // the sender has started consensus and dropped any earlier messages (spec M6)
+	msgJoined    messageKind = 3  // the sender has started consensus and dropped earlier messages (spec membership-6)
 	msgHold      messageKind = 12 // body: holdNotice
 )
 
-// TakesPart reports whether data is a command or a consensus message. A stopped node doesn't send either (spec R10),
-// although it still announces and serves its entries to peers.
+// TakesPart reports whether data is a command or a consensus message. A stopped node doesn't send either
+// (spec replica-10), although it still announces and serves its entries to peers.
 func TakesPart(data []byte) bool {
 	return len(data) > 0 && (messageKind(data[0]) == msgConsensus || messageKind(data[0]) == msgCommand)
 }
@@ -133,7 +134,8 @@ type peer struct {
 	announcedLength uint64
 
 	// hasNoOffer is true if the peer has pruned everything we're allowed to read and has no further closing entries for
-	// us (spec R12). Without this, a removed node would keep asking forever. It's reset by the peer's next extent.
+	// us (spec replica-12). Without this, a removed node would keep asking forever. It's reset by the peer's next
+	// extent.
 	hasNoOffer bool
 }
 

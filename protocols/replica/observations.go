@@ -14,8 +14,8 @@ type decision struct {
 	voters      []module.MemberID // in committee order
 }
 
-// A tally holds each member's observations, most important first (spec R5). It's indexed by member. Between entries,
-// every observation has fewer votes than the threshold. The lists are shared with commands and never modified.
+// A tally holds each member's observations, most important first (spec replica-5). It's indexed by member. Between
+// entries, every observation has fewer votes than the threshold. The lists are shared with commands and never modified.
 //
 // A tally doesn't depend on blobs or modules, so a member can work out which observations an entry decides before
 // fetching their content.

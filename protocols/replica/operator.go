@@ -19,8 +19,8 @@ const (
 // Tickets start at 1. Every call that returns a ticket ends with a [Confirmed] event.
 //
 // Pending operations enter the log in call order. They're only kept in memory, so restoring an old disk can't replay
-// them (spec R6). If the process exits before the event, the result is unknown. All of these calls fail with ErrBehind
-// until the state is trusted (spec R11).
+// them (spec replica-6). If the process exits before the event, the result is unknown. All of these calls fail with
+// ErrBehind until the state is trusted (spec replica-11).
 type Ticket uint64
 
 // Support specifies how an operator approves a proposal. The values are part of the wire format.
@@ -29,7 +29,7 @@ type Support uint8
 const (
 	// Cosponsor records the approval in the log and leaves the vote to this member's policy. Other members can't
 	// withdraw a proposal that this member cosponsors, so the approval stands even after the operator has walked away
-	// (spec R4).
+	// (spec replica-4).
 	Cosponsor Support = iota + 1
 
 	// CosponsorAndVote also votes yes, regardless of the policy.
@@ -50,7 +50,7 @@ type OpenOptions struct {
 	// that has lost its ticket can still recognize the proposal. Keys are unique among an author's open proposals.
 	Key string
 
-	// deadline is a time in Unix milliseconds, or 0. Only automatic proposals can have one (spec R13).
+	// deadline is a time in Unix milliseconds, or 0. Only automatic proposals can have one (spec replica-13).
 	deadline int64
 }
 
@@ -86,7 +86,7 @@ func (r *Replica) Check(name string, proposal []byte) error {
 }
 
 // HasQuota reports whether this member's quota has room for another proposal of the given size, counting both open
-// proposals and those on their way into the log (spec R4). The log skips proposals that don't fit.
+// proposals and those on their way into the log (spec replica-4). The log skips proposals that don't fit.
 func (r *Replica) HasQuota(size int) bool {
 	count := len(r.state.proposals.byAuthor[r.cfg.Self])
 	if parts := r.state.proposals.parts[r.cfg.Self]; parts != nil && len(r.operator.queue) > 0 {
@@ -230,7 +230,7 @@ func (r *Replica) enqueue(now protocols.Time, ops ...Op) (Ticket, error) {
 	return ticket, nil
 }
 
-// An operator queues the operator's calls until their operations are in the log. It's never persisted (spec R6).
+// An operator queues the operator's calls until their operations are in the log. It's never persisted (spec replica-6).
 type operator struct {
 	// queue is in call order. Every command from this process starts with a prefix of it.
 	queue []step

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestOperatorLearnsWhyAnOpWasSkipped checks rule R6: each ticket reports what the log did with the operation.
+// TestOperatorLearnsWhyAnOpWasSkipped checks rule replica-6: each ticket reports what the log did with the operation.
 func TestOperatorLearnsWhyAnOpWasSkipped(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -46,7 +46,7 @@ func TestOperatorLearnsWhyAnOpWasSkipped(t *testing.T) {
 	}
 }
 
-// TestOperatorCallsRefuseWhatCannotSucceed checks rule R6: an operation that doesn't get a ticket is never sent.
+// TestOperatorCallsRefuseWhatCannotSucceed checks rule replica-6: an operation that doesn't get a ticket is never sent.
 func TestOperatorCallsRefuseWhatCannotSucceed(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -94,8 +94,8 @@ func TestOperatorCallsRefuseWhatCannotSucceed(t *testing.T) {
 	}
 }
 
-// TestOperatorsLastVoteCounts checks rule R6: operations enter the log in order, even if an earlier command from the
-// same process carried only some of them.
+// TestOperatorsLastVoteCounts checks rule replica-6: operations enter the log in order, even if an earlier command from
+// the same process carried only some of them.
 func TestOperatorsLastVoteCounts(t *testing.T) {
 	for seed := range seeds(5) {
 		c := newCluster(t, 4, seed)
@@ -114,8 +114,8 @@ func TestOperatorsLastVoteCounts(t *testing.T) {
 	}
 }
 
-// TestDepartureEndsPendingOps checks rules R6 and M7: an operation that misses the old committee's last entry is
-// reported as lost, and the departed member reports what it's waiting for.
+// TestDepartureEndsPendingOps checks rules replica-6 and membership-7: an operation that misses the old committee's
+// last entry is reported as lost, and the departed member reports what it's waiting for.
 func TestDepartureEndsPendingOps(t *testing.T) {
 	const leaver = 4
 	c := newCluster(t, 5, 1)
@@ -135,8 +135,8 @@ func TestDepartureEndsPendingOps(t *testing.T) {
 	}
 }
 
-// TestIdleMemberSendsCommandEverySixHours checks rule R6: the log shows that a member is alive even if it has nothing
-// to submit.
+// TestIdleMemberSendsCommandEverySixHours checks rule replica-6: the log shows that a member is alive even if it has
+// nothing to submit.
 func TestIdleMemberSendsCommandEverySixHours(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.configure = func(_ int, cfg *Config) { cfg.Heartbeat = 0 }
@@ -160,8 +160,8 @@ func TestIdleMemberSendsCommandEverySixHours(t *testing.T) {
 	}
 }
 
-// TestRefusedDirectOpIsRetriedWithBackoff checks rules R6 and R10: a direct operation that the log always refuses is
-// reported, and doesn't keep the log busy or block other direct operations.
+// TestRefusedDirectOpIsRetriedWithBackoff checks rules replica-6 and replica-10: a direct operation that the log always
+// refuses is reported, and doesn't keep the log busy or block other direct operations.
 func TestRefusedDirectOpIsRetriedWithBackoff(t *testing.T) {
 	for _, directOp := range []string{"?", vaultForged} {
 		c := newCluster(t, 4, 1)
@@ -193,8 +193,8 @@ func TestRefusedDirectOpIsRetriedWithBackoff(t *testing.T) {
 	}
 }
 
-// TestFaultyReactorHarmsOnlyItsOwnModule checks rule R10: a reactor that panics or exceeds a limit is reported, and its
-// member carries on with everything else.
+// TestFaultyReactorHarmsOnlyItsOwnModule checks rule replica-10: a reactor that panics or exceeds a limit is reported,
+// and its member carries on with everything else.
 func TestFaultyReactorHarmsOnlyItsOwnModule(t *testing.T) {
 	type lists = [][]byte
 	desiring := func(directOps, observations lists) vaultReactor {
@@ -234,7 +234,8 @@ func TestFaultyReactorHarmsOnlyItsOwnModule(t *testing.T) {
 	}
 }
 
-// TestPanicInCheckIsRefusal checks rule R10: a member cannot halt the log with a proposal that makes Check panic.
+// TestPanicInCheckIsRefusal checks rule replica-10: a member cannot halt the log with a proposal that makes Check
+// panic.
 func TestPanicInCheckIsRefusal(t *testing.T) {
 	events := apply(t, newTestState(t), opsByAuthor{0: {openOp(vaultName, []byte(panicProposal))}})
 	if got := eventsOf[Skipped](events); len(got) != 1 || !errors.Is(got[0].Err, ErrPanic) {
@@ -242,8 +243,8 @@ func TestPanicInCheckIsRefusal(t *testing.T) {
 	}
 }
 
-// TestStatusExplainsStalledLog checks rule R10: a member says why its command is not in the log, and why it does not
-// vote.
+// TestStatusExplainsStalledLog checks rule replica-10: a member says why its command is not in the log, and why it does
+// not vote.
 func TestStatusExplainsStalledLog(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -281,8 +282,8 @@ func TestStatusExplainsStalledLog(t *testing.T) {
 	}
 }
 
-// TestForceVotingLetsRestoredMemberVote checks rule M6: a restored member abstains across restarts until its command is
-// applied. If the log cannot move without it, its operator can force it to vote.
+// TestForceVotingLetsRestoredMemberVote checks rule membership-6: a restored member abstains across restarts until its
+// command is applied. If the log cannot move without it, its operator can force it to vote.
 func TestForceVotingLetsRestoredMemberVote(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -305,8 +306,8 @@ func TestForceVotingLetsRestoredMemberVote(t *testing.T) {
 	}
 }
 
-// TestGuestCannotUseUpMembersBudgets checks rules R3 and R8: even if a guest sends a constant stream of direct
-// operations, each member keeps enough budget for a large command, and other guests get their turn.
+// TestGuestCannotUseUpMembersBudgets checks rules replica-3 and replica-8: even if a guest sends a constant stream of
+// direct operations, each member keeps enough budget for a large command, and other guests get their turn.
 func TestGuestCannotUseUpMembersBudgets(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 4, 1)
@@ -348,7 +349,7 @@ func TestGuestCannotUseUpMembersBudgets(t *testing.T) {
 	}
 }
 
-// TestLeaderGathersObservations checks rule R8: observations wait for the delay unless they decide something.
+// TestLeaderGathersObservations checks rule replica-8: observations wait for the delay unless they decide something.
 func TestLeaderGathersObservations(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.configure = func(_ int, cfg *Config) { cfg.ObservationDelay = 0 }
@@ -371,7 +372,7 @@ func TestLeaderGathersObservations(t *testing.T) {
 	}
 }
 
-// TestLeaderGathersVotes checks rule R8: votes wait for a short delay unless they end a proposal.
+// TestLeaderGathersVotes checks rule replica-8: votes wait for a short delay unless they end a proposal.
 func TestLeaderGathersVotes(t *testing.T) {
 	tests := []struct {
 		name   string
@@ -416,8 +417,8 @@ func TestLeaderGathersVotes(t *testing.T) {
 	}
 }
 
-// TestBadMessagesAreFaults checks rule R2: a command that no entry could contain is its sender's fault, and does not
-// reach the mempool.
+// TestBadMessagesAreFaults checks rule replica-2: a command that no entry could contain is its sender's fault, and does
+// not reach the mempool.
 func TestBadMessagesAreFaults(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()

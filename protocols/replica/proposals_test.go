@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestLargeProposalArrivesInParts checks rule R4: a proposal of any size up to the quota is opened once, intact.
+// TestLargeProposalArrivesInParts checks rule replica-4: a proposal of any size up to the quota is opened once, intact.
 func TestLargeProposalArrivesInParts(t *testing.T) {
 	for _, size := range []int{0, chunkSize, chunkSize + 1, 2 * chunkSize, MaxOpenBytes} {
 		s := newTestState(t)
@@ -32,8 +32,8 @@ func TestLargeProposalArrivesInParts(t *testing.T) {
 	}
 }
 
-// TestPartsMustBeCompleteAndWithinQuota checks rule R4: parts belong to their author, come in order and count toward
-// the quota.
+// TestPartsMustBeCompleteAndWithinQuota checks rule replica-4: parts belong to their author, come in order and count
+// toward the quota.
 func TestPartsMustBeCompleteAndWithinQuota(t *testing.T) {
 	ops := openOps(vaultName, filler("body", 2*chunkSize+1), OpenOptions{})
 	one := func(author int, ops ...Op) []opsByAuthor {
@@ -67,8 +67,8 @@ func TestPartsMustBeCompleteAndWithinQuota(t *testing.T) {
 	}
 }
 
-// TestLargeProposalSurvivesHandover checks rules R4, R8 and M6: a rate-limited proposal doesn't delay its author's
-// acknowledgement and isn't lost at the handover.
+// TestLargeProposalSurvivesHandover checks rules replica-4, replica-8 and membership-6: a rate-limited proposal doesn't
+// delay its author's acknowledgement and isn't lost at the handover.
 func TestLargeProposalSurvivesHandover(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 5, 1)
@@ -88,8 +88,8 @@ func TestLargeProposalSurvivesHandover(t *testing.T) {
 	}
 }
 
-// TestSystemProposalIsVotedOnLikeAnyProposal checks rules R4 and M6: a system proposal has no author, outlives a
-// handover, and can be withdrawn only by its module.
+// TestSystemProposalIsVotedOnLikeAnyProposal checks rules replica-4 and membership-6: a system proposal has no author,
+// outlives a handover, and can be withdrawn only by its module.
 func TestSystemProposalIsVotedOnLikeAnyProposal(t *testing.T) {
 	yes := func(id module.ProposalID) []Op { return []Op{proposalOp(OpYes, id)} }
 	ack := []Op{newDirectOp(rosterName, rosterMessage{op: opAck, occasion: 1}.encode())}
@@ -131,8 +131,8 @@ func TestSystemProposalIsVotedOnLikeAnyProposal(t *testing.T) {
 	}
 }
 
-// TestEventsDescribeProposal checks rules R4 and R6: the events and lists include everything the author supplied, plus
-// the voters.
+// TestEventsDescribeProposal checks rules replica-4 and replica-6: the events and lists include everything the author
+// supplied, plus the voters.
 func TestEventsDescribeProposal(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -187,8 +187,8 @@ func TestEventsDescribeProposal(t *testing.T) {
 	}
 }
 
-// TestDeadlineTurnsVotesIntoNo checks rule R4: from its deadline on all members vote against a proposal, and their
-// operators cannot approve it.
+// TestDeadlineTurnsVotesIntoNo checks rule replica-4: from its deadline on all members vote against a proposal, and
+// their operators cannot approve it.
 func TestDeadlineTurnsVotesIntoNo(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.configure = func(_ int, cfg *Config) { cfg.ProposalLifetime = minute }
@@ -227,7 +227,8 @@ func TestDeadlineTurnsVotesIntoNo(t *testing.T) {
 	c.waitIdle()
 }
 
-// TestLifetimeSurvivesRestarts checks rule R4: a proposal expires after a week, although no process runs that long.
+// TestLifetimeSurvivesRestarts checks rule replica-4: a proposal expires after a week, although no process runs that
+// long.
 func TestLifetimeSurvivesRestarts(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.configure = func(_ int, cfg *Config) { cfg.ProposalLifetime = 0 }
@@ -250,8 +251,8 @@ func TestLifetimeSurvivesRestarts(t *testing.T) {
 	}
 }
 
-// TestWrongClockCastsNoVote checks rules R4 and E5: a wall clock that is wrong for a while, even from the start of the
-// process, neither changes a vote nor shortens the lifetime of a proposal.
+// TestWrongClockCastsNoVote checks rules replica-4 and timing-5: a wall clock that is wrong for a while, even from the
+// start of the process, neither changes a vote nor shortens the lifetime of a proposal.
 func TestWrongClockCastsNoVote(t *testing.T) {
 	const jump = int64(8 * 24 * hour)
 	c := newCluster(t, 4, 1)
@@ -295,7 +296,7 @@ func TestWrongClockCastsNoVote(t *testing.T) {
 	}
 }
 
-// TestForgerySkipsRestOfCommand checks rule R3: a command costs at most one failed verification.
+// TestForgerySkipsRestOfCommand checks rule replica-3: a command costs at most one failed verification.
 func TestForgerySkipsRestOfCommand(t *testing.T) {
 	open := func(body string) Op { return openOp(vaultName, []byte(body)) }
 	events := apply(t, newTestState(t), opsByAuthor{0: {open("before"), vaultOp(vaultForged, ""), open("after")}})
@@ -307,8 +308,8 @@ func TestForgerySkipsRestOfCommand(t *testing.T) {
 	}
 }
 
-// TestObservationStandsUntilNextCommand checks rules R5 and R7: a vote for an observation outlasts any number of other
-// members' commands, ends with the voter's next command, and is cleared by the decision.
+// TestObservationStandsUntilNextCommand checks rules replica-5 and replica-7: a vote for an observation outlasts any
+// number of other members' commands, ends with the voter's next command, and is cleared by the decision.
 func TestObservationStandsUntilNextCommand(t *testing.T) {
 	s := newTestState(t)
 	blobs := make(blobSet)
@@ -335,7 +336,8 @@ func TestObservationStandsUntilNextCommand(t *testing.T) {
 	}
 }
 
-// TestIdempotencyKeyAppliesWithinOneCommand checks rule R4 for a retry that shares a command with the first attempt.
+// TestIdempotencyKeyAppliesWithinOneCommand checks rule replica-4 for a retry that shares a command with the first
+// attempt.
 func TestIdempotencyKeyAppliesWithinOneCommand(t *testing.T) {
 	open := func(name string) Op { return openOps(name, removeProposal(idOf(3)), OpenOptions{Key: "key"})[0] }
 	tests := map[string]struct {
@@ -368,7 +370,8 @@ func (h decideHook) Decide(env module.Env, motion module.Motion) error {
 	return nil
 }
 
-// TestTwoDecisionsInOneEntry checks rule R4: each has its own voters, and the second sees that the first has ended.
+// TestTwoDecisionsInOneEntry checks rule replica-4: each has its own voters, and the second sees that the first has
+// ended.
 func TestTwoDecisionsInOneEntry(t *testing.T) {
 	type call struct {
 		voters      []module.MemberID
@@ -392,7 +395,7 @@ func TestTwoDecisionsInOneEntry(t *testing.T) {
 	}
 }
 
-// TestModuleCannotWithdrawAnotherModulesSystemProposal checks rule R4.
+// TestModuleCannotWithdrawAnotherModulesSystemProposal checks rule replica-4.
 func TestModuleCannotWithdrawAnotherModulesSystemProposal(t *testing.T) {
 	s := newTestState(t)
 	s.installed[payoutName] = decideHook{s.installed[payoutName], func(env module.Env, _ module.Motion) {
@@ -407,7 +410,7 @@ func TestModuleCannotWithdrawAnotherModulesSystemProposal(t *testing.T) {
 	}
 }
 
-// TestUnroutableObservationDoesNotHaltTheLog checks rules R3 and R5.
+// TestUnroutableObservationDoesNotHaltTheLog checks rules replica-3 and replica-5.
 func TestUnroutableObservationDoesNotHaltTheLog(t *testing.T) {
 	s := newTestState(t)
 	blobs := make(blobSet)
@@ -426,8 +429,8 @@ func TestUnroutableObservationDoesNotHaltTheLog(t *testing.T) {
 	}
 }
 
-// TestApprovalOnlyCountsForTheSameContent checks rule R4. After a rollback, a faulty leader opens its own proposal
-// under the number of a lost one, and replays the approvals that honest members signed for that.
+// TestApprovalOnlyCountsForTheSameContent checks rule replica-4. After a rollback, a faulty leader opens its own
+// proposal under the number of a lost one, and replays the approvals that honest members signed for that.
 func TestApprovalOnlyCountsForTheSameContent(t *testing.T) {
 	rent := newList(t, "rent", 1, 5*autoLimit)
 	large := filler("large", chunkSize+5)

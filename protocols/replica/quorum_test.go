@@ -11,7 +11,7 @@ import (
 // quorums has sizes at which t differs from 2f+1, and f+1 from n-t+1 or from a half.
 var quorums = []struct{ n, t, f int }{{4, 3, 1}, {5, 4, 1}, {6, 4, 1}, {7, 5, 2}}
 
-// TestUpgradeQuorumsAtEverySize checks rule U2.
+// TestUpgradeQuorumsAtEverySize checks rule upgrades-2.
 func TestUpgradeQuorumsAtEverySize(t *testing.T) {
 	a := announcement{{name: vaultName, oldest: 1, newest: 2}}
 	upgrade := UpgradeProposal(ModuleVersion{vaultName, 2})
@@ -30,7 +30,7 @@ func TestUpgradeQuorumsAtEverySize(t *testing.T) {
 	}
 }
 
-// TestLargeCommandNeedsTHoldersAtEverySize checks rule R8. The author counts once, even if it sends a notice.
+// TestLargeCommandNeedsTHoldersAtEverySize checks rule replica-8. The author counts once, even if it sends a notice.
 func TestLargeCommandNeedsTHoldersAtEverySize(t *testing.T) {
 	const author = 1
 	for _, q := range quorums {
@@ -49,8 +49,8 @@ func TestLargeCommandNeedsTHoldersAtEverySize(t *testing.T) {
 	}
 }
 
-// TestPruningNeedsMoreThanFReportsAtEverySize checks rule R9: until then, the download waits and the status doesn't
-// report it.
+// TestPruningNeedsMoreThanFReportsAtEverySize checks rule replica-9: until then, the download waits and the status
+// doesn't report it.
 func TestPruningNeedsMoreThanFReportsAtEverySize(t *testing.T) {
 	isSnapshot := func(w module.Wait) bool { return w.Reason == WaitSnapshot }
 	for _, q := range quorums {

@@ -17,7 +17,7 @@ const (
 )
 
 // A reactorSet calls this node's module reactors. If a reactor panics, we only lose the result of that call. A
-// reactor's state is private, so the replicated state is unaffected (spec R10).
+// reactor's state is private, so the replicated state is unaffected (spec replica-10).
 type reactorSet struct {
 	self   module.MemberID
 	state  *state
@@ -118,7 +118,7 @@ func (rs *reactorSet) addObservation(d *desiredOps, name string, observation []b
 
 // noteResult records the result of one of this node's direct operations. A reactor keeps asking for an operation until
 // the state reflects it, so without a backoff, one that's always refused would generate a constant stream of entries
-// (spec R6).
+// (spec replica-6).
 func (rs *reactorSet) noteResult(now protocols.Time, directOp Op, err error) {
 	if err == nil {
 		delete(rs.refused, directOp)
@@ -133,7 +133,7 @@ func (rs *reactorSet) noteResult(now protocols.Time, directOp Op, err error) {
 }
 
 // review returns the module's or reactor's objection to a proposal, or nil. If the reactor panics, the objection is
-// module.ErrUndecided, which leaves the vote to the operator (spec R10).
+// module.ErrUndecided, which leaves the vote to the operator (spec replica-10).
 func (rs *reactorSet) review(now protocols.Time, p *proposal) (objection, panicked error) {
 	if err := rs.state.check(p.module, p.motion()); err != nil {
 		return err, nil

@@ -21,7 +21,7 @@ import (
 const _ = uint(maxOpsSize - reviewsSize - opOverhead - payloadOverhead - MaxDirectOpSize)
 
 // reconcile consults the reactors and sends a command if the state doesn't yet reflect this node's direct operations,
-// observations and votes (spec R6). It returns when it must be called again even if nothing changes.
+// observations and votes (spec replica-6). It returns when it must be called again even if nothing changes.
 func (r *Replica) reconcile(now protocols.Time, out *Effects) protocols.Time {
 	var problems problemSet
 	d := r.reactors.consult(now, &problems)
@@ -56,9 +56,10 @@ func (r *Replica) reconcileMember(now protocols.Time, d desiredOps, problems *pr
 	ops = append(ops, r.reviewer.votes(now, pendingOps, problems, out)...)
 	needed := ops // operations that justify sending a command
 
-	// Guest operations go last, because a forged one makes the log skip the rest of the command (spec R3). Once half of
-	// our rate limit is used up, they no longer trigger a command of their own. We only add them to a command we're
-	// sending anyway, up to a size of relayCost, which delays the next command by at most a second (spec R8).
+	// Guest operations go last, because a forged one makes the log skip the rest of the command (spec replica-3). Once
+	// half of our rate limit is used up, they no longer trigger a command of their own. We only add them to a command
+	// we're sending anyway, up to a size of relayCost, which delays the next command by at most a second
+	// (spec replica-8).
 	relays := r.relay.ops(r.state)
 	if surplusAt := r.mempool[r.seat.self].budget.When(authorBurst / 2); now >= surplusAt {
 		ops = fill(ops, relays, maxOpsSize)
@@ -72,7 +73,7 @@ func (r *Replica) reconcileMember(now protocols.Time, d desiredOps, problems *pr
 	isHeartbeatDue := r.seat.pending == nil && now >= heartbeatAt
 	if r.needsCommand(d.observations, needed) || isHeartbeatDue {
 		// A proposal's author can make a reactor take back its vote, and a large command that keeps changing may never
-		// be proposed (spec R8). So when we replace one, the reactors' yes votes wait for the next command.
+		// be proposed (spec replica-8). So when we replace one, the reactors' yes votes wait for the next command.
 		if r.seat.pending != nil && r.seat.pending.isLarge() {
 			isReactorYes := func(op Op) bool { return op.Kind == OpYes && !slices.Contains(pendingOps, op) }
 			ops = slices.DeleteFunc(ops, isReactorYes)
@@ -107,13 +108,13 @@ func fill(ops, more []Op, size int) []Op {
 }
 
 // needsCommand reports whether this member has to sign a command to get observations and ops into the log. It doesn't
-// sign one just to retract an observation that the module would refuse anyway (spec R6).
+// sign one just to retract an observation that the module would refuse anyway (spec replica-6).
 func (r *Replica) needsCommand(observations []module.Hash, ops []Op) bool {
 	// sent is our last command, which is what the state will reflect if we don't sign another.
 	sent := r.seat.pending
 	if sent == nil {
 		if !r.seat.hasFreshCommand {
-			return true // An earlier process's command may be valid until a new one is applied (spec R6).
+			return true // An earlier process's command may be valid until a new one is applied (spec replica-6).
 		}
 		sent = &Command{Observations: r.state.observations[r.seat.self]}
 	}
@@ -190,7 +191,7 @@ func (r *Replica) sendCommand(now protocols.Time, d desiredOps, ops []Op, out *E
 	}
 	cmd.Signature = sig
 
-	// Voters must be able to serve an observation once it's decided, so store the blob before voting (spec R5).
+	// Voters must be able to serve an observation once it's decided, so store the blob before voting (spec replica-5).
 	blobs := r.history.blobs
 	for _, observation := range d.observations {
 		blobs.put(blobs.listed, observation, d.blobs[observation], out)
@@ -255,7 +256,8 @@ func (r *Replica) onCommandApplied(
 	}
 	r.seat.pending = nil // This sequence number is now used up, whichever version was applied.
 	if cmd.Nonce != r.cfg.Nonce {
-		return // Signed by another process, so it says nothing about our pending operations or restore (spec R6).
+		// Signed by another process, so it says nothing about our pending operations or restore (spec replica-6).
+		return
 	}
 
 	r.seat.hasFreshCommand = true
@@ -268,7 +270,7 @@ func (r *Replica) onCommandApplied(
 	}
 
 	// The entry contains this process's nonce, so it was decided after any restore. Any vote that was on a lost disk
-	// therefore belongs to a decided slot, and it's safe to vote again (spec A11).
+	// therefore belongs to a decided slot, and it's safe to vote again (spec consensus-11).
 	r.handleConsensus(r.seat.consensus.Recovered(now), out)
 	r.endRestored(out)
 }

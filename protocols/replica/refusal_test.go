@@ -18,8 +18,8 @@ type secondReconfigurer struct{ *toyRoster }
 
 func (secondReconfigurer) Name() string { return vaultName }
 
-// TestNewRefusesBadConfiguration checks rules U1 and U3: a node does not start with modules that contradict its
-// charter.
+// TestNewRefusesBadConfiguration checks rules upgrades-1 and upgrades-3: a node does not start with modules that
+// contradict its charter.
 func TestNewRefusesBadConfiguration(t *testing.T) {
 	with := func(change func(*Config)) error {
 		cfg := newCluster(t, 4, 1).config(0)
@@ -53,7 +53,7 @@ func TestNewRefusesBadConfiguration(t *testing.T) {
 	})
 }
 
-// TestDamagedRecordsAreRefused checks rule R9: a member does not start from an incomplete history.
+// TestDamagedRecordsAreRefused checks rule replica-9: a member does not start from an incomplete history.
 func TestDamagedRecordsAreRefused(t *testing.T) {
 	c := newPruningCluster(t, 5, 1)
 	c.leave(4)

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestPayoutNeedsThreshold checks rule R4: a proposal is approved only while t yes votes stand at the same time.
+// TestPayoutNeedsThreshold checks rule replica-4: a proposal is approved only while t yes votes stand at the same time.
 func TestPayoutNeedsThreshold(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -35,7 +35,7 @@ func TestPayoutNeedsThreshold(t *testing.T) {
 	c.waitIdle()
 }
 
-// TestLostCommandIsResent checks rule R6: a pending command goes out again when a link comes back.
+// TestLostCommandIsResent checks rule replica-6: a pending command goes out again when a link comes back.
 func TestLostCommandIsResent(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -47,8 +47,8 @@ func TestLostCommandIsResent(t *testing.T) {
 	c.waitPaid("rent")
 }
 
-// TestRivalListsArePaidOnce checks rule R4: Decide may refuse an approved proposal. Every member's policy approves both
-// lists, and the cluster checks that the reference is paid only once.
+// TestRivalListsArePaidOnce checks rule replica-4: Decide may refuse an approved proposal. Every member's policy
+// approves both lists, and the cluster checks that the reference is paid only once.
 func TestRivalListsArePaidOnce(t *testing.T) {
 	for seed := range seeds(3) {
 		c := newCluster(t, 4, seed)
@@ -60,7 +60,8 @@ func TestRivalListsArePaidOnce(t *testing.T) {
 	}
 }
 
-// TestProposalExpires checks rule R4: after its lifetime every member votes no, including those that had voted yes.
+// TestProposalExpires checks rule replica-4: after its lifetime every member votes no, including those that had voted
+// yes.
 func TestProposalExpires(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.configure = func(_ int, cfg *Config) { cfg.ProposalLifetime = minute }
@@ -71,7 +72,8 @@ func TestProposalExpires(t *testing.T) {
 	c.waitIdle()
 }
 
-// TestChainFollowsNodes checks rule R5: observations are decided in the order of the lists, and only with t votes.
+// TestChainFollowsNodes checks rule replica-5: observations are decided in the order of the lists, and only with t
+// votes.
 func TestChainFollowsNodes(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -116,7 +118,7 @@ func (m *faultyModule) Snapshot() []byte {
 	return append(m.Module.Snapshot(), make([]byte, m.entries)...)
 }
 
-// TestDivergedMemberStops checks rule R10: a member with another state stops at the first entry that shows it.
+// TestDivergedMemberStops checks rule replica-10: a member with another state stops at the first entry that shows it.
 func TestDivergedMemberStops(t *testing.T) {
 	const faulty = 3
 	c := newCluster(t, 4, 1)
@@ -152,8 +154,8 @@ type panickingModule struct{ module.Module }
 
 func (panickingModule) Decide(module.Env, module.Motion) error { panic("bug") }
 
-// TestPanicHaltsUntilCorrected checks rules R10 and U3: a panic in Decide stops all members at the same entry until the
-// bug is fixed.
+// TestPanicHaltsUntilCorrected checks rules replica-10 and upgrades-3: a panic in Decide stops all members at the same
+// entry until the bug is fixed.
 func TestPanicHaltsUntilCorrected(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.configure = func(_ int, cfg *Config) { cfg.Modules[2].Module = panickingModule{cfg.Modules[2].Module} }
@@ -180,8 +182,8 @@ func TestPanicHaltsUntilCorrected(t *testing.T) {
 	c.waitIdle()
 }
 
-// TestMemberResumesAfterCrash checks rule R9: a member resumes from whatever a crash has left on its disk. A member
-// crashes at a random point in a batch of effects and restarts from its disk.
+// TestMemberResumesAfterCrash checks rule replica-9: a member resumes from whatever a crash has left on its disk. A
+// member crashes at a random point in a batch of effects and restarts from its disk.
 func TestMemberResumesAfterCrash(t *testing.T) {
 	for seed := range seeds(8) {
 		c := newCluster(t, 4, seed)
@@ -290,9 +292,9 @@ func (a attack) begin(c *cluster) {
 	}
 }
 
-// TestProgressUnderAttack checks rule R8: faulty members cannot keep honest commands out of the log. Blocks and payouts
-// must be decided while the attack lasts. A block needs one command of each honest member, so it must be decided within
-// 2n entries.
+// TestProgressUnderAttack checks rule replica-8: faulty members cannot keep honest commands out of the log. Blocks and
+// payouts must be decided while the attack lasts. A block needs one command of each honest member, so it must be
+// decided within 2n entries.
 func TestProgressUnderAttack(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, attack := range attacks {
@@ -327,8 +329,8 @@ func TestProgressUnderAttack(t *testing.T) {
 	}
 }
 
-// TestFaultyMembersCannotExhaustVotes checks rule R4: the quota belongs to the author, so votes never run out. The
-// faulty members open as many proposals as they can, and replace them whenever they can. Only one honest member's
+// TestFaultyMembersCannotExhaustVotes checks rule replica-4: the quota belongs to the author, so votes never run out.
+// The faulty members open as many proposals as they can, and replace them whenever they can. Only one honest member's
 // policy approves them, and the faulty members abstain from all else, so each payout needs the votes of all honest
 // members.
 func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
@@ -385,8 +387,8 @@ func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
 	}
 }
 
-// TestBlobHeldByFewMembers checks rules R5 and R9: a member fetches a decided observation from f+1 voters in parallel.
-// Only t-f honest nodes have a block. The faulty members complete the decision but don't share the blob.
+// TestBlobHeldByFewMembers checks rules replica-5 and replica-9: a member fetches a decided observation from f+1 voters
+// in parallel. Only t-f honest nodes have a block. The faulty members complete the decision but don't share the blob.
 func TestBlobHeldByFewMembers(t *testing.T) {
 	for _, n := range []int{4, 7} {
 		t.Run(fmt.Sprintf("n=%d", n), func(t *testing.T) {
@@ -412,8 +414,8 @@ func TestBlobHeldByFewMembers(t *testing.T) {
 	}
 }
 
-// TestObservationIsRetracted checks rule R6: a member retracts an observation that still passes Check. Member 0's node
-// drops a block that the member has listed. Its vote must not help decide that block later.
+// TestObservationIsRetracted checks rule replica-6: a member retracts an observation that still passes Check. Member
+// 0's node drops a block that the member has listed. Its vote must not help decide that block later.
 func TestObservationIsRetracted(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -435,8 +437,8 @@ func TestObservationIsRetracted(t *testing.T) {
 	}
 }
 
-// TestKeptVoteCannotBeUsed checks rule R6: the first command with a given sequence number voids all others with that
-// number. A faulty member saves a yes vote from member 0 that never reached the log, and submits it when it would
+// TestKeptVoteCannotBeUsed checks rule replica-6: the first command with a given sequence number voids all others with
+// that number. A faulty member saves a yes vote from member 0 that never reached the log, and submits it when it would
 // complete a decision.
 func TestKeptVoteCannotBeUsed(t *testing.T) {
 	const author, bad = 2, 3
@@ -493,8 +495,9 @@ func TestKeptVoteCannotBeUsed(t *testing.T) {
 	}
 }
 
-// TestOldDiskRevivesNothing checks rules R4 and R6: an ended proposal stays ended when its author restores a backup.
-// The backup is taken while a proposal is open and has this member's yes. Then its operator withdraws the proposal.
+// TestOldDiskRevivesNothing checks rules replica-4 and replica-6: an ended proposal stays ended when its author
+// restores a backup. The backup is taken while a proposal is open and has this member's yes. Then its operator
+// withdraws the proposal.
 func TestOldDiskRevivesNothing(t *testing.T) {
 	const bad = 3
 	c := newCluster(t, 4, 1)

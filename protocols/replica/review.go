@@ -12,14 +12,14 @@ import (
 
 const (
 	// maxReviews is the maximum number of automatic votes in one command. That many votes use less than a second of
-	// this member's rate limit, so a flood of proposals can't keep its other commands out of the log (spec R8).
+	// this member's rate limit, so a flood of proposals can't keep its other commands out of the log (spec replica-8).
 	maxReviews = 128
 
 	// reviewsSize is the number of bytes reserved for them in each command. A yes vote has an 8-byte ID and a hash.
 	reviewsSize = maxReviews * (opOverhead + 8 + hashSize)
 )
 
-// A reviewer casts this member's votes on proposals that its operator hasn't voted on (spec R4).
+// A reviewer casts this member's votes on proposals that its operator hasn't voted on (spec replica-4).
 type reviewer struct {
 	reactors *reactorSet
 	lifetime protocols.Time

@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestAutomaticVoteRespectsOperatorAndExpiry checks rule R4: a policy never overrides an existing vote or approves a
-// proposal that may have expired, but a confirmed expiry overrides any yes vote.
+// TestAutomaticVoteRespectsOperatorAndExpiry checks rule replica-4: a policy never overrides an existing vote or
+// approves a proposal that may have expired, but a confirmed expiry overrides any yes vote.
 func TestAutomaticVoteRespectsOperatorAndExpiry(t *testing.T) {
 	const lifetime = hour
 	yes := []Op{proposalOp(OpYes, 1)}
@@ -55,7 +55,7 @@ func TestAutomaticVoteRespectsOperatorAndExpiry(t *testing.T) {
 	}
 }
 
-// TestProposalCanBeApprovedWithoutAConfirmedDate checks rule R4: its lifetime hasn't started yet.
+// TestProposalCanBeApprovedWithoutAConfirmedDate checks rule replica-4: its lifetime hasn't started yet.
 func TestProposalCanBeApprovedWithoutAConfirmedDate(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.configure = func(_ int, cfg *Config) {
@@ -68,8 +68,8 @@ func TestProposalCanBeApprovedWithoutAConfirmedDate(t *testing.T) {
 	c.waitPaid("rent")
 }
 
-// TestFloodDoesNotDelayRetractions checks rule R4. A faulty member could otherwise keep a yes vote in force by opening
-// enough proposals to fill every command.
+// TestFloodDoesNotDelayRetractions checks rule replica-4. A faulty member could otherwise keep a yes vote in force by
+// opening enough proposals to fill every command.
 func TestFloodDoesNotDelayRetractions(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	r, _ := c.newReplica(0, nil)

@@ -12,7 +12,7 @@ import (
 )
 
 // A seat holds the state that a replica only has while it's a member of the current committee. A new seat is created
-// for each committee (spec M6).
+// for each committee (spec membership-6).
 type seat struct {
 	committee module.Committee
 	self      int // index in the committee
@@ -23,11 +23,11 @@ type seat struct {
 	// pending is the newest command signed by this process, or nil if its sequence number has been used.
 	pending *Command
 
-	// revisions limits the bytes spent on replacing pending, which other members can provoke at will (spec R6).
+	// revisions limits the bytes spent on replacing pending, which other members can provoke at will (spec replica-6).
 	revisions protocols.Bucket
 
 	// hasFreshCommand is true once a command from this process has been applied in this committee. Until then, a
-	// command signed by an earlier process may still be valid (spec R6).
+	// command signed by an earlier process may still be valid (spec replica-6).
 	hasFreshCommand bool
 
 	// proposeAt is when the next entry is due, or protocols.Never. It's updated by Tick.
@@ -37,7 +37,7 @@ type seat struct {
 	joined map[module.MemberID]bool
 
 	// resentTo holds the members whose msgJoined we've answered since they last came up and since the last entry. A
-	// member that gives up its seat to wait for a snapshot will ask a second time (spec U3).
+	// member that gives up its seat to wait for a snapshot will ask a second time (spec upgrades-3).
 	resentTo map[module.MemberID]bool
 }
 
@@ -227,8 +227,8 @@ func (r *Replica) handleConsensus(effects consensus.Effects, out *Effects) {
 }
 
 // voteDelay is the minimum time in milliseconds that a leader waits if its commands only contain votes that don't end a
-// proposal (spec R8). The members' policies vote at about the same time, so the delay lets their votes reach the leader
-// and share an entry. It's kept short because an operator's call blocks until its vote is in the log.
+// proposal (spec replica-8). The members' policies vote at about the same time, so the delay lets their votes reach the
+// leader and share an entry. It's kept short because an operator's call blocks until its vote is in the log.
 const voteDelay protocols.Time = 200
 
 // entrySource implements consensus.EntrySource. It's a separate type to keep these methods out of Replica's API.
@@ -237,7 +237,7 @@ type entrySource struct{ r *Replica }
 // nextEntryTime returns when the next entry should be proposed, or protocols.Never if there's nothing to propose.
 //
 // Votes arrive one at a time. Proposing each one immediately would take up to t entries, and the deciding vote would
-// have to wait for the entry before it (spec R8).
+// have to wait for the entry before it (spec replica-8).
 func (s entrySource) nextEntryTime(now protocols.Time) protocols.Time {
 	r := s.r
 	if r.state.isClosing() {

@@ -10,8 +10,9 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestConsensusAbstentionIsDurable checks rules A9 and A10: the replica syncs the consensus records and passes them to
-// each new consensus instance. Alice lost her database, and Bob is the only peer who can show her a forgotten vote.
+// TestConsensusAbstentionIsDurable checks rules consensus-9 and consensus-10: the replica syncs the consensus records
+// and passes them to each new consensus instance. Alice lost her database, and Bob is the only peer who can show her a
+// forgotten vote.
 func TestConsensusAbstentionIsDurable(t *testing.T) {
 	const alice, bob, carol, dave = 0, 1, 2, 3
 	c := newCluster(t, 4, 1)

@@ -19,7 +19,7 @@ const (
 	repeatAfter = 30 * second
 )
 
-// A server answers requests from peers that are behind (spec R9). It keeps working after a halt.
+// A server answers requests from peers that are behind (spec replica-9). It keeps working after a halt.
 type server struct {
 	history        *history
 	committeeChain *committeeChain
@@ -66,7 +66,7 @@ func (s *server) handle(now protocols.Time, from module.MemberID, m message, out
 	return true
 }
 
-// length returns the length of the log as far as a peer is allowed to see it (spec R12).
+// length returns the length of the log as far as a peer is allowed to see it (spec replica-12).
 func (s *server) length(to module.MemberID) uint64 { return min(s.history.length(), s.readLimit(to)) }
 
 // extent returns a message announcing which entries a peer can fetch. It's also our response to a request that we can't
@@ -152,7 +152,8 @@ func (s *server) announce(learnsFromConsensus func(module.MemberID) bool, out *E
 		if learnsFromConsensus(id) {
 			continue
 		}
-		// The log stops growing for a removed node, so skip it once it has been told where its log ends (spec R12).
+		// The log stops growing for a removed node, so skip it once it has been told where its log ends
+		// (spec replica-12).
 		if s.peers[id].announcedLength != s.readLimit(id) {
 			s.extent(id).send(out, id)
 		}

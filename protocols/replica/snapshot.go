@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file converts between the state and its snapshot. A snapshot is a tree of blobs (spec R9):
+// This file converts between the state and its snapshot. A snapshot is a tree of blobs (spec replica-9):
 //
 //	root     the hashes of the image's chunks; the root's own hash is the state hash
 //	image    the logState and the modules' snapshots, which refer to the leaves by hash

@@ -13,9 +13,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// checkEncoding fails the test if the log state changes when it's encoded and decoded (spec R9). A member that restarts
-// from a snapshot would then diverge from its peers. The state hash can't reveal this, since it only covers what was
-// encoded. The cluster and [apply] call it for each new state.
+// checkEncoding fails the test if the log state changes when it's encoded and decoded (spec replica-9). A member that
+// restarts from a snapshot would then diverge from its peers. The state hash can't reveal this, since it only covers
+// what was encoded. The cluster and [apply] call it for each new state.
 func checkEncoding(tb testing.TB, s *state) {
 	tb.Helper()
 	var decoded logState
@@ -73,8 +73,8 @@ func busyEntries(tb testing.TB) []opsByAuthor {
 	}
 }
 
-// TestSnapshotAtEverySlot checks rule R9: a snapshot from any slot, followed by the rest of the log, leads to the same
-// state and the same events as the whole log.
+// TestSnapshotAtEverySlot checks rule replica-9: a snapshot from any slot, followed by the rest of the log, leads to
+// the same state and the same events as the whole log.
 func TestSnapshotAtEverySlot(t *testing.T) {
 	entries := busyEntries(t)
 	whole := newTestState(t)
@@ -100,8 +100,8 @@ func TestSnapshotAtEverySlot(t *testing.T) {
 	}
 }
 
-// TestSnapshotCannotBeAltered checks rules R1 and R9: the state hash covers every blob of a snapshot, so no module sees
-// altered bytes.
+// TestSnapshotCannotBeAltered checks rules replica-1 and replica-9: the state hash covers every blob of a snapshot, so
+// no module sees altered bytes.
 func TestSnapshotCannotBeAltered(t *testing.T) {
 	source := newTestState(t)
 	apply(t, source, busyEntries(t)[:3]...)
@@ -121,7 +121,8 @@ func TestSnapshotCannotBeAltered(t *testing.T) {
 	}
 }
 
-// TestModuleSeesOnlyListedBlobs checks rule R9: the state holds a blob for exactly as long as its module lists it.
+// TestModuleSeesOnlyListedBlobs checks rule replica-9: the state holds a blob for exactly as long as its module lists
+// it.
 func TestModuleSeesOnlyListedBlobs(t *testing.T) {
 	s := newTestState(t)
 	hash := hashBlob([]byte("content"))
@@ -165,7 +166,7 @@ func (v *cachingVault) Load(view module.View) error {
 	return nil
 }
 
-// TestSnapshotIncludesCachedBlobs checks rule R9, up to the size limit for a blob.
+// TestSnapshotIncludesCachedBlobs checks rule replica-9, up to the size limit for a blob.
 func TestSnapshotIncludesCachedBlobs(t *testing.T) {
 	source, vault := newCachingState(t)
 	vault.content = make([]byte, module.MaxBlobSize)

@@ -30,7 +30,7 @@ type state struct {
 	listing listing          // keys of blobs
 	encoded chunkedBytes     // the image; see snapshot.go
 	hash    module.Hash      // required PrevState of the next entry
-	next    module.Committee // committee the next entry must appoint, or zero if none is ready (spec M6)
+	next    module.Committee // committee the next entry must appoint, or zero if none is ready (spec membership-6)
 }
 
 // A logState is the part of the state that doesn't belong to any module.
@@ -156,7 +156,7 @@ func blobsOf(m module.Module) []module.Hash {
 	return nil
 }
 
-// isClosing reports whether the next entry must be a closing entry (spec M6).
+// isClosing reports whether the next entry must be a closing entry (spec membership-6).
 func (s *state) isClosing() bool { return len(s.next.Members) > 0 }
 
 // precedes reports whether both of the entry's hashes match this state.
@@ -164,7 +164,7 @@ func (s *state) precedes(entry *Entry) bool {
 	return entry.PrevState == s.hash && entry.NextCommittee == s.next.ID
 }
 
-// validate checks whether entry can be the next entry in the log (spec R2). It doesn't look at observations or
+// validate checks whether entry can be the next entry in the log (spec replica-2). It doesn't look at observations or
 // operations. The size limit is enforced by package consensus.
 func (s *state) validate(entry *Entry) error {
 	if !s.precedes(entry) {
@@ -184,7 +184,7 @@ func (s *state) validate(entry *Entry) error {
 		if err := s.authenticate(&cmd); err != nil {
 			return fmt.Errorf("command from member %d: %w", cmd.Author, err)
 		}
-		// Each sequence number is only valid once, so commands can't be replayed (spec R6).
+		// Each sequence number is only valid once, so commands can't be replayed (spec replica-6).
 		if cmd.Seq != s.seqs[cmd.Author]+1 {
 			return fmt.Errorf("command from member %d: %w", cmd.Author, errWrongSeq)
 		}
@@ -207,7 +207,7 @@ func (s *state) authenticate(cmd *Command) error {
 }
 
 // check returns the error that a module would refuse a motion with. Check doesn't modify anything, so a panic in it is
-// treated as just another refusal (spec R10).
+// treated as just another refusal (spec replica-10).
 func (s *state) check(name string, motion module.Motion) error {
 	m, err := s.module(name)
 	if err != nil {

@@ -80,7 +80,7 @@ func openList(tb testing.TB, reference string, outputs int) Op {
 	return openOp(payoutName, newList(tb, reference, outputs, 5*autoLimit))
 }
 
-// TestEntryValidityIgnoresOperations checks rules R1 and R2: what makes an entry valid.
+// TestEntryValidityIgnoresOperations checks rules replica-1 and replica-2: what makes an entry valid.
 func TestEntryValidityIgnoresOperations(t *testing.T) {
 	committee := newCommittee(4)
 	otherCommittee := module.Committee{ID: module.Hash{2}, Members: committee.Members}
@@ -118,7 +118,8 @@ func TestEntryValidityIgnoresOperations(t *testing.T) {
 	}
 }
 
-// TestEveryCommandOfAnEntryIsChecked checks rule R2. Nothing else stops a leader from casting other members' votes.
+// TestEveryCommandOfAnEntryIsChecked checks rule replica-2. Nothing else stops a leader from casting other members'
+// votes.
 func TestEveryCommandOfAnEntryIsChecked(t *testing.T) {
 	for i := range 4 {
 		s := newTestState(t)
@@ -136,7 +137,7 @@ func TestEveryCommandOfAnEntryIsChecked(t *testing.T) {
 	}
 }
 
-// TestApplySkipsBadOperations checks rule R3: a bad operation is skipped with a reason, and doesn't affect other
+// TestApplySkipsBadOperations checks rule replica-3: a bad operation is skipped with a reason, and doesn't affect other
 // commands.
 func TestApplySkipsBadOperations(t *testing.T) {
 	var tooMany, tooLarge []opsByAuthor
@@ -192,7 +193,7 @@ func TestApplySkipsBadOperations(t *testing.T) {
 	}
 }
 
-// TestProposalEndsOnce checks rule R4: however the votes arrive, a proposal has at most one outcome.
+// TestProposalEndsOnce checks rule replica-4: however the votes arrive, a proposal has at most one outcome.
 func TestProposalEndsOnce(t *testing.T) {
 	open := []Op{openList(t, "rent", 1)}
 	yes := []Op{proposalOp(OpYes, 1)}
@@ -258,8 +259,8 @@ func TestDecisionsNeedTwoThirdsAtEverySize(t *testing.T) {
 	}
 }
 
-// TestObservationsAreOrderedByMedianPosition checks rule R5: each voter counts once, and the median position orders the
-// decisions.
+// TestObservationsAreOrderedByMedianPosition checks rule replica-5: each voter counts once, and the median position
+// orders the decisions.
 func TestObservationsAreOrderedByMedianPosition(t *testing.T) {
 	a, b := module.Hash{1}, module.Hash{2}
 	tests := []struct {
@@ -281,7 +282,7 @@ func TestObservationsAreOrderedByMedianPosition(t *testing.T) {
 	}
 }
 
-// TestCommandSizeMatchesEncoding checks rule R3: the size that limits a command is the size of its encoding.
+// TestCommandSizeMatchesEncoding checks rule replica-3: the size that limits a command is the size of its encoding.
 func TestCommandSizeMatchesEncoding(t *testing.T) {
 	cmd := Command{Observations: []module.Hash{{}}, Ops: []Op{{}, proposalOp(OpYes, 1)}}
 	entry := Entry{Commands: []Command{cmd}}
@@ -290,8 +291,8 @@ func TestCommandSizeMatchesEncoding(t *testing.T) {
 	}
 }
 
-// TestAuthorsAreReviewedInTurn checks rule R4: members review the authors in turn. One author has more proposals than
-// fit in a command. A later proposal of another author must not wait for them.
+// TestAuthorsAreReviewedInTurn checks rule replica-4: members review the authors in turn. One author has more proposals
+// than fit in a command. A later proposal of another author must not wait for them.
 func TestAuthorsAreReviewedInTurn(t *testing.T) {
 	r, _ := newCluster(t, 4, 1).newReplica(0, nil)
 	var flood []Op

@@ -44,7 +44,7 @@ func (r *Replica) Successions(asker module.MemberID, from uint32, maxSize int) [
 // entry that wasn't certified by the newest committee.
 //
 // It does nothing until the committee chain has reached [Config].Recent. Otherwise, former members could cut this node
-// off from the genuine log without help from any current member (spec R11).
+// off from the genuine log without help from any current member (spec replica-11).
 func (r *Replica) LearnSuccessions(data []byte) Effects {
 	var out Effects
 	var o offer
@@ -61,9 +61,9 @@ func (r *Replica) LearnSuccessions(data []byte) Effects {
 	return out
 }
 
-// IsReleased reports whether this node has departed and can shut down (spec M7). That's the case after [Released]. It's
-// also the case if this node has the closing entry of the first committee without it, since that entry carries a
-// certificate from that committee.
+// IsReleased reports whether this node has departed and can shut down (spec membership-7). That's the case after
+// [Released]. It's also the case if this node has the closing entry of the first committee without it, since that entry
+// carries a certificate from that committee.
 func (r *Replica) IsReleased() bool {
 	for number, committee := range slices.Backward(r.committeeChain.committees) {
 		if committee.Has(r.cfg.Self) {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestAbsentMemberLearnsItsRemovalFromClosingEntries checks rule R9: closing entries from any node prove the latest
-// committee, and damaged entries are ignored.
+// TestAbsentMemberLearnsItsRemovalFromClosingEntries checks rule replica-9: closing entries from any node prove the
+// latest committee, and damaged entries are ignored.
 func TestAbsentMemberLearnsItsRemovalFromClosingEntries(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -30,7 +30,7 @@ func TestAbsentMemberLearnsItsRemovalFromClosingEntries(t *testing.T) {
 		}
 	}
 
-	// One entry at a time. The first closing entry alone does not release the node (M7).
+	// One entry at a time. The first closing entry alone does not release the node (membership-7).
 	for number, wantReleased := range []bool{false, true} {
 		out := absent.LearnSuccessions(source.Successions(idOf(0), uint32(number), len(all)-1))
 		if len(out.Persist) != 1 || absent.IsReleased() != wantReleased {

@@ -26,7 +26,8 @@ func (c *cluster) submitPadded(i, size int) Ticket {
 // isPart reports whether a message is a PART of package consensus.
 func isPart(m message) bool { return m.kind == msgConsensus && m.body[0] == 7 }
 
-// TestCommandsCrossEachLinkOnce checks rules A15 and R6, even when rounds fail and authors have more to send.
+// TestCommandsCrossEachLinkOnce checks rules consensus-15 and replica-6, even when rounds fail and authors have more to
+// send.
 func TestCommandsCrossEachLinkOnce(t *testing.T) {
 	const n = 4
 	c := newCluster(t, n, 1)
@@ -50,8 +51,8 @@ func TestCommandsCrossEachLinkOnce(t *testing.T) {
 	}
 }
 
-// TestLargeCommandIsRevisedOnlyToTakeBackAVote checks rule R6. The command has a direct operation and yes votes, and
-// waits.
+// TestLargeCommandIsRevisedOnlyToTakeBackAVote checks rule replica-6. The command has a direct operation and yes votes,
+// and waits.
 func TestLargeCommandIsRevisedOnlyToTakeBackAVote(t *testing.T) {
 	tests := map[string]struct {
 		change   func(*cluster, module.ProposalID)
@@ -96,7 +97,8 @@ func TestLargeCommandIsRevisedOnlyToTakeBackAVote(t *testing.T) {
 	}
 }
 
-// TestRevisionsAreRateLimited checks rule R6. A reactor changes its mind every millisecond while the log is stalled.
+// TestRevisionsAreRateLimited checks rule replica-6. A reactor changes its mind every millisecond while the log is
+// stalled.
 func TestRevisionsAreRateLimited(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -127,8 +129,8 @@ func TestRevisionsAreRateLimited(t *testing.T) {
 	}
 }
 
-// TestUnsentVoteIsTakenBack checks rule R6. A member votes yes while it's cut off, and changes its mind before it
-// reconnects. Its vote is the only one that the proposal still needs.
+// TestUnsentVoteIsTakenBack checks rule replica-6. A member votes yes while it's cut off, and changes its mind before
+// it reconnects. Its vote is the only one that the proposal still needs.
 func TestUnsentVoteIsTakenBack(t *testing.T) {
 	const voter = 0
 	for refused, position := range []string{"first", "middle", "last"} {
@@ -163,8 +165,8 @@ func TestUnsentVoteIsTakenBack(t *testing.T) {
 	}
 }
 
-// TestEveryUnsentVoteIsTakenBack checks rule R6 when the operator rejects several proposals in turn, whoever cast the
-// yes votes and however large the waiting command is.
+// TestEveryUnsentVoteIsTakenBack checks rule replica-6 when the operator rejects several proposals in turn, whoever
+// cast the yes votes and however large the waiting command is.
 func TestEveryUnsentVoteIsTakenBack(t *testing.T) {
 	const voter = 0
 	tests := map[string]struct {
@@ -209,8 +211,9 @@ func TestEveryUnsentVoteIsTakenBack(t *testing.T) {
 	}
 }
 
-// TestChangingVotesDoNotStarveALargeCommand checks rules R6 and R8. Member 2 gets the command late, so it switches
-// versions at different times from member 1. If the versions kept coming, the two would never hold the same one.
+// TestChangingVotesDoNotStarveALargeCommand checks rules replica-6 and replica-8. Member 2 gets the command late, so it
+// switches versions at different times from member 1. If the versions kept coming, the two would never hold the same
+// one.
 func TestChangingVotesDoNotStarveALargeCommand(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -266,7 +269,7 @@ func (c *cluster) setDesiredOp(i int, directOp string) {
 	c.Nodes[i].M.Refresh(c.Now)
 }
 
-// TestPeerCannotKeepTheReactorsBusy checks rule E7, under which the Tick after an input isn't charged to anyone.
+// TestPeerCannotKeepTheReactorsBusy checks rule timing-7, under which the Tick after an input isn't charged to anyone.
 func TestPeerCannotKeepTheReactorsBusy(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 4, 1)
@@ -307,7 +310,8 @@ func TestPeerCannotKeepTheReactorsBusy(t *testing.T) {
 	}
 }
 
-// TestRevisedCommandNeedsNoRequest checks rule A15 for a leader that proposes a version which its peers have replaced.
+// TestRevisedCommandNeedsNoRequest checks rule consensus-15 for a leader that proposes a version which its peers have
+// replaced.
 func TestRevisedCommandNeedsNoRequest(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -325,7 +329,7 @@ func TestRevisedCommandNeedsNoRequest(t *testing.T) {
 	c.waitIdle()
 }
 
-// TestVersionsOfACommandAreBounded checks rule A15.
+// TestVersionsOfACommandAreBounded checks rule consensus-15.
 func TestVersionsOfACommandAreBounded(t *testing.T) {
 	for size, want := range map[int]int{1000: keptVersions, MaxCommandSize: 2} {
 		var q authorQueue
@@ -349,8 +353,8 @@ func (c *cluster) equivocate(bad, size int) {
 	}
 }
 
-// TestEquivocatingAuthorSpoilsNoRound checks rule A15. If honest leaders lost their rounds while parts were being
-// fetched, faulty leaders would choose every entry. The timeout is as short as rule A7 allows.
+// TestEquivocatingAuthorSpoilsNoRound checks rule consensus-15. If honest leaders lost their rounds while parts were
+// being fetched, faulty leaders would choose every entry. The timeout is as short as rule consensus-7 allows.
 func TestEquivocatingAuthorSpoilsNoRound(t *testing.T) {
 	const bad, rtt = 0, 100
 	c := newCluster(t, 4, 1)
@@ -376,8 +380,8 @@ func TestEquivocatingAuthorSpoilsNoRound(t *testing.T) {
 	}
 }
 
-// TestWithheldPartsStallNobody checks rule A15. A faulty member equivocates all the time, and gives parts to just
-// enough members for a decision. The victim restarts, catches up, is restored, and goes through a handover.
+// TestWithheldPartsStallNobody checks rule consensus-15. A faulty member equivocates all the time, and gives parts to
+// just enough members for a decision. The victim restarts, catches up, is restored, and goes through a handover.
 func TestWithheldPartsStallNobody(t *testing.T) {
 	const bad, victim = 0, 3
 	for seed := range seeds(2) {
@@ -448,8 +452,8 @@ func (c *cluster) limitUplinks() {
 	}
 }
 
-// TestLogAdvancesOnSlowUplinks checks rules A7 and A15 with a command so large that sending each copy takes longer than
-// a timeout.
+// TestLogAdvancesOnSlowUplinks checks rules consensus-7 and consensus-15 with a command so large that sending each copy
+// takes longer than a timeout.
 func TestLogAdvancesOnSlowUplinks(t *testing.T) {
 	const n, size = 5, 200_000
 	for author := range level.Pick(1, n, n) {
@@ -469,8 +473,8 @@ func TestLogAdvancesOnSlowUplinks(t *testing.T) {
 	}
 }
 
-// TestEquivocatingAuthorOnSlowUplinks checks rule R8. A faulty member with a fast link never votes, and keeps trying
-// to make the leaders upload its large commands.
+// TestEquivocatingAuthorOnSlowUplinks checks rule replica-8. A faulty member with a fast link never votes, and keeps
+// trying to make the leaders upload its large commands.
 func TestEquivocatingAuthorOnSlowUplinks(t *testing.T) {
 	level.Need(t, level.CI)
 	const bad, size = 0, 200_000
@@ -528,8 +532,8 @@ func TestEquivocatingAuthorOnSlowUplinks(t *testing.T) {
 	}
 }
 
-// TestLargeCommandFindsItsQuorum checks rule R8. The members hold different commands from earlier processes of the
-// author, and then lose their notices about the new one.
+// TestLargeCommandFindsItsQuorum checks rule replica-8. The members hold different commands from earlier processes of
+// the author, and then lose their notices about the new one.
 func TestLargeCommandFindsItsQuorum(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -555,7 +559,7 @@ func TestLargeCommandFindsItsQuorum(t *testing.T) {
 	c.confirmed(0, ticket)
 }
 
-// TestAnswerOnItsWayIsNotRepeated checks rule R9.
+// TestAnswerOnItsWayIsNotRepeated checks rule replica-9.
 func TestAnswerOnItsWayIsNotRepeated(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	owes := false

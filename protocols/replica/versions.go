@@ -14,8 +14,8 @@ import (
 // supports. A module moves to its next version automatically once all members have announced it. Operators can vote to
 // upgrade sooner, once t members have.
 
-// Name is the name of the built-in module. Its version covers this package's rules and formats (spec U1), and its
-// proposals are upgrades; see [UpgradeProposal].
+// Name is the name of the built-in module. Its version covers this package's rules and formats (spec upgrades-1), and
+// its proposals are upgrades; see [UpgradeProposal].
 const Name = "replica"
 
 // maxModules limits how many modules a federation can run or a member can announce, including the built-in one.
@@ -34,8 +34,8 @@ func (v *ModuleVersion) layout(c *codec.Codec) {
 
 func isName(name string) bool { return name != "" && len(name) <= maxNameSize }
 
-// UpgradeProposal returns a proposal for module [Name] that increments a module's version to v (spec U2). If v.Name
-// isn't a valid module name, the proposal will be refused as malformed.
+// UpgradeProposal returns a proposal for module [Name] that increments a module's version to v (spec upgrades-2). If
+// v.Name isn't a valid module name, the proposal will be refused as malformed.
 func UpgradeProposal(v ModuleVersion) []byte {
 	if !isName(v.Name) {
 		return nil
@@ -71,7 +71,7 @@ func (r versionRange) includes(v ModuleVersion) bool {
 	return r.name == v.Name && r.oldest <= v.Version && v.Version <= r.newest
 }
 
-// checkSupported returns a *VersionError unless one of the installed modules supports v (spec U3).
+// checkSupported returns a *VersionError unless one of the installed modules supports v (spec upgrades-3).
 func checkSupported(installed map[string]module.Module, v ModuleVersion) error {
 	var r versionRange
 	if m := installed[v.Name]; m != nil {
@@ -96,9 +96,9 @@ func (a *announcement) layout(c *codec.Codec) {
 	c.Check(len(*a) <= maxModules)
 }
 
-// A versionTable is the built-in module (spec U1, U2). Its only motion is to activate a ModuleVersion. As an
-// observation, the motion passes Check once all members have announced support for that version. As a proposal, it
-// passes once t members have.
+// A versionTable is the built-in module (spec upgrades-1, upgrades-2). Its only motion is to activate a ModuleVersion.
+// As an observation, the motion passes Check once all members have announced support for that version. As a proposal,
+// it passes once t members have.
 type versionTable struct {
 	// inForce lists the active versions: first the built-in module's, then those of the charter's modules. It's stored
 	// in the image rather than in Snapshot, because a node has to check the versions before it restores any module.

@@ -25,8 +25,8 @@ func newReleaseCluster(tb testing.TB, releases map[int]release) *cluster {
 
 func (c *cluster) vaultVersion(i int) uint32 { return c.Nodes[i].M.Local(c.Now, vaultName).Version() }
 
-// TestUpgradeFollowsLastAnnouncement checks rules U1 and U2: a version takes effect without any operator once all
-// members run it, and the next release can take over from there.
+// TestUpgradeFollowsLastAnnouncement checks rules upgrades-1 and upgrades-2: a version takes effect without any
+// operator once all members run it, and the next release can take over from there.
 func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 	releases := map[int]release{0: {1, 1}, 1: {1, 1}, 2: {1, 1}, 3: {1, 1}}
 	c := newReleaseCluster(t, releases)
@@ -72,8 +72,8 @@ func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 	}
 }
 
-// TestMemberWithoutVersionStops checks rules U2 and U3: operators can upgrade a module once t members run it.
-// The remaining member stops, says why, and resumes with the new release.
+// TestMemberWithoutVersionStops checks rules upgrades-2 and upgrades-3: operators can upgrade a module once t members
+// run it. The remaining member stops, says why, and resumes with the new release.
 func TestMemberWithoutVersionStops(t *testing.T) {
 	const behind = 3
 	older, newer := release{1, 1}, release{1, 2}
@@ -125,7 +125,8 @@ func TestMemberWithoutVersionStops(t *testing.T) {
 	}
 }
 
-// TestUpgradeNeedsAnnouncements checks rule U2: what the built-in module accepts as an observation and as a proposal.
+// TestUpgradeNeedsAnnouncements checks rule upgrades-2: what the built-in module accepts as an observation and as a
+// proposal.
 func TestUpgradeNeedsAnnouncements(t *testing.T) {
 	tests := []struct {
 		name       string
@@ -205,8 +206,8 @@ func TestUpgradeNeedsAnnouncements(t *testing.T) {
 	}
 }
 
-// TestFaultyMemberCannotFakeAnUpgrade checks rule U2: a member on the older release reports an upgrade only after more
-// than f members have announced it.
+// TestFaultyMemberCannotFakeAnUpgrade checks rule upgrades-2: a member on the older release reports an upgrade only
+// after more than f members have announced it.
 func TestFaultyMemberCannotFakeAnUpgrade(t *testing.T) {
 	releases := map[int]release{0: {1, 1}, 1: {1, 1}, 2: {1, 1}, 3: {1, 2}}
 	c := newReleaseCluster(t, releases)

@@ -106,7 +106,8 @@ func TestTwoCopiesOfADirHaltButRestartsDoNot(t *testing.T) {
 		f.AwaitHealth()
 	}
 
-	// If a peer's first status message showed one of the clone's votes, dave would halt as an old copy instead (A10).
+	// If a peer's first status message showed one of the clone's votes, dave would halt as an old copy instead
+	// (consensus-10).
 	f.Await("the member reaches all others", func(ctx context.Context, m *daemons.Member) error {
 		status, err := m.API.GetStatus(ctx, new(pb.GetStatusRequest))
 		if err == nil && int(status.Committee.ReachableCount) < len(f.Members) {

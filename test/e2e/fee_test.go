@@ -57,8 +57,9 @@ func (w *world) outlast() {
 	w.Mine(1)
 }
 
-// TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor checks rules W13 and T3 on a real node. A full mempool evicts a
-// payout while a second one is waiting for its change. Once the spike persists, both confirm at the market rate.
+// TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor checks rules wallet-13 and treasury-3 on a real node. A full
+// mempool evicts a payout while a second one is waiting for its change. Once the spike persists, both confirm at the
+// market rate.
 func TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor(t *testing.T) {
 	w := newWorld(newMarket(t), 4)
 	w.Fund(10_000_000)
@@ -78,9 +79,9 @@ func TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor(t *testing.T) {
 	w.audit(nil)
 }
 
-// TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds checks rules W15 and W20 on a real node. The members
-// don't bump the fee, and report that. When the mempool has room again, they rebroadcast the payout without paying
-// more.
+// TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds checks rules wallet-15 and wallet-20 on a real node.
+// The members don't bump the fee, and report that. When the mempool has room again, they rebroadcast the payout without
+// paying more.
 func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds(t *testing.T) {
 	const feeMax = 10
 	w := newWorld(newMarket(t), 4, frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
@@ -110,8 +111,9 @@ func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds(t *testing.T
 	w.audit(nil)
 }
 
-// TestFeeBumpsOutbidPayeesPin checks rules W12 and W13 on a real node. A payee attaches the largest child that the node
-// accepts, at a fee rate just too low to be mined. The payout still confirms, and costs at most the ceiling.
+// TestFeeBumpsOutbidPayeesPin checks rules wallet-12 and wallet-13 on a real node. A payee attaches the largest child
+// that the node accepts, at a fee rate just too low to be mined. The payout still confirms, and costs at most the
+// ceiling.
 func TestFeeBumpsOutbidPayeesPin(t *testing.T) {
 	w := newWorld(newMarket(t), 4)
 	w.Fund(10_000_000)
@@ -150,8 +152,9 @@ func TestFeeBumpsOutbidPayeesPin(t *testing.T) {
 	w.audit(nil)
 }
 
-// TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest checks rules T3 and T11 on a real node. An amount that
-// needs more inputs than fit in a transaction is paid after sweeps, and "the rest" leaves nothing behind.
+// TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest checks rules treasury-3 and treasury-11 on a real node.
+// An amount that needs more inputs than fit in a transaction is paid after sweeps, and "the rest" leaves nothing
+// behind.
 func TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest(t *testing.T) {
 	const small = 10_000
 	count := level.Pick(200, 200, 600)
@@ -185,7 +188,8 @@ func TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest(t *testing.T)
 	w.audit(nil)
 }
 
-// TestFederationOnBtcdPays checks rule C7 on a real node: btcd doesn't relay version 3, so the members use version 2.
+// TestFederationOnBtcdPays checks rule chain-7 on a real node: btcd doesn't relay version 3, so the members use
+// version 2.
 func TestFederationOnBtcdPays(t *testing.T) {
 	w := newWorld(newBtcdMarket(t), 4)
 	w.Fund(10_000_000)

@@ -24,9 +24,9 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// BenchmarkPayoutUnderFlood measures rule E7 with real daemons. One of four members withholds its votes and floods the
-// others with a single log message. The results compare payouts against those made while that member is just down, and
-// report a victim's CPU load and peak memory growth. Run it with -benchtime 5x.
+// BenchmarkPayoutUnderFlood measures rule timing-7 with real daemons. One of four members withholds its votes and
+// floods the others with a single log message. The results compare payouts against those made while that member is just
+// down, and report a victim's CPU load and peak memory growth. Run it with -benchtime 5x.
 func BenchmarkPayoutUnderFlood(b *testing.B) {
 	dir, err := os.MkdirTemp(scratch, "")
 	if err != nil {

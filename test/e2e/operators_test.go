@@ -67,8 +67,8 @@ func TestOperatorsReplaceADeadMemberByThePrintedAdvice(t *testing.T) {
 	}
 }
 
-// A rotation can't skip a member, and new keys wait for it (spec K7). The key has double-sign protection, so that the
-// same four processes can then race for its references.
+// A rotation can't skip a member, and new keys wait for it (spec keys-7). The key has double-sign protection, so that
+// the same four processes can then race for its references.
 func TestRotationWaitsForADeadMemberUntilItIsVotedOut(t *testing.T) {
 	level.Need(t, level.CI)
 	f := newFederation(t)

@@ -167,9 +167,9 @@ func (p *miners) auditAccounts() (outputs []wire.OutPoint) {
 	return outputs
 }
 
-// TestFeeSpikesDuringPaydayDropNoMiner checks rule W13 for a pool on a real node. One miner's balance is barely worth
-// paying at 1 sat/vB. One spike evicts the payday's fan-out, and a larger one evicts the transaction that spends its
-// batch output. Everyone still gets paid.
+// TestFeeSpikesDuringPaydayDropNoMiner checks rule wallet-13 for a pool on a real node. One miner's balance is barely
+// worth paying at 1 sat/vB. One spike evicts the payday's fan-out, and a larger one evicts the transaction that spends
+// its batch output. Everyone still gets paid.
 func TestFeeSpikesDuringPaydayDropNoMiner(t *testing.T) {
 	w := newWorld(newMarket(t), 4, frostfedtest.WithPool(poolTerms))
 	small := w.outsider("small miner")

@@ -11,9 +11,10 @@ import (
 
 var bumpAdvice = regexp.MustCompile(`bump payment (\d+) to (\d+) sat/vB`)
 
-// TestCancellationWinsBelowOneSatPerVByte checks rules W16 and W20 with real daemons. Their Bitcoin node estimates 0.5
-// sat/vB, but requires 1 sat/vB more for a replacement. The payee of a mistaken payout spends it immediately: first at
-// an ordinary fee, and then at a fee that the operators must outbid by following the printed advice.
+// TestCancellationWinsBelowOneSatPerVByte checks rules wallet-16 and wallet-20 with real daemons. Their Bitcoin node
+// estimates 0.5 sat/vB, but requires 1 sat/vB more for a replacement. The payee of a mistaken payout spends it
+// immediately: first at an ordinary fee, and then at a fee that the operators must outbid by following the printed
+// advice.
 func TestCancellationWinsBelowOneSatPerVByte(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()

@@ -65,9 +65,9 @@ func (w *world) reorganize(depth int, txs ...*wire.MsgTx) {
 	clear(w.firstSeen)
 }
 
-// TestReorganizationsPayEverybodyOnce checks rules W2, W18 and P17 on a real node. A bond renewal, a payday and a
-// payout are bumped and confirm. A reorg then confirms their first attempts instead, and removes a batch payment, a
-// reward and a payout that spent change. A second reorg is 99 blocks deep.
+// TestReorganizationsPayEverybodyOnce checks rules wallet-2, wallet-18 and hub-17 on a real node. A bond renewal, a
+// payday and a payout are bumped and confirm. A reorg then confirms their first attempts instead, and removes a batch
+// payment, a reward and a payout that spent change. A second reorg is 99 blocks deep.
 func TestReorganizationsPayEverybodyOnce(t *testing.T) {
 	terms := funds.DefaultBondTerms(1_000_000)
 	terms.Renewal = 110

@@ -38,8 +38,8 @@ var rescuers = []string{"alice", "bob", "erin"}
 
 // TestRescueRecoversEverySatoshiFromFirstBackups takes a federation of daemons with bonds and a pool through three
 // membership changes, then deletes all data directories. All that's left is the backup that each node made before its
-// first start, and a recovery file from before the last bond renewal (B10). Every command after that comes from the
-// guides.
+// first start, and a recovery file from before the last bond renewal (bonds-10). Every command after that comes from
+// the guides.
 func TestRescueRecoversEverySatoshiFromFirstBackups(t *testing.T) {
 	level.Need(t, level.CI)
 	if _, err := kit.FindBitcoind(); err != nil {

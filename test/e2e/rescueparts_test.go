@@ -15,8 +15,8 @@ func (g *guide) scan(file string) {
 	g.follow("scantxoutset .* " + file)
 }
 
-// scanInParts follows the guide's section "Scan in parts" for the funds and the bonds, with a small part size (X8). It
-// doesn't broadcast anything, but mines two blocks.
+// scanInParts follows the guide's section "Scan in parts" for the funds and the bonds, with a small part size
+// (rescue-8). It doesn't broadcast anything, but mines two blocks.
 func (d *drill) scanInParts() {
 	targets := []struct{ command, prefix, flags string }{
 		{"^frostfed rescue", "", " --gap-limit 100"}, // the default would only make the test slower

@@ -11,9 +11,9 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
-// raceThroughKillsAndASuccessor checks rule G14 with a protected Bitcoin key and four members whose validators approve
-// everything. All requests differ, and a killed proposer resumes its own, so exactly one request per reference must be
-// signed.
+// raceThroughKillsAndASuccessor checks rule signer-14 with a protected Bitcoin key and four members whose validators
+// approve everything. All requests differ, and a killed proposer resumes its own, so exactly one request per reference
+// must be signed.
 func (f *federation) raceThroughKillsAndASuccessor(key string) {
 	const perRound = 4
 	members := f.Running()

@@ -46,7 +46,7 @@ alice$ frostfed sign cancel REQUEST
 state canceled
 `
 
-// TestSigningWithoutABitcoinNode checks rules G18 and G21 with real daemons and separate users.
+// TestSigningWithoutABitcoinNode checks rules signer-18 and signer-21 with real daemons and separate users.
 func TestSigningWithoutABitcoinNode(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestKeyIsCreatedWithoutAKilledMember checks rules K12 and K13 with the real delay.
+// TestKeyIsCreatedWithoutAKilledMember checks rules keys-12 and keys-13 with the real delay.
 func TestKeyIsCreatedWithoutAKilledMember(t *testing.T) {
 	level.Need(t, level.CI)
 	f := &federation{&daemons.Federation{T: t}, must.Get(os.MkdirTemp(scratch, ""))}

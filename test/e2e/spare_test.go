@@ -10,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestSparesReplaceAllFoundersUnattended checks rule M11 with a death and four leaves. After the admissions, the
-// operators don't vote on members or payouts: one member proposes the payouts, and the validators approve them.
+// TestSparesReplaceAllFoundersUnattended checks rule membership-11 with a death and four leaves. After the admissions,
+// the operators don't vote on members or payouts: one member proposes the payouts, and the validators approve them.
 func TestSparesReplaceAllFoundersUnattended(t *testing.T) {
 	level.Need(t, level.Long)
 	t.Parallel()

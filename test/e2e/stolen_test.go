@@ -12,8 +12,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestOperatorsSaveTheRestFromAThief checks rule W10. A thief with t backups spends from the current key. The status
-// points the operators to a rescue, which saves the rest of the treasury and all bonds.
+// TestOperatorsSaveTheRestFromAThief checks rule wallet-10. A thief with t backups spends from the current key. The
+// status points the operators to a rescue, which saves the rest of the treasury and all bonds.
 func TestOperatorsSaveTheRestFromAThief(t *testing.T) {
 	level.Need(t, level.Long)
 	if _, err := kit.FindBitcoind(); err != nil {

@@ -35,7 +35,7 @@ const (
 	snapshotTagV2 = "\xff\xff\xff\xfftreasury 2"
 )
 
-// The test follows docs/operations/upgrade.md, and checks rules U2 and U3 with real processes.
+// The test follows docs/operations/upgrade.md, and checks rules upgrades-2 and upgrades-3 with real processes.
 func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	level.Need(t, level.CI)
 	const alice, bob, carol, dave = 0, 1, 2, 3
@@ -61,7 +61,8 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	f.replace(bob, newer, "quorum", "ok", "3 other members are responding")
 	f.awaitUpgradeWaitsFor("carol", "dave")
 	f.replace(bob, older, "modules", "ok", "treasury 1")
-	// Only alice reports the upgrade now, because members on the older release ignore f announcements (rule U2).
+	// Only alice reports the upgrade now, because members on the older release ignore f announcements (rule
+	// upgrades-2).
 	f.Members[alice].Await(`an upgrade is waiting for [^:]*bob`, "status")
 	f.replace(carol, newer, "database", "ok", "supports its format")
 	f.replace(bob, newer, "recovery file", "ok", "can read and verify")

@@ -41,9 +41,9 @@ func BenchmarkSign(b *testing.B) {
 }
 
 // BenchmarkFlood has 600 callers request a total of b.N signatures from four members, and fails if any call fails (spec
-// G6). It reports the heap size after the first tenth and at the end; the two should match (spec G10). The members'
-// caches fill up after about 1,000 signatures, so run it with -benchtime 20000x or more. The rate is per CPU second,
-// summed over all members.
+// signer-6). It reports the heap size after the first tenth and at the end; the two should match (spec signer-10). The
+// members' caches fill up after about 1,000 signatures, so run it with -benchtime 20000x or more. The rate is per CPU
+// second, summed over all members.
 func BenchmarkFlood(b *testing.B) {
 	key := frostfedtest.NewCluster(b, 4).EnsureKey("benchmark")
 	flood := func(count int, unit string) {

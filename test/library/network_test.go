@@ -29,7 +29,7 @@ import (
 )
 
 // Without a Bitcoin network, keys can sign hashes, but they don't have addresses and can't sign PSBTs or BIP 322
-// messages (spec G12).
+// messages (spec signer-12).
 func TestBitcoinFeaturesRequireANetwork(t *testing.T) {
 	t.Parallel()
 	configs, cards := libtest.InitMembers(t, "alice", "bob")

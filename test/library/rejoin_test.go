@@ -107,7 +107,7 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 	c.Settle()
 
 	// This decision completes the restore for t members. They must not echo in a ceremony that starts before then (spec
-	// K2).
+	// keys-2).
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.RetireKey(ctx, earlier.Name()) })
 	c.EnsureKey("later")
 }

@@ -1,13 +1,13 @@
 /*
  * A model of protocols/consensus with one Byzantine member out of four. It covers rounds and locks, restored disks,
- * and the handover from one committee to the next. Rules A1... are in docs/spec/consensus.md, and M6 and M7 are in
- * docs/spec/membership.md.
+ * and the handover from one committee to the next. The consensus rules are in docs/spec/consensus.md, and membership-6
+ * and membership-7 are in docs/spec/membership.md.
  *
  * The old committee is {Alice, Bob, Leaver, Byzantine}, and the new one is {Alice, Bob, Joiner, Byzantine}.
  *
  * Properties
  *   agreement    No two honest members decide different entries for one slot.
- *   single_vote  No honest member signs two entries in one round, so none can be convicted (A12).
+ *   single_vote  No honest member signs two entries in one round, so none can be convicted (consensus-12).
  *   progress     The log can continue without the Byzantine member: the latest committee known to a running honest
  *                member has three running honest members.
  *
@@ -38,18 +38,18 @@
  */
 
 #define NO_MUTANT              0
-#define SMALL_QUORUM           1  /* A1: a quorum is two members */
-#define NO_LOCK                2  /* A3: a precommit doesn't lock the member */
-#define STALE_UNLOCK           3  /* A3: a certificate from before the lock unlocks a member */
-#define LATE_PRECOMMIT         4  /* A5: a member precommits in a round that it has left */
-#define SHOWN_VOTE_IGNORED     5  /* A10: a member votes even though a peer has shown it a forgotten vote */
-#define RESTORED_VOTES         6  /* A11: a restored member votes immediately */
-#define ANY_ENTRY_RECOVERS     7  /* A11: any decided entry ends the abstention, not only a fresh one */
-#define RESTORED_NOT_CARRIED   8  /* A11: the abstention ends at the handover */
-#define UNBOUND_VOTES          9  /* A4: a vote isn't bound to its committee */
-#define FORMER_MEMBER_COUNTS  10  /* A4: the leaver's signature counts in the new committee */
-#define OLD_COMMITTEE_GOES_ON 11  /* M6: a member may stay in the old committee after the closing entry */
-#define LEAVER_STOPS_EARLY    12  /* M7: the leaver stops as soon as it has the closing entry */
+#define SMALL_QUORUM           1  /* consensus-1: a quorum is two members */
+#define NO_LOCK                2  /* consensus-3: a precommit doesn't lock the member */
+#define STALE_UNLOCK           3  /* consensus-3: a certificate from before the lock unlocks a member */
+#define LATE_PRECOMMIT         4  /* consensus-5: a member precommits in a round that it has left */
+#define SHOWN_VOTE_IGNORED     5  /* consensus-10: a member votes even though a peer has shown it a forgotten vote */
+#define RESTORED_VOTES         6  /* consensus-11: a restored member votes immediately */
+#define ANY_ENTRY_RECOVERS     7  /* consensus-11: any decided entry ends the abstention, not only a fresh one */
+#define RESTORED_NOT_CARRIED   8  /* consensus-11: the abstention ends at the handover */
+#define UNBOUND_VOTES          9  /* consensus-4: a vote isn't bound to its committee */
+#define FORMER_MEMBER_COUNTS  10  /* consensus-4: the leaver's signature counts in the new committee */
+#define OLD_COMMITTEE_GOES_ON 11  /* membership-6: a member may stay in the old committee after the closing entry */
+#define LEAVER_STOPS_EARLY    12  /* membership-7: the leaver stops as soon as it has the closing entry */
 
 #ifndef MUTANT
 #define MUTANT NO_MUTANT
@@ -124,7 +124,7 @@ byte votedBelow; /* not part of her own state: one more than the last slot in wh
 #define abstains (me == ALICE && (restored || slot[me] < abstainBelow))
 #define mayVote  (isActive && members(committee[me]) & only(me) && !abstains)
 
-/* A3. A proposal may come with a prevote certificate of an earlier round r. */
+/* consensus-3. A proposal may come with a prevote certificate of an earlier round r. */
 #define unlocks(r, e) \
 	((r) < round[me] && ((r) >= lockRound[me] || mutant(STALE_UNLOCK)) && certified(PREVOTE, r, e))
 #define lockAllows(e) \
@@ -206,8 +206,9 @@ inline decide(e, next) {
 	}
 }
 
-/* Alice goes back to the beginning of slot s. Either her operator declares it (A11), or a peer shows her her latest
- * vote (A10). If neither happens she is a second faulty member, as the mutant SHOWN_VOTE_IGNORED demonstrates. */
+/* Alice goes back to the beginning of slot s. Either her operator declares it (consensus-11), or a peer shows her her
+ * latest vote (consensus-10). If neither happens she is a second faulty member, as the mutant SHOWN_VOTE_IGNORED
+ * demonstrates. */
 inline restore(s, declared) {
 	d_step {
 		me == ALICE && !wasRestored && s <= slot[me] && s < SLOTS ->
@@ -246,7 +247,7 @@ end:
 	:: restore(2, false)
 #endif
 #ifdef HANDOVER
-	:: d_step { /* M7 */
+	:: d_step { /* membership-7 */
 		me == LEAVER && running & only(me) &&
 		(hasNewCertificate || mutant(LEAVER_STOPS_EARLY) && committee[me] == NEW) ->
 		running = running & ~only(me);

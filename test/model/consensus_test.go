@@ -21,8 +21,8 @@ const (
 	withBoth     = "-DSLOTS=2 -DROUNDS=1 -DHANDOVER -DRESTORE"
 )
 
-// TestConsensusModelHolds checks rules A1, A3, A4, A5, A10, A11, M6 and M7 in the model: no reachable state violates a
-// property.
+// TestConsensusModelHolds checks rules consensus-1, consensus-3, consensus-4, consensus-5, consensus-10, consensus-11,
+// membership-6 and membership-7 in the model: no reachable state violates a property.
 func TestConsensusModelHolds(t *testing.T) {
 	needSpin(t)
 	searches := []string{twoRounds + " -DHANDOVER -DRESTORE", withBoth}

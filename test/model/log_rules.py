@@ -1,4 +1,5 @@
-"""A model of the whole log, with committee changes (M6), snapshots (R9), joins and declared restores (A11, R11).
+"""A model of the whole log, with committee changes (membership-6), snapshots (replica-9), joins and declared restores
+(consensus-11, replica-11).
 
 "The proof of the log" in docs/spec/consensus.md lists what the model assumes and leaves out, and maps its steps and
 rules to the code. log_proof.py proves it safe.

@@ -12,7 +12,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestVotingRulesAreProvedSafe checks rules A1 to A4 and A9 in the model, for any number of members and rounds.
+// TestVotingRulesAreProvedSafe checks rules consensus-1 to consensus-4 and consensus-9 in the model, for any number of
+// members and rounds.
 func TestVotingRulesAreProvedSafe(t *testing.T) {
 	wantChecks(t, "voting_proof.py", "start", "agreement", "validity")
 }
@@ -27,7 +28,8 @@ func TestVotingProofCatchesMutants(t *testing.T) {
 	wantChecks(t, "voting_checks.py", want...)
 }
 
-// TestLogIsProvedSafe checks rules A11, M6, R9 and R11 in the model of the log, and that each of its rules is needed.
+// TestLogIsProvedSafe checks rules consensus-11, membership-6, replica-9 and replica-11 in the model of the log, and
+// that each of its rules is needed.
 func TestLogIsProvedSafe(t *testing.T) {
 	want := []string{"start", "one log", "a run takes every step"}
 	for _, rule := range namesInModel(t, "log_rules.py", "rule") {

@@ -21,8 +21,8 @@ const (
 	maxLooks  = 30
 )
 
-// adviceFollowers models operators who only do what their nodes' status tells them to (R10). They can call each other
-// to find out what another screen shows and whether another machine can be started.
+// adviceFollowers models operators who only do what their nodes' status tells them to (replica-10). They can call each
+// other to find out what another screen shows and whether another machine can be started.
 type adviceFollowers struct {
 	*World
 
@@ -264,7 +264,7 @@ func (a *adviceFollowers) forceVoting(n *Node) bool {
 		}
 	}
 
-	n.hadOldDisk = true // A11 accepts one double vote, but no fork and no conviction.
+	n.hadOldDisk = true // consensus-11 accepts one double vote, but no fork and no conviction.
 	n.forceVoting()
 	a.looksLeft += len(own.Committee.Members) * int(Minute/lookEvery) // as its status says
 	return true

@@ -167,7 +167,7 @@ func (a *audit) requireSweep(outpoint wire.OutPoint, value bitcoin.Sat) {
 }
 
 // isLeftReserved reports whether a UTXO is an input of an attempt whose payment confirmed without it. Unless its key is
-// retired, it can't be swept until that payment is final (spec W2).
+// retired, it can't be swept until that payment is final (spec wallet-2).
 func (a *audit) isLeftReserved(outpoint wire.OutPoint) bool {
 	utxo, _ := a.market.TXO(outpoint)
 	if a.outsiders.retiredIn[a.scripts[string(utxo.Script)].key] > 0 {
@@ -292,7 +292,7 @@ func (a *audit) blocksToFinality() int {
 	for _, p := range a.payments {
 		if depth := max(p.conflictDepth(), p.cancellationDepth()); depth > 0 {
 			// The deepest conflict may be a double spend of a deposit. The wallet only counts conflicts over the
-			// federation's own outputs (spec W8), so it may have to wait longer.
+			// federation's own outputs (spec wallet-8), so it may have to wait longer.
 			if p.state == wallet.Conflicted && p.height <= a.market.Height() {
 				depth = min(depth, int(a.market.Height()-p.height)+1)
 			}

@@ -174,7 +174,7 @@ func (w *World) Upgrade(lag Time) {
 	}
 	isDone := func() bool { return w.ledger.version == version }
 
-	// A faulty member might not announce the version, so the operators have to step in (spec U2).
+	// A faulty member might not announce the version, so the operators have to step in (spec upgrades-2).
 	var proposal *Proposal
 	var stepIn func()
 	stepIn = func() {

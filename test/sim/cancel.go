@@ -33,7 +33,7 @@ func (a *audit) followCancellation(t *attempt, state wallet.Payment) {
 }
 
 // onlyDropsPayees reports whether an earlier attempt that may be signed pays a strict superset of t's payees (spec
-// W16).
+// wallet-16).
 func (t *attempt) onlyDropsPayees() bool {
 	return slices.ContainsFunc(t.payment.attempts, func(earlier *attempt) bool {
 		isNew := func(payee string) bool { return !slices.Contains(earlier.payees, payee) }
@@ -42,7 +42,8 @@ func (t *attempt) onlyDropsPayees() bool {
 }
 
 // followUpCancellations has the operators decide that a refused or canceled system proposal was right after all. They
-// restore the rewards' balance tables and approve the system proposals that are waiting for them (spec P21, T11).
+// restore the rewards' balance tables and approve the system proposals that are waiting for them (spec hub-21,
+// treasury-11).
 func (e *economy) followUpCancellations() {
 	if e.world.cfg.IgnoreAlerts {
 		return
@@ -84,7 +85,7 @@ func (p *payment) cancellationDepth() int {
 	return p.audit.market.Depth(p.mined().id)
 }
 
-// checkCancellations checks that each cancellation status a node reports matches the chain (spec W16).
+// checkCancellations checks that each cancellation status a node reports matches the chain (spec wallet-16).
 func (a *audit) checkCancellations(n *Node) {
 	modules := wiring.Of(n.Core)
 	for _, p := range a.clients.payouts {

@@ -125,7 +125,7 @@ func (a *agent) resharing() *reshare.Session {
 	return must.Get(reshare.NewSession(params))
 }
 
-// newKeyResharing returns the session that passes a new key on to the skipped members (spec K13), or nil.
+// newKeyResharing returns the session that passes a new key on to the skipped members (spec keys-13), or nil.
 func (a *agent) newKeyResharing() *reshare.Session {
 	w := a.world
 	c := a.node.Core

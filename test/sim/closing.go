@@ -17,7 +17,7 @@ import (
 const heir = "heir"
 
 // Close has the operators close the pool and the bonds while a reward is still immature. The treasury must be empty. It
-// checks that no honest member reports the federation as closed before everyone has been paid (spec B14).
+// checks that no honest member reports the federation as closed before everyone has been paid (spec bonds-14).
 func (w *World) Close() {
 	e := w.economy
 	anyMember := func(says func(*wiring.Bitcoin) bool) func() bool {

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// A compactEntry is a proposal that refers to the large parts of its entry by hash (spec A15).
+// A compactEntry is a proposal that refers to the large parts of its entry by hash (spec consensus-15).
 type compactEntry struct {
 	round   uint32
 	signers protocols.Members
@@ -164,8 +164,8 @@ var ForgeCompactEntries = Tactic{Name: "forge compact entries", send: func(a *ag
 	a.transmit(message{to: m.to, protocol: m.protocol, body: append(roundChange(next), forged...)})
 }}
 
-// ForgeNotices lies about which large commands it has (spec R8). Some members get the truth, some get nothing, and some
-// get a notice about a different version or author.
+// ForgeNotices lies about which large commands it has (spec replica-8). Some members get the truth, some get nothing,
+// and some get a notice about a different version or author.
 var ForgeNotices = Tactic{Name: "forge notices", send: func(a *agent, m *message) {
 	notice, ok := parseLog(m.protocol, m.body, logHold)
 	if !ok {
@@ -186,7 +186,7 @@ var ForgeNotices = Tactic{Name: "forge notices", send: func(a *agent, m *message
 }}
 
 // SplitHolders sends each member a different version of each command, large enough that a quorum must have it (spec
-// R8). It also tells each member that it has whatever that member has, which helps its colluders' commands.
+// replica-8). It also tells each member that it has whatever that member has, which helps its colluders' commands.
 var SplitHolders = Tactic{
 	Name:     "split holders",
 	isCostly: true,

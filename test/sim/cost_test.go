@@ -9,7 +9,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestSpikeAboveFeeMaxCostsNothing checks rule W13: a payout that has waited out a spike pays the calm market's fee.
+// TestSpikeAboveFeeMaxCostsNothing checks rule wallet-13: a payout that has waited out a spike pays the calm market's
+// fee.
 func TestSpikeAboveFeeMaxCostsNothing(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Funds{})
@@ -24,7 +25,7 @@ func TestSpikeAboveFeeMaxCostsNothing(t *testing.T) {
 	}
 }
 
-// TestLimitsAndACancellationOnlyDelayMiners checks rules P9 and P21: a miner is still paid if the members have a
+// TestLimitsAndACancellationOnlyDelayMiners checks rules hub-9 and hub-21: a miner is still paid if the members have a
 // spending limit and cancel the first payday.
 func TestLimitsAndACancellationOnlyDelayMiners(t *testing.T) {
 	level.Need(t, level.CI)

@@ -14,8 +14,9 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestRefusalsHoldAgainstAFaultyLeader checks rules G14 and G20. Mallory proposes and coordinates a request, and abuses
-// her turns as the log's leader. Bob and Carol refuse the request at each stage, which leaves it short of a quorum.
+// TestRefusalsHoldAgainstAFaultyLeader checks rules signer-14 and signer-20. Mallory proposes and coordinates a
+// request, and abuses her turns as the log's leader. Bob and Carol refuse the request at each stage, which leaves it
+// short of a quorum.
 func TestRefusalsHoldAgainstAFaultyLeader(t *testing.T) {
 	level.Need(t, level.CI)
 	dropRetractions := Tactic{Name: "drop retractions", propose: func(_ *agent, commands []command) []command {

@@ -12,10 +12,10 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestEachReferenceIsSignedOnce checks rules G14, G15, G16 and G22. All members race for each reference while they
-// crash, one is restored from a backup older than all bindings, one is faulty, and one dies and is replaced. Then the
-// new member, which only has a snapshot, gets the signature of each winner above the watermark. A successor key
-// doesn't.
+// TestEachReferenceIsSignedOnce checks rules signer-14, signer-15, signer-16 and signer-22. All members race for each
+// reference while they crash, one is restored from a backup older than all bindings, one is faulty, and one dies and is
+// replaced. Then the new member, which only has a snapshot, gets the signature of each winner above the watermark. A
+// successor key doesn't.
 func TestEachReferenceIsSignedOnce(t *testing.T) {
 	level.Need(t, level.CI)
 	seeds := level.Pick[uint64](4, 4, 30)

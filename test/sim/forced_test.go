@@ -141,8 +141,9 @@ func (x *ambush) tell(body []byte, to ...*Node) {
 	}
 }
 
-// TestAdviceAfterARestoreDoesNotForkTheLog checks rule A11 with operators who follow the status advice while the attack
-// continues. They start in different rounds, and in half of the runs they must first start the locked member.
+// TestAdviceAfterARestoreDoesNotForkTheLog checks rule consensus-11 with operators who follow the status advice while
+// the attack continues. They start in different rounds, and in half of the runs they must first start the locked
+// member.
 func TestAdviceAfterARestoreDoesNotForkTheLog(t *testing.T) {
 	needMockCrypto(t)
 	for i := range level.Pick[Time](0, 4, 24) {
@@ -177,7 +178,7 @@ func (t forkTolerant) Fatalf(format string, args ...any) {
 }
 
 // TestWaysBackFromAFork follows "If the log has forked" in docs/operations/force-voting.md. The fork is a known
-// limitation of rule A11: an operator forces voting while the locked member is offline.
+// limitation of rule consensus-11: an operator forces voting while the locked member is offline.
 func TestWaysBackFromAFork(t *testing.T) {
 	needMockCrypto(t)
 	hasStopped := func(n *Node) bool { return n.Core.Replica.Status(n.Now()).NotVoting != nil }

@@ -457,8 +457,8 @@ func TestFaultyAndLaggingBitcoinNodesMoveNoFunds(t *testing.T) {
 	w.Settle()
 }
 
-// TestThreeVotesCloseAFederation checks rules B14 and P8: a federation with bonds and a pool can pay out its funds and
-// close.
+// TestThreeVotesCloseAFederation checks rules bonds-14 and hub-8: a federation with bonds and a pool can pay out its
+// funds and close.
 func TestThreeVotesCloseAFederation(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Funds{Bonds: true, Pool: true})

@@ -30,8 +30,8 @@ func (v violations) Fatalf(format string, args ...any) {
 	v.seen[match[1]] = true
 }
 
-// TestForcedVotingForksTheLogOfHonestMembers demonstrates the limitation of rule A11 that the warnings describe. All
-// members are honest, but the operators skip the step that makes their validators refuse old orders.
+// TestForcedVotingForksTheLogOfHonestMembers demonstrates the limitation of rule consensus-11 that the warnings
+// describe. All members are honest, but the operators skip the step that makes their validators refuse old orders.
 func TestForcedVotingForksTheLogOfHonestMembers(t *testing.T) {
 	needMockCrypto(t)
 	for _, members := range []int{3, 4} {

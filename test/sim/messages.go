@@ -195,7 +195,7 @@ const (
 	maxEntry = consensus.MaxEntry
 
 	// largeCommand is the total operation size, in bytes, above which members announce that they have a command (spec
-	// R8).
+	// replica-8).
 	largeCommand = 16 << 10
 
 	// noCertificate is the number of zero bytes that precede a full entry the first time it's proposed.

@@ -4,8 +4,9 @@ import (
 	"testing"
 )
 
-// TestFormerMembersAndAFloodLeaveNoTrace checks rules C8, C10, T3, T9, W10 and W21: the federation can still
-// consolidate and pay out its funds after deposits beyond the gap limit, a flood of dust, and the misuse of an old key.
+// TestFormerMembersAndAFloodLeaveNoTrace checks rules chain-8, chain-10, treasury-3, treasury-9, wallet-10 and
+// wallet-21: the federation can still consolidate and pay out its funds after deposits beyond the gap limit, a flood of
+// dust, and the misuse of an old key.
 func TestFormerMembersAndAFloodLeaveNoTrace(t *testing.T) {
 	needMockCrypto(t)
 	w := funded(t, Config{Founders: 4}, Funds{Pool: true})

@@ -256,7 +256,8 @@ func (s *scenario) replace() {
 	}
 }
 
-// leave has a member leave, which never lowers f (spec M2), or removes it if the rest can tolerate all faults.
+// leave has a member leave, which never lowers f (spec membership-2), or removes it if the rest can tolerate all
+// faults.
 func (s *scenario) leave() {
 	staying := s.staying()
 	if len(staying) < 4 {

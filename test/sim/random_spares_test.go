@@ -10,8 +10,9 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestRandomWorldsWithSpares checks rules M11, B4 and B5. The world checks that every next committee swaps members one
-// for one, and that a promotion never takes the seat of an honest member that stayed online.
+// TestRandomWorldsWithSpares checks rules membership-11, bonds-4 and bonds-5. The world checks that every next
+// committee swaps members one for one, and that a promotion never takes the seat of an honest member that stayed
+// online.
 func TestRandomWorldsWithSpares(t *testing.T) {
 	needMockCrypto(t)
 	for _, founders := range []int{4, 7} {

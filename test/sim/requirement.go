@@ -110,7 +110,7 @@ func (e *economy) checkRequirements() bool {
 //
 //   - the network or an honest member's Bitcoin node was disturbed since the last block;
 //   - the block requires a higher fee rate than honest members estimated, or the estimates exceed fee_max;
-//   - payments are waiting out a spike (spec W13);
+//   - payments are waiting out a spike (spec wallet-13);
 //   - a reorg has conflicted a payment, and the conflict isn't final yet.
 //
 // Nothing that the faulty members do in the log, in signing or in the mempool makes a block unfair.

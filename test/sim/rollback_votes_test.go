@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestLostVotesApproveNothingElse checks rule R4 after a rollback of all members. The lost entries only approved
+// TestLostVotesApproveNothingElse checks rule replica-4 after a rollback of all members. The lost entries only approved
 // harmless notices. A faulty leader reuses their numbers for payouts to itself, and replays the honest members' votes.
 func TestLostVotesApproveNothingElse(t *testing.T) {
 	needMockCrypto(t)

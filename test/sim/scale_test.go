@@ -68,7 +68,7 @@ func BenchmarkScale(b *testing.B) {
 	})
 }
 
-// BenchmarkOfflineKey reports the cost of creating a key while f members are offline (spec K12).
+// BenchmarkOfflineKey reports the cost of creating a key while f members are offline (spec keys-12).
 func BenchmarkOfflineKey(b *testing.B) {
 	forSizes(b, func(m *measured) {
 		m.awaitKey("treasury/1")
@@ -167,7 +167,7 @@ func BenchmarkInheritance(b *testing.B) {
 			m.Settle()
 		}
 
-		m.Run(10 * Minute) // The members' budgets in the log recover (R8).
+		m.Run(10 * Minute) // The members' budgets in the log recover (replica-8).
 		m.step("replacement", m.replace)
 	})
 }

@@ -121,7 +121,8 @@ func (s *scenario) repeatOrders() {
 }
 
 // checkSeries checks a request with a reference right after it ends. A series only signs one digest per order (spec
-// G14), and an order is only too old once honest validators have approved a full window of higher orders (spec G22).
+// signer-14), and an order is only too old once honest validators have approved a full window of higher orders
+// (spec signer-22).
 func (w *World) checkSeries(s *Signing) {
 	series := filter(w.signings, func(o *Signing) bool { return keys.Series(o.Key.Name) == keys.Series(s.Key.Name) })
 	rival := xslices.Find(series, func(o *Signing) bool { return o.State == signer.Signed && o.isRivalOf(s) })
@@ -142,7 +143,7 @@ func (w *World) checkSeries(s *Signing) {
 }
 
 // checkPartial checks a partial signature that an honest node has just sent. Honest nodes must contribute to only one
-// digest for each order, because a faulty coordinator could complete a signature and keep it secret (G14).
+// digest for each order, because a faulty coordinator could complete a signature and keep it secret (signer-14).
 func (n *Node) checkPartial(request module.Hash) {
 	w := n.world
 	s := xslices.Find(w.signings, func(s *Signing) bool {

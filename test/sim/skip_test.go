@@ -19,7 +19,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// These scenarios create application keys without every member (spec K12, K13).
+// These scenarios create application keys without every member (spec keys-12, keys-13).
 
 func hasKey(w *World, name string) func() bool {
 	return func() bool { _, ok := w.Key(name); return ok }
@@ -74,8 +74,8 @@ func waitForSkip(w *World) {
 	w.Until("a member is skipped", Hour, func() bool { return len(w.ledger.ceremony.Skipped) > 0 })
 }
 
-// TestKeyIsCreatedWithoutOfflineMembers checks rules K12 and K13. The skipped members then catch up by replaying the
-// log, and sign in place of others.
+// TestKeyIsCreatedWithoutOfflineMembers checks rules keys-12 and keys-13. The skipped members then catch up by
+// replaying the log, and sign in place of others.
 func TestKeyIsCreatedWithoutOfflineMembers(t *testing.T) {
 	type scenario struct {
 		members, offline int
@@ -129,7 +129,7 @@ func TestKeyIsCreatedWithoutOfflineMembers(t *testing.T) {
 	}
 }
 
-// TestKeyWithoutAThirdOfTheMembersIsOnTime checks that rule K12 yields a usable key within 90 seconds of the vote.
+// TestKeyWithoutAThirdOfTheMembersIsOnTime checks that rule keys-12 yields a usable key within 90 seconds of the vote.
 // Computation takes no virtual time here, so the test sets 15 seconds aside for checking the proofs.
 func TestKeyWithoutAThirdOfTheMembersIsOnTime(t *testing.T) {
 	needMockCrypto(t)
@@ -184,7 +184,7 @@ func TestCommitteeOfTwoSkipsNobody(t *testing.T) {
 	wantKey(t, w, 0)
 }
 
-// TestSetupSkipsNobody checks that rule K12 doesn't apply to the first treasury key.
+// TestSetupSkipsNobody checks that rule keys-12 doesn't apply to the first treasury key.
 func TestSetupSkipsNobody(t *testing.T) {
 	needMockCrypto(t)
 	w := New(t, Config{Founders: 4, IgnoreAlerts: true, Trace: *trace})
@@ -338,7 +338,7 @@ func attackAfterSkip(t *testing.T, tactic Tactic) (w *World, faulty *Node) {
 	return w, faulty
 }
 
-// TestDealerWithABadProofIsSkipped checks rule K13: the dealer is skipped, but not convicted.
+// TestDealerWithABadProofIsSkipped checks rule keys-13: the dealer is skipped, but not convicted.
 func TestDealerWithABadProofIsSkipped(t *testing.T) {
 	w, faulty := attackAfterSkip(t, SpoilEncryption)
 
@@ -350,7 +350,8 @@ func TestDealerWithABadProofIsSkipped(t *testing.T) {
 	}
 }
 
-// TestFaultyMemberCannotBlockAKeyAfterASkip checks rules K12 and K13 with each step withheld or spoiled in turn.
+// TestFaultyMemberCannotBlockAKeyAfterASkip checks rules keys-12 and keys-13 with each step withheld or spoiled in
+// turn.
 func TestFaultyMemberCannotBlockAKeyAfterASkip(t *testing.T) {
 	needMockCrypto(t)
 	attacks := map[string]struct {
@@ -413,7 +414,7 @@ func TestConvictionDuringAKeyDoesNotBlockALaterHandover(t *testing.T) {
 }
 
 // One faulty member sends its broadcast to three honest members, and the other claims that it was restored and can't
-// echo (spec K2).
+// echo (spec keys-2).
 func TestFalseRestoreCannotBlockAKey(t *testing.T) {
 	needMockCrypto(t)
 	w := createFederation(t, Config{Founders: 7, IgnoreAlerts: true})
@@ -453,8 +454,8 @@ func TestFaultyMembersCannotBlockAKeyInTurn(t *testing.T) {
 	}
 }
 
-// TestKeySurvivesRestartsAtEveryStep checks rule K13. A member that deals twice makes two different proofs, which must
-// not count as cheating. The upgrade is for another module, because the keys module only has one version so far.
+// TestKeySurvivesRestartsAtEveryStep checks rule keys-13. A member that deals twice makes two different proofs, which
+// must not count as cheating. The upgrade is for another module, because the keys module only has one version so far.
 func TestKeySurvivesRestartsAtEveryStep(t *testing.T) {
 	needMockCrypto(t)
 
@@ -504,7 +505,8 @@ func TestKeySurvivesRestartsAtEveryStep(t *testing.T) {
 	}
 }
 
-// TestDealerCanLoseItsDiskAtAnyStep checks rule K13 with a dealer that goes back to before it dealt, without saying so.
+// TestDealerCanLoseItsDiskAtAnyStep checks rule keys-13 with a dealer that goes back to before it dealt, without saying
+// so.
 func TestDealerCanLoseItsDiskAtAnyStep(t *testing.T) {
 	needMockCrypto(t)
 	for _, reason := range []string{replica.WaitCommand, keys.WaitTranscript, keys.WaitAcks} {
@@ -539,8 +541,8 @@ func startKeyWithoutAMember(t *testing.T) (w *World, away, dealer *Node) {
 	return w, away, dealer
 }
 
-// TestRestoredMemberHelpsToSkipAnother checks rules K2 and K12. The restored member can't echo in the first ceremony,
-// so while a faulty member doesn't either, nobody's broadcast is delivered.
+// TestRestoredMemberHelpsToSkipAnother checks rules keys-2 and keys-12. The restored member can't echo in the first
+// ceremony, so while a faulty member doesn't either, nobody's broadcast is delivered.
 func TestRestoredMemberHelpsToSkipAnother(t *testing.T) {
 	needMockCrypto(t)
 	w := createFederation(t, Config{Founders: 4, IgnoreAlerts: true})
@@ -558,7 +560,7 @@ func TestRestoredMemberHelpsToSkipAnother(t *testing.T) {
 	wantSignature(t, restored, "new")
 }
 
-// TestPausedMembersCreateAKey checks that a pause (spec G17) doesn't affect rules K12 and K13.
+// TestPausedMembersCreateAKey checks that a pause (spec signer-17) doesn't affect rules keys-12 and keys-13.
 func TestPausedMembersCreateAKey(t *testing.T) {
 	needMockCrypto(t)
 	w := funded(t, Config{Founders: 4, IgnoreAlerts: true}, Funds{})
@@ -579,8 +581,8 @@ func TestPausedMembersCreateAKey(t *testing.T) {
 	wantSignature(t, away, "new")
 }
 
-// TestKeyIsCreatedWhileTheFederationCloses checks rules K12 and B14. The world checks that the skipped member gets its
-// whole bond back.
+// TestKeyIsCreatedWhileTheFederationCloses checks rules keys-12 and bonds-14. The world checks that the skipped member
+// gets its whole bond back.
 func TestKeyIsCreatedWhileTheFederationCloses(t *testing.T) {
 	needMockCrypto(t)
 	w := funded(t, Config{Founders: 4, IgnoreAlerts: true}, Funds{Bonds: true})
@@ -596,8 +598,8 @@ func TestKeyIsCreatedWhileTheFederationCloses(t *testing.T) {
 	wantSignature(t, away, "new")
 }
 
-// TestSpareReplacesASkippedMember checks rules K12 and M11 with bonds. Being skipped doesn't get a member replaced, but
-// staying silent does. The world checks that the spare has no share before then.
+// TestSpareReplacesASkippedMember checks rules keys-12 and membership-11 with bonds. Being skipped doesn't get a member
+// replaced, but staying silent does. The world checks that the spare has no share before then.
 func TestSpareReplacesASkippedMember(t *testing.T) {
 	needMockCrypto(t)
 	t.Parallel()
@@ -652,7 +654,7 @@ func TestRestartsSlowDownWithTooManyFaults(t *testing.T) {
 	wantKey(t, w, 11)
 }
 
-// A member can't take itself off the list, so being on it must not make the member overdue (spec M3).
+// A member can't take itself off the list, so being on it must not make the member overdue (spec membership-3).
 func TestSkippedMemberOwesNothing(t *testing.T) {
 	needMockCrypto(t)
 	w := createFederation(t, Config{Founders: 4, IgnoreAlerts: true, Jobs: Range{5 * Second, 5 * Second}})
@@ -673,8 +675,8 @@ func TestSkippedMemberOwesNothing(t *testing.T) {
 	})
 }
 
-// A member can start a reconfiguration on its own if the committee is above the floor (spec M2). New keys then wait for
-// every other member, as they do during any reconfiguration.
+// A member can start a reconfiguration on its own if the committee is above the floor (spec membership-2). New keys
+// then wait for every other member, as they do during any reconfiguration.
 func TestLeavingMemberMakesAKeyWait(t *testing.T) {
 	needMockCrypto(t)
 	w := createFederation(t, Config{Founders: 5, IgnoreAlerts: true})

@@ -51,9 +51,9 @@ func (w *World) recordPromotion(spare, replaced *Node) {
 	}
 }
 
-// checkSpares checks that spares don't get shares before they're promoted (spec M11). With [Config.OnlySpares], it
-// also checks that each takes exactly the seat it was promoted to. The guarantee depends on this, and counting faulty
-// seats can't verify it in a world with only f faulty nodes.
+// checkSpares checks that spares don't get shares before they're promoted (spec membership-11). With
+// [Config.OnlySpares], it also checks that each takes exactly the seat it was promoted to. The guarantee depends on
+// this, and counting faulty seats can't verify it in a world with only f faulty nodes.
 func (w *World) checkSpares(targetCommittee []*Node) {
 	if n := xslices.Find(targetCommittee, func(n *Node) bool { return n.isSpare }); n != nil {
 		w.failf("membership-11: spare %v is in the next committee %v", n, targetCommittee)

@@ -19,7 +19,7 @@ func measureIdle(w *World, span Time) idleCost {
 	return idleCost{entries: w.Entries() - entries, frames: w.Frames - frames, bytes: w.Bytes - bytes}
 }
 
-// TestSparesCostNoEntryAndDelayNothing checks rule M11, with one spare online and one offline.
+// TestSparesCostNoEntryAndDelayNothing checks rule membership-11, with one spare online and one offline.
 func TestSparesCostNoEntryAndDelayNothing(t *testing.T) {
 	needMockCrypto(t)
 	const latency = 50

@@ -6,7 +6,8 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 )
 
-// TestSparesStillServeAfterALongWait checks rule M11. After each scenario a member dies, and the spare must replace it.
+// TestSparesStillServeAfterALongWait checks rule membership-11. After each scenario a member dies, and the spare must
+// replace it.
 func TestSparesStillServeAfterALongWait(t *testing.T) {
 	needMockCrypto(t)
 	stories := map[string]struct {
@@ -71,7 +72,7 @@ func TestSparesStillServeAfterALongWait(t *testing.T) {
 	}
 }
 
-// TestSparesGetTheirBondsBackAtTheEnd checks rules B10 and B14 for a spare that's never promoted.
+// TestSparesGetTheirBondsBackAtTheEnd checks rules bonds-10 and bonds-14 for a spare that's never promoted.
 func TestSparesGetTheirBondsBackAtTheEnd(t *testing.T) {
 	t.Run("closing", func(t *testing.T) {
 		u := newUnattended(t, 4, 1, &Funds{Bonds: true})

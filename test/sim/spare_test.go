@@ -14,7 +14,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// The scenarios in this file check rule M11. Their days are short, but all timeouts keep their default proportions.
+// The scenarios in this file check rule membership-11. Their days are short, but all timeouts keep their default
+// proportions.
 const (
 	shortHour = 15 * Second
 	shortDay  = 24 * shortHour
@@ -99,7 +100,7 @@ func (u *unattended) upgradeWithout(old *Node) {
 			u.restart(n)
 		}
 	}
-	if old.IsMember() { // It doesn't announce the new version, so the operators must decide (U2).
+	if old.IsMember() { // It doesn't announce the new version, so the operators must decide (upgrades-2).
 		u.Propose(u.Author(), replica.Name, replica.UpgradeProposal(replica.ModuleVersion{Name: boardName, Version: 2}))
 	}
 	u.Until("the upgrade is in force", 2*shortDay, func() bool { return u.ledger.version == 2 })
@@ -303,7 +304,8 @@ func TestSparesWaitAfterAnUnrecognizedSpendUnlessPromotedManually(t *testing.T) 
 	u.wantReplaced(leaver)
 }
 
-// Two members vote for the promotion, which isn't enough. Their standing votes mustn't make the log grow (spec R6).
+// Two members vote for the promotion, which isn't enough. Their standing votes mustn't make the log grow
+// (spec replica-6).
 func TestSparesWaitWhileTooManyMembersArePaused(t *testing.T) {
 	u := newUnattended(t, 4, 1, new(Funds))
 	leaver := u.founders[0]
@@ -326,7 +328,7 @@ func TestSparesWaitWhileTooManyMembersArePaused(t *testing.T) {
 	u.wantReplaced(leaver)
 }
 
-// The second member leaves right at the handover, before the new treasury key is usable (M10).
+// The second member leaves right at the handover, before the new treasury key is usable (membership-10).
 func TestSparesWaitForTheSweepAfterAHandover(t *testing.T) {
 	u := newUnattended(t, 4, 2, new(Funds))
 	alice, bob := u.founders[0], u.founders[1]

@@ -20,7 +20,7 @@ import (
 // This file duplicates the formats that the simulator reads and writes, so that production code doesn't need hooks for
 // it.
 
-// An entry is the content of a log slot (spec R1).
+// An entry is the content of a log slot (spec replica-1).
 type entry struct {
 	prevState, nextCommittee module.Hash
 	commands                 []command
@@ -53,7 +53,7 @@ func parseEntryRecord(record protocols.Record) (slot int, raw []byte, ok bool) {
 	return int(must.Get(strconv.ParseInt(digits, 16, 64))), raw, ok
 }
 
-// A command is a replica.Command with encoding methods (spec R3).
+// A command is a replica.Command with encoding methods (spec replica-3).
 type command replica.Command
 
 func (cmd *command) layout(c *codec.Codec) {
@@ -71,7 +71,7 @@ func (cmd *command) signedLayout(c *codec.Codec) {
 	})
 }
 
-// stalledObservation returns the hash that a command includes to vote that a node is stalled (spec M3).
+// stalledObservation returns the hash that a command includes to vote that a node is stalled (spec membership-3).
 func stalledObservation(n membership.Node) module.Hash {
 	const opOverdue = 4
 	admission := codec.Write(func(c *codec.Codec) { codec.Int(c, 8, &n.Admission) })
@@ -79,7 +79,7 @@ func stalledObservation(n membership.Node) module.Hash {
 	return module.Sum("frostfed/v1/replica/blob", named(membership.Name, []byte{opOverdue}, body))
 }
 
-// A keyRecord is the blob from which members compute their shares of a set of keys (spec K9).
+// A keyRecord is the blob from which members compute their shares of a set of keys (spec keys-9).
 type keyRecord struct {
 	keys       []reshare.Key
 	generation *dkg.Params // nil if the keys were reshared

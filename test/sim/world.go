@@ -66,7 +66,8 @@ type Config struct {
 	Jobs, Validators, Operators Range
 
 	// OnlySpares stops the operators from admitting replacements on their own initiative. The scenario must then keep
-	// the faulty members and pending members within f, which the world checks for each next committee (spec M11).
+	// the faulty members and pending members within f, which the world checks for each next committee
+	// (spec membership-11).
 	OnlySpares bool
 
 	// IgnoreAlerts stops the operators from replacing faulty members or approving system proposals on their own

@@ -44,9 +44,10 @@ const (
 	yearsFeeRate = bitcoin.MinFeeRate
 )
 
-// TestYears checks rules K8, M10, M11, T11 and W10 in a federation of four bonded members. Each week, the oldest asks
-// to leave and a spare takes its seat. (With five, it could leave without a promotion.) Apart from admitting spares,
-// the operators act only on alerts. With -v it prints the figures of docs/performance.md.
+// TestYears checks rules keys-8, membership-10, membership-11, treasury-11 and wallet-10 in a federation of four bonded
+// members. Each week, the oldest asks to leave and a spare takes its seat. (With five, it could leave without a
+// promotion.) Apart from admitting spares, the operators act only on alerts. With -v it prints the figures of
+// docs/performance.md.
 func TestYears(t *testing.T) {
 	level.Need(t, level.Long)
 	total := cmp.Or(*weeks, 7*quarter)
@@ -85,7 +86,7 @@ func TestYears(t *testing.T) {
 	y.StopForever()
 }
 
-// TestChangesWaitForAnExpiredSweep checks rule M10 with two weeks of TestYears.
+// TestChangesWaitForAnExpiredSweep checks rule membership-10 with two weeks of TestYears.
 func TestChangesWaitForAnExpiredSweep(t *testing.T) {
 	level.Need(t, level.CI)
 	y := newYears(t)
@@ -126,8 +127,8 @@ func newYears(t *testing.T) *years {
 }
 
 // admitSpares tops up the spares to two, since silenceValidators needs one more change than usual. They have to lock
-// their bonds before any trouble starts: nobody can pay a deposit after a theft (spec W10), and the members only report
-// a hold while a spare is ready.
+// their bonds before any trouble starts: nobody can pay a deposit after a theft (spec wallet-10), and the members only
+// report a hold while a spare is ready.
 func (y *years) admitSpares() {
 	for len(y.stock()) < 2 {
 		y.Spare()

@@ -169,7 +169,7 @@ func (c *Client) Submit(ctx context.Context, tx *wire.MsgTx) error {
 		}
 
 		// Any other error is a rejection, whatever its code. A node that refuses to broadcast may answer all other
-		// calls, so nothing else would tell the operator (spec W15).
+		// calls, so nothing else would tell the operator (spec wallet-15).
 		return c.rejection(answer.Message)
 	})
 }

@@ -41,7 +41,7 @@ func verdictOf(err error) verdict {
 // privateBroadcast is how Bitcoin Core 31.99 refuses every transaction if it has -privatebroadcast and can't reach Tor.
 const privateBroadcast = "-privatebroadcast is enabled, but none of the Tor or I2P networks is reachable."
 
-// This test checks rule W15.
+// This test checks rule wallet-15.
 func TestSubmitClassifiesEveryKindOfAnswer(t *testing.T) {
 	tx := wire.NewMsgTx(3)
 	reply := func(status int, body string) http.HandlerFunc {

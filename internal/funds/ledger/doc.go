@@ -5,6 +5,6 @@
 // rows, the member's own file after startup, rows from peers, and every query. As a result, the file doesn't need
 // checksums or transactions: any damaged rows are fetched again.
 //
-// A [Journal] is the file and its index. A [Fetcher] exchanges rows with other members. See rules W22 and W23 in
-// docs/spec/funds/wallet.md.
+// A [Journal] is the file and its index. A [Fetcher] exchanges rows with other members. See rules wallet-22 and
+// wallet-23 in docs/spec/funds/wallet.md.
 package ledger

@@ -48,7 +48,7 @@ func (m *message) sendTo(id module.MemberID, out *module.Effects) {
 	out.Send = append(out.Send, protocols.Envelope{To: id, Body: codec.Write(m.layout)})
 }
 
-// A Fetcher fills the gap in a journal and serves requests from other members' fetchers (spec W23). It implements
+// A Fetcher fills the gap in a journal and serves requests from other members' fetchers (spec wallet-23). It implements
 // [module.Service].
 //
 // After restarting or loading a snapshot, a member knows the ledger's head but hasn't verified the rows before it. The

@@ -130,8 +130,8 @@ func keepOneRow(m *message) {
 	m.rows = m.rows[len(rest):]
 }
 
-// TestOneHonestMemberIsEnough checks rule W23: with 20 chunks to fetch, each faulty member adds at most one timeout in
-// total.
+// TestOneHonestMemberIsEnough checks rule wallet-23: with 20 chunks to fetch, each faulty member adds at most one
+// timeout in total.
 func TestOneHonestMemberIsEnough(t *testing.T) {
 	h := newHistory(4000, 1)
 	for name, c := range map[string]struct {
@@ -166,7 +166,7 @@ func TestOneHonestMemberIsEnough(t *testing.T) {
 	}
 }
 
-// TestLateAnswersCount checks rule W23 when a faulty member is faster at sending the first row of each response.
+// TestLateAnswersCount checks rule wallet-23 when a faulty member is faster at sending the first row of each response.
 func TestLateAnswersCount(t *testing.T) {
 	net, a := newNetwork(t, newHistory(500, 1))
 	net.tamper = func(from module.MemberID, m *message) protocols.Time {
@@ -183,8 +183,8 @@ func TestLateAnswersCount(t *testing.T) {
 	a.wantComplete(t)
 }
 
-// TestSlowLinkCarriesFewChunksTwice checks rule W23: once a member's speed is known, it's the only one asked for a
-// chunk.
+// TestSlowLinkCarriesFewChunksTwice checks rule wallet-23: once a member's speed is known, it's the only one asked for
+// a chunk.
 func TestSlowLinkCarriesFewChunksTwice(t *testing.T) {
 	net, a := newNetwork(t, newHistory(2000, 1))
 	var freeAt protocols.Time
@@ -202,8 +202,8 @@ func TestSlowLinkCarriesFewChunksTwice(t *testing.T) {
 	}
 }
 
-// TestOnlyDamagedRowsAreFetchedAgain checks rule W23 for damage found by a query and for damage that happened before
-// startup.
+// TestOnlyDamagedRowsAreFetchedAgain checks rule wallet-23 for damage found by a query and for damage that happened
+// before startup.
 func TestOnlyDamagedRowsAreFetchedAgain(t *testing.T) {
 	net, a := newNetwork(t, newHistory(1000, 1))
 	net.run(minTimeout)
@@ -226,7 +226,7 @@ func TestOnlyDamagedRowsAreFetchedAgain(t *testing.T) {
 	}
 }
 
-// TestSnapshotDuringAFetchLosesNoRow checks rule W23.
+// TestSnapshotDuringAFetchLosesNoRow checks rule wallet-23.
 func TestSnapshotDuringAFetchLosesNoRow(t *testing.T) {
 	net, a := newNetwork(t, newHistory(2000, 1))
 	a.start()
@@ -238,7 +238,7 @@ func TestSnapshotDuringAFetchLosesNoRow(t *testing.T) {
 	a.wantComplete(t)
 }
 
-// TestFullDiskIsNotBlamedOnAPeer checks rule W23.
+// TestFullDiskIsNotBlamedOnAPeer checks rule wallet-23.
 func TestFullDiskIsNotBlamedOnAPeer(t *testing.T) {
 	net, a := newNetwork(t, newHistory(10, 1))
 	a.file.err = errors.New("disk full")
@@ -251,8 +251,8 @@ func TestFullDiskIsNotBlamedOnAPeer(t *testing.T) {
 	a.wantComplete(t)
 }
 
-// TestQueriesCostOnlyTheAskersBudget checks rule W23: a former member doesn't get any rows, and its flood of queries
-// doesn't delay anyone else.
+// TestQueriesCostOnlyTheAskersBudget checks rule wallet-23: a former member doesn't get any rows, and its flood of
+// queries doesn't delay anyone else.
 func TestQueriesCostOnlyTheAskersBudget(t *testing.T) {
 	net, a := newNetwork(t, newHistory(1000, 1))
 	a.Handle(a, module.PeerDown{Peer: "c"})

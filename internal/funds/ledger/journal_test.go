@@ -135,8 +135,8 @@ func (h *history) wantRows(t *testing.T, j *Journal, q Query, selects func(Row) 
 
 func all(Row) bool { return true }
 
-// TestQueriesAgreeWithTheHistory checks rule W22 for rows that come from events and rows that come from an earlier
-// process's file.
+// TestQueriesAgreeWithTheHistory checks rule wallet-22 for rows that come from events and rows that come from an
+// earlier process's file.
 func TestQueriesAgreeWithTheHistory(t *testing.T) {
 	level.Need(t, level.CI)
 	h := newHistory(1500, 1)
@@ -167,7 +167,7 @@ func TestQueriesAgreeWithTheHistory(t *testing.T) {
 	h.wantRows(t, j, Query{After: 1<<64 - 1, NewestFirst: true}, all)
 }
 
-// TestReadersNeverSkipAMissingRow checks rule W22.
+// TestReadersNeverSkipAMissingRow checks rule wallet-22.
 func TestReadersNeverSkipAMissingRow(t *testing.T) {
 	h := newHistory(400, 1)
 	j := NewJournal(new(memory))
@@ -182,7 +182,8 @@ func TestReadersNeverSkipAMissingRow(t *testing.T) {
 	h.wantRows(t, j, Query{After: 300}, func(r Row) bool { return r.Number > 300 })
 }
 
-// TestRowsOfAnotherHistoryAreIgnored checks rules R11 and W22, for a batch in which a snapshot replaces a forged state.
+// TestRowsOfAnotherHistoryAreIgnored checks rules replica-11 and wallet-22, for a batch in which a snapshot replaces a
+// forged state.
 func TestRowsOfAnotherHistoryAreIgnored(t *testing.T) {
 	h, forged := newHistory(20, 1), newHistory(20, 2)
 	j := NewJournal(&memory{data: forged.data})

@@ -5,8 +5,6 @@
 // chainstate, wallet, policy and treasury modules, followed by bonds and hub if the charter includes them. Each module
 // depends only on earlier ones. The extension also tells the core what a paused member still signs, and what the
 // recovery file needs to locate the funds.
-//
-// The rules cited here are in docs/spec/funds/wallet.md and docs/spec/funds/hub.md.
 package wiring
 
 import (
@@ -49,8 +47,8 @@ type BitcoinConfig struct {
 	Limits       policy.Limits
 	HasValidator bool
 
-	// Ledger exchanges ledger rows with other members (spec W23). It has the same view as the wallet's reactor, but
-	// uses separate messages and workers so that it doesn't delay payments. It may be nil.
+	// Ledger exchanges ledger rows with other members (spec wallet-23). It has the same view as the wallet's reactor,
+	// but uses separate messages and workers so that it doesn't delay payments. It may be nil.
 	Ledger module.Service
 
 	// Pool is only used if the charter includes the hub module.
@@ -252,7 +250,7 @@ func (b *Bitcoin) LacksBlocks() bool { return b.ChainReactor.LacksBlocks() }
 // IsExempt implements [core.Extension].
 func (b *Bitcoin) IsExempt(signer module.Signer, task module.SigningTask) bool {
 	switch signer {
-	case b.HubReactor: // fallback payouts, statements and key certificates (spec P14)
+	case b.HubReactor: // fallback payouts, statements and key certificates (spec hub-14)
 		return true
 	case b.WalletReactor:
 		p, ok := b.WalletReactor.PaymentOf(task.ID)

@@ -9,8 +9,6 @@
 //
 // Retention periods are measured by the confirmed date: the last wall clock reading that another member's clock agreed
 // with, plus the monotonic time elapsed since then.
-//
-// The rules cited here are in docs/spec/replica.md.
 package archive
 
 import (
@@ -189,8 +187,8 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 	return a.takeWrites()
 }
 
-// skip discards events that former members may have forged (spec R11). If we kept them, a genuine proposal would end up
-// with the description of a fake one that had the same number.
+// skip discards events that former members may have forged (spec replica-11). If we kept them, a genuine proposal would
+// end up with the description of a fake one that had the same number.
 func (a *Archive) skip(events []module.Event) {
 	before := a.slot
 	for _, event := range events {

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// TestNothingOfAnUntrustedHistoryIsKept checks rule R11, including a restart that replays the forged events.
+// TestNothingOfAnUntrustedHistoryIsKept checks rule replica-11, including a restart that replays the forged events.
 func TestNothingOfAnUntrustedHistoryIsKept(t *testing.T) {
 	b := newBench(t)
 	b.isUntrusted = true

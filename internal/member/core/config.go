@@ -68,7 +68,7 @@ func (c Config) issuer() module.MemberID {
 
 // Tuning contains the parameters that tests and simulations override. The zero value selects the defaults.
 type Tuning struct {
-	// Timeouts control when a member warns about another member or votes to drop a pending member (spec M3).
+	// Timeouts control when a member warns about another member or votes to drop a pending member (spec membership-3).
 	Timeouts membership.Timeouts
 
 	// Heartbeat, ProposalLifetime, KeepEntries and KeepTime are described in replica.Config.

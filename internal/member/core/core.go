@@ -317,11 +317,11 @@ func (c *Core) Deadline() protocols.Time {
 }
 
 // IsTrusted reports whether the state is known to be genuine. For a node that joined or was restored, that's the case
-// once the invitation's committee or a successor has certified the state (spec R11). Until then, former members could
-// have forged all of it, including the keys, so services don't run.
+// once the invitation's committee or a successor has certified the state (spec replica-11). Until then, former members
+// could have forged all of it, including the keys, so services don't run.
 func (c *Core) IsTrusted() bool { return c.Replica.IsTrusted() }
 
-// Waits returns everything this member is waiting for (spec R10).
+// Waits returns everything this member is waiting for (spec replica-10).
 func (c *Core) Waits(now protocols.Time) []module.Wait {
 	waits := c.Replica.Status(now).Waits
 	if c.sessions != nil {

@@ -8,6 +8,4 @@
 // A [Core] doesn't do any I/O. Its caller, the driver, supplies the inputs and carries out the returned [Effects]. A
 // real member and the simulator are both drivers, and follow the steps in package drive. They call [Core.Tick] after
 // each batch of inputs and whenever the clock reaches [Core.Deadline].
-//
-// The rules cited here are in docs/spec: see signer.md, keys.md, membership.md and replica.md.
 package core

@@ -11,7 +11,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestProtectedKeyObeysPauses checks rules G14 and G17, with a payload that enters the log in several parts.
+// TestProtectedKeyObeysPauses checks rules signer-14 and signer-17, with a payload that enters the log in several
+// parts.
 func TestProtectedKeyObeysPauses(t *testing.T) {
 	f := newFederation(t, 2)
 	f.Run(30_000)
@@ -38,7 +39,7 @@ func TestProtectedKeyObeysPauses(t *testing.T) {
 	}
 }
 
-// TestPauseTakesBackAVoteForABinding checks rule G17. There's never a point when three of the four members are
+// TestPauseTakesBackAVoteForABinding checks rule signer-17. There's never a point when three of the four members are
 // unpaused, so an ordinary key wouldn't sign anything and would ask the validators again afterward.
 func TestPauseTakesBackAVoteForABinding(t *testing.T) {
 	level.Need(t, level.CI)

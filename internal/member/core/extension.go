@@ -21,7 +21,7 @@ type Extension interface {
 	// LacksBlocks is described in membership.Condition.
 	LacksBlocks() bool
 
-	// IsExempt reports whether a task is still signed while the member is paused (spec G17).
+	// IsExempt reports whether a task is still signed while the member is paused (spec signer-17).
 	IsExempt(module.Signer, module.SigningTask) bool
 
 	// RecoveryRevision increases whenever the data added by AddToRecovery changes.

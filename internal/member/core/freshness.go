@@ -11,7 +11,7 @@ import (
 // milliseconds.
 const quietTime protocols.Time = 5_000
 
-// A freshness tracks whether the state is recent enough to sign with (spec K11).
+// A freshness tracks whether the state is recent enough to sign with (spec keys-11).
 //
 // After a restart, the stored state may be missing decisions made while the member was down, such as a key retirement.
 // The member therefore doesn't sign until it's current, meaning that the log has applied a command from this process,
@@ -51,7 +51,7 @@ func (c *Core) updateFreshness(now protocols.Time) {
 	}
 
 	// Without a quorum, this member will never become current. Fall back to the stored state so that majority keys can
-	// still sign (spec K11), unless the member was restored and its database is known to be lost or old.
+	// still sign (spec keys-11), unless the member was restored and its database is known to be lost or old.
 	quietAt := f.quietSince + quietTime
 	f.usesStoredState = now >= quietAt && !c.Replica.IsRestored()
 	if now < quietAt {

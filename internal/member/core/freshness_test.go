@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestMajorityKeyWithoutAQuorum checks rules K10 and K11 with a 3-of-5 key. The log needs four members.
+// TestMajorityKeyWithoutAQuorum checks rules keys-10 and keys-11 with a 3-of-5 key. The log needs four members.
 func TestMajorityKeyWithoutAQuorum(t *testing.T) {
 	level.Need(t, level.CI)
 	f := newFederation(t, 5)

@@ -4,13 +4,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// isBlockedByPause reports whether a signing task is blocked because this member is paused (spec G17). Every task goes
-// through this check before it reaches the key shares.
+// isBlockedByPause reports whether a signing task is blocked because this member is paused (spec signer-17). Every task
+// goes through this check before it reaches the key shares.
 func (c *Core) isBlockedByPause(r *reactor, task module.SigningTask) bool {
 	if !c.isPaused() {
 		return false
 	}
-	// The keys reactor is exempt, since it only signs the proofs that make new keys usable (spec K6).
+	// The keys reactor is exempt, since it only signs the proofs that make new keys usable (spec keys-6).
 	return r.signer != c.keysReactor && !c.cfg.Extension.IsExempt(r.signer, task)
 }
 

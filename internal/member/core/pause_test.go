@@ -46,7 +46,7 @@ func (f *federation) setPaused(i int, isPaused bool) {
 	f.Run(10_000)
 }
 
-// TestPauseStopsRequestsAndModulesButNotKeyProofs checks rule G17 in a federation without a wallet.
+// TestPauseStopsRequestsAndModulesButNotKeyProofs checks rule signer-17 in a federation without a wallet.
 func TestPauseStopsRequestsAndModulesButNotKeyProofs(t *testing.T) {
 	stamps := []*stamp{{Module: pause.New()}, {Module: pause.New()}}
 	f := newFederation(t, 2, func(i int) module.Instance {

@@ -31,8 +31,8 @@ type reactor struct {
 	// lazyPrefix is the key prefix of the module's lazily loaded records, which are stored under their keys unchanged.
 	lazyPrefix string
 
-	// running is set on the first Tick at which the state is trusted (spec R11). The reactor doesn't get any input
-	// before then.
+	// running is set on the first Tick at which the state is trusted (spec replica-11). The reactor doesn't get any
+	// input before then.
 	running bool
 
 	// missed is the set of peers whose messages deliver dropped because the reactor wasn't running yet.
@@ -168,7 +168,7 @@ func (c *Core) fromReactor(now protocols.Time, r *reactor, fx module.Effects, ou
 	}
 }
 
-// signers returns the running reactors that sign. It returns nil while this member is catching up (spec K11).
+// signers returns the running reactors that sign. It returns nil while this member is catching up (spec keys-11).
 func (c *Core) signers() []*reactor {
 	if c.IsCatchingUp() {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Wait reasons for signing tasks (spec R10).
+// Wait reasons for signing tasks (spec replica-10).
 const (
 	WaitShare   = "key_share"       // this member doesn't have its key share yet
 	WaitSigners = "signers"         // too few members have contributed to the signature
@@ -23,7 +23,7 @@ const (
 
 // A sessions value runs one committee's signing sessions, keeping them in sync with the signing tasks listed by the
 // modules' reactors. Shares and signer indices change with each committee, so all sessions and nonces are dropped at a
-// handover (spec M6).
+// handover (spec membership-6).
 //
 // Each message is a 4-byte committee number followed by a message from package sign. A number on its own announces that
 // the sender has reached that committee, and asks the receiver to resend whatever the sender dropped before then.
@@ -247,7 +247,7 @@ func (c *Core) updateSessions(now protocols.Time, out *Effects) {
 	}
 
 	if c.sessions != nil {
-		// Do this even while the replica is behind, because a signing task must end at its deadline (spec G5).
+		// Do this even while the replica is behind, because a signing task must end at its deadline (spec signer-5).
 		c.fromSessions(now, c.sessions.update(now, c.signers()), out)
 		c.fromSessions(now, c.sessions.machine.Tick(now), out)
 	}

@@ -23,9 +23,10 @@ func (d Dir) IsNearlyFull() bool {
 	return false
 }
 
-// ExceedsDiskQuota keeps a single proposer from filling the disk with approved requests (spec G19). It reports whether
-// added, the number of bytes that proposer's requests have appended to the approval log, exceeds the free space left
-// above ReservedBytes. added is capped at the log's current size, since the operator may have moved lines elsewhere.
+// ExceedsDiskQuota keeps a single proposer from filling the disk with approved requests (spec signer-19). It reports
+// whether added, the number of bytes that proposer's requests have appended to the approval log, exceeds the free space
+// left above ReservedBytes. added is capped at the log's current size, since the operator may have moved lines
+// elsewhere.
 func (d Dir) ExceedsDiskQuota(added uint64) bool {
 	info, err := os.Stat(d.path(approvalsFile))
 	if err != nil {
@@ -40,8 +41,8 @@ func (d Dir) ExceedsDiskQuota(added uint64) bool {
 	return ReservedBytes+logged > free
 }
 
-// SaveApprovals appends complete lines to the approval log (spec G19) and returns once they're on disk. It reopens the
-// file on each call, so the operator can rename it at any time. It isn't safe for concurrent use.
+// SaveApprovals appends complete lines to the approval log (spec signer-19) and returns once they're on disk. It
+// reopens the file on each call, so the operator can rename it at any time. It isn't safe for concurrent use.
 func (d Dir) SaveApprovals(lines []byte) (err error) {
 	f, err := os.OpenFile(d.path(approvalsFile), os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {

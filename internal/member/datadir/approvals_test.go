@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestApprovalsSurviveATornLineAndARename checks rule G19.
+// TestApprovalsSurviveATornLineAndARename checks rule signer-19.
 func TestApprovalsSurviveATornLineAndARename(t *testing.T) {
 	d := Dir(t.TempDir())
 	if err := errors.Join(

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestCardWithAnOutdatedRefundAddressIsNoticed checks rule B13.
+// TestCardWithAnOutdatedRefundAddressIsNoticed checks rule bonds-13.
 func TestCardWithAnOutdatedRefundAddressIsNoticed(t *testing.T) {
 	const phrase = "a passphrase for a test"
 	var network peering.Network

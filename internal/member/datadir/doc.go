@@ -25,6 +25,4 @@
 //	unneeded.json     pools only: public files awaiting deletion
 //	history/          pools only: recent transactions for the payment history; fetched again if they're lost
 //	api.sock          API socket, while the member is serving it
-//
-// The rules cited here are in docs/spec/consensus.md, docs/spec/signer.md and docs/spec/replica.md.
 package datadir

@@ -13,7 +13,7 @@ import (
 const pausedFile = "paused.txt"
 
 // A PauseMark is a copy of the member's pause setting. It's stored outside the database so that losing the database
-// doesn't unpause the member (spec G17).
+// doesn't unpause the member (spec signer-17).
 type PauseMark struct {
 	Paused bool
 	Reason string // unvalidated, so it may be corrupt

@@ -11,7 +11,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
-// ErrRolledBack means that a peer presented one of this member's own votes that's missing from its database (spec A10).
+// ErrRolledBack means that a peer presented one of this member's own votes that's missing from its database
+// (spec consensus-10).
 var ErrRolledBack = hint.New("its database is an old copy, so it must rejoin",
 	"make sure no other copy of this node is running, then run 'frostfed join --restored'; "+
 		"see step 3 of Restore in docs/operations/recover.md")

@@ -142,8 +142,8 @@ func TestDeferredRecordsAreWrittenWithTheNextCommit(t *testing.T) {
 	}
 }
 
-// TestOneRecordAnywhereInABatchForcesTheCommit checks rule A9. A member's own vote is followed by its peers' votes,
-// which are deferred. The virtual clock keeps the timer from committing instead.
+// TestOneRecordAnywhereInABatchForcesTheCommit checks rule consensus-9. A member's own vote is followed by its peers'
+// votes, which are deferred. The virtual clock keeps the timer from committing instead.
 func TestOneRecordAnywhereInABatchForcesTheCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		keys := []string{"first", "middle", "last"}

@@ -20,8 +20,8 @@ const tagGeneration = "frostfed/v1/keys/generation"
 // noBlob is the zero hash, which represents a blob that doesn't exist yet.
 var noBlob module.Hash
 
-// A ceremony is a single attempt to generate a key. In a reconfiguration, it also reshares all live keys (spec K2, K3).
-// If it skips participants, it reshares its own key to include them (spec K13).
+// A ceremony is a single attempt to generate a key. In a reconfiguration, it also reshares all live keys (spec keys-2,
+// keys-3). If it skips participants, it reshares its own key to include them (spec keys-13).
 type ceremony struct {
 	number  uint64
 	request KeygenRequest
@@ -35,7 +35,7 @@ type ceremony struct {
 	participants []dkg.Member
 
 	// skipped lists the participants that an application key doesn't wait for, in the order they were skipped.
-	// restarts counts how often that list has changed. Only Module.skip sets them, on a new ceremony (spec K12).
+	// restarts counts how often that list has changed. Only Module.skip sets them, on a new ceremony (spec keys-12).
 	skipped  []module.MemberID
 	restarts uint32
 
@@ -44,7 +44,7 @@ type ceremony struct {
 	public []byte
 
 	// sessions lists a reconfiguration's resharing sessions, which cover each live key exactly once. An application
-	// key only has a session if participants are skipped, and only once it has been generated (spec K13).
+	// key only has a session if participants are skipped, and only once it has been generated (spec keys-13).
 	sessions []*session
 }
 
@@ -71,7 +71,7 @@ func (c *ceremony) belongsTo(change membership.Reconfiguration) bool {
 	return c.isReconfiguration() && c.reconfiguration == change.Number
 }
 
-// isComplete reports whether every participant has a verified share of every key (spec K5, K13).
+// isComplete reports whether every participant has a verified share of every key (spec keys-5, keys-13).
 func (c *ceremony) isComplete() bool {
 	return c.record != noBlob && !slices.ContainsFunc(c.sessions, func(s *session) bool { return !s.isComplete() })
 }
@@ -91,7 +91,8 @@ func (c *ceremony) context(view module.View) evidence.Ceremony {
 }
 
 // generationID returns the ID that participants derive their secrets from. It covers the key's name and options,
-// because a ceremony number can be reused after a rollback and two different keys must never share a secret (spec K1).
+// because a ceremony number can be reused after a rollback and two different keys must never share a secret
+// (spec keys-1).
 func (c *ceremony) generationID(view module.View) module.Hash {
 	id := c.context(view).ID()
 	return module.Sum(tagGeneration, slices.Concat(id[:], codec.Write(c.request.layout)))
@@ -108,7 +109,7 @@ func (c *ceremony) generationParams(view module.View) dkg.Params {
 }
 
 // startReconfiguration starts the ceremony for a committee change, replacing any running ceremony. If that interrupts
-// the creation of an application key, the key stays at the front of the queue (spec K7).
+// the creation of an application key, the key stays at the front of the queue (spec keys-7).
 func (m *Module) startReconfiguration(env module.Env, change membership.Reconfiguration) {
 	m.start(env, &ceremony{
 		request:         KeygenRequest{Name: fmt.Sprint(TreasuryPrefix, env.Committee().Number+1), Suite: Bitcoin},
@@ -159,7 +160,7 @@ func (m *Module) applyKeyRecord(env module.Env, s directOp) error {
 	c.record = env.PutBlob(result.encode())
 	c.public = bytes.Clone(key.Public)
 
-	// The skipped participants don't have shares yet, so the key can't go live until it's reshared (spec K13).
+	// The skipped participants don't have shares yet, so the key can't go live until it's reshared (spec keys-13).
 	if len(c.skipped) > 0 {
 		c.sessions = []*session{{threshold: params.Threshold}}
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestFoundersMakeTheFirstTreasuryKey checks rule K2: setup is a reconfiguration, and it generates a working key.
+// TestFoundersMakeTheFirstTreasuryKey checks rule keys-2: setup is a reconfiguration, and it generates a working key.
 func TestFoundersMakeTheFirstTreasuryKey(t *testing.T) {
 	sizes := []int{2, 3, 4}
 	if level.AtLeast(level.Long) {
@@ -38,8 +38,8 @@ func TestFoundersMakeTheFirstTreasuryKey(t *testing.T) {
 	}
 }
 
-// TestDifferentKeysDifferAcrossBranchesOfTheLog checks rule K1. After a rollback, the same members can reuse a ceremony
-// number for a different key. If the result were the same, an application key could spend from the treasury.
+// TestDifferentKeysDifferAcrossBranchesOfTheLog checks rule keys-1. After a rollback, the same members can reuse a
+// ceremony number for a different key. If the result were the same, an application key could spend from the treasury.
 func TestDifferentKeysDifferAcrossBranchesOfTheLog(t *testing.T) {
 	branches := []struct {
 		module   string
@@ -65,8 +65,8 @@ func TestDifferentKeysDifferAcrossBranchesOfTheLog(t *testing.T) {
 	}
 }
 
-// TestKeysOfAllSuitesOutliveAllFounders checks rule K3: every founder is replaced in turn, and the last committee signs
-// under the same public keys and chain codes.
+// TestKeysOfAllSuitesOutliveAllFounders checks rule keys-3: every founder is replaced in turn, and the last committee
+// signs under the same public keys and chain codes.
 func TestKeysOfAllSuitesOutliveAllFounders(t *testing.T) {
 	level.Need(t, level.CI)
 	founders := 3
@@ -95,8 +95,8 @@ func TestKeysOfAllSuitesOutliveAllFounders(t *testing.T) {
 	}
 }
 
-// TestJoinMakesAFreshKey checks rules K2 and K6: a join alone produces a new treasury key, which becomes the current
-// one.
+// TestJoinMakesAFreshKey checks rules keys-2 and keys-6: a join alone produces a new treasury key, which becomes the
+// current one.
 func TestJoinMakesAFreshKey(t *testing.T) {
 	c := createFederation(t, 4)
 	old, _ := c.witness().state.Treasury()
@@ -114,8 +114,8 @@ func TestJoinMakesAFreshKey(t *testing.T) {
 	}
 }
 
-// TestKeyRecordOfAnotherCeremonyIsRefused checks rule K2: a faulty member cannot pass off an old key as the fresh key,
-// even if the participants are the same.
+// TestKeyRecordOfAnotherCeremonyIsRefused checks rule keys-2: a faulty member cannot pass off an old key as the fresh
+// key, even if the participants are the same.
 func TestKeyRecordOfAnotherCeremonyIsRefused(t *testing.T) {
 	level.Need(t, level.CI)
 	s := newStage(t)
@@ -129,7 +129,8 @@ func TestKeyRecordOfAnotherCeremonyIsRefused(t *testing.T) {
 	s.want("a record of a future ceremony", s.apply(0, replayed.encode()), ErrStale)
 }
 
-// TestDepartingMemberSeesWhoBlocks checks rule K2: a departing member observes the key generation without taking part.
+// TestDepartingMemberSeesWhoBlocks checks rule keys-2: a departing member observes the key generation without taking
+// part.
 func TestDepartingMemberSeesWhoBlocks(t *testing.T) {
 	level.Need(t, level.CI)
 	c := createFederation(t, 5)
@@ -145,7 +146,7 @@ func TestDepartingMemberSeesWhoBlocks(t *testing.T) {
 	c.wantMembers(0, 1, 2, 3)
 }
 
-// TestNodeThatOpensACeremonyLateGetsItsMessages checks rule K2: peers resend on request, without a new connection.
+// TestNodeThatOpensACeremonyLateGetsItsMessages checks rule keys-2: peers resend on request, without a new connection.
 func TestNodeThatOpensACeremonyLateGetsItsMessages(t *testing.T) {
 	c := createFederation(t, 4)
 	var held []drivetest.Event
@@ -167,7 +168,7 @@ func TestNodeThatOpensACeremonyLateGetsItsMessages(t *testing.T) {
 	c.waitUsable("late")
 }
 
-// TestNoResendIsRequestedWithoutALoss checks rule K2. A resend request would make every peer send its dealing
+// TestNoResendIsRequestedWithoutALoss checks rule keys-2. A resend request would make every peer send its dealing
 // twice.
 func TestNoResendIsRequestedWithoutALoss(t *testing.T) {
 	c := createFederation(t, 4)
@@ -183,8 +184,8 @@ func TestNoResendIsRequestedWithoutALoss(t *testing.T) {
 	c.waitUsable("prompt")
 }
 
-// TestDeliveryDoesNotDependOnPendingMembers checks rule K2: with one member down, a silent pending member can't block
-// delivery of the other dealings, so it's the only one reported.
+// TestDeliveryDoesNotDependOnPendingMembers checks rule keys-2: with one member down, a silent pending member can't
+// block delivery of the other dealings, so it's the only one reported.
 func TestDeliveryDoesNotDependOnPendingMembers(t *testing.T) {
 	c := createFederation(t, 4)
 	c.stop(3)
@@ -192,7 +193,8 @@ func TestDeliveryDoesNotDependOnPendingMembers(t *testing.T) {
 	c.waitUntilAwaited(4)
 }
 
-// TestEchoesAreRestoredFromDisk checks rule K2: a node that restarts alone still knows whose dealings it has delivered.
+// TestEchoesAreRestoredFromDisk checks rule keys-2: a node that restarts alone still knows whose dealings it has
+// delivered.
 func TestEchoesAreRestoredFromDisk(t *testing.T) {
 	c := createFederation(t, 4)
 	c.stop(3)
@@ -205,8 +207,8 @@ func TestEchoesAreRestoredFromDisk(t *testing.T) {
 	c.waitUntilAwaited(3)
 }
 
-// TestRequestsToResendAreLimited checks rule K2: only a few of a flood of requests are answered, but the last one isn't
-// lost.
+// TestRequestsToResendAreLimited checks rule keys-2: only a few of a flood of requests are answered, but the last one
+// isn't lost.
 func TestRequestsToResendAreLimited(t *testing.T) {
 	c := createFederation(t, 4)
 	c.stop(3)
@@ -234,8 +236,8 @@ func TestRequestsToResendAreLimited(t *testing.T) {
 	}
 }
 
-// TestCeremoniesSurviveCrashes checks rules K2 and K9: nodes crash mid-batch during setup and during a join. No node
-// contradicts itself, and the reactors leave nothing on disk afterward.
+// TestCeremoniesSurviveCrashes checks rules keys-2 and keys-9: nodes crash mid-batch during setup and during a join. No
+// node contradicts itself, and the reactors leave nothing on disk afterward.
 func TestCeremoniesSurviveCrashes(t *testing.T) {
 	level.Need(t, level.CI)
 	seeds := level.Pick[uint64](2, 2, 50)
@@ -287,7 +289,7 @@ func TestCeremoniesSurviveCrashes(t *testing.T) {
 	}
 }
 
-// TestNewKeyIsUsableOnlyAfterItHasSigned checks rule K6.
+// TestNewKeyIsUsableOnlyAfterItHasSigned checks rule keys-6.
 func TestNewKeyIsUsableOnlyAfterItHasSigned(t *testing.T) {
 	s := newStage(t)
 	s.complete()
@@ -317,7 +319,7 @@ func TestNewKeyIsUsableOnlyAfterItHasSigned(t *testing.T) {
 	s.wantIgnored("a forged proof for a usable key", 0, forged.encode())
 }
 
-// TestApplicationKeyNeedsItsProofToo checks rule K6, including across a handover.
+// TestApplicationKeyNeedsItsProofToo checks rule keys-6, including across a handover.
 func TestApplicationKeyNeedsItsProofToo(t *testing.T) {
 	c := createFederation(t, 2)
 	c.muteSigning = true
@@ -334,7 +336,7 @@ func TestApplicationKeyNeedsItsProofToo(t *testing.T) {
 	c.waitUsable("ssh")
 }
 
-// TestEachNewKeyNeedsItsOwnProof has two keys waiting for their proofs, and proves only the newer one (spec K6).
+// TestEachNewKeyNeedsItsOwnProof has two keys waiting for their proofs, and proves only the newer one (spec keys-6).
 func TestEachNewKeyNeedsItsOwnProof(t *testing.T) {
 	c := createFederation(t, 2)
 	c.muteSigning = true
@@ -369,7 +371,7 @@ func TestEachNewKeyNeedsItsOwnProof(t *testing.T) {
 }
 
 // TestChallengeCoversFederationSuiteAndKey pins the message that a new key signs. Nodes that computed it differently
-// would disagree about which keys are usable (spec K6).
+// would disagree about which keys are usable (spec keys-6).
 func TestChallengeCoversFederationSuiteAndKey(t *testing.T) {
 	s := newStage(t)
 	for _, key := range s.state.Keys() {
@@ -380,7 +382,7 @@ func TestChallengeCoversFederationSuiteAndKey(t *testing.T) {
 	}
 }
 
-// TestChainCodeDependsOnFederationAndKeyAlone checks rule K6.
+// TestChainCodeDependsOnFederationAndKeyAlone checks rule keys-6.
 func TestChainCodeDependsOnFederationAndKeyAlone(t *testing.T) {
 	s := newStage(t)
 	key, _ := s.state.Key("treasury/1")
@@ -392,7 +394,7 @@ func TestChainCodeDependsOnFederationAndKeyAlone(t *testing.T) {
 	}
 }
 
-// TestTwoProposalsForOneNameGiveOneKey checks rule K7.
+// TestTwoProposalsForOneNameGiveOneKey checks rule keys-7.
 func TestTwoProposalsForOneNameGiveOneKey(t *testing.T) {
 	c := createFederation(t, 2)
 	first := c.open(c.node(0), Name, NewKeyProposal("bridge", Bitcoin, Options{}))
@@ -418,7 +420,8 @@ func TestTwoProposalsForOneNameGiveOneKey(t *testing.T) {
 	}
 }
 
-// TestReconfigurationInterruptsNewKeys checks rule K7: the new committee generates the queued keys afterward, in order.
+// TestReconfigurationInterruptsNewKeys checks rule keys-7: the new committee generates the queued keys afterward, in
+// order.
 func TestReconfigurationInterruptsNewKeys(t *testing.T) {
 	level.Need(t, level.CI)
 	c := createFederation(t, 4)
@@ -436,7 +439,7 @@ func TestReconfigurationInterruptsNewKeys(t *testing.T) {
 	}
 }
 
-// TestMemberThatBlocksANewKeyIsRemoved checks rule K7: the member participates in the log, but not in the ceremony.
+// TestMemberThatBlocksANewKeyIsRemoved checks rule keys-7: the member participates in the log, but not in the ceremony.
 func TestMemberThatBlocksANewKeyIsRemoved(t *testing.T) {
 	level.Need(t, level.CI)
 	c := createFederation(t, 5)
@@ -451,7 +454,7 @@ func TestMemberThatBlocksANewKeyIsRemoved(t *testing.T) {
 	c.wantMembers(0, 1, 2, 3)
 }
 
-// TestMemberThatCheatsInANewKeyIsRemoved checks rule K7: the evidence gets the member removed without waiting for a
+// TestMemberThatCheatsInANewKeyIsRemoved checks rule keys-7: the evidence gets the member removed without waiting for a
 // timeout.
 func TestMemberThatCheatsInANewKeyIsRemoved(t *testing.T) {
 	level.Need(t, level.CI)
@@ -474,7 +477,7 @@ func TestMemberThatCheatsInANewKeyIsRemoved(t *testing.T) {
 	c.wantMembers(0, 1, 2, 3)
 }
 
-// TestUpgradeRestartsAnIncompleteCeremony checks rules K7 and U2.
+// TestUpgradeRestartsAnIncompleteCeremony checks rules keys-7 and upgrades-2.
 func TestUpgradeRestartsAnIncompleteCeremony(t *testing.T) {
 	s := newStage(t)
 	s.deal(0, 0, 1)

@@ -15,14 +15,14 @@ type CeremonyStarted struct {
 	// Participants are the nodes that receive shares.
 	Participants []module.MemberID
 
-	// Skipped lists the participants that the ceremony doesn't wait for (spec K12).
+	// Skipped lists the participants that the ceremony doesn't wait for (spec keys-12).
 	Skipped []module.MemberID
 
 	// Inherited is the number of keys being reshared to the participants.
 	Inherited int
 }
 
-// DealerConvicted reports that a complaint proved a dealing to be invalid (spec K4).
+// DealerConvicted reports that a complaint proved a dealing to be invalid (spec keys-4).
 type DealerConvicted struct {
 	Ceremony uint64
 	Dealer   module.MemberID
@@ -31,8 +31,8 @@ type DealerConvicted struct {
 // KeyCreated reports that a key has become live. It isn't usable yet.
 type KeyCreated struct{ Key Key }
 
-// KeyUsable reports that the committee has signed with a new key (spec K6).
+// KeyUsable reports that the committee has signed with a new key (spec keys-6).
 type KeyUsable struct{ Key Key }
 
-// KeyRetired reports that the operators have retired a key (spec K8).
+// KeyRetired reports that the operators have retired a key (spec keys-8).
 type KeyRetired struct{ Key Key }

@@ -15,7 +15,8 @@ const (
 	allCeremonies uint64 = math.MaxUint64
 )
 
-// lostVotes tracks the ceremonies in which this node may have cast votes that it no longer has a record of (spec K2).
+// lostVotes tracks the ceremonies in which this node may have cast votes that it no longer has a record of
+// (spec keys-2).
 //
 // Echo broadcast assumes that an honest node echoes only one value per broadcast. A node restored from a backup may
 // have lost track of its echoes, so it doesn't echo other senders in any ceremony that could have started before the
@@ -59,7 +60,8 @@ func (f *lostVotes) update(isRestored bool, newest uint64, out *module.Effects) 
 }
 
 // mustSkipEchoes reports whether this node must not echo other senders in a ceremony, because it might contradict a
-// forgotten echo (spec K2). Two-member committees are exempt: they need both echoes, and the other member remembers.
+// forgotten echo (spec keys-2). Two-member committees are exempt: they need both echoes, and the other member
+// remembers.
 func (f *lostVotes) mustSkipEchoes(ceremony uint64, committee module.Committee) bool {
 	return ceremony <= f.last && len(committee.Members) > 2
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestKeyGenerationEndsWithOneRestoredMember checks rule K2, and its exemption for small committees.
+// TestKeyGenerationEndsWithOneRestoredMember checks rule keys-2, and its exemption for small committees.
 func TestKeyGenerationEndsWithOneRestoredMember(t *testing.T) {
 	for _, n := range []int{2, 4} {
 		c := newCluster(t, n, 1)
@@ -19,8 +19,8 @@ func TestKeyGenerationEndsWithOneRestoredMember(t *testing.T) {
 	}
 }
 
-// TestRestoredMembersEchoOnlyInLaterCeremonies checks rule K2. Two out of four members can't deliver on their own, so
-// the ceremony reveals whether the restored members echo.
+// TestRestoredMembersEchoOnlyInLaterCeremonies checks rule keys-2. Two out of four members can't deliver on their own,
+// so the ceremony reveals whether the restored members echo.
 func TestRestoredMembersEchoOnlyInLaterCeremonies(t *testing.T) {
 	c := createFederation(t, 4)
 	c.members[0].isRestored, c.members[1].isRestored = true, true
@@ -41,7 +41,7 @@ func TestRestoredMembersEchoOnlyInLaterCeremonies(t *testing.T) {
 }
 
 // TestEchoesStayBarredAcrossRestoresAndRestarts restores a node twice and restarts it after every step. A backup's
-// state can be several ceremonies behind, so all echoes are barred until the node has caught up (spec K2).
+// state can be several ceremonies behind, so all echoes are barred until the node has caught up (spec keys-2).
 func TestEchoesStayBarredAcrossRestoresAndRestarts(t *testing.T) {
 	const lastChecked = 9
 	steps := []struct {
@@ -80,8 +80,8 @@ func TestEchoesStayBarredAcrossRestoresAndRestarts(t *testing.T) {
 	}
 }
 
-// TestOnlyAPairEchoesAfterARestore checks rule K2. With three honest members, a second echo would let a pending member
-// deliver two dealings to the restored one, and then get it convicted for signing both results.
+// TestOnlyAPairEchoesAfterARestore checks rule keys-2. With three honest members, a second echo would let a pending
+// member deliver two dealings to the restored one, and then get it convicted for signing both results.
 func TestOnlyAPairEchoesAfterARestore(t *testing.T) {
 	members := []module.MemberID{"a", "b", "c", "d"}
 	votes := lostVotes{last: allCeremonies}

@@ -28,7 +28,7 @@ type message struct {
 	body     []byte
 }
 
-// lostStateBody announces that the sender was restored and won't echo other nodes in this ceremony (spec K2).
+// lostStateBody announces that the sender was restored and won't echo other nodes in this ceremony (spec keys-2).
 const lostStateBody = "\x00"
 
 func (m *message) layout(c *codec.Codec) {
@@ -36,7 +36,7 @@ func (m *message) layout(c *codec.Codec) {
 	c.Rest(&m.body)
 }
 
-// A generation is this node's key generation state for one ceremony. It runs dkg on top of echo (spec K2).
+// A generation is this node's key generation state for one ceremony. It runs dkg on top of echo (spec keys-2).
 type generation struct {
 	context evidence.Ceremony
 	peers   []*peer // the other members and participants
@@ -121,8 +121,8 @@ func (r *Reactor) openGeneration(local module.Local, out *module.Effects) (*gene
 			g.peers = append(g.peers, &peer{id: node, budget: budget})
 			g.reportRestore(node, out)
 		}
-		// If the peer joined the ceremony before we did, it has to resend the messages we dropped (spec M6). It finds
-		// out about any other loss, such as a restart of this node, through PeerUp.
+		// If the peer joined the ceremony before we did, it has to resend the messages we dropped (spec membership-6).
+		// It finds out about any other loss, such as a restart of this node, through PeerUp.
 		if r.lastDropped[node] >= c.number {
 			g.requestResend(node, out)
 		}
@@ -221,7 +221,7 @@ func (g *generation) advance(now protocols.Time, out *module.Effects) protocols.
 
 // scheduleSubmission decides when this member submits the key record, and returns the next deadline. The record is
 // large and the log only needs one copy, so members take turns: one submits immediately, and the number of submitters
-// doubles with each timeout (spec K2).
+// doubles with each timeout (spec keys-2).
 func (r *Reactor) scheduleSubmission(local module.Local, g *generation) protocols.Time {
 	if g.maySubmit || g.machine.Record() == nil {
 		return protocols.Never

@@ -20,7 +20,7 @@ const Bitcoin Suite = 0
 // isSupported reports whether keys can be generated for suite. Suite.Valid only covers RFC 9591 ciphersuites.
 func isSupported(suite Suite) bool { return suite == Bitcoin || suite.Valid() }
 
-// A Kind determines what a key may sign (spec K1).
+// A Kind determines what a key may sign (spec keys-1).
 type Kind uint8
 
 const (
@@ -40,7 +40,7 @@ func (k Kind) String() string {
 	return "application"
 }
 
-// Options are set when an application key is created and never change (spec K10). Treasury keys use the zero value.
+// Options are set when an application key is created and never change (spec keys-10). Treasury keys use the zero value.
 type Options struct {
 	// Majority lowers the key's threshold from two-thirds of the committee to more than half.
 	Majority bool
@@ -67,7 +67,7 @@ const TreasuryPrefix = "treasury/"
 
 // A Key is the public part of a threshold key. Only Usable, Retired, Record and Position ever change.
 type Key struct {
-	// Name is unique and never reused (spec K8).
+	// Name is unique and never reused (spec keys-8).
 	Name  string
 	Kind  Kind
 	Suite Suite
@@ -76,7 +76,7 @@ type Key struct {
 	// Public is the public key in its suite's encoding. For a Bitcoin key, that's a 33-byte compressed point.
 	Public []byte
 
-	// ChainCode is the BIP 32 chain code for a Bitcoin key, or zero for other suites (spec K6).
+	// ChainCode is the BIP 32 chain code for a Bitcoin key, or zero for other suites (spec keys-6).
 	ChainCode [32]byte
 
 	// Committee is the number of the first committee that held the key. Resharing doesn't invalidate old shares, so a
@@ -84,15 +84,15 @@ type Key struct {
 	Committee uint32
 
 	// Usable is true once the log contains a signature from the key. The key must not be relied on before then (spec
-	// K6).
+	// keys-6).
 	Usable bool
 
 	// Retired is true once the operators have retired the key. A retired treasury key stays live, because anyone can
-	// still pay its addresses (spec K8).
+	// still pay its addresses (spec keys-8).
 	Retired bool
 
-	// Record is the hash of the blob that current committee members compute their shares from (spec K9). A resharing
-	// record covers several keys, and Position is this key's index within it.
+	// Record is the hash of the blob that current committee members compute their shares from (spec keys-9). A
+	// resharing record covers several keys, and Position is this key's index within it.
 	Record   module.Hash
 	Position int
 }

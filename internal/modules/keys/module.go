@@ -74,7 +74,7 @@ type state struct {
 	running *ceremony
 
 	// convicted lists the current committee members that have provably dealt a bad share during a reconfiguration. Any
-	// further dealings from them are rejected (spec K4).
+	// further dealings from them are rejected (spec keys-4).
 	convicted []module.MemberID
 }
 
@@ -172,8 +172,8 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 	return ErrMalformed
 }
 
-// EndEntry starts a ceremony if one is due (spec K7), and notifies the membership module once the next committee has
-// all its shares (spec K5).
+// EndEntry starts a ceremony if one is due (spec keys-7), and notifies the membership module once the next committee
+// has all its shares (spec keys-5).
 func (m *Module) EndEntry(env module.Env) {
 	change, isChanging := m.members.Reconfiguration()
 	switch {
@@ -201,7 +201,7 @@ func (m *Module) OnHandover(env module.Env) {
 func (m *Module) Versions() (oldest, newest uint32) { return 1, 1 }
 
 // Upgrade abandons an incomplete ceremony so that it doesn't mix two versions. EndEntry then restarts it, with nobody
-// skipped (spec U2, K12).
+// skipped (spec upgrades-2, keys-12).
 func (m *Module) Upgrade(module.Env) {
 	if m.running != nil && !m.running.isComplete() {
 		m.running = nil

@@ -15,7 +15,7 @@ import (
 
 // A part is this node's work in one resharing session. It's computed deterministically from the state and the host
 // secret, so the node produces the same direct operations after a restart without storing anything. The exception is
-// the proof for skipped members, which is randomized. The log accepts whichever dealing comes first (spec K13).
+// the proof for skipped members, which is randomized. The log accepts whichever dealing comes first (spec keys-13).
 type part struct {
 	ceremony uint64
 	index    int // session index
@@ -68,7 +68,8 @@ func (r *Reactor) startDealing(local module.Local, s *session, p *part, out *mod
 		return err
 	}
 
-	// Two different proofs for the skipped members must never share a nonce, so each gets fresh randomness (spec D12).
+	// Two different proofs for the skipped members must never share a nonce, so each gets fresh randomness
+	// (spec resharing-12).
 	var aux [32]byte
 	if len(r.state.running.skipped) > 0 {
 		if _, err := io.ReadFull(r.cfg.Rand, aux[:]); err != nil {
@@ -176,7 +177,7 @@ func (j responseJob) run() (response, error) {
 	}
 
 	// Combine verifies the proofs for the skipped members. Without a transcript, this node can't vote or acknowledge,
-	// so the dealer of a bad proof becomes late (spec K13).
+	// so the dealer of a bad proof becomes late (spec keys-13).
 	transcript, err := j.params.Combine(dealings)
 	if invalid, ok := errors.AsType[*reshare.EncryptionError](err); ok {
 		return response{unproven: invalid.Dealers}, nil
@@ -199,7 +200,7 @@ func (j responseJob) run() (response, error) {
 		return r, err
 	}
 
-	// A dealer gave us a bad share. The complaint proves to everyone which dealer it was (spec K4).
+	// A dealer gave us a bad share. The complaint proves to everyone which dealer it was (spec keys-4).
 	msg := directOp{op: opComplaint, ceremony: j.observation.ceremony, session: j.observation.session}
 	msg.body, err = j.params.Complain(dealings, hostSecret[:], aux)
 	if err != nil {
@@ -228,7 +229,7 @@ func (p *part) responseOp(view module.View, s *session, receiver int) []byte {
 		return nil
 	}
 
-	// We only checked our shares in the transcript we computed ourselves, so don't acknowledge any other (spec K5).
+	// We only checked our shares in the transcript we computed ourselves, so don't acknowledge any other (spec keys-5).
 	if !bytes.Equal(view.Blob(s.transcript), r.record) {
 		return nil
 	}

@@ -11,11 +11,11 @@ import (
 )
 
 // Progress is one member's view of the next application key: who it's waiting for, and whether it can be created
-// without them (spec K12). It's only used in the status.
+// without them (spec keys-12). It's only used in the status.
 type Progress struct {
 	Name string
 
-	// AwaitsChange is true if a reconfiguration has to finish first (spec K7). The other fields then describe that
+	// AwaitsChange is true if a reconfiguration has to finish first (spec keys-7). The other fields then describe that
 	// ceremony, which can't skip anyone.
 	AwaitsChange bool
 

@@ -12,7 +12,7 @@ import (
 )
 
 // This file implements key proofs for both the module and the reactor. A new key becomes usable once the log contains a
-// signature from it (spec K6).
+// signature from it (spec keys-6).
 
 const tagChallenge = "frostfed/v1/keys/proof"
 

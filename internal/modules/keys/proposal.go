@@ -12,7 +12,7 @@ import (
 
 const (
 	// MaxKeys is the maximum number of live and queued application keys. NewKey is rejected once it's reached. Treasury
-	// keys don't count, because every membership change adds one (spec K8).
+	// keys don't count, because every membership change adds one (spec keys-8).
 	MaxKeys = 64
 
 	// MaxName is the maximum length of a key name, in bytes.
@@ -37,8 +37,8 @@ type Action uint8
 
 // A proposal either creates a key or retires one.
 const (
-	NewKey Action = iota + 1 // create an application key (spec K7)
-	Retire                   // stop using an application key, or stop relying on an old treasury key (spec K8)
+	NewKey Action = iota + 1 // create an application key (spec keys-7)
+	Retire                   // stop using an application key, or stop relying on an old treasury key (spec keys-8)
 )
 
 // A Proposal is the decoded body of a proposal for this module.
@@ -201,7 +201,7 @@ func (m *Module) decideProposal(env module.Env, motion module.Motion) error {
 
 // MarkRetired marks live[index] as retired and emits [KeyRetired] for each key it marks. live must be sorted oldest
 // first. Retiring a treasury key also retires all older treasury keys, because its holders have shares of those too
-// (spec K8).
+// (spec keys-8).
 func MarkRetired(env module.Env, live []Key, index int) {
 	isTreasury := live[index].Kind == Treasury
 	for i := range live[:index+1] {

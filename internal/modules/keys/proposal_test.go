@@ -21,7 +21,7 @@ func steadyStage(tb testing.TB) *stage {
 	return s
 }
 
-// TestNewKeyMakesOnlyApplicationKeysWithPlainNames checks rule K1.
+// TestNewKeyMakesOnlyApplicationKeysWithPlainNames checks rule keys-1.
 func TestNewKeyMakesOnlyApplicationKeysWithPlainNames(t *testing.T) {
 	s := newStage(t)
 	for _, name := range []string{"a", "7", "treasury", "ca/root-2.pem_", strings.Repeat("x", MaxName)} {
@@ -46,7 +46,7 @@ func TestNewKeyMakesOnlyApplicationKeysWithPlainNames(t *testing.T) {
 	}
 }
 
-// TestOtherOptionsAreAnotherKey checks rule K10: requesting different options is an error rather than a repeated
+// TestOtherOptionsAreAnotherKey checks rule keys-10: requesting different options is an error rather than a repeated
 // approval.
 func TestOtherOptionsAreAnotherKey(t *testing.T) {
 	s := newStage(t)
@@ -61,7 +61,7 @@ func TestOtherOptionsAreAnotherKey(t *testing.T) {
 	}
 }
 
-// TestAllKeysOfASeriesAreProtectedOrNone checks rule K10, regardless of what happened to the earlier key.
+// TestAllKeysOfASeriesAreProtectedOrNone checks rule keys-10, regardless of what happened to the earlier key.
 func TestAllKeysOfASeriesAreProtectedOrNone(t *testing.T) {
 	inSeries := map[string]bool{
 		"pay": true, "pay/2": true, "pay/02": true, "pay/1/2": true,
@@ -102,8 +102,8 @@ func TestAllKeysOfASeriesAreProtectedOrNone(t *testing.T) {
 	}
 }
 
-// TestOnlyApplicationKeysCountTowardsTheLimit checks rule K8: membership changes can't use up the limit on application
-// keys.
+// TestOnlyApplicationKeysCountTowardsTheLimit checks rule keys-8: membership changes can't use up the limit on
+// application keys.
 func TestOnlyApplicationKeysCountTowardsTheLimit(t *testing.T) {
 	s := steadyStage(t)
 	for committee := 3; committee <= 2*MaxKeys; committee++ {
@@ -117,7 +117,7 @@ func TestOnlyApplicationKeysCountTowardsTheLimit(t *testing.T) {
 	s.want("NewKey after Retire", s.proposal(9, NewKeyProposal("more", Bitcoin, Options{})), nil)
 }
 
-// TestRetireIsRefusedForKeysInUse checks rule K8.
+// TestRetireIsRefusedForKeysInUse checks rule keys-8.
 func TestRetireIsRefusedForKeysInUse(t *testing.T) {
 	s := steadyStage(t)
 	s.want("Retire of an unknown key", s.proposal(9, RetireProposal("nothing")), ErrUnknown)
@@ -130,7 +130,8 @@ func TestRetireIsRefusedForKeysInUse(t *testing.T) {
 	s.want("Retire again", s.proposal(10, RetireProposal("treasury/1")), module.ErrDecided)
 }
 
-// TestApplicationKeyRetiresDuringAChange checks rule K8: an absent member holds up the change, but not the retirement.
+// TestApplicationKeyRetiresDuringAChange checks rule keys-8: an absent member holds up the change, but not the
+// retirement.
 func TestApplicationKeyRetiresDuringAChange(t *testing.T) {
 	c := createFederation(t, 3)
 	c.newKey("a", Bitcoin)
@@ -143,7 +144,7 @@ func TestApplicationKeyRetiresDuringAChange(t *testing.T) {
 	c.mustSign(c.waitUsable("b"))
 }
 
-// TestRetiredTreasuryKeyIsInherited checks rule K8: later committees can still sweep what is paid to it.
+// TestRetiredTreasuryKeyIsInherited checks rule keys-8: later committees can still sweep what is paid to it.
 func TestRetiredTreasuryKeyIsInherited(t *testing.T) {
 	c := createFederation(t, 2)
 	c.decide(membership.Name, membership.RotateProposal(1))
@@ -158,7 +159,7 @@ func TestRetiredTreasuryKeyIsInherited(t *testing.T) {
 	}
 }
 
-// TestNameIsNeverUsedAgain checks rule K8, even after the key's record is dropped, and after a snapshot.
+// TestNameIsNeverUsedAgain checks rule keys-8, even after the key's record is dropped, and after a snapshot.
 func TestNameIsNeverUsedAgain(t *testing.T) {
 	s := steadyStage(t)
 	other, _ := s.state.Key("ssh")
@@ -173,7 +174,8 @@ func TestNameIsNeverUsedAgain(t *testing.T) {
 	s.want("Retire again", s.proposal(10, RetireProposal("ssh")), module.ErrDecided)
 }
 
-// TestRetiredKeyIsNotInherited checks rule K8: only operators retire a key. Its neighbors in the record keep working.
+// TestRetiredKeyIsNotInherited checks rule keys-8: only operators retire a key. Its neighbors in the record keep
+// working.
 func TestRetiredKeyIsNotInherited(t *testing.T) {
 	c := createFederation(t, 2)
 	retired, kept := c.newKey("a", Bitcoin), c.newKey("b", Bitcoin)

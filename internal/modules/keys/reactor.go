@@ -41,7 +41,7 @@ type ReactorConfig struct {
 }
 
 // A Reactor runs key ceremonies for one node and keeps that node's secret shares in memory. It leaves every proposal to
-// the operator or the application (spec K7, K8).
+// the operator or the application (spec keys-7, keys-8).
 type Reactor struct {
 	module.Passive
 
@@ -86,7 +86,7 @@ type role struct {
 	// parts has an entry for each resharing session.
 	parts []*part
 
-	// skipAt is when each member that owes a step will be late, and late lists those that already are (spec K12).
+	// skipAt is when each member that owes a step will be late, and late lists those that already are (spec keys-12).
 	// Only watchSteps modifies them. They aren't persisted, so a restart only delays this member's vote.
 	skipAt map[module.MemberID]protocols.Time
 	late   []module.MemberID

@@ -15,7 +15,7 @@ import (
 var errRecord = errors.New("keys: corrupt record")
 
 // A record is the public result of a key generation or resharing session, stored as a blob. A participant only needs
-// the record and its host secret to compute its share of each key in it. Older records aren't required (spec K9).
+// the record and its host secret to compute its share of each key in it. Older records aren't required (spec keys-9).
 type record struct {
 	// keys lists the keys and their public shares. They could be computed from data, but that can take seconds.
 	keys []reshare.Key

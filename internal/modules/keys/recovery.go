@@ -15,7 +15,7 @@ import (
 func (m *Module) Revision() uint64 { return m.revision }
 
 // Retired returns the last MaxKeys retired application keys, in the order they were retired. Each key's record belongs
-// to the committee that retired it (spec K8).
+// to the committee that retired it (spec keys-8).
 func (m *Module) Retired() []Key { return xslices.Map(m.retired, Key.clone) }
 
 // retire moves the live application key at index i to the retired list.

@@ -42,7 +42,7 @@ func (s *stage) wantRecoverable(key Key) {
 	}
 }
 
-// TestLiveKeysAreRecoverable covers a Bitcoin key and an Ed25519 key, both before and after resharing (spec K9).
+// TestLiveKeysAreRecoverable covers a Bitcoin key and an Ed25519 key, both before and after resharing (spec keys-9).
 func TestLiveKeysAreRecoverable(t *testing.T) {
 	for _, s := range []*stage{newStage(t), steadyStage(t)} {
 		for _, key := range s.state.Keys() {
@@ -51,7 +51,8 @@ func TestLiveKeysAreRecoverable(t *testing.T) {
 	}
 }
 
-// TestRetiredKeyStaysRecoverable checks that late payments to a retired application key can still be rescued (spec K8).
+// TestRetiredKeyStaysRecoverable checks that late payments to a retired application key can still be rescued
+// (spec keys-8).
 func TestRetiredKeyStaysRecoverable(t *testing.T) {
 	s := newStage(t)
 	s.want("Retire", s.proposal(9, RetireProposal("ssh")), nil)
@@ -65,7 +66,7 @@ func TestRetiredKeyStaysRecoverable(t *testing.T) {
 }
 
 // TestRecoveryCoversTheLatestRetiredKeys retires one more key than the recovery file has room for. Each retirement must
-// also increase the revision, or the file won't be rewritten (spec K8).
+// also increase the revision, or the file won't be rewritten (spec keys-8).
 func TestRecoveryCoversTheLatestRetiredKeys(t *testing.T) {
 	s := newStage(t)
 	key, _ := s.state.Key("ssh")

@@ -17,7 +17,7 @@ import (
 // either acknowledges them or complains. A valid complaint removes the bad dealing, and another member's takes its
 // place. The same steps give skipped members their shares of a new application key; see skip.go.
 
-// applyDealing stores a member's dealing if the session still needs one (spec K3).
+// applyDealing stores a member's dealing if the session still needs one (spec keys-3).
 func (m *Module) applyDealing(env module.Env, s *session, from module.MemberID, msg directOp) error {
 	committee := env.Committee()
 	dealer := slices.Index(m.dealers(committee), from)
@@ -82,7 +82,7 @@ func (m *Module) decideTranscript(env module.Env, raw []byte) error {
 }
 
 // applyComplaint convicts the dealer if the complaint proves that a share is bad. Otherwise, no one is convicted (spec
-// K4).
+// keys-4).
 func (m *Module) applyComplaint(env module.Env, s *session, msg directOp) error {
 	params, err := m.sessionParams(env, s)
 	if err != nil {
@@ -117,7 +117,7 @@ func (m *Module) applyComplaint(env module.Env, s *session, msg directOp) error 
 		}
 	} else {
 		// There may be no other dealer to take its place. It isn't added to m.convicted, because the next handover may
-		// need its shares (spec K13).
+		// need its shares (spec keys-13).
 		m.skip(env, culprit)
 	}
 	m.members.Convict(env, culprit, evidence.KindBadDealing)
@@ -136,7 +136,7 @@ func (s *session) dropDealing(dealer int) {
 }
 
 // applyAck stores a participant's acknowledgement of the current transcript. The session is complete once every
-// participant that isn't skipped has acknowledged it (spec K5).
+// participant that isn't skipped has acknowledged it (spec keys-5).
 func (m *Module) applyAck(env module.Env, s *session, from module.MemberID, msg directOp) error {
 	receiver := m.running.indexOf(from)
 	if receiver < 0 || m.running.skips(from) {
@@ -164,8 +164,8 @@ func (m *Module) applyAck(env module.Env, s *session, from module.MemberID, msg 
 	}
 
 	// A quorum of acknowledgements isn't enough. A faulty dealer could give an offline participant a bad share and then
-	// stop responding, which can leave fewer usable shares than the threshold (spec D9). Skipped participants are
-	// covered by the dealers' proofs instead (spec D12).
+	// stop responding, which can leave fewer usable shares than the threshold (spec resharing-9). Skipped participants
+	// are covered by the dealers' proofs instead (spec resharing-12).
 	acks := append(slices.Clone(s.acks), ack{receiver: receiver, signature: msg.signature})
 	if len(acks) < len(m.running.present()) {
 		s.acks = acks

@@ -20,8 +20,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestSessionsContainUpTo32KeysOfOneSuite checks rules K3 and K10. With four members both thresholds are 3, but they
-// may differ in the next committee.
+// TestSessionsContainUpTo32KeysOfOneSuite checks rules keys-3 and keys-10. With four members both thresholds are 3, but
+// they may differ in the next committee.
 func TestSessionsContainUpTo32KeysOfOneSuite(t *testing.T) {
 	keys := make([]Key, 37)
 	keys[1].Suite, keys[34].Suite = rfc9591.P256, rfc9591.P256
@@ -36,7 +36,7 @@ func TestSessionsContainUpTo32KeysOfOneSuite(t *testing.T) {
 	}
 }
 
-// TestLargestSessionFitsTheLog checks rule K3: with 128 members, a dealing fits in a command and a record fits in a
+// TestLargestSessionFitsTheLog checks rule keys-3: with 128 members, a dealing fits in a command and a record fits in a
 // blob.
 func TestLargestSessionFitsTheLog(t *testing.T) {
 	const n = protocols.MaxMembers
@@ -70,7 +70,7 @@ func TestLargestSessionFitsTheLog(t *testing.T) {
 	}
 }
 
-// TestKeysBeyondOneSessionAreInherited checks rule K3: 33 Bitcoin keys go through two sessions, twice.
+// TestKeysBeyondOneSessionAreInherited checks rule keys-3: 33 Bitcoin keys go through two sessions, twice.
 func TestKeysBeyondOneSessionAreInherited(t *testing.T) {
 	level.Need(t, level.CI)
 	c := createFederation(t, 2)
@@ -94,8 +94,8 @@ func TestKeysBeyondOneSessionAreInherited(t *testing.T) {
 	}
 }
 
-// TestMajorityKeyKeepsItsThreshold checks rule K10, from key generation through resharing: 3 of 5 sign, then 4 of 6,
-// then 4 of 7.
+// TestMajorityKeyKeepsItsThreshold checks rule keys-10, from key generation through resharing: 3 of 5 sign, then 4 of
+// 6, then 4 of 7.
 func TestMajorityKeyKeepsItsThreshold(t *testing.T) {
 	level.Need(t, level.CI)
 	c := createFederation(t, 5)
@@ -116,7 +116,7 @@ func TestMajorityKeyKeepsItsThreshold(t *testing.T) {
 	}
 }
 
-// TestOnlyTheFirstValidDealingsOfMembersCount checks rule K3.
+// TestOnlyTheFirstValidDealingsOfMembersCount checks rule keys-3.
 func TestOnlyTheFirstValidDealingsOfMembersCount(t *testing.T) {
 	s := newStage(t)
 	session, params := s.session(0)
@@ -149,7 +149,8 @@ func TestOnlyTheFirstValidDealingsOfMembersCount(t *testing.T) {
 	}
 }
 
-// TestTranscriptIsDecidedOnceForItsDealings checks rule K3: the observation identifies the dealings that it aggregates.
+// TestTranscriptIsDecidedOnceForItsDealings checks rule keys-3: the observation identifies the dealings that it
+// aggregates.
 func TestTranscriptIsDecidedOnceForItsDealings(t *testing.T) {
 	other := newStage(t)
 	other.deal(0, 0, 1, 3)
@@ -163,7 +164,7 @@ func TestTranscriptIsDecidedOnceForItsDealings(t *testing.T) {
 }
 
 // TestStepsOutOfOrderAreRefused sends transcripts and an acknowledgement that no session is waiting for. Any member can
-// send these, so they must not crash the node or change its state (spec K3).
+// send these, so they must not crash the node or change its state (spec keys-3).
 func TestStepsOutOfOrderAreRefused(t *testing.T) {
 	s := newStage(t)
 	ceremony := s.state.running.number
@@ -185,8 +186,8 @@ func TestStepsOutOfOrderAreRefused(t *testing.T) {
 	s.want("a transcript for a complete session", observe(ceremony, 0), ErrStale)
 }
 
-// TestDealerThatCheatsAnOfflineMemberIsConvicted checks rules K4 and K5: the handover waits for the victim, which
-// complains when it comes back. The ceremony then completes with another dealing, and the cheater is removed.
+// TestDealerThatCheatsAnOfflineMemberIsConvicted checks rules keys-4 and keys-5: the handover waits for the victim,
+// which complains when it comes back. The ceremony then completes with another dealing, and the cheater is removed.
 func TestDealerThatCheatsAnOfflineMemberIsConvicted(t *testing.T) {
 	const cheat, victim = 0, 3
 	c := createFederation(t, 4)
@@ -228,7 +229,7 @@ func TestDealerThatCheatsAnOfflineMemberIsConvicted(t *testing.T) {
 	c.mustSign(key)
 }
 
-// TestConvictionVoidsTheDealingInAllIncompleteSessions checks rule K4.
+// TestConvictionVoidsTheDealingInAllIncompleteSessions checks rule keys-4.
 func TestConvictionVoidsTheDealingInAllIncompleteSessions(t *testing.T) {
 	const cheat, victim = 2, 4
 	for index := range 2 { // in either suite
@@ -293,7 +294,7 @@ func TestDecodedDealingsAreFreed(t *testing.T) {
 	}
 }
 
-// TestTwoDealersAreConvictedAcrossRestarts checks that a second conviction doesn't replace the first (spec K4).
+// TestTwoDealersAreConvictedAcrossRestarts checks that a second conviction doesn't replace the first (spec keys-4).
 func TestTwoDealersAreConvictedAcrossRestarts(t *testing.T) {
 	cheats := []struct{ dealer, victim int }{{dealer: 2, victim: 4}, {dealer: 3, victim: 0}}
 	s := newStage(t)
@@ -320,7 +321,7 @@ func TestTwoDealersAreConvictedAcrossRestarts(t *testing.T) {
 	}
 }
 
-// TestCompleteSessionSurvivesAConviction checks rule K4: all shares of a complete session have been verified.
+// TestCompleteSessionSurvivesAConviction checks rule keys-4: all shares of a complete session have been verified.
 func TestCompleteSessionSurvivesAConviction(t *testing.T) {
 	s := newStage(t)
 	s.deal(1, 0, 1, 2)
@@ -333,7 +334,7 @@ func TestCompleteSessionSurvivesAConviction(t *testing.T) {
 	}
 }
 
-// TestConvictionLastsUntilTheHandover checks rule K4: a cheater can't delay a restarted ceremony again.
+// TestConvictionLastsUntilTheHandover checks rule keys-4: a cheater can't delay a restarted ceremony again.
 func TestConvictionLastsUntilTheHandover(t *testing.T) {
 	s := newStage(t)
 	s.want("a bad dealing", s.apply(3, s.badDealing(0, 3, 4).encode()), nil)
@@ -353,7 +354,7 @@ func TestConvictionLastsUntilTheHandover(t *testing.T) {
 	}
 }
 
-// TestFailedComplaintConvictsNobody checks rule K4, for forged and for late complaints.
+// TestFailedComplaintConvictsNobody checks rule keys-4, for forged and for late complaints.
 func TestFailedComplaintConvictsNobody(t *testing.T) {
 	cheated := newStage(t)
 	cheated.want("a bad dealing", cheated.apply(2, cheated.badDealing(0, 2, 4).encode()), nil)
@@ -384,7 +385,7 @@ func TestFailedComplaintConvictsNobody(t *testing.T) {
 	}
 }
 
-// TestNextCommitteeIsReadyOnlyWithEveryAcknowledgement checks rule K5: each of the steps is needed.
+// TestNextCommitteeIsReadyOnlyWithEveryAcknowledgement checks rule keys-5: each of the steps is needed.
 func TestNextCommitteeIsReadyOnlyWithEveryAcknowledgement(t *testing.T) {
 	for _, last := range []string{"key record", "acknowledgement"} {
 		s := newStage(t)
@@ -445,7 +446,7 @@ func TestCorruptBlobFailsTheStep(t *testing.T) {
 	}
 }
 
-// TestNobodyAcknowledgesAnotherTranscript checks rule K5: a node relies on its own sum, not on the vote.
+// TestNobodyAcknowledgesAnotherTranscript checks rule keys-5: a node relies on its own sum, not on the vote.
 func TestNobodyAcknowledgesAnotherTranscript(t *testing.T) {
 	s := newStage(t)
 	s.deal(0, 0, 1, 2)
@@ -468,8 +469,8 @@ func TestNobodyAcknowledgesAnotherTranscript(t *testing.T) {
 	}
 }
 
-// TestOldCommitteeSignsWhileAPendingMemberBlocks checks rules K2 and K5: a pending member that doesn't acknowledge is
-// reported and dropped, and the next ceremony completes without it.
+// TestOldCommitteeSignsWhileAPendingMemberBlocks checks rules keys-2 and keys-5: a pending member that doesn't
+// acknowledge is reported and dropped, and the next ceremony completes without it.
 func TestOldCommitteeSignsWhileAPendingMemberBlocks(t *testing.T) {
 	level.Need(t, level.CI)
 	c := createFederation(t, 4)

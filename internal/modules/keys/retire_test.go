@@ -17,7 +17,7 @@ func (r *retirements) Emit(event module.Event) {
 	r.names = append(r.names, event.(KeyRetired).Key.Name)
 }
 
-// TestRetirementCascadesOnlyToOlderTreasuryKeys checks rule K8.
+// TestRetirementCascadesOnlyToOlderTreasuryKeys checks rule keys-8.
 func TestRetirementCascadesOnlyToOlderTreasuryKeys(t *testing.T) {
 	live := []Key{
 		{Name: "treasury/1", Kind: Treasury, Retired: true},

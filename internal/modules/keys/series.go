@@ -7,8 +7,8 @@ import (
 )
 
 // Series returns a key name without its numeric suffixes, so both "pay" and "pay/2" belong to the series "pay". Keys
-// with double-sign protection share references within a series (spec G14). Every suffix is removed, because otherwise
-// "pay/2026/2" would look like the successor to "pay/2026" but could still sign the same orders again.
+// with double-sign protection share references within a series (spec signer-14). Every suffix is removed, because
+// otherwise "pay/2026/2" would look like the successor to "pay/2026" but could still sign the same orders again.
 func Series(name string) string {
 	for {
 		i := strings.LastIndexByte(name, '/')
@@ -20,7 +20,7 @@ func Series(name string) string {
 }
 
 // checkSeries returns an error if a new key's double-sign protection setting differs from that of any earlier key in
-// its series (spec K10).
+// its series (spec keys-10).
 func (m *Module) checkSeries(p Proposal) error {
 	earlier := slices.Concat(m.queue, m.everRetired)
 	for _, key := range m.keys {

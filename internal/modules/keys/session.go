@@ -21,7 +21,7 @@ const keysPerSession = 32
 // transcript, then an acknowledgement from every participant that isn't skipped. The record finally replaces all three.
 type session struct {
 	// keys contains indices into the live keys. They stay valid because retiring a key restarts the ceremony. It's
-	// empty if the session reshares the ceremony's new key (spec K13).
+	// empty if the session reshares the ceremony's new key (spec keys-13).
 	keys []int
 
 	// threshold is t, the threshold of these keys in the current committee.
@@ -77,7 +77,7 @@ func (s *session) layout(c *codec.Codec) {
 }
 
 // planSessions assigns each key, oldest first, to the first session with the same suite and threshold type that has
-// room (spec K3, K10). n is the size of the current committee.
+// room (spec keys-3, keys-10). n is the size of the current committee.
 func planSessions(keys []Key, n int) []*session {
 	var sessions []*session
 	for i, key := range keys {

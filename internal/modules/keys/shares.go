@@ -13,7 +13,7 @@ import (
 
 const tagShareID = "frostfed/v1/keys/sharing"
 
-// A shareSet contains this member's shares of the keys in one record. It's only kept in memory (spec K9).
+// A shareSet contains this member's shares of the keys in one record. It's only kept in memory (spec keys-9).
 type shareSet struct {
 	committee module.Committee
 	self      int // index in the committee

@@ -15,8 +15,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestSharesFollowFromSeedAndSnapshot checks rule K9: a member loses its disk after the log has pruned the ceremonies,
-// and can still sign with both generated and inherited keys.
+// TestSharesFollowFromSeedAndSnapshot checks rule keys-9: a member loses its disk after the log has pruned the
+// ceremonies, and can still sign with both generated and inherited keys.
 func TestSharesFollowFromSeedAndSnapshot(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.keepEntries = 4
@@ -40,7 +40,7 @@ func TestSharesFollowFromSeedAndSnapshot(t *testing.T) {
 	c.mustSign(generated)
 }
 
-// TestNoSecretLeavesTheReactor checks rule K9: shares and host secrets are never stored, sent or emitted.
+// TestNoSecretLeavesTheReactor checks rule keys-9: shares and host secrets are never stored, sent or emitted.
 func TestNoSecretLeavesTheReactor(t *testing.T) {
 	c := newCluster(t, 2, 1)
 	var public []byte
@@ -82,7 +82,8 @@ func TestNoSecretLeavesTheReactor(t *testing.T) {
 	}
 }
 
-// TestShareIsAFreshCopyForTheCurrentCommittee checks rule K9: the caller may wipe a share, and a handover changes it.
+// TestShareIsAFreshCopyForTheCurrentCommittee checks rule keys-9: the caller may wipe a share, and a handover changes
+// it.
 func TestShareIsAFreshCopyForTheCurrentCommittee(t *testing.T) {
 	c := createFederation(t, 2)
 	bitcoinKey, _ := c.witness().state.Treasury()
@@ -122,8 +123,8 @@ func TestKeysInOneRecordHaveSeparateShares(t *testing.T) {
 	}
 }
 
-// TestFormerMemberCannotDecryptLaterShares checks rule K9: a former member's seed can decrypt the old record forever,
-// but not any later ones.
+// TestFormerMemberCannotDecryptLaterShares checks rule keys-9: a former member's seed can decrypt the old record
+// forever, but not any later ones.
 func TestFormerMemberCannotDecryptLaterShares(t *testing.T) {
 	c := createFederation(t, 4)
 	recordOf := func(name string) record {

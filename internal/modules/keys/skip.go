@@ -11,9 +11,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file lets the committee create an application key without some of its members (spec K12). The others generate
-// the key and then reshare it to the whole committee (spec K13). A skipped member still gets its share and no threshold
-// changes, so skipping the wrong member only costs time.
+// This file lets the committee create an application key without some of its members (spec keys-12). The others
+// generate the key and then reshare it to the whole committee (spec keys-13). A skipped member still gets its share and
+// no threshold changes, so skipping the wrong member only costs time.
 
 // SkipAfter is how long a member can owe a step before the others vote to skip it. Each restart of a key adds this much
 // again, because members that are merely slow could otherwise take turns being skipped forever.
@@ -48,7 +48,7 @@ func (m *Module) checkSkip(o skipObservation) error {
 		return ErrStale
 	}
 
-	// A member that missed a handover would keep voting in its old committee, which could then fork (spec K12).
+	// A member that missed a handover would keep voting in its old committee, which could then fork (spec keys-12).
 	if c.isReconfiguration() {
 		return ErrMalformed
 	}

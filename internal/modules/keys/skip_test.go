@@ -38,8 +38,8 @@ func recordSkipScript(tb testing.TB) *script {
 	return s
 }
 
-// newSkipStage returns a stage that's between the two steps of rule K13. Members 0 to 2 have generated the key "new" in
-// ceremony 3, and member 3 is skipped.
+// newSkipStage returns a stage that's between the two steps of rule keys-13. Members 0 to 2 have generated the key
+// "new" in ceremony 3, and member 3 is skipped.
 func newSkipStage(tb testing.TB) *stage {
 	if theSkipScript == nil {
 		theSkipScript = recordSkipScript(tb)
@@ -62,10 +62,10 @@ func (s *stage) skip(members ...int) {
 	s.want("a skip", s.observe(codec.Write(o.layout)), nil)
 }
 
-// TestSkipLimitBoundsRecords checks the limit in rule K12. The recovery file has records for 64 live and 64 retired
+// TestSkipLimitBoundsRecords checks the limit in rule keys-12. The recovery file has records for 64 live and 64 retired
 // keys, and the federation stops if it reaches 64 MiB.
 func TestSkipLimitBoundsRecords(t *testing.T) {
-	const bundleBase, bundlePerReceiver = 990, 993 // in bytes (spec D12)
+	const bundleBase, bundlePerReceiver = 990, 993 // in bytes (spec resharing-12)
 	for n := 2; n <= reshare.MaxMembers; n++ {
 		threshold := protocols.Threshold(n)
 		skipped := maxSkipped(n)
@@ -81,7 +81,7 @@ func TestSkipLimitBoundsRecords(t *testing.T) {
 	}
 }
 
-// TestSkipIsOnlyForApplicationKeys checks which observations rule K12 accepts.
+// TestSkipIsOnlyForApplicationKeys checks which observations rule keys-12 accepts.
 func TestSkipIsOnlyForApplicationKeys(t *testing.T) {
 	type ids = []module.MemberID
 	four := []dkg.Member{{ID: "b"}, {ID: "d"}, {ID: "f"}, {ID: "h"}}
@@ -117,7 +117,7 @@ func TestSkipIsOnlyForApplicationKeys(t *testing.T) {
 	}
 }
 
-// TestFirstSkippedMemberTakesPartAgain checks rule K12 when the list is full.
+// TestFirstSkippedMemberTakesPartAgain checks rule keys-12 when the list is full.
 func TestFirstSkippedMemberTakesPartAgain(t *testing.T) {
 	s := newSkipStage(t)
 	s.skip(1)
@@ -137,8 +137,8 @@ func TestFirstSkippedMemberTakesPartAgain(t *testing.T) {
 	}
 }
 
-// TestInterruptionResetsTheSkips checks rules K12, K13 and U2. At each step of the resharing, the key isn't live yet,
-// and an upgrade or a reconfiguration starts over with every participant.
+// TestInterruptionResetsTheSkips checks rules keys-12, keys-13 and upgrades-2. At each step of the resharing, the key
+// isn't live yet, and an upgrade or a reconfiguration starts over with every participant.
 func TestInterruptionResetsTheSkips(t *testing.T) {
 	s := newSkipStage(t)
 	interruptions := map[string]func(*stage){
@@ -183,7 +183,7 @@ func TestInterruptionResetsTheSkips(t *testing.T) {
 	}
 }
 
-// TestSkippedMemberHasNoSteps checks rule K13: the log rejects a skipped member's dealing and acknowledgement.
+// TestSkippedMemberHasNoSteps checks rule keys-13: the log rejects a skipped member's dealing and acknowledgement.
 func TestSkippedMemberHasNoSteps(t *testing.T) {
 	s := newSkipStage(t)
 	for _, kind := range []op{opDealing, opAck} {
@@ -192,7 +192,7 @@ func TestSkippedMemberHasNoSteps(t *testing.T) {
 	}
 }
 
-// TestBadProofYieldsNoTranscript checks rule K13 with the bad proof in each position.
+// TestBadProofYieldsNoTranscript checks rule keys-13 with the bad proof in each position.
 func TestBadProofYieldsNoTranscript(t *testing.T) {
 	honest := newSkipStage(t)
 	dealings := []directOp{honest.dealing(0, 0), honest.dealing(0, 1), honest.dealing(0, 2)}

@@ -86,7 +86,7 @@ func describeNewKey(name string) string {
 
 // AwaitedNodes returns the nodes that the running ceremony is waiting to hear from, as far as this node can tell, in
 // ascending order. A node is listed from the time it has all the inputs for its next step until it sends a valid
-// message (spec M3).
+// message (spec membership-3).
 func (r *Reactor) AwaitedNodes() []module.MemberID {
 	role := r.currentRole()
 	if role == nil {
@@ -141,7 +141,7 @@ func (r *Reactor) ceremonyWaits(committee module.Committee) []module.Wait {
 }
 
 // unprovenDealers returns the members whose dealing in a session has an invalid proof for the skipped members. They
-// still owe a step (spec K13).
+// still owe a step (spec keys-13).
 func (r *Reactor) unprovenDealers(committee module.Committee, session int) []module.MemberID {
 	role := r.currentRole()
 	if role == nil || session >= len(role.parts) {

@@ -10,11 +10,11 @@ import (
 type op uint8
 
 const (
-	opKeyRecord op = iota + 1 // result of key generation (spec K2)
-	opDealing                 // a member's dealing for one session (spec K3)
-	opComplaint               // a receiver's proof that a dealing is invalid (spec K4)
-	opAck                     // a receiver's confirmation that its shares are valid (spec K5)
-	opKeyProof                // signature from a new key (spec K6)
+	opKeyRecord op = iota + 1 // result of key generation (spec keys-2)
+	opDealing                 // a member's dealing for one session (spec keys-3)
+	opComplaint               // a receiver's proof that a dealing is invalid (spec keys-4)
+	opAck                     // a receiver's confirmation that its shares are valid (spec keys-5)
+	opKeyProof                // signature from a new key (spec keys-6)
 )
 
 // A directOp is any direct operation for this module. Those sent by pending members are under 128 bytes.
@@ -66,7 +66,7 @@ func (s *directOp) layout(c *codec.Codec) {
 
 func (s directOp) encode() []byte { return codec.Write(s.layout) }
 
-// A transcriptObservation is the weighted sum of a session's dealings (spec K3).
+// A transcriptObservation is the weighted sum of a session's dealings (spec keys-3).
 type transcriptObservation struct {
 	ceremony uint64
 	session  int
@@ -89,7 +89,7 @@ func (o *transcriptObservation) layout(c *codec.Codec) {
 // index, which never gets this large.
 const skipMarker = 0xff
 
-// A skipObservation lists the members that have owed a step for too long, in ascending order (spec K12).
+// A skipObservation lists the members that have owed a step for too long, in ascending order (spec keys-12).
 type skipObservation struct {
 	ceremony uint64
 	members  []module.MemberID

@@ -1,4 +1,4 @@
-// Package pause lets an operator stop a member from signing (spec G17 in docs/spec/signer.md).
+// Package pause lets an operator stop a member from signing (spec signer-17).
 //
 // The [Reactor] stores the operator's setting on the member's own disk, so pausing doesn't need a quorum. The [Module]
 // replicates each member's setting so that other members can see it and it survives a disk loss. The driver (the code

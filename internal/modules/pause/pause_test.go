@@ -32,7 +32,7 @@ func wantReason(t *testing.T, when string, r *pause.Reactor, id module.MemberID,
 	}
 }
 
-// TestOrdersNeedEitherTheDiskOrTheLog checks rule G17.
+// TestOrdersNeedEitherTheDiskOrTheLog checks rule signer-17.
 func TestOrdersNeedEitherTheDiskOrTheLog(t *testing.T) {
 	c := newCluster(t)
 	other, m := c.Members[0], c.Members[1]
@@ -61,7 +61,7 @@ func TestOrdersNeedEitherTheDiskOrTheLog(t *testing.T) {
 	wantReason(t, "after its departure", other.Pauses, m.ID, "")
 }
 
-// TestOnlyANewOrderEndsAPause checks rule G17.
+// TestOnlyANewOrderEndsAPause checks rule signer-17.
 func TestOnlyANewOrderEndsAPause(t *testing.T) {
 	c := newCluster(t)
 	m := c.Members[1]
@@ -84,8 +84,8 @@ func TestOnlyANewOrderEndsAPause(t *testing.T) {
 	wantReason(t, "with an old disk", m.Pauses, m.ID, "audit")
 }
 
-// TestReasonDoesNotDependOnTheGoRelease checks rule G17. Members whose releases have different Unicode tables would
-// disagree about a character that only the newer table has, and their states would diverge.
+// TestReasonDoesNotDependOnTheGoRelease checks rule signer-17. Members whose releases have different Unicode tables
+// would disagree about a character that only the newer table has, and their states would diverge.
 func TestReasonDoesNotDependOnTheGoRelease(t *testing.T) {
 	m := newCluster(t).Members[3]
 	for reason, want := range map[string]error{
@@ -101,7 +101,7 @@ func TestReasonDoesNotDependOnTheGoRelease(t *testing.T) {
 	}
 }
 
-// TestAnyReasonPausesTheMember checks rule G17.
+// TestAnyReasonPausesTheMember checks rule signer-17.
 func TestAnyReasonPausesTheMember(t *testing.T) {
 	longest := strings.Repeat("x", pause.MaxReasonSize)
 	tests := map[string]string{

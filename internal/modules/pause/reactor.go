@@ -65,7 +65,7 @@ func Describe(name, reason string) string {
 }
 
 // Pause pauses this member, or updates the reason if it's already paused. A bad reason must never prevent a pause, so
-// Pause truncates it to MaxReasonSize and replaces control characters with spaces (spec G17).
+// Pause truncates it to MaxReasonSize and replaces control characters with spaces (spec signer-17).
 func (r *Reactor) Pause(local module.Local, reason string) module.Effects {
 	return r.store(local, setting{paused: true, reason: cleanReason(reason)})
 }

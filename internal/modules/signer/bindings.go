@@ -17,19 +17,19 @@ import (
 // have been signed.
 
 const (
-	// keptBindings is the number of bindings retained per series (spec G22).
+	// keptBindings is the number of bindings retained per series (spec signer-22).
 	keptBindings = 100_000
 
-	// keptPayloadBytes is the total size of the recent winning payloads retained per series (spec G15). Each payload is
-	// charged an extra payloadOverhead bytes, roughly the memory used by its map item.
+	// keptPayloadBytes is the total size of the recent winning payloads retained per series (spec signer-15). Each
+	// payload is charged an extra payloadOverhead bytes, roughly the memory used by its map item.
 	keptPayloadBytes = 32 << 20
 	payloadOverhead  = 256
 )
 
 var errBound = module.Decided(errors.New("the reference is already bound or too old"))
 
-// A bindProposal asks the log to bind a reference to a digest (spec G15). Its fields come from the request. The context
-// is left out, since only validators need it.
+// A bindProposal asks the log to bind a reference to a digest (spec signer-15). Its fields come from the request. The
+// context is left out, since only validators need it.
 type bindProposal struct {
 	request, digest module.Hash
 	key, reference  string
@@ -47,8 +47,8 @@ func (p *bindProposal) layout(c *codec.Codec) {
 
 // A binding is the log's decision for one reference in a series. It never changes.
 //
-// The zero value stands in for whatever was decided for a reference that's now too old (spec G22). Its digest doesn't
-// match any request.
+// The zero value stands in for whatever was decided for a reference that's now too old (spec signer-22). Its digest
+// doesn't match any request.
 type binding struct {
 	request, digest module.Hash
 	key             string // name of the request's key
@@ -107,7 +107,7 @@ func (t bindingTable) get(key, reference string) (binding, bool) {
 	position := sortable(reference)
 
 	// Bindings up to the watermark have been dropped. Any of those references may have been signed, so none of them is
-	// free (spec G22).
+	// free (spec signer-22).
 	s, _ := t.series.Get(prefix)
 	if s.watermark != "" && position <= sortable(s.watermark) {
 		return binding{}, true

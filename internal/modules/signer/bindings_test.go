@@ -44,8 +44,8 @@ func bindMotion(number int, payload Payload) module.Motion {
 	return module.Motion{Kind: module.Proposal, Body: codec.Write(p.layout)}
 }
 
-// TestBindingsOutliveTheirPayloads checks rules G14 and G15: a snapshot contains every binding, plus the latest
-// payloads.
+// TestBindingsOutliveTheirPayloads checks rules signer-14 and signer-15: a snapshot contains every binding, plus the
+// latest payloads.
 func TestBindingsOutliveTheirPayloads(t *testing.T) {
 	level.Need(t, level.CI)
 	const count, dropped = keptPayloadBytes/MaxPayload + 1, 2
@@ -71,7 +71,8 @@ func TestBindingsOutliveTheirPayloads(t *testing.T) {
 	}
 }
 
-// TestWinnersSurviveSnapshots checks rules G14 to G16 for a member that restarts from a snapshot after each binding.
+// TestWinnersSurviveSnapshots checks rules signer-14 to signer-16 for a member that restarts from a snapshot after each
+// binding.
 func TestWinnersSurviveSnapshots(t *testing.T) {
 	c := newProtectedCluster(t, 1)
 	n := c.nodes[0]
@@ -103,8 +104,8 @@ func TestWinnersSurviveSnapshots(t *testing.T) {
 	}
 }
 
-// TestSeriesKeepsItsHighestBindings checks rule G22 against a model. References arrive in any order, for two keys in
-// one series and for similarly named series. Each step starts from a snapshot.
+// TestSeriesKeepsItsHighestBindings checks rule signer-22 against a model. References arrive in any order, for two keys
+// in one series and for similarly named series. Each step starts from a snapshot.
 func TestSeriesKeepsItsHighestBindings(t *testing.T) {
 	const window = 3
 	ascending := []string{
@@ -194,7 +195,8 @@ func BenchmarkEntryWithABinding(b *testing.B) {
 }
 
 // BenchmarkHeapOfASeries measures the live heap used by the module and its blobs, which is all that a member keeps in
-// memory for a finished request (spec G10). It fails if the heap keeps growing once the window is full (spec G22).
+// memory for a finished request (spec signer-10). It fails if the heap keeps growing once the window is full
+// (spec signer-22).
 func BenchmarkHeapOfASeries(b *testing.B) {
 	const perEntry = 100
 	payload := hashRequest("a").Payload

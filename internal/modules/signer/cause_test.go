@@ -9,7 +9,7 @@ import (
 // text, for example by passing on another service's answer.
 const deadlineWords = "the deadline has passed according to this member's clock"
 
-// TestValidatorTextCannotOverruleBinding checks rule G16.
+// TestValidatorTextCannotOverruleBinding checks rule signer-16.
 func TestValidatorTextCannotOverruleBinding(t *testing.T) {
 	for _, words := range []string{"already paid", deadlineWords} {
 		t.Run(words, func(t *testing.T) {
@@ -32,7 +32,7 @@ func TestValidatorTextCannotOverruleBinding(t *testing.T) {
 	}
 }
 
-// TestValidatorTextIsNotBlamedOnClock checks rule E6.
+// TestValidatorTextIsNotBlamedOnClock checks rule timing-6.
 func TestValidatorTextIsNotBlamedOnClock(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	setValidators(always(Refuse, deadlineWords), c.nodes...)
@@ -45,7 +45,7 @@ func TestValidatorTextIsNotBlamedOnClock(t *testing.T) {
 	}
 }
 
-// TestVerdictCause checks rule G3.
+// TestVerdictCause checks rule signer-3.
 func TestVerdictCause(t *testing.T) {
 	cases := map[string]struct {
 		setUp func(n *node)

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestRequestSurvivesAClockJump checks rule G5: a fast wall clock only delays signing.
+// TestRequestSurvivesAClockJump checks rule signer-5: a fast wall clock only delays signing.
 func TestRequestSurvivesAClockJump(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	proposer, n := c.nodes[0], c.nodes[1]
@@ -22,7 +22,7 @@ func TestRequestSurvivesAClockJump(t *testing.T) {
 	proposer.wantState(id, Signed)
 }
 
-// TestWrongClockDoesNotShortenTheRetention checks rule G10 for a member that starts with a wrong clock.
+// TestWrongClockDoesNotShortenTheRetention checks rule signer-10 for a member that starts with a wrong clock.
 func TestWrongClockDoesNotShortenTheRetention(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	n := c.nodes[0]
@@ -44,7 +44,7 @@ func TestWrongClockDoesNotShortenTheRetention(t *testing.T) {
 	n.wantUnknown(id)
 }
 
-// TestRefusalNamesTheClockOnlyIfAnHonestMemberDoes checks rule E6.
+// TestRefusalNamesTheClockOnlyIfAnHonestMemberDoes checks rule timing-6.
 func TestRefusalNamesTheClockOnlyIfAnHonestMemberDoes(t *testing.T) {
 	for skew, want := range map[int64]bool{0: false, hour: true} {
 		c := newCluster(t, 4, 4)
@@ -58,8 +58,8 @@ func TestRefusalNamesTheClockOnlyIfAnHonestMemberDoes(t *testing.T) {
 	}
 }
 
-// TestApprovalsOutlastAWeekend checks rules G5 and G10. One member opens and approves a request on Friday, another
-// sleeps until Monday, and the first comes back for the signature after its week is up.
+// TestApprovalsOutlastAWeekend checks rules signer-5 and signer-10. One member opens and approves a request on Friday,
+// another sleeps until Monday, and the first comes back for the signature after its week is up.
 func TestApprovalsOutlastAWeekend(t *testing.T) {
 	const day = 24 * hour
 	for _, isUnconfirmed := range []bool{false, true} {
@@ -111,7 +111,8 @@ func TestApprovalsOutlastAWeekend(t *testing.T) {
 	}
 }
 
-// TestSleepDoesNotShortenAnApproval checks rule G5 for a member that wakes up before anyone has confirmed its date.
+// TestSleepDoesNotShortenAnApproval checks rule signer-5 for a member that wakes up before anyone has confirmed its
+// date.
 func TestSleepDoesNotShortenAnApproval(t *testing.T) {
 	for _, sleep := range []int64{0, hour, 2 * MaxLifetime} {
 		for asked, want := range map[int64]int64{0: 24 * hour, hour: hour, MaxLifetime + minute: MaxLifetime} {

@@ -254,7 +254,8 @@ func (w *walk) check(hasSettled bool) int {
 	return len(tasks)
 }
 
-// TestAMemberSignsAndListsExactlyWhatHasConsent checks rules G17, G18, G20 and G21 against a model.
+// TestAMemberSignsAndListsExactlyWhatHasConsent checks rules signer-17, signer-18, signer-20 and signer-21 against a
+// model.
 func TestAMemberSignsAndListsExactlyWhatHasConsent(t *testing.T) {
 	n := newCluster(t, 4, 4).nodes[0]
 	walks := level.Pick(200, 1000, 10_000)

@@ -14,7 +14,7 @@ import (
 // This file implements double-sign protection. A protected key must never sign two payloads for the same reference (a
 // withdrawal number, for example), even if validators approve both. An approval therefore isn't enough for a member to
 // sign. It only lets the member vote to bind the reference to the request's digest. The log accepts the first binding,
-// and members only sign the payload that won (spec G15).
+// and members only sign the payload that won (spec signer-15).
 
 // Reasons for the verdicts imposed by a binding.
 const (
@@ -28,7 +28,7 @@ type Winner struct {
 	Key string
 
 	// Payload is the zero value if it was dropped from the state, or if Key is a different key in the series (spec
-	// G15).
+	// signer-15).
 	Payload Payload
 }
 
@@ -36,13 +36,13 @@ type Winner struct {
 func (r *Reactor) winner(req *trackedRequest) Winner {
 	b, _ := r.cfg.Module.bindings.get(req.Key, req.Reference)
 	w := Winner{ID: b.request, Key: b.key}
-	if b.key == req.Key { // The caller may not be allowed to see another key's payloads (spec G15).
+	if b.key == req.Key { // The caller may not be allowed to see another key's payloads (spec signer-15).
 		w.Payload = r.cfg.Module.bindings.payload(b)
 	}
 	return w
 }
 
-// LowWatermark returns the highest reference that's too old in key's series, or "" if there isn't one (spec G22).
+// LowWatermark returns the highest reference that's too old in key's series, or "" if there isn't one (spec signer-22).
 func (r *Reactor) LowWatermark(key string) string {
 	s, _ := r.cfg.Module.bindings.series.Get(seriesPrefix(key))
 	return s.watermark
@@ -83,13 +83,13 @@ func (r *Reactor) bindingState(req *trackedRequest) bindingState {
 	return lost
 }
 
-// isSignable reports whether the bindings allow an open request to be signed (spec G14).
+// isSignable reports whether the bindings allow an open request to be signed (spec signer-14).
 func (r *Reactor) isSignable(req *trackedRequest) bool {
 	return req.Reference == "" || r.bindingState(req) == won
 }
 
 // followBinding reports whether the log has decided a request's reference. If so, the decision replaces this member's
-// verdict, even if its validator refused (spec G16).
+// verdict, even if its validator refused (spec signer-16).
 func (r *Reactor) followBinding(local *frozenLocal, fx *module.Effects, req *trackedRequest) bool {
 	s := r.bindingState(req)
 	isDecided := s == won || s == lost
@@ -141,7 +141,7 @@ func (r *Reactor) advanceBinding(local *frozenLocal, req *trackedRequest) (chang
 	return changed
 }
 
-// shouldPropose reports whether it's time to propose the binding for one of this member's requests (spec G15).
+// shouldPropose reports whether it's time to propose the binding for one of this member's requests (spec signer-15).
 func (r *Reactor) shouldPropose(local *frozenLocal, req *trackedRequest) bool {
 	// Validators nearly always agree, so we can save a round trip by not waiting for the other verdicts. That doesn't
 	// apply to operators, who can take hours to answer.
@@ -184,7 +184,7 @@ func (r *Reactor) Review(local module.Local, motion module.Motion) error {
 	if !r.freeze(local).isApproved(req) {
 		return module.ErrUndecided
 	}
-	// The module never decodes payloads, so only this comparison ties the digest to what was approved (spec G15).
+	// The module never decodes payloads, so only this comparison ties the digest to what was approved (spec signer-15).
 	if !bytes.Equal(motion.Body, req.review.proposal) {
 		return module.ErrUndecided
 	}
@@ -195,7 +195,7 @@ func (r *Reactor) Review(local module.Local, motion module.Motion) error {
 
 // Desired implements [module.Reactor]. The signer has no direct operations or observations, but this is where it finds
 // the votes to retract: those for requests that this member has dropped or no longer approves. Otherwise, a faulty
-// proposer could use them to complete a binding later (spec G15).
+// proposer could use them to complete a binding later (spec signer-15).
 func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte) {
 	maps.DeleteFunc(r.votedAt, func(_ module.ProposalID, at protocols.Time) bool { return at < local.LastCommand() })
 
@@ -222,7 +222,7 @@ func (r *Reactor) isUnwanted(local module.Local, motion module.Motion) bool {
 func (r *Reactor) Retractions() []module.ProposalID { return r.retractions }
 
 // mayHaveVoted reports whether this member's yes vote on a proposal is in the log or could still get there. A signed
-// command stays valid until the log applies another one from the same member (spec R6).
+// command stays valid until the log applies another one from the same member (spec replica-6).
 func (r *Reactor) mayHaveVoted(local module.Local, open module.OpenProposal) bool {
 	votedAt, hasVoted := r.votedAt[open.ID]
 	mayBeInFlight := local.LastCommand() == protocols.Never || (hasVoted && local.LastCommand() <= votedAt)

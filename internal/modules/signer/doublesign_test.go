@@ -62,8 +62,8 @@ func (c *cluster) decide(motion module.Motion, nodes ...*node) {
 	c.run(5 * hop)
 }
 
-// TestFirstDecisionWins checks rules G14 and G15: nobody signs before the decision, and the loser learns the winner,
-// even if it is the last to see the decision.
+// TestFirstDecisionWins checks rules signer-14 and signer-15: nobody signs before the decision, and the loser learns
+// the winner, even if it is the last to see the decision.
 func TestFirstDecisionWins(t *testing.T) {
 	c := newProtectedCluster(t, 4)
 	loser, winner := c.nodes[0], c.nodes[1]
@@ -142,7 +142,8 @@ var signaturePaths = map[string]signaturePath{
 }
 
 // TestSignedRequiresTheBinding checks that a request only ends as signed if its payload won the reference, wherever the
-// signature came from (spec G7, G9, G14, G22). Signatures don't cover the reference, so a faulty member can replay one.
+// signature came from (spec signer-7, signer-9, signer-14, signer-22). Signatures don't cover the reference, so a
+// faulty member can replay one.
 func TestSignedRequiresTheBinding(t *testing.T) {
 	// The log makes its decisions before the signatures set out, just before they arrive, or afterward.
 	tests := map[string]struct {
@@ -241,8 +242,8 @@ func TestOversizedOfferDoesNotWaitForTheBinding(t *testing.T) {
 	}
 }
 
-// TestLoserGetsEveryWinnerSigned checks rules G9, G12 and G14. A hostile payload must either be invalid or be signable
-// using the guide's recipe, both under one idempotency key and again after a restart.
+// TestLoserGetsEveryWinnerSigned checks rules signer-9, signer-12 and signer-14. A hostile payload must either be
+// invalid or be signable using the guide's recipe, both under one idempotency key and again after a restart.
 func TestLoserGetsEveryWinnerSigned(t *testing.T) {
 	hash := make([]byte, 32)
 	withFields := func(count int) Payload {
@@ -299,8 +300,8 @@ func TestLoserGetsEveryWinnerSigned(t *testing.T) {
 	}
 }
 
-// TestSuccessorInheritsTheReferences checks rules G14 and G15: a successor key doesn't sign a retired key's winner or
-// its rivals, and doesn't expose that key's payload.
+// TestSuccessorInheritsTheReferences checks rules signer-14 and signer-15: a successor key doesn't sign a retired key's
+// winner or its rivals, and doesn't expose that key's payload.
 func TestSuccessorInheritsTheReferences(t *testing.T) {
 	c := newProtectedCluster(t, 1)
 	n := c.nodes[0]
@@ -322,8 +323,8 @@ func TestSuccessorInheritsTheReferences(t *testing.T) {
 	}
 }
 
-// TestRequestWithTooOldReferenceEnds checks rule G22 at each stage of a request whose proposer is the last to see the
-// watermark. An earlier outcome is kept, and later requests don't reach a validator.
+// TestRequestWithTooOldReferenceEnds checks rule signer-22 at each stage of a request whose proposer is the last to see
+// the watermark. An earlier outcome is kept, and later requests don't reach a validator.
 func TestRequestWithTooOldReferenceEnds(t *testing.T) {
 	outcomes := map[string]State{
 		"validating":         ReferenceTooOld,
@@ -391,8 +392,8 @@ func TestRequestWithTooOldReferenceEnds(t *testing.T) {
 	}
 }
 
-// TestBindingReplacesVerdicts checks rule G16: if the proposer dies, another member gets the signature, regardless of
-// what lagging members' validators said in the meantime.
+// TestBindingReplacesVerdicts checks rule signer-16: if the proposer dies, another member gets the signature,
+// regardless of what lagging members' validators said in the meantime.
 func TestBindingReplacesVerdicts(t *testing.T) {
 	c := newProtectedCluster(t, 7)
 	dead, heir, slow := c.nodes[0], c.nodes[1], c.nodes[2]
@@ -421,7 +422,7 @@ func TestBindingReplacesVerdicts(t *testing.T) {
 	}
 }
 
-// TestVoteIsOnlyForTheApprovedRequest checks rule G15.
+// TestVoteIsOnlyForTheApprovedRequest checks rule signer-15.
 func TestVoteIsOnlyForTheApprovedRequest(t *testing.T) {
 	c := newProtectedCluster(t, 4)
 	proposer, voter, refuser := c.nodes[0], c.nodes[1], c.nodes[3]
@@ -473,7 +474,7 @@ func TestVoteIsOnlyForTheApprovedRequest(t *testing.T) {
 	}
 }
 
-// TestCancelingWithdrawsImmediately checks rule G15. While the log is idle, the driver calls Proposing only after
+// TestCancelingWithdrawsImmediately checks rule signer-15. While the log is idle, the driver calls Proposing only after
 // Advance has reported a change.
 func TestCancelingWithdrawsImmediately(t *testing.T) {
 	c := newProtectedCluster(t, 4)
@@ -490,7 +491,7 @@ func TestCancelingWithdrawsImmediately(t *testing.T) {
 	}
 }
 
-// TestReferenceMustFitTheKey checks rule G14, both on an honest proposer and on members that receive a faulty
+// TestReferenceMustFitTheKey checks rule signer-14, both on an honest proposer and on members that receive a faulty
 // proposer's request.
 func TestReferenceMustFitTheKey(t *testing.T) {
 	protected, plain := newProtectedCluster(t, 2), newCluster(t, 2, 2)
@@ -548,8 +549,8 @@ func TestReferenceMustFitTheKey(t *testing.T) {
 	}
 }
 
-// TestDigestCoversExactlyWhatIsSigned checks rule G14. If a vector changes, the winners of existing bindings can no
-// longer be signed.
+// TestDigestCoversExactlyWhatIsSigned checks rule signer-14. If a vector changes, the winners of existing bindings can
+// no longer be signed.
 func TestDigestCoversExactlyWhatIsSigned(t *testing.T) {
 	digest := func(p Payload) string { return must.Get(newPlan(testKeys()["app"], p)).digest.String() }
 	raw := hashRequest("a").Payload
@@ -577,8 +578,8 @@ func TestDigestCoversExactlyWhatIsSigned(t *testing.T) {
 	}
 }
 
-// TestDigestCoversAllOfALongMessage checks rules G14 and G18. A refusal applies to every payload with the same
-// digest.
+// TestDigestCoversAllOfALongMessage checks rules signer-14 and signer-18. A refusal applies to every payload with the
+// same digest.
 func TestDigestCoversAllOfALongMessage(t *testing.T) {
 	for kind, key := range map[Kind]keys.Key{BIP322: testKeys()["app"], RFC9591: {Suite: rfc9591.Ed25519}} {
 		payload := Payload{Kind: kind, Data: make([]byte, 10_000)}
@@ -592,7 +593,7 @@ func TestDigestCoversAllOfALongMessage(t *testing.T) {
 	}
 }
 
-// TestBindingCoversOneReferenceOfOneSeries checks rule G14 with three open requests that have the same digest.
+// TestBindingCoversOneReferenceOfOneSeries checks rule signer-14 with three open requests that have the same digest.
 func TestBindingCoversOneReferenceOfOneSeries(t *testing.T) {
 	c := newProtectedCluster(t, 1)
 	n := c.nodes[0]
@@ -613,8 +614,8 @@ func TestBindingCoversOneReferenceOfOneSeries(t *testing.T) {
 	}
 }
 
-// TestLosingRequestIsNeitherApprovedNorRefused checks rule G15. A refusal would end the request before its proposer,
-// who is behind in the log, could learn that a rival won.
+// TestLosingRequestIsNeitherApprovedNorRefused checks rule signer-15. A refusal would end the request before its
+// proposer, who is behind in the log, could learn that a rival won.
 func TestLosingRequestIsNeitherApprovedNorRefused(t *testing.T) {
 	c := newProtectedCluster(t, 2)
 	proposer, n := c.nodes[0], c.nodes[1]
@@ -630,8 +631,8 @@ func TestLosingRequestIsNeitherApprovedNorRefused(t *testing.T) {
 	}
 }
 
-// TestAdvanceReportsVoteChanges checks rule G15. While the log is idle, the driver only casts or retracts a vote after
-// Advance reports a change.
+// TestAdvanceReportsVoteChanges checks rule signer-15. While the log is idle, the driver only casts or retracts a vote
+// after Advance reports a change.
 func TestAdvanceReportsVoteChanges(t *testing.T) {
 	c := newProtectedCluster(t, 2)
 	n, peer := c.nodes[0], c.nodes[1]

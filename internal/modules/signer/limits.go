@@ -13,13 +13,13 @@ const (
 	hour   = 60 * minute
 
 	// DefaultLifetime and MaxLifetime are the default and maximum time between opening a request and its deadline (spec
-	// G5). Requests that operators have to answer default to operatorLifetime instead.
+	// signer-5). Requests that operators have to answer default to operatorLifetime instead.
 	DefaultLifetime  = 10 * minute
 	operatorLifetime = 24 * hour
 	MaxLifetime      = 7 * 24 * hour
 
 	// Retention is how long a proposer keeps a finished request. If the operator approved the request, it's measured
-	// from the deadline (spec G10).
+	// from the deadline (spec signer-10).
 	Retention = 24 * hour
 
 	// clockTolerance is how far ahead a caller's or proposer's clock can be before a MaxLifetime request is refused.
@@ -39,7 +39,7 @@ const (
 	MaxReason         = 256 // longer reasons are truncated
 )
 
-// Per-proposer limits, enforced by each member (spec G6).
+// Per-proposer limits, enforced by each member (spec signer-6).
 const (
 	// MaxOpen and MaxOpenBytes limit the number and total size of a proposer's open requests. They ensure that all open
 	// requests fit in a link's send buffer, so resending them can't overflow it.
@@ -56,7 +56,7 @@ const (
 )
 
 // maxEarlyProposal is the maximum size, in bytes, of a proposal to bind a reference that can be opened before t members
-// have approved the request (spec G15).
+// have approved the request (spec signer-15).
 const maxEarlyProposal = 4 << 10
 
 // Errors returned by [Reactor] methods. A method that returns an error doesn't change anything.

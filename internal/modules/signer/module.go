@@ -14,15 +14,16 @@ const Name = "signer"
 
 var errNotBinding = errors.New("the signer module only accepts proposals to bind a reference")
 
-// Module is the signer's replicated state. It stores the bindings for keys with double-sign protection (spec G14).
+// Module is the signer's replicated state. It stores the bindings for keys with double-sign protection
+// (spec signer-14).
 type Module struct {
 	keys     Keys
 	window   int
 	bindings bindingTable
 }
 
-// New returns a Module with no bindings. window must be 0, which retains 100,000 bindings per series (spec G22). Only
-// simulations use a smaller window, and it has to be the same for all members or their states will diverge.
+// New returns a Module with no bindings. window must be 0, which retains 100,000 bindings per series (spec signer-22).
+// Only simulations use a smaller window, and it has to be the same for all members or their states will diverge.
 func New(keys Keys, window int) *Module {
 	return &Module{keys: keys, window: cmp.Or(window, keptBindings), bindings: newBindingTable()}
 }
@@ -31,7 +32,7 @@ func New(keys Keys, window int) *Module {
 func (*Module) Name() string { return Name }
 
 // Automatic implements [module.Automatic]. Operators don't vote on bindings, since they can't check a digest (spec
-// G15).
+// signer-15).
 func (*Module) Automatic() {}
 
 // Apply implements [module.Module].
@@ -65,7 +66,8 @@ func (m *Module) checkProposal(motion module.Motion) (bindProposal, error) {
 		return p, ErrUnknownKey
 	}
 
-	// Validators may approve several payloads for the same reference, so only the first decision counts (spec G15).
+	// Validators may approve several payloads for the same reference, so only the first decision counts
+	// (spec signer-15).
 	if _, isBound := m.bindings.get(p.key, p.reference); isBound {
 		return p, errBound
 	}

@@ -43,8 +43,8 @@ type AnswerParams struct {
 	OnlyThis bool
 }
 
-// Answer records the operator's verdict on a request (spec G18). It's idempotent. An approval takes effect at the same
-// point a validator's would. A refusal replaces any approval and blocks all equivalent requests.
+// Answer records the operator's verdict on a request (spec signer-18). It's idempotent. An approval takes effect at the
+// same point a validator's would. A refusal replaces any approval and blocks all equivalent requests.
 //
 // It can return ErrInvalid or ErrUnknownRequest. An approval can also fail with ErrHasValidator, ErrAnswered or
 // ErrPaused.
@@ -87,9 +87,9 @@ func (r *Reactor) approve(local module.Local, fx *module.Effects, id module.Hash
 	return nil
 }
 
-// approveOwn approves one of this member's requests if p asks for that (spec G21). It doesn't change anything if it
-// fails. It must run before a new request is sent, because the other members might sign a payload that the operator has
-// refused.
+// approveOwn approves one of this member's requests if p asks for that (spec signer-21). It doesn't change anything if
+// it fails. It must run before a new request is sent, because the other members might sign a payload that the operator
+// has refused.
 func (r *Reactor) approveOwn(local module.Local, fx *module.Effects, req *trackedRequest, p RequestParams) error {
 	if !p.Approve {
 		return nil
@@ -130,7 +130,7 @@ func (r *Reactor) refuse(fx *module.Effects, id module.Hash, p AnswerParams) err
 
 	if !a.HasDigest() && (req.review == nil || !req.review.isDecided()) {
 		// We haven't decoded the payload, so any approval with this key and reference could be for it. Revoke them all
-		// now, because the proposer could end the request before we know the digest (spec G20).
+		// now, because the proposer could end the request before we know the digest (spec signer-20).
 		r.endApprovals(fx, func(s answers.Subject) bool { return s.Key == a.Key && s.Reference == a.Reference })
 	}
 	r.block(fx, a)
@@ -192,7 +192,7 @@ func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Has
 
 // findAnswerable is like find, but it also handles requests whose digest is only known from an earlier answer,
 // returning a request with no review. After a restart, it's up to the proposer when this member sees a request again,
-// and the operator must be able to revoke an answer before then (spec G20).
+// and the operator must be able to revoke an answer before then (spec signer-20).
 func (r *Reactor) findAnswerable(fx *module.Effects, id module.Hash) (*trackedRequest, error) {
 	req, err := r.find(id)
 	hasDigest := req != nil && req.subject().HasDigest()
@@ -253,13 +253,13 @@ func (r *Reactor) operatorVerdict(req *trackedRequest) Verdict {
 }
 
 // isValidApproval reports whether a is an approval that still counts, meaning that the member hasn't paused since (spec
-// G17) and doesn't have a validator.
+// signer-17) and doesn't have a validator.
 func (r *Reactor) isValidApproval(a answers.Answer) bool {
 	return a.IsApproval && a.PauseSerial == r.cfg.pauseSerial() && !r.cfg.HasValidator
 }
 
-// Approvals returns all approvals that still count (spec G20). The operator's come first, sorted by deadline, followed
-// by one for each open request approved by the validator or a binding.
+// Approvals returns all approvals that still count (spec signer-20). The operator's come first, sorted by deadline,
+// followed by one for each open request approved by the validator or a binding.
 func (r *Reactor) Approvals() []answers.Answer {
 	list := slices.DeleteFunc(r.answers.All(), func(a answers.Answer) bool { return !r.isValidApproval(a) })
 	for _, req := range r.open {
@@ -285,7 +285,8 @@ func (r *Reactor) revoke(fx *module.Effects, matches func(answers.Answer) bool) 
 	}
 }
 
-// endApprovals revokes all approvals for the matching subjects, whether from the operator or the validator (spec G20).
+// endApprovals revokes all approvals for the matching subjects, whether from the operator or the validator
+// (spec signer-20).
 func (r *Reactor) endApprovals(fx *module.Effects, matches func(answers.Subject) bool) {
 	r.revoke(fx, func(a answers.Answer) bool { return a.IsApproval && matches(a.Subject) })
 	for _, req := range r.open {
@@ -295,8 +296,8 @@ func (r *Reactor) endApprovals(fx *module.Effects, matches func(answers.Subject)
 	}
 }
 
-// Revoke revokes all approvals given with a credential (spec G18). If an approval has already led this member to vote
-// for binding a reference to a payload, that vote can still count for as long as [Reactor.StaleVotes] lists it.
+// Revoke revokes all approvals given with a credential (spec signer-18). If an approval has already led this member to
+// vote for binding a reference to a payload, that vote can still count for as long as [Reactor.StaleVotes] lists it.
 func (r *Reactor) Revoke(credential string) module.Effects {
 	var fx module.Effects
 	r.revoke(&fx, func(a answers.Answer) bool { return a.IsApproval && a.Credential == credential })
@@ -304,7 +305,7 @@ func (r *Reactor) Revoke(credential string) module.Effects {
 }
 
 // RevokeAll revokes all approvals. The driver calls it after a restore, because an old copy of the disk may contain
-// approvals that have since been revoked (spec G18).
+// approvals that have since been revoked (spec signer-18).
 func (r *Reactor) RevokeAll() module.Effects {
 	var fx module.Effects
 	r.revoke(&fx, func(a answers.Answer) bool { return a.IsApproval })
@@ -362,8 +363,8 @@ func (r *Reactor) NextQuestion(after uint64) (id module.Hash, next uint64, err e
 	return id, next, nil
 }
 
-// Decoded is the data a member computes from a request's payload (spec G12). Apart from Key, the fields are the same as
-// in [Validate].
+// Decoded is the data a member computes from a request's payload (spec signer-12). Apart from Key, the fields are the
+// same as in [Validate].
 type Decoded struct {
 	Key        keys.Key // must not be modified
 	SigningKey []byte

@@ -49,7 +49,7 @@ func (n *node) questions(cursor *uint64) []module.Hash {
 	}
 }
 
-// TestOperatorsApproveMinutesApart checks rule G18: opening a request doesn't approve it, and answers survive a
+// TestOperatorsApproveMinutesApart checks rule signer-18: opening a request doesn't approve it, and answers survive a
 // restart.
 func TestOperatorsApproveMinutesApart(t *testing.T) {
 	for _, approvers := range [][]int{{0, 1, 2}, {1, 2, 0}, {1, 2, 3}} {
@@ -85,7 +85,7 @@ func TestOperatorsApproveMinutesApart(t *testing.T) {
 	}
 }
 
-// TestARefusalIsFinal checks rule G18.
+// TestARefusalIsFinal checks rule signer-18.
 func TestARefusalIsFinal(t *testing.T) {
 	c := newManualCluster(t)
 	id := c.nodes[0].propose(hashRequest("a"))
@@ -111,7 +111,7 @@ func TestARefusalIsFinal(t *testing.T) {
 	newCluster(t, 1, 1).nodes[0].answer(id, Approve, ErrHasValidator)
 }
 
-// TestWatcherSeesEveryQuestion checks rule G18 for a request that only becomes a question after a later one does.
+// TestWatcherSeesEveryQuestion checks rule signer-18 for a request that only becomes a question after a later one does.
 func TestWatcherSeesEveryQuestion(t *testing.T) {
 	c := newManualCluster(t)
 	n := c.nodes[1]
@@ -136,7 +136,7 @@ func TestWatcherSeesEveryQuestion(t *testing.T) {
 	}
 }
 
-// TestAProposerCannotEraseARefusal checks rule G18 for a proposer that ends a request and then sends it again.
+// TestAProposerCannotEraseARefusal checks rule signer-18 for a proposer that ends a request and then sends it again.
 func TestAProposerCannotEraseARefusal(t *testing.T) {
 	cases := []drillCase{
 		{stage: "approved"},
@@ -162,7 +162,7 @@ func TestAProposerCannotEraseARefusal(t *testing.T) {
 	}
 }
 
-// TestAnswerScope checks rule G18 by testing each kind of answer against a second request after the
+// TestAnswerScope checks rule signer-18 by testing each kind of answer against a second request after the
 // first has ended.
 func TestAnswerScope(t *testing.T) {
 	first := hashRequest("a")
@@ -258,7 +258,7 @@ func TestAnswerScope(t *testing.T) {
 	}
 }
 
-// TestRefusalOfOneRequestOverridesApprovals checks rule G18 against a validator and against a later approval.
+// TestRefusalOfOneRequestOverridesApprovals checks rule signer-18 against a validator and against a later approval.
 // Revoking approvals must not remove the refusal.
 func TestRefusalOfOneRequestOverridesApprovals(t *testing.T) {
 	for _, hasValidator := range []bool{false, true} {
@@ -288,7 +288,8 @@ func TestRefusalOfOneRequestOverridesApprovals(t *testing.T) {
 	}
 }
 
-// TestStoredApprovalAfterARestart checks rule G18: the approval is unchanged, unless the member now has a validator.
+// TestStoredApprovalAfterARestart checks rule signer-18: the approval is unchanged, unless the member now has a
+// validator.
 func TestStoredApprovalAfterARestart(t *testing.T) {
 	c := newManualCluster(t)
 	n := c.nodes[0]
@@ -307,7 +308,7 @@ func TestStoredApprovalAfterARestart(t *testing.T) {
 	}
 }
 
-// TestApprovalOnCreationOnlyCoversItsRequest checks rule G21.
+// TestApprovalOnCreationOnlyCoversItsRequest checks rule signer-21.
 func TestApprovalOnCreationOnlyCoversItsRequest(t *testing.T) {
 	c := newManualCluster(t)
 	alice, bob := c.nodes[0], c.nodes[1]
@@ -326,8 +327,8 @@ func TestApprovalOnCreationOnlyCoversItsRequest(t *testing.T) {
 	}
 }
 
-// TestFailedApprovalOnCreationChangesNothing checks rule G21. If the request were sent anyway, the other members could
-// sign it.
+// TestFailedApprovalOnCreationChangesNothing checks rule signer-21. If the request were sent anyway, the other members
+// could sign it.
 func TestFailedApprovalOnCreationChangesNothing(t *testing.T) {
 	params := hashRequest("a")
 	params.IdempotencyKey = "retry"

@@ -13,7 +13,7 @@ import (
 )
 
 // A Kind determines the format of a [Payload] and its result. Validators must check the kind, because the same
-// signature can be requested using different kinds (spec G13).
+// signature can be requested using different kinds (spec signer-13).
 type Kind uint8
 
 const (
@@ -77,8 +77,8 @@ func (p Payload) Packet() (*psbt.Packet, error) {
 	return decoded.Packet(), nil
 }
 
-// Shrink reduces an oversized PSBT to fit in MaxPayload bytes (spec G12). This can be slow, so the driver calls it
-// outside its event loop rather than leaving it to [Reactor.Request].
+// Shrink reduces an oversized PSBT to fit in MaxPayload bytes (spec signer-12). This can be slow, so the driver calls
+// it outside its event loop rather than leaving it to [Reactor.Request].
 func (p *Payload) Shrink() error {
 	if p.Kind != PSBT || len(p.Data) <= MaxPayload {
 		return nil

@@ -31,8 +31,8 @@ func walletKey() bitcoin.Key {
 	return must.Get(bitcoin.NewKey(bitcoin.Regtest, [33]byte(appPublic.SerializeCompressed()), appChainCode))
 }
 
-// TestRawMessageIsSignedByTheChosenKey checks rule G12: a BIP 340 signature verifies under the key, its BIP 32 child or
-// their Taproot output key, as btcd computes them, and the validator is shown that key.
+// TestRawMessageIsSignedByTheChosenKey checks rule signer-12: a BIP 340 signature verifies under the key, its BIP 32
+// child or their Taproot output key, as btcd computes them, and the validator is shown that key.
 func TestRawMessageIsSignedByTheChosenKey(t *testing.T) {
 	extended := must.Get(hdkeychain.NewKeyFromString(walletKey().Xpub()))
 	child := must.Get(must.Get(must.Get(extended.Derive(7)).Derive(9)).ECPubKey())
@@ -60,7 +60,7 @@ func TestRawMessageIsSignedByTheChosenKey(t *testing.T) {
 	}
 }
 
-// TestBIP322SignatureIsForTheKeysAddress checks rule G12: the result verifies for the address at the path.
+// TestBIP322SignatureIsForTheKeysAddress checks rule signer-12: the result verifies for the address at the path.
 func TestBIP322SignatureIsForTheKeysAddress(t *testing.T) {
 	message := []byte("we hold these funds")
 	result := newCluster(t, 4, 4).sign("app", Payload{Kind: BIP322, Data: message, Path: []uint32{0, 5}})
@@ -70,7 +70,7 @@ func TestBIP322SignatureIsForTheKeysAddress(t *testing.T) {
 	}
 }
 
-// TestSuiteKeysSignMessagesAsGiven checks rule G12: RFC 9591 messages are signed without a prefix.
+// TestSuiteKeysSignMessagesAsGiven checks rule signer-12: RFC 9591 messages are signed without a prefix.
 func TestSuiteKeysSignMessagesAsGiven(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	for _, suite := range rfc9591.Suites() {
@@ -100,8 +100,8 @@ func keyPathPSBT(inputs int) (data []byte, spent []*wire.TxOut) {
 	return []byte(must.Get(packet.B64Encode())), spent
 }
 
-// TestPSBTComesBackSigned checks rule G12: the script engine accepts the result, even if the proposer restarted and had
-// to decode the PSBT again.
+// TestPSBTComesBackSigned checks rule signer-12: the script engine accepts the result, even if the proposer restarted
+// and had to decode the PSBT again.
 func TestPSBTComesBackSigned(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	data, spent := keyPathPSBT(3)
@@ -117,7 +117,8 @@ func TestPSBTComesBackSigned(t *testing.T) {
 	}
 }
 
-// TestLargePreviousTransactionIsLeftOut checks rules G9 and G12: the validators see the same amounts without it.
+// TestLargePreviousTransactionIsLeftOut checks rules signer-9 and signer-12: the validators see the same amounts
+// without it.
 func TestLargePreviousTransactionIsLeftOut(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	data, spent := keyPathPSBT(1)
@@ -155,8 +156,8 @@ func TestLargePreviousTransactionIsLeftOut(t *testing.T) {
 	}
 }
 
-// TestValidatorSeesWhatWillBeSigned checks rules G3 and G13: the validator gets the proposer, the context, the kind,
-// the PSBT and its slots, and changing them does not change what is signed.
+// TestValidatorSeesWhatWillBeSigned checks rules signer-3 and signer-13: the validator gets the proposer, the context,
+// the kind, the PSBT and its slots, and changing them does not change what is signed.
 func TestValidatorSeesWhatWillBeSigned(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	data, spent := keyPathPSBT(2)
@@ -184,8 +185,8 @@ func TestValidatorSeesWhatWillBeSigned(t *testing.T) {
 	c.nodes[0].wantState(id, Signed)
 }
 
-// TestRawHashCanSpendFunds checks rule G13: a sighash approved as a raw message is as good as an approved PSBT. Only
-// the kind tells the validator which one it's being asked to approve.
+// TestRawHashCanSpendFunds checks rule signer-13: a sighash approved as a raw message is as good as an approved PSBT.
+// Only the kind tells the validator which one it's being asked to approve.
 func TestRawHashCanSpendFunds(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	data, spent := keyPathPSBT(1)
@@ -209,7 +210,8 @@ func TestRawHashCanSpendFunds(t *testing.T) {
 	c.nodes[0].wantState(id, Refused)
 }
 
-// TestInvalidRequestChangesNothing checks rules G2, G5 and G12: Request returns an error and has no effects.
+// TestInvalidRequestChangesNothing checks rules signer-2, signer-5 and signer-12: Request returns an error and has no
+// effects.
 func TestInvalidRequestChangesNothing(t *testing.T) {
 	longKey := string(make([]byte, 300))
 	c := newCluster(t, 2, 3)

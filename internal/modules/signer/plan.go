@@ -20,7 +20,8 @@ const tagDigest = "frostfed/v1/signer/digest"
 var errProtectedTweak = errors.New(
 	"a key with double-sign protection cannot use a Merkle root, or a path or tweak with a raw hash")
 
-// checkNetwork rejects payloads that involve addresses if the charter doesn't specify a Bitcoin network (spec G12).
+// checkNetwork rejects payloads that involve addresses if the charter doesn't specify a Bitcoin network
+// (spec signer-12).
 func (r *Reactor) checkNetwork(p Payload) error {
 	if r.cfg.NoNetwork && (p.Kind == PSBT || p.Kind == BIP322) {
 		return bitcoin.ErrNoNetwork
@@ -29,7 +30,7 @@ func (r *Reactor) checkNetwork(p Payload) error {
 }
 
 // A plan lists the signatures needed for a payload. Each member computes it using only the payload and the key (spec
-// G12).
+// signer-12).
 type plan struct {
 	key   keys.Key
 	kind  Kind
@@ -51,7 +52,7 @@ func newPlan(key keys.Key, payload Payload) (*plan, error) {
 	}
 
 	// It's easy for a validator to overlook a tweak. A faulty proposer could exploit that to permanently use up a
-	// reference, by binding the right message under a useless key (spec G14).
+	// reference, by binding the right message under a useless key (spec signer-14).
 	isDerivedHash := payload.Kind == BIP340 && (payload.Taproot || len(payload.Path) > 0)
 	if key.DoubleSignProtection && (isDerivedHash || len(payload.MerkleRoot) > 0) {
 		return nil, errProtectedTweak
@@ -82,7 +83,7 @@ func newPlan(key keys.Key, payload Payload) (*plan, error) {
 }
 
 // digestOf hashes what a plan signs: the set of messages, each paired with the key its signature verifies under (spec
-// G14). Digests are stored permanently in bindings, so the result for a given payload must never change.
+// signer-14). Digests are stored permanently in bindings, so the result for a given payload must never change.
 func digestOf(p *plan) module.Hash {
 	pairs := make([][]byte, len(p.items))
 	for i, item := range p.items {
@@ -116,7 +117,7 @@ func (p *plan) addPSBT(root bitcoin.Root, data []byte) error {
 	}
 
 	// Signatures add fields, which can push the PSBT over the decoder's limits. A protected key would then use up a
-	// reference on a result that can't be decoded, so do a dry run with placeholders first (spec G12).
+	// reference on a result that can't be decoded, so do a dry run with placeholders first (spec signer-12).
 	placeholder := bytes.Repeat([]byte{1}, 64)
 	result, err := p.result(slices.Repeat([][]byte{placeholder}, len(p.slots)))
 	if err != nil {

@@ -20,22 +20,22 @@ type RequestParams struct {
 
 	Payload Payload
 
-	// Reference is required for keys with double-sign protection and not allowed for other keys (spec G14). It has the
-	// form NUMBER or NUMBER/TEXT, and is at most MaxReference bytes of printable text.
+	// Reference is required for keys with double-sign protection and not allowed for other keys (spec signer-14). It
+	// has the form NUMBER or NUMBER/TEXT, and is at most MaxReference bytes of printable text.
 	Reference string
 
 	// Context is passed to the validators. It's limited to MaxContext bytes.
 	Context []byte
 
-	// Deadline is in Unix milliseconds, at most MaxLifetime from now. Zero selects the default (spec G5).
+	// Deadline is in Unix milliseconds, at most MaxLifetime from now. Zero selects the default (spec signer-5).
 	Deadline int64
 
-	// IdempotencyKey, if set, makes a retry return the original request instead of opening a new one (spec G9). It's
-	// limited to MaxIdempotencyKey bytes and isn't sent to other members.
+	// IdempotencyKey, if set, makes a retry return the original request instead of opening a new one (spec signer-9).
+	// It's limited to MaxIdempotencyKey bytes and isn't sent to other members.
 	IdempotencyKey string
 
-	// Approve adds the operator's approval, unless the member has a validator (spec G21). It isn't allowed for PSBTs.
-	// Credential is the same as in [AnswerParams].
+	// Approve adds the operator's approval, unless the member has a validator (spec signer-21). It isn't allowed for
+	// PSBTs. Credential is the same as in [AnswerParams].
 	Approve    bool
 	Credential string
 
@@ -84,7 +84,7 @@ type ownRequest struct {
 	result []byte
 
 	// isHashed is true if the payload data and context have been replaced with their hashes. The store sets it when
-	// loading a request that ended without a signature (spec G10).
+	// loading a request that ended without a signature (spec signer-10).
 	isHashed bool
 }
 
@@ -151,8 +151,8 @@ func (r *Reactor) HasQuota(local module.Local, p RequestParams) bool {
 	return p.check() != nil || r.checkOwnQuota(&request) == nil
 }
 
-// checkOwnQuota is like checkQuota, but also enforces the reserve for other keys (spec G6). Receivers don't check the
-// reserve, since it only protects the proposer.
+// checkOwnQuota is like checkQuota, but also enforces the reserve for other keys (spec signer-6). Receivers don't check
+// the reserve, since it only protects the proposer.
 func (r *Reactor) checkOwnQuota(request *Request) error {
 	used := r.quotas[request.Proposer]
 	needsReserve := used.open >= SharedOpen || used.bytes+request.size() > SharedBytes
@@ -163,8 +163,8 @@ func (r *Reactor) checkOwnQuota(request *Request) error {
 	return r.checkQuota(request)
 }
 
-// Repeated returns the existing request with the same idempotency key as p (spec G9). The state is NoRequest if there
-// isn't one, or if it was refused or expired.
+// Repeated returns the existing request with the same idempotency key as p (spec signer-9). The state is NoRequest if
+// there isn't one, or if it was refused or expired.
 //
 // If the contents differ, the error wraps ErrIdempotency, unless both requests are for the same bound reference. That
 // exception lets a caller reuse its idempotency key to request the winning payload after a reference conflict.
@@ -215,7 +215,7 @@ func (p *RequestParams) check() error {
 	return p.Payload.check()
 }
 
-// askedDeadline returns p's deadline, or the default if it doesn't have one (spec G5).
+// askedDeadline returns p's deadline, or the default if it doesn't have one (spec signer-5).
 func (r *Reactor) askedDeadline(local module.Local, p RequestParams) int64 {
 	if p.Approve || !r.cfg.HasValidator {
 		return cmp.Or(p.Deadline, latestDate(local)+operatorLifetime)
@@ -282,7 +282,7 @@ func (r *Reactor) newRequest(local module.Local, p RequestParams) (*trackedReque
 }
 
 // Cancel ends one of this member's open requests and asks the other members to stop signing it. They may have already
-// produced a signature (spec G8). It doesn't affect equivalent requests.
+// produced a signature (spec signer-8). It doesn't affect equivalent requests.
 //
 // It can return ErrUnknownRequest or ErrNotProposer.
 func (r *Reactor) Cancel(local module.Local, id module.Hash) (Status, module.Effects, error) {
@@ -306,7 +306,7 @@ func (r *Reactor) Cancel(local module.Local, id module.Hash) (Status, module.Eff
 }
 
 // CancelAndRevoke is like Cancel, but also revokes all approvals of equivalent requests, even if the request has
-// already ended (spec G20).
+// already ended (spec signer-20).
 func (r *Reactor) CancelAndRevoke(local module.Local, id module.Hash) (Status, module.Effects, error) {
 	s, fx, err := r.Cancel(local, id)
 	if err == nil {
@@ -316,9 +316,9 @@ func (r *Reactor) CancelAndRevoke(local module.Local, id module.Hash) (Status, m
 	return s, fx, err
 }
 
-// announce sends all of this member's open requests to nodes that may be missing them (spec G1). It sends the list of
-// IDs first, so that receivers drop any requests that ended without their knowledge and stop counting them against our
-// quota.
+// announce sends all of this member's open requests to nodes that may be missing them (spec signer-1). It sends the
+// list of IDs first, so that receivers drop any requests that ended without their knowledge and stop counting them
+// against our quota.
 func (r *Reactor) announce(fx *module.Effects, receivers ...module.MemberID) {
 	var ids []module.Hash
 	for _, req := range r.open {
@@ -340,19 +340,19 @@ func (o *ownRequest) handleReply(from module.MemberID, m message) {
 		return
 	}
 
-	// Each member can only offer signatures once, which limits the work a faulty member can cause (spec G4).
+	// Each member can only offer signatures once, which limits the work a faulty member can cause (spec signer-4).
 	if _, repeated := o.offered[from]; !repeated {
 		o.offered[from] = m.signatures
 	}
 }
 
-// advanceOwn ends one of this member's open requests if it can no longer be signed (spec G7). Otherwise, it verifies
-// any signatures received from other members.
+// advanceOwn ends one of this member's open requests if it can no longer be signed (spec signer-7). Otherwise, it
+// verifies any signatures received from other members.
 func (r *Reactor) advanceOwn(local *frozenLocal, fx *module.Effects, req *trackedRequest) {
 	committee := local.committee
 	refusals := len(req.own.voters(committee, Refuse))
 	if r.bindingState(req) == won && !req.own.isDeadlineRefused(committee) {
-		refusals = 0 // Honest members will drop their refusals once they see the binding (spec G16).
+		refusals = 0 // Honest members will drop their refusals once they see the binding (spec signer-16).
 	}
 
 	key, hasKey := local.key(req)
@@ -394,7 +394,7 @@ func (o *ownRequest) voters(committee module.Committee, vote Vote) []module.Memb
 }
 
 // verifyOffer starts a job to verify the signatures sent by one member. This is how the proposer gets the result if its
-// own validator hasn't approved the request, since it doesn't take part in signing then (spec G4).
+// own validator hasn't approved the request, since it doesn't take part in signing then (spec signer-4).
 func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, req *trackedRequest) {
 	own := req.own
 	plan := req.review.plan
@@ -432,8 +432,8 @@ func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, re
 // finishSigned ends one of this member's open requests with verified signatures. It's the only way into the Signed
 // state. If the request needs a binding and doesn't have it, the signatures are discarded and the request stays open.
 func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, req *trackedRequest, signatures [][]byte) {
-	// Signatures don't cover the reference, so valid ones may have been replayed from another reference (spec G14). The
-	// reference may also have become too old since signing or verification began (spec G22).
+	// Signatures don't cover the reference, so valid ones may have been replayed from another reference (spec
+	// signer-14). The reference may also have become too old since signing or verification began (spec signer-22).
 	if !r.isSignable(req) {
 		return
 	}
@@ -471,7 +471,7 @@ func (r *Reactor) finish(local module.Local, fx *module.Effects, req *trackedReq
 	r.store.saveFinished(fx, req, local.ConfirmedDate(), notBefore)
 
 	for _, id := range otherMembers(local) {
-		// Members that approved send reminders, so they'll learn it ended even if this message is lost (spec G4).
+		// Members that approved send reminders, so they'll learn it ended even if this message is lost (spec signer-4).
 		isQuiet := state == Signed && own.verdicts[id].Vote == Approve
 		send(fx, message{typ: msgEnd, id: req.ID, isQuiet: isQuiet}, id)
 	}

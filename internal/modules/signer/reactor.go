@@ -28,16 +28,16 @@ type Config struct {
 	PauseOf     func(module.MemberID) (reason string, isPaused bool)
 	PauseSerial func() uint64
 
-	// HasValidator is true if the application has a validator. Otherwise, the operator decides (spec G18).
+	// HasValidator is true if the application has a validator. Otherwise, the operator decides (spec signer-18).
 	HasValidator bool
 
-	// NoNetwork is true if the charter doesn't specify a Bitcoin network (spec G12).
+	// NoNetwork is true if the charter doesn't specify a Bitcoin network (spec signer-12).
 	NoNetwork bool
 
-	// IsCatchingUp reports whether the state may be too old to validate or sign with (spec K11). Nil means never.
+	// IsCatchingUp reports whether the state may be too old to validate or sign with (spec keys-11). Nil means never.
 	IsCatchingUp func() bool
 
-	// LazyRecords reads this member's finished requests (spec G10). If it's nil, they can't be looked up.
+	// LazyRecords reads this member's finished requests (spec signer-10). If it's nil, they can't be looked up.
 	LazyRecords protocols.LazyRecords
 }
 
@@ -79,7 +79,7 @@ type Reactor struct {
 	announced module.Hash
 
 	// pauseSerial is Config.PauseSerial as of the last Advance. Approvals in reviews are only valid while it's
-	// unchanged (spec G17).
+	// unchanged (spec signer-17).
 	pauseSerial uint64
 
 	// mustWithdraw is set when remove ends a request whose binding this member proposed or may have voted for. Advance
@@ -87,7 +87,8 @@ type Reactor struct {
 	mustWithdraw bool
 
 	// mayProposeEarly is set when one of this member's requests wins its reference and is signed, and cleared by the
-	// next proposal. This keeps a stream of refused requests from using up the member's budget in the log (spec G15).
+	// next proposal. This keeps a stream of refused requests from using up the member's budget in the log
+	// (spec signer-15).
 	mayProposeEarly bool
 
 	// retractions is set by Desired.
@@ -108,7 +109,7 @@ type trackedRequest struct {
 	position uint64
 
 	// digest is the plan's digest, or zero until there's a plan. Our own requests keep it after they end, so that a
-	// later refusal or cancellation still applies to equivalent requests (spec G20).
+	// later refusal or cancellation still applies to equivalent requests (spec signer-20).
 	digest module.Hash
 
 	// review is this member's validation and signing state. It's nil once the request has ended.
@@ -118,7 +119,7 @@ type trackedRequest struct {
 	own *ownRequest
 }
 
-// A quotaUse is the amount of quota that a proposer is using on this member (spec G6).
+// A quotaUse is the amount of quota that a proposer is using on this member (spec signer-6).
 type quotaUse struct {
 	open, bytes int // number and total size of open requests
 	validations int // unanswered validator calls
@@ -245,8 +246,8 @@ func (r *Reactor) advance(local *frozenLocal) (fx module.Effects, changed bool, 
 	return fx, changed, min(deadline, r.store.deadline(local))
 }
 
-// dateOf returns the time used to start and expire requests (spec G5). It falls back to the wall clock until there's a
-// confirmed date. Otherwise, calls would never time out on a member that starts without peers.
+// dateOf returns the time used to start and expire requests (spec signer-5). It falls back to the wall clock until
+// there's a confirmed date. Otherwise, calls would never time out on a member that starts without peers.
 func dateOf(local module.Local) int64 { return cmp.Or(local.ConfirmedDate(), local.Date()) }
 
 // latestDate returns the later of the confirmed date and the wall clock. Unlike dateOf, it's accurate right after the

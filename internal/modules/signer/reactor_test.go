@@ -65,8 +65,8 @@ func verdictOf(status Status, n *node) Verdict {
 	return xslices.Find(status.Verdicts, func(v MemberVerdict) bool { return v.Member == n.id }).Verdict
 }
 
-// TestSignatureTakesTwoRoundTrips checks rule G4: the proposer gets the signature after four hops, even with f members
-// down, and the message count is linear.
+// TestSignatureTakesTwoRoundTrips checks rule signer-4: the proposer gets the signature after four hops, even with f
+// members down, and the message count is linear.
 func TestSignatureTakesTwoRoundTrips(t *testing.T) {
 	for _, size := range []int{2, 4, 7, 16} {
 		for _, dead := range []int{0, protocols.MaxFaulty(size)} {
@@ -92,8 +92,8 @@ func TestSignatureTakesTwoRoundTrips(t *testing.T) {
 	}
 }
 
-// TestProposerNeedNotApprove checks rule G4: a proposer whose own validator hangs or refuses gets the signature from
-// the other members.
+// TestProposerNeedNotApprove checks rule signer-4: a proposer whose own validator hangs or refuses gets the signature
+// from the other members.
 func TestProposerNeedNotApprove(t *testing.T) {
 	for _, validator := range []func(Validate) (Verdict, bool){hang, always(Refuse, "no")} {
 		c := newCluster(t, 4, 4)
@@ -104,7 +104,8 @@ func TestProposerNeedNotApprove(t *testing.T) {
 	}
 }
 
-// TestFalseSignatureIsNotAResult checks rule G4: the proposer verifies the signatures it receives, once per member.
+// TestFalseSignatureIsNotAResult checks rule signer-4: the proposer verifies the signatures it receives, once per
+// member.
 func TestFalseSignatureIsNotAResult(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	proposer, faulty := c.nodes[0], c.nodes[1]
@@ -137,7 +138,7 @@ func TestOfferedSignaturesAreVerifiedOneAtATime(t *testing.T) {
 	}
 }
 
-// TestRequestSurvivesAFailureAtAnyMoment checks rule G1: the request gets signed no matter when the proposer or a
+// TestRequestSurvivesAFailureAtAnyMoment checks rule signer-1: the request gets signed no matter when the proposer or a
 // required member restarts or loses messages.
 func TestRequestSurvivesAFailureAtAnyMoment(t *testing.T) {
 	failures := map[string]func(*node){
@@ -161,7 +162,8 @@ func TestRequestSurvivesAFailureAtAnyMoment(t *testing.T) {
 	}
 }
 
-// TestProposerFetchesTheSignatureThatItMissed checks rule G1: members keep a signature while its proposer is offline.
+// TestProposerFetchesTheSignatureThatItMissed checks rule signer-1: members keep a signature while its proposer is
+// offline.
 func TestProposerFetchesTheSignatureThatItMissed(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	proposer := c.nodes[0]
@@ -175,7 +177,7 @@ func TestProposerFetchesTheSignatureThatItMissed(t *testing.T) {
 	proposer.wantSignature(id)
 }
 
-// TestLostVerdictIsRepeated checks rule G1: it's enough for either end of the link to notice the loss.
+// TestLostVerdictIsRepeated checks rule signer-1: it's enough for either end of the link to notice the loss.
 func TestLostVerdictIsRepeated(t *testing.T) {
 	for informed := range 2 {
 		c := newCluster(t, 2, 2)
@@ -189,7 +191,7 @@ func TestLostVerdictIsRepeated(t *testing.T) {
 	}
 }
 
-// TestRequestsAreRepeatedOnlyAfterALoss checks rule G1: a peer that was only unreachable doesn't get duplicates.
+// TestRequestsAreRepeatedOnlyAfterALoss checks rule signer-1: a peer that was only unreachable doesn't get duplicates.
 func TestRequestsAreRepeatedOnlyAfterALoss(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	n := c.nodes[0]
@@ -201,8 +203,8 @@ func TestRequestsAreRepeatedOnlyAfterALoss(t *testing.T) {
 	}
 }
 
-// TestRequestContinuesAcrossAHandover checks rules G1 and G7: the new member gets the request, and the departed
-// member's refusal no longer counts.
+// TestRequestContinuesAcrossAHandover checks rules signer-1 and signer-7: the new member gets the request, and the
+// departed member's refusal no longer counts.
 func TestRequestContinuesAcrossAHandover(t *testing.T) {
 	c := newCluster(t, 4, 5)
 	proposer, stays, refuses, departs, joiner := c.nodes[0], c.nodes[1], c.nodes[2], c.nodes[3], c.nodes[4]
@@ -227,7 +229,8 @@ func TestRequestContinuesAcrossAHandover(t *testing.T) {
 	}
 }
 
-// TestOnlyTheProposerEndsARequest checks rule G1: another member's end or inventory message doesn't affect the request.
+// TestOnlyTheProposerEndsARequest checks rule signer-1: another member's end or inventory message doesn't affect the
+// request.
 func TestOnlyTheProposerEndsARequest(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	setValidators(hang, c.nodes...)
@@ -243,8 +246,8 @@ func TestOnlyTheProposerEndsARequest(t *testing.T) {
 	}
 }
 
-// TestMemberWaitsForAnUnknownKey checks rule G2: a member that is behind in the log doesn't refuse, and doesn't sign
-// for a public key that isn't in its state.
+// TestMemberWaitsForAnUnknownKey checks rule signer-2: a member that is behind in the log doesn't refuse, and doesn't
+// sign for a public key that isn't in its state.
 func TestMemberWaitsForAnUnknownKey(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	proposer, behind := c.nodes[0], c.nodes[1]
@@ -277,8 +280,8 @@ func TestMemberWaitsForAnUnknownKey(t *testing.T) {
 	proposer.wantSignature(id)
 }
 
-// TestMemberRefusesWithoutAskingItsValidator checks rules G2, G5 and G12 against a faulty proposer: requests with a
-// treasury key, an out-of-range deadline or an invalid payload never reach the validator.
+// TestMemberRefusesWithoutAskingItsValidator checks rules signer-2, signer-5 and signer-12 against a faulty proposer:
+// requests with a treasury key, an out-of-range deadline or an invalid payload never reach the validator.
 func TestMemberRefusesWithoutAskingItsValidator(t *testing.T) {
 	for reason, change := range map[string]func(*Request){
 		"treasury":      func(r *Request) { r.Key = "treasury/1" },
@@ -298,7 +301,8 @@ func TestMemberRefusesWithoutAskingItsValidator(t *testing.T) {
 	}
 }
 
-// TestMajorityKeyToleratesMoreRefusals checks rule K10: with five members, it takes three refusals to end a request.
+// TestMajorityKeyToleratesMoreRefusals checks rule keys-10: with five members, it takes three refusals to end a
+// request.
 func TestMajorityKeyToleratesMoreRefusals(t *testing.T) {
 	c := newCluster(t, 5, 5)
 	proposer, last := c.nodes[0], c.nodes[3]
@@ -318,7 +322,7 @@ func TestMajorityKeyToleratesMoreRefusals(t *testing.T) {
 	proposer.wantState(id, Refused)
 }
 
-// TestOutsiderCannotAskForSignatures checks rule G2: requests from pending or departed members aren't validated.
+// TestOutsiderCannotAskForSignatures checks rule signer-2: requests from pending or departed members aren't validated.
 func TestOutsiderCannotAskForSignatures(t *testing.T) {
 	c := newCluster(t, 2, 3)
 	n := c.nodes[0]
@@ -328,8 +332,8 @@ func TestOutsiderCannotAskForSignatures(t *testing.T) {
 	}
 }
 
-// TestRetryLaterIsRetriedWithBackoff checks rule G3: the delay doubles up to 30 s, and an unchanged verdict is sent
-// once.
+// TestRetryLaterIsRetriedWithBackoff checks rule signer-3: the delay doubles up to 30 s, and an unchanged verdict is
+// sent once.
 func TestRetryLaterIsRetriedWithBackoff(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	proposer, n := c.nodes[0], c.nodes[1]
@@ -353,8 +357,8 @@ func TestRetryLaterIsRetriedWithBackoff(t *testing.T) {
 	proposer.wantSignature(id)
 }
 
-// TestHangingValidatorDelaysOnlyItsOwnVote checks rule G3: the request is signed without that member, whose validation
-// is then canceled.
+// TestHangingValidatorDelaysOnlyItsOwnVote checks rule signer-3: the request is signed without that member, whose
+// validation is then canceled.
 func TestHangingValidatorDelaysOnlyItsOwnVote(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	n := c.nodes[1]
@@ -368,7 +372,7 @@ func TestHangingValidatorDelaysOnlyItsOwnVote(t *testing.T) {
 	}
 }
 
-// TestReasonIsMadePrintable checks rule G3: neither a validator nor a faulty member can put control characters or
+// TestReasonIsMadePrintable checks rule signer-3: neither a validator nor a faulty member can put control characters or
 // overlong text into a status.
 func TestReasonIsMadePrintable(t *testing.T) {
 	c := newCluster(t, 4, 4)
@@ -390,8 +394,8 @@ func TestReasonIsMadePrintable(t *testing.T) {
 	}
 }
 
-// TestEachMemberEnforcesTheDeadline checks rule G5: a member stops based on its own clock, without the proposer and
-// even before Advance is called.
+// TestEachMemberEnforcesTheDeadline checks rule signer-5: a member stops based on its own clock, without the proposer
+// and even before Advance is called.
 func TestEachMemberEnforcesTheDeadline(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	proposer, n := c.nodes[0], c.nodes[1]
@@ -415,7 +419,7 @@ func TestEachMemberEnforcesTheDeadline(t *testing.T) {
 	}
 }
 
-// TestRequestExpiresWhileItsProposerIsOff checks rule G5: a restart does not extend the deadline.
+// TestRequestExpiresWhileItsProposerIsOff checks rule signer-5: a restart does not extend the deadline.
 func TestRequestExpiresWhileItsProposerIsOff(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	proposer := c.nodes[0]
@@ -429,8 +433,8 @@ func TestRequestExpiresWhileItsProposerIsOff(t *testing.T) {
 	}
 }
 
-// TestProposerGetsAnErrorAtItsLimits checks rule G6: at the count or size limit, Request fails until another request
-// ends.
+// TestProposerGetsAnErrorAtItsLimits checks rule signer-6: at the count or size limit, Request fails until another
+// request ends.
 func TestProposerGetsAnErrorAtItsLimits(t *testing.T) {
 	large := RequestParams{Key: "app", Payload: Payload{Kind: BIP322, Data: make([]byte, MaxPayload)}}
 	for fit, params := range map[int]RequestParams{SharedOpen: hashRequest("a"), SharedBytes / MaxPayload: large} {
@@ -456,8 +460,9 @@ func TestProposerGetsAnErrorAtItsLimits(t *testing.T) {
 	}
 }
 
-// TestFloodUsesOnlyItsProposersQuota checks rule G6: a faulty proposer uses up its quota and its validation slots,
-// including by ending requests whose validators are still running, but another proposer is still served immediately.
+// TestFloodUsesOnlyItsProposersQuota checks rule signer-6: a faulty proposer uses up its quota and its validation
+// slots, including by ending requests whose validators are still running, but another proposer is still served
+// immediately.
 func TestFloodUsesOnlyItsProposersQuota(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	n, faulty := c.nodes[1], c.nodes[3]
@@ -487,7 +492,7 @@ func TestFloodUsesOnlyItsProposersQuota(t *testing.T) {
 	n.wantWait(queued, WaitProposer)
 }
 
-// TestOnePSBTOfAProposerIsDecodedAtATime checks rule G6: a proposer can't fill the driver's job queue.
+// TestOnePSBTOfAProposerIsDecodedAtATime checks rule signer-6: a proposer can't fill the driver's job queue.
 func TestOnePSBTOfAProposerIsDecodedAtATime(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	n := c.nodes[0]
@@ -513,8 +518,8 @@ func TestOnePSBTOfAProposerIsDecodedAtATime(t *testing.T) {
 	}
 }
 
-// TestRequestIsRefusedWhenAThresholdIsImpossible checks rule G7: n-t refusals leave it open, one more ends it, and the
-// reasons survive a restart.
+// TestRequestIsRefusedWhenAThresholdIsImpossible checks rule signer-7: n-t refusals leave it open, one more ends it,
+// and the reasons survive a restart.
 func TestRequestIsRefusedWhenAThresholdIsImpossible(t *testing.T) {
 	c := newCluster(t, 7, 8)
 	proposer, last := c.nodes[0], c.nodes[3]
@@ -538,8 +543,8 @@ func TestRequestIsRefusedWhenAThresholdIsImpossible(t *testing.T) {
 	}
 }
 
-// TestRequestFailsWithoutItsKeyOrProposer checks rule G7: the proposer ends the request, and members stop signing it
-// without being told.
+// TestRequestFailsWithoutItsKeyOrProposer checks rule signer-7: the proposer ends the request, and members stop signing
+// it without being told.
 func TestRequestFailsWithoutItsKeyOrProposer(t *testing.T) {
 	for name, change := range map[string]func(*node){
 		"key retired":       func(n *node) { delete(n.keys, "app") },
@@ -559,8 +564,8 @@ func TestRequestFailsWithoutItsKeyOrProposer(t *testing.T) {
 	}
 }
 
-// TestCanceledRequestStaysCanceled checks rule G8: late approvals, a signature or a restart don't revive the request,
-// and a member that missed the cancellation finds out about it.
+// TestCanceledRequestStaysCanceled checks rule signer-8: late approvals, a signature or a restart don't revive the
+// request, and a member that missed the cancellation finds out about it.
 func TestCanceledRequestStaysCanceled(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	proposer, away, late := c.nodes[0], c.nodes[1], c.nodes[2]
@@ -590,7 +595,8 @@ func TestCanceledRequestStaysCanceled(t *testing.T) {
 	}
 }
 
-// TestCancellationDuringVerificationIsFinal checks rules G7 and G8 when the offered signature turns out to be valid.
+// TestCancellationDuringVerificationIsFinal checks rules signer-7 and signer-8 when the offered signature turns out to
+// be valid.
 func TestCancellationDuringVerificationIsFinal(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	n, peer := c.nodes[0], c.nodes[1]
@@ -604,7 +610,7 @@ func TestCancellationDuringVerificationIsFinal(t *testing.T) {
 	n.wantState(id, Canceled)
 }
 
-// TestCancelDoesNotUndoASignature checks rule G8: Cancel reports that the request was signed.
+// TestCancelDoesNotUndoASignature checks rule signer-8: Cancel reports that the request was signed.
 func TestCancelDoesNotUndoASignature(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	id := c.nodes[0].propose(hashRequest("a"))
@@ -613,8 +619,8 @@ func TestCancelDoesNotUndoASignature(t *testing.T) {
 	c.nodes[0].wantSignature(id)
 }
 
-// TestIdempotencyKeySurvivesRestarts checks rule G9: a retry returns the original request and its result, and different
-// content is an error.
+// TestIdempotencyKeySurvivesRestarts checks rule signer-9: a retry returns the original request and its result, and
+// different content is an error.
 func TestIdempotencyKeySurvivesRestarts(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	n := c.nodes[0]
@@ -652,8 +658,8 @@ func TestIdempotencyKeySurvivesRestarts(t *testing.T) {
 	}
 }
 
-// TestResultsAreKeptForTheWholeRetention checks rule G10: a member doesn't forget a request or its idempotency key
-// until the retention period is over.
+// TestResultsAreKeptForTheWholeRetention checks rule signer-10: a member doesn't forget a request or its idempotency
+// key until the retention period is over.
 func TestResultsAreKeptForTheWholeRetention(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	n := c.nodes[0]
@@ -677,8 +683,8 @@ func TestResultsAreKeptForTheWholeRetention(t *testing.T) {
 	n.wantState(n.propose(params), Open)
 }
 
-// TestListReturnsEachRequestOnce checks rule G11: pages cover all requests in order, even across a restart, and filters
-// are applied.
+// TestListReturnsEachRequestOnce checks rule signer-11: pages cover all requests in order, even across a restart, and
+// filters are applied.
 func TestListReturnsEachRequestOnce(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	n := c.nodes[0]
@@ -717,7 +723,7 @@ func TestListReturnsEachRequestOnce(t *testing.T) {
 	}
 }
 
-// TestEveryOpenRequestReportsItsWait checks rule G11: the proposer reports which members haven't approved.
+// TestEveryOpenRequestReportsItsWait checks rule signer-11: the proposer reports which members haven't approved.
 func TestEveryOpenRequestReportsItsWait(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	proposer, slow := c.nodes[0], c.nodes[2]
@@ -740,8 +746,8 @@ func TestEveryOpenRequestReportsItsWait(t *testing.T) {
 	}
 }
 
-// TestKeyNameIsPlainText checks rule G11. Requests for unknown keys are listed too, so a proposer could otherwise write
-// to an operator's terminal or make the whole list fail to encode.
+// TestKeyNameIsPlainText checks rule signer-11. Requests for unknown keys are listed too, so a proposer could otherwise
+// write to an operator's terminal or make the whole list fail to encode.
 func TestKeyNameIsPlainText(t *testing.T) {
 	for _, name := range []string{"key\xff", "\x1b[2J"} {
 		c := newCluster(t, 2, 2)
@@ -756,7 +762,7 @@ func TestKeyNameIsPlainText(t *testing.T) {
 	}
 }
 
-// TestPausedProposerGetsTheSignatureAfterARestart checks rules G4 and G17.
+// TestPausedProposerGetsTheSignatureAfterARestart checks rules signer-4 and signer-17.
 func TestPausedProposerGetsTheSignatureAfterARestart(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	n := c.nodes[0]

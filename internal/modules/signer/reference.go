@@ -11,7 +11,7 @@ import (
 
 var referencePattern = regexp.MustCompile(`^(0|[1-9][0-9]*)(/.+)?$`)
 
-// checkReference returns an error wrapping ErrInvalidReference if reference isn't valid for key (spec G14).
+// checkReference returns an error wrapping ErrInvalidReference if reference isn't valid for key (spec signer-14).
 func checkReference(key keys.Key, reference string) error {
 	switch {
 	case key.DoubleSignProtection && reference == "":

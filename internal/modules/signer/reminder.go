@@ -8,7 +8,7 @@ import (
 // firstReminder is much longer than signing normally takes, so most requests don't need a reminder.
 const firstReminder = 5 * second
 
-// A reminder resends this member's approval of an open request with exponential backoff (spec G4). To save on
+// A reminder resends this member's approval of an open request with exponential backoff (spec signer-4). To save on
 // acknowledgements, approvals and the end of a signed request are sent as quiet messages. The reminder covers the loss
 // of either one, because the proposer replies with msgEnd if the request is no longer open.
 type reminder struct{ at, delay protocols.Time }

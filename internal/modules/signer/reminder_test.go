@@ -2,8 +2,8 @@ package signer
 
 import "testing"
 
-// TestRecoveryFromLostQuietMessages checks rule G4. The proposer learns of an approval, and every member eventually
-// forgets the signed request, no matter what happens after its quiet end message is lost.
+// TestRecoveryFromLostQuietMessages checks rule signer-4. The proposer learns of an approval, and every member
+// eventually forgets the signed request, no matter what happens after its quiet end message is lost.
 func TestRecoveryFromLostQuietMessages(t *testing.T) {
 	events := map[string]func(proposer, approver *node){
 		"nothing":               func(_, _ *node) {},

@@ -23,14 +23,14 @@ type Request struct {
 
 	Payload Payload
 
-	// Reference identifies what's being signed. It's empty unless the key has double-sign protection (spec G14).
+	// Reference identifies what's being signed. It's empty unless the key has double-sign protection (spec signer-14).
 	Reference string
 
 	// Context is extra data for the validators, such as an order number. It isn't signed, and the proposer can put
 	// anything in it.
 	Context []byte
 
-	// Deadline is the time, in Unix milliseconds, at which honest members stop signing the request (spec G5).
+	// Deadline is the time, in Unix milliseconds, at which honest members stop signing the request (spec signer-5).
 	Deadline int64
 
 	// serial distinguishes otherwise identical requests from the same proposer.

@@ -71,7 +71,7 @@ func (v *review) deadline(now protocols.Time) protocols.Time {
 }
 
 // handleRequest stores a request received from its proposer. The proposer and key are checked later, because this
-// member may be behind on the log (spec G2).
+// member may be behind on the log (spec signer-2).
 func (r *Reactor) handleRequest(local module.Local, fx *module.Effects, from module.MemberID, request Request) {
 	request.Proposer = from
 	request.ID = request.hash(local.Committee().Federation)
@@ -103,7 +103,7 @@ func (r *Reactor) handleRequest(local module.Local, fx *module.Effects, from mod
 	r.add(&trackedRequest{Request: request, position: r.position + 1, review: new(review)})
 }
 
-// checkQuota returns an error if a new request would exceed its proposer's quota (spec G6).
+// checkQuota returns an error if a new request would exceed its proposer's quota (spec signer-6).
 func (r *Reactor) checkQuota(request *Request) error {
 	used := r.quotas[request.Proposer]
 	if used.open >= MaxOpen {
@@ -127,7 +127,7 @@ func (r *Reactor) advanceReview(local *frozenLocal, fx *module.Effects, req *tra
 		}
 	}
 
-	// Check the operator's refusal first, because it applies even if this payload is bound (spec G18).
+	// Check the operator's refusal first, because it applies even if this payload is bound (spec signer-18).
 	byOperator := r.operatorVerdict(req)
 	if byOperator.Vote == Refuse && v.plan != nil && r.bindingState(req) != lost {
 		if v.verdict != byOperator {
@@ -158,7 +158,7 @@ func (r *Reactor) advanceReview(local *frozenLocal, fx *module.Effects, req *tra
 }
 
 // mayValidate reports whether the proposer has enough quota to validate a request. Each key is always allowed one
-// validation, so that slow validations for one key don't block the others (spec G6).
+// validation, so that slow validations for one key don't block the others (spec signer-6).
 func (r *Reactor) mayValidate(req *trackedRequest) bool {
 	if r.quotas[req.Proposer].validations < MaxValidations {
 		return true
@@ -167,7 +167,7 @@ func (r *Reactor) mayValidate(req *trackedRequest) bool {
 }
 
 // askValidator emits the [Validate] event for a decoded request. Operator approvals take this path too, because the
-// driver must record each approval before it takes effect (spec G19).
+// driver must record each approval before it takes effect (spec signer-19).
 func (r *Reactor) askValidator(fx *module.Effects, req *trackedRequest) {
 	v := req.review
 	r.lastTicket++
@@ -187,7 +187,7 @@ func (r *Reactor) askValidator(fx *module.Effects, req *trackedRequest) {
 
 // checkRequest runs the checks that don't need the request's plan.
 func (r *Reactor) checkRequest(key *keys.Key, req *trackedRequest) error {
-	// Treasury keys control the federation's funds, so never ask a validator to sign with one (spec G2).
+	// Treasury keys control the federation's funds, so never ask a validator to sign with one (spec signer-2).
 	if key.Kind != keys.Application {
 		return ErrTreasuryKey
 	}
@@ -375,7 +375,7 @@ func (c *Config) pauseSerial() uint64 {
 	return c.PauseSerial()
 }
 
-// voidApprovals revokes all approvals after this member is paused or resumed (spec G17). It relies on
+// voidApprovals revokes all approvals after this member is paused or resumed (spec signer-17). It relies on
 // Config.PauseSerial, because a pause can start and end between calls to Advance.
 func (r *Reactor) voidApprovals(local *frozenLocal, fx *module.Effects) {
 	if !local.hasStaleApprovals {

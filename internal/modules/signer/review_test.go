@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestLateVerdictDoesNotAnswerANewerValidation checks rule G17 for a validator that runs throughout a pause.
+// TestLateVerdictDoesNotAnswerANewerValidation checks rule signer-17 for a validator that runs throughout a pause.
 func TestLateVerdictDoesNotAnswerANewerValidation(t *testing.T) {
 	n := newCluster(t, 2, 2).nodes[0]
 	serial := uint64(0)
@@ -33,7 +33,7 @@ func TestLateVerdictDoesNotAnswerANewerValidation(t *testing.T) {
 	}
 }
 
-// TestUnreadableRefusalStillRefuses checks rule G18.
+// TestUnreadableRefusalStillRefuses checks rule signer-18.
 func TestUnreadableRefusalStillRefuses(t *testing.T) {
 	for _, readErr := range []error{errors.New("a bad sector"), nil} {
 		c := newCluster(t, 2, 2)
@@ -52,7 +52,7 @@ func TestUnreadableRefusalStillRefuses(t *testing.T) {
 	}
 }
 
-// TestPauseTakesBackEveryVote checks rule G17 with several open requests.
+// TestPauseTakesBackEveryVote checks rule signer-17 with several open requests.
 func TestPauseTakesBackEveryVote(t *testing.T) {
 	c := newProtectedCluster(t, 2)
 	proposer, n := c.nodes[0], c.nodes[1]
@@ -90,7 +90,8 @@ func TestPauseTakesBackEveryVote(t *testing.T) {
 	}
 }
 
-// TestProposerCountsVerdictsAtEverySize checks rule G15, and that a request ends only when too few members are left.
+// TestProposerCountsVerdictsAtEverySize checks rule signer-15, and that a request ends only when too few members are
+// left.
 func TestProposerCountsVerdictsAtEverySize(t *testing.T) {
 	for n := 5; n <= 7; n++ {
 		for approvers := 3; approvers <= 5; approvers++ {
@@ -117,7 +118,7 @@ func TestProposerCountsVerdictsAtEverySize(t *testing.T) {
 	}
 }
 
-// TestWithoutANetworkMembersRefuseAFaultyProposer checks rule G12 for a proposer that skips its own check.
+// TestWithoutANetworkMembersRefuseAFaultyProposer checks rule signer-12 for a proposer that skips its own check.
 func TestWithoutANetworkMembersRefuseAFaultyProposer(t *testing.T) {
 	for kind, want := range map[Kind]State{BIP340: Signed, BIP322: Refused, PSBT: Refused} {
 		c := newCluster(t, 2, 2)
@@ -139,8 +140,8 @@ func TestWithoutANetworkMembersRefuseAFaultyProposer(t *testing.T) {
 	}
 }
 
-// TestPayloadIsDecodedWithTheRequestedKey checks rules G2 and G12 for a member that is behind in the log. Decoding with
-// any other key would give it the wrong digest and tweaks.
+// TestPayloadIsDecodedWithTheRequestedKey checks rules signer-2 and signer-12 for a member that is behind in the log.
+// Decoding with any other key would give it the wrong digest and tweaks.
 func TestPayloadIsDecodedWithTheRequestedKey(t *testing.T) {
 	other := testKeys()["app"]
 	_, public := btcec.PrivKeyFromBytes([]byte("another key"))

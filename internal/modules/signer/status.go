@@ -15,7 +15,7 @@ import (
 // A State describes whether and how a request has ended. Every state after Open is final.
 //
 // A valid signature may exist regardless of the state, because members may have signed before they learned that the
-// request had ended (spec G8).
+// request had ended (spec signer-8).
 type State uint8
 
 // A request starts out Open and changes state once.
@@ -27,8 +27,8 @@ const (
 	Expired           // the deadline passed
 	Canceled          // the proposer canceled the request
 	Failed            // the key was retired, or the proposer left the committee
-	ReferenceConflict // the reference is bound to another digest (spec G15)
-	ReferenceTooOld   // the reference is at or below its series' low watermark (spec G22)
+	ReferenceConflict // the reference is bound to another digest (spec signer-15)
+	ReferenceTooOld   // the reference is at or below its series' low watermark (spec signer-22)
 )
 
 var stateNames = []string{
@@ -56,11 +56,11 @@ func Outcomes() []State {
 	return states
 }
 
-// Reasons for the [module.Wait] values reported by this package (spec G11).
+// Reasons for the [module.Wait] values reported by this package (spec signer-11).
 const (
 	WaitMembership  = "signer_membership" // this member's log doesn't show the proposer or this node as a member
 	WaitKeyUnusable = "key_unusable"      // this member's log doesn't show the key as usable
-	WaitPaused      = "signer_paused"     // this member is paused (spec G17)
+	WaitPaused      = "signer_paused"     // this member is paused (spec signer-17)
 	WaitOldState    = "old_state"         // this member hasn't caught up with the log since it started
 	WaitQueue       = "signer_queue"      // the payload is being decoded, or the proposer has MaxValidations running
 	WaitValidator   = "signer_validator"  // this member's validator is running
@@ -75,12 +75,12 @@ const (
 
 // A Status is a snapshot of what this member knows about a request. A member keeps its own requests for Retention after
 // they end, and other members' requests only while they're open. If a request ended without a signature, Get and List
-// omit Payload.Data and Context (spec G10).
+// omit Payload.Data and Context (spec signer-10).
 type Status struct {
 	Request
 	State State
 
-	// Digest is the hash of everything that would be signed (spec G14). It's zero until this member decodes the
+	// Digest is the hash of everything that would be signed (spec signer-14). It's zero until this member decodes the
 	// payload.
 	Digest module.Hash
 

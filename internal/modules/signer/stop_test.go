@@ -307,8 +307,8 @@ func drillCases() []drillCase {
 	return cases
 }
 
-// TestEveryStopHolds checks rules G15, G17, G18 and G20 in the cases that the consent model doesn't cover: with a
-// binding, and after signing. Only the long test level runs every combination.
+// TestEveryStopHolds checks rules signer-15, signer-17, signer-18 and signer-20 in the cases that the consent model
+// doesn't cover: with a binding, and after signing. Only the long test level runs every combination.
 func TestEveryStopHolds(t *testing.T) {
 	stride := level.Pick(23, 3, 1)
 	cell := 0

@@ -37,7 +37,8 @@ const (
 // maxPruned limits the requests handled per call to prune, so that a day's worth can't stall the driver.
 const maxPruned = 256
 
-// A store persists this member's own requests. Finished requests are loaded lazily and don't use memory (spec G10).
+// A store persists this member's own requests. Finished requests are loaded lazily and don't use memory
+// (spec signer-10).
 type store struct {
 	lazy protocols.LazyRecords
 
@@ -188,7 +189,7 @@ func (s *store) read(prefix, from string) (*trackedRequest, error) {
 	return parseRecord(record)
 }
 
-// prune deletes finished requests whose retention period has expired as of the confirmed date (spec G10). It also
+// prune deletes finished requests whose retention period has expired as of the confirmed date (spec signer-10). It also
 // starts the retention period for requests that ended before there was a confirmed date.
 func (s *store) prune(date int64, fx *module.Effects) {
 	if date == 0 || date < s.pruneAt {

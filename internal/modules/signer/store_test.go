@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestFinishedRequestsUseNoMemoryAndNoQuota checks rule G10: finished requests are only kept on disk, without their
-// content unless they were signed, and they're all deleted after the retention period.
+// TestFinishedRequestsUseNoMemoryAndNoQuota checks rule signer-10: finished requests are only kept on disk, without
+// their content unless they were signed, and they're all deleted after the retention period.
 func TestFinishedRequestsUseNoMemoryAndNoQuota(t *testing.T) {
 	const count = maxPruned + 10
 	c := newCluster(t, 2, 2)
@@ -51,8 +51,8 @@ func TestFinishedRequestsUseNoMemoryAndNoQuota(t *testing.T) {
 	}
 }
 
-// TestRetryAfterARequestEnds checks rule G9: a retry only opens a new request after a refusal or expiry, and the new
-// request's idempotency key outlives the first one's retention period.
+// TestRetryAfterARequestEnds checks rule signer-9: a retry only opens a new request after a refusal or expiry, and the
+// new request's idempotency key outlives the first one's retention period.
 func TestRetryAfterARequestEnds(t *testing.T) {
 	for _, state := range []State{Expired, Refused, Canceled} {
 		c := newCluster(t, 2, 2)
@@ -92,7 +92,7 @@ func TestRetryAfterARequestEnds(t *testing.T) {
 	}
 }
 
-// TestPageEndsAfterSkippingManyRecords checks rule G11: a filter cannot make one call read the whole disk.
+// TestPageEndsAfterSkippingManyRecords checks rule signer-11: a filter cannot make one call read the whole disk.
 func TestPageEndsAfterSkippingManyRecords(t *testing.T) {
 	n := newCluster(t, 2, 2).nodes[0]
 	n.cancel(n.propose(hashRequest("a")))
@@ -103,7 +103,7 @@ func TestPageEndsAfterSkippingManyRecords(t *testing.T) {
 	}
 }
 
-// TestPageOfLargeRequestsEndsEarly checks rule G11: response size is bounded.
+// TestPageOfLargeRequestsEndsEarly checks rule signer-11: response size is bounded.
 func TestPageOfLargeRequestsEndsEarly(t *testing.T) {
 	const want = maxPageBytes / MaxContext
 	c := newCluster(t, 2, 2)

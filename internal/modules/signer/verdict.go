@@ -13,14 +13,14 @@ import (
 // Validate asks the application's validator to check a request. The driver must answer each event with exactly one call
 // to [Reactor.Verdict], even after [ValidationCanceled]. The receiver owns all slices.
 //
-// The validator may be asked about the same request more than once: after RetryLater, after a restart (spec G3), and
-// after a pause, refusal or cancellation voids its approval (spec G20).
+// The validator may be asked about the same request more than once: after RetryLater, after a restart (spec signer-3),
+// and after a pause, refusal or cancellation voids its approval (spec signer-20).
 type Validate struct {
 	Ticket  Ticket
 	Request Request
 
-	// ByOperator is true if the member has no validator and its operator approved the request (spec G18). The driver
-	// treats this like a validator's approval.
+	// ByOperator is true if the member has no validator and its operator approved the request (spec signer-18). The
+	// driver treats this like a validator's approval.
 	ByOperator bool
 
 	// SigningKey is the key that the signature will verify under, after derivation and tweaking. It's x-only for a
@@ -30,12 +30,12 @@ type Validate struct {
 	// Slots lists every signature that will be added to a PSBT. [Payload.Packet] returns the PSBT.
 	Slots []bitcoin.Slot
 
-	// Digest is the hash of everything that will be signed (spec G14).
+	// Digest is the hash of everything that will be signed (spec signer-14).
 	Digest module.Hash
 }
 
 // ValidationCanceled reports that a verdict is no longer needed because the request ended, its reference was bound, or
-// the operator paused, refused or canceled (spec G20). The driver should interrupt the validator.
+// the operator paused, refused or canceled (spec signer-20). The driver should interrupt the validator.
 type ValidationCanceled struct{ Ticket Ticket }
 
 // A Ticket identifies a [Validate] event within a single process.
@@ -48,7 +48,8 @@ type Vote uint8
 const noVote Vote = 0
 
 const (
-	// Approve lets this member sign the request until it ends or the operator pauses, refuses or cancels (spec G20).
+	// Approve lets this member sign the request until it ends or the operator pauses, refuses or cancels
+	// (spec signer-20).
 	Approve Vote = iota + 1
 
 	// Refuse prevents this member from signing. This process won't ask the validator again.
@@ -72,9 +73,9 @@ const (
 	CauseValidator       Cause = iota // the validator answered
 	CauseValidatorFailed              // the validator panicked or its program failed
 	CauseOperator                     // the operator answered or, with RetryLater, hasn't answered yet
-	CauseDeadline                     // the deadline is out of range by this member's clock (spec G5)
-	CauseInvalid                      // the request is malformed or isn't valid for its key (spec G2)
-	CauseBinding                      // the log has already bound the reference (spec G16)
+	CauseDeadline                     // the deadline is out of range by this member's clock (spec signer-5)
+	CauseInvalid                      // the request is malformed or isn't valid for its key (spec signer-2)
+	CauseBinding                      // the log has already bound the reference (spec signer-16)
 	CauseUnavailable                  // the member is paused or behind, its quota is full, or its disk is failing
 )
 

@@ -10,12 +10,12 @@ import (
 // Kinds of [protocols.Fault] reported by this package. They don't include a proof.
 const (
 	FaultMalformed    = "signer_malformed"     // a message can't be decoded
-	FaultOverQuota    = "signer_over_quota"    // a proposer exceeded its quota of open requests (spec G6)
+	FaultOverQuota    = "signer_over_quota"    // a proposer exceeded its quota of open requests (spec signer-6)
 	FaultBadSignature = "signer_bad_signature" // a member sent invalid signatures
 )
 
 // A messageType is the first byte of a message. Messages are only exchanged between the proposer and other members, so
-// a request's cost is linear in the number of members (spec G4).
+// a request's cost is linear in the number of members (spec signer-4).
 type messageType uint8
 
 const (

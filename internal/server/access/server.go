@@ -8,7 +8,7 @@
 //
 // Package httpd enforces each listener's resource limits.
 //
-// This package only interacts with the member through its API. The rules cited here are in docs/spec/signer.md.
+// This package only interacts with the member through its API.
 package access
 
 import (

@@ -47,7 +47,7 @@ func (g guard) checkSigningKeys(ctx context.Context, c caller, request any) erro
 }
 
 // redact strips the contents of any signing requests in a response that the caller may not read, since a signed message
-// can itself be a credential (spec G18).
+// can itself be a credential (spec signer-18).
 func (g *grant) redact(response any) {
 	switch r := response.(type) {
 	case *pb.ListSigningRequestsResponse:

@@ -52,7 +52,7 @@ func (*fakeMember) StreamSigningRequests(
 	return errors.Join(stream.Send(nil), stream.Send(secretRequest("keys/ca")), stream.Send(secretRequest("keys/shop")))
 }
 
-// TestOnlyUsersOfAKeySeeItsRequests checks rule G18.
+// TestOnlyUsersOfAKeySeeItsRequests checks rule signer-18.
 func TestOnlyUsersOfAKeySeeItsRequests(t *testing.T) {
 	f := start(t)
 	shop := f.token("shop", approve, "keys/shop")

@@ -47,7 +47,8 @@ func (r report) diagnoseHalt() (Diagnosis, bool) {
 		return r.diagnoseStall(absent), true
 	case r.Role == member.RolePending && !r.isSpare() && r.isCeremonyHeldUp():
 		// A pending member doesn't probe the log, so it can't tell whether the log is stalled. If it is, no one is to
-		// blame for a missing step and a rotation couldn't pass, so refer to the members' status instead (spec R10).
+		// blame for a missing step and a rotation couldn't pass, so refer to the members' status instead
+		// (spec replica-10).
 		action := "keep the daemon running; the members' operators must follow the advice in their 'frostfed status'"
 		return r.render(levelWarning, "pending_member", "this node's admission is stalled", action), true
 	}
@@ -107,7 +108,7 @@ func (r report) reconnectAdvice(absent []module.MemberID) string {
 	return startDaemon
 }
 
-// diagnoseMajority handles the case where the log has no quorum but majority keys can still sign (spec K11).
+// diagnoseMajority handles the case where the log has no quorum but majority keys can still sign (spec keys-11).
 func (r report) diagnoseMajority(absent []module.MemberID) Diagnosis {
 	const cause = "majority keys can still sign, but too few members are online to vote"
 	if r.OtherKeys > 0 {
@@ -141,8 +142,9 @@ func (r report) unheardFounders() []module.MemberID {
 // the log.
 //
 // Any entries it has stored may be forged, which would stop it from accepting the next issuer's. It therefore needs an
-// empty database before trying another invitation (spec R11). A restored member gets this advice even if Log.Committed
-// is 0, because it may have stored the entries that record membership changes, which aren't counted there.
+// empty database before trying another invitation (spec replica-11). A restored member gets this advice even if
+// Log.Committed is 0, because it may have stored the entries that record membership changes, which aren't counted
+// there.
 func (r report) diagnoseIssuer() Diagnosis {
 	if !r.IsRestored && r.Log.Committed == 0 {
 		return r.render(levelWarning, "issuer", "this node is waiting for the log from any of {members}",
@@ -168,7 +170,7 @@ func (r report) diagnoseIssuer() Diagnosis {
 }
 
 // diagnoseAbstention explains why this member isn't voting even though t members are reachable. Forced voting can make
-// a member vote twice, so it's only mentioned when waiting may not help (spec A10, A11).
+// a member vote twice, so it's only mentioned when waiting may not help (spec consensus-10, consensus-11).
 func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 	const (
 		kind = replica.WaitVoting
@@ -214,7 +216,7 @@ func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 }
 
 // diagnoseSeatedRestoredSpare handles a restored spare that has joined the committee. It never recommends forced voting
-// (spec M11).
+// (spec membership-11).
 func (r report) diagnoseSeatedRestoredSpare(absent []module.MemberID) Diagnosis {
 	const cause = "this node was restored as a spare and won't vote until the others commit an entry"
 	advice := []string{"keep the daemon running"}
@@ -231,7 +233,7 @@ const (
 	followGuide = "everyone must pause and stop their applications; follow docs/operations/force-voting.md"
 )
 
-// forkRiskStep returns the step that explains when forced voting can fork the log (spec A11).
+// forkRiskStep returns the step that explains when forced voting can fork the log (spec consensus-11).
 func (r report) forkRiskStep() string {
 	const format = "weigh the risk: forcing can fork the log if %d members are restored, offline, slow or malicious"
 	return fmt.Sprintf(format, r.Committee.Threshold())

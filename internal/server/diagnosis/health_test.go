@@ -19,7 +19,7 @@ func (b breakage) status() *pb.Status {
 	return status
 }
 
-// TestHealthSumsUpTheStatus checks rule R10.
+// TestHealthSumsUpTheStatus checks rule replica-10.
 func TestHealthSumsUpTheStatus(t *testing.T) {
 	cases := map[string]breakage{
 		"nothing":                {want: "OK"},

@@ -12,7 +12,7 @@ import (
 // KindNewKey is the kind of the diagnosis for an application key that has been approved but doesn't exist yet.
 const KindNewKey = "new_key"
 
-// diagnoseNewKey says whether the next application key will be created without its missing members (spec K12), and
+// diagnoseNewKey says whether the next application key will be created without its missing members (spec keys-12), and
 // what the operators must do if it won't.
 func (r report) diagnoseNewKey() []Diagnosis {
 	p := r.NewKey

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestNewKeyDiagnosis checks that the operators are only asked to act if rule K12 can't finish the key.
+// TestNewKeyDiagnosis checks that the operators are only asked to act if rule keys-12 can't finish the key.
 func TestNewKeyDiagnosis(t *testing.T) {
 	type ids = []module.MemberID
 	const (

@@ -38,7 +38,7 @@ func TestRemediesNameRealSections(t *testing.T) {
 	}
 }
 
-// TestEachTheftLeadsToTheRescue checks rule W10.
+// TestEachTheftLeadsToTheRescue checks rule wallet-10.
 func TestEachTheftLeadsToTheRescue(t *testing.T) {
 	for _, theft := range theftRemedies {
 		procedure := procedureOf(t, theft)

@@ -182,7 +182,7 @@ func (s *sample) collectMembers(ch chan<- prometheus.Metric) {
 }
 
 func (s *sample) collectSpares(ch chan<- prometheus.Metric) {
-	isOpen := s.bonds.GetClosingAddress() == "" // a closing federation has no spares (spec B14)
+	isOpen := s.bonds.GetClosingAddress() == "" // a closing federation has no spares (spec bonds-14)
 	count := 0
 	for _, m := range s.members.GetMembers() {
 		if m.Spare && isOpen {

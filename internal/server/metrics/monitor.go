@@ -2,8 +2,6 @@
 //
 // A Monitor polls the member's API on its own schedule and answers requests from the latest sample. However often it's
 // scraped, a scrape never reaches the event loop or adds a log entry.
-//
-// The rules cited here are in docs/spec/funds/bonds.md.
 package metrics
 
 import (

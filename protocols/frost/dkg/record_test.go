@@ -61,7 +61,7 @@ func matches(params Params, key Key, i int, share []byte) bool {
 	return scalar.Decode(share) == nil && bytes.Equal(group.Base().Multiply(scalar).Encode(), key.PublicShares[i])
 }
 
-// TestRecordOfAnEarlierCeremonyIsRefused checks rule K2: each ceremony yields a fresh key.
+// TestRecordOfAnEarlierCeremonyIsRefused checks rule keys-2: each ceremony yields a fresh key.
 func TestRecordOfAnEarlierCeremonyIsRefused(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		earlier, later := testParams(suite, 4), testParams(suite, 4)

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/test/e2e/browser"
 )
 
-// TestDashboardShowsDepositsAndReturns checks rules B1 and B13, with the address that the page shows.
+// TestDashboardShowsDepositsAndReturns checks rules bonds-1 and bonds-13, with the address that the page shows.
 func TestDashboardShowsDepositsAndReturns(t *testing.T) {
 	terms := funds.DefaultBondTerms(1_000_000)
 	p := newPage(t, frostfedtest.WithBonds(terms))

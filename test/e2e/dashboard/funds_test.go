@@ -42,7 +42,7 @@ func TestOperatorReceivesAndPays(t *testing.T) {
 	}
 }
 
-// TestOperatorCancelsASweep checks rule W16 from the button to the block.
+// TestOperatorCancelsASweep checks rule wallet-16 from the button to the block.
 func TestOperatorCancelsASweep(t *testing.T) {
 	p := newPage(t, frostfedtest.WithBitcoin())
 	p.cluster.Fund(1_000_000)

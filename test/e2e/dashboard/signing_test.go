@@ -16,7 +16,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
-// TestOperatorAnswersSigningRequests checks rules G17 and G18 without a treasury. Dave is paused, so Alice decides.
+// TestOperatorAnswersSigningRequests checks rules signer-17 and signer-18 without a treasury. Dave is paused, so Alice
+// decides.
 func TestOperatorAnswersSigningRequests(t *testing.T) {
 	p := newPage(t, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		if name == "alice" {
@@ -93,7 +94,7 @@ func (p page) ask(member string, message []byte, claim string) {
 	p.check("open a request", err)
 }
 
-// aProposerHidesNothing checks rule G13.
+// aProposerHidesNothing checks rule signer-13.
 func aProposerHidesNothing(p page) {
 	p.ask("bob", []byte{0}, "a   \u2800\u3164 \u0301b"+strings.Repeat(" ", 9000))
 	p.AwaitText("a ␣␣\ufffd\ufffd \ufffdb")

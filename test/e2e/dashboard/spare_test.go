@@ -8,7 +8,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-// TestDashboardAndLibraryShowASpare checks rules M8 and M11, with a spare that never starts.
+// TestDashboardAndLibraryShowASpare checks rules membership-8 and membership-11, with a spare that never starts.
 func TestDashboardAndLibraryShowASpare(t *testing.T) {
 	p := newPage(t)
 	card, err := frostfed.Init(p.cluster.Config("erin"), "erin")

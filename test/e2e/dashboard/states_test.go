@@ -264,7 +264,7 @@ func parseProposal(t *testing.T, fields string) *pb.Proposal {
 	return proposal
 }
 
-// This tests how rule K11 is shown.
+// This tests how rule keys-11 is shown.
 func TestDashboardSaysFirstThatAMajorityStillSigns(t *testing.T) {
 	p := newPageOf(t, []string{"alice", "bob", "carol", "dave", "erin"})
 	p.cluster.EnsureKey("releases", frostfed.WithSuite(frostfed.Ed25519), frostfed.WithMajority())

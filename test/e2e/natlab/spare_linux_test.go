@@ -7,8 +7,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestSpareBehindANATTakesTheSeatOfADeadMember checks rule M11. Hole punching can't get through the spare's NAT, so its
-// reports and key ceremony go through a relay.
+// TestSpareBehindANATTakesTheSeatOfADeadMember checks rule membership-11. Hole punching can't get through the spare's
+// NAT, so its reports and key ceremony go through a relay.
 func TestSpareBehindANATTakesTheSeatOfADeadMember(t *testing.T) {
 	t.Parallel()
 	level.Need(t, level.Long)

@@ -27,9 +27,9 @@ func (f *federation) sentUntilQuiet() int64 {
 	return 0
 }
 
-// TestThinUplinksCarryEachByteOnce checks rule E4 through all layers. TCP doesn't lose data, so a payout costs about as
-// many bytes at 1 Mbit/s as on fast links, and no connection is dropped. Times are only logged, because they depend on
-// the machine's load.
+// TestThinUplinksCarryEachByteOnce checks rule timing-4 through all layers. TCP doesn't lose data, so a payout costs
+// about as many bytes at 1 Mbit/s as on fast links, and no connection is dropped. Times are only logged, because they
+// depend on the machine's load.
 func TestThinUplinksCarryEachByteOnce(t *testing.T) {
 	level.Need(t, level.Long)
 	f := newFederation(t, "thin", false, onServers("alice", "bob", "carol", "dave", "erin"))

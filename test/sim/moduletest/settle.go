@@ -323,7 +323,8 @@ func (m *Member[T]) nextCommand() (command, bool) {
 	return cmd, isNeeded || isHeartbeat
 }
 
-// decideObservations selects the observations listed by a threshold of members, ordered by median position (spec R5).
+// decideObservations selects the observations listed by a threshold of members, ordered by median position
+// (spec replica-5).
 func (c *Cluster[T]) decideObservations() []op {
 	var listed []observation
 	places := make(map[observation][]int)

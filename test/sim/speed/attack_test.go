@@ -317,8 +317,8 @@ func (a *attack) submitInEverySlot() {
 	})
 }
 
-// TestRevisionsDoNotFillAVictimsLinks checks rule R6. Mallory only churns her requests on Alice, whose revised commands
-// would crowd out everything else that she sends.
+// TestRevisionsDoNotFillAVictimsLinks checks rule replica-6. Mallory only churns her requests on Alice, whose revised
+// commands would crowd out everything else that she sends.
 func TestRevisionsDoNotFillAVictimsLinks(t *testing.T) {
 	a := newAttack(t)
 	ids := a.plantMany(manyRequests)
@@ -345,8 +345,8 @@ func (a *attack) spendAlicesBurst() {
 	a.Run(second)
 }
 
-// TestLargeCommandIsNotUploadedForEveryEndedRequest checks rule R6. Mallory waits for Alice to send a large command,
-// and then ends her requests one by one.
+// TestLargeCommandIsNotUploadedForEveryEndedRequest checks rule replica-6. Mallory waits for Alice to send a large
+// command, and then ends her requests one by one.
 func TestLargeCommandIsNotUploadedForEveryEndedRequest(t *testing.T) {
 	a := newAttack(t)
 	ids := a.plantMany(manyRequests)
@@ -405,8 +405,8 @@ func (a *attack) stallLog() {
 	}
 }
 
-// TestLargeBindingsStayWithinTheProposersBudget checks rule R8. Mallory binds new references to large payloads, and
-// hides the requests from Carol.
+// TestLargeBindingsStayWithinTheProposersBudget checks rule replica-8. Mallory binds new references to large payloads,
+// and hides the requests from Carol.
 func TestLargeBindingsStayWithinTheProposersBudget(t *testing.T) {
 	a := newAttack(t)
 	reference := 100

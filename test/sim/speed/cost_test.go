@@ -88,7 +88,7 @@ func TestCostDoesNotGrowWithHistory(t *testing.T) {
 			wantSame("written", early.written, late.written)
 			wantSame("sent", early.sent, late.sent)
 			wantSame("allocated", early.allocated, late.allocated)
-			if s.name == entry.name { // A signature is kept for a day (G10).
+			if s.name == entry.name { // A signature is kept for a day (signer-10).
 				wantSame("stored", float64(storedEarly), float64(storedLate))
 			}
 		})
@@ -96,7 +96,7 @@ func TestCostDoesNotGrowWithHistory(t *testing.T) {
 }
 
 // BenchmarkRate reports how many proposals per second four members' policies approve once their burst allowance is used
-// up (R8). One member keeps a fixed number of proposals open.
+// up (replica-8). One member keeps a fixed number of proposals open.
 func BenchmarkRate(b *testing.B) {
 	for _, open := range []int{1, 16, 256} {
 		b.Run(fmt.Sprint("open=", open), func(b *testing.B) {

@@ -153,8 +153,8 @@ func (f *protectedFederation) setPaused(member int, isPaused bool) {
 	})))
 }
 
-// TestDoubleSignProtectionRoundTrips checks the speed of rules G14 and G15. A proposer's first request takes longer,
-// because it waits for the approvals before proposing the binding.
+// TestDoubleSignProtectionRoundTrips checks the speed of rules signer-14 and signer-15. A proposer's first request
+// takes longer, because it waits for the approvals before proposing the binding.
 func TestDoubleSignProtectionRoundTrips(t *testing.T) {
 	f := newProtectedFederation(t)
 	wantAtMost(t, "the first signature", f.signNew(0), 5.5)
@@ -167,7 +167,7 @@ func TestDoubleSignProtectionRoundTrips(t *testing.T) {
 	wantAtMost(t, "the slowest signature", slices.Max(trips), 4.5)
 }
 
-// TestNoPartialSignatureBeforeTheBinding checks rule G14. The log is stalled, so everyone approves two rivals and
+// TestNoPartialSignatureBeforeTheBinding checks rule signer-14. The log is stalled, so everyone approves two rivals and
 // prepares their sessions.
 func TestNoPartialSignatureBeforeTheBinding(t *testing.T) {
 	f := newProtectedFederation(t)
@@ -205,9 +205,9 @@ func TestNoPartialSignatureBeforeTheBinding(t *testing.T) {
 	}
 }
 
-// TestReplayedSignatureDoesNotFinishAPreparedRequest checks rule G14. Mallory sends DONE with the signature that the
-// payload got under another reference. That completes the prepared session, but mustn't complete the request unless it
-// wins the binding.
+// TestReplayedSignatureDoesNotFinishAPreparedRequest checks rule signer-14. Mallory sends DONE with the signature that
+// the payload got under another reference. That completes the prepared session, but mustn't complete the request unless
+// it wins the binding.
 func TestReplayedSignatureDoesNotFinishAPreparedRequest(t *testing.T) {
 	const alice, bob, mallory = 0, 1, 4
 	for hasRival, want := range map[bool]signer.State{false: signer.Signed, true: signer.ReferenceConflict} {
@@ -235,8 +235,8 @@ func TestReplayedSignatureDoesNotFinishAPreparedRequest(t *testing.T) {
 	}
 }
 
-// TestStopsRaceWithTheBinding checks rules G14 and G20 by interrupting a request at each stage. The federation also
-// fails the test if anyone is blamed.
+// TestStopsRaceWithTheBinding checks rules signer-14 and signer-20 by interrupting a request at each stage. The
+// federation also fails the test if anyone is blamed.
 func TestStopsRaceWithTheBinding(t *testing.T) {
 	level.Need(t, level.CI)
 	const proposer, bob = 0, 1
@@ -290,7 +290,7 @@ func TestStopsRaceWithTheBinding(t *testing.T) {
 	}
 }
 
-// TestRivalsRaceThroughAHandover checks rule G14 by changing the committee with rivals in flight at every stage.
+// TestRivalsRaceThroughAHandover checks rule signer-14 by changing the committee with rivals in flight at every stage.
 func TestRivalsRaceThroughAHandover(t *testing.T) {
 	level.Need(t, level.CI)
 	f := newProtectedFederation(t)
@@ -316,8 +316,8 @@ func TestRivalsRaceThroughAHandover(t *testing.T) {
 	}
 }
 
-// TestRefusedRequestsLeaveTheLogFree checks rule G15. A caller floods a proposer with requests that only the proposer's
-// own validator approves. They mustn't use up its budget in the log.
+// TestRefusedRequestsLeaveTheLogFree checks rule signer-15. A caller floods a proposer with requests that only the
+// proposer's own validator approves. They mustn't use up its budget in the log.
 func TestRefusedRequestsLeaveTheLogFree(t *testing.T) {
 	tests := []struct {
 		name        string

@@ -17,8 +17,8 @@ func (f *federation) entry(author int) float64 {
 	return f.await("an entry", func() bool { return f.Nodes[author].M.Replica.Slot() > slot })
 }
 
-// TestFailoverForgetsPastTrouble checks rules A7 and E1. Ten idle minutes after a disruption, the next f leaders go
-// silent. Only one member sends a command, so the others have no acknowledgements to miss.
+// TestFailoverForgetsPastTrouble checks rules consensus-7 and timing-1. Ten idle minutes after a disruption, the next f
+// leaders go silent. Only one member sends a command, so the others have no acknowledgements to miss.
 func TestFailoverForgetsPastTrouble(t *testing.T) {
 	level.Need(t, level.CI)
 	congestion := func(rtt protocols.Time) func(*federation) {

@@ -315,7 +315,7 @@ func (f *federation) awaitDecision(id module.ProposalID) float64 {
 	return f.await("a decision", func() bool { return f.decided[id] == living })
 }
 
-// rest waits for traffic to die down and for each member to have the budget for another command (R8).
+// rest waits for traffic to die down and for each member to have the budget for another command (replica-8).
 func (f *federation) rest() { f.Run(2 * second) }
 
 const pollName = "poll"

@@ -47,8 +47,9 @@ var (
 	}}
 )
 
-// TestSlowOrDeadMembersDoNotSetTheTail checks rules E3 and A6 with real payouts. It bounds the slowest repetition, and
-// so every percentile. Only the first payout may take longer, because members learn of the trouble from it.
+// TestSlowOrDeadMembersDoNotSetTheTail checks rules timing-3 and consensus-6 with real payouts. It bounds the slowest
+// repetition, and so every percentile. Only the first payout may take longer, because members learn of the trouble from
+// it.
 func TestSlowOrDeadMembersDoNotSetTheTail(t *testing.T) {
 	level.Need(t, level.CI)
 	const signatureLimit, firstPayoutLimit = 2, 24
@@ -92,8 +93,8 @@ func TestSlowOrDeadMembersDoNotSetTheTail(t *testing.T) {
 	})
 }
 
-// TestSilentLeadersInARowDoNotAddUp checks rules E3 and A6: a silent member hasn't acknowledged the commands waiting
-// for an entry, so f silent leaders cost no more than one.
+// TestSilentLeadersInARowDoNotAddUp checks rules timing-3 and consensus-6: a silent member hasn't acknowledged the
+// commands waiting for an entry, so f silent leaders cost no more than one.
 func TestSilentLeadersInARowDoNotAddUp(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, n := range sizes[:3] {
@@ -111,8 +112,8 @@ func TestSilentLeadersInARowDoNotAddUp(t *testing.T) {
 	}
 }
 
-// TestLogOutlivesASuddenSlowdown checks rules E1 and A7: when all round trips suddenly take 30 times longer, the
-// timeouts grow until the log decides, and then the estimates catch up.
+// TestLogOutlivesASuddenSlowdown checks rules timing-1 and consensus-7: when all round trips suddenly take 30 times
+// longer, the timeouts grow until the log decides, and then the estimates catch up.
 func TestLogOutlivesASuddenSlowdown(t *testing.T) {
 	level.Need(t, level.CI)
 	const rtt = 30 * roundTrip
@@ -167,7 +168,7 @@ func TestKeyGenerationTakesThreeRoundTrips(t *testing.T) {
 	})
 }
 
-// TestFramesOfASignatureAreLinear checks rule G4: verdicts go to the proposer only. The count includes
+// TestFramesOfASignatureAreLinear checks rule signer-4: verdicts go to the proposer only. The count includes
 // acknowledgements.
 func TestFramesOfASignatureAreLinear(t *testing.T) {
 	const framesPerPeer = 8

@@ -116,8 +116,8 @@ func (c condition) limit(op operation) float64 {
 	return stretch * op.limitWithDead
 }
 
-// TestRoundTrips asserts the limits for the slowest repetition, which bounds every percentile. It also checks rule R8:
-// a leader that proposed its own vote immediately would need 3 round trips for simultaneous votes.
+// TestRoundTrips asserts the limits for the slowest repetition, which bounds every percentile. It also checks rule
+// replica-8: a leader that proposed its own vote immediately would need 3 round trips for simultaneous votes.
 func TestRoundTrips(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, n := range sizes {

@@ -39,8 +39,8 @@ func (f *federation) createKey(id module.ProposalID) protocols.Time {
 	return f.Now - start
 }
 
-// TestSkippingCostsNothingWhileEveryoneIsOnline checks that rule K12 doesn't add any time or messages unless a member
-// is late. The limits are what a key costs without that rule. The counts include acknowledgements.
+// TestSkippingCostsNothingWhileEveryoneIsOnline checks that rule keys-12 doesn't add any time or messages unless a
+// member is late. The limits are what a key costs without that rule. The counts include acknowledgements.
 func TestSkippingCostsNothingWhileEveryoneIsOnline(t *testing.T) {
 	const timeLimit protocols.Time = 1050
 	sizes := []struct {

@@ -14,8 +14,9 @@ import (
 // In these tests Alice proposes, and needs Bob, Carol and Dave, because the fifth member never answers.
 const alice, bob, carol, dave = 0, 1, 2, 3
 
-// TestRevocationRacesWithTheBinding checks rules G14 and G18 by revoking Bob's token at each stage of a request. Once
-// Bob has no stale votes, which is when Member.Revoke succeeds, the reference must be bound already or stay free.
+// TestRevocationRacesWithTheBinding checks rules signer-14 and signer-18 by revoking Bob's token at each stage of a
+// request. Once Bob has no stale votes, which is when Member.Revoke succeeds, the reference must be bound already or
+// stay free.
 func TestRevocationRacesWithTheBinding(t *testing.T) {
 	level.Need(t, level.CI)
 	faults := map[string]func(from, to int) bool{ // which log frames are lost for a while after the revocation

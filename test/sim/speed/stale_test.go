@@ -78,15 +78,15 @@ func (v *bindingVote) disconnect(member int) (reconnect func()) {
 	}
 }
 
-// isBound reports whether Carol can get the payload signed without any more approvals (G16).
+// isBound reports whether Carol can get the payload signed without any more approvals (signer-16).
 func (v *bindingVote) isBound() bool {
 	id := v.requestHonestly(carol, protectedKeyName, votedReference)
 	v.Run(30 * second)
 	return v.ended[id].State == signer.Signed
 }
 
-// TestStoppedMembersVoteStillCounts checks a limit of rule G15: a member that isn't running can't retract a vote that's
-// already in the log, even if its operator stopped it in order to pause.
+// TestStoppedMembersVoteStillCounts checks a limit of rule signer-15: a member that isn't running can't retract a vote
+// that's already in the log, even if its operator stopped it in order to pause.
 func TestStoppedMembersVoteStillCounts(t *testing.T) {
 	forEachProposer(t, func(t *testing.T, v *bindingVote) {
 		v.approveBy(v.proposer, bob)
@@ -100,7 +100,7 @@ func TestStoppedMembersVoteStillCounts(t *testing.T) {
 	})
 }
 
-// TestRefusalRetractsAVoteInTheLog checks rule G15.
+// TestRefusalRetractsAVoteInTheLog checks rule signer-15.
 func TestRefusalRetractsAVoteInTheLog(t *testing.T) {
 	forEachProposer(t, func(t *testing.T, v *bindingVote) {
 		v.approveBy(v.proposer, bob)
@@ -115,8 +115,8 @@ func TestRefusalRetractsAVoteInTheLog(t *testing.T) {
 	})
 }
 
-// TestRefusalStopsAVoteThatWasNeverSent checks rules G20 and R6. Bob approves while he's disconnected, so his vote is
-// still waiting when he reconnects.
+// TestRefusalStopsAVoteThatWasNeverSent checks rules signer-20 and replica-6. Bob approves while he's disconnected, so
+// his vote is still waiting when he reconnects.
 func TestRefusalStopsAVoteThatWasNeverSent(t *testing.T) {
 	for name, refuses := range map[string]bool{"refused": true, "still approved": false} {
 		t.Run(name, func(t *testing.T) {
@@ -139,8 +139,9 @@ func TestRefusalStopsAVoteThatWasNeverSent(t *testing.T) {
 	}
 }
 
-// TestOthersSignARequestThatItsProposerCannotApprove checks rules G8, G17 and G18. 'frostfed sign message' opens a
-// request and then approves it. A pause or an earlier refusal makes the approval fail, but the request stays open.
+// TestOthersSignARequestThatItsProposerCannotApprove checks rules signer-8, signer-17 and signer-18. 'frostfed sign
+// message' opens a request and then approves it. A pause or an earlier refusal makes the approval fail, but the request
+// stays open.
 func TestOthersSignARequestThatItsProposerCannotApprove(t *testing.T) {
 	tests := []struct {
 		name string

@@ -16,7 +16,7 @@ import (
 const (
 	// MemberConnection is how much memory one member can make another use for frames, in bytes.
 	MemberConnection = 64 << 20
-	// MemberInbox is the part of that memory that is queued for the event loop (spec E7).
+	// MemberInbox is the part of that memory that is queued for the event loop (spec timing-7).
 	MemberInbox = 6 << 20
 	// MemberFrames is the sustained work that one member can cause on the overlay, in signature verifications per
 	// second.

@@ -8,6 +8,4 @@
 //   - With --json, a command prints a single line of JSON, or one line per event.
 //   - Secrets are read from files, file descriptors or the terminal, never from arguments or the environment.
 //   - Control characters are stripped from text that comes from peers.
-//
-// The spec rules cited in this package are in docs/spec/signer.md.
 package cli

@@ -116,7 +116,7 @@ const revokesAnnotation = "revokes"
 func Revokes() map[string]string { return map[string]string{revokesAnnotation: "true"} }
 
 // withPauseHint extends the hint when a command fails to revoke an approval. It suggests 'admin pause', which stops the
-// member from signing and doesn't need an ID or a running daemon (spec G17).
+// member from signing and doesn't need an ID or a running daemon (spec signer-17).
 func (a *App) withPauseHint(err error, e Explanation) string {
 	if a.command.Annotations[revokesAnnotation] == "" {
 		return e.Hint

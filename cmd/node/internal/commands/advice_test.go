@@ -97,8 +97,8 @@ func noticeOption(i int) advice {
 	}
 }
 
-// TestPrintedAdviceUnblocksTheFederation checks rules M9 and R10 by running commands exactly as they're printed. One
-// vote must be enough.
+// TestPrintedAdviceUnblocksTheFederation checks rules membership-9 and replica-10 by running commands exactly as
+// they're printed. One vote must be enough.
 func TestPrintedAdviceUnblocksTheFederation(t *testing.T) {
 	level.Need(t, level.CI)
 	type remedy struct {
@@ -234,7 +234,7 @@ func TestPrintedAdviceUnblocksTheFederation(t *testing.T) {
 	}
 }
 
-// TestRemovalPreviewShowsThePendingMember checks rule M8.
+// TestRemovalPreviewShowsThePendingMember checks rule membership-8.
 func TestRemovalPreviewShowsThePendingMember(t *testing.T) {
 	level.Need(t, level.CI)
 	a := newAdviceTest(t)

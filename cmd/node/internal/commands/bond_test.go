@@ -69,7 +69,7 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 	must.Do(t, os.Truncate(filepath.Join(cfg.Dir, "claims.bin"), 20))
 	exit("--fee-rate", "2").want(t, cli.ExitOK, "^state +ready")
 	must.Do(t, os.Remove(filepath.Join(cfg.Dir, "claims.bin")))
-	exit("--fee-rate", "2").want(t, cli.ExitOK, "^state +ready") // as after a restore (B10)
+	exit("--fee-rate", "2").want(t, cli.ExitOK, "^state +ready") // as after a restore (bonds-10)
 	must.Do(t, os.Remove(filepath.Join(cfg.Dir, "recovery.json")))
 	exit("--fee-rate", "2").want(t, cli.ExitError, "recovery.json is not in the data directory")
 	claims := filepath.Join(dir, "exit.claims")

@@ -168,7 +168,7 @@ func (w *consentWalk) outcome(r consent.Request) string {
 }
 
 // TestCommandsSignAndListExactlyWhatHasConsent compares approvals, rejections, cancellations and pauses with a model.
-// It checks rules G17, G18, G20 and G21.
+// It checks rules signer-17, signer-18, signer-20 and signer-21.
 func TestCommandsSignAndListExactlyWhatHasConsent(t *testing.T) {
 	level.Need(t, level.CI)
 	// Carol never answers, so that Bob's rejection alone does not end a request.

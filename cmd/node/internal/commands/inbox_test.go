@@ -21,7 +21,7 @@ import (
 )
 
 // TestOperatorsReadAndAnswerSigningRequests has operators approve, reject and pause without a validator. It checks
-// rules G17, G18 and G20.
+// rules signer-17, signer-18 and signer-20.
 func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 2, frostfedtest.WithValidator(nil))
@@ -102,7 +102,7 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 	alice.run("proposal approve --yes "+id, cli.ExitOK)
 	alice.run(pay, cli.ExitOK, "^cHNi")
 	alice.run("proposal reject "+id, cli.ExitOK, `may\salready\sexist`)
-	bob.run("sign list", cli.ExitOK, "APPROVED$", "^"+id[:12]+" +bridge +member1 ") // from the record (G19)
+	bob.run("sign list", cli.ExitOK, "APPROVED$", "^"+id[:12]+" +bridge +member1 ") // from the record (signer-19)
 
 	// For a key with double-sign protection, the list and the review show the reference.
 	c.EnsureKey("orders", frostfed.WithDoubleSignProtection())
@@ -111,7 +111,7 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 	alice.run("sign list", cli.ExitOK, "^"+id[:12]+" +orders .* 7/order +active until")
 	bob.run("proposal approve --yes "+id, cli.ExitOK, `^reference +"7/order"`)
 	alice.run(order+" --request-id order", cli.ExitOK, "^smp")
-	bob.run(order, cli.ExitOK, "^smp") // nobody is asked again (G16)
+	bob.run(order, cli.ExitOK, "^smp") // nobody is asked again (signer-16)
 
 	// The review warns about an input that belongs to another key.
 	packet.UnsignedTx.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Hash: [32]byte{2}}})

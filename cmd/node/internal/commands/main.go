@@ -1,7 +1,5 @@
 // Package commands assembles the frostfed command from its sibling packages. The CLI tests live here rather than with
 // the individual commands, because they exercise the whole binary the way an operator would.
-//
-// The spec rules cited in the tests are indexed in docs/spec/README.md.
 package commands
 
 import (

@@ -148,7 +148,7 @@ func TestCommandAndLibraryVoteForTheSameSlashing(t *testing.T) {
 	alice.until("bond status", `^member3 .*0\.00050000`)
 }
 
-// TestDepositAddressIsShownOnlyAfterTheAdmission checks rule B1.
+// TestDepositAddressIsShownOnlyAfterTheAdmission checks rule bonds-1.
 func TestDepositAddressIsShownOnlyAfterTheAdmission(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))

@@ -60,7 +60,7 @@ func postJSON(ctx context.Context, target client.Target, method, body string) er
 	return nil
 }
 
-// TestANoteNeverPreventsAStop checks rule G17 for both calls that take a note, through every entry point.
+// TestANoteNeverPreventsAStop checks rule signer-17 for both calls that take a note, through every entry point.
 func TestANoteNeverPreventsAStop(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()

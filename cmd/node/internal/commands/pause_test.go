@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestAPauseWithoutADaemonHoldsOrFailsLoudly checks rule G17 for a member whose daemon does not answer.
+// TestAPauseWithoutADaemonHoldsOrFailsLoudly checks rule signer-17 for a member whose daemon does not answer.
 func TestAPauseWithoutADaemonHoldsOrFailsLoudly(t *testing.T) {
 	level.Need(t, level.CI)
 	hasSocket := false

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestFailedWritesAreNotOnlyLogged checks rule R10 for files that the node can keep running without.
+// TestFailedWritesAreNotOnlyLogged checks rule replica-10 for files that the node can keep running without.
 func TestFailedWritesAreNotOnlyLogged(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()

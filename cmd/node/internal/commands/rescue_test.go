@@ -192,7 +192,7 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 		t.Errorf("the script engine rejected the rescue: %v", err)
 	}
 
-	// A signer only signs the message that it supplied itself (X7).
+	// A signer only signs the message that it supplied itself (rescue-7).
 	const message = " --key ca --message @next"
 	must.Do(t, os.WriteFile(w.path("next"), []byte("our next key"), 0o600))
 	plan("@third", message).want(t, cli.ExitUsage, "not allowed for a message")
@@ -213,7 +213,7 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	}
 }
 
-// This tests rule X8.
+// This tests rule rescue-8.
 func TestPlanRejectsAnIncompleteScan(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()

@@ -60,8 +60,8 @@ func forge[M proto.Message](message M, text string, choice int) M {
 	return message
 }
 
-// TestNoFieldDrawsOnAScreen checks that a proposer's text can't imitate or hide part of the screen. It checks rule G13
-// for every field of every kind of proposal and signing request.
+// TestNoFieldDrawsOnAScreen checks that a proposer's text can't imitate or hide part of the screen. It checks rule
+// signer-13 for every field of every kind of proposal and signing request.
 func TestNoFieldDrawsOnAScreen(t *testing.T) {
 	level.Need(t, level.CI)
 	id := strings.Repeat("a", 64)

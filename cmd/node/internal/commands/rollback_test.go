@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestOldDatabaseHaltsTheMemberUntilItRejoins checks rule A10.
+// TestOldDatabaseHaltsTheMemberUntilItRejoins checks rule consensus-10.
 func TestOldDatabaseHaltsTheMemberUntilItRejoins(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()

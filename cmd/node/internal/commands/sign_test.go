@@ -141,7 +141,7 @@ func TestApplicationKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	alice.followHint(noRequest, request)
 	alice.wantJSON("key list", "key show bridge", "key create bridge", "sign list", "sign show "+request)
 
-	// The signed data of an SSH signature stands for bytes that the operator hasn't seen (G21).
+	// The signed data of an SSH signature stands for bytes that the operator hasn't seen (signer-21).
 	sshsig := alice.file("SSHSIG\x00\x00\x00\x04file")
 	alice.run("sign message --key releases --file "+sshsig, cli.ExitError, "signature for another file")
 
@@ -150,7 +150,7 @@ func TestApplicationKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	alice.run("key show releases", cli.ExitError)
 }
 
-// TestEachOutcomeHasItsExitCode checks rule G8. The code is ExitUnknown wherever the library returns
+// TestEachOutcomeHasItsExitCode checks rule signer-8. The code is ExitUnknown wherever the library returns
 // UnknownOutcomeError.
 func TestEachOutcomeHasItsExitCode(t *testing.T) {
 	want := map[pb.SigningRequest_State]int{

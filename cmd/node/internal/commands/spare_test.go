@@ -22,7 +22,7 @@ func admitSpare(c *frostfedtest.Cluster, voters []terminal, name string) (termin
 }
 
 // TestSparesAreSeatedAndReported follows three spares through previews, statuses and events.
-// It checks rules M8 and M11.
+// It checks rules membership-8 and membership-11.
 func TestSparesAreSeatedAndReported(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 4)
@@ -102,7 +102,7 @@ func TestSparesAreSeatedAndReported(t *testing.T) {
 	alice.until("status", "^health +ok: ")
 }
 
-// TestPreviewsAndStatusOfAnUnpaidSpare checks rules M8 and M11.
+// TestPreviewsAndStatusOfAnUnpaidSpare checks rules membership-8 and membership-11.
 func TestPreviewsAndStatusOfAnUnpaidSpare(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 2,
@@ -134,7 +134,7 @@ func TestPreviewsAndStatusOfAnUnpaidSpare(t *testing.T) {
 	alice.run("member admit --replace erin "+card, cli.ExitError, "erin cannot be replaced: .* not in the committee")
 }
 
-// TestRestoredSpareIsToldToStartAfresh checks rule M11, and follows the advice.
+// TestRestoredSpareIsToldToStartAfresh checks rule membership-11, and follows the advice.
 func TestRestoredSpareIsToldToStartAfresh(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 3)
@@ -160,8 +160,8 @@ func TestRestoredSpareIsToldToStartAfresh(t *testing.T) {
 	successor.until("status", "^health +ok")
 }
 
-// TestSeatedRestoredSparesAreNotToldToForceVoting checks rule M11. The operators ignore the warnings in the previews
-// and give two of three seats to restored spares, which stalls the log.
+// TestSeatedRestoredSparesAreNotToldToForceVoting checks rule membership-11. The operators ignore the warnings in the
+// previews and give two of three seats to restored spares, which stalls the log.
 func TestSeatedRestoredSparesAreNotToldToForceVoting(t *testing.T) {
 	level.Need(t, level.Long)
 	c := newCluster(t, 3)

@@ -91,7 +91,7 @@ func TestForceVotingNamesTheUnreachableMembers(t *testing.T) {
 	}
 }
 
-// By rule K11, a majority key still signs while the log has no quorum. This tests how the commands show that.
+// By rule keys-11, a majority key still signs while the log has no quorum. This tests how the commands show that.
 func TestStatusWithoutAQuorum(t *testing.T) {
 	status := &pb.Status{
 		Committee: &pb.Committee{Members: []*pb.MemberRef{{}, {}, {}, {}, {}}, Threshold: 4, ReachableCount: 3},

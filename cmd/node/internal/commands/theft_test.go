@@ -23,7 +23,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/thief"
 )
 
-// TestEveryAddressIsWithheldOrFlaggedAfterATheft checks rule W10.
+// TestEveryAddressIsWithheldOrFlaggedAfterATheft checks rule wallet-10.
 func TestEveryAddressIsWithheldOrFlaggedAfterATheft(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()

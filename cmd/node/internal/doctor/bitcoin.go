@@ -57,7 +57,7 @@ func (dc *doctorContext) checkBitcoin(ctx context.Context) []Check {
 	}
 }
 
-// feeTarget is the confirmation target, in blocks, that members use for fee estimates (spec C5).
+// feeTarget is the confirmation target, in blocks, that members use for fee estimates (spec chain-5).
 const feeTarget = 3
 
 func rateEstimate(policy chain.RelayPolicy) Check {
@@ -71,7 +71,7 @@ func rateEstimate(policy chain.RelayPolicy) Check {
 }
 
 // ratePinning checks that enough Bitcoin nodes enforce TRUC (BIP 431). Without it, a payee can block fee bumps for a
-// payment (spec C7). wallet is nil if the daemon didn't respond.
+// payment (spec chain-7). wallet is nil if the daemon didn't respond.
 func ratePinning(policy chain.RelayPolicy, wallet *pb.WalletStatus) Check {
 	const name = "pinning"
 	const node = "Bitcoin Core 28 or later, or Knots with mempooltruc=enforce"

@@ -35,7 +35,7 @@ func (m *messageFlags) read(federation *rescue.Federation) (*rescue.Key, []byte,
 }
 
 // check rejects jobs that sign anything other than the message given in the flags. If the flags are empty, it rejects
-// all message jobs. A message can't be decoded for review, so each signer must supply their own copy (spec X7).
+// all message jobs. A message can't be decoded for review, so each signer must supply their own copy (spec rescue-7).
 func (m *messageFlags) check(federation *rescue.Federation, jobs []*rescue.Job) error {
 	for _, j := range jobs {
 		isExpected := !j.Plan.IsMessage()

@@ -71,7 +71,7 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 		printPlans(r.Err, describePlans(jobs))
 		warnAboutMiners(r.Err, jobs)
 
-		// The planner isn't trusted, so each signer checks the message, destination and fees (spec X3, X7).
+		// The planner isn't trusted, so each signer checks the message, destination and fees (spec rescue-3, rescue-7).
 		if err := message.check(federation, jobs); err != nil {
 			return err
 		}

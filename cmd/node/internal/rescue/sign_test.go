@@ -33,7 +33,7 @@ func messageJob(key *rescue.Key, message string) *rescue.Job {
 	return &rescue.Job{Plan: &rescue.Plan{Message: []byte(message)}, Keys: []*rescue.Key{key}}
 }
 
-// This test checks rules X3 and X7.
+// This test checks rules rescue-3 and rescue-7.
 func TestSignerRefusesAnUnexpectedPlanInAnyPosition(t *testing.T) {
 	federation := testFederation()
 	notary := must.Get(federation.KeyNamed("notary"))

@@ -6,7 +6,8 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-// TestSummaryShowsTheReference checks that an operator can tell conflicting requests from lookalikes in a list (G14).
+// TestSummaryShowsTheReference checks that an operator can tell conflicting requests from lookalikes in a list
+// (signer-14).
 func TestSummaryShowsTheReference(t *testing.T) {
 	message := &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: []byte("pay")}}
 	summaries := map[string]string{

@@ -89,7 +89,7 @@ type escrow struct{ *Module }
 var _ membership.Escrow = escrow{}
 
 // MayEnter reports whether a current or pending member's bond is locked. The membership module doesn't give a pending
-// member any key shares until then, so a new member has funds at stake before it can sign (spec B4).
+// member any key shares until then, so a new member has funds at stake before it can sign (spec bonds-4).
 func (m escrow) MayEnter(id module.MemberID) bool {
 	a := m.active(id)
 	return a != nil && m.isLocked(a)
@@ -111,7 +111,7 @@ func (m escrow) CheckAdmission(card *membership.Card) error {
 }
 
 // Promoted records which member a spare (standby node) was chosen to replace. Once the spare has paid its deposit, the
-// first bond transaction stops waiting for that member's deposit. See awaitedMembers (spec B3).
+// first bond transaction stops waiting for that member's deposit. See awaitedMembers (spec bonds-3).
 func (m escrow) Promoted(n membership.Node) { m.active(n.ID).replaces = n.Replaces }
 
 // Admitted opens an account.
@@ -155,14 +155,14 @@ func (m escrow) Removing(node membership.Node, isFormer bool) {
 	}
 }
 
-// IsUnbonded reports whether a node is able to pay a deposit but has no bond or confirmed deposit (spec B8).
+// IsUnbonded reports whether a node is able to pay a deposit but has no bond or confirmed deposit (spec bonds-8).
 func (m escrow) IsUnbonded(id module.MemberID) bool {
 	a := m.active(id)
 	return a != nil && m.shouldPayDeposit(a)
 }
 
 // shouldPayDeposit reports whether a node owes a deposit and can safely pay it. After an unrecognized spend, the
-// deposit might go straight to a thief, so we don't ask for it or count the time against the node (spec W10).
+// deposit might go straight to a thief, so we don't ask for it or count the time against the node (spec wallet-10).
 func (m *Module) shouldPayDeposit(a *account) bool {
 	return m.owesDeposit(a) && m.wallet.CheckUnrecognizedSpends() == nil
 }
@@ -179,7 +179,7 @@ func (m *Module) needsBond(a *account) bool {
 	return !a.isFormer && !a.hasLeft && !m.isClosing() && !m.hasBond(a)
 }
 
-// offenseOf returns the offense for which a node is slashed, given the cause of its removal (spec B5).
+// offenseOf returns the offense for which a node is slashed, given the cause of its removal (spec bonds-5).
 func offenseOf(cause membership.Cause) bond.Offense {
 	switch {
 	case cause.Reason == membership.Silent:

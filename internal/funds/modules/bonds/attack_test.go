@@ -25,8 +25,8 @@ func (w *world) dust(m *member, count int) []*wire.TxOut {
 	return slices.Repeat([]*wire.TxOut{market.Output(address.Script, chainstate.DustLimit)}, count)
 }
 
-// TestExitIsNotExemptFromTheMinimum checks rule C8: a member can spend its own deposit unilaterally, and must not be
-// able to grow the state without bound that way. A bond transaction's small state output is still tracked.
+// TestExitIsNotExemptFromTheMinimum checks rule chain-8: a member can spend its own deposit unilaterally, and must not
+// be able to grow the state without bound that way. A bond transaction's small state output is still tracked.
 func TestExitIsNotExemptFromTheMinimum(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newBonded(t, 2, func(p *bonds.Params) {
@@ -62,7 +62,7 @@ func TestExitIsNotExemptFromTheMinimum(t *testing.T) {
 	}
 }
 
-// TestDustDoesNotInflateTheClaims checks rule B10: third parties can't bloat a node's list of claims or push its
+// TestDustDoesNotInflateTheClaims checks rule bonds-10: third parties can't bloat a node's list of claims or push its
 // deposit out of it.
 func TestDustDoesNotInflateTheClaims(t *testing.T) {
 	w := newWorld(t, 4)
@@ -78,7 +78,7 @@ func TestDustDoesNotInflateTheClaims(t *testing.T) {
 }
 
 // TestImmatureCoinbaseDoesNotBlockBondTxs pays a deposit with a mining reward. The wallet can't spend it for 100
-// blocks, so the other bonds must move on without it (spec B3, W3).
+// blocks, so the other bonds must move on without it (spec bonds-3, wallet-3).
 func TestImmatureCoinbaseDoesNotBlockBondTxs(t *testing.T) {
 	w := newBonded(t, 2)
 	miner := w.Admit()
@@ -94,7 +94,7 @@ func TestImmatureCoinbaseDoesNotBlockBondTxs(t *testing.T) {
 }
 
 // TestStuckReturnsLeaveRoomForBondTxs checks that an outsider can't use up the module's unconfirmed payments by
-// paying deposit addresses. Cheap returns must also leave room for valuable ones (spec B13).
+// paying deposit addresses. Cheap returns must also leave room for valuable ones (spec bonds-13).
 func TestStuckReturnsLeaveRoomForBondTxs(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newBonded(t, 2, func(p *bonds.Params) { p.Renewal, p.Delay = 300, 400 })
@@ -126,7 +126,7 @@ func TestStuckReturnsLeaveRoomForBondTxs(t *testing.T) {
 	wantUnconfirmed(241, "once a bond transaction is due")
 }
 
-// TestDepositOutlivesManyHandovers checks rule B1: while a deposit confirms, other nodes can join in any number of
+// TestDepositOutlivesManyHandovers checks rule bonds-1: while a deposit confirms, other nodes can join in any number of
 // handovers, each of which generates a new key.
 func TestDepositOutlivesManyHandovers(t *testing.T) {
 	level.Need(t, level.CI)
@@ -142,8 +142,8 @@ func TestDepositOutlivesManyHandovers(t *testing.T) {
 	w.wantMember(pendingMember, true, "after its bond transaction")
 }
 
-// TestUndoneDepositsDoNotBuyTime checks rule B8: a founder that pays just before each timeout, and double-spends the
-// deposit in the next block, is reported before the others' deposits expire.
+// TestUndoneDepositsDoNotBuyTime checks rule bonds-8: a founder that pays just before each timeout, and double-spends
+// the deposit in the next block, is reported before the others' deposits expire.
 func TestUndoneDepositsDoNotBuyTime(t *testing.T) {
 	w := newWorld(t, 5)
 	w.Unchecked = true
@@ -160,7 +160,7 @@ func TestUndoneDepositsDoNotBuyTime(t *testing.T) {
 	w.wantWait(membership.WaitOverdue, true, "after a total of eight days without a deposit")
 }
 
-// TestNewAdmissionDoesNotShieldTheOldBond checks rule B5: a proof counts against every bond of the offender whose
+// TestNewAdmissionDoesNotShieldTheOldBond checks rule bonds-5: a proof counts against every bond of the offender whose
 // refund hasn't started.
 func TestNewAdmissionDoesNotShieldTheOldBond(t *testing.T) {
 	w := newBonded(t, 5)

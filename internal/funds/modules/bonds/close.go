@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file handles winding down a federation (spec B14). Once the operators vote to close it, no more nodes are
+// This file handles winding down a federation (spec bonds-14). Once the operators vote to close it, no more nodes are
 // admitted. After the outstanding payouts confirm, a closing transaction refunds all bonds, and the fee reserve goes to
 // the address given in the proposal.
 

@@ -32,7 +32,7 @@ func (w *world) wantClosed() {
 	}
 }
 
-// TestClosingReturnsEverything checks rule B14: the last bond transaction waits for an open payout while renewals
+// TestClosingReturnsEverything checks rule bonds-14: the last bond transaction waits for an open payout while renewals
 // continue. The bonds and the reserve are returned exactly once, even though a reorg replaces that transaction.
 func TestClosingReturnsEverything(t *testing.T) {
 	w := newBonded(t, 2)
@@ -56,7 +56,7 @@ func TestClosingReturnsEverything(t *testing.T) {
 		t.Error("closing finished before the returns confirmed")
 	}
 	w.mine(4)
-	w.wantNoBondTx("while the last bond transaction has five confirmations") // and no return (B13)
+	w.wantNoBondTx("while the last bond transaction has five confirmations") // and no return (bonds-13)
 	w.wantWait(bonds.WaitClosing, true, "before the returns begin")
 	w.mine(1)
 	w.mine(1)
@@ -71,8 +71,8 @@ func TestClosingReturnsEverything(t *testing.T) {
 	}
 }
 
-// TestClosingBeforeTheFirstBondTx checks rule B14: founders that give up get their deposits back, and the decision is
-// final.
+// TestClosingBeforeTheFirstBondTx checks rule bonds-14: founders that give up get their deposits back, and the decision
+// is final.
 func TestClosingBeforeTheFirstBondTx(t *testing.T) {
 	w := newWorld(t, 2)
 	w.deposit(w.Members[0])
@@ -111,8 +111,8 @@ func TestClosingBeforeTheFirstBondTx(t *testing.T) {
 	}
 }
 
-// TestClosingRefusesTheAddressForDonations checks rule B14: the reserve would pay itself in every block until fees had
-// consumed it.
+// TestClosingRefusesTheAddressForDonations checks rule bonds-14: the reserve would pay itself in every block until fees
+// had consumed it.
 func TestClosingRefusesTheAddressForDonations(t *testing.T) {
 	w := newWorld(t, 2)
 	old := w.app().bonds.Reserve().Address
@@ -126,7 +126,7 @@ func TestClosingRefusesTheAddressForDonations(t *testing.T) {
 	}
 }
 
-// TestClosingRefusesARetiredAddress checks rule B14, even if the key is retired while the proposal is open.
+// TestClosingRefusesARetiredAddress checks rule bonds-14, even if the key is retired while the proposal is open.
 func TestClosingRefusesARetiredAddress(t *testing.T) {
 	w := newWorld(t, 2)
 	old := w.firstAddress()
@@ -144,8 +144,8 @@ func TestClosingRefusesARetiredAddress(t *testing.T) {
 	}
 }
 
-// TestClosingWaitsOnlyForReturnsThatMatter checks rule B14: a fee spike delays closing for a deposit, but not for a
-// stranger's payment that isn't worth its fee.
+// TestClosingWaitsOnlyForReturnsThatMatter checks rule bonds-14: a fee spike delays closing for a deposit, but not for
+// a stranger's payment that isn't worth its fee.
 func TestClosingWaitsOnlyForReturnsThatMatter(t *testing.T) {
 	w := newWorld(t, 2)
 	script := w.address(w.Members[0]).Script
@@ -173,8 +173,8 @@ func TestClosingWaitsOnlyForReturnsThatMatter(t *testing.T) {
 	}
 }
 
-// TestNoReturnPaysADepositAddress checks rules B13 and B14. Such a return would trigger another one, so a dropped
-// pending member could make the members sign in every block and keep them from ever closing.
+// TestNoReturnPaysADepositAddress checks rules bonds-13 and bonds-14. Such a return would trigger another one, so a
+// dropped pending member could make the members sign in every block and keep them from ever closing.
 func TestNoReturnPaysADepositAddress(t *testing.T) {
 	w := newWorld(t, 2)
 	node := w.NewNode()
@@ -195,7 +195,7 @@ func TestNoReturnPaysADepositAddress(t *testing.T) {
 	w.wantReturn(at, "no longer needed", "withdraws it")
 }
 
-// TestLastBondTxWaitsForAQueuedPayout checks rule B14.
+// TestLastBondTxWaitsForAQueuedPayout checks rule bonds-14.
 func TestLastBondTxWaitsForAQueuedPayout(t *testing.T) {
 	w := newBonded(t, 2)
 	w.market.Pay(w.firstAddress(), 50_000)
@@ -212,7 +212,7 @@ func TestLastBondTxWaitsForAQueuedPayout(t *testing.T) {
 	w.wantStage(w.Members[0], bonds.Returning, "after the payout")
 }
 
-// TestLastBondTxDoesNotWaitForSweeps checks rule B14: a stranger could trigger a sweep in every block.
+// TestLastBondTxDoesNotWaitForSweeps checks rule bonds-14: a stranger could trigger a sweep in every block.
 func TestLastBondTxDoesNotWaitForSweeps(t *testing.T) {
 	w := newBonded(t, 2)
 	w.market.Pay(w.firstAddress(), 2000)
@@ -226,7 +226,7 @@ func TestLastBondTxDoesNotWaitForSweeps(t *testing.T) {
 	}
 }
 
-// TestClosingAccountsForAllFunds checks rule B14, for an immature donation, a pool and a payment to a retired key.
+// TestClosingAccountsForAllFunds checks rule bonds-14, for an immature donation, a pool and a payment to a retired key.
 func TestClosingAccountsForAllFunds(t *testing.T) {
 	w := newWorld(t, 2)
 	old := w.firstAddress()
@@ -258,7 +258,8 @@ func TestClosingAccountsForAllFunds(t *testing.T) {
 	}
 }
 
-// TestClosingIgnoresAStuckSmallReturn checks rule B14, for a stranger's payment whose return began at a low fee rate.
+// TestClosingIgnoresAStuckSmallReturn checks rule bonds-14, for a stranger's payment whose return began at a low fee
+// rate.
 func TestClosingIgnoresAStuckSmallReturn(t *testing.T) {
 	w := newWorld(t, 2)
 	at := w.market.Pay(w.address(w.Members[0]).Script, 3000)
@@ -276,7 +277,7 @@ func TestClosingIgnoresAStuckSmallReturn(t *testing.T) {
 	}
 }
 
-// TestClosingOnlyAsksForNeededDonations checks rule B14: there are no renewals after the last bond transaction.
+// TestClosingOnlyAsksForNeededDonations checks rule bonds-14: there are no renewals after the last bond transaction.
 func TestClosingOnlyAsksForNeededDonations(t *testing.T) {
 	w := newBonded(t, 2)
 	w.market.SetFeeRate(bitcoin.PerVByte(40))

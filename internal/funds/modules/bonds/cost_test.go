@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/test/sim/market"
 )
 
-// TestDustDoesNotMakeBlocksCostMore checks rule C8 for a deposit address. Allocations stand in for time.
+// TestDustDoesNotMakeBlocksCostMore checks rule chain-8 for a deposit address. Allocations stand in for time.
 func TestDustDoesNotMakeBlocksCostMore(t *testing.T) {
 	const count = 500
 	w := newBonded(t, 2)

@@ -20,7 +20,7 @@ import (
 // deposit address.
 const maxSurplus = 4
 
-// offerAddresses watches an address under the current treasury key for each node that owes a deposit (spec B1).
+// offerAddresses watches an address under the current treasury key for each node that owes a deposit (spec bonds-1).
 func (m *Module) offerAddresses() {
 	if key, ok := m.chain.CurrentKey(); ok {
 		m.key = key.PublicKey()
@@ -161,7 +161,7 @@ func (m *Module) considerDonation(output chainstate.Output) bool {
 }
 
 // isExpired reports whether a deposit that confirmed at height is at least halfway through its relative timelock. The
-// second half gives a bond transaction time to confirm before the owner can take the deposit back (spec B1).
+// second half gives a bond transaction time to confirm before the owner can take the deposit back (spec bonds-1).
 func (m *Module) isExpired(height bitcoin.Height) bool {
 	return m.age(height) >= int(m.params.DepositDelay/2)
 }

@@ -11,7 +11,7 @@ import (
 
 // An endorsement is a founder's signature on the first bond transaction's descriptor, and is this module's only direct
 // operation. The charter predates every treasury key, so it can't specify one. Without endorsements, anyone could start
-// a chain of bond transactions under their own key and pass it off as this federation's history (spec B7).
+// a chain of bond transactions under their own key and pass it off as this federation's history (spec bonds-7).
 type endorsement struct {
 	descriptor module.Hash
 	signature  [64]byte
@@ -23,7 +23,7 @@ func endorsementKey(descriptor module.Hash, founder int) string {
 	return string(append(descriptor[:], byte(founder)))
 }
 
-// Apply stores a founder's endorsement (spec B7).
+// Apply stores a founder's endorsement (spec bonds-7).
 func (m *Module) Apply(_ module.Env, from module.MemberID, directOp []byte) error {
 	var e endorsement
 	founder := slices.Index(m.founders, from)

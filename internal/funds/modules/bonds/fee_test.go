@@ -9,7 +9,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestShortSpikeCostsLittle checks rules W13, B9 and B13, with a fee reserve that could pay for the spike.
+// TestShortSpikeCostsLittle checks rules wallet-13, bonds-9 and bonds-13, with a fee reserve that could pay for the
+// spike.
 func TestShortSpikeCostsLittle(t *testing.T) {
 	level.Need(t, level.CI)
 	const kind = bonds.KindTransaction

@@ -97,8 +97,9 @@ func TestParamsMustLeaveTimeForRenewal(t *testing.T) {
 	}
 }
 
-// TestRandomHistoriesVerify checks rules B7 and B12 on random sequences of joins, removals, fee bumps, withheld
-// attempts, restarts and reorganizations. In the end every node is bonded or repaid, and nobody is repaid twice.
+// TestRandomHistoriesVerify checks rules bonds-7 and bonds-12 on random sequences of joins, removals, fee bumps,
+// withheld attempts, restarts and reorganizations. In the end every node is bonded or repaid, and nobody is repaid
+// twice.
 func TestRandomHistoriesVerify(t *testing.T) {
 	level.Need(t, level.CI)
 	seeds := level.Pick[uint64](1, 1, 8)

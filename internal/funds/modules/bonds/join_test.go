@@ -16,8 +16,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestFirstBondTxWaitsForAllFounders checks rules B1, B3, B7 and B11: deposits count once they have six confirmations,
-// the first bond transaction spends every founder's deposit, and each wait until then has a reason.
+// TestFirstBondTxWaitsForAllFounders checks rules bonds-1, bonds-3, bonds-7 and bonds-11: deposits count once they have
+// six confirmations, the first bond transaction spends every founder's deposit, and each wait until then has a reason.
 func TestFirstBondTxWaitsForAllFounders(t *testing.T) {
 	w := newWorld(t, 4)
 	late := w.Members[3]
@@ -54,7 +54,7 @@ func TestFirstBondTxWaitsForAllFounders(t *testing.T) {
 }
 
 // TestFirstBondTxWaitsForTheNewKey removes a founder before the first bond transaction. The bonds must not be locked to
-// the old key, since that founder still has a share of it (spec B3).
+// the old key, since that founder still has a share of it (spec bonds-3).
 func TestFirstBondTxWaitsForTheNewKey(t *testing.T) {
 	w := newWorld(t, 3)
 	w.deposit(w.Members[0])
@@ -70,8 +70,8 @@ func TestFirstBondTxWaitsForTheNewKey(t *testing.T) {
 	w.verify(1)
 }
 
-// TestDepositIsCheckedAgainWithinAnEntry checks rule B1. Deposits are classified at the end of an entry, but blocks or
-// a leave can precede a bond transaction in the same entry.
+// TestDepositIsCheckedAgainWithinAnEntry checks rule bonds-1. Deposits are classified at the end of an entry, but
+// blocks or a leave can precede a bond transaction in the same entry.
 func TestDepositIsCheckedAgainWithinAnEntry(t *testing.T) {
 	cases := map[string]struct {
 		blocks         int
@@ -112,8 +112,8 @@ func TestDepositIsCheckedAgainWithinAnEntry(t *testing.T) {
 	}
 }
 
-// TestPendingMemberDoesNotWaitForSignatures checks rule W20 for the bond transaction that locks a pending member's
-// bond.
+// TestPendingMemberDoesNotWaitForSignatures checks rule wallet-20 for the bond transaction that locks a pending
+// member's bond.
 func TestPendingMemberDoesNotWaitForSignatures(t *testing.T) {
 	w := newBonded(t, 2)
 	pendingMember := w.Admit()
@@ -125,8 +125,8 @@ func TestPendingMemberDoesNotWaitForSignatures(t *testing.T) {
 	}
 }
 
-// TestFounderThatNeverPaysIsRemovedOrReplaced checks rule B3: the first bond transaction doesn't wait for a founder
-// that is being removed or replaced.
+// TestFounderThatNeverPaysIsRemovedOrReplaced checks rule bonds-3: the first bond transaction doesn't wait for a
+// founder that is being removed or replaced.
 func TestFounderThatNeverPaysIsRemovedOrReplaced(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, isReplaced := range []bool{false, true} {
@@ -155,7 +155,7 @@ func TestFounderThatNeverPaysIsRemovedOrReplaced(t *testing.T) {
 }
 
 // TestLeavingFounderDoesNotBlockTheFirstBondTx has a founder ask to leave without paying. It keeps its seat because
-// too few members would remain, but no longer owes a deposit (spec B3).
+// too few members would remain, but no longer owes a deposit (spec bonds-3).
 func TestLeavingFounderDoesNotBlockTheFirstBondTx(t *testing.T) {
 	w := newWorld(t, 2)
 	alice, bob := w.Members[0], w.Members[1]
@@ -170,7 +170,7 @@ func TestLeavingFounderDoesNotBlockTheFirstBondTx(t *testing.T) {
 }
 
 // TestUnpaidReplacementDoesNotExcuseAFounder checks that the first bond transaction keeps waiting until a founder's
-// replacement has paid (spec B3).
+// replacement has paid (spec bonds-3).
 func TestUnpaidReplacementDoesNotExcuseAFounder(t *testing.T) {
 	w := newWorld(t, 2)
 	alice, bob := w.Members[0], w.Members[1]
@@ -182,7 +182,8 @@ func TestUnpaidReplacementDoesNotExcuseAFounder(t *testing.T) {
 	w.wantNoBondTx("while neither the founder nor its replacement has paid")
 }
 
-// TestSpareReplacesAFounderThatNeverPays checks rules B3 and M11: a manual promotion counts like any other replacement.
+// TestSpareReplacesAFounderThatNeverPays checks rules bonds-3 and membership-11: a manual promotion counts like any
+// other replacement.
 func TestSpareReplacesAFounderThatNeverPays(t *testing.T) {
 	w := newWorld(t, 4)
 	miser := w.Members[3]
@@ -200,8 +201,9 @@ func TestSpareReplacesAFounderThatNeverPays(t *testing.T) {
 	w.wantMember(spare, true, "after its promotion")
 }
 
-// TestNewMemberHasAnInputAndAnOutput checks rules B2 and B4: a pending member only joins once the bond transaction that
-// spends its deposit and creates its bond has six confirmations. A second one then moves the bonds to the new key.
+// TestNewMemberHasAnInputAndAnOutput checks rules bonds-2 and bonds-4: a pending member only joins once the bond
+// transaction that spends its deposit and creates its bond has six confirmations. A second one then moves the bonds to
+// the new key.
 func TestNewMemberHasAnInputAndAnOutput(t *testing.T) {
 	w := newBonded(t, 4)
 	joiner, deposit := w.apply()
@@ -229,8 +231,8 @@ func TestNewMemberHasAnInputAndAnOutput(t *testing.T) {
 	}
 }
 
-// TestDoubleSpentDepositAdmitsNobody checks rules B4 and B6: when a reorganization double-spends a deposit, the bond
-// transaction is rebuilt without it, and its owner isn't admitted until it pays again.
+// TestDoubleSpentDepositAdmitsNobody checks rules bonds-4 and bonds-6: when a reorganization double-spends a deposit,
+// the bond transaction is rebuilt without it, and its owner isn't admitted until it pays again.
 func TestDoubleSpentDepositAdmitsNobody(t *testing.T) {
 	w := newBonded(t, 4)
 	w.Unchecked = false
@@ -252,8 +254,8 @@ func TestDoubleSpentDepositAdmitsNobody(t *testing.T) {
 	w.verify(3)
 }
 
-// TestFoundersEndorseARebuiltFirstBondTx checks rules B6 and B7: a founder that double-spends its deposit doesn't block
-// the others, and the history is endorsed whichever descriptor becomes the first.
+// TestFoundersEndorseARebuiltFirstBondTx checks rules bonds-6 and bonds-7: a founder that double-spends its deposit
+// doesn't block the others, and the history is endorsed whichever descriptor becomes the first.
 func TestFoundersEndorseARebuiltFirstBondTx(t *testing.T) {
 	w := newWorld(t, 4)
 	for _, m := range w.Members[:3] {
@@ -278,7 +280,8 @@ func TestCharterWithoutBondsHasNoFederation(t *testing.T) {
 	}
 }
 
-// TestOnlyFoundersEndorse checks rule B7: an invalid endorsement is rejected, and a threshold of founders is enough.
+// TestOnlyFoundersEndorse checks rule bonds-7: an invalid endorsement is rejected, and a threshold of founders is
+// enough.
 func TestOnlyFoundersEndorse(t *testing.T) {
 	w := newWorld(t, 4)
 	w.Members[3].Muted = true
@@ -303,8 +306,8 @@ func TestOnlyFoundersEndorse(t *testing.T) {
 	}
 }
 
-// TestOnlyAMissingDepositTimesOut checks rule B8: a pending member without a deposit is dropped after five days, but
-// one that's waiting for confirmations or for its bond transaction is never dropped.
+// TestOnlyAMissingDepositTimesOut checks rule bonds-8: a pending member without a deposit is dropped after five days,
+// but one that's waiting for confirmations or for its bond transaction is never dropped.
 func TestOnlyAMissingDepositTimesOut(t *testing.T) {
 	w := newBonded(t, 4)
 	idle, payer := w.Admit(), w.Admit()
@@ -325,7 +328,7 @@ func TestOnlyAMissingDepositTimesOut(t *testing.T) {
 	w.wantMember(payer, true, "after slow blocks")
 }
 
-// TestDepositIsFoundAgainAfterADeepReorganization checks rule B1. After a deposit, four more treasury keys are
+// TestDepositIsFoundAgainAfterADeepReorganization checks rule bonds-1. After a deposit, four more treasury keys are
 // generated before a reorg moves it to another block. The member must not have to pay twice.
 func TestDepositIsFoundAgainAfterADeepReorganization(t *testing.T) {
 	level.Need(t, level.CI)

@@ -42,8 +42,9 @@ func (w *world) convict(m *member, offense string) {
 	must.Do(w.t, w.Voters()[0].Submit("convicter", []byte(string(m.ID)+offense)))
 }
 
-// TestDepartedMemberIsRefundedAfterHandover checks rules B5 and B13: the refund waits for the handover and the new key,
-// the handover doesn't wait for Bitcoin, and the refund reaches a departing member's wallet while it's offline.
+// TestDepartedMemberIsRefundedAfterHandover checks rules bonds-5 and bonds-13: the refund waits for the handover and
+// the new key, the handover doesn't wait for Bitcoin, and the refund reaches a departing member's wallet while it's
+// offline.
 func TestDepartedMemberIsRefundedAfterHandover(t *testing.T) {
 	w := newBonded(t, 5)
 	leaver := w.Members[4]
@@ -77,8 +78,8 @@ func TestDepartedMemberIsRefundedAfterHandover(t *testing.T) {
 	}
 }
 
-// TestPenaltiesGoToTheFeeReserve checks rules B5 and B9: only a vote or a proof leads to a penalty, the highest penalty
-// applies, and no member profits from it.
+// TestPenaltiesGoToTheFeeReserve checks rules bonds-5 and bonds-9: only a vote or a proof leads to a penalty, the
+// highest penalty applies, and no member profits from it.
 func TestPenaltiesGoToTheFeeReserve(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newBonded(t, 8)
@@ -116,8 +117,8 @@ func TestPenaltiesGoToTheFeeReserve(t *testing.T) {
 	}
 }
 
-// TestProofsCountUntilTheRefundIsBuilt checks rules B5 and M3: a departed member can still be slashed, but a refund
-// that may have been signed doesn't change.
+// TestProofsCountUntilTheRefundIsBuilt checks rules bonds-5 and membership-3: a departed member can still be slashed,
+// but a refund that may have been signed doesn't change.
 func TestProofsCountUntilTheRefundIsBuilt(t *testing.T) {
 	w := newBonded(t, 5)
 	w.Unchecked = false
@@ -137,8 +138,8 @@ func TestProofsCountUntilTheRefundIsBuilt(t *testing.T) {
 	w.verify(2)
 }
 
-// TestMemberThatCannotDepartIsRefunded checks rules B5 and B8: a member that can't depart is refunded after the
-// timeout, and doesn't owe a new deposit.
+// TestMemberThatCannotDepartIsRefunded checks rules bonds-5 and bonds-8: a member that can't depart is refunded after
+// the timeout, and doesn't owe a new deposit.
 func TestMemberThatCannotDepartIsRefunded(t *testing.T) {
 	w := newBonded(t, 4)
 	leaver := w.Members[3]
@@ -155,8 +156,8 @@ func TestMemberThatCannotDepartIsRefunded(t *testing.T) {
 	w.verify(2)
 }
 
-// TestDroppedPendingMemberIsRefundedAndNeedsANewBond checks rules B4 and B5: the bond from an earlier admission is
-// refunded, and can't be used to admit the same card again.
+// TestDroppedPendingMemberIsRefundedAndNeedsANewBond checks rules bonds-4 and bonds-5: the bond from an earlier
+// admission is refunded, and can't be used to admit the same card again.
 func TestDroppedPendingMemberIsRefundedAndNeedsANewBond(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newBonded(t, 4)
@@ -175,8 +176,8 @@ func TestDroppedPendingMemberIsRefundedAndNeedsANewBond(t *testing.T) {
 	}
 }
 
-// TestExitWinsTheRace checks rules B6, B7 and B8: when an exit spends a bond before a bond transaction does, the
-// transaction is rebuilt, outsiders see the exit, and the member is voted out after a week without a deposit.
+// TestExitWinsTheRace checks rules bonds-6, bonds-7 and bonds-8: when an exit spends a bond before a bond transaction
+// does, the transaction is rebuilt, outsiders see the exit, and the member is voted out after a week without a deposit.
 func TestExitWinsTheRace(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newBonded(t, 5)
@@ -213,7 +214,7 @@ func TestExitWinsTheRace(t *testing.T) {
 }
 
 // TestExitDuringAnOutage has a pending member withdraw its bond while the members aren't following the chain. Once they
-// catch up, they must keep it out and renew the other bonds (spec B4, B6).
+// catch up, they must keep it out and renew the other bonds (spec bonds-4, bonds-6).
 func TestExitDuringAnOutage(t *testing.T) {
 	w := newBonded(t, 2)
 	pendingMember, _ := w.apply()
@@ -230,8 +231,9 @@ func TestExitDuringAnOutage(t *testing.T) {
 	}
 }
 
-// TestUndoneExitLeavesTheBondToItsOwner checks rules B6 and B7: if the bond transaction without a bond confirms and the
-// exit doesn't, the history still verifies, the owner can exit again, and a new deposit gives it a new bond.
+// TestUndoneExitLeavesTheBondToItsOwner checks rules bonds-6 and bonds-7: if the bond transaction without a bond
+// confirms and the exit doesn't, the history still verifies, the owner can exit again, and a new deposit gives it a new
+// bond.
 func TestUndoneExitLeavesTheBondToItsOwner(t *testing.T) {
 	w := newBonded(t, 4)
 	w.Unchecked = false
@@ -254,8 +256,8 @@ func TestUndoneExitLeavesTheBondToItsOwner(t *testing.T) {
 	}
 }
 
-// TestEveryMemberExitsWhenAllAreGone checks rule B10: the claims that a member has saved are enough, even if an earlier
-// attempt of the last bond transaction confirms after the federation has stopped.
+// TestEveryMemberExitsWhenAllAreGone checks rule bonds-10: the claims that a member has saved are enough, even if an
+// earlier attempt of the last bond transaction confirms after the federation has stopped.
 func TestEveryMemberExitsWhenAllAreGone(t *testing.T) {
 	w := newBonded(t, 4)
 	w.Rotate()

@@ -77,7 +77,7 @@ var _ interface {
 // state is the part of a Module that's stored directly in snapshots.
 type state struct {
 	// accounts has one entry per founder and per admission, oldest first. Entries are never deleted, because a late
-	// deposit still has to be matched to its owner (spec B1).
+	// deposit still has to be matched to its owner (spec bonds-1).
 	accounts []*account
 
 	// payments lists the bond transactions that the wallet hasn't ended, oldest first. All of this module's other

@@ -46,7 +46,7 @@ func stateOf(a wallet.Attempt) bond.State {
 
 // withExitDeadline marks quote as urgent when the bonds' timelock is close to expiring, so that the bond transaction
 // stops waiting for fees to fall. It has to confirm before the timelock expires, or each owner could withdraw its bond
-// unilaterally and avoid any penalty (spec W13).
+// unilaterally and avoid any penalty (spec wallet-13).
 func (m *Module) withExitDeadline(quote wallet.Quote) wallet.Quote {
 	if last := m.last(); last != nil {
 		return quote.WithLock(last.Height, m.params.Delay)
@@ -107,8 +107,8 @@ func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error
 }
 
 // Rebuild rebuilds a payment's latest transaction at the quoted fee. For a bond transaction, it drops any inputs that
-// were withdrawn by their owners or removed by a reorg, along with the bonds and refunds they funded (spec B6). It also
-// adds new donations as inputs, so a donation can rescue a transaction whose fee has used up the reserve.
+// were withdrawn by their owners or removed by a reorg, along with the bonds and refunds they funded (spec bonds-6). It
+// also adds new donations as inputs, so a donation can rescue a transaction whose fee has used up the reserve.
 func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	if !m.isBondTx(p) {
 		a := p.Newest()
@@ -248,7 +248,7 @@ func (m owner) MayExit(output chainstate.Output, height bitcoin.Height) bool {
 // verify that, because the state doesn't include witnesses.
 //
 // Any other spend must have used the treasury key, so Spent returns false and the wallet treats it as a possible theft
-// (spec B6).
+// (spec bonds-6).
 func (m owner) Spent(env module.Env, block *chainstate.Block, tx chainstate.Tx) (wallet.Explanation, bool) {
 	spends := slices.DeleteFunc(slices.Clone(tx.Spends), func(o chainstate.Output) bool { return o.Owner != Name })
 	for _, output := range spends {

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/blobmap"
 )
 
-// TestExitDoesNotExcuseOtherInputs checks rule W10. Otherwise, someone who stole the key could avoid the pause by
+// TestExitDoesNotExcuseOtherInputs checks rule wallet-10. Otherwise, someone who stole the key could avoid the pause by
 // adding an expired bond to their transaction.
 func TestExitDoesNotExcuseOtherInputs(t *testing.T) {
 	m := &Module{history: blobmap.WithLayout(func(**record, *codec.Codec) {})}

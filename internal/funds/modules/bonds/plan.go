@@ -32,7 +32,7 @@ var (
 
 // observation encodes the observation that a bond transaction is due. It only contains the state output to spend, which
 // is zero for the first one. Leaving out the transaction's contents keeps the members' votes valid if a new block
-// changes those contents (spec B3).
+// changes those contents (spec bonds-3).
 func (m *Module) observation() []byte {
 	var spent wire.OutPoint
 	if last := m.last(); last != nil {
@@ -66,7 +66,7 @@ func (m *Module) nextPayment(committee module.Committee) (wallet.Terms, wallet.A
 
 	// If the fee reserve can't pay the market rate, wait and tell the operators how much to donate. The exception is
 	// when the bonds' timelock is about to expire. CheckMarket then passes, and the transaction starts with whatever
-	// fee the reserve can afford (spec B9).
+	// fee the reserve can afford (spec bonds-9).
 	reserve, weight := m.federation.Measure(t)
 	first, err := m.attempt(t, quote)
 	missing := quote.Rate.Fee(weight) - budget(reserve)
@@ -86,7 +86,7 @@ func (m *Module) nextPayment(committee module.Committee) (wallet.Terms, wallet.A
 	return terms, first, m.wallet.CheckBegin(terms, first)
 }
 
-// plan returns the bond transaction that's due (spec B3).
+// plan returns the bond transaction that's due (spec bonds-3).
 func (m *Module) plan(committee module.Committee) (bond.Transaction, error) {
 	if m.hasEnded() {
 		return bond.Transaction{}, errNotDue
@@ -156,7 +156,7 @@ func (m *Module) listBonds(d *bond.Descriptor, last *record, refundAll bool) {
 	if last != nil {
 		for i, b := range last.Descriptor.Bonds {
 			if !m.isUnspent(last.BondOutPoint(i)) {
-				continue // Its owner withdrew it (spec B6).
+				continue // Its owner withdrew it (spec bonds-6).
 			}
 			a := m.ownerOf(b)
 			if refundAll || m.isRefundDue(a) {
@@ -175,7 +175,7 @@ func (m *Module) listBonds(d *bond.Descriptor, last *record, refundAll bool) {
 }
 
 // isRefundDue reports whether a node has departed, or asked to leave at least LeaveTimeout blocks ago. The timeout
-// frees the bond of a member that can't depart, for example because too few members would remain (spec B5).
+// frees the bond of a member that can't depart, for example because too few members would remain (spec bonds-5).
 func (m *Module) isRefundDue(a *account) bool {
 	return a.isFormer || (a.hasLeft && m.chain.MaxHeight()-a.leftAt >= bitcoin.Height(m.params.LeaveTimeout))
 }

@@ -41,7 +41,7 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 
 // Desired returns the endorsements this member has yet to submit, and an observation if a bond transaction is due. It
 // ignores spending policies and pauses: if a bond weren't renewed, its owner could withdraw it when the timelock
-// expires and avoid a penalty (spec B3).
+// expires and avoid a penalty (spec bonds-3).
 func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte) {
 	if !local.Committee().Has(local.Self()) {
 		return nil, nil

@@ -36,7 +36,7 @@ const (
 // ErrRefundAddress is wrapped by errors from [CheckCard].
 var ErrRefundAddress = errors.New("a federation with bonds needs a refund address on each card")
 
-// CheckCard returns an error unless card has a refund address that's valid on network (spec B13).
+// CheckCard returns an error unless card has a refund address that's valid on network (spec bonds-13).
 func CheckCard(network bitcoin.Network, card *membership.Card) error {
 	if card.Refund.Address == "" {
 		return fmt.Errorf("%w: %s's card doesn't have one", ErrRefundAddress, card.Name)
@@ -48,7 +48,7 @@ func CheckCard(network bitcoin.Network, card *membership.Card) error {
 }
 
 // A Return is a UTXO that the federation owes to someone. It's sent to Address in its own payment, minus the fee (spec
-// B13).
+// bonds-13).
 //
 // Refunded bonds go through this extra step too. If the bond transaction paid the owner's address directly, the owner
 // could spend that output while it's unconfirmed and pin the transaction that renews everyone else's bonds.
@@ -109,7 +109,7 @@ func (m *Module) dueReturns() []Return {
 			add(u, reserveName, m.reserveTo, "closing")
 		} else if m.chain.IsRetired(d.Key) {
 			// Former members may hold this key and could invalidate a bond transaction by double-spending the donation,
-			// so we first move it to the current key in a separate transaction (spec B9).
+			// so we first move it to the current key in a separate transaction (spec bonds-9).
 			add(u, reserveName, m.donationAddress(), "donation to a retired key")
 		}
 	}
@@ -166,7 +166,7 @@ func (m *Module) planReturn(r Return) (first wallet.Attempt, until string, canBe
 
 	// If a reorg put a bond transaction and its return back in the mempool, the payee could attach a large child to the
 	// return. Any fee bump of the bond transaction would then have to outbid that child too (pinning). To prevent this,
-	// returns only spend outputs that are deep in the chain (spec B13).
+	// returns only spend outputs that are deep in the chain (spec bonds-13).
 	output, _ := m.chain.Output(r.OutPoint) // dueReturns lists only unspent outputs
 	if !m.wallet.IsMature(output) || m.chain.Depth(output.Height) < bond.Confirmations {
 		return wallet.Attempt{}, "it has enough confirmations", false

@@ -35,7 +35,8 @@ func (w *world) wantRefunded(m *member, want bitcoin.Sat) {
 	}
 }
 
-// TestShortAndDoubleDepositsAreShownAndReturned checks rules B1 and B13. Neither a pause nor dust stops the returns.
+// TestShortAndDoubleDepositsAreShownAndReturned checks rules bonds-1 and bonds-13. Neither a pause nor dust stops the
+// returns.
 func TestShortAndDoubleDepositsAreShownAndReturned(t *testing.T) {
 	w := newWorld(t, 2)
 	stingy, eager := w.Members[0], w.Members[1]
@@ -73,7 +74,7 @@ func TestShortAndDoubleDepositsAreShownAndReturned(t *testing.T) {
 }
 
 // TestFloodOfDepositsIsReturnedFourAtATime pays a node's deposit more often in one block than a snapshot could list.
-// One payment is kept for the bond, and the others are returned in batches (spec B1, B13).
+// One payment is kept for the bond, and the others are returned in batches (spec bonds-1, bonds-13).
 func TestFloodOfDepositsIsReturnedFourAtATime(t *testing.T) {
 	w := newWorld(t, 2)
 	alice := w.Members[0]
@@ -89,7 +90,7 @@ func TestFloodOfDepositsIsReturnedFourAtATime(t *testing.T) {
 }
 
 // TestDustAtOneAddressDoesNotHideAReturnAtAnother gives a node deposit addresses at two keys. Each gets a short deposit
-// and enough dust to fill the node's list of returns (spec B13).
+// and enough dust to fill the node's list of returns (spec bonds-13).
 func TestDustAtOneAddressDoesNotHideAReturnAtAnother(t *testing.T) {
 	w := newWorld(t, 2)
 	alice := w.Members[0]
@@ -105,8 +106,8 @@ func TestDustAtOneAddressDoesNotHideAReturnAtAnother(t *testing.T) {
 	w.wantRefunded(alice, 2*amount)
 }
 
-// TestLateDepositIsReturned checks rules B1 and B13: an address stays watched long after its node was dropped and its
-// key was replaced. Once its return has started, a deposit doesn't count toward a new admission.
+// TestLateDepositIsReturned checks rules bonds-1 and bonds-13: an address stays watched long after its node was dropped
+// and its key was replaced. Once its return has started, a deposit doesn't count toward a new admission.
 func TestLateDepositIsReturned(t *testing.T) {
 	w := newBonded(t, 2, func(p *bonds.Params) { p.Renewal, p.Delay = 200, 300 })
 	late := w.Admit()
@@ -123,7 +124,8 @@ func TestLateDepositIsReturned(t *testing.T) {
 	w.verify(2)
 }
 
-// TestExpiredDepositIsReturned checks rule B1 for a founder whose deposit expired while waiting for another founder.
+// TestExpiredDepositIsReturned checks rule bonds-1 for a founder whose deposit expired while waiting for another
+// founder.
 func TestExpiredDepositIsReturned(t *testing.T) {
 	w := newWorld(t, 2)
 	deposit := w.deposit(w.Members[0])
@@ -134,7 +136,7 @@ func TestExpiredDepositIsReturned(t *testing.T) {
 	w.wantRefunded(w.Members[0], w.params.Deposit())
 }
 
-// TestReturnWaitsOutAFeeSpike checks rule B13.
+// TestReturnWaitsOutAFeeSpike checks rule bonds-13.
 func TestReturnWaitsOutAFeeSpike(t *testing.T) {
 	w := newWorld(t, 2)
 	at := w.market.Pay(w.address(w.Members[0]).Script, 50_000)
@@ -148,8 +150,8 @@ func TestReturnWaitsOutAFeeSpike(t *testing.T) {
 	w.wantRefunded(w.Members[0], 50_000)
 }
 
-// TestUnreturnedRefundStaysRecoverable checks rules B10 and B13: until its return is mined, a refund stays in the
-// recovery file no matter how many bond transactions follow, and its owner can exit.
+// TestUnreturnedRefundStaysRecoverable checks rules bonds-10 and bonds-13: until its return is mined, a refund stays in
+// the recovery file no matter how many bond transactions follow, and its owner can exit.
 func TestUnreturnedRefundStaysRecoverable(t *testing.T) {
 	w := newBonded(t, 3, func(p *bonds.Params) { p.Renewal, p.Delay = 110, 116 })
 	leaver := w.Members[2]
@@ -172,7 +174,7 @@ func TestUnreturnedRefundStaysRecoverable(t *testing.T) {
 	w.verify(4)
 }
 
-// TestAdmissionNeedsARefundAddress checks rule B13.
+// TestAdmissionNeedsARefundAddress checks rule bonds-13.
 func TestAdmissionNeedsARefundAddress(t *testing.T) {
 	w := newWorld(t, 2)
 	secrets, aux := w.NewNode().Secrets, func() [32]byte { return [32]byte{} }
@@ -188,8 +190,8 @@ func TestAdmissionNeedsARefundAddress(t *testing.T) {
 	}
 }
 
-// TestPaymentsToARetiredKeyStayOutOfBondTxs checks rules B1 and B9: former members could spend them, and so break one
-// bond transaction after another.
+// TestPaymentsToARetiredKeyStayOutOfBondTxs checks rules bonds-1 and bonds-9: former members could spend them, and so
+// break one bond transaction after another.
 func TestPaymentsToARetiredKeyStayOutOfBondTxs(t *testing.T) {
 	w := newBonded(t, 2)
 	pendingMember := w.Admit()
@@ -209,7 +211,7 @@ func TestPaymentsToARetiredKeyStayOutOfBondTxs(t *testing.T) {
 }
 
 // TestSmallDonationToARetiredKeyStaysOutOfBondTxs uses a donation that's worth spending as an extra input, but too
-// small for its own transaction, so it's never reserved by a return (spec B9).
+// small for its own transaction, so it's never reserved by a return (spec bonds-9).
 func TestSmallDonationToARetiredKeyStaysOutOfBondTxs(t *testing.T) {
 	w := newBonded(t, 2)
 	donation := w.donate(1000)
@@ -225,7 +227,7 @@ func TestSmallDonationToARetiredKeyStaysOutOfBondTxs(t *testing.T) {
 	}
 }
 
-// TestFinalBondsStayRecoverable checks rule B10: the recovery file lists the bonds after their payment has ended.
+// TestFinalBondsStayRecoverable checks rule bonds-10: the recovery file lists the bonds after their payment has ended.
 func TestFinalBondsStayRecoverable(t *testing.T) {
 	w := newBonded(t, 2)
 	first := w.app().bonds.States()[0].TxID

@@ -26,8 +26,8 @@ func (w *world) promoteProposal(spare, replaced *member) []byte {
 	return membership.AdmitProposal(w.Committee().Number, spare.Card, replaced.ID, serial)
 }
 
-// TestSpareIsSeatedWithItsFirstBondOrRefunded checks rules M11 and B5, for a bond that's locked long before its owner
-// can get a seat.
+// TestSpareIsSeatedWithItsFirstBondOrRefunded checks rules membership-11 and bonds-5, for a bond that's locked long
+// before its owner can get a seat.
 func TestSpareIsSeatedWithItsFirstBondOrRefunded(t *testing.T) {
 	level.Need(t, level.CI)
 	cases := map[string]struct {
@@ -71,8 +71,8 @@ func TestSpareIsSeatedWithItsFirstBondOrRefunded(t *testing.T) {
 	}
 }
 
-// TestClosingRefundsASpare checks rules B14 and M11. The spare's bond is refunded on closing, so it must not get a seat
-// afterward.
+// TestClosingRefundsASpare checks rules bonds-14 and membership-11. The spare's bond is refunded on closing, so it must
+// not get a seat afterward.
 func TestClosingRefundsASpare(t *testing.T) {
 	w := newBonded(t, 4)
 	spare := w.addSpare()

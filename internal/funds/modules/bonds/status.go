@@ -137,9 +137,9 @@ func (s *Status) describe(u bond.UTXO) {
 // maxClaimedDeposits limits the number of unspent deposits that Claims returns, since anyone can pay a deposit address.
 const maxClaimedDeposits = 16
 
-// Claims returns the outputs that the owner of bondKey can spend unilaterally, now or later (spec B10): its 16 largest
-// unspent deposits, its unspent bonds, its refunds, and its outputs in every attempt of a bond transaction that isn't
-// final.
+// Claims returns the outputs that the owner of bondKey can spend unilaterally, now or later (spec bonds-10): its 16
+// largest unspent deposits, its unspent bonds, its refunds, and its outputs in every attempt of a bond transaction that
+// isn't final.
 //
 // Ask a Bitcoin node which of them are unspent and pass those to [bond.NewExit]. Use [bond.EncodeUTXOs] to save the
 // list to a file.
@@ -209,7 +209,7 @@ func (m *Module) appendDeposits(claims []bond.UTXO, bondKey [32]byte, open []wal
 // minRenewals is the number of renewals the fee reserve should be able to pay for.
 const minRenewals = 4
 
-// A Reserve describes the funds that pay for bond transaction fees (spec B9).
+// A Reserve describes the funds that pay for bond transaction fees (spec bonds-9).
 type Reserve struct {
 	// Address receives donations to the reserve. It's empty before the setup ceremony is complete and after the closing
 	// transaction. It changes with each treasury key, but older addresses keep working.
@@ -224,7 +224,7 @@ type Reserve struct {
 	RenewalFee    bitcoin.Sat
 	RenewalHeight bitcoin.Height
 
-	// isEnding is true if the next bond transaction is the closing one (spec B14).
+	// isEnding is true if the next bond transaction is the closing one (spec bonds-14).
 	isEnding bool
 }
 

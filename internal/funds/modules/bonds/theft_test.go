@@ -25,9 +25,9 @@ func (w *world) steal(utxos ...wire.OutPoint) chainhash.Hash {
 	return tx.TxHash()
 }
 
-// TestExitDoesNotImplicateTheCurrentKey checks rules B6, K8 and W10. A former member pays dust to its own refund
-// script, which is under the current key, and spends it together with a UTXO of the first key. That only takes the
-// current key while the dust is still time-locked.
+// TestExitDoesNotImplicateTheCurrentKey checks rules bonds-6, keys-8 and wallet-10. A former member pays dust to its
+// own refund script, which is under the current key, and spends it together with a UTXO of the first key. That only
+// takes the current key while the dust is still time-locked.
 func TestExitDoesNotImplicateTheCurrentKey(t *testing.T) {
 	treasury := (*world).firstAddress
 	reserve := func(w *world) []byte {
@@ -74,7 +74,7 @@ func TestExitDoesNotImplicateTheCurrentKey(t *testing.T) {
 	}
 }
 
-// TestRobbedMemberIsNotAskedToPayAgain checks rule W10.
+// TestRobbedMemberIsNotAskedToPayAgain checks rule wallet-10.
 func TestRobbedMemberIsNotAskedToPayAgain(t *testing.T) {
 	w := newBonded(t, 2)
 	victim := w.Members[0]
@@ -87,8 +87,9 @@ func TestRobbedMemberIsNotAskedToPayAgain(t *testing.T) {
 	w.wantWait(bonds.WaitDeposit, false, "after the theft")
 }
 
-// TestPendingMemberWaitsOutATheftAlarm checks rules B8, K8 and W10. A pending member can't pay during the pause, so it
-// must not be dropped for failing to. Once the key is retired, another theft from it doesn't get in the way.
+// TestPendingMemberWaitsOutATheftAlarm checks rules bonds-8, keys-8 and wallet-10. A pending member can't pay during
+// the pause, so it must not be dropped for failing to. Once the key is retired, another theft from it doesn't get in
+// the way.
 func TestPendingMemberWaitsOutATheftAlarm(t *testing.T) {
 	w := newBonded(t, 2)
 	first := w.market.Pay(w.firstAddress(), 330)
@@ -112,7 +113,7 @@ func TestPendingMemberWaitsOutATheftAlarm(t *testing.T) {
 	w.wantMember(pendingMember, true, "after its deposit")
 }
 
-// TestRequestForDonationsWarnsOfATheft checks rules B9 and W10.
+// TestRequestForDonationsWarnsOfATheft checks rules bonds-9 and wallet-10.
 func TestRequestForDonationsWarnsOfATheft(t *testing.T) {
 	w := newBonded(t, 2)
 	loot := w.market.Pay(w.firstAddress(), 330)

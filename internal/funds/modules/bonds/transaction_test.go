@@ -22,8 +22,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestRenewalNeedsNoOperatorAndNoCeremony checks rule B3: paused members renew the bonds under the same key, but only
-// while their nodes are synced.
+// TestRenewalNeedsNoOperatorAndNoCeremony checks rule bonds-3: paused members renew the bonds under the same key, but
+// only while their nodes are synced.
 func TestRenewalNeedsNoOperatorAndNoCeremony(t *testing.T) {
 	w := newBonded(t, 4)
 	w.Unchecked = false
@@ -59,7 +59,7 @@ func TestRenewalNeedsNoOperatorAndNoCeremony(t *testing.T) {
 }
 
 // TestWithdrawnDepositDoesNotStallTheBondTx uses a deposit that's older than the state output. If it became the
-// conflict input, its owner could freeze everyone's bonds for 100 blocks by withdrawing it (spec B2, B6).
+// conflict input, its owner could freeze everyone's bonds for 100 blocks by withdrawing it (spec bonds-2, bonds-6).
 func TestWithdrawnDepositDoesNotStallTheBondTx(t *testing.T) {
 	w := newBonded(t, 2)
 	w.Rotate()
@@ -79,9 +79,9 @@ func TestWithdrawnDepositDoesNotStallTheBondTx(t *testing.T) {
 	w.wantMember(pendingMember, false, "after withdrawing its deposit")
 }
 
-// TestWithheldSignaturesDoNotBlockBondTxs checks rules B2 and B12: a faulty member withholds every signed attempt and
-// mines the oldest at the worst moment. It loses its seat without a transaction being needed, and every bond
-// transaction stands.
+// TestWithheldSignaturesDoNotBlockBondTxs checks rules bonds-2 and bonds-12: a faulty member withholds every signed
+// attempt and mines the oldest at the worst moment. It loses its seat without a transaction being needed, and every
+// bond transaction stands.
 func TestWithheldSignaturesDoNotBlockBondTxs(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newBonded(t, 5)
@@ -113,8 +113,8 @@ func TestWithheldSignaturesDoNotBlockBondTxs(t *testing.T) {
 	}
 }
 
-// TestReorganizationsRefundOnce checks rule B12: reorganizations swap two attempts of a bond transaction after the next
-// one was built on each. The history follows the chain, and the departing member has exactly one refund.
+// TestReorganizationsRefundOnce checks rule bonds-12: reorganizations swap two attempts of a bond transaction after the
+// next one was built on each. The history follows the chain, and the departing member has exactly one refund.
 func TestReorganizationsRefundOnce(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newBonded(t, 5)
@@ -151,8 +151,8 @@ func TestReorganizationsRefundOnce(t *testing.T) {
 	w.verify(len(w.app().bonds.History()))
 }
 
-// TestEndedBondTxKeepsSharedScriptsWatched checks rule B12: a dead bond transaction can have the descriptor of a bond
-// transaction that is still unconfirmed, and the outputs of that bond transaction must be seen when it confirms.
+// TestEndedBondTxKeepsSharedScriptsWatched checks rule bonds-12: a dead bond transaction can have the descriptor of a
+// bond transaction that is still unconfirmed, and the outputs of that bond transaction must be seen when it confirms.
 func TestEndedBondTxKeepsSharedScriptsWatched(t *testing.T) {
 	w := newBonded(t, 4, func(p *bonds.Params) { p.Renewal, p.Delay = 200, 300 })
 	w.Rotate()
@@ -174,8 +174,8 @@ func TestEndedBondTxKeepsSharedScriptsWatched(t *testing.T) {
 	w.verify(3)
 }
 
-// TestSecondSetupWaitsForTheOperators checks rule B3: two first bond transactions could both confirm, so the members
-// don't start another while a reorg could still bring back the original.
+// TestSecondSetupWaitsForTheOperators checks rule bonds-3: two first bond transactions could both confirm, so the
+// members don't start another while a reorg could still bring back the original.
 func TestSecondSetupWaitsForTheOperators(t *testing.T) {
 	w := newWorld(t, 4)
 	deposits := xslices.Map(w.Members, w.deposit)
@@ -196,8 +196,8 @@ func TestSecondSetupWaitsForTheOperators(t *testing.T) {
 	w.verify(1)
 }
 
-// TestDonationsFillTheFeeReserve checks rules B9 and B11: a bond transaction waits while the reserve can't pay, the
-// status gives an address, and an old address keeps working. Dust is left alone.
+// TestDonationsFillTheFeeReserve checks rules bonds-9 and bonds-11: a bond transaction waits while the reserve can't
+// pay, the status gives an address, and an old address keeps working. Dust is left alone.
 func TestDonationsFillTheFeeReserve(t *testing.T) {
 	w := newBonded(t, 4, func(p *bonds.Params) {
 		p.Renewal = 80
@@ -230,7 +230,7 @@ func TestDonationsFillTheFeeReserve(t *testing.T) {
 	w.verify(2)
 }
 
-// TestDonationRescuesAStuckBondTx checks rule B9: a fee bump adds donations, and at most 16 of them.
+// TestDonationRescuesAStuckBondTx checks rule bonds-9: a fee bump adds donations, and at most 16 of them.
 func TestDonationRescuesAStuckBondTx(t *testing.T) {
 	w := newBonded(t, 4, func(p *bonds.Params) { p.EntryFee = 1000 })
 	w.Rotate()
@@ -250,7 +250,7 @@ func TestDonationRescuesAStuckBondTx(t *testing.T) {
 }
 
 // TestLargestDonationsAreChosenAcrossKeys checks that small donations to one key can't crowd out a large one to
-// another, and that fee bumps stay within the limit on donations (spec B9).
+// another, and that fee bumps stay within the limit on donations (spec bonds-9).
 func TestLargestDonationsAreChosenAcrossKeys(t *testing.T) {
 	w := newBonded(t, 2)
 	var large []wire.OutPoint
@@ -275,8 +275,8 @@ func TestLargestDonationsAreChosenAcrossKeys(t *testing.T) {
 	w.verify(3)
 }
 
-// TestTheftPausesEverybody checks rules B6 and B11: a bond that is spent before its delay can't have been spent by its
-// owner.
+// TestTheftPausesEverybody checks rules bonds-6 and bonds-11: a bond that is spent before its delay can't have been
+// spent by its owner.
 func TestTheftPausesEverybody(t *testing.T) {
 	w := newBonded(t, 4)
 	state := w.app().bonds.History()[0]
@@ -292,7 +292,7 @@ func TestTheftPausesEverybody(t *testing.T) {
 	}
 }
 
-// TestBondsMoveOnFromARetiredKey checks rule W21: the key is retired while it still holds the bonds.
+// TestBondsMoveOnFromARetiredKey checks rule wallet-21: the key is retired while it still holds the bonds.
 func TestBondsMoveOnFromARetiredKey(t *testing.T) {
 	w := newBonded(t, 4, func(p *bonds.Params) { p.Renewal, p.Delay = 200, 300 })
 	w.Rotate()

@@ -45,7 +45,7 @@ func (w *world) payOut(payee string, value bitcoin.Sat) {
 	}
 }
 
-// TestPaymentsContinueDuringEveryChange checks rule B2: bond transactions don't spend treasury UTXOs, so a payout
+// TestPaymentsContinueDuringEveryChange checks rule bonds-2: bond transactions don't spend treasury UTXOs, so a payout
 // confirms in the next block at every stage of a join and a departure.
 func TestPaymentsContinueDuringEveryChange(t *testing.T) {
 	level.Need(t, level.CI)
@@ -80,8 +80,8 @@ func TestPaymentsContinueDuringEveryChange(t *testing.T) {
 	w.verify(4)
 }
 
-// TestFirstAddressOutlivesRenewalsAndReplacements checks rules B2 and B3: a federation with bonds replaces members and
-// renews its bonds for longer than their delay, and its very first address still works.
+// TestFirstAddressOutlivesRenewalsAndReplacements checks rules bonds-2 and bonds-3: a federation with bonds replaces
+// members and renews its bonds for longer than their delay, and its very first address still works.
 func TestFirstAddressOutlivesRenewalsAndReplacements(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newBonded(t, 4)
@@ -110,8 +110,8 @@ func TestFirstAddressOutlivesRenewalsAndReplacements(t *testing.T) {
 	w.verify(1 + 3*len(replaced))
 }
 
-// TestDepositFromTheTreasuryNeedsAllConfirmations checks rule B1, even though the wallet would normally spend an output
-// of its own transaction after one block.
+// TestDepositFromTheTreasuryNeedsAllConfirmations checks rule bonds-1, even though the wallet would normally spend an
+// output of its own transaction after one block.
 func TestDepositFromTheTreasuryNeedsAllConfirmations(t *testing.T) {
 	w := newWorld(t, 2)
 	w.market.Pay(w.firstAddress(), 10_000_000)

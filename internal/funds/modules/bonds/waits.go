@@ -37,7 +37,7 @@ const (
 	WaitEndorsements = "endorsements_missing"
 )
 
-// Waits returns everything the module is waiting for (spec B11).
+// Waits returns everything the module is waiting for (spec bonds-11).
 func (r *Reactor) Waits(local module.Local) []module.Wait {
 	var waits []module.Wait
 	add := func(reason string, members []module.MemberID, format string, args ...any) {

@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 )
 
-// TestWaitShowsWhyEndorsingFailed checks rule B11.
+// TestWaitShowsWhyEndorsingFailed checks rule bonds-11.
 func TestWaitShowsWhyEndorsingFailed(t *testing.T) {
 	w := newWorld(t, 2)
 	for _, m := range w.Members {

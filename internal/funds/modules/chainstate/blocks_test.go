@@ -15,8 +15,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestStateTracksPaymentsAndTheirSpends checks rule C1: the state tracks every output to a watched script, along with
-// its spend, and notifies its observers.
+// TestStateTracksPaymentsAndTheirSpends checks rule chain-1: the state tracks every output to a watched script, along
+// with its spend, and notifies its observers.
 func TestStateTracksPaymentsAndTheirSpends(t *testing.T) {
 	c := newCluster(t)
 	reward := coinbase(c.to(0, 50_000))
@@ -54,7 +54,7 @@ func TestStateTracksPaymentsAndTheirSpends(t *testing.T) {
 	c.wantBalance(50_000)
 }
 
-// TestSpentOutputIsKeptUntilItsSpendIsFinal checks rule C1: the state doesn't grow with history.
+// TestSpentOutputIsKeptUntilItsSpendIsFinal checks rule chain-1: the state doesn't grow with history.
 func TestSpentOutputIsKeptUntilItsSpendIsFinal(t *testing.T) {
 	c := newCluster(t)
 	payment := payTx(c.to(0, 10_000), c.to(1, 20_000))
@@ -72,7 +72,8 @@ func TestSpentOutputIsKeptUntilItsSpendIsFinal(t *testing.T) {
 	c.wantBalance(20_000)
 }
 
-// TestSpendsWithinABlockAndWithinABatchAreSeen checks rule C2: the filter follows the outputs that it has just found.
+// TestSpendsWithinABlockAndWithinABatchAreSeen checks rule chain-2: the filter follows the outputs that it has just
+// found.
 func TestSpendsWithinABlockAndWithinABatchAreSeen(t *testing.T) {
 	c := newCluster(t)
 	first := payTx(c.to(0, 50_000))
@@ -86,7 +87,7 @@ func TestSpendsWithinABlockAndWithinABatchAreSeen(t *testing.T) {
 	}
 }
 
-// TestLongChainIsReadInBatchesAndOnce checks rule C2: an observation covers up to 64 blocks.
+// TestLongChainIsReadInBatchesAndOnce checks rule chain-2: an observation covers up to 64 blocks.
 func TestLongChainIsReadInBatchesAndOnce(t *testing.T) {
 	c := newCluster(t)
 	c.show(c.chain.mineEmpty(150))
@@ -99,7 +100,7 @@ func TestLongChainIsReadInBatchesAndOnce(t *testing.T) {
 	}
 }
 
-// TestStateFollowsAThresholdOfNodesWithDifferentTips checks rule C2: members that can't agree on a batch agree on
+// TestStateFollowsAThresholdOfNodesWithDifferentTips checks rule chain-2: members that can't agree on a batch agree on
 // single blocks.
 func TestStateFollowsAThresholdOfNodesWithDifferentTips(t *testing.T) {
 	c := newCluster(t)
@@ -115,7 +116,7 @@ func TestStateFollowsAThresholdOfNodesWithDifferentTips(t *testing.T) {
 	c.wantTip(chain)
 }
 
-// TestUTXOThatOneMemberSeesIsNotInTheState checks rule C2: a Bitcoin node that invents a payment doesn't change
+// TestUTXOThatOneMemberSeesIsNotInTheState checks rule chain-2: a Bitcoin node that invents a payment doesn't change
 // anyone's UTXO set, even its own member's, and doesn't block progress.
 func TestUTXOThatOneMemberSeesIsNotInTheState(t *testing.T) {
 	c := newCluster(t)
@@ -134,7 +135,7 @@ func TestUTXOThatOneMemberSeesIsNotInTheState(t *testing.T) {
 	c.wantBalance(30_000)
 }
 
-// TestMemberDoesNotVoteForABlockThatItDidNotAskFor checks rule C2: a block's hash must match the requested one.
+// TestMemberDoesNotVoteForABlockThatItDidNotAskFor checks rule chain-2: a block's hash must match the requested one.
 func TestMemberDoesNotVoteForABlockThatItDidNotAskFor(t *testing.T) {
 	c := newCluster(t)
 	m := c.members[0]
@@ -181,7 +182,7 @@ func TestBlocksBeforeTheFirstKeyAreRead(t *testing.T) {
 	c.wantBalance(10_000)
 }
 
-// TestNewMemberIsReadyWithoutReadingABlock checks rule C4: the snapshot has the UTXO set.
+// TestNewMemberIsReadyWithoutReadingABlock checks rule chain-4: the snapshot has the UTXO set.
 func TestNewMemberIsReadyWithoutReadingABlock(t *testing.T) {
 	c := newCluster(t)
 	payment := payTx(c.to(0, 10_000))
@@ -204,7 +205,7 @@ func TestNewMemberIsReadyWithoutReadingABlock(t *testing.T) {
 	}
 }
 
-// TestMemberSpendsOnlyNearItsNodesTip checks rule C6.
+// TestMemberSpendsOnlyNearItsNodesTip checks rule chain-6.
 func TestMemberSpendsOnlyNearItsNodesTip(t *testing.T) {
 	c := newCluster(t)
 	c.show(c.chain.mineEmpty(3))
@@ -233,8 +234,8 @@ func TestMemberSpendsOnlyNearItsNodesTip(t *testing.T) {
 	}
 }
 
-// TestTroubleWithTheNodeHasAReasonAndEnds checks rule C12. Two members are affected, so the state can't advance without
-// them.
+// TestTroubleWithTheNodeHasAReasonAndEnds checks rule chain-12. Two members are affected, so the state can't advance
+// without them.
 func TestTroubleWithTheNodeHasAReasonAndEnds(t *testing.T) {
 	for text, set := range map[string]func(n *fakeNode, on bool){
 		"is available: connection refused": func(n *fakeNode, on bool) { n.isDown = on },

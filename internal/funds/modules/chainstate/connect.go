@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// prepareBlocks decodes the next blocks (spec C2).
+// prepareBlocks decodes the next blocks (spec chain-2).
 func (m *Module) prepareBlocks(encoded []byte) (action, error) {
 	var blocks []filteredBlock
 	ok := codec.Read(encoded, func(c *codec.Codec) {
@@ -44,8 +44,8 @@ func (p *partialBlock) partsOf(block chainhash.Hash) []module.Hash {
 	return p.parts
 }
 
-// preparePart checks the next part of a large block (spec C9). The first part of a competing block replaces any parts
-// collected so far.
+// preparePart checks the next part of a large block (spec chain-9). The first part of a competing block replaces any
+// parts collected so far.
 func (m *Module) preparePart(view module.View, o observation) (action, error) {
 	parts := m.partial.partsOf(o.block)
 	if o.part != len(parts) {
@@ -149,7 +149,7 @@ func (m *Module) connect(env module.Env, filtered *filteredBlock) *Block {
 }
 
 // isTooSmall reports whether an output of tx is below the current minimum value and isn't exempt. The minimum limits
-// the size of the state if someone floods the federation with small payments (spec C8).
+// the size of the state if someone floods the federation with small payments (spec chain-8).
 func (m *Module) isTooSmall(tx Tx, outPoint wire.OutPoint, value bitcoin.Sat) bool {
 	if value >= m.MinValue() {
 		return false

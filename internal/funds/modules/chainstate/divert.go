@@ -15,8 +15,8 @@ type restriction struct {
 }
 
 // Restrict limits owner to the payments it explicitly claims. Any other payment to its addresses goes to the treasury,
-// which owns the receiving branch (spec C3). claims is called once for each transaction that pays the module, before
-// any observer is notified of the block. All members must call Restrict before the log starts.
+// which owns the receiving branch (spec chain-3). claims is called once for each transaction that pays the module,
+// before any observer is notified of the block. All members must call Restrict before the log starts.
 func (m *Module) Restrict(owner string, claims func(tx Tx) []wire.OutPoint) {
 	m.restrictions = append(m.restrictions, restriction{owner, claims})
 }

@@ -14,14 +14,14 @@ type Extended struct {
 	Hash   chainhash.Hash
 }
 
-// Rewound reports that a reorg disconnected the blocks above Height, up to and including From (spec C11).
+// Rewound reports that a reorg disconnected the blocks above Height, up to and including From (spec chain-11).
 type Rewound struct {
 	From, Height bitcoin.Height
 	Hash         chainhash.Hash
 }
 
-// OutputsIgnored reports payments in a block that were too small to track during a dust flood (spec C8). Operators can
-// import them.
+// OutputsIgnored reports payments in a block that were too small to track during a dust flood (spec chain-8). Operators
+// can import them.
 type OutputsIgnored struct {
 	Height bitcoin.Height
 	Count  int
@@ -29,13 +29,14 @@ type OutputsIgnored struct {
 }
 
 // RetiredKeyPaid reports a block's payments to retired keys. They're tracked like any others, but former members could
-// spend them first (spec C10).
+// spend them first (spec chain-10).
 type RetiredKeyPaid struct {
 	Total   bitcoin.Sat
 	Largest Output
 }
 
-// ImportEnded reports the result of importing an output, after the members have looked it up in their nodes (spec C4).
+// ImportEnded reports the result of importing an output, after the members have looked it up in their nodes
+// (spec chain-4).
 type ImportEnded struct {
 	OutPoint wire.OutPoint
 

@@ -22,8 +22,8 @@ type app struct {
 	node    *market.Node
 }
 
-// TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers checks rule C1 with real blocks and a separate state for
-// each member. One member's Bitcoin node lags, is down, or invents payments.
+// TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers checks rule chain-1 with real blocks and a separate state
+// for each member. One member's Bitcoin node lags, is down, or invents payments.
 func TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers(t *testing.T) {
 	level.Need(t, level.CI)
 	bitcoins := market.New(market.Config{})

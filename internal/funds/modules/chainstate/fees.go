@@ -51,7 +51,7 @@ func (s *state) findReport(member module.MemberID) (int, bool) {
 }
 
 // FeeRate returns the market fee rate, capped at FeeMax. It returns false until a quorum has reported. After that, it
-// only changes when a block is connected (spec C5).
+// only changes when a block is connected (spec chain-5).
 func (m *Module) FeeRate() (bitcoin.SatPerKWU, bool) {
 	return min(m.fees.rate, m.fees.feeMax), m.fees.rate != 0
 }
@@ -63,7 +63,7 @@ func (m *Module) MarketRate() bitcoin.SatPerKWU { return m.fees.rate }
 func (m *Module) FeeMax() bitcoin.SatPerKWU { return m.fees.feeMax }
 
 // RelaysTRUC reports whether at least one honest member can broadcast version 3 transactions (BIP 431). That's
-// guaranteed once more than f members say they can (spec C7).
+// guaranteed once more than f members say they can (spec chain-7).
 func (m *Module) RelaysTRUC() bool { return m.fees.relaysTRUC }
 
 // Apply stores a member's fee report.
@@ -91,7 +91,7 @@ func (m *Module) OnHandover(env module.Env) {
 }
 
 // setFees derives the federation's fee rate, fee limit and relay policy from the members' reports. It does nothing
-// until a quorum has reported (spec C5, C7).
+// until a quorum has reported (spec chain-5, chain-7).
 func (s *state) setFees(committee module.Committee) {
 	t := committee.Threshold()
 	if len(s.reports) < t {

@@ -17,7 +17,7 @@ func (c *cluster) wantFeeRate(when string, satPerVByte int64) {
 	}
 }
 
-// TestFeeRateIsAMedianThatOneMemberCannotMove checks rule C5. Rates are in sat/vB, and 0 means no estimate.
+// TestFeeRateIsAMedianThatOneMemberCannotMove checks rule chain-5. Rates are in sat/vB, and 0 means no estimate.
 func TestFeeRateIsAMedianThatOneMemberCannotMove(t *testing.T) {
 	tests := []struct {
 		name          string
@@ -78,7 +78,7 @@ func TestFeeRateIsAMedianThatOneMemberCannotMove(t *testing.T) {
 	}
 }
 
-// TestFeesNeedTheirQuorumsAtEverySize checks rules C5 and C7.
+// TestFeesNeedTheirQuorumsAtEverySize checks rules chain-5 and chain-7.
 func TestFeesNeedTheirQuorumsAtEverySize(t *testing.T) {
 	low, high := report{rate: 1000, feeMax: 2000}, report{rate: 1000, feeMax: 9000, relaysTRUC: true}
 	for n := 2; n <= 10; n++ {
@@ -105,7 +105,7 @@ func TestFeesNeedTheirQuorumsAtEverySize(t *testing.T) {
 	}
 }
 
-// TestFeeRateIsSetByTheThresholdOfReportsAndThenOnlyByBlocks checks rule C5.
+// TestFeeRateIsSetByTheThresholdOfReportsAndThenOnlyByBlocks checks rule chain-5.
 func TestFeeRateIsSetByTheThresholdOfReportsAndThenOnlyByBlocks(t *testing.T) {
 	c := newKeylessCluster(t)
 	all := c.members
@@ -145,7 +145,7 @@ func TestDriftingEstimateIsReportedOnlyWithABlock(t *testing.T) {
 	}
 }
 
-// TestVersion3NeedsMoreThanFNodesThatEnforceTRUC checks rule C7.
+// TestVersion3NeedsMoreThanFNodesThatEnforceTRUC checks rule chain-7.
 func TestVersion3NeedsMoreThanFNodesThatEnforceTRUC(t *testing.T) {
 	c := newCluster(t)
 	for i, want := range []bool{true, true, false, false} {

@@ -104,7 +104,7 @@ func (f *filter) deriveAddresses() error {
 
 // match returns the Watch that covers script. Watched branches take precedence over WatchScript, whose scripts may come
 // from a third party. Otherwise, that party could reassign another module's deposits to a different owner by supplying
-// its address (spec C3).
+// its address (spec chain-3).
 func (f *filter) match(script []byte) (Watch, bool) {
 	if a, ok := f.cache.addresses[string(script)]; ok {
 		// The cache survives restoring a snapshot, so it may contain addresses that aren't being watched. Check the key

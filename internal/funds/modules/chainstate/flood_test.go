@@ -27,7 +27,7 @@ func (c *cluster) floodTx(outputs int, addresses uint32, value bitcoin.Sat) *wir
 	return tx
 }
 
-// TestBlockThatExceedsAnObservationIsDecidedInParts checks rule C9.
+// TestBlockThatExceedsAnObservationIsDecidedInParts checks rule chain-9.
 func TestBlockThatExceedsAnObservationIsDecidedInParts(t *testing.T) {
 	c := newCluster(t)
 	c.skipsRestore = true
@@ -77,7 +77,7 @@ func TestBatchEndsWhereAnObservationIsFull(t *testing.T) {
 	}
 }
 
-// TestFloodRaisesTheMinimumButNotForOwnChangeOrImports checks rule C8.
+// TestFloodRaisesTheMinimumButNotForOwnChangeOrImports checks rule chain-8.
 func TestFloodRaisesTheMinimumButNotForOwnChangeOrImports(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t)
@@ -115,7 +115,7 @@ func TestFloodRaisesTheMinimumButNotForOwnChangeOrImports(t *testing.T) {
 	c.wantBalance(balance + 2*DustLimit - 1)
 }
 
-// TestAllBitcoinsCannotBuyMoreThan350000Outputs checks rule C8: the state is bounded.
+// TestAllBitcoinsCannotBuyMoreThan350000Outputs checks rule chain-8: the state is bounded.
 func TestAllBitcoinsCannotBuyMoreThan350000Outputs(t *testing.T) {
 	count := 0
 	for spent := bitcoin.Sat(0); spent <= bitcoin.MaxMoney; count++ {

@@ -14,7 +14,7 @@ import (
 // The module never rescans, so it misses payments to addresses it wasn't watching yet, as well as payments it ignored
 // during a dust flood. An import recovers such an output in two steps. First, the operators approve a proposal that
 // identifies it. Then each member looks it up in its own Bitcoin node, and the state adopts the answer given by a
-// quorum (spec C4).
+// quorum (spec chain-4).
 
 // MaxImports is the maximum number of outputs that can be awaiting import at a time.
 const MaxImports = 100
@@ -40,7 +40,7 @@ func layoutImports(c *codec.Codec, imports *[]Import) {
 }
 
 // ImportProposal encodes this module's only proposal, which starts tracking between 1 and MaxImports outputs from
-// earlier blocks (spec C4).
+// earlier blocks (spec chain-4).
 func ImportProposal(imports []Import) []byte {
 	return codec.Write(func(c *codec.Codec) { layoutImports(c, &imports) })
 }

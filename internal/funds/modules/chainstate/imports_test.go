@@ -21,7 +21,7 @@ func (c *cluster) decideImport(imports ...Import) error {
 	return c.Decide(c.env, module.Motion{Kind: module.Proposal, ID: 7, Body: ImportProposal(imports)})
 }
 
-// TestImportFindsOnlyUnspentOutputsAndReadsNoBlock checks rule C4: members never have to rescan.
+// TestImportFindsOnlyUnspentOutputsAndReadsNoBlock checks rule chain-4: members never have to rescan.
 func TestImportFindsOnlyUnspentOutputsAndReadsNoBlock(t *testing.T) {
 	c := newCluster(t)
 	missed := payTx(c.to(900, 10_000), c.to(901, 20_000), wire.NewTxOut(40_000, foreignScript(1)), c.to(0, 1000))
@@ -53,7 +53,7 @@ func TestImportFindsOnlyUnspentOutputsAndReadsNoBlock(t *testing.T) {
 	c.wantBalance(21_000)
 }
 
-// TestSpendDuringAnImportIsNotMissed checks rule C4: an answer is only valid at the state's tip.
+// TestSpendDuringAnImportIsNotMissed checks rule chain-4: an answer is only valid at the state's tip.
 func TestSpendDuringAnImportIsNotMissed(t *testing.T) {
 	c := newCluster(t)
 	watch := Watch{Script: foreignScript(1), Owner: owner}
@@ -94,7 +94,7 @@ func TestImportedOutputLeavesAndReturnsWithItsBlock(t *testing.T) {
 	c.wantBalance(10_500)
 }
 
-// TestImportWaitsForFailingNodesWhileBlocksGoOn checks rule C4 with two members whose output lookups fail.
+// TestImportWaitsForFailingNodesWhileBlocksGoOn checks rule chain-4 with two members whose output lookups fail.
 func TestImportWaitsForFailingNodesWhileBlocksGoOn(t *testing.T) {
 	c := newCluster(t)
 	c.members[0].lacksOutputs, c.members[1].lacksOutputs = true, true

@@ -12,7 +12,7 @@ import (
 )
 
 // An index keeps the UTXOs sorted in several ways. Anyone can create thousands of small UTXOs, so processing a block or
-// reporting status must not have to visit all of them (spec C8).
+// reporting status must not have to visit all of them (spec chain-8).
 type index struct {
 	// Each map contains every UTXO, under the corresponding key from indexKeys. The maps are never persisted.
 	byOutPoint, byValue, byMaturity, byAddress *blobmap.Map[*Output]

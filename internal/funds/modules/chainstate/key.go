@@ -67,7 +67,7 @@ func (m *Module) CurrentKey() (bitcoin.Key, bool) {
 }
 
 // NewestKey returns the treasury key that the current committee generated, or false until the first handover. Unlike
-// [Module.CurrentKey], it changes at the handover, without waiting for the key to become usable (spec K6).
+// [Module.CurrentKey], it changes at the handover, without waiting for the key to become usable (spec keys-6).
 func (m *Module) NewestKey() (keys.Key, bool) {
 	for _, key := range slices.Backward(m.keys.Keys()) {
 		if key.Kind == keys.Treasury {
@@ -90,9 +90,9 @@ func (m *Module) CacheAddress(public bitcoin.PublicKey, index uint32, script []b
 	}
 }
 
-// IsRetired reports whether the operators have retired a treasury key (spec C10). Former members could spend its UTXOs
-// at any time, so a new payment must not combine them with another key's UTXOs. A double-spend could kill the payment
-// and leave its other inputs reserved for 100 blocks.
+// IsRetired reports whether the operators have retired a treasury key (spec chain-10). Former members could spend its
+// UTXOs at any time, so a new payment must not combine them with another key's UTXOs. A double-spend could kill the
+// payment and leave its other inputs reserved for 100 blocks.
 func (m *Module) IsRetired(public bitcoin.PublicKey) bool {
 	key := m.watchedKey(public)
 	return key != nil && key.isRetired

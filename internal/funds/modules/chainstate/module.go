@@ -164,7 +164,7 @@ func (m *Module) Tip() (bitcoin.Height, chainhash.Hash) { return m.tip().height,
 func (s *state) tip() header { return s.headers[len(s.headers)-1] }
 
 // MaxHeight returns the greatest height the tip has ever reached. Modules use it to measure age, because reorgs don't
-// decrease it (spec C1).
+// decrease it (spec chain-1).
 func (m *Module) MaxHeight() bitcoin.Height { return m.maxHeight }
 
 // Depth returns the number of confirmations for the block at height: 1 for the tip, and 0 above it.

@@ -25,10 +25,10 @@ const (
 type observationKind uint8
 
 const (
-	kindBlocks observationKind = iota + 1 // the next blocks (spec C2)
-	kindPart                              // part of the next block, if it exceeds maxPayload (spec C9)
-	kindRewind                            // the blocks above fork aren't in the best chain (spec C11)
-	kindImport                            // the answer to an import (spec C4)
+	kindBlocks observationKind = iota + 1 // the next blocks (spec chain-2)
+	kindPart                              // part of the next block, if it exceeds maxPayload (spec chain-9)
+	kindRewind                            // the blocks above fork aren't in the best chain (spec chain-11)
+	kindImport                            // the answer to an import (spec chain-4)
 )
 
 // An observation is a fact that a member read from its Bitcoin node. Its kind determines which fields are set.

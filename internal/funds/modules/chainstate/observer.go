@@ -43,7 +43,7 @@ type Observer interface {
 	// imported from it.
 	Disconnected(env module.Env, b *Block)
 
-	// Imported is called when the state starts tracking a UTXO from an earlier block (spec C4).
+	// Imported is called when the state starts tracking a UTXO from an earlier block (spec chain-4).
 	Imported(env module.Env, output Output)
 }
 

@@ -101,7 +101,7 @@ const (
 )
 
 // MinValue returns the smallest payment that's currently tracked. It's DustLimit unless the federation is being flooded
-// with outputs (spec C8).
+// with outputs (spec chain-8).
 func (m *Module) MinValue() bitcoin.Sat { return minValue(m.outputs.Len()) }
 
 // ExemptFromMinimum sets a function that selects outputs to track even though they're below MinValue. The function

@@ -17,7 +17,7 @@ const (
 	// SafeDepth is the number of confirmations at which the federation relies on a third party's transaction.
 	SafeDepth = 6
 
-	// FinalDepth is the number of confirmations at which a block can no longer be disconnected (spec C11).
+	// FinalDepth is the number of confirmations at which a block can no longer be disconnected (spec chain-11).
 	FinalDepth = 100
 )
 

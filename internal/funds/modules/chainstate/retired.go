@@ -32,7 +32,7 @@ func (p *retiredKeyPayment) layout(c *codec.Codec) {
 	codec.Int(c, 4, &p.height)
 }
 
-// reportRetired emits RetiredKeyPaid if a third party pays a retired key in block (spec C10). A transaction is
+// reportRetired emits RetiredKeyPaid if a third party pays a retired key in block (spec chain-10). A transaction is
 // considered third-party if it doesn't spend any tracked outputs.
 func (m *Module) reportRetired(env module.Env, block *Block) {
 	var paid RetiredKeyPaid

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// prepareRewind checks that the blocks above fork can be disconnected (spec C11).
+// prepareRewind checks that the blocks above fork can be disconnected (spec chain-11).
 func (m *Module) prepareRewind(fork bitcoin.Height) (action, error) {
 	if fork < m.headers[0].height || fork >= m.tip().height {
 		return nil, ErrMalformed

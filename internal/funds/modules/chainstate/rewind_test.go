@@ -8,7 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// TestRewindUndoesBlocksAsTheyWereConnected checks rule C11: observers get the same blocks again, newest first.
+// TestRewindUndoesBlocksAsTheyWereConnected checks rule chain-11: observers get the same blocks again, newest first.
 func TestRewindUndoesBlocksAsTheyWereConnected(t *testing.T) {
 	c := newCluster(t)
 	kept := payTx(c.to(0, 90_000), c.to(1, 5000))
@@ -39,7 +39,7 @@ func TestRewindUndoesBlocksAsTheyWereConnected(t *testing.T) {
 	c.wantBalance(95_600) // the undone spends don't become final
 }
 
-// TestDoubleSpentDepositLeavesAfterAReorganizationOf99Blocks checks rule C11.
+// TestDoubleSpentDepositLeavesAfterAReorganizationOf99Blocks checks rule chain-11.
 func TestDoubleSpentDepositLeavesAfterAReorganizationOf99Blocks(t *testing.T) {
 	c := newCluster(t)
 	old := payTx(c.to(0, 3000))
@@ -52,7 +52,7 @@ func TestDoubleSpentDepositLeavesAfterAReorganizationOf99Blocks(t *testing.T) {
 	c.wantBalance(3000)
 }
 
-// TestReorganizationOf100BlocksIsAVisibleWait checks rule C11: the state keeps its final blocks, and members stop
+// TestReorganizationOf100BlocksIsAVisibleWait checks rule chain-11: the state keeps its final blocks, and members stop
 // spending.
 func TestReorganizationOf100BlocksIsAVisibleWait(t *testing.T) {
 	c := newCluster(t)
@@ -69,7 +69,7 @@ func TestReorganizationOf100BlocksIsAVisibleWait(t *testing.T) {
 	c.wantTip(c.chain)
 }
 
-// TestFinalBlocksStayFinalAfterARewind checks rule C11: finality is measured from the state's highest tip so far.
+// TestFinalBlocksStayFinalAfterARewind checks rule chain-11: finality is measured from the state's highest tip so far.
 func TestFinalBlocksStayFinalAfterARewind(t *testing.T) {
 	c := newCluster(t)
 	original := c.chain.mineEmpty(110)
@@ -81,7 +81,7 @@ func TestFinalBlocksStayFinalAfterARewind(t *testing.T) {
 	c.wantWait(c.members[0], WaitDeepFork)
 }
 
-// TestStateWaitsWhileNodesAreSplit checks rule C11.
+// TestStateWaitsWhileNodesAreSplit checks rule chain-11.
 func TestStateWaitsWhileNodesAreSplit(t *testing.T) {
 	c := newCluster(t)
 	c.mine()

@@ -57,9 +57,9 @@ func (r *Reactor) report(self module.MemberID) (next report, isDue bool) {
 	return next, next != last
 }
 
-// rewinds returns votes to disconnect the blocks that the node has replaced (spec C11). The first vote removes all of
-// them, and the second removes only the tip. Members can agree on the second even if their nodes fork from the state's
-// chain at different heights.
+// rewinds returns votes to disconnect the blocks that the node has replaced (spec chain-11). The first vote removes all
+// of them, and the second removes only the tip. Members can agree on the second even if their nodes fork from the
+// state's chain at different heights.
 func (r *Reactor) rewinds() []observation {
 	fork := r.fork()
 	tip := r.state.tip()
@@ -76,9 +76,9 @@ func (r *Reactor) rewinds() []observation {
 	return observations
 }
 
-// nextBlocks returns votes for the blocks above the tip (spec C2, C9): one for a batch of blocks, followed by one for
-// just the next block. Whichever is decided first invalidates the other. Members can agree on the single block even if
-// their nodes have different tips.
+// nextBlocks returns votes for the blocks above the tip (spec chain-2, chain-9): one for a batch of blocks, followed by
+// one for just the next block. Whichever is decided first invalidates the other. Members can agree on the single block
+// even if their nodes have different tips.
 func (r *Reactor) nextBlocks() []observation {
 	if r.ahead == nil || len(r.ahead.blocks) == 0 {
 		return nil
@@ -111,7 +111,7 @@ func (r *Reactor) nextBlocks() []observation {
 	return []observation{batch, single}
 }
 
-// currentAnswers returns the import answers that the state is still waiting for (spec C4).
+// currentAnswers returns the import answers that the state is still waiting for (spec chain-4).
 func (r *Reactor) currentAnswers() []observation {
 	var current []observation
 	for _, answer := range r.answers {

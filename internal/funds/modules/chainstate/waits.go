@@ -9,7 +9,7 @@ import (
 )
 
 // maxLead is how many blocks a member's node can be ahead of the state before the member stops voting for spends and
-// signing them (spec C6).
+// signing them (spec chain-6).
 const maxLead = 2
 
 // Wait reasons reported by this module.
@@ -29,8 +29,8 @@ const (
 var ErrNotReady = errors.New("the chain is not up to date")
 
 // Ready returns nil if this member may vote for spends and sign them. Its node must be synced, must not have replaced
-// any blocks in the state, and must be at most two blocks ahead of the state (spec C6). Otherwise, the error describes
-// the unmet condition.
+// any blocks in the state, and must be at most two blocks ahead of the state (spec chain-6). Otherwise, the error
+// describes the unmet condition.
 func (r *Reactor) Ready() error {
 	if r.isNodeUsable() && r.fork() == nil && r.node.Height <= r.state.tip().height+maxLead {
 		return nil
@@ -83,7 +83,7 @@ func (r *Reactor) nodeWait() (module.Wait, bool) {
 }
 
 // Waits explains why the state's tip differs from the node's, why there's no fee rate, which imports are pending, and
-// whether small payments are being ignored (spec C12).
+// whether small payments are being ignored (spec chain-12).
 func (r *Reactor) Waits(local module.Local) []module.Wait {
 	var waits []module.Wait
 	if wait, ok := r.nodeWait(); ok {

@@ -63,7 +63,7 @@ func (m *Module) GapLimit() uint32 { return m.params.GapLimit }
 
 // WatchBranch watches the key-path-only addresses at indexes 0 to count-1 on a branch of the current treasury key and
 // all future keys. Older keys keep their ranges, and ranges never shrink. A branch belongs to the first owner that
-// watches it (spec C3).
+// watches it (spec chain-3).
 //
 // Only call this method from a constructor, from an [Observer], or as the result of a vote. Members vote on blocks as
 // filtered by the watched scripts, so widening a range invalidates their votes for the next block. If a single member
@@ -148,7 +148,7 @@ func covering(extents [bitcoin.Branches]uint32, branches []branch) [bitcoin.Bran
 
 // WatchScript tracks outputs that pay w.Script, starting with the next block. It does nothing if the script is already
 // watched or is longer than MaxScriptSize. If the script is also an address on a watched branch, its outputs belong to
-// that branch's owner (spec C3).
+// that branch's owner (spec chain-3).
 func (m *Module) WatchScript(w Watch) {
 	if len(w.Script) > MaxScriptSize {
 		return

@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// TestScriptWatchedInTheMiddleOfABatchIsSeenInTheNextBlock checks rule C3: a batch ends at the block that changes what
-// is watched.
+// TestScriptWatchedInTheMiddleOfABatchIsSeenInTheNextBlock checks rule chain-3: a batch ends at the block that changes
+// what is watched.
 func TestScriptWatchedInTheMiddleOfABatchIsSeenInTheNextBlock(t *testing.T) {
 	c := newCluster(t)
 	c.ledger.onConnected = func(b *Block) {
@@ -32,7 +32,7 @@ func TestScriptWatchedInTheMiddleOfABatchIsSeenInTheNextBlock(t *testing.T) {
 	c.wantBalance(20*1000 + 44*1_000_000)
 }
 
-// TestOldKeyKeepsItsRangeAndANewKeyGetsTheCurrentRange checks rule C3: addresses don't expire.
+// TestOldKeyKeepsItsRangeAndANewKeyGetsTheCurrentRange checks rule chain-3: addresses don't expire.
 func TestOldKeyKeepsItsRangeAndANewKeyGetsTheCurrentRange(t *testing.T) {
 	c := newCluster(t)
 	c.WatchBranch(owner, bitcoin.Receive, 7)
@@ -49,8 +49,8 @@ func TestOldKeyKeepsItsRangeAndANewKeyGetsTheCurrentRange(t *testing.T) {
 	}
 }
 
-// TestModuleCannotTakeOverTheScriptOfAnother checks rule C3. A module may watch a script chosen by a faulty member,
-// such as a refund address.
+// TestModuleCannotTakeOverTheScriptOfAnother checks rule chain-3. A module may watch a script chosen by a faulty
+// member, such as a refund address.
 func TestModuleCannotTakeOverTheScriptOfAnother(t *testing.T) {
 	c := newCluster(t)
 	c.WatchScript(Watch{Script: foreignScript(1), Owner: owner})
@@ -72,7 +72,7 @@ func TestWatchingAnAddressTwiceDoesNotInvalidateVotes(t *testing.T) {
 	}
 }
 
-// TestRetiredKeyIsStillWatched checks rule C10: nothing is dropped from the state, and a payment raises an alert.
+// TestRetiredKeyIsStillWatched checks rule chain-10: nothing is dropped from the state, and a payment raises an alert.
 func TestRetiredKeyIsStillWatched(t *testing.T) {
 	c := newCluster(t)
 	old := c.TreasuryKeys()[0]

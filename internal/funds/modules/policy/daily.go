@@ -12,9 +12,9 @@ import (
 // This file enforces the daily (144-block) spending limit. A yes vote reserves its amount immediately, so that several
 // open proposals can't add up to more than the limit. But members could deadlock by reserving their limits for
 // different proposals. Older proposals therefore take priority, and a member retracts its votes for newer ones to make
-// room (spec V3).
+// room (spec policy-3).
 
-// Used returns the amount that currently counts against the daily limit (spec V3).
+// Used returns the amount that currently counts against the daily limit (spec policy-3).
 func (r *Reactor) Used() bitcoin.Sat {
 	used := r.cfg.Wallet.Outflow() + r.reserved
 	for _, queued := range r.queues {
@@ -62,8 +62,8 @@ func (r *Reactor) dailyWait(local module.Local, spend Spend, correction bitcoin.
 }
 
 // priorityCorrection returns the amount to add to Used when reviewing rev, so that older spends take priority (spec
-// V3). Room that older spends are waiting for counts as used. Room reserved by newer spends counts as free, because
-// those votes can be retracted, unless the operator cast them as an override.
+// policy-3). Room that older spends are waiting for counts as used. Room reserved by newer spends counts as free,
+// because those votes can be retracted, unless the operator cast them as an override.
 func (r *Reactor) priorityCorrection(rev *review) (correction bitcoin.Sat) {
 	if r.cfg.Limits.Daily == 0 {
 		return 0
@@ -82,7 +82,7 @@ func (r *Reactor) priorityCorrection(rev *review) (correction bitcoin.Sat) {
 // votes on newer spends, it retracts those votes, newest first, until there's room.
 //
 // For example, suppose the limit only allows one of two spends, and half the members voted for each. Neither would get
-// enough votes unless they all switch to the same one, so they pick the older (spec V3).
+// enough votes unless they all switch to the same one, so they pick the older (spec policy-3).
 func (r *Reactor) Retractions() []module.ProposalID {
 	i := slices.IndexFunc(r.reviews, func(rev *review) bool { return rev.requested > 0 })
 	if i < 0 || r.cfg.Limits.Daily == 0 {

@@ -108,7 +108,8 @@ func (v *voter) wantUsed(want bitcoin.Sat) {
 	}
 }
 
-// TestPauseDelaysAnUnsentVote checks rules V2 and V3: the approval stands, and counts against the limit exactly once.
+// TestPauseDelaysAnUnsentVote checks rules policy-2 and policy-3: the approval stands, and counts against the limit
+// exactly once.
 func TestPauseDelaysAnUnsentVote(t *testing.T) {
 	v := newVoter(t, policy.Limits{Daily: 1000})
 	approved := v.propose(600)
@@ -123,7 +124,7 @@ func TestPauseDelaysAnUnsentVote(t *testing.T) {
 	v.wantUsed(600)
 }
 
-// TestRejectionFreesTheRoomOfAnUnsentVote checks rule V3 when the operator's no vote overtakes the policy's yes.
+// TestRejectionFreesTheRoomOfAnUnsentVote checks rule policy-3 when the operator's no vote overtakes the policy's yes.
 func TestRejectionFreesTheRoomOfAnUnsentVote(t *testing.T) {
 	v := newVoter(t, policy.Limits{Daily: 1000})
 	rejected := v.propose(600)
@@ -134,7 +135,8 @@ func TestRejectionFreesTheRoomOfAnUnsentVote(t *testing.T) {
 	v.wantUsed(0)
 }
 
-// TestDailyLimitCountsTheFeeAtTheTimeOfTheVote checks rule V3 for a sweep whose fee estimate rises while it waits.
+// TestDailyLimitCountsTheFeeAtTheTimeOfTheVote checks rule policy-3 for a sweep whose fee estimate rises while it
+// waits.
 func TestDailyLimitCountsTheFeeAtTheTimeOfTheVote(t *testing.T) {
 	v := newVoter(t, policy.Limits{Daily: 1000})
 	sweep := v.propose(100)
@@ -147,7 +149,7 @@ func TestDailyLimitCountsTheFeeAtTheTimeOfTheVote(t *testing.T) {
 	v.wantUsed(900)
 }
 
-// TestOlderSpendDisplacesOnlyAsManyVotesAsItNeeds checks rule V3 at each step of a retraction.
+// TestOlderSpendDisplacesOnlyAsManyVotesAsItNeeds checks rule policy-3 at each step of a retraction.
 func TestOlderSpendDisplacesOnlyAsManyVotesAsItNeeds(t *testing.T) {
 	v := newVoter(t, policy.Limits{Daily: 1000})
 	oldest := v.propose(700)
@@ -173,7 +175,8 @@ func TestOlderSpendDisplacesOnlyAsManyVotesAsItNeeds(t *testing.T) {
 	v.wantUsed(1000)
 }
 
-// TestRetractedSpendIsReviewedUnderTheCurrentLimits checks rule V3: a retraction also discards the policy's approval.
+// TestRetractedSpendIsReviewedUnderTheCurrentLimits checks rule policy-3: a retraction also discards the policy's
+// approval.
 func TestRetractedSpendIsReviewedUnderTheCurrentLimits(t *testing.T) {
 	v := newVoter(t, policy.Limits{Daily: 1000})
 	retracted := v.proposeAndVote(600)
@@ -184,7 +187,7 @@ func TestRetractedSpendIsReviewedUnderTheCurrentLimits(t *testing.T) {
 	v.wantReview(retracted, policy.ErrSpendLimit)
 }
 
-// TestRetractionsStopOnceTheyArePointless checks rule V3.
+// TestRetractionsStopOnceTheyArePointless checks rule policy-3.
 func TestRetractionsStopOnceTheyArePointless(t *testing.T) {
 	changes := map[string]func(v *voter, older *module.OpenProposal){
 		"older spend rejected":   (*voter).commitNo,
@@ -210,7 +213,7 @@ func TestRetractionsStopOnceTheyArePointless(t *testing.T) {
 	}
 }
 
-// TestRetractionsSkipOverrides checks rule V3 for each way in which the policy recognizes an operator's override.
+// TestRetractionsSkipOverrides checks rule policy-3 for each way in which the policy recognizes an operator's override.
 func TestRetractionsSkipOverrides(t *testing.T) {
 	limits := policy.Limits{Spend: 400, Daily: 1000}
 	overrides := map[string]func(*voter){
@@ -250,7 +253,7 @@ func TestRetractionsSkipOverrides(t *testing.T) {
 	}
 }
 
-// TestVoteThatCommitsDuringAPauseIsNotAnOverride checks rule V3: the policy can still retract its own vote.
+// TestVoteThatCommitsDuringAPauseIsNotAnOverride checks rule policy-3: the policy can still retract its own vote.
 func TestVoteThatCommitsDuringAPauseIsNotAnOverride(t *testing.T) {
 	v := newVoter(t, policy.Limits{Daily: 1000})
 	older := v.propose(600)

@@ -18,8 +18,8 @@ var (
 	ErrValidator  = errors.New("refused by this member's validator")
 )
 
-// Limits are the spending limits set by one member's operator (spec V1). They can differ between members. An amount of
-// 0 means no limit, so the zero value allows everything.
+// Limits are the spending limits set by one member's operator (spec policy-1). They can differ between members. An
+// amount of 0 means no limit, so the zero value allows everything.
 type Limits struct {
 	// Payee is the most that one spend may pay to a single scriptPubKey.
 	Payee bitcoin.Sat
@@ -27,7 +27,7 @@ type Limits struct {
 	// Spend is the most that one spend may take out of the federation, including its fee.
 	Spend bitcoin.Sat
 
-	// Daily is the most that all modules combined may spend within 144 blocks, including fees (spec V3).
+	// Daily is the most that all modules combined may spend within 144 blocks, including fees (spec policy-3).
 	Daily bitcoin.Sat
 
 	// Allowed lists the scriptPubKeys that a member's proposal may pay. If it's empty, all scripts are allowed. It

@@ -21,16 +21,16 @@ const (
 
 // WaitPaydayLimit means that a payday exceeds this member's limits. The member abstains and waits for the pool to
 // propose a smaller one. If it voted no, faulty members could add enough no votes to reject the payday, and later
-// paydays would then need operator approval (spec P9).
+// paydays would then need operator approval (spec hub-9).
 const WaitPaydayLimit = "payday_limit"
 
 // WaitSweepLimit means that a sweep's fee exceeds this member's limits. The member abstains, because the fee may fall
 // again. The fee also grows with the number of inputs, so if members voted no, strangers could get sweeps rejected by
-// sending the treasury many small payments (spec V2).
+// sending the treasury many small payments (spec policy-2).
 const WaitSweepLimit = "sweep_limit"
 
 // WaitRefused means that a module is waiting because the members refused its system proposal. There's no proposer to
-// return the refusal to, so it's reported in the status (spec V2).
+// return the refusal to, so it's reported in the status (spec policy-2).
 const WaitRefused = "system_proposal_refused"
 
 // A Wallet reports how much the federation has spent recently. It's implemented by *wallet.Module.
@@ -62,7 +62,7 @@ type ReactorConfig struct {
 
 // A Reactor applies one member's policy to the spends of all modules. It doesn't persist anything. The amounts that
 // count against a limit come from the replicated state, so restarting or restoring an old backup doesn't reset a limit
-// (spec V3).
+// (spec policy-3).
 type Reactor struct {
 	module.Passive
 
@@ -99,7 +99,7 @@ type review struct {
 	author module.MemberID
 	spend  Spend
 
-	// refusal is the reason this member votes no. Once set, it never changes (spec V2).
+	// refusal is the reason this member votes no. Once set, it never changes (spec policy-2).
 	refusal error
 
 	// reserved is how much the spend counts against the daily limit: Spend.Leaving if this member votes yes, and 0
@@ -137,7 +137,7 @@ func (r *Reactor) AddQueue(queued func() bitcoin.Sat) { r.queues = append(r.queu
 func (r *Reactor) Limits() Limits { return r.cfg.Limits.sorted() }
 
 // SetLimits replaces the limits, or returns the error from [Limits.Validate]. The new limits apply to spends that this
-// member hasn't approved or refused yet (spec V2).
+// member hasn't approved or refused yet (spec policy-2).
 func (r *Reactor) SetLimits(limits Limits) error {
 	if err := limits.Validate(); err != nil {
 		return err
@@ -152,11 +152,11 @@ func (r *Reactor) SetLimits(limits Limits) error {
 func (r *Reactor) Check(spend Spend) error { return r.cfg.Limits.check(r.cfg.Network, spend) }
 
 // CountVotes updates the daily limit from this member's votes in the log, including those cast by its operator or
-// before a restart (spec V3). Every reactor that calls ReviewSpend must call this from its Tick, with its own local.
-// spendOf describes one of that module's open proposals, or returns false if it isn't a spend.
+// before a restart (spec policy-3). Every reactor that calls ReviewSpend must call this from its Tick, with its own
+// local. spendOf describes one of that module's open proposals, or returns false if it isn't a spend.
 //
 // CountVotes also reads the operator's approvals from the log. A member without a validator needs one to vote yes (spec
-// V4).
+// policy-4).
 func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Motion) (Spend, bool)) {
 	for _, proposal := range local.Proposals() {
 		yes := slices.Contains(proposal.Yes, local.Self())
@@ -253,8 +253,8 @@ func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend 
 // obstacle returns the reason this member can't yet approve a spend that's within its limits. It returns false if
 // nothing is in the way, apart from this member's votes for newer spends.
 func (r *Reactor) obstacle(local module.Local, rev *review) (module.Wait, bool) {
-	// A pause delays even a vote that the policy has approved (spec V2). The daily limit doesn't, because that spend
-	// already counts against it.
+	// A pause delays even a vote that the policy has approved (spec policy-2). The daily limit doesn't, because that
+	// spend already counts against it.
 	wait, isHeld := r.hold(local, rev.spend, r.priorityCorrection(rev))
 	if isHeld && (wait.Reason == WaitHeld || !rev.approved) {
 		return wait, true
@@ -294,8 +294,8 @@ func (r *Reactor) hold(local module.Local, spend Spend, correction bitcoin.Sat) 
 	return r.dailyWait(local, spend, correction)
 }
 
-// NeedsOperator reports whether this member's vote on a proposal still depends on its operator's approval (spec V4).
-// author is empty for a system proposal.
+// NeedsOperator reports whether this member's vote on a proposal still depends on its operator's approval
+// (spec policy-4). author is empty for a system proposal.
 func (r *Reactor) NeedsOperator(id module.ProposalID, author module.MemberID) bool {
 	if r.operatorApproved[id] {
 		return false
@@ -410,7 +410,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		wait.Subject = fmt.Sprint("proposal ", rev.id)
 		waits = append(waits, wait)
 
-		// System proposals normally pass without the operator, so this exception gets its own wait (spec V2).
+		// System proposals normally pass without the operator, so this exception gets its own wait (spec policy-2).
 		if wait.Reason == WaitOperator && rev.spend.FollowsObjection {
 			waits = append(waits, ownWait(local, WaitRefused, "the operators decide on proposal %d", rev.id))
 		}

@@ -170,7 +170,8 @@ func (w *world) wantDecided(r *moduletest.Proposal) {
 	}
 }
 
-// TestEachLimitRefusesWhatExceedsIt checks rule V1: every limit allows exactly its amount and refuses one satoshi more.
+// TestEachLimitRefusesWhatExceedsIt checks rule policy-1: every limit allows exactly its amount and refuses one satoshi
+// more.
 func TestEachLimitRefusesWhatExceedsIt(t *testing.T) {
 	alice, bob := market.Script("alice"), market.Script("bob")
 	spend := policy.Spend{
@@ -231,7 +232,7 @@ func TestNewLimitsAreReportedOnce(t *testing.T) {
 	}
 }
 
-// TestOversizedSweepsAndPaydaysWait checks rule V2: they get neither a yes nor a no until the limit is raised.
+// TestOversizedSweepsAndPaydaysWait checks rule policy-2: they get neither a yes nor a no until the limit is raised.
 func TestOversizedSweepsAndPaydaysWait(t *testing.T) {
 	reasons := map[string]string{policy.KindSweep: policy.WaitSweepLimit, policy.KindPayday: policy.WaitPaydayLimit}
 	for kind, reason := range reasons {
@@ -247,7 +248,7 @@ func TestOversizedSweepsAndPaydaysWait(t *testing.T) {
 	}
 }
 
-// TestRefusedSpendIsNotPaidWhenTheLimitIsLifted checks rule V2: a refusal stands even if the limit is lifted.
+// TestRefusedSpendIsNotPaidWhenTheLimitIsLifted checks rule policy-2: a refusal stands even if the limit is lifted.
 func TestRefusedSpendIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 	w := newWorld(t, policy.Limits{Payee: 600}, always(policy.Approve))
 	refused := w.open("a", 1000)
@@ -267,7 +268,8 @@ func TestRefusedSpendIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 	w.wantDecided(w.open("a", 1000))
 }
 
-// TestAnswerStandsUntilItsVoteIsInTheLog checks rule V2: new limits don't change an answer that was already given.
+// TestAnswerStandsUntilItsVoteIsInTheLog checks rule policy-2: new limits don't change an answer that was already
+// given.
 func TestAnswerStandsUntilItsVoteIsInTheLog(t *testing.T) {
 	w := newWorld(t, policy.Limits{}, nil)
 	m := w.Members[0]
@@ -288,7 +290,7 @@ func TestAnswerStandsUntilItsVoteIsInTheLog(t *testing.T) {
 	}
 }
 
-// TestHeldMemberWaitsButStillRefuses checks rule V2: a pause delays a yes vote, but not a no.
+// TestHeldMemberWaitsButStillRefuses checks rule policy-2: a pause delays a yes vote, but not a no.
 func TestHeldMemberWaitsButStillRefuses(t *testing.T) {
 	w := newWorld(t, policy.Limits{Spend: 600}, always(policy.Approve))
 	w.held = errors.New("paused for an audit")
@@ -304,7 +306,7 @@ func TestHeldMemberWaitsButStillRefuses(t *testing.T) {
 	w.wantDecided(r)
 }
 
-// TestDailyLimitCoversAllModulesAndTheWallet checks rule V3: every module's queue counts, along with the wallet's
+// TestDailyLimitCoversAllModulesAndTheWallet checks rule policy-3: every module's queue counts, along with the wallet's
 // outflow.
 func TestDailyLimitCoversAllModulesAndTheWallet(t *testing.T) {
 	w := newWorld(t, policy.Limits{Daily: 1000}, always(policy.Approve))
@@ -325,7 +327,7 @@ func TestDailyLimitCoversAllModulesAndTheWallet(t *testing.T) {
 	w.wantDecided(r)
 }
 
-// TestSimultaneousSpendsShareTheDailyLimit checks rule V3: a yes counts before it is in the log.
+// TestSimultaneousSpendsShareTheDailyLimit checks rule policy-3: a yes counts before it is in the log.
 func TestSimultaneousSpendsShareTheDailyLimit(t *testing.T) {
 	w := newWorld(t, policy.Limits{Daily: 1000}, nil)
 	w.Together(func() {
@@ -337,8 +339,8 @@ func TestSimultaneousSpendsShareTheDailyLimit(t *testing.T) {
 	w.wantWait(w.Proposals("b")[0], policy.WaitDailyLimit)
 }
 
-// TestOpenVotesCountAfterALostDisk checks rule V3: the member reads its open votes, including its operator's, from the
-// log.
+// TestOpenVotesCountAfterALostDisk checks rule policy-3: the member reads its open votes, including its operator's,
+// from the log.
 func TestOpenVotesCountAfterALostDisk(t *testing.T) {
 	w := newWorld(t, policy.Limits{Daily: 1000}, nil)
 	m := w.Members[0]
@@ -356,8 +358,8 @@ func TestOpenVotesCountAfterALostDisk(t *testing.T) {
 	w.wantWait(second, policy.WaitOperator)
 }
 
-// TestWithoutAValidatorOnlySystemProposalsAreApproved checks rule V4: a single member's proposal isn't enough to move
-// UTXOs.
+// TestWithoutAValidatorOnlySystemProposalsAreApproved checks rule policy-4: a single member's proposal isn't enough to
+// move UTXOs.
 func TestWithoutAValidatorOnlySystemProposalsAreApproved(t *testing.T) {
 	w := newWorld(t, policy.Limits{Spend: 600}, nil)
 	r := w.open("a", 600)
@@ -375,7 +377,7 @@ func TestWithoutAValidatorOnlySystemProposalsAreApproved(t *testing.T) {
 	}
 }
 
-// TestValidatorDecidesSystemProposalsToo checks rule V4: no spend bypasses the validator.
+// TestValidatorDecidesSystemProposalsToo checks rule policy-4: no spend bypasses the validator.
 func TestValidatorDecidesSystemProposalsToo(t *testing.T) {
 	for _, vote := range []policy.Vote{policy.Refuse, 99} {
 		w := newWorld(t, policy.Limits{}, always(vote))
@@ -391,8 +393,8 @@ func TestValidatorDecidesSystemProposalsToo(t *testing.T) {
 	}
 }
 
-// TestSystemProposalAfterAnObjectionNeedsTheOperator checks rule V4: a module can't undo a refusal by proposing the
-// spend again.
+// TestSystemProposalAfterAnObjectionNeedsTheOperator checks rule policy-4: a module can't undo a refusal by proposing
+// the spend again.
 func TestSystemProposalAfterAnObjectionNeedsTheOperator(t *testing.T) {
 	cases := []struct {
 		name     string
@@ -435,7 +437,7 @@ func TestUnseenSystemProposalDoesNotNeedTheOperator(t *testing.T) {
 	}
 }
 
-// TestVerdictCountsOnceAndOnlyForItsOwnSpend checks rule V5 with two outstanding queries.
+// TestVerdictCountsOnceAndOnlyForItsOwnSpend checks rule policy-5 with two outstanding queries.
 func TestVerdictCountsOnceAndOnlyForItsOwnSpend(t *testing.T) {
 	w := newWorld(t, policy.Limits{}, always(0))
 	m := w.Members[0]
@@ -456,7 +458,8 @@ func TestVerdictCountsOnceAndOnlyForItsOwnSpend(t *testing.T) {
 	w.wantWait(first, policy.WaitValidator)
 }
 
-// TestObstacleDuringValidationStillApplies checks rules V2 and V4: a late approval doesn't bypass the other checks.
+// TestObstacleDuringValidationStillApplies checks rules policy-2 and policy-4: a late approval doesn't bypass the other
+// checks.
 func TestObstacleDuringValidationStillApplies(t *testing.T) {
 	obstacles := map[string]func(*world){
 		policy.WaitHeld:        func(w *world) { w.held = errors.New("paused") },
@@ -482,7 +485,7 @@ func TestObstacleDuringValidationStillApplies(t *testing.T) {
 	}
 }
 
-// TestRetryLaterIsRepeatedWithGrowingDelays checks rule V5: the delay doubles from 250 ms.
+// TestRetryLaterIsRepeatedWithGrowingDelays checks rule policy-5: the delay doubles from 250 ms.
 func TestRetryLaterIsRepeatedWithGrowingDelays(t *testing.T) {
 	w := newWorld(t, policy.Limits{}, always(policy.RetryLater))
 	r := w.open("a", 5)
@@ -496,8 +499,8 @@ func TestRetryLaterIsRepeatedWithGrowingDelays(t *testing.T) {
 	w.wantDecided(r)
 }
 
-// TestOneAuthorCannotOccupyTheValidator checks rule V5: queries are limited per author, and are canceled when their
-// proposal ends.
+// TestOneAuthorCannotOccupyTheValidator checks rule policy-5: queries are limited per author, and are canceled when
+// their proposal ends.
 func TestOneAuthorCannotOccupyTheValidator(t *testing.T) {
 	w := newWorld(t, policy.Limits{}, always(0))
 	var flood []*moduletest.Proposal
@@ -518,7 +521,7 @@ func TestOneAuthorCannotOccupyTheValidator(t *testing.T) {
 	}
 }
 
-// TestValidationLimitAppliesToABurst checks rule V5 when one author's proposals arrive together, in two modules.
+// TestValidationLimitAppliesToABurst checks rule policy-5 when one author's proposals arrive together, in two modules.
 func TestValidationLimitAppliesToABurst(t *testing.T) {
 	w := newWorld(t, policy.Limits{}, always(0))
 	w.Together(func() {
@@ -552,7 +555,7 @@ func TestValidatorCannotChangeTheSpend(t *testing.T) {
 	}
 }
 
-// TestManualApprovalDoesNotOverrideLimits checks rule V4: two approved spends still share the daily limit.
+// TestManualApprovalDoesNotOverrideLimits checks rule policy-4: two approved spends still share the daily limit.
 func TestManualApprovalDoesNotOverrideLimits(t *testing.T) {
 	w := newWorld(t, policy.Limits{Daily: 1000}, nil)
 	first, second := w.open("a", 700), w.open("b", 301)
@@ -567,8 +570,8 @@ func TestManualApprovalDoesNotOverrideLimits(t *testing.T) {
 	w.wantWait(second, policy.WaitDailyLimit)
 }
 
-// TestOrderOfApprovalsCannotDeadlockTheDailyLimit checks rule V3: the older spend wins, even across a restart, and the
-// newer one doesn't keep any votes that a faulty member could complete.
+// TestOrderOfApprovalsCannotDeadlockTheDailyLimit checks rule policy-3: the older spend wins, even across a restart,
+// and the newer one doesn't keep any votes that a faulty member could complete.
 func TestOrderOfApprovalsCannotDeadlockTheDailyLimit(t *testing.T) {
 	w := newWorld(t, policy.Limits{Daily: 1000}, nil)
 	spends := []*moduletest.Proposal{w.open("a", 600), w.open("b", 600)}
@@ -589,7 +592,7 @@ func TestOrderOfApprovalsCannotDeadlockTheDailyLimit(t *testing.T) {
 	w.wantDecided(spends[1])
 }
 
-// TestOverrideIsNotRetracted checks rules V3 and V4.
+// TestOverrideIsNotRetracted checks rules policy-3 and policy-4.
 func TestOverrideIsNotRetracted(t *testing.T) {
 	w := newWorld(t, policy.Limits{Daily: 1000}, nil)
 	older, newer := w.open("a", 600), w.open("b", 600)

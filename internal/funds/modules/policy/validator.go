@@ -26,7 +26,7 @@ const (
 // each Validate event with exactly one call to [Reactor.Verdict], even after [ValidationCanceled]. The receiver owns
 // all slices.
 //
-// The validator may be asked about the same proposal more than once, after RetryLater or a restart (spec V5).
+// The validator may be asked about the same proposal more than once, after RetryLater or a restart (spec policy-5).
 type Validate struct {
 	Ticket   Ticket
 	Proposal module.ProposalID
@@ -99,7 +99,7 @@ func (r *Reactor) askValidator(now protocols.Time, fx *module.Effects) protocols
 			continue
 		}
 		if inFlight[rev.author] >= MaxValidations {
-			continue // Don't let one author starve the others' proposals (spec V5).
+			continue // Don't let one author starve the others' proposals (spec policy-5).
 		}
 
 		inFlight[rev.author]++

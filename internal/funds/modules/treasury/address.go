@@ -16,7 +16,7 @@ const (
 	MaxLabel     = 128
 )
 
-// An Address is a receiving address reserved by a member. It's watched forever (spec T9).
+// An Address is a receiving address reserved by a member. It's watched forever (spec treasury-9).
 type Address struct {
 	// Number is a sequence number shared by all keys, starting at 0.
 	Number uint32
@@ -107,7 +107,7 @@ func ReserveOp(requestID, label string) ([]byte, error) {
 
 // Reservation returns the address reserved for requestID and label. It returns false if there isn't one, or if its key
 // is retired or too old. A reservation expires after one treasury key change, or after two if it has a request ID.
-// Submitting it again after that reserves a new address (spec T9).
+// Submitting it again after that reserves a new address (spec treasury-9).
 func (m *Module) Reservation(requestID, label string) (Address, bool) {
 	number, ok := m.byReservation[reservation{requestID, label}]
 	if !ok {

@@ -20,7 +20,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestConcurrentCallersEachLearnTheirAddress checks rule T9: members may even use the same request ID in one entry.
+// TestConcurrentCallersEachLearnTheirAddress checks rule treasury-9: members may even use the same request ID in one
+// entry.
 func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 	w := newWorld(t, options{})
 	label := func(m *member, requestID string) string { return fmt.Sprint("user ", requestID, " of ", m.Index) }
@@ -59,7 +60,7 @@ func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 	}
 }
 
-// TestLabelHasOneAddressForEachKey checks rule T9.
+// TestLabelHasOneAddressForEachKey checks rule treasury-9.
 func TestLabelHasOneAddressForEachKey(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	ask := func(m *member) treasury.Address {
@@ -92,8 +93,8 @@ func TestLabelHasOneAddressForEachKey(t *testing.T) {
 	}
 }
 
-// TestNewKeyInheritsNoReservations checks rules C3 and T10: the number of watched scripts grows with the sum of keys
-// and addresses, not their product.
+// TestNewKeyInheritsNoReservations checks rules chain-3 and treasury-10: the number of watched scripts grows with the
+// sum of keys and addresses, not their product.
 func TestNewKeyInheritsNoReservations(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	var last treasury.Address
@@ -112,7 +113,7 @@ func TestNewKeyInheritsNoReservations(t *testing.T) {
 	}
 }
 
-// TestLabelsCannotHoldControlCharacters checks rule T9.
+// TestLabelsCannotHoldControlCharacters checks rule treasury-9.
 func TestLabelsCannotHoldControlCharacters(t *testing.T) {
 	w := newWorld(t, options{})
 	for _, label := range []string{"a\x1b[2J", "a\nb", "\u202eabc", "\xff", strings.Repeat("a", treasury.MaxLabel+1)} {
@@ -126,7 +127,8 @@ func TestLabelsCannotHoldControlCharacters(t *testing.T) {
 	}
 }
 
-// TestMemberCannotUseUpTheAddressesOfOthers checks rule T10: each member has its share of the watched addresses.
+// TestMemberCannotUseUpTheAddressesOfOthers checks rule treasury-10: each member has its share of the watched
+// addresses.
 func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
 	w := newWorld(t, options{})
 	for round := range 3 {
@@ -148,7 +150,7 @@ func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
 	}
 }
 
-// TestUnpaidAddressesDoNotRefillWithTime checks rule T10: one member can't grow the watched range forever.
+// TestUnpaidAddressesDoNotRefillWithTime checks rule treasury-10: one member can't grow the watched range forever.
 func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, options{founders: 2})
@@ -198,8 +200,8 @@ func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	}
 }
 
-// TestSingleReservationsRarelyChangeTheWatchedRange checks rule T10: each change ends a batch of blocks, so a member
-// must not be able to cause a change in every block.
+// TestSingleReservationsRarelyChangeTheWatchedRange checks rule treasury-10: each change ends a batch of blocks, so a
+// member must not be able to cause a change in every block.
 func TestSingleReservationsRarelyChangeTheWatchedRange(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	ranges := make(map[uint32]bool)
@@ -217,7 +219,7 @@ func TestSingleReservationsRarelyChangeTheWatchedRange(t *testing.T) {
 	}
 }
 
-// TestLargePaymentNearTheEndOfTheWatchedRangeWarns checks rule T10.
+// TestLargePaymentNearTheEndOfTheWatchedRangeWarns checks rule treasury-10.
 func TestLargePaymentNearTheEndOfTheWatchedRangeWarns(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	pay := func(index uint32, value bitcoin.Sat) func() {
@@ -247,7 +249,7 @@ func TestLargePaymentNearTheEndOfTheWatchedRangeWarns(t *testing.T) {
 	}
 }
 
-// TestReservationOnlyClaimsLaterDeposits checks rule T9 for one deposit, in each order of events.
+// TestReservationOnlyClaimsLaterDeposits checks rule treasury-9 for one deposit, in each order of events.
 func TestReservationOnlyClaimsLaterDeposits(t *testing.T) {
 	tests := []struct {
 		steps string
@@ -302,7 +304,8 @@ func TestReservationOnlyClaimsLaterDeposits(t *testing.T) {
 	}
 }
 
-// TestReservationDoesNotClaimAnOlderImport checks rule T9 for a payment that is only posted after the reservation.
+// TestReservationDoesNotClaimAnOlderImport checks rule treasury-9 for a payment that is only posted after the
+// reservation.
 func TestReservationDoesNotClaimAnOlderImport(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	path := bitcoin.Path{Branch: bitcoin.Receive, Index: w.node().chain.Watched(bitcoin.Receive)}

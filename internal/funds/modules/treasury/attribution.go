@@ -9,7 +9,7 @@ import (
 
 // Anyone with the descriptor can derive a receiving address and have it paid before a member reserves it. Such an early
 // deposit must never be attributed to the reservation, or a customer would be credited with someone else's funds (spec
-// T9). We can't skip paid addresses instead, because dust could then exhaust the watched range.
+// treasury-9). We can't skip paid addresses instead, because dust could then exhaust the watched range.
 //
 // Comparing heights identifies early deposits until a reorg moves them to a later block, so we also remember the early
 // deposits that a reorg has removed.

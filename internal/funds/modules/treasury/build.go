@@ -32,7 +32,7 @@ const (
 // errInsufficientInputs means that the inputs don't cover the payees plus the fee.
 var errInsufficientInputs = errors.New("treasury: available UTXOs don't cover the payment")
 
-// A builder constructs a single attempt (spec T4).
+// A builder constructs a single attempt (spec treasury-4).
 type builder struct {
 	wallet *wallet.Module
 	quote  wallet.Quote
@@ -107,7 +107,7 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	// A cancellation only works if it confirms before the original. To win that race, it pays the market rate even
 	// during a fee spike, plus enough to evict a payee's CPFP child. Racing isn't worth it if other rows remain and the
 	// canceled amount is no more than the original's fee at the market rate, since the payee would gain nothing by
-	// paying to confirm the original (spec T8).
+	// paying to confirm the original (spec treasury-8).
 	cancelsAll := !n.isSweep && len(n.portions) == 0
 	races := cancelsAll || m.canceledAmount(p) > quote.Rate.Fee(p.Attempts[0].Weight())
 	if !races {
@@ -139,7 +139,7 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 }
 
 // dropInputs removes inputs that cost more to spend than they're worth, smallest first. It also removes optional inputs
-// that aren't needed to cover the payees and the fee (spec T4).
+// that aren't needed to cover the payees and the fee (spec treasury-4).
 func (b *builder) dropInputs(conflict wire.OutPoint, isOptional func(wallet.Input) bool) {
 	weight := b.weight(oneChange)
 	surplus := b.surplus()
@@ -184,7 +184,8 @@ func (m *Module) droppedInputs(p wallet.Payment) []chainstate.Output {
 }
 
 // canWait reports whether a sweep is low priority, in which case its fee bumps are capped at consolidationRate. This
-// applies if it started at or below that rate, doesn't spend from an older key, and isn't delaying a payout (spec T11).
+// applies if it started at or below that rate, doesn't spend from an older key, and isn't delaying a payout
+// (spec treasury-11).
 func (m *Module) canWait(sweep wallet.Payment) bool {
 	first := sweep.Attempts[0]
 	current := m.conditions().key
@@ -299,7 +300,7 @@ func (b *builder) atQuote() (wallet.Attempt, error) {
 
 // atBudget is the fallback for when the inputs can't cover the full quoted fee and no more can be added. It caps the
 // fee at whatever is left after the payees. If that's below the market fee, a bump fails and any other attempt gets a
-// low fee; see [wallet.Quote.Fee] (spec W13).
+// low fee; see [wallet.Quote.Fee] (spec wallet-13).
 func (b *builder) atBudget() (wallet.Attempt, error) {
 	surplus := b.surplus()
 	if surplus < 0 {

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// prepareCancel validates a proposal to cancel a payout (spec T8).
+// prepareCancel validates a proposal to cancel a payout (spec treasury-8).
 func (m *Module) prepareCancel(id string) (effect, error) {
 	p := m.payouts.find(id)
 	if p == nil {
@@ -129,12 +129,13 @@ func (o owner) Purpose(p wallet.Payment) string {
 	return fmt.Sprintf("sweep of %d UTXOs", inputs)
 }
 
-// Canceled requires operator approval for later sweeps, so that the canceled one isn't just repeated (spec T11).
+// Canceled requires operator approval for later sweeps, so that the canceled one isn't just repeated
+// (spec treasury-11).
 func (o owner) Canceled(wallet.Payment) { o.m.sweep.needsApproval = true }
 
 // Cancel double-spends one of a sweep's inputs back to the treasury. Every version of the sweep spends p.Conflict, so
 // once this transaction confirms, none of them can. It adds more of the sweep's inputs only if they're needed for the
-// fee (spec T11).
+// fee (spec treasury-11).
 func (o owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	// A sweep's fee is capped at a quarter of its inputs. The sweep won't confirm while the market rate is above that
 	// cap, so the cancellation doesn't need to follow the market either.

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestCanceledPayoutIsNeverPaid checks rule T8: not even an older proposal with the same list can revive it.
+// TestCanceledPayoutIsNeverPaid checks rule treasury-8: not even an older proposal with the same list can revive it.
 func TestCanceledPayoutIsNeverPaid(t *testing.T) {
 	w := newWorld(t, options{})
 	l := list("a", 50_000)
@@ -35,7 +35,8 @@ func TestCanceledPayoutIsNeverPaid(t *testing.T) {
 	w.wantRefusal(must.Get(treasury.CancelProposal("b")), treasury.ErrUnknown)
 }
 
-// TestCancelIsLeftToOperators checks rule T8: a validator that checks payees must not let one member cancel payouts.
+// TestCancelIsLeftToOperators checks rule treasury-8: a validator that checks payees must not let one member cancel
+// payouts.
 func TestCancelIsLeftToOperators(t *testing.T) {
 	w := newWorld(t, options{validate: always(policy.Approve)})
 	w.pay(list("a", 50_000))
@@ -44,7 +45,7 @@ func TestCancelIsLeftToOperators(t *testing.T) {
 	}
 }
 
-// TestCancelRacesAPaymentAndSparesItsOtherPayouts checks rule T8 for both outcomes of the race.
+// TestCancelRacesAPaymentAndSparesItsOtherPayouts checks rule treasury-8 for both outcomes of the race.
 func TestCancelRacesAPaymentAndSparesItsOtherPayouts(t *testing.T) {
 	for _, originalWins := range []bool{false, true} {
 		w := newWorld(t, options{verifyScripts: true})
@@ -79,7 +80,7 @@ func TestCancelRacesAPaymentAndSparesItsOtherPayouts(t *testing.T) {
 	}
 }
 
-// TestCancelOfALargeListPaysOnlyTheConfirmedParts checks rule T8.
+// TestCancelOfALargeListPaysOnlyTheConfirmedParts checks rule treasury-8.
 func TestCancelOfALargeListPaysOnlyTheConfirmedParts(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc)
@@ -100,7 +101,7 @@ func TestCancelOfALargeListPaysOnlyTheConfirmedParts(t *testing.T) {
 	}
 }
 
-// TestCancelReachesAPartThatAReorganizationUnconfirms checks rule T8.
+// TestCancelReachesAPartThatAReorganizationUnconfirms checks rule treasury-8.
 func TestCancelReachesAPartThatAReorganizationUnconfirms(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc)
@@ -126,7 +127,7 @@ func TestCancelReachesAPartThatAReorganizationUnconfirms(t *testing.T) {
 }
 
 // TestCancelReachesAPaymentThatLostAnInput checks that a cancellation double-spends a broken payment, and that an
-// earlier payment that can't be replaced yet doesn't hold it up (spec T8).
+// earlier payment that can't be replaced yet doesn't hold it up (spec treasury-8).
 func TestCancelReachesAPaymentThatLostAnInput(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(btc)
@@ -155,7 +156,7 @@ func TestCancelReachesAPaymentThatLostAnInput(t *testing.T) {
 }
 
 // TestPayoutCannotBeCanceledByPaymentID checks that the wallet's Cancel proposal doesn't apply to payouts. Their rows
-// would go back into the queue and be paid after all (spec T8, W16).
+// would go back into the queue and be paid after all (spec treasury-8, wallet-16).
 func TestPayoutCannotBeCanceledByPaymentID(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(btc)
@@ -168,7 +169,8 @@ func TestPayoutCannotBeCanceledByPaymentID(t *testing.T) {
 	}
 }
 
-// TestCancellationPaysTheInputsBack checks rule T8: the cancellation tracks the market rate and frees the funds.
+// TestCancellationPaysTheInputsBack checks rule treasury-8: the cancellation tracks the market rate and frees the
+// funds.
 func TestCancellationPaysTheInputsBack(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	w.fund(btc)
@@ -196,7 +198,7 @@ func (w *world) wantCancellation(id string, want wallet.Cancellation) {
 	}
 }
 
-// TestCanceledSweepMovesOneUTXO checks rules T11 and W16, including the cancellation's fee bump.
+// TestCanceledSweepMovesOneUTXO checks rules treasury-11 and wallet-16, including the cancellation's fee bump.
 func TestCanceledSweepMovesOneUTXO(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	old := w.script(bitcoin.Receive, 0)
@@ -218,7 +220,7 @@ func TestCanceledSweepMovesOneUTXO(t *testing.T) {
 }
 
 // TestSweepWithATinyConflictInputCanBeCanceled checks that a cancellation adds an input if the sweep's oldest UTXO
-// can't pay the fee. Otherwise an outsider's small payment could make a sweep impossible to cancel (spec T11).
+// can't pay the fee. Otherwise an outsider's small payment could make a sweep impossible to cancel (spec treasury-11).
 func TestSweepWithATinyConflictInputCanBeCanceled(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	old := w.script(bitcoin.Receive, 0)
@@ -239,7 +241,7 @@ type rejectingNode struct{}
 
 func (rejectingNode) Submit(*wire.MsgTx) error { return chain.Rejection("tokens-olga") }
 
-// TestRejectedCancellationIsNotHiddenByAnOlderPayment checks rule W20.
+// TestRejectedCancellationIsNotHiddenByAnOlderPayment checks rule wallet-20.
 func TestRejectedCancellationIsNotHiddenByAnOlderPayment(t *testing.T) {
 	w := newWorld(t, options{founders: 2, broadcaster: rejectingNode{}})
 	w.fund(btc, btc)
@@ -261,7 +263,7 @@ func TestRejectedCancellationIsNotHiddenByAnOlderPayment(t *testing.T) {
 	}
 }
 
-// TestCancelingOnePayoutDoesNotLiftFeeMax checks rules W13 and W16.
+// TestCancelingOnePayoutDoesNotLiftFeeMax checks rules wallet-13 and wallet-16.
 func TestCancelingOnePayoutDoesNotLiftFeeMax(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	feeMax := w.node().chain.FeeMax()
@@ -278,7 +280,7 @@ func TestCancelingOnePayoutDoesNotLiftFeeMax(t *testing.T) {
 	}
 }
 
-// TestOrphanedSweepIsCanceledWhenItsInputReturns checks rule W16.
+// TestOrphanedSweepIsCanceledWhenItsInputReturns checks rule wallet-16.
 func TestOrphanedSweepIsCanceledWhenItsInputReturns(t *testing.T) {
 	w, old := rotatedWorld(t, options{})
 	deposit := w.fundAt(old, btc, btc)

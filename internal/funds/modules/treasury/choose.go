@@ -10,7 +10,7 @@ import (
 )
 
 // This file selects UTXOs for sweeps. Outsiders can trigger a sweep by paying the treasury, so a sweep must never delay
-// a payout or a more valuable sweep (spec T11).
+// a payout or a more valuable sweep (spec treasury-11).
 
 const (
 	// consolidationRate is the highest fee rate at which small UTXOs are consolidated: 2 sat/vB.

@@ -2,7 +2,7 @@ package treasury
 
 import "github.com/frostfed/frostfed/bitcoin"
 
-// This file reports what the treasury still has to do before the federation can close (spec B14 in
+// This file reports what the treasury still has to do before the federation can close (spec bonds-14 in
 // docs/spec/funds/bonds.md).
 
 // FirstQueued returns the ID of the first payout with rows still waiting for a payment, or false if there is none.

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestSweepPaysAtMostAQuarter checks rule T11 while high fees last.
+// TestSweepPaysAtMostAQuarter checks rule treasury-11 while high fees last.
 func TestSweepPaysAtMostAQuarter(t *testing.T) {
 	const market = 100 * 111
 	for value, want := range map[bitcoin.Sat]bool{50_000: true, 12_000: false} {
@@ -27,7 +27,7 @@ func TestSweepPaysAtMostAQuarter(t *testing.T) {
 	}
 }
 
-// TestConsolidationFollowsTheMarketOnlyForAPayout checks rule T11.
+// TestConsolidationFollowsTheMarketOnlyForAPayout checks rule treasury-11.
 func TestConsolidationFollowsTheMarketOnlyForAPayout(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, options{})
@@ -44,7 +44,7 @@ func TestConsolidationFollowsTheMarketOnlyForAPayout(t *testing.T) {
 	w.stepUntilConfirmed("large", 5)
 }
 
-// TestLateApprovalConsolidatesNothingInASpike checks rule T11.
+// TestLateApprovalConsolidatesNothingInASpike checks rule treasury-11.
 func TestLateApprovalConsolidatesNothingInASpike(t *testing.T) {
 	w := newWorld(t, options{validate: always(policy.RetryLater)})
 	w.Unchecked = true
@@ -58,7 +58,7 @@ func TestLateApprovalConsolidatesNothingInASpike(t *testing.T) {
 }
 
 // TestExpensiveConsolidationIsProposedOnlyForAPayout checks that a consolidation doesn't wait for low fees while a
-// payout needs it, and is withdrawn if that payout is canceled (spec T11).
+// payout needs it, and is withdrawn if that payout is canceled (spec treasury-11).
 func TestExpensiveConsolidationIsProposedOnlyForAPayout(t *testing.T) {
 	w := newWorld(t, options{founders: 2, validate: always(policy.RetryLater)})
 	w.setRate(5)
@@ -78,7 +78,7 @@ func TestExpensiveConsolidationIsProposedOnlyForAPayout(t *testing.T) {
 }
 
 // TestSweepProposalIsWithdrawnWhileItCostsOverAQuarter checks that rising fees postpone a sweep, and that this doesn't
-// count as a refusal (spec T11).
+// count as a refusal (spec treasury-11).
 func TestSweepProposalIsWithdrawnWhileItCostsOverAQuarter(t *testing.T) {
 	vote := policy.RetryLater
 	w, old := rotatedWorld(t, options{validate: func(policy.Validate) policy.Vote { return vote }})
@@ -96,7 +96,7 @@ func TestSweepProposalIsWithdrawnWhileItCostsOverAQuarter(t *testing.T) {
 	w.wantAllAtCurrentKey(2)
 }
 
-// TestConsolidationIgnoresAPayoutThatWaitsForOtherChange checks rule T11.
+// TestConsolidationIgnoresAPayoutThatWaitsForOtherChange checks rule treasury-11.
 func TestConsolidationIgnoresAPayoutThatWaitsForOtherChange(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.Unchecked = true
@@ -111,7 +111,7 @@ func TestConsolidationIgnoresAPayoutThatWaitsForOtherChange(t *testing.T) {
 	}
 }
 
-// TestCanceledSweepKeepsItsValueAtHighFees checks rule T11. No payout is waiting for the stuck cancellation.
+// TestCanceledSweepKeepsItsValueAtHighFees checks rule treasury-11. No payout is waiting for the stuck cancellation.
 func TestCanceledSweepKeepsItsValueAtHighFees(t *testing.T) {
 	w, old := rotatedWorld(t, options{})
 	w.fundAt(old, 12_000)
@@ -130,7 +130,7 @@ func TestCanceledSweepKeepsItsValueAtHighFees(t *testing.T) {
 	}
 }
 
-// TestShortSpikeCostsLittle checks rules W13, T4 and T11.
+// TestShortSpikeCostsLittle checks rules wallet-13, treasury-4 and treasury-11.
 func TestShortSpikeCostsLittle(t *testing.T) {
 	level.Need(t, level.CI)
 	withDust := append(repeat(1200, 10), btc)
@@ -221,8 +221,8 @@ func TestShortSpikeCostsLittle(t *testing.T) {
 	spiketest.Run(t, newFederation, payments)
 }
 
-// TestReplacementThatCannotFollowFeesKeepsItsChange checks rules T4 and W13: the canceled amount is not spent on a bid
-// that can't confirm.
+// TestReplacementThatCannotFollowFeesKeepsItsChange checks rules treasury-4 and wallet-13: the canceled amount is not
+// spent on a bid that can't confirm.
 func TestReplacementThatCannotFollowFeesKeepsItsChange(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	right := w.pay(list("right", repeat(100_000, 10)...))
@@ -242,7 +242,7 @@ func TestReplacementThatCannotFollowFeesKeepsItsChange(t *testing.T) {
 	}
 }
 
-// TestRestInASpikeLeavesNothingBehind checks rule T3.
+// TestRestInASpikeLeavesNothingBehind checks rule treasury-3.
 func TestRestInASpikeLeavesNothingBehind(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(20_000, 1_000_000)
@@ -256,8 +256,8 @@ func TestRestInASpikeLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-// TestCancellationInASpikeEmptiesARetiredKey checks rules T4, W2 and W21, even if a reorg then confirms the original
-// after the sweep has taken its input.
+// TestCancellationInASpikeEmptiesARetiredKey checks rules treasury-4, wallet-2 and wallet-21, even if a reorg then
+// confirms the original after the sweep has taken its input.
 func TestCancellationInASpikeEmptiesARetiredKey(t *testing.T) {
 	for winner, want := range []treasury.State{treasury.Paid, treasury.Canceled} {
 		w := newWorld(t, options{founders: 2})

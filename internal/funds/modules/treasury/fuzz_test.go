@@ -92,8 +92,8 @@ func TestMutatedOperationsAreHarmless(t *testing.T) {
 	w.mine(1)
 }
 
-// TestNoRowIsPaidTwiceInRandomHistories checks rules T5 and T12 against the market: payouts, cancellations, fee
-// changes, reorganizations, key changes, and old attempts that are mined at random moments.
+// TestNoRowIsPaidTwiceInRandomHistories checks rules treasury-5 and treasury-12 against the market: payouts,
+// cancellations, fee changes, reorganizations, key changes, and old attempts that are mined at random moments.
 func TestNoRowIsPaidTwiceInRandomHistories(t *testing.T) {
 	seeds := 1
 	if level.AtLeast(level.Long) {

@@ -10,7 +10,8 @@ import (
 // the reserved addresses (the gap limit) and misses any payments beyond it. The module therefore tracks the highest
 // paid address and warns the operators once half of that range is used.
 
-// WaitGapLimit means that an external wallet is handing out addresses and may soon leave the watched range (spec T10).
+// WaitGapLimit means that an external wallet is handing out addresses and may soon leave the watched range
+// (spec treasury-10).
 const WaitGapLimit = "gap_limit_low"
 
 // largePayment is the smallest payment that triggers the warning, so that dust can't be used to spam operators.

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestEachObstacleToASweepHoldsChangesUntilItIsCured checks rule M10.
+// TestEachObstacleToASweepHoldsChangesUntilItIsCured checks rule membership-10.
 func TestEachObstacleToASweepHoldsChangesUntilItIsCured(t *testing.T) {
 	level.Need(t, level.CI)
 	rotate := func(w *world) { w.Rotate() }
@@ -91,7 +91,8 @@ func TestEachObstacleToASweepHoldsChangesUntilItIsCured(t *testing.T) {
 	}
 }
 
-// TestHoldBeginsAtTheHandover checks rule M10 while the new key isn't usable yet, so the old one is still current.
+// TestHoldBeginsAtTheHandover checks rule membership-10 while the new key isn't usable yet, so the old one is still
+// current.
 func TestHoldBeginsAtTheHandover(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(btc)
@@ -110,8 +111,8 @@ func TestHoldBeginsAtTheHandover(t *testing.T) {
 	}
 }
 
-// TestWaitingPayoutDoesNotEndAHold checks rules M10 and T11. A refused or expired sweep proposal isn't replaced while a
-// payout is waiting for change, which any customer can cause.
+// TestWaitingPayoutDoesNotEndAHold checks rules membership-10 and treasury-11. A refused or expired sweep proposal
+// isn't replaced while a payout is waiting for change, which any customer can cause.
 func TestWaitingPayoutDoesNotEndAHold(t *testing.T) {
 	w, old := rotatedWorld(t, options{validate: always(policy.RetryLater)})
 	w.fundAt(old, repeat(btc/100, 21)...) // one more than a payout would pick up
@@ -132,7 +133,7 @@ func TestWaitingPayoutDoesNotEndAHold(t *testing.T) {
 	}
 }
 
-// TestMoreThanATenthHoldsChangesUntilItHasMoved checks rule M10 before the block that confirms a sweep.
+// TestMoreThanATenthHoldsChangesUntilItHasMoved checks rule membership-10 before the block that confirms a sweep.
 func TestMoreThanATenthHoldsChangesUntilItHasMoved(t *testing.T) {
 	tests := map[string]struct {
 		old, current      bitcoin.Sat
@@ -171,7 +172,7 @@ func TestMoreThanATenthHoldsChangesUntilItHasMoved(t *testing.T) {
 	}
 }
 
-// TestFundsAtSeveralOlderKeysAddUpToAHold checks rule M10. Neither older key alone holds more than a tenth.
+// TestFundsAtSeveralOlderKeysAddUpToAHold checks rule membership-10. Neither older key alone holds more than a tenth.
 func TestFundsAtSeveralOlderKeysAddUpToAHold(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	first := w.script(bitcoin.Receive, 0)
@@ -188,7 +189,8 @@ func TestFundsAtSeveralOlderKeysAddUpToAHold(t *testing.T) {
 	}
 }
 
-// TestDustDoesNotHoldChanges checks rule M10. The treasury is at the current key, and a stranger triggers a sweep.
+// TestDustDoesNotHoldChanges checks rule membership-10. The treasury is at the current key, and a stranger triggers a
+// sweep.
 func TestDustDoesNotHoldChanges(t *testing.T) {
 	tests := map[string]func(*testing.T) *world{
 		"it waits for the operators": func(t *testing.T) *world {
@@ -222,8 +224,8 @@ func TestDustDoesNotHoldChanges(t *testing.T) {
 	}
 }
 
-// TestFeeSpikeDoesNotEndAHold checks rule M10 for a treasury of deposits that are too small to sweep at high fees. They
-// only count as dust once the high fees have lasted.
+// TestFeeSpikeDoesNotEndAHold checks rule membership-10 for a treasury of deposits that are too small to sweep at high
+// fees. They only count as dust once the high fees have lasted.
 func TestFeeSpikeDoesNotEndAHold(t *testing.T) {
 	w := newWorld(t, options{founders: 2, validate: always(policy.RetryLater)})
 	w.fund(repeat(50_000, 20)...)

@@ -14,9 +14,9 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestRandomEmergenciesPayAtMostOnce checks rules T5, T8, W11, W18 and W21 together. Batches, cancellations, pauses,
-// spikes, thefts from retired keys and reorganizations that mine any old attempt never pay anyone twice or leave
-// anything stuck. While all members are paused, nothing is signed for a new payee.
+// TestRandomEmergenciesPayAtMostOnce checks rules treasury-5, treasury-8, wallet-11, wallet-18 and wallet-21 together.
+// Batches, cancellations, pauses, spikes, thefts from retired keys and reorganizations that mine any old attempt never
+// pay anyone twice or leave anything stuck. While all members are paused, nothing is signed for a new payee.
 func TestRandomEmergenciesPayAtMostOnce(t *testing.T) {
 	for seed := range uint64(level.Pick(1, 4, 60)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// prepareList validates a payout list (spec T1).
+// prepareList validates a payout list (spec treasury-1).
 func (m *Module) prepareList(motion module.Motion, proposal *decodedProposal) (effect, error) {
 	if err := m.checkPayoutID(proposal); err != nil {
 		return nil, err

@@ -19,7 +19,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestApprovedListIsPaid checks rules T1 and T12 by following one payout from start to finish, with real signatures.
+// TestApprovedListIsPaid checks rules treasury-1 and treasury-12 by following one payout from start to finish, with
+// real signatures.
 func TestApprovedListIsPaid(t *testing.T) {
 	var asked policy.Spend
 	w := newWorld(t, options{verifyScripts: true, validate: func(question policy.Validate) policy.Vote {
@@ -70,7 +71,8 @@ func TestApprovedListIsPaid(t *testing.T) {
 	}
 }
 
-// TestPayoutIDIsPaidOnce checks rule T1: in every state, a repeated proposal reports whether it had the same list.
+// TestPayoutIDIsPaidOnce checks rule treasury-1: in every state, a repeated proposal reports whether it had the same
+// list.
 func TestPayoutIDIsPaidOnce(t *testing.T) {
 	w := newWorld(t, options{})
 	l := list("a", 50_000)
@@ -97,7 +99,7 @@ func TestPayoutIDIsPaidOnce(t *testing.T) {
 	w.wantRefusal(proposal(unnamed), treasury.ErrDuplicate)
 }
 
-// TestListsThatCannotBePaidAreRefused checks rule T1: such a list never enters the queue.
+// TestListsThatCannotBePaidAreRefused checks rule treasury-1: such a list never enters the queue.
 func TestListsThatCannotBePaidAreRefused(t *testing.T) {
 	w := newWorld(t, options{})
 	w.mine(3)
@@ -139,7 +141,7 @@ func TestListsThatCannotBePaidAreRefused(t *testing.T) {
 }
 
 // TestChangeAddressesAreRefusedAfterARotation checks that members agree on the new key's change addresses, whether or
-// not they've restarted since caching the old key's. Disagreeing would fork the state (spec T1).
+// not they've restarted since caching the old key's. Disagreeing would fork the state (spec treasury-1).
 func TestChangeAddressesAreRefusedAfterARotation(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	toChange := func(index uint32) bitcoin.PayoutList {
@@ -158,7 +160,7 @@ func TestChangeAddressesAreRefusedAfterARotation(t *testing.T) {
 	w.pay(toOldChange)
 }
 
-// TestPayoutToAnOwnAddressIsPostedBothWays checks rule T1: one user of a service can pay another.
+// TestPayoutToAnOwnAddressIsPostedBothWays checks rule treasury-1: one user of a service can pay another.
 func TestPayoutToAnOwnAddressIsPostedBothWays(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc)
@@ -174,7 +176,7 @@ func TestPayoutToAnOwnAddressIsPostedBothWays(t *testing.T) {
 	}
 }
 
-// TestPayoutBeginsOnlyWhenAllOfItIsCovered checks rule T2: it waits for funds without blocking other payouts.
+// TestPayoutBeginsOnlyWhenAllOfItIsCovered checks rule treasury-2: it waits for funds without blocking other payouts.
 func TestPayoutBeginsOnlyWhenAllOfItIsCovered(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(3_000_000)
@@ -189,8 +191,8 @@ func TestPayoutBeginsOnlyWhenAllOfItIsCovered(t *testing.T) {
 	w.wantPaid(large)
 }
 
-// TestBegunPayoutKeepsItsFunds checks rule T2: an older payout doesn't take UTXOs that are needed by one that has
-// already started.
+// TestBegunPayoutKeepsItsFunds checks rule treasury-2: an older payout doesn't take UTXOs that are needed by one that
+// has already started.
 func TestBegunPayoutKeepsItsFunds(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(10_000_000)
@@ -203,7 +205,7 @@ func TestBegunPayoutKeepsItsFunds(t *testing.T) {
 	w.wantWait("older", treasury.WaitFunds, "")
 }
 
-// TestSmallPayoutWaitsForLowerFeesOrABatch checks rule T2: the fee is at most half of the amount.
+// TestSmallPayoutWaitsForLowerFeesOrABatch checks rule treasury-2: the fee is at most half of the amount.
 func TestSmallPayoutWaitsForLowerFeesOrABatch(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(repeat(btc, 4)...)
@@ -221,7 +223,8 @@ func TestSmallPayoutWaitsForLowerFeesOrABatch(t *testing.T) {
 	w.wantPaid(tiny)
 }
 
-// TestQueuedPayoutsShareAPaymentAndKeepTheirOrder checks rule T3: nothing overtakes a payout that waits for change.
+// TestQueuedPayoutsShareAPaymentAndKeepTheirOrder checks rule treasury-3: nothing overtakes a payout that waits for
+// change.
 func TestQueuedPayoutsShareAPaymentAndKeepTheirOrder(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, 1_000_000)
@@ -241,8 +244,8 @@ func TestQueuedPayoutsShareAPaymentAndKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// TestLargestListIsPaidInParts checks rule T3: a single UTXO funds a list that takes many transactions, and each row is
-// paid once.
+// TestLargestListIsPaidInParts checks rule treasury-3: a single UTXO funds a list that takes many transactions, and
+// each row is paid once.
 func TestLargestListIsPaidInParts(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, options{})
@@ -262,7 +265,8 @@ func TestLargestListIsPaidInParts(t *testing.T) {
 	t.Logf("%d rows were paid by %d transactions in %d blocks", len(l.Payees), len(parts), blocks)
 }
 
-// TestRestEmptiesTheTreasury checks rule T3: a payout of "the rest" waits for other payments, then spends every UTXO.
+// TestRestEmptiesTheTreasury checks rule treasury-3: a payout of "the rest" waits for other payments, then spends every
+// UTXO.
 func TestRestEmptiesTheTreasury(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	w.fund(btc, btc/2, btc/4)
@@ -299,7 +303,7 @@ func TestRestEmptiesTheTreasury(t *testing.T) {
 }
 
 // TestRestIsPaidAfterTheFixedRows checks that the rest doesn't take the funds of earlier rows, even if those are too
-// small to be worth a transaction on their own (spec T2, T3).
+// small to be worth a transaction on their own (spec treasury-2, treasury-3).
 func TestRestIsPaidAfterTheFixedRows(t *testing.T) {
 	for _, amount := range []bitcoin.Sat{300, btc / 2} {
 		w := newWorld(t, options{founders: 2})
@@ -312,7 +316,7 @@ func TestRestIsPaidAfterTheFixedRows(t *testing.T) {
 	}
 }
 
-// TestOlderKeysAreSpentFirstAndChangeIsSplit checks rule T4.
+// TestOlderKeysAreSpentFirstAndChangeIsSplit checks rule treasury-4.
 func TestOlderKeysAreSpentFirstAndChangeIsSplit(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true, validate: always(policy.RetryLater)})
 	old := w.fund(btc / 2)
@@ -344,7 +348,7 @@ func currentKey(w *world) (bitcoin.PublicKey, error) {
 	return key.PublicKey(), nil
 }
 
-// TestBumpTakesChangeAndThenFurtherUTXOs checks rule T4: rising fees don't change any payee's amount.
+// TestBumpTakesChangeAndThenFurtherUTXOs checks rule treasury-4: rising fees don't change any payee's amount.
 func TestBumpTakesChangeAndThenFurtherUTXOs(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	w.fund(100_400)
@@ -364,7 +368,8 @@ func TestBumpTakesChangeAndThenFurtherUTXOs(t *testing.T) {
 	}
 }
 
-// TestAnyOldAttemptPaysOnce checks rule T5: a member that withholds signatures can only choose which attempt confirms.
+// TestAnyOldAttemptPaysOnce checks rule treasury-5: a member that withholds signatures can only choose which attempt
+// confirms.
 func TestAnyOldAttemptPaysOnce(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, btc)
@@ -394,7 +399,7 @@ func TestAnyOldAttemptPaysOnce(t *testing.T) {
 	w.wantPaid(l)
 }
 
-// TestRowsReturnOnlyWhenTheirPaymentIsDead checks rule T5: a double-spent deposit only delays a payout.
+// TestRowsReturnOnlyWhenTheirPaymentIsDead checks rule treasury-5: a double-spent deposit only delays a payout.
 func TestRowsReturnOnlyWhenTheirPaymentIsDead(t *testing.T) {
 	w := newWorld(t, options{})
 	deposit := w.fund(btc)
@@ -417,7 +422,7 @@ func TestRowsReturnOnlyWhenTheirPaymentIsDead(t *testing.T) {
 	}
 }
 
-// TestPaymentIsRebuiltWithoutALostInput checks rule T4.
+// TestPaymentIsRebuiltWithoutALostInput checks rule treasury-4.
 func TestPaymentIsRebuiltWithoutALostInput(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, btc/2, btc/4)
@@ -434,8 +439,8 @@ func TestPaymentIsRebuiltWithoutALostInput(t *testing.T) {
 	}
 }
 
-// TestNothingBeginsAfterAnUnrecognizedSpend checks rule T12: the queue reports why it's stalled, and payouts can still
-// be canceled.
+// TestNothingBeginsAfterAnUnrecognizedSpend checks rule treasury-12: the queue reports why it's stalled, and payouts
+// can still be canceled.
 func TestNothingBeginsAfterAnUnrecognizedSpend(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, btc)
@@ -445,7 +450,7 @@ func TestNothingBeginsAfterAnUnrecognizedSpend(t *testing.T) {
 	w.wantWait("a", wallet.WaitUnrecognizedSpend, "resume")
 }
 
-// TestRefusedListIsNotPaidWhenTheLimitIsLifted checks rule V2 with real payouts.
+// TestRefusedListIsNotPaidWhenTheLimitIsLifted checks rule policy-2 with real payouts.
 func TestRefusedListIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 	w := newWorld(t, options{limits: policy.Limits{Payee: 60_000}, validate: always(policy.Approve)})
 	w.fund(btc)
@@ -470,7 +475,8 @@ func TestRefusedListIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 	w.wantUnpaid(whole)
 }
 
-// TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock checks rule V3 with real payouts, and the wait of rule T12.
+// TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock checks rule policy-3 with real payouts, and the wait of rule
+// treasury-12.
 func TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock(t *testing.T) {
 	w := newWorld(t, options{limits: policy.Limits{Daily: 1_000_000}, validate: always(policy.Approve)})
 	w.Members[0].Open(treasury.Name, proposal(list("first", 600_000)))
@@ -493,7 +499,7 @@ func TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock(t *testing.T) {
 	w.wantState("second", treasury.Paying)
 }
 
-// TestBalanceDividesUpAllUTXOs checks rule T12.
+// TestBalanceDividesUpAllUTXOs checks rule treasury-12.
 func TestBalanceDividesUpAllUTXOs(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, 1_000_000)
@@ -516,7 +522,7 @@ func TestBalanceDividesUpAllUTXOs(t *testing.T) {
 	}
 }
 
-// TestDustAtAnOlderKeyDoesNotPreventBatches checks rule T4: anyone can pay an old address.
+// TestDustAtAnOlderKeyDoesNotPreventBatches checks rule treasury-4: anyone can pay an old address.
 func TestDustAtAnOlderKeyDoesNotPreventBatches(t *testing.T) {
 	for _, dust := range []bitcoin.Sat{330, 600} {
 		w := newWorld(t, options{validate: always(policy.RetryLater)})
@@ -535,8 +541,8 @@ func TestDustAtAnOlderKeyDoesNotPreventBatches(t *testing.T) {
 	}
 }
 
-// TestBumpDoesNotTieUpTheLargestUTXO checks rules T4 and T12: if an earlier attempt confirms, the UTXO that a bump has
-// added stays reserved for 100 blocks.
+// TestBumpDoesNotTieUpTheLargestUTXO checks rules treasury-4 and treasury-12: if an earlier attempt confirms, the UTXO
+// that a bump has added stays reserved for 100 blocks.
 func TestBumpDoesNotTieUpTheLargestUTXO(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(50_300)

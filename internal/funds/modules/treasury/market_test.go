@@ -49,8 +49,8 @@ func risingFees() (fees []market.Fees) {
 	return fees
 }
 
-// TestPayoutsInRecordedMarkets checks rule W13. A real estimate stays high long after a spike, so a payout must not
-// wait for it and then pay it. The last row is the price of waiting, which docs/operations/wallet.md quotes.
+// TestPayoutsInRecordedMarkets checks rule wallet-13. A real estimate stays high long after a spike, so a payout must
+// not wait for it and then pay it. The last row is the price of waiting, which docs/operations/wallet.md quotes.
 func TestPayoutsInRecordedMarkets(t *testing.T) {
 	level.Need(t, level.CI)
 	const (
@@ -134,8 +134,8 @@ func TestEstimateCountsEveryOutputOfChange(t *testing.T) {
 	}
 }
 
-// TestForecastsComeTrue checks rules W13 and W20: while the estimate stays the same, a payout pays the estimated fee,
-// and is bumped if and only if its status said it would be.
+// TestForecastsComeTrue checks rules wallet-13 and wallet-20: while the estimate stays the same, a payout pays the
+// estimated fee, and is bumped if and only if its status said it would be.
 func TestForecastsComeTrue(t *testing.T) {
 	for _, c := range []struct {
 		name   string

@@ -73,7 +73,7 @@ type state struct {
 	plannedFor conditions
 
 	// blocker is the number of the first queued payout that's waiting for an earlier payment to confirm, or 0. Payouts
-	// behind it wait too, or they could keep taking the UTXOs it needs (spec T3).
+	// behind it wait too, or they could keep taking the UTXOs it needs (spec treasury-3).
 	blocker uint64
 
 	sweep sweepState

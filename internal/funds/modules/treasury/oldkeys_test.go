@@ -29,8 +29,8 @@ func (w *world) replaceOldest() {
 	w.step(2)
 }
 
-// TestOldKeyCannotMintCredit checks rules K8 and W10. Former members pay their own address as a customer, take the
-// payment back, and withdraw what the application has credited.
+// TestOldKeyCannotMintCredit checks rules keys-8 and wallet-10. Former members pay their own address as a customer,
+// take the payment back, and withdraw what the application has credited.
 func TestOldKeyCannotMintCredit(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, options{})
@@ -57,7 +57,7 @@ func TestOldKeyCannotMintCredit(t *testing.T) {
 	}
 }
 
-// TestOldKeyStillPaysAfterRotations checks rule K8: nobody has left, and the sweep waits.
+// TestOldKeyStillPaysAfterRotations checks rule keys-8: nobody has left, and the sweep waits.
 func TestOldKeyStillPaysAfterRotations(t *testing.T) {
 	w := newWorld(t, options{validate: always(policy.RetryLater)})
 	w.fund(btc)
@@ -70,8 +70,8 @@ func TestOldKeyStillPaysAfterRotations(t *testing.T) {
 	w.wantPaid(wages)
 }
 
-// TestOldKeyPaysNobodyTwice checks rule W10: a transaction that the log has lost makes a payment from the key that was
-// current before a membership change.
+// TestOldKeyPaysNobodyTwice checks rule wallet-10: a transaction that the log has lost makes a payment from the key
+// that was current before a membership change.
 func TestOldKeyPaysNobodyTwice(t *testing.T) {
 	for _, rotations := range []int{1, 3} {
 		t.Run(fmt.Sprint(rotations), func(t *testing.T) {
@@ -91,7 +91,7 @@ func TestOldKeyPaysNobodyTwice(t *testing.T) {
 	}
 }
 
-// TestOldKeyWithAStuckSweepIsReported checks rule V2. One operator rejects a sweep, and one member never votes.
+// TestOldKeyWithAStuckSweepIsReported checks rule policy-2. One operator rejects a sweep, and one member never votes.
 func TestOldKeyWithAStuckSweepIsReported(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, options{})
@@ -110,7 +110,7 @@ func TestOldKeyWithAStuckSweepIsReported(t *testing.T) {
 	w.wantReported(policy.WaitRefused, false)
 }
 
-// TestOldKeyStaysAfterAnObjection checks rule V4: neither time nor new members undo an objection.
+// TestOldKeyStaysAfterAnObjection checks rule policy-4: neither time nor new members undo an objection.
 func TestOldKeyStaysAfterAnObjection(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, options{})
@@ -132,7 +132,7 @@ func TestOldKeyStaysAfterAnObjection(t *testing.T) {
 	}
 }
 
-// TestOldKeyAnswersARetry checks rule T9: a request ID identifies one address, even across a membership change.
+// TestOldKeyAnswersARetry checks rule treasury-9: a request ID identifies one address, even across a membership change.
 func TestOldKeyAnswersARetry(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	first := must.Get(w.reserve(w.Members[0]))
@@ -144,8 +144,8 @@ func TestOldKeyAnswersARetry(t *testing.T) {
 	}
 }
 
-// TestOldKeyIsNotUsedForLaterInvoices checks rule T9. A faulty member reserves the ID of a future invoice, so that its
-// payer gets an address of a key that former members hold by then.
+// TestOldKeyIsNotUsedForLaterInvoices checks rule treasury-9. A faulty member reserves the ID of a future invoice, so
+// that its payer gets an address of a key that former members hold by then.
 func TestOldKeyIsNotUsedForLaterInvoices(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	mallory, shop := w.Members[0], w.Members[1]
@@ -159,7 +159,7 @@ func TestOldKeyIsNotUsedForLaterInvoices(t *testing.T) {
 	}
 }
 
-// TestOldKeyIsSweptDespiteDust checks rule T11 for a treasury of small deposits.
+// TestOldKeyIsSweptDespiteDust checks rule treasury-11 for a treasury of small deposits.
 func TestOldKeyIsSweptDespiteDust(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, options{limits: policy.Limits{Spend: btc / 100}})
@@ -178,7 +178,7 @@ func TestOldKeyIsSweptDespiteDust(t *testing.T) {
 	}
 }
 
-// TestOldKeysRetireTogether checks rule K8: one vote ends a committee's power over every key it has held.
+// TestOldKeysRetireTogether checks rule keys-8: one vote ends a committee's power over every key it has held.
 func TestOldKeysRetireTogether(t *testing.T) {
 	w, oldest := rotatedWorld(t, options{})
 	w.Rotate()
@@ -190,7 +190,7 @@ func TestOldKeysRetireTogether(t *testing.T) {
 	w.wantPaid(wages)
 }
 
-// TestNewerKeyOutlastsARetirement checks rules K8 and W10 at the boundary.
+// TestNewerKeyOutlastsARetirement checks rules keys-8 and wallet-10 at the boundary.
 func TestNewerKeyOutlastsARetirement(t *testing.T) {
 	w, _ := rotatedWorld(t, options{})
 	second := w.script(bitcoin.Receive, 0)
@@ -203,8 +203,8 @@ func TestNewerKeyOutlastsARetirement(t *testing.T) {
 	}
 }
 
-// TestDepositToARetiredKeyHasItsOwnKind checks rule W18 for an address that nobody has reserved. A reversal must have
-// the kind of its deposit, or a program that selects rows by kind would see only one of them.
+// TestDepositToARetiredKeyHasItsOwnKind checks rule wallet-18 for an address that nobody has reserved. A reversal must
+// have the kind of its deposit, or a program that selects rows by kind would see only one of them.
 func TestDepositToARetiredKeyHasItsOwnKind(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	old := w.script(bitcoin.Receive, 3)
@@ -239,7 +239,7 @@ func TestDepositToARetiredKeyHasItsOwnKind(t *testing.T) {
 	}
 }
 
-// TestUnrecognizedSpendNamesItsNewestKey checks rule W10. An older key would wrongly point to former members.
+// TestUnrecognizedSpendNamesItsNewestKey checks rule wallet-10. An older key would wrongly point to former members.
 func TestUnrecognizedSpendNamesItsNewestKey(t *testing.T) {
 	w, old := rotatedWorld(t, options{})
 	dust := w.fundAt(old, 330, 330, 330).TxHash()

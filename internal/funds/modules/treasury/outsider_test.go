@@ -40,7 +40,7 @@ func rotatedWorld(t *testing.T, o options) (w *world, old []byte) {
 	return w, old
 }
 
-// TestRetiringEndsThePowerOfFormerMembers checks rules K8, W10 and T4. The bait isn't swept away.
+// TestRetiringEndsThePowerOfFormerMembers checks rules keys-8, wallet-10 and treasury-4. The bait isn't swept away.
 func TestRetiringEndsThePowerOfFormerMembers(t *testing.T) {
 	w, old := rotatedWorld(t, options{validate: always(policy.RetryLater)})
 	baits := w.fundAt(old, 500, 5*btc).TxHash()
@@ -58,8 +58,8 @@ func TestRetiringEndsThePowerOfFormerMembers(t *testing.T) {
 	w.wantPaid(second)
 }
 
-// TestNoPayoutWaitsForASweepOfARetiredKey checks rules T3 and T11: each key has its own sweep, which former members may
-// keep from confirming.
+// TestNoPayoutWaitsForASweepOfARetiredKey checks rules treasury-3 and treasury-11: each key has its own sweep, which
+// former members may keep from confirming.
 func TestNoPayoutWaitsForASweepOfARetiredKey(t *testing.T) {
 	w, old := rotatedWorld(t, options{})
 	second := w.script(bitcoin.Receive, 0)
@@ -76,7 +76,8 @@ func TestNoPayoutWaitsForASweepOfARetiredKey(t *testing.T) {
 	w.stepUntilConfirmed("large", 2)
 }
 
-// TestRetirementWithdrawsASweepOfSeveralKeys checks rule T11, wherever the retired key's UTXO appears in the proposal.
+// TestRetirementWithdrawsASweepOfSeveralKeys checks rule treasury-11, wherever the retired key's UTXO appears in the
+// proposal.
 func TestRetirementWithdrawsASweepOfSeveralKeys(t *testing.T) {
 	level.Need(t, level.CI)
 	const most = treasury.MaxInputs
@@ -94,7 +95,7 @@ func TestRetirementWithdrawsASweepOfSeveralKeys(t *testing.T) {
 	}
 }
 
-// TestRetirementDuringASpikeLosesNothing checks rule C10.
+// TestRetirementDuringASpikeLosesNothing checks rule chain-10.
 func TestRetirementDuringASpikeLosesNothing(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(repeat(100_000, 10)...)
@@ -109,7 +110,7 @@ func TestRetirementDuringASpikeLosesNothing(t *testing.T) {
 	}
 }
 
-// TestStuckSweepDoesNotDelayTheRest checks rule T3.
+// TestStuckSweepDoesNotDelayTheRest checks rule treasury-3.
 func TestStuckSweepDoesNotDelayTheRest(t *testing.T) {
 	w, old := rotatedWorld(t, options{})
 	w.fundAt(old, 1200)
@@ -118,7 +119,7 @@ func TestStuckSweepDoesNotDelayTheRest(t *testing.T) {
 	w.stepUntilConfirmed("all", 1)
 }
 
-// TestRestWaitsForAValuableSweep checks rule T3.
+// TestRestWaitsForAValuableSweep checks rule treasury-3.
 func TestRestWaitsForAValuableSweep(t *testing.T) {
 	w, old := rotatedWorld(t, options{})
 	w.fundAt(old, btc/100)
@@ -130,7 +131,8 @@ func TestRestWaitsForAValuableSweep(t *testing.T) {
 	}
 }
 
-// TestSmallUTXOsDoNotDelayTheRest checks rule T3, for UTXOs that are not worth a sweep and for a negligible sum.
+// TestSmallUTXOsDoNotDelayTheRest checks rule treasury-3, for UTXOs that are not worth a sweep and for a negligible
+// sum.
 func TestSmallUTXOsDoNotDelayTheRest(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, small := range [][]bitcoin.Sat{repeat(chainstate.DustLimit, 600), repeat(2000, 160)} {
@@ -144,7 +146,7 @@ func TestSmallUTXOsDoNotDelayTheRest(t *testing.T) {
 	}
 }
 
-// TestStuckSweepsLeaveRoomForOtherPayments checks rule T11.
+// TestStuckSweepsLeaveRoomForOtherPayments checks rule treasury-11.
 func TestStuckSweepsLeaveRoomForOtherPayments(t *testing.T) {
 	w, old := rotatedWorld(t, options{})
 	w.Unchecked, w.Members[0].RefusesToSign = true, true
@@ -157,7 +159,7 @@ func TestStuckSweepsLeaveRoomForOtherPayments(t *testing.T) {
 	}
 }
 
-// TestDustIsConsolidatedWhenFeesAreLow checks rules C8 and T11, at a current and at a retired key.
+// TestDustIsConsolidatedWhenFeesAreLow checks rules chain-8 and treasury-11, at a current and at a retired key.
 func TestDustIsConsolidatedWhenFeesAreLow(t *testing.T) {
 	level.Need(t, level.CI)
 	w, old := rotatedWorld(t, options{})
@@ -176,7 +178,7 @@ func TestDustIsConsolidatedWhenFeesAreLow(t *testing.T) {
 	}
 }
 
-// TestNoPayoutPaysARetiredKey checks rule T1: former members could take the funds.
+// TestNoPayoutPaysARetiredKey checks rule treasury-1: former members could take the funds.
 func TestNoPayoutPaysARetiredKey(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	var scripts [][]byte

@@ -37,7 +37,7 @@ func (m *Module) markChanged(p wallet.Payment) {
 	}
 }
 
-// Ended updates the payouts of an ended payment (spec T5). If the payment settled, the confirmed attempt's note
+// Ended updates the payouts of an ended payment (spec treasury-5). If the payment settled, the confirmed attempt's note
 // determines which rows were paid.
 func (o owner) Ended(_ module.Env, payment wallet.Payment) {
 	for _, number := range payoutsOf(payment) {

@@ -10,7 +10,7 @@ import (
 
 // A payout is the record of an accepted list. It's immutable once it's in the payoutStore; see clone.
 //
-// Each row appears at most once across queued and parts, which guarantees that it isn't paid twice (spec T5).
+// Each row appears at most once across queued and parts, which guarantees that it isn't paid twice (spec treasury-5).
 type payout struct {
 	// See Payout for these fields.
 	number   uint64

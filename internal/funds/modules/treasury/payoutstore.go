@@ -15,7 +15,7 @@ import (
 // volume.
 const volumeSize = 448 << 10
 
-// A payoutStore contains every payout ever accepted (spec T6).
+// A payoutStore contains every payout ever accepted (spec treasury-6).
 //
 // The snapshot lists the hash of every blob and is itself hashed after every entry. A blobmap keeps its blobs small to
 // make updates cheap, so it would need one hash for every few dozen payouts. Instead, final records are moved into

@@ -22,7 +22,7 @@ const maxUTXOsPerKey = 2 * MaxInputs
 type funds struct {
 	rate bitcoin.SatPerKWU
 
-	// utxos contains each key's largest spendable UTXOs, in spending order (spec T4).
+	// utxos contains each key's largest spendable UTXOs, in spending order (spec treasury-4).
 	utxos []chainstate.Output
 
 	// count and value are totals over all spendable UTXOs.
@@ -93,7 +93,7 @@ const (
 	utxosBusy                  // pending change must confirm first, and later payouts wait too
 )
 
-// isWorthFee reports whether fee is at most half of amount (spec T2).
+// isWorthFee reports whether fee is at most half of amount (spec treasury-2).
 func isWorthFee(amount, fee bitcoin.Sat) bool { return fee <= amount/2 }
 
 // standaloneWeight returns the weight of a transaction with the given outputs, one input and one change output.
@@ -118,7 +118,7 @@ func (f *funds) missing(amount bitcoin.Sat, outputs bitcoin.Weight) bitcoin.Sat 
 	return amount + f.rate.Fee(weight) - f.value - f.pending.value
 }
 
-// neededToBegin returns the amount and output weight that the funds must cover before p can begin (spec T2). A
+// neededToBegin returns the amount and output weight that the funds must cover before p can begin (spec treasury-2). A
 // remaining-balance row counts as the dust limit plus a separate transaction.
 func neededToBegin(p *payout) (bitcoin.Sat, bitcoin.Weight) {
 	if p.hasRest {
@@ -145,7 +145,7 @@ func (f *funds) admit(p *payout, before selection) obstacle {
 }
 
 // fitPayees returns how many of payees fit in a transaction that isn't shared with other payouts, along with the UTXOs
-// it would spend (spec T3).
+// it would spend (spec treasury-3).
 func (f *funds) fitPayees(payees []bitcoin.Payee) (int, []chainstate.Output, obstacle) {
 	utxos := f.utxos
 	s, count, stop := selection{}.add(payees, utxos, f.rate)
@@ -185,7 +185,7 @@ func (f *funds) restNeedsSweep() bool {
 	return f.value-value(f.restInputs()) > f.value/negligible && isWorthSweeping(firstInputs(left), f.rate)
 }
 
-// admitRest returns the reason a remaining-balance row can't be paid yet (spec T3).
+// admitRest returns the reason a remaining-balance row can't be paid yet (spec treasury-3).
 func (f *funds) admitRest() obstacle {
 	switch {
 	case f.restMissing() > 0:
@@ -202,7 +202,7 @@ func (f *funds) admitRest() obstacle {
 
 // restFunds returns the funds available to a remaining-balance row. During a fee spike, f omits small UTXOs that cost
 // more to spend than they're worth. But the payment will wait for fees to fall rather than pay the spike rate, so we
-// evaluate the UTXOs at the baseline rate to avoid leaving them behind needlessly (spec T3).
+// evaluate the UTXOs at the baseline rate to avoid leaving them behind needlessly (spec treasury-3).
 func (m *Module) restFunds(f *funds) *funds {
 	if m.wallet.IsSpike() && f.admitRest() == noObstacle {
 		return m.fundsAt(min(f.rate, m.wallet.BaselineRate()), maxUTXOsPerKey)
@@ -210,7 +210,7 @@ func (m *Module) restFunds(f *funds) *funds {
 	return f
 }
 
-// Estimate returns the fee that list would pay right now (spec W13), and how far the treasury would fall short of
+// Estimate returns the fee that list would pay right now (spec wallet-13), and how far the treasury would fall short of
 // covering list after paying all queued rows. The fee assumes a single transaction with change.
 func (m *Module) Estimate(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
 	return m.Estimator()(list)

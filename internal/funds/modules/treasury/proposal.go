@@ -17,10 +17,10 @@ type Action uint8
 
 // Members can propose any action except Sweep.
 const (
-	PayList Action = iota + 1 // queue a payout list (spec T1)
-	Cancel                    // cancel as much of a payout as possible (spec T8)
-	Watch                     // raise the address limits (spec T10)
-	Sweep                     // move UTXOs to the current key; system proposals only (spec T11)
+	PayList Action = iota + 1 // queue a payout list (spec treasury-1)
+	Cancel                    // cancel as much of a payout as possible (spec treasury-8)
+	Watch                     // raise the address limits (spec treasury-10)
+	Sweep                     // move UTXOs to the current key; system proposals only (spec treasury-11)
 )
 
 // A Proposal is the body of a treasury proposal.

@@ -12,7 +12,7 @@ const fewUTXOs = 4
 // terms applies to every treasury payment.
 var terms = wallet.Terms{Owner: Name}
 
-// A pass is a single iteration over the queued payouts that starts payments for them (spec T3).
+// A pass is a single iteration over the queued payouts that starts payments for them (spec treasury-3).
 type pass struct {
 	m     *Module
 	env   module.Env

@@ -32,7 +32,7 @@ func (w *world) spendOnwards(l bitcoin.PayoutList, fee bitcoin.Sat) {
 	}
 }
 
-// TestCancellationOutbidsAnOrdinaryChild checks rule W16: the cancellation wins the very next block.
+// TestCancellationOutbidsAnOrdinaryChild checks rule wallet-16: the cancellation wins the very next block.
 func TestCancellationOutbidsAnOrdinaryChild(t *testing.T) {
 	const childSize = 154 // one input and two outputs
 	for _, c := range []struct {
@@ -59,8 +59,8 @@ func TestCancellationOutbidsAnOrdinaryChild(t *testing.T) {
 	}
 }
 
-// TestRefusedCancellationAdvisesABumpThatWins checks rules W5 and W20, during a pause. The cancellation of the large
-// payout has a rate above fee_max from the start, because it must outbid the payout's whole fee.
+// TestRefusedCancellationAdvisesABumpThatWins checks rules wallet-5 and wallet-20, during a pause. The cancellation of
+// the large payout has a rate above fee_max from the start, because it must outbid the payout's whole fee.
 func TestRefusedCancellationAdvisesABumpThatWins(t *testing.T) {
 	advice := regexp.MustCompile(`bump payment 1 to (\d+) sat/vB`)
 	for _, rows := range []int{1, 200} {
@@ -89,7 +89,7 @@ func TestRefusedCancellationAdvisesABumpThatWins(t *testing.T) {
 	}
 }
 
-// TestCancellationDropsInputsOnlyIfFeesHaveRisen checks rule T4, after a pause longer than SpikeBlocks.
+// TestCancellationDropsInputsOnlyIfFeesHaveRisen checks rule treasury-4, after a pause longer than SpikeBlocks.
 func TestCancellationDropsInputsOnlyIfFeesHaveRisen(t *testing.T) {
 	for rate, want := range map[int64]int{30: 6, 400: 1} {
 		w := steadyAt(t, perVByte(20), options{}, repeat(btc, 6)...)

@@ -19,7 +19,7 @@ const (
 	MaxUnpaid = 1_000_000
 )
 
-// A Quota limits how many addresses members can reserve (spec T10).
+// A Quota limits how many addresses members can reserve (spec treasury-10).
 type Quota struct {
 	// GapLimit is the minimum number of addresses watched past the reserved ones. With n members, each can reserve
 	// GapLimit/n addresses per block. The initial value comes from the charter (chainstate.Params.GapLimit), and the
@@ -57,7 +57,7 @@ func (m *Module) QuotaUsed(member module.MemberID) (inBlock, unpaid uint32) {
 	return 0, 0
 }
 
-// A quotaUse tracks how much of its quota a member has used (spec T10).
+// A quotaUse tracks how much of its quota a member has used (spec treasury-10).
 type quotaUse struct {
 	member module.MemberID
 
@@ -71,7 +71,7 @@ func (m *Module) findQuotaUse(member module.MemberID) (int, bool) {
 	})
 }
 
-// Apply executes the module's only direct operation, which reserves an address (spec T9).
+// Apply executes the module's only direct operation, which reserves an address (spec treasury-9).
 func (m *Module) Apply(env module.Env, from module.MemberID, directOp []byte) error {
 	var r reservation
 	if !codec.Read(directOp, r.layout) {
@@ -152,7 +152,7 @@ func (m *Module) nextAddress() (Address, error) {
 	}, nil
 }
 
-// prepareWatch validates a proposal to raise the address limits (spec T10).
+// prepareWatch validates a proposal to raise the address limits (spec treasury-10).
 func (m *Module) prepareWatch(quota Quota) (effect, error) {
 	if quota == m.quota || quota.GapLimit < m.quota.GapLimit || quota.Unpaid < m.quota.Unpaid {
 		err := fmt.Errorf("%w: the gap limit is %d and the unpaid address limit is %d; they can only be raised",
@@ -171,7 +171,7 @@ func (m *Module) prepareWatch(quota Quota) (effect, error) {
 }
 
 // watchAddresses keeps the watched range ahead of the reserved addresses. It only runs after a block or a decision,
-// because changing the watched scripts invalidates the members' votes for the next block (spec R7).
+// because changing the watched scripts invalidates the members' votes for the next block (spec replica-7).
 //
 // The range grows in large steps. A federation that's catching up votes on many blocks at once, and has to refilter and
 // revote on the remaining ones whenever the range changes. With small steps, a member that keeps reserving addresses

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// These tests cover resuming after an unrecognized spend (rule W10).
+// These tests cover resuming after an unrecognized spend (rule wallet-10).
 
 // stealDeposit pays script and mines an unrecognized spend of that payment.
 func (w *world) stealDeposit(script []byte) {

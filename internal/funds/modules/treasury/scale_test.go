@@ -25,7 +25,7 @@ func (w *world) payMany(name string, count int) {
 	})
 }
 
-// TestPaidPayoutIDsAreKeptForever checks rule T6: neither later payouts nor new members cause a payout ID to be
+// TestPaidPayoutIDsAreKeptForever checks rule treasury-6: neither later payouts nor new members cause a payout ID to be
 // forgotten.
 func TestPaidPayoutIDsAreKeptForever(t *testing.T) {
 	level.Need(t, level.CI)
@@ -66,7 +66,7 @@ func TestPaidPayoutIDsAreKeptForever(t *testing.T) {
 	}
 }
 
-// TestUnsettledPayoutsDoNotBlockNewOnes checks rules T6 and T12: there is no silent limit.
+// TestUnsettledPayoutsDoNotBlockNewOnes checks rules treasury-6 and treasury-12: there is no silent limit.
 func TestUnsettledPayoutsDoNotBlockNewOnes(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, options{founders: 2})
@@ -85,7 +85,7 @@ func TestUnsettledPayoutsDoNotBlockNewOnes(t *testing.T) {
 	w.wantPaid(next)
 }
 
-// TestLimitOfUnconfirmedPaymentsIsNamed checks rule T12.
+// TestLimitOfUnconfirmedPaymentsIsNamed checks rule treasury-12.
 func TestLimitOfUnconfirmedPaymentsIsNamed(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, options{founders: 2})
@@ -106,7 +106,8 @@ func TestLimitOfUnconfirmedPaymentsIsNamed(t *testing.T) {
 	w.stepUntilConfirmed(last, 2)
 }
 
-// TestWaitingPayoutDoesNotReadAllDust checks rules C8 and T2. It counts allocated bytes, because timings are noisy.
+// TestWaitingPayoutDoesNotReadAllDust checks rules chain-8 and treasury-2. It counts allocated bytes, because timings
+// are noisy.
 func TestWaitingPayoutDoesNotReadAllDust(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.Unchecked = true

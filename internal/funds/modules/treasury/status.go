@@ -55,7 +55,7 @@ type Payout struct {
 	Amount, Queued bitcoin.Sat
 
 	// CancelApproved is set once the members approve a Cancel proposal for this payout. Rows whose payment had already
-	// begun may still be paid (spec T8).
+	// begun may still be paid (spec treasury-8).
 	CancelApproved bool
 
 	// Cancellation reports whether the cancellation worked. It's final once State is.

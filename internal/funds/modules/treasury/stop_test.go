@@ -27,9 +27,9 @@ const (
 	inBlock
 )
 
-// TestEveryWayToStopAPaymentHolds checks rules T8, T11, V1, W11, W16 and W21 together. It combines operator actions,
-// payment kinds and stages. The long level runs every combination, the ci level runs all pairs of the three dimensions,
-// and the default level runs the emergency procedure.
+// TestEveryWayToStopAPaymentHolds checks rules treasury-8, treasury-11, policy-1, wallet-11, wallet-16 and wallet-21
+// together. It combines operator actions, payment kinds and stages. The long level runs every combination, the ci level
+// runs all pairs of the three dimensions, and the default level runs the emergency procedure.
 func TestEveryWayToStopAPaymentHolds(t *testing.T) {
 	kinds := []struct {
 		name  string
@@ -250,8 +250,8 @@ func (w *incident) wantWrongPaid(want bool) {
 	}
 }
 
-// TestEveryOperatorLearnsThatAPauseHoldsAReplacement checks rule W16. Only the first member is missing the original's
-// signatures, and the last is silent.
+// TestEveryOperatorLearnsThatAPauseHoldsAReplacement checks rule wallet-16. Only the first member is missing the
+// original's signatures, and the last is silent.
 func TestEveryOperatorLearnsThatAPauseHoldsAReplacement(t *testing.T) {
 	w := newWorld(t, options{})
 	w.Unchecked = true

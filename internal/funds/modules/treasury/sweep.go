@@ -15,7 +15,8 @@ import (
 
 // A sweep moves UTXOs into a single output at the current key. Sweeps move funds off older keys, which former members
 // still have shares of, and consolidate small UTXOs. The module opens a sweep as a system proposal, which members
-// normally approve automatically. Once a sweep is refused or canceled, the next ones need operator approval (spec T11).
+// normally approve automatically. Once a sweep is refused or canceled, the next ones need operator approval
+// (spec treasury-11).
 
 const (
 	// ManyUTXOs is the UTXO count above which the smallest ones are consolidated.
@@ -36,7 +37,7 @@ const (
 	negligibleValue bitcoin.Sat = 100_000
 )
 
-// sweepState tracks the module's progress with sweeps (spec T11).
+// sweepState tracks the module's progress with sweeps (spec treasury-11).
 type sweepState struct {
 	// proposal is the ID of the open sweep proposal, or 0. utxos lists the UTXOs it would spend.
 	proposal module.ProposalID
@@ -45,7 +46,7 @@ type sweepState struct {
 	// isNeeded is set if the proposal was opened for a payout that needs too many inputs.
 	isNeeded bool
 
-	// needsApproval is set while sweeps need operator approval because one was refused or canceled (spec V4).
+	// needsApproval is set while sweeps need operator approval because one was refused or canceled (spec policy-4).
 	needsApproval bool
 }
 
@@ -56,8 +57,9 @@ func (s *sweepState) forgetProposal() {
 }
 
 // CheckSweeps returns an error after an unrecognized spend, or while more than a tenth of the treasury is at older
-// keys. That puts automatic membership changes on hold (spec M10). Departing members keep their shares of the older
-// keys, so after enough changes they could spend whatever is still there. CheckSweeps only reads replicated state.
+// keys. That puts automatic membership changes on hold (spec membership-10). Departing members keep their shares of the
+// older keys, so after enough changes they could spend whatever is still there. CheckSweeps only reads replicated
+// state.
 //
 // Comparing balances catches every reason a sweep can stall. Looking at the sweeps themselves would let anyone keep a
 // failed member in its seat by sending dust.

@@ -27,7 +27,7 @@ func (w *world) wantAllAtCurrentKey(count int) {
 	}
 }
 
-// TestFirstAddressIsSweptAfterManyMembershipChanges checks rules T9 and T11: addresses don't expire.
+// TestFirstAddressIsSweptAfterManyMembershipChanges checks rules treasury-9 and treasury-11: addresses don't expire.
 func TestFirstAddressIsSweptAfterManyMembershipChanges(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, options{verifyScripts: true})
@@ -52,8 +52,8 @@ func TestFirstAddressIsSweptAfterManyMembershipChanges(t *testing.T) {
 	}
 }
 
-// TestLatePaymentSurvivesALostDiskAndADeadMember checks rules T9 and T11: addresses and UTXOs aren't given up after a
-// timeout.
+// TestLatePaymentSurvivesALostDiskAndADeadMember checks rules treasury-9 and treasury-11: addresses and UTXOs aren't
+// given up after a timeout.
 func TestLatePaymentSurvivesALostDiskAndADeadMember(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	address := must.Get(w.reserve(w.Members[0]))
@@ -69,8 +69,8 @@ func TestLatePaymentSurvivesALostDiskAndADeadMember(t *testing.T) {
 	w.wantPaid(l)
 }
 
-// TestOneMemberCannotBurnFees checks rules T7 and T11: a member can neither choose UTXOs by proposing a sweep, nor get
-// a transfer approved by rule.
+// TestOneMemberCannotBurnFees checks rules treasury-7 and treasury-11: a member can neither choose UTXOs by proposing a
+// sweep, nor get a transfer approved by rule.
 func TestOneMemberCannotBurnFees(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, btc)
@@ -95,7 +95,7 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 	}
 }
 
-// TestDustIsNotSwept checks rule T11: third parties can't make the federation pay for sweeps.
+// TestDustIsNotSwept checks rule treasury-11: third parties can't make the federation pay for sweeps.
 func TestDustIsNotSwept(t *testing.T) {
 	w := newWorld(t, options{})
 	old := w.script(bitcoin.Receive, 0)
@@ -119,7 +119,8 @@ func TestDustIsNotSwept(t *testing.T) {
 	}
 }
 
-// TestRefusedSweepWaitsOnlyForTheOperators checks rules T11 and V4: a sweep is neither retried nor delayed by a timer.
+// TestRefusedSweepWaitsOnlyForTheOperators checks rules treasury-11 and policy-4: a sweep is neither retried nor
+// delayed by a timer.
 func TestRefusedSweepWaitsOnlyForTheOperators(t *testing.T) {
 	for _, blocks := range []int{0, 200} {
 		vote := policy.Refuse
@@ -144,7 +145,7 @@ func TestRefusedSweepWaitsOnlyForTheOperators(t *testing.T) {
 }
 
 // TestRefusalCoversEveryOlderKey checks that after a refusal, approving one key's sweep doesn't let the members sweep a
-// second key automatically, even after a restart (spec T11).
+// second key automatically, even after a restart (spec treasury-11).
 func TestRefusalCoversEveryOlderKey(t *testing.T) {
 	vote := policy.RetryLater
 	w, first := rotatedWorld(t, options{validate: func(policy.Validate) policy.Vote { return vote }})
@@ -169,7 +170,7 @@ func TestRefusalCoversEveryOlderKey(t *testing.T) {
 }
 
 // TestDustSweepIsNotProposedAtTheLowestFeeRate checks that no sweep is proposed if its output would be dust. It would
-// fail and count as a refusal, which would let an outsider turn off automatic sweeps (spec T11).
+// fail and count as a refusal, which would let an outsider turn off automatic sweeps (spec treasury-11).
 func TestDustSweepIsNotProposedAtTheLowestFeeRate(t *testing.T) {
 	w, old := rotatedWorld(t, options{})
 	w.market.SetFeeRate(bitcoin.LowestFeeRate)
@@ -182,7 +183,7 @@ func TestDustSweepIsNotProposedAtTheLowestFeeRate(t *testing.T) {
 	}
 }
 
-// TestLimitOnlyDelaysASweep checks rule V2: neither a stranger's dust nor a spike causes an objection.
+// TestLimitOnlyDelaysASweep checks rule policy-2: neither a stranger's dust nor a spike causes an objection.
 func TestLimitOnlyDelaysASweep(t *testing.T) {
 	liftLimits := func(w *world) {
 		for _, m := range w.Members {
@@ -210,8 +211,8 @@ func TestLimitOnlyDelaysASweep(t *testing.T) {
 	}
 }
 
-// TestSmallSweepProposalDoesNotBlockALargeOne checks rule T11: a stranger's dust at an old key can't occupy the only
-// slot for a sweep proposal.
+// TestSmallSweepProposalDoesNotBlockALargeOne checks rule treasury-11: a stranger's dust at an old key can't occupy the
+// only slot for a sweep proposal.
 func TestSmallSweepProposalDoesNotBlockALargeOne(t *testing.T) {
 	w := newWorld(t, options{founders: 2, limits: policy.Limits{Spend: 1000}})
 	old := w.script(bitcoin.Receive, 0)
@@ -229,7 +230,7 @@ func TestSmallSweepProposalDoesNotBlockALargeOne(t *testing.T) {
 	w.stepUntilConfirmed("wages", 10)
 }
 
-// TestNewCommitteeIsNotAnObjection checks rule V4, because one departing member can cause a new committee while a
+// TestNewCommitteeIsNotAnObjection checks rule policy-4, because one departing member can cause a new committee while a
 // proposal is open.
 func TestNewCommitteeIsNotAnObjection(t *testing.T) {
 	w := newWorld(t, options{founders: 2, validate: always(policy.RetryLater)})
@@ -249,8 +250,8 @@ func (w *world) wantReported(reason string, want bool) {
 	}
 }
 
-// TestImpossibleSweepIsNotARefusal checks rule T11: former members can't cause an objection by spending a proposal's
-// UTXO just before the decision.
+// TestImpossibleSweepIsNotARefusal checks rule treasury-11: former members can't cause an objection by spending a
+// proposal's UTXO just before the decision.
 func TestImpossibleSweepIsNotARefusal(t *testing.T) {
 	w, old := rotatedWorld(t, options{validate: always(policy.RetryLater)})
 	w.retire(1)
@@ -271,7 +272,7 @@ func TestImpossibleSweepIsNotARefusal(t *testing.T) {
 	}
 }
 
-// TestSweepProposalReservesNoUTXOs checks rule T11: payouts continue while a sweep waits for votes.
+// TestSweepProposalReservesNoUTXOs checks rule treasury-11: payouts continue while a sweep waits for votes.
 func TestSweepProposalReservesNoUTXOs(t *testing.T) {
 	w := newWorld(t, options{validate: always(policy.RetryLater)})
 	w.fund(btc, btc/2)
@@ -292,7 +293,7 @@ func TestSweepProposalReservesNoUTXOs(t *testing.T) {
 	}
 }
 
-// TestSweepThatCannotPayTheMarketWaits checks rule T11.
+// TestSweepThatCannotPayTheMarketWaits checks rule treasury-11.
 func TestSweepThatCannotPayTheMarketWaits(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(10_000)
@@ -304,7 +305,8 @@ func TestSweepThatCannotPayTheMarketWaits(t *testing.T) {
 	}
 }
 
-// TestManySmallUTXOsPayALargeList checks rules T3 and T11: sweeps consolidate until each row fits into a transaction.
+// TestManySmallUTXOsPayALargeList checks rules treasury-3 and treasury-11: sweeps consolidate until each row fits into
+// a transaction.
 func TestManySmallUTXOsPayALargeList(t *testing.T) {
 	level.Need(t, level.CI)
 	count := 320
@@ -328,7 +330,7 @@ func TestManySmallUTXOsPayALargeList(t *testing.T) {
 	}
 }
 
-// TestSmallestOfManyUTXOsAreConsolidated checks rule T11.
+// TestSmallestOfManyUTXOsAreConsolidated checks rule treasury-11.
 func TestSmallestOfManyUTXOsAreConsolidated(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(repeat(20_000, treasury.ManyUTXOs)...)

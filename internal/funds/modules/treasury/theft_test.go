@@ -13,8 +13,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestDustTheftsDoNotHideTheNewestKey checks rule W10. Operators who only saw old keys in the status would blame former
-// members and resume. The keys are numbered 9 and 10, whose names sort the other way.
+// TestDustTheftsDoNotHideTheNewestKey checks rule wallet-10. Operators who only saw old keys in the status would blame
+// former members and resume. The keys are numbered 9 and 10, whose names sort the other way.
 func TestDustTheftsDoNotHideTheNewestKey(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	for range 8 {
@@ -38,8 +38,8 @@ func TestDustTheftsDoNotHideTheNewestKey(t *testing.T) {
 	}
 }
 
-// TestNoAddressUntilTheOperatorsResume checks rule W10. A thief with t seeds has past, current and future keys, so only
-// the operators can tell when it's safe to pay the federation again.
+// TestNoAddressUntilTheOperatorsResume checks rule wallet-10. A thief with t seeds has past, current and future keys,
+// so only the operators can tell when it's safe to pay the federation again.
 func TestNoAddressUntilTheOperatorsResume(t *testing.T) {
 	thefts := map[string]func(w *world, old []byte){
 		"theft from an old key": func(w *world, old []byte) {

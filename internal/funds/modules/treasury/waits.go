@@ -13,7 +13,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Wait reasons for proposals and payouts (spec T12). A payout can also have any wait reason from package wallet.
+// Wait reasons for proposals and payouts (spec treasury-12). A payout can also have any wait reason from package
+// wallet.
 const (
 	WaitVotes     = "votes"      // the proposal doesn't have enough votes
 	WaitFunds     = "funds"      // the UTXOs don't cover the payout

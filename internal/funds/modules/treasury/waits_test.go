@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 )
 
-// TestQueuedPayoutShowsWhyItsTransactionWasRejected checks rule T12.
+// TestQueuedPayoutShowsWhyItsTransactionWasRejected checks rule treasury-12.
 func TestQueuedPayoutShowsWhyItsTransactionWasRejected(t *testing.T) {
 	lists := map[string]bitcoin.PayoutList{
 		"fixed amount":      list("rent", btc/10),
@@ -28,7 +28,7 @@ func TestQueuedPayoutShowsWhyItsTransactionWasRejected(t *testing.T) {
 	}
 }
 
-// TestPayoutBehindARejectedOneNamesIt checks rule T12.
+// TestPayoutBehindARejectedOneNamesIt checks rule treasury-12.
 func TestPayoutBehindARejectedOneNamesIt(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc)

@@ -49,7 +49,7 @@ type submission struct {
 // resend schedules the signed attempt for resubmission without waiting for a new block.
 func (prog *progress) resend() { prog.sentAtTip = chainhash.Hash{} }
 
-// startBroadcast sends each pending payment's newest signed attempt to the node, once per chain tip (spec W15).
+// startBroadcast sends each pending payment's newest signed attempt to the node, once per chain tip (spec wallet-15).
 func (r *Reactor) startBroadcast(fx *module.Effects, unconfirmed []Payment) {
 	_, tip := r.module.chain.Tip()
 	isReady := len(unconfirmed) > 0 && r.cfg.Chain.Ready() == nil
@@ -89,7 +89,7 @@ func (r *Reactor) startBroadcast(fx *module.Effects, unconfirmed []Payment) {
 
 // isRevoked reports whether the newest attempt cancels attempt i or drops some of its payees. Members stop broadcasting
 // a revoked attempt even before its replacement is signed, so they don't help confirm something the operators canceled
-// (spec W16).
+// (spec wallet-16).
 func (p Payment) isRevoked(i int) bool {
 	a := p.Attempts[i]
 	newest := p.Newest()
@@ -138,7 +138,7 @@ func (r *Reactor) recordSubmissions(batch []submission) []module.Event {
 }
 
 // isLeftToOthers reports whether the node only rejected a transaction for having version 3, as btcd always does, while
-// enough other members can broadcast it. That's expected, and doesn't need the operator's attention (spec W15).
+// enough other members can broadcast it. That's expected, and doesn't need the operator's attention (spec wallet-15).
 func (r *Reactor) isLeftToOthers(s submission) bool {
 	rejected, ok := errors.AsType[rejection](s.refusal)
 	return ok && rejected.IsAboutVersion() && s.tx.Version == 3 && r.module.chain.RelaysTRUC()

@@ -16,7 +16,7 @@ var ErrCannotCancel = errors.New("wallet: the payment can't be canceled")
 // ErrTooLate means that the payment has already confirmed or ended. It wraps ErrCannotCancel.
 var ErrTooLate = fmt.Errorf("%w: too late", ErrCannotCancel)
 
-// A Canceler is an Owner that lets operators cancel some of its payments (spec W16).
+// A Canceler is an Owner that lets operators cancel some of its payments (spec wallet-16).
 type Canceler interface {
 	// Purpose describes a payment in a few words. It returns "" if that kind of payment can't be canceled.
 	Purpose(p Payment) string

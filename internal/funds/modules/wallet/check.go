@@ -53,9 +53,9 @@ var (
 	ErrFee      = errors.New("wallet: bad fee")
 )
 
-// checkAttempt returns an error if a can't be added to p (spec W12). Even if the owning module has a bug, an attempt
-// that passes is standard, conflicts with the payment's other attempts, and doesn't spend UTXOs that belong to another
-// owner or payment.
+// checkAttempt returns an error if a can't be added to p (spec wallet-12). Even if the owning module has a bug, an
+// attempt that passes is standard, conflicts with the payment's other attempts, and doesn't spend UTXOs that belong to
+// another owner or payment.
 func (m *Module) checkAttempt(p Payment, a Attempt) error {
 	if len(p.Attempts) >= MaxAttempts {
 		return fmt.Errorf("%w: payment %d has %d", ErrTooManyAttempts, p.ID, MaxAttempts)
@@ -122,7 +122,7 @@ func (a Attempt) isComplete() bool {
 }
 
 // checkInputs checks that p may spend all of a's inputs, and that one of them is the conflict input. Every attempt of a
-// payment spends that input, so at most one of them can confirm (spec W2).
+// payment spends that input, so at most one of them can confirm (spec wallet-2).
 func (m *Module) checkInputs(p Payment, a Attempt) error {
 	hasConflict := false
 	for _, in := range a.Inputs {
@@ -137,7 +137,8 @@ func (m *Module) checkInputs(p Payment, a Attempt) error {
 	return nil
 }
 
-// checkInput checks that in matches one of the owner's UTXOs, and that the UTXO is available to p (spec W2, W3).
+// checkInput checks that in matches one of the owner's UTXOs, and that the UTXO is available to p (spec wallet-2,
+// wallet-3).
 func (m *Module) checkInput(p Payment, in Input) error {
 	utxo, isTracked := m.chain.Output(in.OutPoint)
 	if !isTracked || utxo.IsSpent() || utxo.Owner != p.Owner {

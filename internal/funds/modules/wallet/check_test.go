@@ -32,7 +32,7 @@ func addInput(a *wallet.Attempt, in wallet.Input) {
 	a.Tx.TxOut[0].Value += int64(in.Value)
 }
 
-// TestBadAttemptsAreRefused checks rules W2, W3 and W12: an owner's mistakes don't reach the state.
+// TestBadAttemptsAreRefused checks rules wallet-2, wallet-3 and wallet-12: an owner's mistakes don't reach the state.
 func TestBadAttemptsAreRefused(t *testing.T) {
 	w := newWorld(t)
 	lost := chainstate.Watch{Script: market.Script("lost"), Owner: shop, Key: bitcoin.PublicKey{2}}
@@ -182,7 +182,7 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 }
 
 // TestRefusedAttemptChangesNothing checks that Begin and AddAttempt validate an attempt themselves, even if the owner
-// didn't check it first (spec W12).
+// didn't check it first (spec wallet-12).
 func TestRefusedAttemptChangesNothing(t *testing.T) {
 	w := newSmallWorld(t)
 	w.fund(shop, 1_000_000, 900_000)
@@ -213,7 +213,7 @@ func TestRefusedAttemptChangesNothing(t *testing.T) {
 }
 
 // TestRebuiltAttemptMustKeepTheConflictInput checks that a buggy owner can't rebuild a payment from unrelated UTXOs.
-// Both attempts could confirm if the lost input came back (spec W2, W6).
+// Both attempts could confirm if the lost input came back (spec wallet-2, wallet-6).
 func TestRebuiltAttemptMustKeepTheConflictInput(t *testing.T) {
 	w := newSmallWorld(t)
 	w.fund(shop, 200_000)
@@ -233,7 +233,7 @@ func TestRebuiltAttemptMustKeepTheConflictInput(t *testing.T) {
 }
 
 // TestOnlyOneNewPaymentTakesAReleasedInput checks who may spend a retired key's UTXO that's left over from the losing
-// attempt of a confirmed payment (spec W2).
+// attempt of a confirmed payment (spec wallet-2).
 func TestOnlyOneNewPaymentTakesAReleasedInput(t *testing.T) {
 	w := newSmallWorld(t)
 	leftover := w.app().shop.input(w.fund(shop, 300_700, 50_000)[1])
@@ -264,8 +264,8 @@ func TestOnlyOneNewPaymentTakesAReleasedInput(t *testing.T) {
 	}
 }
 
-// TestSharingAnotherInputIsNotEnough checks rule W1. Two attempts that each keep a different input of the first attempt
-// could both confirm.
+// TestSharingAnotherInputIsNotEnough checks rule wallet-1. Two attempts that each keep a different input of the first
+// attempt could both confirm.
 func TestSharingAnotherInputIsNotEnough(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000, 1_000_000)
@@ -290,8 +290,8 @@ func TestSharingAnotherInputIsNotEnough(t *testing.T) {
 	}
 }
 
-// TestBadBumpsAreRefused checks rules W3 and W5. Above all, a bump can't spend the change of the attempt that it
-// replaces, which would leave the payment without an attempt that can be mined.
+// TestBadBumpsAreRefused checks rules wallet-3 and wallet-5. Above all, a bump can't spend the change of the attempt
+// that it replaces, which would leave the payment without an attempt that can be mined.
 func TestBadBumpsAreRefused(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -337,7 +337,7 @@ func TestBadBumpsAreRefused(t *testing.T) {
 }
 
 // TestBumpIsCheckedForEveryPayee checks fee bumps of a payment with two payees. Bumps bypass the spending policy, so
-// they must not redirect funds (spec W5).
+// they must not redirect funds (spec wallet-5).
 func TestBumpIsCheckedForEveryPayee(t *testing.T) {
 	w := newSmallWorld(t)
 	w.fund(shop, 1_000_000)
@@ -376,7 +376,7 @@ func TestBumpIsCheckedForEveryPayee(t *testing.T) {
 	}
 }
 
-// TestVersionFollowsTheNodes checks rule W12: a federation whose nodes don't relay TRUC still pays.
+// TestVersionFollowsTheNodes checks rule wallet-12: a federation whose nodes don't relay TRUC still pays.
 func TestVersionFollowsTheNodes(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -395,7 +395,7 @@ func TestVersionFollowsTheNodes(t *testing.T) {
 	w.wantPaid("alice", 300_000)
 }
 
-// TestChangeAtANewScriptIsWatched checks rule W12: the wallet watches the change of every attempt.
+// TestChangeAtANewScriptIsWatched checks rule wallet-12: the wallet watches the change of every attempt.
 func TestChangeAtANewScriptIsWatched(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)

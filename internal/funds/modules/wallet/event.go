@@ -8,7 +8,7 @@ type AttemptAdded struct{ Payment Payment }
 // StateChanged is emitted when a block, a reorg or an operator changes a payment's state.
 type StateChanged struct{ Payment Payment }
 
-// Rejected is emitted by the reactor when this member's Bitcoin node permanently rejects an attempt (spec W15).
+// Rejected is emitted by the reactor when this member's Bitcoin node permanently rejects an attempt (spec wallet-15).
 type Rejected struct {
 	Payment PaymentID
 	TxID    chainhash.Hash

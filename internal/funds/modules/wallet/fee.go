@@ -18,10 +18,10 @@ import (
 //   - fee_max, the highest rate that the members allow
 //   - the ceiling, which stops repeated bumps at twice the market fee plus the fee for 1,000 vB
 //
-// During a fee spike (see spike.go), a payment bids low and waits, unless the operators chose its rate (spec W13) or
-// another transaction could spend its inputs first. That can happen if a timelock is about to expire, an input is at a
-// retired key, or the payment cancels an earlier attempt that can still confirm. A partial cancellation still waits if
-// the canceled amount is too small to justify the higher fee (see Quote.WithoutRace and spec T8).
+// During a fee spike (see spike.go), a payment bids low and waits, unless the operators chose its rate (spec wallet-13)
+// or another transaction could spend its inputs first. That can happen if a timelock is about to expire, an input is at
+// a retired key, or the payment cancels an earlier attempt that can still confirm. A partial cancellation still waits
+// if the canceled amount is too small to justify the higher fee (see Quote.WithoutRace and spec treasury-8).
 
 // BumpAge is the age in blocks at which an unconfirmed attempt is due for a fee bump.
 const BumpAge = 2
@@ -49,8 +49,8 @@ func atLimit(format string, args ...any) error { return &limitError{fmt.Sprintf(
 func (e *limitError) Error() string { return fmt.Sprintf("%v: %s", ErrAtLimit, e.limit) }
 func (e *limitError) Unwrap() error { return ErrAtLimit }
 
-// A Quote computes the fee that an attempt must pay (spec W13). The fee depends on the weight, and a higher fee may
-// require more inputs, so the owner calls Fee repeatedly while building the attempt.
+// A Quote computes the fee that an attempt must pay (spec wallet-13). The fee depends on the weight, and a higher fee
+// may require more inputs, so the owner calls Fee repeatedly while building the attempt.
 type Quote struct {
 	// Rate is the market fee rate. Max is the highest rate that the members allow (fee_max), which may be lower.
 	Rate, Max bitcoin.SatPerKWU
@@ -155,7 +155,7 @@ func (m *Module) quoteAgain(p Payment) (Quote, error) {
 
 // QuoteReplacement returns the quote for an attempt that will be passed to AddAttempt. As far as the owner's budget
 // allows, such an attempt pays at least the current fee rate, and enough to replace both the newest attempt and a
-// payee's child using RBF (spec W16). The only possible error is ErrNoFeeRate.
+// payee's child using RBF (spec wallet-16). The only possible error is ErrNoFeeRate.
 func (m *Module) QuoteReplacement(p Payment) (Quote, error) {
 	quote, err := m.quoteRBF(p.withOutbidFee())
 	if err != nil {
@@ -251,7 +251,7 @@ func (q Quote) limit(weight bitcoin.Weight, budget bitcoin.Sat) (limit bitcoin.S
 	// Each bump raises the fee by half, so a stuck payment needs a ceiling that's tied to the market. But a payee can
 	// pin the attempt by spending its output in an unconfirmed child, whose fee a replacement also has to cover. The
 	// ceiling is therefore twice the attempt's market fee, plus the market fee for the largest child that TRUC allows
-	// (spec W13).
+	// (spec wallet-13).
 	if ceiling := q.outbidFee + q.Rate.Fee(2*weight+maxPinWeight); q.isBump && ceiling < limit {
 		limit, name = ceiling, "the ceiling"
 	}
@@ -278,7 +278,7 @@ func (q Quote) replacementFee(weight bitcoin.Weight) bitcoin.Sat {
 	increment := rateOf(q.replacedFee, q.replacedWeight).Increment()
 	if q.outbidFee != 0 {
 		// This attempt is racing the original, so nodes have to accept it on the first try. Some nodes that relay lower
-		// rates still require a 1 sat/vB increment (spec W16).
+		// rates still require a 1 sat/vB increment (spec wallet-16).
 		increment = bitcoin.MinFeeRate
 	}
 	sameRate := q.replacedFee * bitcoin.Sat(weight.VBytes()) / size

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestFeesFollowTheFormula checks rules W13 and W16 with hand-calculated figures.
+// TestFeesFollowTheFormula checks rules wallet-13 and wallet-16 with hand-calculated figures.
 func TestFeesFollowTheFormula(t *testing.T) {
 	const none = bitcoin.MaxMoney
 	rate := bitcoin.PerVByte
@@ -173,7 +173,8 @@ func TestFeesFollowTheFormula(t *testing.T) {
 	}
 }
 
-// TestFeeStopsAtTheCeilingUntilTheMarketRises checks rules W5, W13 and W20: miners ignore the payment for a long time.
+// TestFeeStopsAtTheCeilingUntilTheMarketRises checks rules wallet-5, wallet-13 and wallet-20: miners ignore the payment
+// for a long time.
 func TestFeeStopsAtTheCeilingUntilTheMarketRises(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -196,8 +197,8 @@ func TestFeeStopsAtTheCeilingUntilTheMarketRises(t *testing.T) {
 	w.wantPaid("alice", 300_000)
 }
 
-// TestEvictedPaymentsFollowTheMarket checks rules W5 and W15: a rush evicts two payments. Each is bumped automatically
-// and confirms during the rush, and neither pays much more than the market.
+// TestEvictedPaymentsFollowTheMarket checks rules wallet-5 and wallet-15: a rush evicts two payments. Each is bumped
+// automatically and confirms during the rush, and neither pays much more than the market.
 func TestEvictedPaymentsFollowTheMarket(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000, 900_000)
@@ -216,7 +217,7 @@ func TestEvictedPaymentsFollowTheMarket(t *testing.T) {
 	}
 }
 
-// TestEvictedAttemptIsSentAgain checks rule W15: after each block, and when the node comes back.
+// TestEvictedAttemptIsSentAgain checks rule wallet-15: after each block, and when the node comes back.
 func TestEvictedAttemptIsSentAgain(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -237,7 +238,8 @@ func TestEvictedAttemptIsSentAgain(t *testing.T) {
 	}
 }
 
-// TestPinnedPaymentIsOutbid checks rules W12 and W13: the payee attaches the worst possible child to every attempt.
+// TestPinnedPaymentIsOutbid checks rules wallet-12 and wallet-13: the payee attaches the worst possible child to every
+// attempt.
 func TestPinnedPaymentIsOutbid(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -265,8 +267,8 @@ func TestPinnedPaymentIsOutbid(t *testing.T) {
 	t.Logf("confirmed after %d blocks for %v", blocks, a.Fee())
 }
 
-// TestPaymentsConfirmInAMovingMarket checks rules W5 and W18: payees pin every attempt in a market with spikes. Each
-// payee is paid once, and no fee exceeds the ceiling.
+// TestPaymentsConfirmInAMovingMarket checks rules wallet-5 and wallet-18: payees pin every attempt in a market with
+// spikes. Each payee is paid once, and no fee exceeds the ceiling.
 func TestPaymentsConfirmInAMovingMarket(t *testing.T) {
 	blocks := 60
 	if level.AtLeast(level.Long) {
@@ -314,7 +316,7 @@ func TestPaymentsConfirmInAMovingMarket(t *testing.T) {
 	t.Logf("%d payments; the longest wait was %d blocks", len(began), longest)
 }
 
-// TestOneMemberNeitherForcesNorBlocksABump checks rule W14.
+// TestOneMemberNeitherForcesNorBlocksABump checks rule wallet-14.
 func TestOneMemberNeitherForcesNorBlocksABump(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -338,7 +340,7 @@ func TestOneMemberNeitherForcesNorBlocksABump(t *testing.T) {
 	}
 }
 
-// TestNoBumpWhileTheStateIsBehind checks rule W14: an old block says nothing about the newest attempt.
+// TestNoBumpWhileTheStateIsBehind checks rule wallet-14: an old block says nothing about the newest attempt.
 func TestNoBumpWhileTheStateIsBehind(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -354,7 +356,7 @@ func TestNoBumpWhileTheStateIsBehind(t *testing.T) {
 	w.wantState("at the tip", id, wallet.Confirmed)
 }
 
-// TestOperatorsCanBumpAFeeImmediately checks the proposal of rule W5.
+// TestOperatorsCanBumpAFeeImmediately checks the proposal of rule wallet-5.
 func TestOperatorsCanBumpAFeeImmediately(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -381,7 +383,7 @@ func TestOperatorsCanBumpAFeeImmediately(t *testing.T) {
 }
 
 // TestUrgentBumpOverridesASpike checks that a payment stops waiting out a fee spike if the operators request a bump or
-// a time lock is about to expire (spec W13).
+// a time lock is about to expire (spec wallet-13).
 func TestUrgentBumpOverridesASpike(t *testing.T) {
 	rate := bitcoin.PerVByte(100)
 	causes := map[string]func(*world){
@@ -406,7 +408,7 @@ func TestUrgentBumpOverridesASpike(t *testing.T) {
 }
 
 // TestBumpMayGiveUpDustChange checks that a bump may drop its change output, but only if that gives the miner no more
-// than the dust limit (spec W13).
+// than the dust limit (spec wallet-13).
 func TestBumpMayGiveUpDustChange(t *testing.T) {
 	const fee = 10 * 142 // for one input, a payee and change
 	dust := bitcoin.P2TR.Dust()
@@ -428,7 +430,7 @@ func TestBumpMayGiveUpDustChange(t *testing.T) {
 	}
 }
 
-// TestMarketAboveFeeMaxDoesNotTriggerABump checks rule W13: a bid of fee_max would only be paid after the spike.
+// TestMarketAboveFeeMaxDoesNotTriggerABump checks rule wallet-13: a bid of fee_max would only be paid after the spike.
 func TestMarketAboveFeeMaxDoesNotTriggerABump(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -445,7 +447,7 @@ func TestMarketAboveFeeMaxDoesNotTriggerABump(t *testing.T) {
 	w.wantPaid("alice", 300_000)
 }
 
-// TestSpikeIsMeasuredAgainstTheMedian checks rule W13 at its edges.
+// TestSpikeIsMeasuredAgainstTheMedian checks rule wallet-13 at its edges.
 func TestSpikeIsMeasuredAgainstTheMedian(t *testing.T) {
 	w := newWorld(t)
 	for i, step := range []struct {

@@ -13,8 +13,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestFloodSparesPaymentsAndNothingElse checks rules C8 and W10. A reorganization puts a flood before the small UTXO
-// that a payment spends. The payment must still be recognized, or operators would abandon it and pay again.
+// TestFloodSparesPaymentsAndNothingElse checks rules chain-8 and wallet-10. A reorganization puts a flood before the
+// small UTXO that a payment spends. The payment must still be recognized, or operators would abandon it and pay again.
 func TestFloodSparesPaymentsAndNothingElse(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorldWith(t, moduletest.Config{Founders: 2}, false)

@@ -22,7 +22,7 @@ import (
 const maxAncestry = 2048
 
 // A link records one dependency of an output that a reorg removed: the output can only confirm again if spender spends
-// outpoint (spec W8).
+// outpoint (spec wallet-8).
 type link struct {
 	outpoint wire.OutPoint
 	spender  chainhash.Hash
@@ -99,7 +99,7 @@ func (m *Module) findAttempt(owner string, tx chainstate.Tx) (Payment, bool) {
 
 // concernsPayment reports whether output was created by an attempt, or is an attempt's input that's confirming again
 // after a reorg. The chain module must track these outputs even while it's ignoring small ones, or the wallet would
-// miss change and confirmed attempts (spec C8).
+// miss change and confirmed attempts (spec chain-8).
 func (m *Module) concernsPayment(tx chainstate.Tx, output wire.OutPoint) bool {
 	if len(m.reserved[output]) > 0 {
 		return true
@@ -135,7 +135,7 @@ func (m *Module) confirm(env module.Env, p Payment, height bitcoin.Height) spend
 	return spend{account: p.Owner, payment: p.ID, memos: memos, fee: mined.Fee(), isChange: mined.IsChange}
 }
 
-// finalize ends the payments in the block that just became FinalDepth deep (spec W7, W8).
+// finalize ends the payments in the block that just became FinalDepth deep (spec wallet-7, wallet-8).
 func (m *Module) finalize(env module.Env, height bitcoin.Height) {
 	for _, id := range slices.Clone(m.inBlock[height]) {
 		// A payment leaves inBlock before it is deleted (see end).
@@ -167,7 +167,7 @@ func (m *Module) end(env module.Env, p Payment, result State) {
 }
 
 // Disconnected undoes Connected, except that a pause caused by an unrecognized spend stays in effect. That transaction
-// is still validly signed, so it can confirm again, and whoever signed it may sign others (spec W10).
+// is still validly signed, so it can confirm again, and whoever signed it may sign others (spec wallet-10).
 func (m observer) Disconnected(env module.Env, b *chainstate.Block) {
 	for _, id := range slices.Backward(slices.Clone(m.inBlock[b.Height])) {
 		was, _ := m.Payment(id) // A payment leaves inBlock before it is deleted (see end).

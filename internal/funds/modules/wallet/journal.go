@@ -20,7 +20,7 @@ const (
 	lengthSize = 4
 )
 
-// A Head identifies a journal, which is the concatenation of the ledger's encoded rows (spec W22). The state only
+// A Head identifies a journal, which is the concatenation of the ledger's encoded rows (spec wallet-22). The state only
 // stores the head. The zero value represents an empty journal.
 type Head struct {
 	Rows uint64

@@ -22,7 +22,7 @@ const (
 	KindUnrecognizedSpend = "unrecognized_spend" // an unexpected spend
 
 	// KindRetiredDeposit is used instead of KindDeposit at a retired key. Former members can take such a deposit back
-	// without triggering a pause, so an application that credits deposits must not treat it as one (spec W18).
+	// without triggering a pause, so an application that credits deposits must not treat it as one (spec wallet-18).
 	KindRetiredDeposit = "retired_deposit"
 )
 
@@ -34,7 +34,7 @@ const maxText = 255
 
 // An Entry records one movement of funds in one ledger account. Change counts as neither income nor spending, so a
 // sweep's entry only has a fee. For each account, the sum of In - Out - Fee over all posted entries equals the total
-// value of its UTXOs (spec W18).
+// value of its UTXOs (spec wallet-18).
 type Entry struct {
 	// ID is unique among posted entries. It's the outpoint for a deposit, and "txid/account/n" for a spend.
 	ID string

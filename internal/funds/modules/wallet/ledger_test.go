@@ -20,8 +20,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestLedgerHasOneEntryForEachMovement checks rule W18: change doesn't get an entry, and a payment to one of our own
-// addresses gets two.
+// TestLedgerHasOneEntryForEachMovement checks rule wallet-18: change doesn't get an entry, and a payment to one of our
+// own addresses gets two.
 func TestLedgerHasOneEntryForEachMovement(t *testing.T) {
 	w := newWorld(t)
 	w.market.MineReward(market.Output(w.address(bank), 50_000))
@@ -62,8 +62,8 @@ func TestLedgerHasOneEntryForEachMovement(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
-// TestHeadCommitsToEveryRow checks rule W22: following the hash chain from the head visits every event's row and ends
-// at the empty journal.
+// TestHeadCommitsToEveryRow checks rule wallet-22: following the hash chain from the head visits every event's row and
+// ends at the empty journal.
 func TestHeadCommitsToEveryRow(t *testing.T) {
 	w := newWorld(t)
 	w.market.Pay(w.address(shop), 50_000)
@@ -102,7 +102,7 @@ func TestHeadCommitsToEveryRow(t *testing.T) {
 	}
 }
 
-// TestLedgerNamesTheApprovers checks rule W18.
+// TestLedgerNamesTheApprovers checks rule wallet-18.
 func TestLedgerNamesTheApprovers(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -125,7 +125,8 @@ func TestLedgerNamesTheApprovers(t *testing.T) {
 	}
 }
 
-// TestImportedOutputIsRevertedWithItsBlock checks rule W18 for an output of a transaction that has already been posted.
+// TestImportedOutputIsRevertedWithItsBlock checks rule wallet-18 for an output of a transaction that has already been
+// posted.
 func TestImportedOutputIsRevertedWithItsBlock(t *testing.T) {
 	w := newWorld(t)
 	w.script.expectsSpends = true
@@ -144,9 +145,9 @@ func TestImportedOutputIsRevertedWithItsBlock(t *testing.T) {
 	w.wantBalanced("after the reorganization")
 }
 
-// TestRandomHistoriesPayOnceAndStayBalanced checks rules W2, W7, W8 and W18. An adversary mines any attempt ever
-// signed, double-spends deposits and reorganizes. At the end each payment is settled and has paid once, or it is dead
-// or waits for a lost UTXO and has not paid.
+// TestRandomHistoriesPayOnceAndStayBalanced checks rules wallet-2, wallet-7, wallet-8 and wallet-18. An adversary mines
+// any attempt ever signed, double-spends deposits and reorganizes. At the end each payment is settled and has paid
+// once, or it is dead or waits for a lost UTXO and has not paid.
 func TestRandomHistoriesPayOnceAndStayBalanced(t *testing.T) {
 	seeds := uint64(1)
 	if level.AtLeast(level.Long) {
@@ -229,7 +230,7 @@ func (w *world) attack(random *rand.Rand, deposit wire.OutPoint) {
 	w.sync()
 }
 
-// TestOutflowCoversOpenPaymentsAndOneDay checks rule W19.
+// TestOutflowCoversOpenPaymentsAndOneDay checks rule wallet-19.
 func TestOutflowCoversOpenPaymentsAndOneDay(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000, 900_000)

@@ -43,8 +43,8 @@ func (w *world) fundFlood(n int) {
 	w.skip(wallet.DepositDepth - 1)
 }
 
-// TestLimitOfPaymentsIsVisibleAndPerOwner checks rules W17 and W20: only unconfirmed payments count, and the status
-// says when the limit is reached.
+// TestLimitOfPaymentsIsVisibleAndPerOwner checks rules wallet-17 and wallet-20: only unconfirmed payments count, and
+// the status says when the limit is reached.
 func TestLimitOfPaymentsIsVisibleAndPerOwner(t *testing.T) {
 	w := newWorldWith(t, moduletest.Config{Founders: 2, Unchecked: true}, false)
 	w.fund(shop, 1_000_000)
@@ -66,7 +66,7 @@ func TestLimitOfPaymentsIsVisibleAndPerOwner(t *testing.T) {
 	}
 }
 
-// TestLimitOfAttemptsLeavesRoomToCancel checks rule W17: bumps stop first, and the status says so.
+// TestLimitOfAttemptsLeavesRoomToCancel checks rule wallet-17: bumps stop first, and the status says so.
 func TestLimitOfAttemptsLeavesRoomToCancel(t *testing.T) {
 	w := newWorldWith(t, moduletest.Config{Founders: 2, Unchecked: true}, false)
 	w.fund(shop, 1_000_000)

@@ -69,7 +69,7 @@ type state struct {
 type index struct {
 	// reserved maps every attempt's inputs to the sorted list of open payments that use them. Normally there's just
 	// one. There can only be several if the input is at a retired key and was released early (see releasesEarly and
-	// spec W2).
+	// spec wallet-2).
 	reserved map[wire.OutPoint][]PaymentID
 
 	// unconfirmed is sorted, and unconfirmedOf counts its elements by owner.

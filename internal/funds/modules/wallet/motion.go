@@ -23,16 +23,16 @@ type Action uint8
 const (
 	// Abandon declares an orphaned payment dead so that its owner can begin a new one. It's needed if the conflict
 	// input was a deposit that the sender double-spent after a reorg. The state doesn't track the sender's UTXOs, so it
-	// would wait for the deposit forever. If the deposit does confirm again, both payments can confirm (spec W9).
+	// would wait for the deposit forever. If the deposit does confirm again, both payments can confirm (spec wallet-9).
 	Abandon Action = iota + 1
 
-	// Resume ends the pause caused by unrecognized spends (spec W10).
+	// Resume ends the pause caused by unrecognized spends (spec wallet-10).
 	Resume
 
-	// Bump immediately replaces a pending payment's transaction, at a fee rate chosen by the operators (spec W5).
+	// Bump immediately replaces a pending payment's transaction, at a fee rate chosen by the operators (spec wallet-5).
 	Bump
 
-	// Cancel replaces a sweep or payday transaction with one that has no payees (spec W16).
+	// Cancel replaces a sweep or payday transaction with one that has no payees (spec wallet-16).
 	Cancel
 )
 
@@ -195,7 +195,7 @@ func (m *Module) prepareResume(txid chainhash.Hash) (func(module.Env), error) {
 	}
 
 	// After resuming, only a key's retirement keeps applications from crediting the deposits that were stolen from it.
-	// A faulty member could otherwise vote to resume, but not to retire the key (spec W10).
+	// A faulty member could otherwise vote to resume, but not to retire the key (spec wallet-10).
 	for _, spend := range m.unrecognized {
 		if m.chain.IsOldAndUnretired(spend.Key) {
 			return nil, fmt.Errorf("%w from %s, so that key must be retired first", ErrUnrecognizedSpend, spend.Key)

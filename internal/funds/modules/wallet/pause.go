@@ -25,7 +25,7 @@ var (
 
 // An UnrecognizedSpend is a transaction that spent UTXOs without the wallet or their owner expecting it. A key may have
 // been stolen, or the log may have lost the record of a payment, whose payees would then be paid again. All members
-// stop spending until the operators have investigated (spec W10).
+// stop spending until the operators have investigated (spec wallet-10).
 type UnrecognizedSpend struct {
 	TxID   chainhash.Hash
 	Height bitcoin.Height
@@ -40,7 +40,7 @@ func (m *Module) UnrecognizedSpends() []UnrecognizedSpend { return slices.Clone(
 
 // CheckUnrecognizedSpends returns an error wrapping [ErrUnrecognizedSpend] during the pause after an unrecognized
 // spend. No one should be asked to pay the federation during that time, because stolen master seeds also expose its
-// newer keys (spec W10).
+// newer keys (spec wallet-10).
 func (m *Module) CheckUnrecognizedSpends() error {
 	if len(m.unrecognized) == 0 {
 		return nil
@@ -58,7 +58,7 @@ func (m *Module) AddressWarning() string {
 }
 
 // noteUnrecognizedSpend pauses all members if tx spends an output that only an unretired treasury key can spend (spec
-// W10). Retired keys don't count, or former members could stop the federation in every block.
+// wallet-10). Retired keys don't count, or former members could stop the federation in every block.
 func (m *Module) noteUnrecognizedSpend(env module.Env, tx chainstate.Tx, height bitcoin.Height) {
 	// Ignore inputs that didn't need their treasury key. Otherwise former members could make the current key look
 	// stolen by adding an unlocked refund to a spend from an old key.
@@ -144,9 +144,10 @@ func (r *Reactor) checkSigning(local module.Local, p Payment) error {
 	return r.CheckSpending(local)
 }
 
-// IgnoresPauses reports whether this member will sign p's newest attempt during a pause (spec G17). A pause is meant to
-// keep funds from leaving, so it doesn't block payments that protect the funds (Terms.Exempt) or cancellations, which
-// don't pay anyone. A replacement that drops only some payees is signed if the rest could get paid anyway (spec W16).
+// IgnoresPauses reports whether this member will sign p's newest attempt during a pause (spec signer-17). A pause is
+// meant to keep funds from leaving, so it doesn't block payments that protect the funds (Terms.Exempt) or
+// cancellations, which don't pay anyone. A replacement that drops only some payees is signed if the rest could get paid
+// anyway (spec wallet-16).
 func (r *Reactor) IgnoresPauses(p Payment) bool {
 	if p.Exempt || p.Newest().Cancels {
 		return true

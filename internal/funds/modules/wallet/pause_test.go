@@ -6,7 +6,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// TestReplacementIsComparedForEveryPayee checks rule W16: a pause holds back a replacement that pays anyone more.
+// TestReplacementIsComparedForEveryPayee checks rule wallet-16: a pause holds back a replacement that pays anyone more.
 func TestReplacementIsComparedForEveryPayee(t *testing.T) {
 	paying := func(payees string) Attempt { // each letter is an output
 		tx := wire.NewMsgTx(3)

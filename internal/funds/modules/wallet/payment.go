@@ -76,8 +76,8 @@ type Payment struct {
 	// was added or a reorg unconfirmed an attempt, whichever happened later.
 	NextBump bitcoin.Height
 
-	// outbidFee is the fee of the last attempt that was replaced by one with different payees (spec W16), or 0. Under
-	// BIP 125, a replacement must exceed the original's absolute fee. A cancellation can be much smaller than the
+	// outbidFee is the fee of the last attempt that was replaced by one with different payees (spec wallet-16), or 0.
+	// Under BIP 125, a replacement must exceed the original's absolute fee. A cancellation can be much smaller than the
 	// original, so this alone can push its fee rate over every limit. fee_max and the ceiling (see fee.go) therefore
 	// only apply to what later attempts pay on top of outbidFee.
 	outbidFee bitcoin.Sat

@@ -19,8 +19,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestPaymentSettlesAtFinalDepth checks rule W7: the owner is notified of the confirmation, and of settlement 99 blocks
-// later.
+// TestPaymentSettlesAtFinalDepth checks rule wallet-7: the owner is notified of the confirmation, and of settlement 99
+// blocks later.
 func TestPaymentSettlesAtFinalDepth(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -43,9 +43,9 @@ func TestPaymentSettlesAtFinalDepth(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
-// TestWithheldSignaturesPayOnceAndBlockNothing checks rules W1 and W2: a faulty member withholds the signatures of
-// every attempt and gets the most awkward one mined, even after a reorg and a committee change. The payee is paid once,
-// and other payments continue.
+// TestWithheldSignaturesPayOnceAndBlockNothing checks rules wallet-1 and wallet-2: a faulty member withholds the
+// signatures of every attempt and gets the most awkward one mined, even after a reorg and a committee change. The payee
+// is paid once, and other payments continue.
 func TestWithheldSignaturesPayOnceAndBlockNothing(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000, 900_000)
@@ -82,7 +82,8 @@ func TestWithheldSignaturesPayOnceAndBlockNothing(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
-// TestUnsignedPaymentNeverTimesOut checks rules W1 and W8: there's no way to know that an attempt is unsigned.
+// TestUnsignedPaymentNeverTimesOut checks rules wallet-1 and wallet-8: there's no way to know that an attempt is
+// unsigned.
 func TestUnsignedPaymentNeverTimesOut(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t)
@@ -100,8 +101,8 @@ func TestUnsignedPaymentNeverTimesOut(t *testing.T) {
 	w.wantPaid("alice", 300_000)
 }
 
-// TestInputsOfAllAttemptsStayReserved checks rule W2: the deepest input is the conflict input, and a UTXO that only a
-// losing attempt spends is released when the payment ends.
+// TestInputsOfAllAttemptsStayReserved checks rule wallet-2: the deepest input is the conflict input, and a UTXO that
+// only a losing attempt spends is released when the payment ends.
 func TestInputsOfAllAttemptsStayReserved(t *testing.T) {
 	w := newWorld(t)
 	deepest := w.deposit(shop, 100_000)[0]
@@ -148,7 +149,7 @@ func TestInputsOfAllAttemptsStayReserved(t *testing.T) {
 	}
 }
 
-// TestSpendableUTXOsAreMatureAndOrdered checks rule W3.
+// TestSpendableUTXOsAreMatureAndOrdered checks rule wallet-3.
 func TestSpendableUTXOsAreMatureAndOrdered(t *testing.T) {
 	w := newWorld(t)
 	want := func(when string, values ...bitcoin.Sat) {
@@ -181,7 +182,7 @@ func TestSpendableUTXOsAreMatureAndOrdered(t *testing.T) {
 	want("with a coinbase at depth 100", 20_000, 7_000, 40_000, change)
 }
 
-// TestPaymentIsRebuiltWithoutALostInput checks rule W6: the payment waits until its owner can build an attempt.
+// TestPaymentIsRebuiltWithoutALostInput checks rule wallet-6: the payment waits until its owner can build an attempt.
 func TestPaymentIsRebuiltWithoutALostInput(t *testing.T) {
 	w := newWorld(t)
 	conflict := w.fund(shop, 200_000)[0]
@@ -209,7 +210,7 @@ func TestPaymentIsRebuiltWithoutALostInput(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
-// TestPaymentDiesWhenAConflictIsFinal checks rule W8: until then a reorganization revives the payment.
+// TestPaymentDiesWhenAConflictIsFinal checks rule wallet-8: until then a reorganization revives the payment.
 func TestPaymentDiesWhenAConflictIsFinal(t *testing.T) {
 	w := newWorld(t)
 	w.script.expectsSpends = true
@@ -232,8 +233,8 @@ func TestPaymentDiesWhenAConflictIsFinal(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
-// TestPaymentsDieWithTheirAncestor checks rule W8: two generations of payments spend the change of an attempt that
-// then loses against another attempt of its payment.
+// TestPaymentsDieWithTheirAncestor checks rule wallet-8: two generations of payments spend the change of an attempt
+// that then loses against another attempt of its payment.
 func TestPaymentsDieWithTheirAncestor(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -256,7 +257,7 @@ func TestPaymentsDieWithTheirAncestor(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
-// TestPaymentDiesWhenItsParentFallbackIsReplaced checks rule W8 for an ancestor that isn't an attempt.
+// TestPaymentDiesWhenItsParentFallbackIsReplaced checks rule wallet-8 for an ancestor that isn't an attempt.
 func TestPaymentDiesWhenItsParentFallbackIsReplaced(t *testing.T) {
 	w := newWorld(t)
 	w.script.expectsSpends = true
@@ -272,8 +273,8 @@ func TestPaymentDiesWhenItsParentFallbackIsReplaced(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
-// TestShortReorganizationKeepsAChainOfPayments checks rules W5 and W8: an attempt that has left its block is not bumped
-// immediately, so the payment that spends its change survives.
+// TestShortReorganizationKeepsAChainOfPayments checks rules wallet-5 and wallet-8: an attempt that has left its block
+// is not bumped immediately, so the payment that spends its change survives.
 func TestShortReorganizationKeepsAChainOfPayments(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -295,7 +296,7 @@ func TestShortReorganizationKeepsAChainOfPayments(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
-// TestOnlyOperatorsAbandonAnOrphanedPayment checks rule W9.
+// TestOnlyOperatorsAbandonAnOrphanedPayment checks rule wallet-9.
 func TestOnlyOperatorsAbandonAnOrphanedPayment(t *testing.T) {
 	w := newWorld(t)
 	utxo := w.fund(shop, 1_000_000)[0]
@@ -314,7 +315,8 @@ func TestOnlyOperatorsAbandonAnOrphanedPayment(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
-// TestReplacementRacesTheEarlierAttempts checks rules W2 and W16: a cancellation replaces the payment in the mempool.
+// TestReplacementRacesTheEarlierAttempts checks rules wallet-2 and wallet-16: a cancellation replaces the payment in
+// the mempool.
 func TestReplacementRacesTheEarlierAttempts(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -344,7 +346,7 @@ func TestReplacementRacesTheEarlierAttempts(t *testing.T) {
 	}
 }
 
-// TestUnrecognizedSpendAtARetiredKeyPausesNobody checks rules W3, W10 and W21.
+// TestUnrecognizedSpendAtARetiredKeyPausesNobody checks rules wallet-3, wallet-10 and wallet-21.
 func TestUnrecognizedSpendAtARetiredKeyPausesNobody(t *testing.T) {
 	w := newWorld(t)
 	baits := w.fund(shop, 5000, 5000, 1_000_000)
@@ -368,7 +370,8 @@ func TestUnrecognizedSpendAtARetiredKeyPausesNobody(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
-// TestReturningAncestorIsNotAConflict checks rule W8: only another spend of an ancestor's input rules a payment out.
+// TestReturningAncestorIsNotAConflict checks rule wallet-8: only another spend of an ancestor's input rules a payment
+// out.
 func TestReturningAncestorIsNotAConflict(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)

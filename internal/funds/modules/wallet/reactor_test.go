@@ -16,8 +16,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestEveryMemberSignsWithEveryKey checks rule W4: no member's policy has seen the decision, a faulty member doesn't
-// sign, and the inputs belong to two different keys.
+// TestEveryMemberSignsWithEveryKey checks rule wallet-4: no member's policy has seen the decision, a faulty member
+// doesn't sign, and the inputs belong to two different keys.
 func TestEveryMemberSignsWithEveryKey(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 200_000, 100_000)
@@ -37,7 +37,7 @@ func TestEveryMemberSignsWithEveryKey(t *testing.T) {
 }
 
 // TestPartlySignedAttemptSurvivesARestart signs an attempt whose inputs alternate between two keys, and restarts the
-// members between the two signing tasks (spec W4).
+// members between the two signing tasks (spec wallet-4).
 func TestPartlySignedAttemptSurvivesARestart(t *testing.T) {
 	w := newSmallWorld(t)
 	old := w.fund(shop, 200_000, 100_000)
@@ -74,7 +74,7 @@ func TestPartlySignedAttemptSurvivesARestart(t *testing.T) {
 }
 
 // TestOrphanedPaymentIsNotSigned checks that members stop signing when a reorg removes a payment's input. Operators may
-// abandon the payment and pay again, and a signature would let the original confirm too (spec W4, W9).
+// abandon the payment and pay again, and a signature would let the original confirm too (spec wallet-4, wallet-9).
 func TestOrphanedPaymentIsNotSigned(t *testing.T) {
 	w := newSmallWorld(t)
 	deposit := w.market.Tx(w.fund(shop, 1_000_000)[0].Hash)
@@ -94,8 +94,8 @@ func TestOrphanedPaymentIsNotSigned(t *testing.T) {
 	w.wantPaid("alice", 300_000)
 }
 
-// TestSignaturesLastUntilThePaymentEnds checks rule W4: signatures survive a restart and are deleted when the payment
-// ends. A member that loses them gets them from a peer, even if too few members are signing.
+// TestSignaturesLastUntilThePaymentEnds checks rule wallet-4: signatures survive a restart and are deleted when the
+// payment ends. A member that loses them gets them from a peer, even if too few members are signing.
 func TestSignaturesLastUntilThePaymentEnds(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -132,7 +132,7 @@ func TestSignaturesLastUntilThePaymentEnds(t *testing.T) {
 	}
 }
 
-// TestOwnerHoldsBackTheSignature checks rule W4.
+// TestOwnerHoldsBackTheSignature checks rule wallet-4.
 func TestOwnerHoldsBackTheSignature(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -155,7 +155,7 @@ func TestOwnerHoldsBackTheSignature(t *testing.T) {
 }
 
 // TestHoldCoversExemptPaymentsButNotOtherOwners checks the scope of a hold. A pool's renewal is exempt from pauses, but
-// must still wait until its fallback payout is published (spec W4).
+// must still wait until its fallback payout is published (spec wallet-4).
 func TestHoldCoversExemptPaymentsButNotOtherOwners(t *testing.T) {
 	w := newSmallWorld(t)
 	w.deposit(bank, 1_000_000)
@@ -172,7 +172,7 @@ func TestHoldCoversExemptPaymentsButNotOtherOwners(t *testing.T) {
 	w.wantPaid("bob", 200_000)
 }
 
-// TestNothingIsSignedWithoutASyncedNode checks rules W4 and W20, including for an exempt payment.
+// TestNothingIsSignedWithoutASyncedNode checks rules wallet-4 and wallet-20, including for an exempt payment.
 func TestNothingIsSignedWithoutASyncedNode(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
@@ -188,7 +188,7 @@ func TestNothingIsSignedWithoutASyncedNode(t *testing.T) {
 	w.wantWait("with one node missing", id, wallet.WaitUnconfirmed)
 }
 
-// TestPausedMembersStopAllButExemptPayments checks rule W11.
+// TestPausedMembersStopAllButExemptPayments checks rule wallet-11.
 func TestPausedMembersStopAllButExemptPayments(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000, 900_000, 800_000)
@@ -214,8 +214,8 @@ func TestPausedMembersStopAllButExemptPayments(t *testing.T) {
 	w.wantPaid("bob", 100_000)
 }
 
-// TestReplacementPassesAPauseOnlyIfItReleasesNothing checks each condition of rule W16 for an attempt that drops one of
-// two payees. The dropped payee is never broadcast again.
+// TestReplacementPassesAPauseOnlyIfItReleasesNothing checks each condition of rule wallet-16 for an attempt that drops
+// one of two payees. The dropped payee is never broadcast again.
 func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 	for _, obstacle := range []string{"none", "original unsigned", "original lost an input", "payee gets more"} {
 		t.Run(obstacle, func(t *testing.T) {
@@ -270,8 +270,9 @@ func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 	}
 }
 
-// TestReplacementOfAPartlySignedAttemptWaitsForAPause checks rule W16. The original has inputs at two keys, but only
-// one key has signed, so it can't confirm. Signing a replacement that only spends from that key would release funds.
+// TestReplacementOfAPartlySignedAttemptWaitsForAPause checks rule wallet-16. The original has inputs at two keys, but
+// only one key has signed, so it can't confirm. Signing a replacement that only spends from that key would release
+// funds.
 func TestReplacementOfAPartlySignedAttemptWaitsForAPause(t *testing.T) {
 	w := newWorldWith(t, moduletest.Config{Founders: 2, Unchecked: true}, false)
 	atOldKey := w.fund(shop, 500_000)[0]
@@ -310,7 +311,7 @@ func TestReplacementOfAPartlySignedAttemptWaitsForAPause(t *testing.T) {
 	w.wantPaid("alice") // nothing
 }
 
-// TestPauseActsBeforeTheLogHasIt checks rule W11.
+// TestPauseActsBeforeTheLogHasIt checks rule wallet-11.
 func TestPauseActsBeforeTheLogHasIt(t *testing.T) {
 	w := newWorld(t)
 	m := w.Members[1]
@@ -321,7 +322,8 @@ func TestPauseActsBeforeTheLogHasIt(t *testing.T) {
 	}
 }
 
-// TestUnrecognizedSpendPausesEverybody checks rule W10: neither a reorganization nor an outdated Resume ends the pause.
+// TestUnrecognizedSpendPausesEverybody checks rule wallet-10: neither a reorganization nor an outdated Resume ends the
+// pause.
 func TestUnrecognizedSpendPausesEverybody(t *testing.T) {
 	w := newWorld(t)
 	banks := w.deposit(bank, 10_000, 20_000)
@@ -361,7 +363,7 @@ func TestUnrecognizedSpendPausesEverybody(t *testing.T) {
 	w.wantBalanced("at the end")
 }
 
-// TestStatusShowsWhyCancellationCannotBeBuilt checks rules W16 and W20.
+// TestStatusShowsWhyCancellationCannotBeBuilt checks rules wallet-16 and wallet-20.
 func TestStatusShowsWhyCancellationCannotBeBuilt(t *testing.T) {
 	w := newSmallWorld(t)
 	w.fund(shop, 1_000_000)

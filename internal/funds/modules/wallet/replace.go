@@ -23,7 +23,7 @@ func (m *Module) isBumpDue(p Payment) bool {
 	return p.State == Pending && m.chain.MaxHeight() >= p.NextBump
 }
 
-// bump returns the attempt that a fee bump would add now (spec W5).
+// bump returns the attempt that a fee bump would add now (spec wallet-5).
 func (m *Module) bump(p Payment) (Attempt, error) {
 	if !m.isBumpDue(p) {
 		return Attempt{}, ErrNotDue
@@ -31,7 +31,7 @@ func (m *Module) bump(p Payment) (Attempt, error) {
 	return m.bumpTo(p, followMarket)
 }
 
-// requestedBump returns the attempt that an operator's proposal to bump to rate would add now (spec W5).
+// requestedBump returns the attempt that an operator's proposal to bump to rate would add now (spec wallet-5).
 func (m *Module) requestedBump(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	if p.State != Pending {
 		return Attempt{}, fmt.Errorf("%w: payment %d is %v, not pending", ErrState, p.ID, p.State)
@@ -46,7 +46,7 @@ func (m *Module) requestedBump(p Payment, rate bitcoin.SatPerKWU) (Attempt, erro
 }
 
 // maxRate returns the highest rate that operators can request. That's fee_max, plus, for a cancellation, the rate
-// needed just to cover the fee of the transaction it replaced (see Payment.outbidFee and spec W16).
+// needed just to cover the fee of the transaction it replaced (see Payment.outbidFee and spec wallet-16).
 func (m *Module) maxRate(p Payment) bitcoin.SatPerKWU {
 	return min(m.chain.FeeMax()+rateOf(p.outbidFee, p.Newest().Weight()), bitcoin.MaxFeeRate)
 }
@@ -128,8 +128,8 @@ func (a Attempt) payees() (scripts []string, total bitcoin.Sat) {
 	return scripts, total
 }
 
-// rebuild returns the next attempt for a payment that lost an input (spec W6). Nodes have dropped the newest attempt
-// from their mempools, so the new one doesn't need to pay a higher fee.
+// rebuild returns the next attempt for a payment that lost an input (spec wallet-6). Nodes have dropped the newest
+// attempt from their mempools, so the new one doesn't need to pay a higher fee.
 func (m *Module) rebuild(p Payment) (Attempt, error) {
 	quote, err := m.quoteAgain(p)
 	if err != nil {

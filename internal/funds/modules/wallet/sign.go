@@ -84,7 +84,7 @@ func (r *Reactor) startHashing(fx *module.Effects, unconfirmed []Payment) {
 
 // Signing returns the signing tasks for each pending payment's newest attempt, skipping those that this member already
 // has signatures for. A member signs a decided payment even if it voted against it. Otherwise a faulty member could
-// cast the deciding vote and then block the payment by refusing to sign (spec W4).
+// cast the deciding vote and then block the payment by refusing to sign (spec wallet-4).
 func (r *Reactor) Signing(local module.Local) []module.SigningTask {
 	var tasks []module.SigningTask
 	for _, p := range r.module.AllUnconfirmed() {

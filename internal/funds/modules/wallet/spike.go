@@ -36,7 +36,7 @@ func (r *recentRates) record(height bitcoin.Height, rate bitcoin.SatPerKWU) {
 }
 
 // BaselineRate returns the fee rate that a payment can expect if it waits: the median market rate over the last 72
-// blocks, or the current rate if that's lower (spec W13).
+// blocks, or the current rate if that's lower (spec wallet-13).
 func (m *Module) BaselineRate() bitcoin.SatPerKWU {
 	sorted := m.recent
 	if sorted[0] == 0 {
@@ -47,7 +47,7 @@ func (m *Module) BaselineRate() bitcoin.SatPerKWU {
 }
 
 // IsSpike reports whether the market rate is so far above the baseline rate that payments wait for it to fall, unless
-// they're racing another transaction or a timelock (spec W13).
+// they're racing another transaction or a timelock (spec wallet-13).
 func (m *Module) IsSpike() bool { return m.chain.MarketRate() > m.spikeRate() }
 
 // spikeRate returns the highest rate that doesn't count as a spike.

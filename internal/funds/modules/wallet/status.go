@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Wait reasons for payments (spec W20).
+// Wait reasons for payments (spec wallet-20).
 const (
 	WaitSignature         = "signature"          // the newest attempt or a fee bump needs members that can sign
 	WaitUnconfirmed       = "unconfirmed"        // the attempt is signed but hasn't confirmed yet
@@ -22,11 +22,11 @@ const (
 )
 
 // WaitRefused means that this member's Bitcoin node refused an attempt that cancels a payment or some of its payees, so
-// the original may confirm in the next block (spec W20).
+// the original may confirm in the next block (spec wallet-20).
 const WaitRefused = "cancellation_refused"
 
 // WaitRejected means that this member's Bitcoin node rejected an attempt for a reason that neither time nor a higher
-// fee is likely to fix (spec W20).
+// fee is likely to fix (spec wallet-20).
 const WaitRejected = "transaction_rejected"
 
 // A Status is one member's view of a payment.
@@ -148,7 +148,8 @@ func (r *Reactor) wait(local module.Local, p Payment) module.Wait {
 
 // mayBeHeldByPause reports whether a replacement that drops only some payees is waiting for signatures or a fee bump
 // while any member is paused. A paused member only signs it if it has the signatures for an earlier attempt (see
-// IgnoresPauses). Members don't know which signatures the others have, so any pause could be the cause (spec W16).
+// IgnoresPauses). Members don't know which signatures the others have, so any pause could be the cause
+// (spec wallet-16).
 func (r *Reactor) mayBeHeldByPause(local module.Local, p Payment) bool {
 	isPaused := func(id module.MemberID) bool {
 		_, ok := r.cfg.Pauses.Of(id)

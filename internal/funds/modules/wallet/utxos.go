@@ -21,8 +21,9 @@ const (
 )
 
 // Spendable returns owner's UTXOs that are available to a new attempt and worth more than the fee to spend them,
-// excluding those at retired keys. They're ordered by key, oldest first, and then by descending value (spec W3). The
-// running time grows with the result, so only call it when there's something to pay and [Module.Revision] has changed.
+// excluding those at retired keys. They're ordered by key, oldest first, and then by descending value (spec wallet-3).
+// The running time grows with the result, so only call it when there's something to pay and [Module.Revision] has
+// changed.
 func (m *Module) Spendable(owner string) []chainstate.Output {
 	var utxos []chainstate.Output
 	rate, _ := m.chain.FeeRate() // Fees count as 0 until members report a rate.
@@ -125,7 +126,7 @@ func (m *Module) isReserved(utxo chainstate.Output) bool {
 // confirmed transaction doesn't spend everything that p's attempts did. They normally stay reserved for 100 blocks, in
 // case a reorg revives one of those attempts. But former members could steal a UTXO at a retired key in that time, so
 // it's released immediately. Two payments may then compete for it after a reorg, but each still has its own conflict
-// input, so no one is paid twice (spec W2).
+// input, so no one is paid twice (spec wallet-2).
 func (m *Module) releasesEarly(p Payment, utxo chainstate.Output) bool {
 	return !p.State.IsUnconfirmed() && !p.Exempt && m.chain.IsRetired(utxo.Key)
 }

@@ -23,7 +23,7 @@ func (w *world) wantCancellation(id wallet.PaymentID, want wallet.Cancellation) 
 	}
 }
 
-// TestCancellationCanLoseToTheFanOut checks rule P21: the payday then runs its course, and its batch output can't be
+// TestCancellationCanLoseToTheFanOut checks rule hub-21: the payday then runs its course, and its batch output can't be
 // stopped.
 func TestCancellationCanLoseToTheFanOut(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -53,7 +53,7 @@ func TestCancellationCanLoseToTheFanOut(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestOrphanedPaydayCanBeCanceled checks rule W16 for a payday that spends the carry of a fan-out whose block is
+// TestOrphanedPaydayCanBeCanceled checks rule wallet-16 for a payday that spends the carry of a fan-out whose block is
 // reorged out. That fan-out either confirms again or is replaced.
 func TestOrphanedPaydayCanBeCanceled(t *testing.T) {
 	level.Need(t, level.CI)
@@ -83,8 +83,8 @@ func TestOrphanedPaydayCanBeCanceled(t *testing.T) {
 	}
 }
 
-// TestCancellationFollowsARenewedReward checks rules P21 and W2. A fallback payout defeats a fan-out, whose other input
-// leaves its retired key and may enter a second payday. A reorganization then revives the fan-out.
+// TestCancellationFollowsARenewedReward checks rules hub-21 and wallet-2. A fallback payout defeats a fan-out, whose
+// other input leaves its retired key and may enter a second payday. A reorganization then revives the fan-out.
 func TestCancellationFollowsARenewedReward(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, second := range []string{"none", "canceled", "paid"} {
@@ -139,7 +139,7 @@ func TestCancellationFollowsARenewedReward(t *testing.T) {
 	}
 }
 
-// TestCancellationOutbidsAFanOutOfManyInputs checks rule P21 when 5% of one input is less than the fan-out's fee.
+// TestCancellationOutbidsAFanOutOfManyInputs checks rule hub-21 when 5% of one input is less than the fan-out's fee.
 func TestCancellationOutbidsAFanOutOfManyInputs(t *testing.T) {
 	w := newWorld(t, setup{founders: 2, unchecked: true})
 	for range 3 {
@@ -162,7 +162,7 @@ func TestCancellationOutbidsAFanOutOfManyInputs(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestApprovedPaydayReleasesNoOtherCarry checks rule P21. The cancellation keeps the carry reserved, while the
+// TestApprovedPaydayReleasesNoOtherCarry checks rule hub-21. The cancellation keeps the carry reserved, while the
 // operators approve a payday of the reward alone.
 func TestApprovedPaydayReleasesNoOtherCarry(t *testing.T) {
 	level.Need(t, level.CI)

@@ -8,7 +8,7 @@ import (
 )
 
 // A closeProposal declares that the pool has stopped mining. Normally, paydays defer a small balance until its fee is
-// at most 1% of it. Balances stop growing once the pool closes, so paydays then accept higher fees (spec P8).
+// at most 1% of it. Balances stop growing once the pool closes, so paydays then accept higher fees (spec hub-8).
 type closeProposal struct{}
 
 func (*closeProposal) layout(c *codec.Codec) { c.Const(opClose) }
@@ -23,7 +23,7 @@ func (m *Module) IsClosing() bool { return m.closing }
 func (s *state) isTooSmall() bool { return s.skipped == skipNoPayees || s.skipped == skipOverhead }
 
 // Owed returns the value of the pool's UTXOs. When a federation is closing, its members keep running until nearly all
-// of this has been paid (spec B14).
+// of this has been paid (spec bonds-14).
 //
 // If the pool is closed and its last payday still wasn't worth the fees, the leftover balances may never be payable. To
 // keep the members from waiting forever, Owed then excludes the spendable UTXOs that contain those balances (state
@@ -72,7 +72,7 @@ func (m *Module) paydayTerms() pool.Terms {
 	return m.params.Terms
 }
 
-// isPayableAfterSpike reports whether a payday would be worth the fees at the baseline rate (spec P8).
+// isPayableAfterSpike reports whether a payday would be worth the fees at the baseline rate (spec hub-8).
 func (m *Module) isPayableAfterSpike(p payday) bool {
 	utxos := m.proposedUTXOs(p, p.inputs)
 	_, err := pool.PlanPayday(utxos, m.wallet.BaselineRate(), p.height, m.paydayTerms(), pool.Limit{})

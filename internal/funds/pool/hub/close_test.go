@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestClosingPaysTheSmallBalances checks rule P8: the vote empties a carry that no ordinary payday would pay.
+// TestClosingPaysTheSmallBalances checks rule hub-8: the vote empties a carry that no ordinary payday would pay.
 func TestClosingPaysTheSmallBalances(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 99_989, "bob": 5, "carol": 5, "tiny": 1})
@@ -35,8 +35,8 @@ func TestClosingPaysTheSmallBalances(t *testing.T) {
 	}
 }
 
-// TestClosedPoolWritesOffAnUnpayableCarry checks rule B14: the carry counts until a payday has been attempted under the
-// closing terms.
+// TestClosedPoolWritesOffAnUnpayableCarry checks rule bonds-14: the carry counts until a payday has been attempted
+// under the closing terms.
 func TestClosedPoolWritesOffAnUnpayableCarry(t *testing.T) {
 	w := newWorld(t, setup{unchecked: true})
 	w.reward(btc, weights{"alice": uint64(btc) - 1800, "bob": 600, "carol": 600, "dave": 600})
@@ -51,7 +51,7 @@ func TestClosedPoolWritesOffAnUnpayableCarry(t *testing.T) {
 	}
 }
 
-// TestPlanningErrorDoesNotWriteOffTheCarry checks rule B14: only a payday that is too small ends the pool's debt.
+// TestPlanningErrorDoesNotWriteOffTheCarry checks rule bonds-14: only a payday that is too small ends the pool's debt.
 func TestPlanningErrorDoesNotWriteOffTheCarry(t *testing.T) {
 	w := newWorld(t, setup{founders: 2, unchecked: true})
 	w.reward(btc, weights{"alice": uint64(btc) - 10_000, "bob": 5000, "carol": 5000})
@@ -73,7 +73,7 @@ func TestPlanningErrorDoesNotWriteOffTheCarry(t *testing.T) {
 	}
 }
 
-// TestOneBlocksRateDoesNotWriteOffTheCarry checks rule B14.
+// TestOneBlocksRateDoesNotWriteOffTheCarry checks rule bonds-14.
 func TestOneBlocksRateDoesNotWriteOffTheCarry(t *testing.T) {
 	w := newWorld(t, setup{founders: 2, unchecked: true})
 	w.reward(btc, weights{"alice": uint64(btc) - 10_000, "bob": 5000, "carol": 5000})

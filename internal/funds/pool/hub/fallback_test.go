@@ -58,8 +58,8 @@ func (wt *watchtower) rootTxOf(op wire.OutPoint) *wire.MsgTx {
 	return nil
 }
 
-// TestFanOutIsRebuiltWhenAFallbackTakesAnInput checks rules P12 and P16: the miners of that input are paid from the
-// fallback payout's batch output, the others by the rebuilt fan-out, and nobody twice.
+// TestFanOutIsRebuiltWhenAFallbackTakesAnInput checks rules hub-12 and hub-16: the miners of that input are paid from
+// the fallback payout's batch output, the others by the rebuilt fan-out, and nobody twice.
 func TestFanOutIsRebuiltWhenAFallbackTakesAnInput(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1})
@@ -84,8 +84,8 @@ func TestFanOutIsRebuiltWhenAFallbackTakesAnInput(t *testing.T) {
 	w.checkAccounts()
 }
 
-// TestOtherInputsArePaidWhenAFallbackTakesTheConflictInput checks rules P12 and P16: the fan-out dies, its other input
-// stays credited, and a later payday pays it.
+// TestOtherInputsArePaidWhenAFallbackTakesTheConflictInput checks rules hub-12 and hub-16: the fan-out dies, its other
+// input stays credited, and a later payday pays it.
 func TestOtherInputsArePaidWhenAFallbackTakesTheConflictInput(t *testing.T) {
 	w := newWorld(t, setup{})
 	taken := w.reward(btc, weights{"alice": 1})
@@ -109,8 +109,8 @@ func TestOtherInputsArePaidWhenAFallbackTakesTheConflictInput(t *testing.T) {
 	w.checkAccounts()
 }
 
-// TestRenewalComesBeforeTheFallbackDespiteAPause checks rule P13: no fallback payout opens while members run, the UTXO
-// keeps its state, and its owners share the fee by amount.
+// TestRenewalComesBeforeTheFallbackDespiteAPause checks rule hub-13: no fallback payout opens while members run, the
+// UTXO keeps its state, and its owners share the fee by amount.
 func TestRenewalComesBeforeTheFallbackDespiteAPause(t *testing.T) {
 	w := newWorld(t, setup{})
 	op := w.reward(btc, weights{"alice": 3, "bob": 1})
@@ -137,7 +137,7 @@ func TestRenewalComesBeforeTheFallbackDespiteAPause(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestRenewalWaitsWhileItIsTooExpensive checks rules P13 and P20.
+// TestRenewalWaitsWhileItIsTooExpensive checks rules hub-13 and hub-20.
 func TestRenewalWaitsWhileItIsTooExpensive(t *testing.T) {
 	params := testParams
 	params.Terms.FallbackDelay = 400
@@ -157,8 +157,8 @@ func TestRenewalWaitsWhileItIsTooExpensive(t *testing.T) {
 	}
 }
 
-// TestUndecidedRewardOutlivesItsKey checks rules P13, P18 and P20: it is in the statement and in every balance, moves
-// to the current key, and can still be credited after the old key is retired.
+// TestUndecidedRewardOutlivesItsKey checks rules hub-13, hub-18 and hub-20: it is in the statement and in every
+// balance, moves to the current key, and can still be credited after the old key is retired.
 func TestUndecidedRewardOutlivesItsKey(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc)
@@ -188,7 +188,7 @@ func TestUndecidedRewardOutlivesItsKey(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestFallbackIsSignedAndPublishedWithItsTable checks rule P14: paused members sign too, and restarted members don't
+// TestFallbackIsSignedAndPublishedWithItsTable checks rule hub-14: paused members sign too, and restarted members don't
 // need any stored records.
 func TestFallbackIsSignedAndPublishedWithItsTable(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -211,7 +211,7 @@ func TestFallbackIsSignedAndPublishedWithItsTable(t *testing.T) {
 	}
 }
 
-// TestFanOutIsSignedOnlyAfterItsFallbacksWerePublicForAMinute checks rule P15.
+// TestFanOutIsSignedOnlyAfterItsFallbacksWerePublicForAMinute checks rule hub-15.
 func TestFanOutIsSignedOnlyAfterItsFallbacksWerePublicForAMinute(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1})
@@ -247,8 +247,8 @@ func TestFanOutIsSignedOnlyAfterItsFallbacksWerePublicForAMinute(t *testing.T) {
 	}
 }
 
-// TestOneWatchtowerPaysEveryoneWhenMembersVanishAtAnyStep checks rules P14 and P15. At each step of a history with a
-// correction, renewals, fee bumps, paydays and a reorg, a copy of the market continues without the members. The
+// TestOneWatchtowerPaysEveryoneWhenMembersVanishAtAnyStep checks rules hub-14 and hub-15. At each step of a history
+// with a correction, renewals, fee bumps, paydays and a reorg, a copy of the market continues without the members. The
 // watchtower only has what it copied a step earlier, and the last signed transactions may or may not confirm.
 func TestOneWatchtowerPaysEveryoneWhenMembersVanishAtAnyStep(t *testing.T) {
 	level.Need(t, level.CI)
@@ -314,7 +314,7 @@ func vanish(w *world, wt *watchtower, evicted bool, when string) {
 	}
 }
 
-// TestReturningMembersSendNoFallback checks rule P16: members that come back after all fee tiers have opened pay as
+// TestReturningMembersSendNoFallback checks rule hub-16: members that come back after all fee tiers have opened pay as
 // usual.
 func TestReturningMembersSendNoFallback(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -336,7 +336,7 @@ func TestReturningMembersSendNoFallback(t *testing.T) {
 	}
 }
 
-// TestMembersFinishAFallbackThatAWatchtowerHasBegun checks rule P16: the state posts the root transaction and a fee
+// TestMembersFinishAFallbackThatAWatchtowerHasBegun checks rule hub-16: the state posts the root transaction and a fee
 // tier, pays the other batch output itself, and keeps the carry.
 func TestMembersFinishAFallbackThatAWatchtowerHasBegun(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -370,7 +370,7 @@ func TestMembersFinishAFallbackThatAWatchtowerHasBegun(t *testing.T) {
 	w.checkAccounts()
 }
 
-// TestFallbackThatRanToItsEndIsPosted checks rule P16. At the long level, the fallback payout has two levels.
+// TestFallbackThatRanToItsEndIsPosted checks rule hub-16. At the long level, the fallback payout has two levels.
 func TestFallbackThatRanToItsEndIsPosted(t *testing.T) {
 	miners := 10
 	txs := 1 + 1 // the root transaction and one fee tier
@@ -403,9 +403,9 @@ func TestFallbackThatRanToItsEndIsPosted(t *testing.T) {
 	w.wantIdle()
 }
 
-// TestFallbackOfAReplacedTableIsRecognized checks rules P6 and P16: if members vanish between a correction and its
-// renewal, the old fallback payout can confirm. Its root transaction may be that of the new fallback payout too, since
-// a root transaction doesn't identify the owners.
+// TestFallbackOfAReplacedTableIsRecognized checks rules hub-6 and hub-16: if members vanish between a correction and
+// its renewal, the old fallback payout can confirm. Its root transaction may be that of the new fallback payout too,
+// since a root transaction doesn't identify the owners.
 func TestFallbackOfAReplacedTableIsRecognized(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, test := range []struct {
@@ -440,7 +440,7 @@ func TestFallbackOfAReplacedTableIsRecognized(t *testing.T) {
 	}
 }
 
-// TestTheftIsNotTakenForAFallback checks rule P16: any other spend pauses the federation, and no payday is proposed
+// TestTheftIsNotTakenForAFallback checks rule hub-16: any other spend pauses the federation, and no payday is proposed
 // until it resumes.
 func TestTheftIsNotTakenForAFallback(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -459,7 +459,7 @@ func TestTheftIsNotTakenForAFallback(t *testing.T) {
 	w.wantPaid("bob", btc, 1)
 }
 
-// TestStatementFollowsChangesAndIsAtMostADayOld checks rule P18.
+// TestStatementFollowsChangesAndIsAtMostADayOld checks rule hub-18.
 func TestStatementFollowsChangesAndIsAtMostADayOld(t *testing.T) {
 	w := newWorld(t, setup{})
 	wantHeight := func(when string, want bitcoin.Height) {
@@ -481,7 +481,7 @@ func TestStatementFollowsChangesAndIsAtMostADayOld(t *testing.T) {
 	}
 }
 
-// TestMiningToAReplacedAddressWarns checks rule P19.
+// TestMiningToAReplacedAddressWarns checks rule hub-19.
 func TestMiningToAReplacedAddressWarns(t *testing.T) {
 	w := newWorld(t, setup{})
 	old := w.script()
@@ -505,7 +505,7 @@ func TestMiningToAReplacedAddressWarns(t *testing.T) {
 	}
 }
 
-// TestOldAddressWorksAndCertifiesTheNext checks rule P19.
+// TestOldAddressWorksAndCertifiesTheNext checks rule hub-19.
 func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	w := newWorld(t, setup{})
 	old := w.script()
@@ -550,8 +550,8 @@ func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	}
 }
 
-// TestLateTableGetsNoFallbackThatIsAlreadyOpen checks rules P13 and P14: a reward that was undecided for longer than a
-// fallback payout's delay is renewed first, so a watchtower can neither bypass a pause nor prevent a correction.
+// TestLateTableGetsNoFallbackThatIsAlreadyOpen checks rules hub-13 and hub-14: a reward that was undecided for longer
+// than a fallback payout's delay is renewed first, so a watchtower can neither bypass a pause nor prevent a correction.
 func TestLateTableGetsNoFallbackThatIsAlreadyOpen(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, _ := w.mineReward(btc)
@@ -574,7 +574,7 @@ func TestLateTableGetsNoFallbackThatIsAlreadyOpen(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestFanOutWithoutPayeesBecomesACarry checks rule P12: a fallback payout takes the input that held the only payee.
+// TestFanOutWithoutPayeesBecomesACarry checks rule hub-12: a fallback payout takes the input that held the only payee.
 func TestFanOutWithoutPayeesBecomesACarry(t *testing.T) {
 	w := newWorld(t, setup{})
 	const value = 500 * 400

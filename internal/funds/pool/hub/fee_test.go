@@ -13,8 +13,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestBatchDoesNotBidItsBudgetInVain checks rules P11 and W13: a batch output's payment only bids a budget below the
-// market fee when its fallback payout is about to unlock.
+// TestBatchDoesNotBidItsBudgetInVain checks rules hub-11 and wallet-13: a batch output's payment only bids a budget
+// below the market fee when its fallback payout is about to unlock.
 func TestBatchDoesNotBidItsBudgetInVain(t *testing.T) {
 	for _, isLong := range []bool{false, true} {
 		w := newWorld(t, setup{unchecked: true})
@@ -37,7 +37,8 @@ func TestBatchDoesNotBidItsBudgetInVain(t *testing.T) {
 	}
 }
 
-// TestShortSpikeCostsLittle checks rules W13, P11 and P13. Each world has a reward that matures in two blocks.
+// TestShortSpikeCostsLittle checks rules wallet-13, hub-11 and hub-13. Each world has a reward that matures in two
+// blocks.
 func TestShortSpikeCostsLittle(t *testing.T) {
 	level.Need(t, level.CI)
 	idle := func(w *world, blocks int) {

@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestLimitSlowsPaydays checks rules P9 and P20: anything over a limit is paid the next day. A single member's tiny
-// limit doesn't slow anything down.
+// TestLimitSlowsPaydays checks rules hub-9 and hub-20: anything over a limit is paid the next day. A single member's
+// tiny limit doesn't slow anything down.
 func TestLimitSlowsPaydays(t *testing.T) {
 	level.Need(t, level.CI)
 	cases := map[string]struct {
@@ -55,8 +55,8 @@ func TestLimitSlowsPaydays(t *testing.T) {
 	}
 }
 
-// TestRefusedPaydayIsReported checks rules V2, V4 and P20. The refusal counts even though the limits ruled out the
-// proposal too.
+// TestRefusedPaydayIsReported checks rules policy-2, policy-4 and hub-20. The refusal counts even though the limits
+// ruled out the proposal too.
 func TestRefusedPaydayIsReported(t *testing.T) {
 	w := newWorld(t, setup{})
 	for i, limits := range []policy.Limits{{Spend: btc / 2}, {Payee: btc / 2}} {
@@ -76,7 +76,7 @@ func TestRefusedPaydayIsReported(t *testing.T) {
 	w.wantWait(0, policy.WaitRefused)
 }
 
-// TestUnequalLimitsDoNotStopPaydays checks rule P9. The last member never votes yes, whatever limits it states.
+// TestUnequalLimitsDoNotStopPaydays checks rule hub-9. The last member never votes yes, whatever limits it states.
 func TestUnequalLimitsDoNotStopPaydays(t *testing.T) {
 	level.Need(t, level.CI)
 	for name, limits := range map[string][4]policy.Limits{
@@ -111,7 +111,7 @@ func TestUnequalLimitsDoNotStopPaydays(t *testing.T) {
 	}
 }
 
-// TestPaydaysRecoverFromTheBackoff checks rule P9: a pause doesn't give one member's tiny limit any lasting effect.
+// TestPaydaysRecoverFromTheBackoff checks rule hub-9: a pause doesn't give one member's tiny limit any lasting effect.
 func TestPaydaysRecoverFromTheBackoff(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, setup{unchecked: true})

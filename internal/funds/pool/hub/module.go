@@ -63,7 +63,7 @@ type state struct {
 	nextPayday   bitcoin.Height
 
 	// needsApproval is true while payday proposals require operator approval because an earlier payday was refused or
-	// canceled (spec V4).
+	// canceled (spec policy-4).
 	needsApproval bool
 
 	// skipped is the reason, if any, that the last try at proposing a payday left miners unpaid.

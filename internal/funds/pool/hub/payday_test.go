@@ -23,7 +23,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
-// TestRewardIsPaidInTwoSteps checks rules P10 and P20: a balance is provisional, in flight and then paid. The
+// TestRewardIsPaidInTwoSteps checks rules hub-10 and hub-20: a balance is provisional, in flight and then paid. The
 // public files count it as credited until the fan-out confirms, and each wait has a reason.
 func TestRewardIsPaidInTwoSteps(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -60,8 +60,8 @@ func TestRewardIsPaidInTwoSteps(t *testing.T) {
 	w.wantWait(0, hub.WaitPayday)
 }
 
-// TestOnlyTheStateProposesPaydays checks rule P8: a member can't propose a payday, not even by copying the module's, so
-// nobody can choose its inputs.
+// TestOnlyTheStateProposesPaydays checks rule hub-8: a member can't propose a payday, not even by copying the module's,
+// so nobody can choose its inputs.
 func TestOnlyTheStateProposesPaydays(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1})
@@ -84,7 +84,7 @@ func TestOnlyTheStateProposesPaydays(t *testing.T) {
 	refusal.Check(t, refusal.Table{{"a proposal at a retired key", check(proposal.ID), "only the module can propose"}})
 }
 
-// TestCorrectionOfAnyInputWithdrawsTheProposal checks rule P8.
+// TestCorrectionOfAnyInputWithdrawsTheProposal checks rule hub-8.
 func TestCorrectionOfAnyInputWithdrawsTheProposal(t *testing.T) {
 	w := newWorld(t, setup{founders: 2, unchecked: true})
 	var rewards []wire.OutPoint
@@ -105,7 +105,8 @@ func TestCorrectionOfAnyInputWithdrawsTheProposal(t *testing.T) {
 	}
 }
 
-// TestAtMostOnePaydayIsDecidedADay checks rule P8: later rewards wait for the next day, which counts from the decision.
+// TestAtMostOnePaydayIsDecidedADay checks rule hub-8: later rewards wait for the next day, which counts from the
+// decision.
 func TestAtMostOnePaydayIsDecidedADay(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1})
@@ -123,7 +124,7 @@ func TestAtMostOnePaydayIsDecidedADay(t *testing.T) {
 	w.wantPaid("bob", btc, 1)
 }
 
-// TestPaydayProposalIsReplacedAfterACorrectionOrADay checks rule P8.
+// TestPaydayProposalIsReplacedAfterACorrectionOrADay checks rule hub-8.
 func TestPaydayProposalIsReplacedAfterACorrectionOrADay(t *testing.T) {
 	w := newWorld(t, setup{})
 	op := w.reward(btc, weights{"mallory": 1})
@@ -145,7 +146,7 @@ func TestPaydayProposalIsReplacedAfterACorrectionOrADay(t *testing.T) {
 	w.wantUnpaid("mallory")
 }
 
-// TestSmallBalancesWaitUntilFeesFall checks rules P8 and P20.
+// TestSmallBalancesWaitUntilFeesFall checks rules hub-8 and hub-20.
 func TestSmallBalancesWaitUntilFeesFall(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.market.SetFeeRate(bitcoin.PerVByte(50))
@@ -160,7 +161,7 @@ func TestSmallBalancesWaitUntilFeesFall(t *testing.T) {
 	w.wantIdle()
 }
 
-// TestPaydayPassesEachMembersLimits checks rule P9.
+// TestPaydayPassesEachMembersLimits checks rule hub-9.
 func TestPaydayPassesEachMembersLimits(t *testing.T) {
 	for name, limits := range map[string]policy.Limits{"daily": {Daily: 10_000}, "payee": {Payee: 1000}} {
 		t.Run(name, func(t *testing.T) {
@@ -195,7 +196,7 @@ func TestPaydayPassesEachMembersLimits(t *testing.T) {
 	}
 }
 
-// TestValidatorSeesThePaydaysRowsAndCanRefuse checks rule P9.
+// TestValidatorSeesThePaydaysRowsAndCanRefuse checks rule hub-9.
 func TestValidatorSeesThePaydaysRowsAndCanRefuse(t *testing.T) {
 	w := newWorld(t, setup{hasValidator: true})
 	var seen policy.Spend
@@ -233,7 +234,7 @@ func TestValidatorSeesThePaydaysRowsAndCanRefuse(t *testing.T) {
 	}
 }
 
-// TestPauseStopsPaydaysAndUnsignedBatches checks rule P9.
+// TestPauseStopsPaydaysAndUnsignedBatches checks rule hub-9.
 func TestPauseStopsPaydaysAndUnsignedBatches(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1})
@@ -253,7 +254,7 @@ func TestPauseStopsPaydaysAndUnsignedBatches(t *testing.T) {
 	w.wantPaid("alice", btc, 1)
 }
 
-// TestPinnedBatchHoldsUpNothingElse checks rule P10.
+// TestPinnedBatchHoldsUpNothingElse checks rule hub-10.
 func TestPinnedBatchHoldsUpNothingElse(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, equalMiners(250))
@@ -283,8 +284,8 @@ func TestPinnedBatchHoldsUpNothingElse(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestFeeBumpKeepsInputsAndSmallestPayee checks rule P11: when fees rise, the fan-out and the batch output are replaced
-// with the same confirmed inputs and the same payees, including a payee that would no longer qualify.
+// TestFeeBumpKeepsInputsAndSmallestPayee checks rule hub-11: when fees rise, the fan-out and the batch output are
+// replaced with the same confirmed inputs and the same payees, including a payee that would no longer qualify.
 func TestFeeBumpKeepsInputsAndSmallestPayee(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.market.SetFeeRate(bitcoin.PerVByte(1))
@@ -307,8 +308,8 @@ func TestFeeBumpKeepsInputsAndSmallestPayee(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestOlderFanOutWinsAfterAReorganization checks rules P11 and P17: the batch outputs of whichever attempt confirms are
-// paid, each miner once, and the state forgets the rest.
+// TestOlderFanOutWinsAfterAReorganization checks rules hub-11 and hub-17: the batch outputs of whichever attempt
+// confirms are paid, each miner once, and the state forgets the rest.
 func TestOlderFanOutWinsAfterAReorganization(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 3, "bob": 1})
@@ -333,9 +334,9 @@ func TestOlderFanOutWinsAfterAReorganization(t *testing.T) {
 	}
 }
 
-// TestRandomHistoriesKeepExactAccounts checks rules P6, P8, P11 and P17 together: under rewards, fee spikes, pauses,
-// restarts, new keys and reorganizations, each table adds up to its UTXO, each satoshi is held, paid or a fee, no
-// account pays much in fees, paydays are a day apart, and no fallback payout opens.
+// TestRandomHistoriesKeepExactAccounts checks rules hub-6, hub-8, hub-11 and hub-17 together: under rewards, fee
+// spikes, pauses, restarts, new keys and reorganizations, each table adds up to its UTXO, each satoshi is held, paid or
+// a fee, no account pays much in fees, paydays are a day apart, and no fallback payout opens.
 func TestRandomHistoriesKeepExactAccounts(t *testing.T) {
 	level.Need(t, level.CI)
 	seeds := uint64(1)
@@ -413,8 +414,8 @@ func runHistory(t *testing.T, seed uint64) {
 	}
 }
 
-// TestSmallRewardsCannotStopPaydays checks rule P8: a miner that builds its own coinbases makes enough tiny rewards to
-// fill a payday, and nobody in them is worth paying.
+// TestSmallRewardsCannotStopPaydays checks rule hub-8: a miner that builds its own coinbases makes enough tiny rewards
+// to fill a payday, and nobody in them is worth paying.
 func TestSmallRewardsCannotStopPaydays(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, setup{unchecked: true})
@@ -429,7 +430,7 @@ func TestSmallRewardsCannotStopPaydays(t *testing.T) {
 	w.wantPaid("alice", btc, 1)
 }
 
-// TestDustDoesNotHoldBackTheOnlyPayee checks rule P8.
+// TestDustDoesNotHoldBackTheOnlyPayee checks rule hub-8.
 func TestDustDoesNotHoldBackTheOnlyPayee(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1e8 - 1, "mallory": 1})

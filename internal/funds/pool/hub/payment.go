@@ -55,11 +55,11 @@ func noteOf(a wallet.Attempt) note {
 }
 
 // terms returns the wallet terms for the payment. A renewal keeps the funds in the pool, so members sign it even if
-// they've paused spending (spec P13).
+// they've paused spending (spec hub-13).
 //
 // Every RBF version of a payment must spend its conflict input, so that at most one can confirm. A cancellation
 // double-spends only that input, which has to cover a higher fee than the entire fan-out pays. That's why we use the
-// first input, which is the largest (spec P21).
+// first input, which is the largest (spec hub-21).
 func (n note) terms(inputs []wire.OutPoint) wallet.Terms {
 	return wallet.Terms{Owner: Name, Conflict: inputs[0], Exempt: n.kind == renew}
 }
@@ -130,7 +130,7 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 
 // withFallbackDeadline marks quote as urgent if an input's fallback payout is about to unlock. After that, anyone could
 // broadcast the fallback payout and double-spend the payment. An urgent payment bids as much of the market fee as its
-// budget allows instead of waiting for fees to fall (spec W13).
+// budget allows instead of waiting for fees to fall (spec wallet-13).
 //
 // Any input that has ever had a table may have a fallback payout, because a correction can't revoke one that's already
 // signed.
@@ -177,7 +177,7 @@ func (m *Module) begin(env module.Env, first wallet.Attempt) (wallet.PaymentID, 
 }
 
 // recordAttempt creates records for the outputs of a payment's latest attempt. From then on, the pool's statement lists
-// those outputs and the members sign their fallback payouts (spec P15).
+// those outputs and the members sign their fallback payouts (spec hub-15).
 func (m *Module) recordAttempt(p wallet.Payment) {
 	a := p.Newest()
 	n := noteOf(a)
@@ -210,13 +210,13 @@ var _ wallet.AccountNamer = owner{}
 
 func (owner) AccountName() string { return AccountName }
 
-// Bump changes only the fee and, if the pool has a new key, the address (spec P11).
+// Bump changes only the fee and, if the pool has a new key, the address (spec hub-11).
 func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	return m.attempt(noteOf(p.Newest()), outPointsOf(p.Newest().Inputs), quote)
 }
 
 // Rebuild is called when a fan-out input is removed by a reorg or spent by a fallback payout. It returns a fan-out that
-// spends the remaining inputs and pays only their balances (spec P12). The pool's other payments have a single input
+// spends the remaining inputs and pays only their balances (spec hub-12). The pool's other payments have a single input
 // and are never rebuilt.
 func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	return m.attempt(noteOf(p.Newest()), outPointsOf(m.wallet.Remaining(p.Attempts[0])), quote)

@@ -22,8 +22,8 @@ const (
 	DefaultPublishDelay protocols.Time = 60_000
 )
 
-// maxRenewalObservations is the number of renewals a member votes for at a time (spec P13). It votes for more as those
-// are decided.
+// maxRenewalObservations is the number of renewals a member votes for at a time (spec hub-13). It votes for more as
+// those are decided.
 const maxRenewalObservations = 32
 
 // A Source is a member's pool node. It's only called from jobs, so it must be safe for concurrent use, and every call
@@ -227,7 +227,7 @@ func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte)
 	return directOps, observations
 }
 
-// Review checks a payday against this member's limits and validator (spec P9).
+// Review checks a payday against this member's limits and validator (spec hub-9).
 func (r *Reactor) Review(local module.Local, proposal module.Motion) error {
 	if spend, ok := r.spendOfPayday(proposal); ok {
 		return r.cfg.Policy.ReviewSpend(local, proposal, spend)

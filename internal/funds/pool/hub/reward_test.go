@@ -33,7 +33,8 @@ func (w *world) wantTreasury(want int) {
 	}
 }
 
-// TestThirdPartyPaymentsGoToTheTreasury checks rule P1: they add nothing to the hub's state or to a miner's download.
+// TestThirdPartyPaymentsGoToTheTreasury checks rule hub-1: they add nothing to the hub's state or to a miner's
+// download.
 func TestThirdPartyPaymentsGoToTheTreasury(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1})
@@ -49,7 +50,7 @@ func TestThirdPartyPaymentsGoToTheTreasury(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestMiningToThePoolsAddressPaysTheTreasury checks rule P1: a payee's output doesn't return to the pool.
+// TestMiningToThePoolsAddressPaysTheTreasury checks rule hub-1: a payee's output doesn't return to the pool.
 func TestMiningToThePoolsAddressPaysTheTreasury(t *testing.T) {
 	w := newWorld(t, setup{})
 	address, _ := w.hub().Address()
@@ -60,7 +61,7 @@ func TestMiningToThePoolsAddressPaysTheTreasury(t *testing.T) {
 	w.wantIdle()
 }
 
-// TestCoinbaseWithManyOutputsCausesFewQueries checks rule P1.
+// TestCoinbaseWithManyOutputsCausesFewQueries checks rule hub-1.
 func TestCoinbaseWithManyOutputsCausesFewQueries(t *testing.T) {
 	w := newWorld(t, setup{})
 	dust := slices.Repeat([]*wire.TxOut{market.Output(w.script(), 100_000)}, 50)
@@ -75,7 +76,7 @@ func TestCoinbaseWithManyOutputsCausesFewQueries(t *testing.T) {
 	}
 }
 
-// TestWorkersAreAddedUpAndJunkLoginsEarnNothing checks rule P2.
+// TestWorkersAreAddedUpAndJunkLoginsEarnNothing checks rule hub-2.
 func TestWorkersAreAddedUpAndJunkLoginsEarnNothing(t *testing.T) {
 	params := testParams
 	params.FederationFee = pool.FederationFee{BasisPoints: 100, Script: market.Script("federation")}
@@ -86,7 +87,7 @@ func TestWorkersAreAddedUpAndJunkLoginsEarnNothing(t *testing.T) {
 	}
 }
 
-// TestRedistributionDescribesTheTableInEffect checks rule P7.
+// TestRedistributionDescribesTheTableInEffect checks rule hub-7.
 func TestRedistributionDescribesTheTableInEffect(t *testing.T) {
 	w := newWorld(t, setup{})
 	announced := make(map[int]int)
@@ -129,7 +130,7 @@ func TestRedistributionDescribesTheTableInEffect(t *testing.T) {
 	}
 }
 
-// TestRedistributionIsKnownForAnAcceptedMismatch checks rule P7.
+// TestRedistributionIsKnownForAnAcceptedMismatch checks rule hub-7.
 func TestRedistributionIsKnownForAnAcceptedMismatch(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc, market.Output(market.Script("operator"), btc))
@@ -143,7 +144,7 @@ func TestRedistributionIsKnownForAnAcceptedMismatch(t *testing.T) {
 	}
 }
 
-// TestUnnamedPoolFeeIsNotTakenFromSmallMiners checks rule P3: members don't vote for weights that contradict the
+// TestUnnamedPoolFeeIsNotTakenFromSmallMiners checks rule hub-3: members don't vote for weights that contradict the
 // coinbase, and the status identifies the output.
 func TestUnnamedPoolFeeIsNotTakenFromSmallMiners(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -168,7 +169,7 @@ func TestUnnamedPoolFeeIsNotTakenFromSmallMiners(t *testing.T) {
 	w.wantBalance("whale", hub.Balance{})
 }
 
-// TestForgedCoinbaseGetsNoVote checks rule P3: the coinbase must have the txid that the state knows.
+// TestForgedCoinbaseGetsNoVote checks rule hub-3: the coinbase must have the txid that the state knows.
 func TestForgedCoinbaseGetsNoVote(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc)
@@ -192,7 +193,7 @@ func largeTable(mark string) pool.BalanceTable {
 	return pool.NewBalanceTable(accounts)
 }
 
-// TestChunksOfDifferentTablesCannotBeMixed checks rule P4: not even a threshold of votes can join the chunks of two
+// TestChunksOfDifferentTablesCannotBeMixed checks rule hub-4: not even a threshold of votes can join the chunks of two
 // tables, repeat a chunk or leave one out.
 func TestChunksOfDifferentTablesCannotBeMixed(t *testing.T) {
 	level.Need(t, level.CI)
@@ -225,7 +226,7 @@ func TestChunksOfDifferentTablesCannotBeMixed(t *testing.T) {
 	}
 }
 
-// TestTableMustAddUpToItsReward checks rule P4.
+// TestTableMustAddUpToItsReward checks rule hub-4.
 func TestTableMustAddUpToItsReward(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, _ := w.mineReward(btc)
@@ -241,7 +242,8 @@ func TestTableMustAddUpToItsReward(t *testing.T) {
 	}
 }
 
-// TestLargeTableArrivesDespiteAFaultyMemberAndARestart checks rules P4 and P5: members resume at the missing chunk.
+// TestLargeTableArrivesDespiteAFaultyMemberAndARestart checks rules hub-4 and hub-5: members resume at the missing
+// chunk.
 func TestLargeTableArrivesDespiteAFaultyMemberAndARestart(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, setup{})
@@ -267,8 +269,8 @@ func TestLargeTableArrivesDespiteAFaultyMemberAndARestart(t *testing.T) {
 	}
 }
 
-// TestOnlyEqualTablesDecide checks rule P5: there is no median and no timeout, the status shows who wants what, and a
-// pool node is asked again with each block.
+// TestOnlyEqualTablesDecide checks rule hub-5: there is no median and no timeout, the status shows who wants what, and
+// a pool node is asked again with each block.
 func TestOnlyEqualTablesDecide(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc)
@@ -297,7 +299,7 @@ func TestOnlyEqualTablesDecide(t *testing.T) {
 	}
 }
 
-// TestLatePoolNodeIsAskedAgainBeforeTheNextBlock checks rule P5.
+// TestLatePoolNodeIsAskedAgainBeforeTheNextBlock checks rule hub-5.
 func TestLatePoolNodeIsAskedAgainBeforeTheNextBlock(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc)
@@ -307,7 +309,7 @@ func TestLatePoolNodeIsAskedAgainBeforeTheNextBlock(t *testing.T) {
 	w.wantState(op, pool.Provisional)
 }
 
-// TestTableAboveTheLimitGetsNoVoteAndLosesNoAccount checks rule P5.
+// TestTableAboveTheLimitGetsNoVoteAndLosesNoAccount checks rule hub-5.
 func TestTableAboveTheLimitGetsNoVoteAndLosesNoAccount(t *testing.T) {
 	w := newWorld(t, setup{maxAccounts: 9})
 	op, block := w.mineReward(btc)
@@ -319,7 +321,7 @@ func TestTableAboveTheLimitGetsNoVoteAndLosesNoAccount(t *testing.T) {
 	}
 }
 
-// TestDepartedMembersReportsAreDropped checks rule P5.
+// TestDepartedMembersReportsAreDropped checks rule hub-5.
 func TestDepartedMembersReportsAreDropped(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, _ := w.mineReward(btc)
@@ -331,8 +333,8 @@ func TestDepartedMembersReportsAreDropped(t *testing.T) {
 	}
 }
 
-// TestTableCanBeCorrectedUntilItsPayday checks rule P6: a threshold of operators replace and remove a table, and nobody
-// can once a payday is decided.
+// TestTableCanBeCorrectedUntilItsPayday checks rule hub-6: a threshold of operators replace and remove a table, and
+// nobody can once a payday is decided.
 func TestTableCanBeCorrectedUntilItsPayday(t *testing.T) {
 	w := newWorld(t, setup{})
 	op := w.reward(btc, weights{"mallory": 1})
@@ -359,8 +361,8 @@ func TestTableCanBeCorrectedUntilItsPayday(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestRestartRetractsACorrection checks rule P5: a vote doesn't survive a restart, so its report must not make the next
-// voter wait for a decision.
+// TestRestartRetractsACorrection checks rule hub-5: a vote doesn't survive a restart, so its report must not make the
+// next voter wait for a decision.
 func TestRestartRetractsACorrection(t *testing.T) {
 	w := newWorld(t, setup{})
 	op := w.reward(btc, weights{"mallory": 1})
@@ -374,8 +376,8 @@ func TestRestartRetractsACorrection(t *testing.T) {
 	}
 }
 
-// TestCreditedFundsNeverChangeOwner checks rule P6: the decision of the payday is final, even before any transaction is
-// mined.
+// TestCreditedFundsNeverChangeOwner checks rule hub-6: the decision of the payday is final, even before any transaction
+// is mined.
 func TestCreditedFundsNeverChangeOwner(t *testing.T) {
 	w := newWorld(t, setup{})
 	op := w.reward(btc, weights{"alice": 1})
@@ -390,7 +392,7 @@ func TestCreditedFundsNeverChangeOwner(t *testing.T) {
 	}
 }
 
-// TestCorrectionSurvivesAReorganizedRenewal checks rules P6 and P17: a correction applies to the reward's funds,
+// TestCorrectionSurvivesAReorganizedRenewal checks rules hub-6 and hub-17: a correction applies to the reward's funds,
 // whichever output they're in.
 func TestCorrectionSurvivesAReorganizedRenewal(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -417,8 +419,8 @@ func TestCorrectionSurvivesAReorganizedRenewal(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestOnlyTheMinimumCreditOpensAnAccount checks rule P7: tiny amounts of work don't earn a row, but an existing account
-// doesn't lose anything.
+// TestOnlyTheMinimumCreditOpensAnAccount checks rule hub-7: tiny amounts of work don't earn a row, but an existing
+// account doesn't lose anything.
 func TestOnlyTheMinimumCreditOpensAnAccount(t *testing.T) {
 	params := testParams
 	params.MinCredit = 100
@@ -440,7 +442,7 @@ func TestOnlyTheMinimumCreditOpensAnAccount(t *testing.T) {
 	}
 }
 
-// TestOrphanedRewardIsOwedToNobody checks rule P17: a reward leaves balances and statement with its block, and the
+// TestOrphanedRewardIsOwedToNobody checks rule hub-17: a reward leaves balances and statement with its block, and the
 // state forgets it when it can't return.
 func TestOrphanedRewardIsOwedToNobody(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -456,7 +458,7 @@ func TestOrphanedRewardIsOwedToNobody(t *testing.T) {
 	}
 }
 
-// TestTableReturnsWithItsBlock checks rule P17.
+// TestTableReturnsWithItsBlock checks rule hub-17.
 func TestTableReturnsWithItsBlock(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(1_000_000, weights{"alice": 1})
@@ -471,7 +473,7 @@ func TestTableReturnsWithItsBlock(t *testing.T) {
 	w.wantBalance("alice", hub.Balance{Provisional: 1_000_000})
 }
 
-// TestOldUndecidedRewardsAreQueriedInRotation checks rule P5: outputs that other miners' coinbases have paid to the
+// TestOldUndecidedRewardsAreQueriedInRotation checks rule hub-5: outputs that other miners' coinbases have paid to the
 // pool cause a bounded number of queries in each block, and each reward is still queried eventually.
 func TestOldUndecidedRewardsAreQueriedInRotation(t *testing.T) {
 	w := newWorld(t, setup{unchecked: true})
@@ -492,7 +494,7 @@ func TestOldUndecidedRewardsAreQueriedInRotation(t *testing.T) {
 	w.wantState(op, pool.Provisional)
 }
 
-// TestMissingTableIsAnnouncedOnce checks rule P20: the operator is notified about a pool node that stays silent, but
+// TestMissingTableIsAnnouncedOnce checks rule hub-20: the operator is notified about a pool node that stays silent, but
 // not one that's briefly behind.
 func TestMissingTableIsAnnouncedOnce(t *testing.T) {
 	w := newWorld(t, setup{})

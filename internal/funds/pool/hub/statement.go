@@ -14,7 +14,7 @@ import (
 const tagListing = "frostfed/v1/hub/listing"
 
 // A header contains the fields of the pool's statement that can't be derived from the listed outputs. It's part of the
-// replicated state so that all members sign the same statement (spec P18).
+// replicated state so that all members sign the same statement (spec hub-18).
 type header struct {
 	number uint64
 	height bitcoin.Height

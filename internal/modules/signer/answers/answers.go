@@ -1,4 +1,4 @@
-// Package answers stores what a member's operator has said about signing requests (spec G18).
+// Package answers stores what a member's operator has said about signing requests (spec signer-18).
 //
 // An [Answer] is a verdict on one request. It stands in for the validator's verdict and ends with the request. A block
 // is a refusal of everything with the same [Subject]. It lasts until the operator lifts it.
