@@ -19,6 +19,10 @@ func TestUnknownCommandsGetSuggestions(t *testing.T) {
 		"wallet send":      "did you mean 'frostfed payout create'",
 		"send --to x":      "did you mean 'frostfed payout create'",
 		"payout send x 1":  "did you mean 'frostfed payout create'",
+		"payout approve x": "did you mean 'frostfed proposal approve'",
+		"payout reject x":  "did you mean 'frostfed proposal reject'",
+		"payout withdraw":  "did you mean 'frostfed proposal withdraw'",
+		"member approve":   "did you mean 'frostfed proposal approve'",
 		"stauts":           "did you mean 'frostfed status'",
 		"enumerate":        "run 'frostfed --help'", // hidden commands aren't suggested
 	}
@@ -69,6 +73,7 @@ func TestPayoutIDListsItsProposalsWithoutVoting(t *testing.T) {
 		"approve 202701020001 --yes":          "instead: 5;", // looks like a signing request ID
 		"approve wages":                       "not a proposal number",
 		"reject rent":                         "instead: 1 or 4;",
+		"reject wages":                        "'frostfed payout cancel ID'", // it may have been approved already
 		"withdraw rent":                       "instead: 1 or 4;",
 		"show invoice-2027-001":               "instead: 2;",
 	}

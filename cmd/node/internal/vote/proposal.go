@@ -104,7 +104,8 @@ func printProposals(w io.Writer, proposals []*pb.Proposal) {
 func proposalName(arg string) (string, error) {
 	if _, err := strconv.ParseUint(cli.Proposals.ID(arg), 10, 64); err != nil {
 		return "", cli.Usage(fmt.Errorf("%q is not a proposal number", arg),
-			"use a number or ID exactly as shown by 'frostfed proposal list'")
+			"use a number or signing request ID from 'frostfed proposal list'; "+
+				"to stop a payout that's already approved, run 'frostfed payout cancel ID'")
 	}
 	return cli.Proposals.Name(arg), nil
 }
@@ -203,8 +204,9 @@ func proposalApproveCmd(a *cli.App) *cobra.Command {
 	var c Consent
 	var override bool
 	cmd := &cobra.Command{
-		Use:   "approve NUMBER",
-		Short: "Review and vote for a proposal",
+		Use:        "approve NUMBER",
+		Short:      "Review and vote for a proposal",
+		SuggestFor: []string{"approve"},
 		Long: `Show the details of a proposal, ask for confirmation, and vote for it. If this node can't
 decode or check the proposal, it won't vote unless you pass --override.
 
@@ -290,6 +292,7 @@ func proposalRejectCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:         "reject NUMBER",
 		Short:       "Vote against a proposal",
+		SuggestFor:  []string{"reject"},
 		Annotations: cli.Revokes(),
 		Long: `Vote against a proposal. If you voted yes earlier and the proposal is still open, this replaces
 that vote. The other members can still approve the proposal, unless it gets so many no votes
@@ -360,8 +363,9 @@ func (s *Session) showRejection(p *pb.Proposal) error {
 
 func proposalWithdrawCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "withdraw NUMBER",
-		Short: "Withdraw a proposal you created",
+		Use:        "withdraw NUMBER",
+		Short:      "Withdraw a proposal you created",
+		SuggestFor: []string{"withdraw"},
 		Long: `Withdraw an open proposal that this member created. If the command succeeds, the proposal will
 never take effect. You can't withdraw a proposal once another operator has approved it; reject
 it instead.
