@@ -227,6 +227,8 @@ func (a *App) explainNoDaemon(dir string) Explanation {
 	} else if needsFederation(datadir.Dir(dir)) {
 		next = fmt.Sprintf("this node isn't in a federation yet; run '%s' or '%s' first",
 			a.Next("create"), a.Next("join"))
+	} else if lacksConfig(dir) {
+		next = daemon.MissingConfigHint
 	}
 	return Explanation{Reason: ReasonUnreachable, Message: "no daemon is running for " + dir, Hint: next}
 }
@@ -238,6 +240,12 @@ func needsFederation(dir datadir.Dir) bool {
 	}
 	_, err := dir.Charter()
 	return errors.Is(err, frostfed.ErrNoFederation)
+}
+
+// lacksConfig reports whether dir contains a member but no configuration file.
+func lacksConfig(dir string) bool {
+	_, err := os.Stat(config.Path(dir))
+	return errors.Is(err, os.ErrNotExist) && datadir.Dir(dir).HasSeed()
 }
 
 // PlainError returns err's message without the API status code.

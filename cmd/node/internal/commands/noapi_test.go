@@ -24,5 +24,6 @@ func TestCommandsRecognizeAMemberWithoutAnAPI(t *testing.T) {
 	}
 
 	c.Stop(c.Names()[0])
-	operator.run("status", cli.ExitNotReady, "no daemon is running", "start it with")
+	operator.run("status", cli.ExitNotReady, "no daemon is running", "hint: if a Go program embeds this member")
+	operator.run("doctor", cli.ExitError, "hint: if a Go program embeds this member")
 }

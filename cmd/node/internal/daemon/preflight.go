@@ -35,6 +35,11 @@ type Report struct {
 	Warnings []error // problems that don't prevent startup; each has a hint
 }
 
+// MissingConfigHint is the next step for a stopped member without a configuration file. Embedded members never have
+// one, and their data directories look the same otherwise.
+const MissingConfigHint = "if a Go program embeds this member, run that program; otherwise restore " + config.Name +
+	", or generate a new one with 'frostfed admin config --default NETWORK'"
+
 // Preflight checks everything needed for startup, except the passphrase and the database contents. It returns all
 // problems together, joined with hint.Join. It doesn't contact other nodes or change anything, and is safe to call
 // while the daemon is running.
@@ -46,7 +51,7 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 		if _, cardErr := datadir.Dir(dir).Card(); errors.Is(cardErr, datadir.ErrNotInitialized) {
 			return Report{}, err // the other checks would only repeat that the directory is uninitialized
 		}
-		err = hint.Add(err, "restore the file, or generate a new one with 'frostfed admin config --default NETWORK'")
+		err = hint.Add(err, MissingConfigHint)
 	}
 
 	r := Report{File: f, Running: isListening(filepath.Join(dir, client.SocketName))}
