@@ -942,9 +942,9 @@ type Reward struct {
 	Height int32 `protobuf:"varint,3,opt,name=height,proto3" json:"height,omitempty"`
 	// The hash of the block whose coinbase paid the reward. Empty for an imported output, and once the division is final.
 	BlockHash string `protobuf:"bytes,4,opt,name=block_hash,json=blockHash,proto3" json:"block_hash,omitempty"`
-	// Whether the reward has a balance table.
-	Decided bool `protobuf:"varint,5,opt,name=decided,proto3" json:"decided,omitempty"`
-	// The ID of that balance table. Empty once the division is final.
+	// The reward's current state. Only undecided and provisional rewards can be corrected.
+	State Reward_State `protobuf:"varint,5,opt,name=state,proto3,enum=frostfed.v1.Reward_State" json:"state,omitempty"`
+	// The ID of the reward's balance table. Empty unless the reward is provisional.
 	BalanceTableId string `protobuf:"bytes,6,opt,name=balance_table_id,json=balanceTableId,proto3" json:"balance_table_id,omitempty"`
 	// How many balance tables have been decided for this reward.
 	Revision int32 `protobuf:"varint,7,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -952,12 +952,10 @@ type Reward struct {
 	Reports []*Reward_Report `protobuf:"bytes,8,rep,name=reports,proto3" json:"reports,omitempty"`
 	// A detailed explanation of why this member doesn't have a balance table, or empty.
 	OwnProblem string `protobuf:"bytes,9,opt,name=own_problem,json=ownProblem,proto3" json:"own_problem,omitempty"`
-	// The reward's current state. Only undecided and provisional rewards can be corrected.
-	State Reward_State `protobuf:"varint,10,opt,name=state,proto3,enum=frostfed.v1.Reward_State" json:"state,omitempty"`
 	// What the current balance table leaves out, according to this member's pool node. Unset means unknown rather than
 	// zero: the reward isn't provisional, the operators supplied a different table, or this member hasn't computed the
 	// table since it last started.
-	Redistribution *Reward_Redistribution `protobuf:"bytes,20,opt,name=redistribution,proto3" json:"redistribution,omitempty"`
+	Redistribution *Reward_Redistribution `protobuf:"bytes,10,opt,name=redistribution,proto3" json:"redistribution,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -1020,11 +1018,11 @@ func (x *Reward) GetBlockHash() string {
 	return ""
 }
 
-func (x *Reward) GetDecided() bool {
+func (x *Reward) GetState() Reward_State {
 	if x != nil {
-		return x.Decided
+		return x.State
 	}
-	return false
+	return Reward_STATE_UNSPECIFIED
 }
 
 func (x *Reward) GetBalanceTableId() string {
@@ -1053,13 +1051,6 @@ func (x *Reward) GetOwnProblem() string {
 		return x.OwnProblem
 	}
 	return ""
-}
-
-func (x *Reward) GetState() Reward_State {
-	if x != nil {
-		return x.State
-	}
-	return Reward_STATE_UNSPECIFIED
 }
 
 func (x *Reward) GetRedistribution() *Reward_Redistribution {
@@ -1342,7 +1333,7 @@ type ListRewardsRequest struct {
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token from the previous response. Leave empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Filter expression. Supports the fields state, decided and block_hash.
+	// Filter expression. Supports the fields state and block_hash.
 	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1963,22 +1954,21 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x0fSTATE_UNDECIDED\x10\x01\x12\x15\n" +
 	"\x11STATE_PROVISIONAL\x10\x02\x12\x0f\n" +
 	"\vSTATE_CARRY\x10\x03\x12\x0f\n" +
-	"\vSTATE_BATCH\x10\x04\"\xcf\b\n" +
+	"\vSTATE_BATCH\x10\x04\"\xb5\b\n" +
 	"\x06Reward\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\x12\x16\n" +
 	"\x06height\x18\x03 \x01(\x05R\x06height\x12\x1d\n" +
 	"\n" +
-	"block_hash\x18\x04 \x01(\tR\tblockHash\x12\x18\n" +
-	"\adecided\x18\x05 \x01(\bR\adecided\x12(\n" +
+	"block_hash\x18\x04 \x01(\tR\tblockHash\x12/\n" +
+	"\x05state\x18\x05 \x01(\x0e2\x19.frostfed.v1.Reward.StateR\x05state\x12(\n" +
 	"\x10balance_table_id\x18\x06 \x01(\tR\x0ebalanceTableId\x12\x1a\n" +
 	"\brevision\x18\a \x01(\x05R\brevision\x124\n" +
 	"\areports\x18\b \x03(\v2\x1a.frostfed.v1.Reward.ReportR\areports\x12\x1f\n" +
 	"\vown_problem\x18\t \x01(\tR\n" +
-	"ownProblem\x12/\n" +
-	"\x05state\x18\n" +
-	" \x01(\x0e2\x19.frostfed.v1.Reward.StateR\x05state\x12J\n" +
-	"\x0eredistribution\x18\x14 \x01(\v2\".frostfed.v1.Reward.RedistributionR\x0eredistribution\x1a\x99\x01\n" +
+	"ownProblem\x12J\n" +
+	"\x0eredistribution\x18\n" +
+	" \x01(\v2\".frostfed.v1.Reward.RedistributionR\x0eredistribution\x1a\x99\x01\n" +
 	"\x06Report\x12.\n" +
 	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x125\n" +
 	"\aproblem\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Reward.ProblemR\aproblem\x12(\n" +
@@ -2102,8 +2092,8 @@ var file_frostfed_v1_pool_proto_depIdxs = []int32{
 	7,  // 4: frostfed.v1.Miner.payments:type_name -> frostfed.v1.MinerPayment
 	5,  // 5: frostfed.v1.Miner.history:type_name -> frostfed.v1.PaymentHistory
 	1,  // 6: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
-	23, // 7: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
-	2,  // 8: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
+	2,  // 7: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
+	23, // 8: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
 	24, // 9: frostfed.v1.Reward.redistribution:type_name -> frostfed.v1.Reward.Redistribution
 	9,  // 10: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
 	10, // 11: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward

@@ -1391,7 +1391,7 @@ type FundsServiceClient interface {
 	// Returns the outputs that a bond's owner can spend without the federation once their timelocks expire, including the
 	// outputs of unconfirmed bond transactions.
 	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
-	// Returns the mining pool's address and terms.
+	// Returns the mining pool's address, terms, balances and recent paydays.
 	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
 	// Returns a miner's balances and recent payments. An unknown miner has neither.
 	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
@@ -1939,7 +1939,7 @@ type FundsServiceHandler interface {
 	// Returns the outputs that a bond's owner can spend without the federation once their timelocks expire, including the
 	// outputs of unconfirmed bond transactions.
 	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
-	// Returns the mining pool's address and terms.
+	// Returns the mining pool's address, terms, balances and recent paydays.
 	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
 	// Returns a miner's balances and recent payments. An unknown miner has neither.
 	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)

@@ -187,7 +187,7 @@ func (s *Service) reward(ctx context.Context, name string) (funds.Reward, error)
 func (s *Service) ListRewards(
 	ctx context.Context, request *pb.ListRewardsRequest,
 ) (*pb.ListRewardsResponse, error) {
-	p, err := rpc.NewPage[*pb.Reward](request, rpc.NoScope, "state", "decided", "block_hash")
+	p, err := rpc.NewPage[*pb.Reward](request, rpc.NoScope, "state", "block_hash")
 	if err != nil {
 		return nil, err
 	}
@@ -220,7 +220,6 @@ func finalReward(reward history.Reward) *pb.Reward {
 		Name:     rewardName(reward.OutPoint),
 		ValueSat: int64(reward.Value),
 		Height:   int32(reward.Height),
-		Decided:  true,
 		State:    rpc.EnumOf[pb.Reward_State]("STATE_", string(reward.State)),
 	}
 }
@@ -245,7 +244,6 @@ func (r roster) reward(reward funds.Reward) *pb.Reward {
 		ValueSat:       int64(reward.Value),
 		Height:         int32(reward.Height),
 		BlockHash:      stringOrEmpty(reward.Block),
-		Decided:        state == pb.Reward_STATE_PROVISIONAL,
 		State:          state,
 		BalanceTableId: stringOrEmpty(reward.BalanceTable),
 		Revision:       int32(reward.Revision),

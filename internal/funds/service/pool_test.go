@@ -28,7 +28,8 @@ func (b *bank) testPool(t *testing.T) {
 		func(r *pb.ListRewardsResponse) bool {
 			return len(r.Rewards) == 1 && len(r.Rewards[0].Reports) == 2
 		}).Rewards[0]
-	if reward.Decided || reward.OwnProblem == "" || reward.Reports[1].Problem != pb.Reward_PROBLEM_MISMATCH {
+	isUndecided := reward.State == pb.Reward_STATE_UNDECIDED
+	if !isUndecided || reward.OwnProblem == "" || reward.Reports[1].Problem != pb.Reward_PROBLEM_MISMATCH {
 		t.Fatalf("the reward = {%v}, want a mismatch", reward)
 	}
 	ben := &pb.GetMinerRequest{Name: "miners/" + address("ben") + "_rig2"}
@@ -62,7 +63,7 @@ func (b *bank) testPool(t *testing.T) {
 	}
 	got := rpctest.Call(t, b.one.ListRewards,
 		&pb.ListRewardsRequest{Filter: "block_hash = " + block.String()}).Rewards[0]
-	if !got.Decided || got.Revision != 1 {
+	if got.State != pb.Reward_STATE_PROVISIONAL || got.Revision != 1 {
 		t.Fatalf("the reward = {%v}, want its first table", got)
 	}
 	atBoth(t, b, (*client.Client).CorrectReward, correct(

@@ -44,7 +44,8 @@ func takeSample(ctx context.Context, member *client.Client) *sample {
 	s.payments = get(ctx, s, member.ListPayments, &pb.ListPaymentsRequest{PageSize: maxItems})
 	s.bonds = get(ctx, s, member.GetBondStatus, new(pb.GetBondStatusRequest))
 	s.pool = get(ctx, s, member.GetPool, new(pb.GetPoolRequest))
-	s.rewards = get(ctx, s, member.ListRewards, &pb.ListRewardsRequest{PageSize: maxItems, Filter: "decided = false"})
+	s.rewards = get(ctx, s, member.ListRewards,
+		&pb.ListRewardsRequest{PageSize: maxItems, Filter: "state = STATE_UNDECIDED"})
 
 	if s.err != nil {
 		return &sample{err: s.err}

@@ -448,7 +448,9 @@ func newCommandInputs(t *testing.T) commandInputs {
 		"GetStatus":         &pb.Status{Network: "regtest"},
 		"GetWalletStatus":   &pb.WalletStatus{AddressQuota: new(pb.AddressQuota)},
 		"ListMembers":       &pb.ListMembersResponse{Members: []*pb.Member{{DisplayName: "dave"}}},
-		"ListRewards":       &pb.ListRewardsResponse{Rewards: []*pb.Reward{{Height: 100}}},
+		"ListRewards": &pb.ListRewardsResponse{
+			Rewards: []*pb.Reward{{Height: 100, State: pb.Reward_STATE_UNDECIDED}},
+		},
 	}
 
 	after := maps.Clone(before)

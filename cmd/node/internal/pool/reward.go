@@ -63,7 +63,7 @@ func findOpenReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Rew
 	if err != nil {
 		return nil, err
 	}
-	if r.Decided && r.State != pb.Reward_STATE_PROVISIONAL {
+	if r.State != pb.Reward_STATE_UNDECIDED && r.State != pb.Reward_STATE_PROVISIONAL {
 		return nil, cli.FailAs(cli.ReasonNotFound,
 			fmt.Errorf("%w that can still be corrected matches %q; its state is %s", errNoReward, id, rewardState(r)),
 			"its balance table is "+pastRewardsHint)
@@ -162,7 +162,7 @@ func printReward(w io.Writer, r *pb.Reward) {
 	}
 	cli.TableBelow(w, "MEMBER TABLE PROBLEM", rows)
 
-	if r.Decided {
+	if r.State != pb.Reward_STATE_UNDECIDED {
 		return
 	}
 	switch {
