@@ -2,7 +2,6 @@ package bitcoin
 
 import (
 	"bytes"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -53,8 +52,6 @@ type PayoutList struct {
 
 // A ListHash identifies the content of a payout list.
 type ListHash [32]byte
-
-func (h ListHash) String() string { return hex.EncodeToString(h[:]) }
 
 // NewPayoutList validates and sorts payees. Possible errors are [ErrAddress], [ErrAmount], [ErrDust],
 // [ErrDuplicatePayee], [ErrNoPayees], [ErrTooManyPayees] and [ErrFormat].

@@ -49,7 +49,7 @@ func TestParseListForms(t *testing.T) {
 				want = l.Hash()
 			}
 			if l.Hash() != want {
-				t.Errorf("hash %v, want %v", l.Hash(), want)
+				t.Errorf("hash %x, want %x", l.Hash(), want)
 			}
 		})
 	}
@@ -206,7 +206,7 @@ func TestPayoutListRoundTrip(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(l, back) {
 		t.Fatalf("decoded list = %v, %v; want %v", back, err, l)
 	}
-	if got := testList(t, 20, 1000).Hash().String(); got != goldenListHash {
+	if got := fmt.Sprintf("%x", testList(t, 20, 1000).Hash()); got != goldenListHash {
 		t.Errorf("hash %s, want %s", got, goldenListHash)
 	}
 }

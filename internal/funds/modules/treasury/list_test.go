@@ -93,10 +93,9 @@ func TestPayoutIDIsPaidOnce(t *testing.T) {
 	w.wantState("a", treasury.Paid)
 	w.wantPaid(l)
 
-	unnamed := list("", 60_000)
-	w.pay(unnamed)
-	w.wantState(treasury.PayoutID(unnamed), treasury.Paying)
-	w.wantRefusal(proposal(unnamed), treasury.ErrDuplicate)
+	if _, err := treasury.PayoutProposal(list("", 60_000), nil); !errors.Is(err, treasury.ErrMalformed) {
+		t.Errorf("PayoutProposal without a payout ID: error %v, want %v", err, treasury.ErrMalformed)
+	}
 }
 
 // TestListsThatCannotBePaidAreRefused checks rule treasury-1: such a list never enters the queue.

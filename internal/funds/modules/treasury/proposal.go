@@ -96,18 +96,8 @@ func (p *Proposal) encode() ([]byte, error) {
 	return codec.Write(p.layout), nil
 }
 
-// PayoutID returns the ID that [PayoutProposal] queues list under: list.PayoutID if it's set, and otherwise the list's
-// hex-encoded hash. This way, even a list without an ID is paid at most once.
-func PayoutID(list bitcoin.PayoutList) string {
-	if list.PayoutID == "" {
-		return list.Hash().String()
-	}
-	return list.PayoutID
-}
-
 // PayoutProposal encodes a proposal to pay a list created by package bitcoin. See [Proposal] for the arguments.
 func PayoutProposal(list bitcoin.PayoutList, context []byte) ([]byte, error) {
-	list.PayoutID = PayoutID(list)
 	p := Proposal{Action: PayList, PayoutID: list.PayoutID, List: list, Context: context}
 	return p.encode()
 }

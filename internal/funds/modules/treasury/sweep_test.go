@@ -83,7 +83,7 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 	w.wantRefusal(sweep, treasury.ErrMalformed)
 
 	rows := []bitcoin.Payee{{Script: w.script(bitcoin.Receive, 1), Amount: 1000}}
-	r := faulty.Open(treasury.Name, proposal(must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "", rows))))
+	r := faulty.Open(treasury.Name, proposal(must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "a", rows))))
 	faulty.Vote(r, true)
 	if !r.IsOpen() || len(r.Yes) != 1 {
 		t.Errorf("a transfer to the federation itself has %d votes and the error %v, want one vote", len(r.Yes), r.Err)
