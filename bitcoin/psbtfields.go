@@ -8,6 +8,8 @@ import (
 
 	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/internal/txscan"
 )
 
 // btcd's decoder rejects some harmless fields, misreads others, and doesn't report where it failed. We strip those
@@ -127,13 +129,13 @@ func (f psbtField) putInto(packet *psbt.Packet) error {
 	i := f.place.index - 1 // the position among the inputs and then the outputs
 	switch {
 	case f.isSpentOutput():
-		s := txScanner{rest: f.value}
-		s.skip(8) // the amount
-		size := s.count()
-		if s.isShort || size != uint64(len(s.rest)) {
+		s := txscan.Scanner{Rest: f.value}
+		s.Skip(8) // the amount
+		size := s.Count()
+		if s.IsShort || size != uint64(len(s.Rest)) {
 			return fmt.Errorf("%v: field %#x is not an output", f.place, f.key[0])
 		}
-		packet.Inputs[i].WitnessUtxo = wire.NewTxOut(int64(binary.LittleEndian.Uint64(f.value)), bytes.Clone(s.rest))
+		packet.Inputs[i].WitnessUtxo = wire.NewTxOut(int64(binary.LittleEndian.Uint64(f.value)), bytes.Clone(s.Rest))
 		return nil
 	case f.place.isInput():
 		unknowns = &packet.Inputs[i].Unknowns

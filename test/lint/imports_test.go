@@ -53,7 +53,7 @@ var layers = map[string]layer{
 	"internal/base/codec":      {pure: true},
 	"crypto":                   {pure: true, imports: "crypto/..."},
 	"crypto/internal/memcheck": {imports: "crypto/..."},
-	"bitcoin":                  {pure: true, imports: "crypto/... bitcoin"},
+	"bitcoin":                  {pure: true, imports: "crypto/... bitcoin bitcoin/internal/txscan"},
 
 	// The basic protocols do not import each other. A protocol that composes other protocols lists them.
 	"protocols":          {pure: true, imports: machine},
@@ -194,7 +194,7 @@ func TestRescueSharesNoCodeWithTheCore(t *testing.T) {
 // A signing-only program must not link a funds module, a Bitcoin node client or a server. The test lists what's
 // allowed, so that a new package can't be linked by accident.
 func TestRootLinksOnlyWhatSigningNeeds(t *testing.T) {
-	allowed := layer{imports: member + ". internal/modules/blobmap"}
+	allowed := layer{imports: member + ". bitcoin/internal/txscan internal/modules/blobmap"}
 	for dir, chain := range reach(t, ".") {
 		if !allowed.mayImport(dir) {
 			t.Errorf("a program that only signs links too much: %s", chain)

@@ -3,9 +3,10 @@ package rpc
 import (
 	"bytes"
 	"errors"
-	"io"
 
 	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/internal/txscan"
 )
 
 // decodeBlock decodes a serialized block. btcd allocates memory based on the counts it reads, so a few bytes claiming
@@ -24,60 +25,13 @@ func decodeBlock(raw []byte) (*wire.MsgBlock, error) {
 
 // countsFit walks over a serialized block (BIP 144) and reports whether it ends exactly where raw does.
 func countsFit(raw []byte) bool {
-	w := walker{r: bytes.NewReader(raw)}
-	w.skip(wire.MaxBlockHeaderPayload)
-	w.times(w.count(), func() {
-		w.skip(4) // version
-		inputs := w.count()
-		hasWitness := inputs == 0 // this zero is the SegWit marker, and the real count follows the flag
-		if hasWitness {
-			w.skip(1) // flag
-			inputs = w.count()
-		}
+	const lockTimeSize = 4
 
-		w.times(inputs, func() {
-			w.skip(36)        // outpoint
-			w.skip(w.count()) // script
-			w.skip(4)         // sequence
-		})
-		w.times(w.count(), func() {
-			w.skip(8)         // value
-			w.skip(w.count()) // script
-		})
-
-		if hasWitness {
-			w.times(inputs, func() {
-				items := w.count()
-				w.times(items, func() { w.skip(w.count()) })
-			})
-		}
-		w.skip(4) // lock time
-	})
-	return !w.failed && w.r.Len() == 0
-}
-
-// walker reads lengths and skips the data they describe. Its loops stop once it runs out of bytes.
-type walker struct {
-	r      *bytes.Reader
-	failed bool
-}
-
-func (w *walker) count() uint64 {
-	n, err := wire.ReadVarInt(w.r, 0)
-	w.failed = w.failed || err != nil
-	return n
-}
-
-func (w *walker) skip(n uint64) {
-	if n > uint64(w.r.Len()) {
-		w.failed = true
-		return
+	s := txscan.Scanner{Rest: raw}
+	s.Skip(wire.MaxBlockHeaderPayload)
+	for left := s.Count(); left > 0 && !s.IsShort; left-- {
+		s.Tx(wire.WitnessEncoding)
+		s.Skip(lockTimeSize)
 	}
-	_, _ = w.r.Seek(int64(n), io.SeekCurrent) // can't fail, because the position is within the slice
-}
-
-func (w *walker) times(n uint64, item func()) {
-	for ; n > 0 && !w.failed; n-- {
-		item()
-	}
+	return !s.IsShort && len(s.Rest) == 0
 }
