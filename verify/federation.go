@@ -156,13 +156,13 @@ func (h *History) locate(ctx context.Context, federation *bond.Federation, backe
 		first := int32(origins[b.OutPoint].height)
 		wanted = append(wanted, chain.Wanted{OutPoint: b.OutPoint, Script: output.Script, First: first})
 	}
-	located, err := chain.Locate(ctx, backend, h.Tip, wanted)
+	heights, err := chain.Locate(ctx, backend, h.Tip, wanted)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBackend, err)
 	}
 
 	// Each bond transaction spends the previous one's state output, so a complete history ends in an unspent one.
-	isStateSpent := located[len(h.Bonds)].Height == 0
+	isStateSpent := heights[len(h.Bonds)] == 0
 	if isStateSpent && !last.Descriptor.IsLast() {
 		return fmt.Errorf("%w: they are valid up to bond transaction %d, whose state output is spent",
 			ErrIncomplete, last.Descriptor.Number)
@@ -170,7 +170,7 @@ func (h *History) locate(ctx context.Context, federation *bond.Federation, backe
 
 	for i := range h.Bonds {
 		b := &h.Bonds[i]
-		b.IsUnspent = located[i].Height != 0
+		b.IsUnspent = heights[i] != 0
 		b.Since = since[b.Deposit]
 		b.ExitHeight = origins[b.OutPoint].height + bitcoin.Height(h.Terms.Delay)
 	}

@@ -24,26 +24,19 @@ func (w Wanted) excludes(height int32, script []byte) bool {
 	return height < w.First && w.Script != nil && !bytes.Equal(script, w.Script)
 }
 
-// Located is the result of [Locate] for one output.
-type Located struct {
-	Value    int64
-	PkScript []byte
-	Height   int32 // height of the block that created the output, or 0 if it's spent or wasn't found
-}
-
-// Locate looks up unspent outputs in the best chain up to the block at, and returns results in the same order as
-// wanted. The outpoints must be distinct: if one is repeated, only one of its entries is filled in and the others
-// appear spent. Locate returns ErrFork if at isn't in the best chain.
+// Locate looks up unspent outputs in the best chain up to the block at. For each entry in wanted, it returns the height
+// of the block that created the output, or 0 if it's spent or wasn't found. The outpoints must be distinct: if one is
+// repeated, only one of its entries is filled in and the others appear spent. Locate returns ErrFork if at isn't in the
+// best chain.
 //
-// The node is trusted to report whether an output is unspent. The value, script and height are read from the output's
-// block.
-func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Located, error) {
+// The node is trusted to report whether an output is unspent. The height is checked against the output's block.
+func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]int32, error) {
 	if err := checkInBestChain(ctx, b, at); err != nil {
 		return nil, err
 	}
 
 	// Ask the node which outputs are unspent and which blocks they're in.
-	out := make([]Located, len(wanted))
+	out := make([]int32, len(wanted))
 	claimed := make(map[int32]map[wire.OutPoint]int) // indices into out, grouped by the height the node reported
 	for i, w := range wanted {
 		o, tip, err := lookUpUTXO(ctx, b, w.OutPoint, at)
@@ -74,7 +67,7 @@ func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Loca
 }
 
 // readOutputs fills in entries of out from the block at the given height, which the node claims created those outputs.
-func readOutputs(ctx context.Context, b Backend, height int32, index map[wire.OutPoint]int, out []Located) error {
+func readOutputs(ctx context.Context, b Backend, height int32, index map[wire.OutPoint]int, out []int32) error {
 	hash, err := b.BlockHashAt(ctx, height)
 	if err != nil {
 		return fmt.Errorf("look up output's block at height %d: %w", height, err)
@@ -90,7 +83,7 @@ func readOutputs(ctx context.Context, b Backend, height int32, index map[wire.Ou
 
 	locateIn(block, height, index, out)
 	for op, i := range index {
-		if out[i].Height != height {
+		if out[i] != height {
 			return fmt.Errorf("output %v is missing or spent in block %d: %w", op, height, errContradiction)
 		}
 	}
@@ -118,7 +111,7 @@ func lookUpUTXO(ctx context.Context, b Backend, op wire.OutPoint, at BlockID) (O
 }
 
 // locateIn fills in the entries of out for outputs created by block. index maps each outpoint to its entry.
-func locateIn(block *wire.MsgBlock, height int32, index map[wire.OutPoint]int, out []Located) {
+func locateIn(block *wire.MsgBlock, height int32, index map[wire.OutPoint]int, out []int32) {
 	isWantedTx := make(map[chainhash.Hash]bool, len(index))
 	for op := range index {
 		isWantedTx[op.Hash] = true
@@ -128,17 +121,15 @@ func locateIn(block *wire.MsgBlock, height int32, index map[wire.OutPoint]int, o
 		txid := tx.TxHash()
 		for _, in := range tx.TxIn {
 			if i, ok := index[in.PreviousOutPoint]; ok {
-				out[i].Height = 0 // spent in the block that created it
+				out[i] = 0 // spent in the block that created it
 			}
 		}
 		if !isWantedTx[txid] {
 			continue
 		}
-		for vout, o := range tx.TxOut {
+		for vout := range tx.TxOut {
 			if i, ok := index[wire.OutPoint{Hash: txid, Index: uint32(vout)}]; ok {
-				out[i].Value = o.Value
-				out[i].PkScript = append([]byte(nil), o.PkScript...)
-				out[i].Height = height
+				out[i] = height
 			}
 		}
 	}

@@ -3,7 +3,6 @@ package chain_test
 import (
 	"context"
 	"errors"
-	"slices"
 	"testing"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -70,24 +69,21 @@ func TestLocate(t *testing.T) {
 	// Unspent outputs are found without a scan, even if new blocks have arrived meanwhile.
 	three := []chain.Wanted{{OutPoint: coinbase(1)}, {OutPoint: made}, {OutPoint: coinbase(2)}}
 	if got, err := chain.Locate(t.Context(), noScan{c}, id(102), three); err != nil ||
-		got[0].Height != 1 || got[1].Height != 0 || got[2].Height != 0 {
+		got[0] != 1 || got[1] != 0 || got[2] != 0 {
 		t.Errorf("Locate without a scan = %+v, %v; want the unspent outputs", got, err)
 	}
 
 	unrelated := []chain.Wanted{{OutPoint: coinbase(3), Script: []byte{txscript.OP_2}, First: 100}}
-	if got, err := chain.Locate(t.Context(), noScan{c}, id(102), unrelated); err != nil || got[0].Height != 0 {
+	if got, err := chain.Locate(t.Context(), noScan{c}, id(102), unrelated); err != nil || got[0] != 0 {
 		t.Errorf("Locate of an old output with another script = %+v, %v, want none, without its block", got, err)
 	}
 
 	got, err := chain.Locate(t.Context(), c, id(105), append(three, chain.Wanted{OutPoint: wire.OutPoint{Index: 9}}))
 	must.Succeed(t, "Locate at the tip", err)
 	for i, want := range []int32{1, 103, 0, 0} { // the third output is spent, and the fourth is unknown
-		if got[i].Height != want {
-			t.Errorf("Locate at the tip: output %d has height %d, want %d", i, got[i].Height, want)
+		if got[i] != want {
+			t.Errorf("Locate at the tip: output %d has height %d, want %d", i, got[i], want)
 		}
-	}
-	if got[1].Value != 7_000 || !slices.Equal(got[1].PkScript, script) {
-		t.Errorf("Locate at the tip = %+v, want 7000 sat to %x", got[1], script)
 	}
 
 	if _, err := chain.Locate(t.Context(), c, chain.BlockID{Height: 105}, three); !errors.Is(err, chain.ErrFork) {
@@ -95,7 +91,7 @@ func TestLocate(t *testing.T) {
 	}
 
 	got, err = chain.Locate(t.Context(), &busy{noScan{c}, 3}, id(104), []chain.Wanted{{OutPoint: made}})
-	if err != nil || got[0].Height != 103 {
+	if err != nil || got[0] != 103 {
 		t.Errorf("Locate while blocks arrive = %+v, %v; want the output", got, err)
 	}
 }
@@ -115,15 +111,14 @@ func TestLocateTakesOutputsFromBlocksNotFromTheNode(t *testing.T) {
 	coinbase := block.Transactions[0]
 	mined := wire.OutPoint{Hash: coinbase.TxHash()}
 	invented := wire.OutPoint{Hash: chainhash.Hash{1}}
-	locate := func(op wire.OutPoint, confirmations int32, asOf chainhash.Hash) ([]chain.Located, error) {
+	locate := func(op wire.OutPoint, confirmations int32, asOf chainhash.Hash) ([]int32, error) {
 		forged := chain.Output{Value: 1000e8, PkScript: []byte{1}, Confirmations: confirmations, AsOf: asOf}
 		return chain.Locate(t.Context(), oneOutput{c, forged}, tip, []chain.Wanted{{OutPoint: op}})
 	}
 
 	got, err := locate(mined, 1, tip.Hash)
-	want := coinbase.TxOut[0]
-	if err != nil || got[0].Value != want.Value || !slices.Equal(got[0].PkScript, want.PkScript) {
-		t.Errorf("Locate with a false value and script = %+v, %v, want those of the block", got, err)
+	if err != nil || got[0] != tip.Height {
+		t.Errorf("Locate with a false value and script = %v, %v, want height %d", got, err, tip.Height)
 	}
 
 	forgeries := map[string]struct {
