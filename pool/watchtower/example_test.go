@@ -17,7 +17,7 @@ func ExampleHTTPMirror() {
 
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	mirror := watchtower.HTTPMirror(ctx, nil, &url.URL{Scheme: "https", Host: "pool.example.org"})
+	mirror := watchtower.HTTPMirror(ctx, &url.URL{Scheme: "https", Host: "pool.example.org"})
 	report, err := pool.Check(mirror, pool.Query{Federation: federation, Miner: "bc1q..."})
 	if err != nil {
 		log.Print(err)

@@ -21,7 +21,7 @@ func OpenMirror(ctx context.Context, location string) (pool.Mirror, error) {
 		if !ok {
 			return nil, errors.New("the mirror is not an http or https URL")
 		}
-		return HTTPMirror(ctx, nil, u), nil
+		return HTTPMirror(ctx, u), nil
 	}
 
 	info, err := os.Stat(location)

@@ -175,7 +175,7 @@ func TestLateWatchtowerGetsAWithheldFallbackFromAWatchtowerWithAnOlderStatement(
 	f := pooltest.New(t)
 	entry := addCarry(f)
 	f.Publish(entry)
-	early, _ := newWatchtower(t, f, f.Dir)
+	early, earlyConfig := newWatchtower(t, f, f.Dir)
 	mustSync(t, early)
 	f.Publish(entry)
 	if err := f.Dir.Remove(pool.FallbackDir(entry.Fallback)); err != nil {
@@ -187,7 +187,7 @@ func TestLateWatchtowerGetsAWithheldFallbackFromAWatchtowerWithAnOlderStatement(
 		t.Fatalf("Sync without the fallback payout = %v with the status %+v, want an error and 1 missing",
 			err, late.Status())
 	}
-	config.Mirrors = []string{serve(t, early.Handler())}
+	config.Mirrors = []string{serve(t, earlyConfig.Dir)}
 	late = must.Get(watchtower.New(config))
 	if err := late.Sync(t.Context()); !errors.Is(err, pool.ErrStale) || late.Status().Missing != 0 {
 		t.Errorf("Sync with the earlier watchtower = %v with the status %+v, want ErrStale and nothing missing",

@@ -1,7 +1,6 @@
 package watchtower
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,9 +17,9 @@ import (
 
 const maxRedirects = 3
 
-// defaultClient doesn't follow redirects to other hosts, so a mirror can't make the watchtower send requests into its
+// mirrorClient doesn't follow redirects to other hosts, so a mirror can't make the watchtower send requests into its
 // private network.
-var defaultClient = &http.Client{CheckRedirect: func(r *http.Request, via []*http.Request) error {
+var mirrorClient = &http.Client{CheckRedirect: func(r *http.Request, via []*http.Request) error {
 	if r.URL.Hostname() != via[0].URL.Hostname() || len(via) > maxRedirects {
 		return errors.New("the mirror redirected to another host or too many times")
 	}
@@ -28,16 +27,14 @@ var defaultClient = &http.Client{CheckRedirect: func(r *http.Request, via []*htt
 }}
 
 // HTTPMirror returns a mirror that fetches files under base, for use with [pool.Check]. Requests are canceled when ctx
-// is done, so it should have a deadline. If client is nil, a default client is used that only follows redirects to the
-// same host.
-func HTTPMirror(ctx context.Context, client *http.Client, base *url.URL) pool.Mirror {
-	return httpMirror{ctx: ctx, client: cmp.Or(client, defaultClient), base: base}
+// is done, so it should have a deadline. It only follows redirects to the same host.
+func HTTPMirror(ctx context.Context, base *url.URL) pool.Mirror {
+	return httpMirror{ctx: ctx, base: base}
 }
 
 type httpMirror struct {
-	ctx    context.Context
-	client *http.Client
-	base   *url.URL
+	ctx  context.Context
+	base *url.URL
 }
 
 func (m httpMirror) Fetch(name string, limit int) ([]byte, error) {
@@ -45,7 +42,7 @@ func (m httpMirror) Fetch(name string, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	response, err := m.client.Do(request)
+	response, err := mirrorClient.Do(request)
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err // The URL may contain a secret.
 	}

@@ -20,7 +20,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"net/url"
 	"slices"
 	"sync"
@@ -75,9 +74,6 @@ type Config struct {
 	// Timeout limits a single poll of one mirror. The next poll picks up any files that are still missing.
 	Timeout time.Duration
 
-	// Client fetches the files; see [HTTPMirror].
-	Client *http.Client
-
 	// Log records new statements, broadcast transactions, new errors and health changes. If it's nil, nothing is
 	// logged.
 	Log *slog.Logger
@@ -131,7 +127,6 @@ func New(config Config) (*Watchtower, error) {
 	config.Interval = cmp.Or(config.Interval, DefaultInterval)
 	config.Timeout = cmp.Or(config.Timeout, DefaultTimeout)
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
-	config.Client = cmp.Or(config.Client, defaultClient)
 
 	wt := &Watchtower{config: config, store: &countingStore{Dir: config.Dir}, status: Status{Node: ErrNotPolled}}
 	for i, text := range config.Mirrors {
@@ -160,9 +155,6 @@ func New(config Config) (*Watchtower, error) {
 	}
 	return wt, nil
 }
-
-// Handler serves the watchtower's copy of the files, making it a mirror for miners and other watchtowers.
-func (wt *Watchtower) Handler() http.Handler { return wt.config.Dir }
 
 // Run polls the mirrors and broadcasts fallback payouts until ctx is done. Mirrors are polled independently, so a slow
 // one doesn't delay anything else. Errors don't stop Run; see [Watchtower.Status] and [Config.Log].
@@ -229,7 +221,7 @@ func (wt *Watchtower) poll(ctx context.Context, i int) {
 	defer m.mu.Unlock()
 	pollCtx, cancel := context.WithTimeout(ctx, wt.config.Timeout)
 	defer cancel()
-	from := HTTPMirror(pollCtx, wt.config.Client, m.url)
+	from := HTTPMirror(pollCtx, m.url)
 
 	// Even a mirror with an invalid "latest" file may have other files we need.
 	statementErr := wt.fetchStatement(from, m)

@@ -209,9 +209,9 @@ func TestMinerChecksItsBalanceAtAWatchtowerOfAWatchtower(t *testing.T) {
 		if err := wt.Sync(t.Context()); err != nil {
 			t.Fatalf("Sync with an honest mirror: %v", err)
 		}
-		config.Mirrors = []string{serve(t, wt.Handler())}
+		config.Mirrors = []string{serve(t, config.Dir)}
 	}
-	mirror := watchtower.HTTPMirror(t.Context(), nil, must.Get(url.Parse(config.Mirrors[0])))
+	mirror := watchtower.HTTPMirror(t.Context(), must.Get(url.Parse(config.Mirrors[0])))
 	report, err := pool.Check(mirror, pool.Query{
 		Federation: config.Federation, Node: watchtower.Node(t.Context(), node),
 		Miner: must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, minerScript(3))),
@@ -370,7 +370,7 @@ func TestHandlerServesOnlyPublishedFiles(t *testing.T) {
 		{"GET", "/fallbacks/", 404, false},
 	} {
 		response := httptest.NewRecorder()
-		wt.Handler().ServeHTTP(response, httptest.NewRequest(c.method, c.path, nil))
+		config.Dir.ServeHTTP(response, httptest.NewRequest(c.method, c.path, nil))
 		cached := strings.Contains(response.Header().Get("Cache-Control"), "immutable")
 		if response.Code != c.status || cached != c.cached {
 			t.Errorf("%s %s: status %d, cached %t; want %d, %t", c.method, c.path, response.Code, cached, c.status,
