@@ -17,6 +17,7 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
+	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/datadir"
@@ -66,25 +67,18 @@ func (s source) Shares(block chainhash.Hash) (pool.Shares, error) {
 	ctx, cancel := context.WithTimeout(s.memberCtx, sourceTimeout)
 	defer cancel()
 
-	var shares pool.Shares
-	done := make(chan error, 1)
-	go func() {
-		var err error
+	shares, err := blocking.Interruptible(ctx, func() (_ pool.Shares, err error) {
 		defer func() {
 			if value := recover(); value != nil {
 				err = fmt.Errorf("the share source panicked: %v", value)
 			}
-			done <- err
 		}()
-		shares, err = s.shares(ctx, block)
-	}()
-
-	select {
-	case err := <-done:
-		return shares, err
-	case <-ctx.Done():
+		return s.shares(ctx, block)
+	})
+	if err != nil && ctx.Err() != nil {
 		return pool.Shares{}, fmt.Errorf("the pool node did not respond: %w", ctx.Err())
 	}
+	return shares, err
 }
 
 // A publisher implements hub.Publisher on top of a directory. Files are written atomically, and only pool.LatestName is

@@ -1,6 +1,6 @@
-// Package blocking adds timeouts to file operations, which can block forever if a network drive hangs.
+// Package blocking limits the wait for operations that can block forever, such as reading from a hung network drive.
 //
-// File operations can't be interrupted. One that times out keeps running in the background and may still take effect.
+// They can't be interrupted. One that times out keeps running in the background and may still take effect.
 package blocking
 
 import (
@@ -63,4 +63,24 @@ func Call[T any](ctx context.Context, q *Queue, op func() (T, error)) (T, error)
 func (q *Queue) Do(op func() error) error {
 	_, err := Call(context.Background(), q, func() (struct{}, error) { return struct{}{}, op() })
 	return err
+}
+
+// Interruptible returns the result of op, or ctx.Err() if ctx is done first. In that case, op keeps running in the
+// background.
+func Interruptible[T any](ctx context.Context, op func() (T, error)) (T, error) {
+	done := make(chan struct{})
+	var value T // the goroutine owns value and err until it closes done
+	var err error
+	go func() {
+		defer close(done)
+		value, err = op()
+	}()
+
+	select {
+	case <-done:
+		return value, err
+	case <-ctx.Done():
+		var zero T
+		return zero, ctx.Err()
+	}
 }

@@ -13,12 +13,14 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
+
+	"github.com/frostfed/frostfed/internal/base/blocking"
 )
 
 // PromptLine prints a prompt and reads a line. It returns io.EOF at the end of the input.
 func (a *App) PromptLine(ctx context.Context, input *bufio.Scanner, prompt string) (string, error) {
 	fmt.Fprint(a.Err, prompt)
-	return Interruptible(ctx, func() (string, error) {
+	return blocking.Interruptible(ctx, func() (string, error) {
 		if !input.Scan() {
 			return "", cmp.Or(input.Err(), io.EOF)
 		}
@@ -103,24 +105,4 @@ func TerminalOf(stream any) (fd int, ok bool) {
 		return 0, false
 	}
 	return int(f.Fd()), term.IsTerminal(int(f.Fd()))
-}
-
-// Interruptible returns the result of read, or ctx.Err() if ctx is done first. There's no way to wake a blocked read,
-// so its goroutine is leaked in that case.
-func Interruptible[T any](ctx context.Context, read func() (T, error)) (T, error) {
-	done := make(chan struct{})
-	var value T // the goroutine owns value and err until it closes done
-	var err error
-	go func() {
-		defer close(done)
-		value, err = read()
-	}()
-
-	select {
-	case <-done:
-		return value, err
-	case <-ctx.Done():
-		var zero T
-		return zero, ctx.Err()
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/rescue"
 )
@@ -83,7 +84,7 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 		}
 
 		question := fmt.Sprintf("Sign as %s? This can't be undone.", operator.Name)
-		_, err = cli.Interruptible(ctx, func() (any, error) { return nil, r.AskToConfirm(yes, question) })
+		_, err = blocking.Interruptible(ctx, func() (any, error) { return nil, r.AskToConfirm(yes, question) })
 		if err != nil {
 			return err
 		}
