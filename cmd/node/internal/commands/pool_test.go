@@ -75,6 +75,7 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	// A reward without weights stays undecided.
 	unknown := c.MineReward(nil).String()
 	awaitSuccess(t, one, `^undecided +50.00000000 BTC; see 'frostfed pool rewards'`, "pool", "status")
+	awaitSuccess(t, one, "must check their pool nodes", "status")
 	execute(t, one, "", "pool", "status", "--utxos").want(t, cli.ExitOK, ` 50.00000000 +undecided`)
 	execute(t, one, "", "pool", "rewards", "--balances", unknown).want(t, cli.ExitNotReady, "no balance table yet")
 	execute(t, one, "", "pool", "rewards", unknown).
