@@ -185,7 +185,7 @@ Miners can use 'frostfed verify balance' to check their balances without access 
 func printMiner(w io.Writer, m *pb.Miner) {
 	balances := balanceRows(bitcoin.Sat(m.ProvisionalSat), bitcoin.Sat(m.CreditedSat),
 		bitcoin.Sat(m.InFlightSat), bitcoin.Sat(m.UndecidedSat))
-	cli.Fields(w, append(balances, [2]string{"per block", pastRewardsHint}))
+	cli.Fields(w, balances)
 
 	var rows [][]string
 	for _, p := range m.Payments {
