@@ -110,7 +110,7 @@ func TestMinersPaymentIsShownFromApprovalUntilConfirmation(t *testing.T) {
 	batch := c.AwaitBroadcast()[0]
 	c.Mine(1)
 	payment := fmt.Sprintf(` %s +payday +%v$`, cli.BTC(batch.TxOut[0].Value), batch.TxHash())
-	run("miner", annTheMiner).want(t, cli.ExitOK, `^in flight +0.00000000`, payment)
+	run("miner", annTheMiner).want(t, cli.ExitOK, `^credited +0.00000000.*\n\nPAID `, payment) // nothing in flight
 	run("status", "--json").want(t, cli.ExitOK, `"STATE_PAID"`, `"payeeCount":1`, batch.TxHash().String())
 	_, row, _ := strings.Cut(run("rewards").want(t, cli.ExitOK, ` 50.00000000 +paid `).stdout, "\n")
 	reward := strings.Fields(row)

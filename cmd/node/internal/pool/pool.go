@@ -224,12 +224,15 @@ func printHistoryGap(w io.Writer, h *pb.PaymentHistory) {
 	}
 }
 
-// balanceRows returns a miner's balances as rows for [cli.Fields], each with a short explanation.
+// balanceRows returns a miner's balances as rows for [cli.Fields], each with a short explanation. A statement counts a
+// payday's funds as credited until its first transaction confirms, so showing nothing in flight could be misleading.
 func balanceRows(provisional, credited, inFlight, undecided bitcoin.Sat) [][2]string {
 	return [][2]string{
 		{"provisional", cli.Amount(int64(provisional)) + ", operators can correct it until payday"},
-		{"credited", cli.Amount(int64(credited)) + ", waiting for a payday"},
-		{"in flight", cli.Amount(int64(inFlight)) + ", being paid now"},
+		{"credited", cli.Amount(int64(credited)) + ", final but not paid yet"},
+		{"in flight", cli.UnlessZero(int64(inFlight), func(sat int64) string {
+			return cli.Amount(sat) + ", being paid now"
+		})},
 		{"undecided", cli.UnlessZero(int64(undecided), func(sat int64) string {
 			return cli.Amount(sat) + " of pool funds isn't divided yet; the miner may own some of it"
 		})},
