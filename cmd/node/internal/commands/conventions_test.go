@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -140,4 +141,36 @@ func TestApproveRefusesAnAmbiguousArgument(t *testing.T) {
 		t.Errorf("proposal approve 7 sent %q although the list failed, want only the query for it", sent)
 	}
 	member.execute(t, "", "proposal reject rent").want(t, cli.ExitUsage, "not a proposal number")
+}
+
+func TestPayoutIDInAHintIsNeverAFlag(t *testing.T) {
+	const id = "-h"
+	want := regexp.MustCompile("'frostfed payout (show|bump) payouts/" + id + "[ ']")
+	rejected := &pb.Payout_Part{
+		State:      pb.Payout_STATE_PAYING,
+		Txid:       "1",
+		NodeAnswer: &pb.NodeAnswer{Txid: "1", Refusal: "no"},
+	}
+	const create = "create --wait --to " + regtestRefund + " --amount 1btc --id=" + id
+	tests := []struct {
+		line   string
+		payout *pb.Payout
+	}{
+		{"bump --fee-rate 9 payouts/" + id, &pb.Payout{State: pb.Payout_STATE_PAID}},
+		{"cancel payouts/" + id, &pb.Payout{Cancellation: pb.Cancellation_CANCELLATION_PARTIAL}},
+		{create, &pb.Payout{State: pb.Payout_STATE_PARTLY_PAID}},
+		{create, &pb.Payout{State: pb.Payout_STATE_PAYING, Parts: []*pb.Payout_Part{rejected}}},
+	}
+	for _, test := range tests {
+		test.payout.Name = "payouts/" + id
+		member := responses{
+			"GetPayout": test.payout,
+			"GetStatus": &pb.Status{Network: "regtest"},
+			"Approve":   &pb.Proposal{State: pb.Proposal_STATE_APPROVED},
+		}
+
+		if got := member.execute(t, "", "payout "+test.line).stderr; !want.MatchString(got) {
+			t.Errorf("payout %s printed %q, want a match for %q", test.line, got, want)
+		}
+	}
 }
