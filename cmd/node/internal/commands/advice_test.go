@@ -5,9 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
@@ -263,4 +266,20 @@ func TestRotationWarnsAboutAnOfflineMember(t *testing.T) {
 			t.Errorf("%s: standard error = %q, want a warning: %t", name, got, c.warns)
 		}
 	}
+}
+
+// An invitation doesn't list pending members, so a node can't tell that it was admitted before it was renamed.
+func TestNodeGoesByTheNameItWasAdmittedUnder(t *testing.T) {
+	level.Need(t, level.CI)
+	a := newAdviceTest(t)
+	cfg := a.Config("erin")
+	admitted := must.Get(frostfed.Init(cfg, "eve"))
+	a.vote("member admit --yes --spare " + string(admitted))
+	dir := datadir.Dir(cfg.Dir)
+	keys := must.Get(dir.Keys(cfg.Passphrase))
+	must.Do(t, dir.SaveCard(must.Get(membership.NewCard(keys, "erin", 1, nil, func() [32]byte { return [32]byte{1} }))))
+
+	a.card("erin")
+
+	terminal{t, cfg.Dir}.until("status", `^this node +eve \(spare\)`)
 }
