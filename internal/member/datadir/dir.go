@@ -131,6 +131,9 @@ func (d Dir) Init(
 	return card, nil
 }
 
+// HasSeed reports whether the directory contains a master seed, which means that Init has completed.
+func (d Dir) HasSeed() bool { return keystore.Exists(d.path(keysDir)) }
+
 // matchCard returns the existing member's card if the arguments describe that member. It doesn't compare addresses,
 // since a member can move without getting a new card.
 func (d Dir) matchCard(name, refund string, network peering.Network, passphrase []byte) (*membership.Card, error) {
@@ -204,6 +207,29 @@ func (d Dir) RenewCard(
 		return nil, err
 	}
 	return card, d.SaveCard(card)
+}
+
+// ReviseCard returns a card with the given name, refund address and network addresses. That's old itself if it already
+// has them.
+func ReviseCard(
+	old *membership.Card, keys *memberkey.Keys, name, refund string, network peering.Network,
+) (*membership.Card, error) {
+	card, err := newCard(keys, name, refund, network)
+	if err != nil {
+		return nil, err
+	}
+	if name == old.Name && refund == old.Refund.Address && slices.Equal(card.Addrs, old.Addrs) {
+		return old, nil
+	}
+	return card, network.CheckPresent()
+}
+
+// SaveCard replaces the member's card. The member must not be in a federation yet.
+func (d Dir) SaveCard(card *membership.Card) error {
+	if err := durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600); err != nil {
+		return fmt.Errorf("write card: %w", err)
+	}
+	return nil
 }
 
 // CheckInit returns an error if Init wouldn't create a new member with this name, so callers can fail before prompting
