@@ -445,7 +445,8 @@ func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, req *trac
 		return
 	}
 
-	// Only a request that won its own binding earns an early proposal. Repeating an already bound one doesn't count.
+	// Proposing before the verdicts arrive wastes log space if the members refuse, so we only risk it after a success.
+	// Repeating a payload that an earlier request bound doesn't count as one (spec signer-15).
 	if b, _ := r.cfg.Module.bindings.get(req.Key, req.Reference); b.request == req.ID {
 		r.mayProposeEarly = true
 	}
