@@ -1,3 +1,3 @@
 // Package vote implements the proposal command. It also provides [Session], which other commands use to vote for a
-// change, wait for the decision and print it. The signing rules it cites are in docs/spec/signer.md.
+// change, wait for the decision and print it.
 package vote
