@@ -117,7 +117,7 @@ func (s *soak) spike() {
 	s.awaitProgress()
 	s.last()
 	s.last()
-	s.market.price.Store(calmRate)
+	s.market.price.Store(baselineRate)
 }
 
 // changeMembers admits a sixth member or removes one of six, and kills a member during the change.

@@ -20,8 +20,8 @@ import (
 
 // Fee rates in sat/vB.
 const (
-	calmRate  = 2
-	spikeRate = 10 // members would wait out a higher rate instead of bumping
+	baselineRate = 2
+	spikeRate    = 10 // members would wait out a higher rate instead of bumping
 )
 
 // A market sets the price of block space. Its blocks only include transactions that pay the price. Its proxy reports
@@ -36,7 +36,7 @@ type market struct {
 
 func newMarket(t *testing.T, node *kit.Bitcoin) *market {
 	m := &market{node: node}
-	m.price.Store(calmRate)
+	m.price.Store(baselineRate)
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: node.Addr})
 	forward.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { // a member was killed
 		w.WriteHeader(http.StatusBadGateway)
