@@ -3,6 +3,8 @@ package p2p
 import (
 	"context"
 	"time"
+
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // Heartbeat responses include the member's wall clock time. This file turns those readings into PeerClock events. A
@@ -25,7 +27,7 @@ type reportedClock struct {
 
 // noteClock handles the timestamp in a pong. It posts a PeerClock if this is the first reading since the member came
 // up, or if the member's clock has jumped or drifted by more than clockStep. Call it after publishChanges.
-func (s *supervisor) noteClock(ctx context.Context, date int64, sent time.Time) {
+func (s *supervisor) noteClock(ctx context.Context, date protocols.UnixMilli, sent time.Time) {
 	s.link.mu.Lock()
 	epoch := s.link.reported
 	rtt := s.link.rtt

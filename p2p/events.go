@@ -35,8 +35,8 @@ type PeerRelayed struct {
 // clock jumps or drifts.
 type PeerClock struct {
 	ID   protocols.NodeID
-	Date int64     // in Unix milliseconds, from 0 to 2^48-1
-	At   time.Time // when the member read its clock (within five seconds), on this process's monotonic clock
+	Date protocols.UnixMilli // from 0 to 2^48-1
+	At   time.Time           // when the member read its clock (within five seconds), on this process's monotonic clock
 }
 
 // PeerFault reports that a member violated the protocol. If the fault was malformed data, the stream has been reset.

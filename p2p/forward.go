@@ -87,7 +87,7 @@ func (h *Host) awaitWindow(ctx context.Context, l *link) {
 
 // awaitRoundTrip pings a member and returns the timestamp from its pong. The pong shows that everything written earlier
 // has left this node's buffers.
-func (h *Host) awaitRoundTrip(ctx context.Context, l *link) (date int64, err error) {
+func (h *Host) awaitRoundTrip(ctx context.Context, l *link) (date protocols.UnixMilli, err error) {
 	out, err := h.sendPacingPing(ctx, l)
 	if err != nil {
 		return 0, err
@@ -109,9 +109,9 @@ func (h *Host) sendPacingPing(ctx context.Context, l *link) (*outbound, error) {
 	return &out, nil
 }
 
-// awaitPacingPong reads the response to sendPacingPing and returns its timestamp in Unix milliseconds. It gives up when
-// ctx is done, after maxPongWait, or when a better connection is available.
-func (h *Host) awaitPacingPong(ctx context.Context, out *outbound) (date int64, err error) {
+// awaitPacingPong reads the response to sendPacingPing and returns its timestamp. It gives up when ctx is done, after
+// maxPongWait, or when a better connection is available.
+func (h *Host) awaitPacingPong(ctx context.Context, out *outbound) (date protocols.UnixMilli, err error) {
 	if err := out.stream.SetDeadline(time.Now().Add(maxPongWait)); err != nil {
 		return 0, err
 	}

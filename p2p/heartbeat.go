@@ -15,6 +15,7 @@ import (
 
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // In the heartbeat protocol, a member opens a stream and writes
@@ -225,7 +226,9 @@ func (l *link) notePong(c network.Conn, rtt time.Duration, status byte) (newlyCl
 
 // pingWhileAlive is like outbound.ping, but its deadline depends on the state of the link. It times out after maxMisses
 // or maxPongWait, or when a better connection is available.
-func (s *supervisor) pingWhileAlive(ctx context.Context, seq uint64) (status byte, date int64, err error) {
+func (s *supervisor) pingWhileAlive(
+	ctx context.Context, seq uint64,
+) (status byte, date protocols.UnixMilli, err error) {
 	if err := s.pings.stream.SetDeadline(time.Now().Add(maxPongWait)); err != nil {
 		return 0, 0, err
 	}
@@ -297,7 +300,7 @@ func (o *outbound) keepAlive() (stop func()) {
 }
 
 // ping writes one heartbeat and reads the response. Both must finish before the stream's deadline.
-func (o *outbound) ping(seq uint64) (status byte, date int64, err error) {
+func (o *outbound) ping(seq uint64) (status byte, date protocols.UnixMilli, err error) {
 	if _, err := o.stream.Write(encodePing(o.instance, seq)); err != nil {
 		return 0, 0, fmt.Errorf("send heartbeat: %w", err)
 	}
@@ -305,7 +308,7 @@ func (o *outbound) ping(seq uint64) (status byte, date int64, err error) {
 }
 
 // readPong reads the response to ping number seq, sending keep-alives while it waits.
-func (o *outbound) readPong(seq uint64) (status byte, date int64, err error) {
+func (o *outbound) readPong(seq uint64) (status byte, date protocols.UnixMilli, err error) {
 	stopKeepAlives := o.keepAlive()
 	defer stopKeepAlives()
 

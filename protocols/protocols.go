@@ -31,6 +31,10 @@ type Time int64
 // Never is the Deadline of a machine with no pending timeouts.
 const Never Time = math.MaxInt64
 
+// UnixMilli is a wall-clock time, in milliseconds since the Unix epoch. Unlike a [Time], it can be stored or sent to
+// other members.
+type UnixMilli = int64
+
 // A NodeID is a libp2p peer ID in binary form. It can be compared and sorted as a string.
 type NodeID string
 

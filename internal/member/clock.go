@@ -41,7 +41,7 @@ const connectTime protocols.Time = 60_000
 // Each wall clock is represented by its origin: its date minus this process's monotonic time, in milliseconds. The
 // origin only changes when that clock jumps or drifts, so readings taken at different times are comparable.
 type clock struct {
-	wall func() int64
+	wall func() protocols.UnixMilli
 	now  func() protocols.Time
 
 	// peers contains the origin claimed by each connected peer. It's written by loop.receive.
@@ -56,7 +56,7 @@ func (c *clock) origin() int64 { return c.wall() - int64(c.now()) }
 func distance(a, b int64) int64 { return max(a-b, b-a) }
 
 // confirmedDate implements ConfirmedDate for [module.Local].
-func (c *clock) confirmedDate() int64 {
+func (c *clock) confirmedDate() protocols.UnixMilli {
 	if c.confirmed == 0 {
 		return 0
 	}
@@ -70,7 +70,7 @@ func (c *clock) confirmedDate() int64 {
 }
 
 // date returns the confirmed date, falling back to the wall clock if there isn't one yet.
-func (c *clock) date() int64 { return cmp.Or(c.confirmedDate(), c.wall()) }
+func (c *clock) date() protocols.UnixMilli { return cmp.Or(c.confirmedDate(), c.wall()) }
 
 // confirm accepts the wall clock if it agrees with another member's clock and skew doesn't flag it as wrong. It reports
 // whether the confirmed date jumped.

@@ -154,7 +154,7 @@ func (r *resources) newLoop(
 			Invitation:   invitation,
 			HasValidator: cfg.Validator != nil,
 			Rand:         rand.Reader,
-			Date:         func() int64 { return time.Now().UnixMilli() },
+			Date:         func() protocols.UnixMilli { return time.Now().UnixMilli() },
 			Restored:     cfg.Dir.IsRestored(),
 			Tuning:       cfg.tuning(),
 		},

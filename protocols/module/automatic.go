@@ -1,5 +1,7 @@
 package module
 
+import "github.com/frostfed/frostfed/protocols"
+
 // An Automatic is a Module whose proposals operators can't open or vote on (spec replica-13). They're opened by its
 // reactor, which is a [Proposer], and only [Reactor.Review] can approve them. They aren't listed and don't emit events.
 type Automatic interface {
@@ -20,5 +22,5 @@ type OwnProposal struct {
 	Key Hash
 
 	Body     []byte
-	Deadline int64 // Unix milliseconds, or 0 for no deadline
+	Deadline protocols.UnixMilli // 0 for no deadline
 }

@@ -38,8 +38,8 @@ type history struct {
 
 // A checkpoint is a stored snapshot.
 type checkpoint struct {
-	slot uint64 // slot of the entry that follows and certifies the snapshot
-	date int64  // when this node took the snapshot, in Unix milliseconds
+	slot uint64              // slot of the entry that follows and certifies the snapshot
+	date protocols.UnixMilli // when this node took the snapshot
 
 	// blobs pins the snapshot, plus the observations decided between the previous checkpoint and this one.
 	blobs pinSet
@@ -121,7 +121,7 @@ func (h *history) newest() uint64 {
 
 // addCheckpoint stores a snapshot of the state before slot, which must be in the history and later than the newest
 // checkpoint.
-func (h *history) addCheckpoint(slot uint64, date int64, snapshot blobSet, out *Effects) {
+func (h *history) addCheckpoint(slot uint64, date protocols.UnixMilli, snapshot blobSet, out *Effects) {
 	cp := checkpoint{slot: slot, date: date, blobs: h.recent}
 	h.recent = make(pinSet)
 	for _, hash := range xslices.SortedIDs(snapshot) {
@@ -133,7 +133,7 @@ func (h *history) addCheckpoint(slot uint64, date int64, snapshot blobSet, out *
 
 // prune deletes everything before the newest checkpoint that's old enough. A checkpoint is old enough if it's followed
 // by maxKeptSize bytes of entries, or if it's past both cfg.KeepEntries and cfg.KeepTime.
-func (h *history) prune(date int64, cfg Config, out *Effects) {
+func (h *history) prune(date protocols.UnixMilli, cfg Config, out *Effects) {
 	probe := newDirectOp(cfg.ProbeModule, cfg.Probe)
 	slot := h.length()
 	var size int      // total bytes of the entries from slot onward
@@ -178,7 +178,7 @@ func (h *history) deleteBefore(slot uint64, out *Effects) {
 }
 
 // restart replaces the history before slot with a peer's snapshot. proof is the certified entry for that slot.
-func (h *history) restart(slot uint64, proof []byte, date int64, snapshot blobSet, out *Effects) {
+func (h *history) restart(slot uint64, proof []byte, date protocols.UnixMilli, snapshot blobSet, out *Effects) {
 	h.deleteBefore(slot, out)
 	if h.length() == slot {
 		h.append(proof, out)

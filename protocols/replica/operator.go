@@ -50,8 +50,8 @@ type OpenOptions struct {
 	// that has lost its ticket can still recognize the proposal. Keys are unique among an author's open proposals.
 	Key string
 
-	// deadline is a time in Unix milliseconds, or 0. Only automatic proposals can have one (spec replica-13).
-	deadline int64
+	// deadline is 0 if there isn't one. Only automatic proposals can have one (spec replica-13).
+	deadline protocols.UnixMilli
 }
 
 // Open puts a proposal of at most MaxOpenBytes to a vote. It can fail with ErrNotMember, ErrTooLarge, ErrExpired,

@@ -23,7 +23,7 @@ type reactorSet struct {
 	state  *state
 	byName map[string]module.Reactor // same keys as state.installed
 
-	date, confirmedDate func() int64 // see Config
+	date, confirmedDate func() protocols.UnixMilli // see Config
 
 	// lastCommand is when the log last applied a command from this process, or protocols.Never.
 	lastCommand protocols.Time
@@ -177,11 +177,11 @@ type local struct {
 	now      protocols.Time
 }
 
-func (l local) Self() module.MemberID       { return l.reactors.self }
-func (l local) Now() protocols.Time         { return l.now }
-func (l local) Date() int64                 { return l.reactors.date() }
-func (l local) ConfirmedDate() int64        { return l.reactors.confirmedDate() }
-func (l local) LastCommand() protocols.Time { return l.reactors.lastCommand }
+func (l local) Self() module.MemberID              { return l.reactors.self }
+func (l local) Now() protocols.Time                { return l.now }
+func (l local) Date() protocols.UnixMilli          { return l.reactors.date() }
+func (l local) ConfirmedDate() protocols.UnixMilli { return l.reactors.confirmedDate() }
+func (l local) LastCommand() protocols.Time        { return l.reactors.lastCommand }
 
 func (l local) Proposals() []module.OpenProposal {
 	var proposals []module.OpenProposal

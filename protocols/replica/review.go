@@ -26,7 +26,7 @@ type reviewer struct {
 
 	// seen holds the confirmed date when this member first saw each open proposal. It's persisted; otherwise, proposals
 	// would never expire on a member that restarts every few days.
-	seen map[module.ProposalID]int64
+	seen map[module.ProposalID]protocols.UnixMilli
 
 	// autoRejected holds the open proposals for which this process has emitted AutoRejected.
 	autoRejected map[module.ProposalID]bool
@@ -34,7 +34,7 @@ type reviewer struct {
 
 // load loads a proposal's record and reports whether it's well formed.
 func (rv *reviewer) load(id uint64, value []byte) bool {
-	var date int64
+	var date protocols.UnixMilli
 	ok := codec.Read(value, func(c *codec.Codec) { codec.Int(c, 8, &date) })
 	rv.seen[module.ProposalID(id)] = date
 	return ok
@@ -42,7 +42,7 @@ func (rv *reviewer) load(id uint64, value []byte) bool {
 
 // timeLeft returns the time from date until a proposal expires. It returns 0 if the proposal has already expired, and
 // protocols.Never if it never will.
-func (rv *reviewer) timeLeft(p *proposal, date int64) protocols.Time {
+func (rv *reviewer) timeLeft(p *proposal, date protocols.UnixMilli) protocols.Time {
 	left := rv.lifetime
 	if seen, ok := rv.seen[p.id]; ok && left != protocols.Never {
 		left -= protocols.Time(max(0, date-seen))

@@ -62,7 +62,7 @@ type Config struct {
 	Name func(module.MemberID) string
 
 	// ConfirmedDate is the [module.Local] method of the same name. It's used to measure retention.
-	ConfirmedDate func() int64
+	ConfirmedDate func() protocols.UnixMilli
 }
 
 // An Archive contains the open and recently ended proposals. It isn't safe for concurrent use.
@@ -88,7 +88,7 @@ type Archive struct {
 	quotas map[module.MemberID]*quota
 
 	// lastSweep is the confirmed date of the last sweep, or 0.
-	lastSweep int64
+	lastSweep protocols.UnixMilli
 
 	// writes collects the records produced by the current call.
 	writes []protocols.Record
@@ -147,9 +147,8 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 
 func (a *Archive) slotLayout(c *codec.Codec) { codec.Int(c, 8, &a.slot) }
 
-// Observe processes all of a batch's events and returns the records that must be written with that batch. date is in
-// Unix milliseconds.
-func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record {
+// Observe processes all of a batch's events and returns the records that must be written with that batch.
+func (a *Archive) Observe(date protocols.UnixMilli, events []module.Event) []protocols.Record {
 	if !a.cfg.Log.IsTrusted() {
 		a.skip(events)
 		return a.takeWrites()
@@ -208,7 +207,7 @@ func (a *Archive) skip(events []module.Event) {
 }
 
 // observeEntry processes one entry's events, unless the archive already saw them before a restart.
-func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
+func (a *Archive) observeEntry(date protocols.UnixMilli, slot uint64, events []module.Event) {
 	if slot < a.slot {
 		return
 	}
@@ -237,7 +236,7 @@ func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
 }
 
 // open returns a proposal's record, adding it if it's new.
-func (a *Archive) open(date int64, r replica.Proposal) *Proposal {
+func (a *Archive) open(date protocols.UnixMilli, r replica.Proposal) *Proposal {
 	if p := a.proposals[r.ID]; p != nil {
 		return p
 	}
@@ -271,7 +270,7 @@ func (a *Archive) noteObjection(e replica.AutoRejected) {
 	}
 }
 
-func (a *Archive) end(date int64, p *Proposal, outcome replica.Outcome) {
+func (a *Archive) end(date protocols.UnixMilli, p *Proposal, outcome replica.Outcome) {
 	p.Outcome = outcome
 	p.Ended = date
 	p.retentionStart = a.cfg.ConfirmedDate()
@@ -320,7 +319,7 @@ func (a *Archive) drop(p *Proposal) {
 // reconcile repairs the archive after missed events, for example when a snapshot replaces entries. It adds the
 // proposals that are open in the state, ends the others with an unknown outcome, and marks receipts without a proposal
 // as lost.
-func (a *Archive) reconcile(date int64) {
+func (a *Archive) reconcile(date protocols.UnixMilli) {
 	isOpen := make(map[module.ProposalID]bool)
 	for _, r := range a.cfg.Log.Proposals() {
 		p := a.open(date, r)
@@ -344,7 +343,7 @@ func (a *Archive) reconcile(date int64) {
 // sweep drops the proposals and receipts whose retention period is over. date is a confirmed date, so a wrong clock
 // can't cause them to be dropped early. For anything stored before this process had a confirmed date, the retention
 // period starts now.
-func (a *Archive) sweep(date int64) {
+func (a *Archive) sweep(date protocols.UnixMilli) {
 	a.lastSweep = date
 	for _, id := range a.order {
 		if p := a.proposals[id]; p.Outcome != Open && p.retentionStart == 0 {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -14,8 +15,8 @@ type Committee struct {
 	Number  uint32
 	Members []Node
 
-	// Start is when this member saw the committee take over, in Unix milliseconds, or 0.
-	Start int64
+	// Start is when this member saw the committee take over, or 0.
+	Start protocols.UnixMilli
 }
 
 // Committee returns a committee that this member saw take over.
@@ -26,7 +27,7 @@ func (a *Archive) Committee(number uint32) (Committee, bool) {
 	return Committee{}, false
 }
 
-func (a *Archive) noteCommittee(date int64, committee module.Committee) {
+func (a *Archive) noteCommittee(date protocols.UnixMilli, committee module.Committee) {
 	c := &Committee{Number: committee.Number, Members: xslices.Map(committee.Members, a.node), Start: date}
 	a.committees[c.Number] = c
 	a.write(fmt.Sprintf("%s%08x", committeePrefix, c.Number), codec.Write(c.layout))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -55,12 +56,12 @@ type Proposal struct {
 	// Objection is the reason this member automatically voted no, or empty.
 	Objection string
 
-	// Created and Ended are when this member saw those events, in Unix milliseconds, or 0.
-	Created, Ended int64
+	// Created and Ended are when this member saw those events, or 0.
+	Created, Ended protocols.UnixMilli
 
 	// retentionStart is the confirmed date at which Retention starts. It's set by end, or by sweep if there was no
 	// confirmed date at the time.
-	retentionStart int64
+	retentionStart protocols.UnixMilli
 }
 
 // A Node pairs an ID with a name, because the state doesn't keep former members' cards.

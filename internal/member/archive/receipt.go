@@ -47,9 +47,9 @@ type Receipt struct {
 	// IsLost is true if a snapshot skipped entries while Proposal was 0. The proposal may have been in one of them.
 	IsLost bool
 
-	content        module.Hash // hash of the module name and body
-	wasSent        bool        // true for every stored receipt
-	retentionStart int64       // first confirmed date since the last attempt, or 0
+	content        module.Hash         // hash of the module name and body
+	wasSent        bool                // true for every stored receipt
+	retentionStart protocols.UnixMilli // first confirmed date since the last attempt, or 0
 }
 
 // Key returns the key attached to the proposal in the log, which lets the archive recognize it.

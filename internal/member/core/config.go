@@ -36,13 +36,13 @@ type Config struct {
 	// Rand is a cryptographically secure source of randomness that never fails.
 	Rand io.Reader
 
-	// Date returns the wall clock in Unix milliseconds.
-	Date func() int64
+	// Date returns the wall-clock time.
+	Date func() protocols.UnixMilli
 
 	// ConfirmedDate implements the [module.Local] method of the same name. If it's nil, Date is used. The driver must
 	// call Replica.Refresh when the confirmed date (the time according to a clock reading that other members agreed
 	// with) jumps.
-	ConfirmedDate func() int64
+	ConfirmedDate func() protocols.UnixMilli
 
 	// Restored must be true on the first start after restoring the database from a backup. It requires Invitation.
 	Restored bool

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -13,7 +14,7 @@ import (
 // one. Like a Local, it's only valid for one call.
 type frozenLocal struct {
 	module.Local
-	date, confirmedDate int64
+	date, confirmedDate protocols.UnixMilli
 
 	committee module.Committee
 	isMember  bool // whether this node is in committee
@@ -55,8 +56,8 @@ func (r *Reactor) freeze(local module.Local) *frozenLocal {
 	return f
 }
 
-func (f *frozenLocal) Date() int64          { return f.date }
-func (f *frozenLocal) ConfirmedDate() int64 { return f.confirmedDate }
+func (f *frozenLocal) Date() protocols.UnixMilli          { return f.date }
+func (f *frozenLocal) ConfirmedDate() protocols.UnixMilli { return f.confirmedDate }
 
 // key returns the key named by a request, and reports whether it's usable and matches the request's public key. The
 // caller must not modify it.

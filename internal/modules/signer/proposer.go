@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer/answers"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -27,8 +28,8 @@ type RequestParams struct {
 	// Context is passed to the validators. It's limited to MaxContext bytes.
 	Context []byte
 
-	// Deadline is in Unix milliseconds, at most MaxLifetime from now. Zero selects the default (spec signer-5).
-	Deadline int64
+	// Deadline is at most MaxLifetime from now. Zero selects the default (spec signer-5).
+	Deadline protocols.UnixMilli
 
 	// IdempotencyKey, if set, makes a retry return the original request instead of opening a new one (spec signer-9).
 	// It's limited to MaxIdempotencyKey bytes and isn't sent to other members.
@@ -68,8 +69,8 @@ type ownRequest struct {
 	state          State
 	reason         string // why the request ended without a signature
 
-	// created and finished are in Unix milliseconds. finished is 0 while the request is open.
-	created, finished int64
+	// finished is 0 while the request is open.
+	created, finished protocols.UnixMilli
 
 	// verdicts contains each node's latest verdict. While the request is open, it may include nodes that aren't members
 	// according to our state. Their verdicts don't count.
@@ -216,7 +217,7 @@ func (p *RequestParams) check() error {
 }
 
 // askedDeadline returns p's deadline, or the default if it doesn't have one (spec signer-5).
-func (r *Reactor) askedDeadline(local module.Local, p RequestParams) int64 {
+func (r *Reactor) askedDeadline(local module.Local, p RequestParams) protocols.UnixMilli {
 	if p.Approve || !r.cfg.HasValidator {
 		return cmp.Or(p.Deadline, latestDate(local)+operatorLifetime)
 	}
@@ -464,7 +465,7 @@ func (r *Reactor) finish(local module.Local, fx *module.Effects, req *trackedReq
 	own.offered = nil
 	maps.DeleteFunc(own.verdicts, func(id module.MemberID, _ Verdict) bool { return !committee.Has(id) })
 
-	var notBefore int64
+	var notBefore protocols.UnixMilli
 	if r.operatorVerdict(req).Vote == Approve { // A person may not come back for the result until the deadline.
 		notBefore = req.Deadline
 	}

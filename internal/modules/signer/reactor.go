@@ -248,15 +248,19 @@ func (r *Reactor) advance(local *frozenLocal) (fx module.Effects, changed bool, 
 
 // dateOf returns the time used to start and expire requests (spec signer-5). It falls back to the wall clock until
 // there's a confirmed date. Otherwise, calls would never time out on a member that starts without peers.
-func dateOf(local module.Local) int64 { return cmp.Or(local.ConfirmedDate(), local.Date()) }
+func dateOf(local module.Local) protocols.UnixMilli {
+	return cmp.Or(local.ConfirmedDate(), local.Date())
+}
 
 // latestDate returns the later of the confirmed date and the wall clock. Unlike dateOf, it's accurate right after the
 // machine wakes up, since the confirmed date doesn't advance during sleep.
-func latestDate(local module.Local) int64 { return max(local.ConfirmedDate(), local.Date()) }
+func latestDate(local module.Local) protocols.UnixMilli {
+	return max(local.ConfirmedDate(), local.Date())
+}
 
 // clockAt converts a future wall-clock time to monotonic time. The result is capped at a minute from now, because the
 // wall clock can jump.
-func clockAt(local module.Local, date int64) protocols.Time {
+func clockAt(local module.Local, date protocols.UnixMilli) protocols.Time {
 	return local.Now() + protocols.Time(min(date-dateOf(local), minute))
 }
 

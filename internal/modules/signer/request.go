@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -30,8 +31,8 @@ type Request struct {
 	// anything in it.
 	Context []byte
 
-	// Deadline is the time, in Unix milliseconds, at which honest members stop signing the request (spec signer-5).
-	Deadline int64
+	// Deadline is when honest members stop signing the request (spec signer-5).
+	Deadline protocols.UnixMilli
 
 	// serial distinguishes otherwise identical requests from the same proposer.
 	serial uint64

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -109,10 +110,9 @@ type Status struct {
 	// Winner is set if State is ReferenceConflict, until the reference becomes too old.
 	Winner Winner
 
-	// IdempotencyKey, Created and Finished are only known to the proposer. The times are in Unix milliseconds, and
-	// Finished is 0 while the request is open.
+	// IdempotencyKey, Created and Finished are only known to the proposer. Finished is 0 while the request is open.
 	IdempotencyKey    string
-	Created, Finished int64
+	Created, Finished protocols.UnixMilli
 }
 
 // A MemberVerdict is one member's verdict.

@@ -47,7 +47,7 @@ type store struct {
 
 	// pruneAt is the confirmed date at which prune will next have work to do. It's 0 at startup, and math.MaxInt64 if
 	// there are no finished requests.
-	pruneAt int64
+	pruneAt protocols.UnixMilli
 }
 
 func sortableHex(number uint64) string { return fmt.Sprintf("%016x", number) }
@@ -63,7 +63,7 @@ func idempotencyPrefix(key string) string {
 
 // dateKey sorts a finished request by the start of its retention period, which is the later of the two dates. If
 // there's no confirmed date yet, the key starts with 0 and preserves notBefore until prune has one.
-func dateKey(confirmed, notBefore int64, serial string) string {
+func dateKey(confirmed, notBefore protocols.UnixMilli, serial string) string {
 	if confirmed == 0 {
 		return lazyDate + sortableHex(0) + "/" + serial + "/" + sortableHex(uint64(notBefore))
 	}
@@ -94,7 +94,7 @@ func (s *store) index(req *trackedRequest) {
 
 // saveFinished persists a request that just ended. date is the confirmed date, or 0 if there isn't one yet. The
 // retention period starts no earlier than notBefore.
-func (s *store) saveFinished(fx *module.Effects, req *trackedRequest, date, notBefore int64) {
+func (s *store) saveFinished(fx *module.Effects, req *trackedRequest, date, notBefore protocols.UnixMilli) {
 	kept := *req
 	if req.own.state != Signed {
 		kept.Payload.Data = sha256Sum(req.Payload.Data)
@@ -191,7 +191,7 @@ func (s *store) read(prefix, from string) (*trackedRequest, error) {
 
 // prune deletes finished requests whose retention period has expired as of the confirmed date (spec signer-10). It also
 // starts the retention period for requests that ended before there was a confirmed date.
-func (s *store) prune(date int64, fx *module.Effects) {
+func (s *store) prune(date protocols.UnixMilli, fx *module.Effects) {
 	if date == 0 || date < s.pruneAt {
 		return
 	}

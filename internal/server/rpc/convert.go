@@ -7,6 +7,8 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // MakePrintable applies Printable to every string in a response. Some of them come from other members, and a single
@@ -47,7 +49,7 @@ const lastDate = 253402300799999
 
 // Timestamp converts Unix milliseconds to a timestamp, or returns nil for 0. Out-of-range dates are clamped, since a
 // faulty member can choose any deadline.
-func Timestamp(date int64) *timestamppb.Timestamp {
+func Timestamp(date protocols.UnixMilli) *timestamppb.Timestamp {
 	if date == 0 {
 		return nil
 	}

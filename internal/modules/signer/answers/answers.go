@@ -42,7 +42,7 @@ type Answer struct {
 	Subject
 	Request  module.Hash
 	Proposer module.MemberID
-	Deadline int64 // the request's deadline, in Unix milliseconds
+	Deadline protocols.UnixMilli // the request's deadline
 
 	IsApproval  bool
 	Reason      string
@@ -101,7 +101,7 @@ func (b *Book) All() []Answer {
 }
 
 // FirstDeadline returns the earliest deadline of any answer, or math.MaxInt64 if there are none.
-func (b *Book) FirstDeadline() int64 {
+func (b *Book) FirstDeadline() protocols.UnixMilli {
 	first := int64(math.MaxInt64)
 	for _, a := range b.byRequest {
 		first = min(first, a.Deadline)
