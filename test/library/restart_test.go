@@ -262,6 +262,17 @@ func TestInitFinishesAnInterruptedInit(t *testing.T) {
 	s.wantUnchanged(t, "Init again", startup.init, nil)
 }
 
+func TestOverlappingInitsLeaveAUsableMember(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	s := startup{name: "alice", cfg: libtest.NewConfig(t)}
+	s.cfg.WorkFactor = 17 // slow enough for both calls to write a card before either writes its seed
+
+	errs := libtest.Together(2, func(int) error { return s.init() })
+
+	must.Succeed(t, fmt.Sprint("Init after two that returned ", errs), s.init())
+}
+
 func TestInitLeavesADamagedMemberAlone(t *testing.T) {
 	t.Parallel()
 	_, strangers := libtest.InitMembers(t, "alice")

@@ -125,10 +125,14 @@ func (d Dir) Init(
 	if err := d.SaveCard(card); err != nil {
 		return nil, err
 	}
-	if err := keystore.Create(d.path(keysDir), seed, passphrase, workFactor); err != nil {
+	err = keystore.Create(d.path(keysDir), seed, passphrase, workFactor)
+	if errors.Is(err, keystore.ErrExists) { // another Init finished first, and needs its card
+		return nil, fmt.Errorf("%w: %s", ErrInitialized, d)
+	}
+	if err != nil {
 		return nil, errors.Join(err, os.Remove(d.path(cardFile)))
 	}
-	return card, nil
+	return card, d.SaveCard(card) // another Init may have replaced it while we encrypted the seed
 }
 
 // HasSeed reports whether the directory contains a master seed, which means that Init has completed.
