@@ -20,7 +20,7 @@ func (f *federation) measureLife() {
 	staying := slices.Clone(f.Members[:n-1])
 	old := f.Members[n-1]
 
-	fmt.Printf("\n| %d daemons | time | a member sends | its CPU time | its peak memory |\n", n)
+	fmt.Printf("\n| %d daemons | time | sent per member | CPU time per member | peak memory per member |\n", n)
 	fmt.Println("|---|--:|--:|--:|--:|")
 	began := f.started
 	var sentBefore, usedBefore float64
@@ -38,15 +38,15 @@ func (f *federation) measureLife() {
 		usedBefore = used
 	}
 
-	report("start one after the other, connect and found")
+	report("start one at a time, connect and create the federation")
 
 	f.newKey(false)
-	report("vote for a key, and generate it")
+	report("vote for a key and generate it")
 
 	for range 10 {
 		f.sign()
 	}
-	report("make ten signatures, one after the other")
+	report("sign ten messages, one at a time")
 
 	f.Fund(1)
 	report("follow 101 blocks")
@@ -56,7 +56,7 @@ func (f *federation) measureLife() {
 
 	f.replace(old)
 	f.sign()
-	report("replace a member, and sign again")
+	report("replace a member and sign again")
 
 	began = f.started
 	sentBefore = 0
