@@ -75,7 +75,8 @@ func (m *Manager) canPunch() bool {
 // HolePunchState is the state that Improve keeps for one member. The zero value is ready to use.
 type HolePunchState struct {
 	relayedSince time.Time   // start of the delay before the next attempt
-	slow         int         // consecutive heartbeats that were too slow through a relay
+	relay        peer.ID     // the relay at the last heartbeat; empty if the link was not relayed
+	slow         int         // consecutive heartbeats that were too slow through that relay
 	attempts     int         // attempts to replace the circuit with a direct connection
 	upgrading    atomic.Bool // an attempt is running
 	circuit      *meter      // the circuit at the last heartbeat; nil if the link was not relayed
@@ -107,6 +108,23 @@ func (state *HolePunchState) wasBusy(c network.Conn) bool {
 	return state.transferred-before > busyBytes
 }
 
+// noteHeartbeat counts consecutive slow heartbeats through the current relay, and reports whether it's time to leave
+// it. Each relay's first heartbeat doesn't count, because it may have been sent on the previous path.
+func (state *HolePunchState) noteHeartbeat(relay peer.ID, isSlow bool) (shouldLeave bool) {
+	if isSlow && relay != "" && relay == state.relay {
+		state.slow++
+	} else {
+		state.slow = 0
+	}
+	state.relay = relay
+
+	if state.slow < faultThreshold {
+		return false
+	}
+	state.slow = 0
+	return true
+}
+
 // Improve maintains the connection to a member, and is called after each heartbeat. It switches away from slow relays,
 // retries hole punching and closes circuits once a direct connection exists. libp2p on its own only tries hole punching
 // once per relayed connection, and never closes redundant circuits.
@@ -123,16 +141,10 @@ func (m *Manager) Improve(
 
 	wasBusy := state.wasBusy(c)
 	isDelayedByLoad := wasBusy && rtt < MaxBusyRoundTrip
-	if relay != "" && rtt > m.cfg.Timing.Slow && !isDelayedByLoad {
-		state.slow++
-	} else {
-		state.slow = 0
-	}
-	if state.slow >= faultThreshold {
-		state.slow = 0
-		if m.leaveSlow(circuit{relay, member}) {
-			return
-		}
+	isSlow := rtt > m.cfg.Timing.Slow && !isDelayedByLoad
+	shouldLeave := state.noteHeartbeat(relay, isSlow)
+	if shouldLeave && m.leaveSlow(circuit{relay, member}) {
+		return
 	}
 
 	if c == nil {
