@@ -52,14 +52,15 @@ func TestOperatorAnswersSigningRequests(t *testing.T) {
 	packet.Inputs[0].WitnessUtxo = output(50_000_000, own.Addresses[0].Address)
 	text, err := packet.B64Encode()
 	p.check("encode the PSBT", err)
+
+	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_READ)
 	open(&pb.SigningRequest{
 		Payload: &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: make([]byte, 32)}},
 	})
+	p.AwaitText("1 request waiting for you.") // The payment must arrive last, because Click picks the last card.
 	payment := open(&pb.SigningRequest{
 		Payload: &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: []byte(text)}},
 	})
-
-	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_READ)
 	p.AwaitText("2 requests waiting for you.", "This session isn’t allowed to read the request.", "dave paused signing")
 	p.AwaitText("online, paused")
 	p.WantNoText("order 12", "Review and approve")
@@ -73,9 +74,12 @@ func TestOperatorAnswersSigningRequests(t *testing.T) {
 	if r, err := bob.WaitSigningRequest(ctx, &pb.WaitSigningRequestRequest{Name: payment}); len(r.GetResult()) == 0 {
 		t.Errorf("after the approval the request is {%v}, %v; want it signed", r, err)
 	}
+
+	// The payment keeps its card, with its own Reject button, until the page learns that it's been signed.
+	p.await(`!document.querySelector('#inbox').innerText.includes('Sign a transaction')`)
 	p.AwaitText("1 request waiting for you.")
 	p.Click("Reject")
-	p.AwaitText("A signature may already exist")
+	p.AwaitText("Reject: Sign a raw hash", "A signature may already exist")
 	p.confirm("Reject")
 	p.AwaitText("No pending approvals.")
 
