@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -64,7 +65,7 @@ func (p *prober) confirm(ticket replica.Ticket) {
 // healthWait returns the reason this member is unhealthy, or the zero value. A member is healthy if it's ready and
 // voting, t members are reachable, and the log has recently committed both an entry and one of this member's commands.
 func (p *prober) healthWait(lc LoopContext, waits []Wait) module.Wait {
-	if wait, isStalled := findWait(waits, stallReasons...); isStalled {
+	if wait, isStalled := p.findStall(lc, waits); isStalled {
 		return wait.Wait
 	}
 
@@ -82,10 +83,30 @@ func (p *prober) healthWait(lc LoopContext, waits []Wait) module.Wait {
 	return module.Wait{}
 }
 
+// findStall returns the most important of the stallReasons. It ignores the moment after each handover, when members
+// abstain until they've heard from the new committee (spec consensus-10).
+func (p *prober) findStall(lc LoopContext, waits []Wait) (Wait, bool) {
+	wait, isStalled := findWait(waits, stallReasons...)
+	hasJustAdvanced := lc.IsCurrent() && lc.Now-p.applied < probeTimeout
+	if wait.Reason == replica.WaitVoting && hasJustAdvanced {
+		return wait, !errors.Is(lc.Replica.Status(lc.Now).NotVoting, consensus.ErrAwaitingPeers)
+	}
+	return wait, isStalled
+}
+
+// hasSeenProgress reports whether the log is known to be advancing. The entries that a lagging member applies may be
+// old, so they don't count.
 func (p *prober) hasSeenProgress(lc LoopContext) bool {
 	last := lc.Local(replica.Name).LastCommand()
-	return last != protocols.Never && lc.Now-last < maxOwnCommandAge && lc.Now-p.applied < maxEntryAge
+	isRecent := last != protocols.Never && lc.Now-last < maxOwnCommandAge && lc.Now-p.applied < maxEntryAge
+	return isRecent && !lc.isLagging()
 }
+
+// maxLag is how many entries a healthy member can be behind. A slow member is often a few behind a busy log.
+const maxLag = 8
+
+// isLagging reports whether an honest member is known to be more than maxLag entries ahead of this node.
+func (v view) isLagging() bool { return v.Replica.Lag() > maxLag }
 
 // refreshHealth probes the log if the only reason this member is unhealthy is that none of its commands were committed
 // recently. Without a probe, an idle log looks the same as a stalled one. Probing only on demand means that an idle,
@@ -97,7 +118,7 @@ func (m *Member) refreshHealth(ctx context.Context) {
 		if p.hasSeenProgress(lc) || !lc.isSeated() {
 			return 0, nil
 		}
-		if _, isStalled := findWait(lc.waits(), stallReasons...); isStalled {
+		if _, isStalled := p.findStall(lc, lc.waits()); isStalled {
 			return 0, nil
 		}
 		if p.pending != 0 {

@@ -12,6 +12,8 @@ import (
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
@@ -90,6 +92,40 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 		start = time.Now()
 		if err := f.nodes[0].ProbeNow(f.context()); !errors.Is(err, errNoQuorum) || time.Since(start) > 0 {
 			t.Errorf("ProbeNow without a quorum = %v after %v, want an immediate failure", err, time.Since(start))
+		}
+	})
+}
+
+// TestOldEntriesDoNotMakeAMemberHealthy checks rule replica-10 after each frame that a returning member receives.
+func TestOldEntriesDoNotMakeAMemberHealthy(t *testing.T) {
+	level.Need(t, level.CI)
+	inFederation(t, func(t *testing.T, f *federation) {
+		n := f.nodes[3]
+		n.Set(func() { n.IsCut = true })
+		f.pass()
+		for range 2 * maxLag { // too much for one response
+			_ = f.nodes[0].SubmitUntil(f.context(), membership.Name, make([]byte, module.MaxDirectOpSize),
+				func(LoopContext, bool) (bool, error) { return false, nil }) // the log records and then refuses it
+		}
+		first := must.Get(n.currentReport(f.context())).Log.Slot
+		last := must.Get(f.nodes[0].currentReport(f.context())).Log.Slot
+
+		delivered, held := n.Incoming, make(chan p2p.Event, cap(n.Incoming))
+		n.Set(func() { n.IsCut, n.Incoming = false, held })
+		wasPartway := false
+		for slot := first; slot+1 < last; {
+			delivered <- <-held
+			synctest.Wait()
+
+			r := must.Get(n.currentReport(f.context()))
+			slot = r.Log.Slot
+			wasPartway = wasPartway || (first < slot && r.IsLagging)
+			if r.IsLagging && r.HealthWait.Reason == "" {
+				t.Fatalf("the member is healthy at slot %d of %d, want it to be catching up", slot, last)
+			}
+		}
+		if !wasPartway {
+			t.Error("the member caught up in one step, so the test needs more entries")
 		}
 	})
 }

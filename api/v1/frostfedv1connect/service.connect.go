@@ -195,6 +195,8 @@ const (
 type MemberServiceClient interface {
 	// Returns this member's status, including everything it's waiting for. If the member is otherwise healthy but the log
 	// hasn't advanced recently, the call first runs the CheckHealth test for up to five seconds.
+	//
+	// Status.stale_warning says whether the answers to other calls may be out of date.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.Status, error)
 	// Checks whether consensus is making progress. The member submits a no-op to the log, and is healthy if the no-op is
 	// committed before the timeout and Status.healthy is true. Committing requires votes from a quorum. Concurrent calls
@@ -824,6 +826,8 @@ func (c *memberServiceClient) Resume(ctx context.Context, req *v1.ResumeRequest)
 type MemberServiceHandler interface {
 	// Returns this member's status, including everything it's waiting for. If the member is otherwise healthy but the log
 	// hasn't advanced recently, the call first runs the CheckHealth test for up to five seconds.
+	//
+	// Status.stale_warning says whether the answers to other calls may be out of date.
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.Status, error)
 	// Checks whether consensus is making progress. The member submits a no-op to the log, and is healthy if the no-op is
 	// committed before the timeout and Status.healthy is true. Committing requires votes from a quorum. Concurrent calls

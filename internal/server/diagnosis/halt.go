@@ -43,6 +43,9 @@ func (r report) diagnoseHalt() (Diagnosis, bool) {
 	case reason == replica.WaitSnapshot:
 		return r.render(levelWarning, replica.WaitSnapshot, "this node is far behind and needs a snapshot",
 			"if this persists, ask {operators} whether this node was removed", r.HealthWait.Members...), true
+	case r.IsLagging && (reason == replica.WaitCommand || r.Role == member.RolePending):
+		return r.render(levelWarning, replica.WaitEntries, "this node is catching up with the log",
+			"keep the daemon running; if this persists, run 'frostfed doctor'"), true
 	case reason == replica.WaitCommand && r.Role != member.RolePending && r.Committee.Number > 0:
 		return r.diagnoseStall(absent), true
 	case r.Role == member.RolePending && !r.isSpare() && r.isCeremonyHeldUp():

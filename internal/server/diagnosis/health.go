@@ -56,6 +56,7 @@ func Reconcile(check *pb.CheckHealthResponse) {
 	problems := xslices.Count(status.Diagnoses, func(d *pb.Diagnosis) bool { return d.Level == levelProblem })
 	status.Diagnoses = slices.Insert(status.Diagnoses, problems, timeout)
 	status.Healthy = false
+	status.StaleWarning = timeout.Cause
 	status.HealthWait = &pb.Wait{Reason: pb.Wait_REASON_COMMAND, EndingEvent: "the log commits this member's no-op"}
 	status.Health = Health(status)
 }

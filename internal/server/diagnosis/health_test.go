@@ -11,7 +11,7 @@ import (
 
 // status returns the parts of the API's status that describe the node's health.
 func (b breakage) status() *pb.Status {
-	status := &pb.Status{Healthy: b.health == ""}
+	status := &pb.Status{Healthy: b.health == "", StaleWarning: StaleWarning(b.report())}
 	for _, d := range Of(b.report()) {
 		status.Diagnoses = append(status.Diagnoses, &pb.Diagnosis{Level: d.Level, Kind: d.Kind, Reminder: d.IsReminder})
 	}
@@ -68,6 +68,9 @@ func TestHealthCheckAgreesWithItsStatus(t *testing.T) {
 			status := check.Status
 			if want := c.want == pb.Status_HEALTH_OK; check.Healthy != want || status.Healthy != want {
 				t.Errorf("healthy = %t in the check and %t in the status, want %t", check.Healthy, status.Healthy, want)
+			}
+			if (status.StaleWarning == "") != status.Healthy {
+				t.Errorf("stale warning = %q, although healthy = %t", status.StaleWarning, status.Healthy)
 			}
 			if status.Health != c.want {
 				t.Errorf("health = %v, want %v", status.Health, c.want)
