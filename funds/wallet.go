@@ -31,7 +31,8 @@ func WalletOf(m *frostfed.Member) Wallet {
 // It's visible to all members, and [Wallet.History] includes it with each later payment.
 //
 // The first call for a label reserves an address in the log. Every member returns that address until the committee
-// changes, and then returns one for the new key.
+// changes, and then returns one for the new key. A member that can't show that it's following the log might have missed
+// such a change, so it waits for the log even if it knows the label.
 //
 // After an unrecognized spend, Address returns [ErrUnrecognizedSpend] until the operators resume, because the
 // federation's keys may have been stolen.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
@@ -53,6 +55,122 @@ func TestLabelGetsAnAddressWhileTheKeyChanges(t *testing.T) {
 			})
 			callers.Wait()
 			b.pass()
+		}
+	})
+}
+
+// TestMemberThatMissedAKeyChangeWithholdsOldAddresses checks rule treasury-9 on a member that was removed while it was
+// cut off, and on one that's merely cut off.
+func TestMemberThatMissedAKeyChangeWithholdsOldAddresses(t *testing.T) {
+	type reservation struct{ requestID, label string }
+	reservations := []reservation{{label: "shop"}, {requestID: "invoice"}, {"invoice", "shop"}}
+
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		others, dave := b.nodes[:3], b.nodes[3]
+		reserve := func(r reservation) (treasury.Address, error) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			return dave.Wallet().NewAddress(ctx, r.requestID, r.label)
+		}
+		cutOff := func(isCut bool) {
+			dave.Set(func() { dave.IsCut, dave.IsMute = isCut, isCut })
+			b.pass()
+		}
+		wantWithheld := func(when string) {
+			for _, r := range reservations {
+				if address, err := reserve(r); err == nil {
+					t.Errorf("%s: NewAddress(%+v) = %s, want an error", when, r, address.Text)
+				}
+			}
+		}
+
+		addresses := make(map[reservation]string)
+		for _, r := range reservations {
+			addresses[r] = must.Get(reserve(r)).Text
+		}
+		cutOff(true)
+		wantWithheld("while cut off")
+
+		cutOff(false)
+		for _, r := range reservations {
+			b.pass() // an idle log is no reason to withhold an address
+			if address, err := reserve(r); err != nil || address.Text != addresses[r] {
+				t.Errorf("after reconnecting: NewAddress(%+v) = %s, %v; want %s", r, address.Text, err, addresses[r])
+			}
+		}
+
+		cutOff(true)
+		b.each(others, func(ctx context.Context, n *testNode) error {
+			return n.Members().Remove(ctx, 1, "node3", false /* slash */)
+		})
+		b.pass()
+		if address := must.Get(others[0].Wallet().NewAddress(b.context(), "", "shop")); address.Number < 3 {
+			t.Fatalf("after the removal, the label still has address %d", address.Number)
+		}
+		wantWithheld("after the removal")
+	})
+}
+
+// slowDown delivers a node's frames at half their normal pace, so that it falls further and further behind.
+func (n *testNode) slowDown(ctx context.Context) {
+	start := time.Now()
+	delivered, held := n.Incoming, make(chan p2p.Event, cap(n.Incoming))
+	n.Set(func() { n.Incoming = held })
+
+	go func() {
+		previous := make(chan struct{}) // keeps the frames in order
+		close(previous)
+		for {
+			select {
+			case event := <-held:
+				earlier := previous
+				done := make(chan struct{})
+				previous = done
+				time.AfterFunc(time.Since(start), func() {
+					<-earlier
+					delivered <- event
+					close(done)
+				})
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+}
+
+// TestSlowForwarderCannotObtainAnOldAddress checks rule treasury-9 on a member that only hears from the others through
+// a faulty one. Frames keep arriving, so the member can pass its health check long after it was removed.
+func TestSlowForwarderCannotObtainAnOldAddress(t *testing.T) {
+	level.Need(t, level.CI)
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		others, dave := b.nodes[:3], b.nodes[3]
+		for _, n := range others[:2] {
+			n.Incoming <- p2p.PeerDown{ID: dave.Card.NodeID()}
+			dave.Incoming <- p2p.PeerDown{ID: n.Card.NodeID()}
+		}
+		b.pass()
+		old := must.Get(dave.Wallet().NewAddress(b.context(), "", "shop"))
+		keepLogBusy := func(seconds int) {
+			for range seconds {
+				must.Do(t, others[2].Probe(b.context()))
+				<-time.After(time.Second)
+			}
+		}
+
+		dave.slowDown(t.Context())
+		keepLogBusy(60)
+		b.each(others, func(ctx context.Context, n *testNode) error {
+			return n.Members().Remove(ctx, 1, "node3", false /* slash */)
+		})
+		keepLogBusy(40)
+		if address := must.Get(others[0].Wallet().NewAddress(b.context(), "", "shop")); address.Key == old.Key {
+			t.Fatal("the key hasn't changed after the removal")
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		if address, err := dave.Wallet().NewAddress(ctx, "", "shop"); err == nil {
+			t.Errorf("40 seconds after the removal, NewAddress = %s, want an error", address.Text)
 		}
 	})
 }

@@ -24,7 +24,7 @@ func (f *Funds) Wallet() Wallet { return Wallet{f} }
 
 // NewAddress waits until this member is ready, reserves a receiving address, and returns it once the reservation is
 // committed. The same request ID and label yield the same address on every member (see [treasury.Module.Reservation]).
-// If both are empty, it reserves a fresh address.
+// If both are empty, it reserves a fresh address. Even a repeated call may have to wait for the log.
 //
 // It can fail with any error from [treasury.ReserveOp], with treasury.ErrQuota or [wallet.ErrUnrecognizedSpend], or
 // with [bonds.ErrClosed] once the operators have decided to close the federation.
@@ -40,30 +40,55 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 		return treasury.Address{}, err
 	}
 
-	var address treasury.Address
-	isReserved := func(memberLC member.LoopContext, isSent bool) (bool, error) {
-		lc := newLoopContext(memberLC)
-
-		// An error tells the caller that nothing changed, so stop checking once the operation has been sent.
-		if !isSent {
-			if err := lc.checkReceiving(); err != nil {
-				return true, fmt.Errorf("%w, so this member won't give out addresses", err)
-			}
-		}
-
-		var ok bool
-		address, ok = lc.Bitcoin.Treasury.Reservation(requestID, label)
-		return ok, nil
-	}
-
-	// The log entry that reserves a label's address can also switch to a newer key, in which case the label needs
-	// another address.
-	for address.Text == "" {
-		if err := w.f.member.SubmitUntil(ctx, treasury.Name, directOp, isReserved); err != nil {
+	// An existing reservation is answered without the log, but its key may have been replaced while this member was
+	// behind. Former members may hold that key, so only use the reservation once the state is known to be recent.
+	var isCurrent bool
+	for {
+		address, isSent, err := w.reserve(ctx, directOp, requestID, label)
+		if err != nil {
 			return treasury.Address{}, err
 		}
+
+		isCurrent = isCurrent || isSent
+		if !isCurrent {
+			if err := w.f.member.ConfirmCurrent(ctx); err != nil {
+				return treasury.Address{}, err
+			}
+			isCurrent = true
+			continue
+		}
+
+		// The log entry that reserves a label's address can also switch to a newer key, in which case the label needs
+		// another address.
+		if address.Text != "" {
+			return address, nil
+		}
 	}
-	return address, nil
+}
+
+// reserve returns an existing reservation's address. If there isn't one, it submits directOp, waits until that's
+// committed, and returns the address at that point, which may be the zero value.
+func (w Wallet) reserve(
+	ctx context.Context, directOp []byte, requestID, label string,
+) (address treasury.Address, isSent bool, err error) {
+	isDone := func(memberLC member.LoopContext, sent bool) (bool, error) {
+		lc := newLoopContext(memberLC)
+		var isReserved bool
+		address, isReserved = lc.Bitcoin.Treasury.Reservation(requestID, label)
+		isSent = sent
+
+		// Once the operation has been sent, wait for it. An error would tell the caller that nothing changed, and a
+		// reservation that shows up sooner may come from an old entry.
+		if isSent {
+			return false, nil
+		}
+		if err := lc.checkReceiving(); err != nil {
+			return true, fmt.Errorf("%w, so this member won't give out addresses", err)
+		}
+		return isReserved, nil
+	}
+	err = w.f.member.SubmitUntil(ctx, treasury.Name, directOp, isDone)
+	return address, isSent, err
 }
 
 // checkReceiving returns an error if the federation shouldn't be paid right now.

@@ -23,6 +23,9 @@ const (
 	// maxOwnCommandAge is how long a committed command from this member counts as proof that the others can hear it.
 	maxOwnCommandAge protocols.Time = 600_000
 
+	// maxProbeAge is how long a committed probe counts as proof that the state is recent, from when it was submitted.
+	maxProbeAge protocols.Time = 30_000
+
 	// probeTimeout is how long the log can take to commit a probe before this member is considered unhealthy.
 	probeTimeout protocols.Time = 5_000
 )
@@ -53,12 +56,15 @@ type prober struct {
 	pending   replica.Ticket // no-op that isn't in the log yet, or 0
 	submitted protocols.Time // when that no-op was submitted
 	applied   protocols.Time // when this member last applied an entry
+
+	recentUntil protocols.Time // when the latest committed no-op reaches maxProbeAge, or 0
 }
 
 // confirm notes that one of this member's direct operations is in the log.
 func (p *prober) confirm(ticket replica.Ticket) {
 	if ticket == p.pending {
 		p.pending = 0
+		p.recentUntil = p.submitted + maxProbeAge
 	}
 }
 
@@ -134,6 +140,23 @@ func (m *Member) refreshHealth(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	_ = m.probe(ctx, waitForQuorum) // healthWait reports the result
+}
+
+// ConfirmCurrent returns once this member's state is known to be recent: right away if the member is healthy and has
+// just probed the log, and otherwise after a [Member.Probe]. If ctx times out first, the error says what the member was
+// waiting for.
+//
+// Being healthy isn't enough, because a faulty member that forwards this member's traffic can keep it supplied with old
+// entries. It can't do that with a probe, which didn't exist until this member submitted it.
+func (m *Member) ConfirmCurrent(ctx context.Context) error {
+	isRecent, err := query(ctx, m, func(lc LoopContext) (bool, error) {
+		p := &lc.loop.prober
+		return lc.Now < p.recentUntil && p.healthWait(lc, lc.waits()).Reason == "", nil
+	})
+	if err != nil || isRecent {
+		return err
+	}
+	return m.Explain(m.Probe(ctx))
 }
 
 // Probe blocks until the log commits a no-op that this member submitted after the call began. A commit proves that t

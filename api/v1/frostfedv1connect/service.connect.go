@@ -1349,7 +1349,8 @@ type FundsServiceClient interface {
 	// blocking spending.
 	GetWalletStatus(context.Context, *v1.GetWalletStatusRequest) (*v1.WalletStatus, error)
 	// Reserves a receiving address for the treasury, and returns once the reservation is committed to the log. No
-	// approval is needed.
+	// approval is needed. A repeated call may wait for the log too, to check that the address's key hasn't been
+	// replaced.
 	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
 	// Lists the receiving addresses reserved by all members, oldest first.
 	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
@@ -1897,7 +1898,8 @@ type FundsServiceHandler interface {
 	// blocking spending.
 	GetWalletStatus(context.Context, *v1.GetWalletStatusRequest) (*v1.WalletStatus, error)
 	// Reserves a receiving address for the treasury, and returns once the reservation is committed to the log. No
-	// approval is needed.
+	// approval is needed. A repeated call may wait for the log too, to check that the address's key hasn't been
+	// replaced.
 	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
 	// Lists the receiving addresses reserved by all members, oldest first.
 	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
