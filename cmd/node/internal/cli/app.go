@@ -31,8 +31,12 @@ type App struct {
 	JSON    bool
 	remote  remoteFlags
 
-	// HideDelays suppresses the note on stderr that explains why an API call is blocked.
-	HideDelays bool
+	// HideNotes keeps API calls from writing to stderr, either to explain a delay or to warn that their answers may be
+	// out of date. The command must call WarnIfStale itself.
+	HideNotes bool
+
+	// ReportsHealth is set by commands that print the node's diagnoses, which make that warning redundant.
+	ReportsHealth bool
 
 	// RequestID and Resource are included in failure reports, so that a script can retry the command or look up what it
 	// started. Commands that accept --request-id set RequestID. Resource is set automatically to the API name of the
@@ -43,6 +47,7 @@ type App struct {
 	command    *cobra.Command // the running command
 	started    bool           // whether the command line has been accepted
 	outcome    outcome
+	staleness  staleness
 	heldReport any // the result that ShowReport hasn't printed yet, or nil
 
 	// passphraseSource is the flag or variable that named the existing passphrase's file, once it has been read.

@@ -44,7 +44,7 @@ type delayExplainer struct {
 
 func (d *delayExplainer) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-		if d.app.HideDelays || slices.Contains(unexplainedCalls, req.Spec().Procedure) {
+		if d.app.HideNotes || slices.Contains(unexplainedCalls, req.Spec().Procedure) {
 			return next(ctx, req)
 		}
 
@@ -61,7 +61,7 @@ func (d *delayExplainer) intercept(next connect.UnaryFunc) connect.UnaryFunc {
 // watch polls the node until it reports a cause for the delay or ctx is done.
 func (d *delayExplainer) watch(ctx context.Context, isChange bool) {
 	for checks := 1; !d.explained.Load() && repeat.Pause(ctx, delayCheckInterval); checks++ {
-		status, err := d.member.GetStatus(ctx, &pb.GetStatusRequest{})
+		status, err := d.member.GetStatus(withoutStaleCheck(ctx), &pb.GetStatusRequest{})
 		if err != nil {
 			return // the blocked call will report its own error
 		}

@@ -89,8 +89,8 @@ func (r *remoteFlags) usesTLS() bool {
 // different node and must not be used as a fallback.
 func (a *App) IsRemote() bool { return a.remote.address != "" }
 
-// Client returns an API client for the node selected by the global flags. If a call blocks, the client explains why on
-// stderr.
+// Client returns an API client for the node selected by the global flags. On stderr, the client explains why a call is
+// blocked, and warns if the node's answers may be out of date.
 func (a *App) Client() (MemberClient, error) {
 	var err error
 	target := client.Target{Address: a.remote.address, CertFile: a.remote.certFile}
@@ -112,18 +112,22 @@ func (a *App) Client() (MemberClient, error) {
 	}
 
 	explainer := &delayExplainer{app: a}
-	explainer.member, err = client.New(target, connect.WithInterceptors(
+	checker := &staleChecker{app: a}
+	member, err := client.New(target, connect.WithInterceptors(
 		connect.UnaryInterceptorFunc(refuseInvalidText),
 		connect.UnaryInterceptorFunc(a.trackChanges),
+		connect.UnaryInterceptorFunc(checker.intercept),
 		connect.UnaryInterceptorFunc(explainer.intercept),
 	))
+	explainer.member = member
+	checker.member = member
 	switch {
 	case errors.Is(err, client.ErrAddress), errors.Is(err, client.ErrPlainHTTP):
 		return nil, fmt.Errorf("%s: %w", a.remote.addressSource, err)
 	case err != nil && target.CertFile != "":
 		return nil, fmt.Errorf("%s: %w", a.remote.certSource, err)
 	}
-	return explainer.member, err
+	return member, err
 }
 
 // maxTokenFile is the maximum size of a token file, in bytes. A token is 26 characters long.

@@ -42,7 +42,7 @@ func (a *App) finish(err error) int {
 
 	var problems []Explanation
 	for _, problem := range problemsOf(err) {
-		e := a.Explain(problem)
+		e := a.doubtAbsence(problem, a.Explain(problem))
 		if e.Hint == "" && e.Reason == ReasonUsage {
 			e.Hint = a.helpHint()
 		}

@@ -211,7 +211,7 @@ func TestRestoredMemberRejoinsAbstainsAndThenSignsAgain(t *testing.T) {
 	invitation := execute(t, c.Config("member3").Dir, "", "member", "invite").want(t, cli.ExitOK).stdout
 	witness := execute(t, c.Config("member4").Dir, "", "member", "invite").
 		want(t, cli.ExitOK, "fingerprint of committee")
-	fingerprint, _, _ := strings.Cut(witness.stderr, "\n")
+	fingerprint := regexp.MustCompile("The fingerprint of committee.*").FindString(witness.stderr)
 	execute(t, cfg.Dir, "n\n", "join", "--restored", invitation).want(t, cli.ExitError, fingerprint, "at least a third")
 	if _, err := frostfed.Open(t.Context(), cfg); !errors.Is(err, frostfed.ErrDatabaseLost) {
 		t.Fatalf("Open without a confirmed invitation = %v, want %v", err, frostfed.ErrDatabaseLost)

@@ -102,7 +102,7 @@ func TestNoFieldDrawsOnAScreen(t *testing.T) {
 			"CancelSigningRequest": request,
 			"GetPayout":            payout,
 			"GetPayment":           forge(new(pb.Payment), forgery, choice),
-			"GetStatus":            forge(new(pb.Status), forgery, choice),
+			"GetStatus":            forge(&pb.Status{StaleWarning: "the log is stalled"}, forgery, choice),
 			"CheckHealth":          forge(new(pb.CheckHealthResponse), forgery, choice),
 			"ListPayouts":          forge(new(pb.ListPayoutsResponse), forgery, choice),
 			"ListProposals":        &pb.ListProposalsResponse{Proposals: []*pb.Proposal{proposal}},

@@ -111,6 +111,7 @@ func (s *externalSigner) query(use, short string, answer func(*corewallet.Key) (
 		if err != nil {
 			return err
 		}
+		s.WarnIfStale()
 		return s.print(result)
 	}
 
@@ -124,8 +125,8 @@ func (s *externalSigner) findKey(ctx context.Context) (*corewallet.Key, error) {
 		return nil, cli.Usage(errors.New("--key is required"), "see 'frostfed key list'")
 	}
 
-	// Bitcoin Core only shows the first line of stderr, so a note about a delay would hide the error.
-	s.HideDelays = true
+	// Bitcoin Core only shows the first line of stderr, so a note would hide the error.
+	s.HideNotes = true
 	member, err := s.Client()
 	if err != nil {
 		return nil, err

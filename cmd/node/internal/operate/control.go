@@ -33,7 +33,7 @@ signing threshold) is running.
 JSON: an empty object.`,
 		Example: "  frostfed admin stop",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			res, err := callWithTimeout(cmd.Context(), 0, func(ctx context.Context) (*pb.StopResponse, error) {
+			res, err := cli.CallWithTimeout(cmd.Context(), 0, func(ctx context.Context) (*pb.StopResponse, error) {
 				return cli.CallAdmin(ctx, a, cli.AdminClient.Stop, new(pb.StopRequest))
 			})
 			// A remote address can also be unreachable while the daemon runs, for example if a tunnel is down.
@@ -52,30 +52,6 @@ JSON: an empty object.`,
 			return a.Show(res, func(w io.Writer) { fmt.Fprintln(w, "stopped") })
 		},
 	}
-}
-
-var errDaemonHung = errors.New("the daemon didn't respond in time")
-
-// hungAfter is how long a call can overrun its expected duration before the daemon is considered hung. It's longer than
-// the default health check timeout.
-const hungAfter = 30 * time.Second
-
-// callWithTimeout makes a call that should finish within expected. If there's still no response hungAfter later, it
-// reports that the daemon is hung.
-func callWithTimeout[T any](
-	ctx context.Context, expected time.Duration, call func(context.Context) (T, error),
-) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, expected+hungAfter)
-	defer cancel()
-	res, err := call(ctx)
-
-	// The deadline is propagated to the daemon, which may report the timeout before ctx expires here.
-	hasExpired := err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
-	if hasExpired || cli.HasReason(err, pb.ErrorInfo_REASON_TIMEOUT) {
-		err = cli.FailAs(cli.ReasonTimeout, errDaemonHung,
-			"the daemon or its disk is hung; check the daemon and system logs, then fix the disk or restart the daemon")
-	}
-	return res, err
 }
 
 // awaitStop blocks until nothing is listening on the node's API address.

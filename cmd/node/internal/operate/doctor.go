@@ -64,6 +64,7 @@ verdict, seen and action. A verdict is ok, warning, problem or skipped.`,
 				return err
 			}
 
+			a.ReportsHealth = true
 			if isPreflight {
 				return showPreflight(cmd.Context(), a, o.Dir, phrase)
 			}

@@ -1,15 +1,16 @@
-package operate
+package cli
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"connectrpc.com/connect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
@@ -28,10 +29,26 @@ func TestCallGivesUpOnAHungDaemon(t *testing.T) {
 	}
 	for hung, call := range calls {
 		synctest.Test(t, func(t *testing.T) {
-			_, err := callWithTimeout(t.Context(), 0, call)
-			if hint := new(cli.App).Explain(err).Hint; !strings.Contains(hint, "disk") {
+			_, err := CallWithTimeout(t.Context(), 0, call)
+			if hint := new(App).Explain(err).Hint; !strings.Contains(hint, "disk") {
 				t.Errorf("with a hung %s the hint is %q, want one that names the disk", hung, hint)
 			}
 		})
 	}
+}
+
+func TestShortTimeoutIsNotBlamedOnTheDaemon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+
+		_, err := CallWithTimeout(ctx, 0, func(ctx context.Context) (struct{}, error) {
+			<-ctx.Done()
+			return struct{}{}, ctx.Err()
+		})
+
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("error = %v, want a plain timeout", err)
+		}
+	})
 }
