@@ -403,6 +403,11 @@ func TestOperatorsResumeAfterAnUnrecognizedSpend(t *testing.T) {
 			must.Do(t, err)
 		})
 		b.wantWait(b.nodes[0], wallet.WaitUnrecognizedSpend)
+		var unrelated member.Wait
+		timeout := b.nodes[0].Explain(context.DeadlineExceeded, unrelated)
+		if !strings.Contains(timeout.Error(), wallet.ErrUnrecognizedSpend.Error()) {
+			b.t.Errorf("an unrelated timeout is %q, want it to mention the theft", timeout)
+		}
 		wantNoAddress := func(when string) {
 			_, err := b.nodes[0].Wallet().NewAddress(b.context(), "", "shop")
 			if !errors.Is(err, wallet.ErrUnrecognizedSpend) {

@@ -90,11 +90,8 @@ func (ps Payouts) NextPayout(ctx context.Context, id string, last Payout) (Payou
 		return !reflect.DeepEqual(next, last), nil
 	})
 
-	if errors.Is(err, context.DeadlineExceeded) && len(last.Waits) > 0 {
-		return last, member.WithWaits(err, last.Waits)
-	}
 	if err != nil {
-		return last, ps.f.member.Explain(err)
+		return last, ps.f.member.Explain(err, last.Waits...)
 	}
 	return next, nil
 }

@@ -193,5 +193,5 @@ func (v view) withClockWaits(err error) error {
 	if !errors.Is(err, replica.ErrExpired) && !errors.Is(err, signer.ErrInvalid) {
 		return err
 	}
-	return WithWaits(err, v.clockWaits())
+	return withWaits(err, v.clockWaits())
 }

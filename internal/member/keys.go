@@ -84,7 +84,7 @@ func (ks Keys) LowWatermarks(ctx context.Context) (map[string]string, error) {
 // caught up or the log has stopped advancing (spec keys-11). It also waits for this node to be seated, because without
 // a trusted state it can't tell whether a key is missing.
 func (ks Keys) Get(ctx context.Context, name string) (keys.Key, error) {
-	if err := ks.m.awaitMember(ctx, view.mayUseKeys); err != nil {
+	if err := ks.m.awaitMember(ctx, view.mayUseKeys, LoopContext.keyCauses); err != nil {
 		return keys.Key{}, err
 	}
 	return query(ctx, ks.m, func(lc LoopContext) (keys.Key, error) {
@@ -111,7 +111,7 @@ func (ks Keys) Ensure(ctx context.Context, name string, wanted KeySpec) (keys.Ke
 	if err := keys.CheckName(name); err != nil {
 		return keys.Key{}, err
 	}
-	if err := ks.m.awaitMember(ctx, view.mayUseKeys); err != nil {
+	if err := ks.m.awaitMember(ctx, view.mayUseKeys, LoopContext.keyCauses); err != nil {
 		return keys.Key{}, err
 	}
 

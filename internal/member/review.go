@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -101,16 +102,12 @@ func (ps Proposals) explainVotes(id module.ProposalID, err error) error {
 
 	waits, _ := query(ps.m.ctx, ps.m, func(lc LoopContext) ([]Wait, error) { // none if the member stops
 		all := lc.waits()
-		if wait, isStalled := findWait(all, stallReasons...); isStalled {
-			return []Wait{wait}, nil
-		}
-
 		stored, _ := lc.loop.archive.Get(id)
 		if !lc.loop.archive.IsOpen(id) {
 			if wait, ok := findWait(all, replica.WaitCommand, replica.WaitBudget, replica.WaitEntries); ok {
-				return []Wait{wait}, nil
+				return rootCauses(all, []Wait{wait}), nil
 			}
-			return all, nil
+			return rootCauses(all, all), nil
 		}
 
 		p := lc.review(stored)
@@ -124,9 +121,12 @@ func (ps Proposals) explainVotes(id module.ProposalID, err error) error {
 		if p.OwnWait.Reason != "" {
 			text += "; this member will vote when " + p.OwnWait.Until
 		}
-		return []Wait{{Wait: module.Wait{Until: text}}}, nil
+
+		// The members can vote before all founders have started, for example to replace one.
+		all = slices.DeleteFunc(all, func(w Wait) bool { return w.Reason == membership.WaitFounders })
+		return rootCauses(all, []Wait{{Wait: module.Wait{Until: text}}}), nil
 	})
-	return WithWaits(err, waits)
+	return withWaits(err, waits)
 }
 
 // waitOperator has the same value as policy.WaitOperator, because the operator doesn't need to know which of the two is

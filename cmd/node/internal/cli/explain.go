@@ -174,7 +174,7 @@ var knownErrors = []struct {
 // explainCall is like Explain for a failed API call.
 func (a *App) explainCall(err *connect.Error) Explanation {
 	if info := client.ErrorInfo(err); info != nil {
-		return Explanation{Reason: reasonOf(info.Reason), Message: err.Message(), Hint: a.hintFor(info)}
+		return Explanation{Reason: reasonOf(info.Reason), Message: PlainError(err), Hint: a.hintFor(info)}
 	}
 	if reason, next := a.explainConnection(err); next != "" {
 		return Explanation{Reason: reason, Message: err.Message(), Hint: next}

@@ -63,8 +63,9 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	case errors.Is(err, errShallow):
 		add(WaitTransaction, nil, "the latest bond transaction has %d confirmations", bond.Confirmations)
 	case errors.Is(err, errStateSpent):
-		add(WaitStateSpent, nil, "a reorg undoes the spend of %v; otherwise the operators must rescue the bonds",
+		until := fmt.Sprintf("a reorg undoes the spend of %v; otherwise the operators must rescue the bonds",
 			m.last().OutPoint())
+		waits = append(waits, module.Wait{Reason: WaitStateSpent, Until: until, IsAlarm: true})
 	case errors.Is(err, errLowReserve):
 		add(WaitReserve, nil, "fees fall or someone donates to %s (%v)", m.describeDonationAddress(), err)
 	case errors.Is(err, errNotDue) && m.isClosing() && !m.hasEnded():

@@ -54,7 +54,7 @@ func (r *Reactor) NodeStatus() (NodeStatus, error) { return r.node.NodeStatus, r
 // nodeWait explains why the node and the state have different tips. It returns false if they match.
 func (r *Reactor) nodeWait() (module.Wait, bool) {
 	wait := func(reason, format string, args ...any) (module.Wait, bool) {
-		return module.Wait{Reason: reason, Until: fmt.Sprintf(format, args...)}, true
+		return module.Wait{Reason: reason, Until: fmt.Sprintf(format, args...), IsAlarm: reason == WaitDeepFork}, true
 	}
 	tip := r.state.tip()
 	fork := r.fork()

@@ -239,7 +239,8 @@ func (r *Reactor) bumpAdvice(local module.Local, p Payment, refusal error) modul
 func (r *Reactor) blockedWait(local module.Local, err error) module.Wait {
 	switch {
 	case errors.Is(err, ErrUnrecognizedSpend):
-		return module.Wait{Reason: WaitUnrecognizedSpend, Until: "operators decide to resume: " + err.Error()}
+		until := "operators decide to resume: " + err.Error()
+		return module.Wait{Reason: WaitUnrecognizedSpend, Until: until, IsAlarm: true}
 	case errors.Is(err, ErrPaused):
 		const until = "this member resumes, or enough other members sign"
 		return r.withPausedMembers(local, module.Wait{Reason: WaitSignature, Until: until})
