@@ -172,6 +172,28 @@ func (r report) diagnoseIssuer() Diagnosis {
 	return r.render(level, "issuer", cause, action, r.HealthWait.Members...)
 }
 
+// diagnoseFork reports that the log has forked, or that a copy of this member could make it fork. The member stays out
+// of consensus even after any other problem is fixed, so this is checked regardless of why it's unhealthy.
+func (r report) diagnoseFork() []Diagnosis {
+	alarm := func(cause string, advice ...string) []Diagnosis {
+		return []Diagnosis{r.render(levelProblem, replica.WaitVoting, cause, steps(advice...))}
+	}
+	switch {
+	case errors.Is(r.Log.NotVoting, consensus.ErrForked):
+		return alarm("the log has forked because of forgotten votes or faulty members",
+			"stop your applications, run 'frostfed admin pause', and keep the data directory",
+			"contact the other operators and follow 'If the log has forked' in docs/operations/force-voting.md",
+		)
+	case errors.Is(r.Log.NotVoting, consensus.ErrCopied):
+		return alarm("another process has voted as this member",
+			"stop that process permanently",
+			"if there's none, the data directory may be stale: stop your node and run 'frostfed join --restored'",
+			"then see 'frostfed admin force-voting --help'",
+		)
+	}
+	return nil
+}
+
 // diagnoseAbstention explains why this member isn't voting even though t members are reachable. Forced voting can make
 // a member vote twice, so it's only mentioned when waiting may not help (spec consensus-10, consensus-11).
 func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
@@ -183,17 +205,6 @@ func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 	isVoteNeeded := len(r.Members)-len(absent) <= r.Committee.Threshold() // no quorum is reachable without us
 
 	switch {
-	case errors.Is(r.Log.NotVoting, consensus.ErrForked):
-		return r.render(levelProblem, kind, "the log has forked because of forgotten votes or faulty members", steps(
-			"stop your applications, run 'frostfed admin pause', and keep the data directory",
-			"contact the other operators and follow 'If the log has forked' in docs/operations/force-voting.md",
-		))
-	case errors.Is(r.Log.NotVoting, consensus.ErrCopied):
-		return r.render(levelProblem, kind, "another process has voted as this member", steps(
-			"stop that process permanently",
-			"if there's none, the data directory may be stale: stop your node and run 'frostfed join --restored'",
-			"then see 'frostfed admin force-voting --help'",
-		))
 	case errors.Is(r.Log.NotVoting, consensus.ErrForced):
 		const cause = "this node was forced to vote, but has to skip some rounds first"
 		action := "keep the daemon running; this can take a minute per federation member"

@@ -18,6 +18,9 @@ var chainReasons = []pb.Wait_Reason{
 // contradict the status.
 func StaleWarning(facts member.Report) string {
 	r := report{facts}
+	if fork := r.diagnoseFork(); len(fork) > 0 {
+		return fork[0].Cause
+	}
 	if halt, ok := r.diagnoseHalt(); ok {
 		return halt.Cause
 	}

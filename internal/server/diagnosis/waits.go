@@ -67,6 +67,13 @@ func (r report) isSuperseded(f finding, stuck map[string][]module.MemberID) bool
 			return WaitReason(w.Reason) == pb.Wait_REASON_REFUND_ADDRESS || w.Reason == membership.WaitSpareRestored
 		})
 
+	case f.kind() == membership.WaitOverdue:
+		// Replacing a member takes a quorum, and the advice for the quorum already asks for these members to start.
+		// If the halt is only a warning, this stays, because alerts depend on there being a problem.
+		halt, _ := r.diagnoseHalt() // if there's no halt, Kind is empty
+		isOther := func(id module.MemberID) bool { return !slices.Contains(halt.Members, id) }
+		return halt.Kind == replica.WaitQuorum && halt.Level == levelProblem && !slices.ContainsFunc(f.members, isOther)
+
 	case f.kind() == membership.WaitReconfiguration:
 		// This remedy would say that no action is needed, but a ceremony with stuck echoes has to be restarted.
 		return len(f.stuckOn) == 0 && len(stuck[keys.WaitEchoes]) > 0
