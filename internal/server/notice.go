@@ -14,7 +14,16 @@ import (
 
 func (conv converter) notices(report member.Report) []*pb.Notice {
 	return xslices.Map(report.Notices, func(n membership.Notice) *pb.Notice {
-		return conv.notice(n, report.PendingMembers)
+		out := conv.notice(n, report.PendingMembers)
+
+		// Any member can propose a replacement, so don't recommend approving it.
+		if id, isOpen := report.Replacements[n.Member.NodeID()]; isOpen {
+			out.Steps = []*pb.Notice_Step{{
+				Text:    fmt.Sprintf("Proposal %d would replace it. Review it, or reject it to see other options", id),
+				Command: fmt.Sprint("frostfed proposal show ", id),
+			}}
+		}
+		return out
 	})
 }
 

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -40,4 +41,14 @@ func (r report) replaceCommand(members []module.MemberID) string {
 	isUnseated := func(id module.MemberID) bool { return !slices.Contains(r.Directory.Staying, id) }
 	seated := slices.DeleteFunc(slices.Clone(members), isUnseated)
 	return "'frostfed member admit CARD --replace " + r.argument(seated) + "'"
+}
+
+// orReview returns advice, which says to replace the members, unless there's already a vote on replacing each of them.
+func (r report) orReview(advice string, members []module.MemberID) string {
+	hasNoVote := func(id module.MemberID) bool { return r.Replacements[id] == 0 }
+	if len(members) == 0 || slices.ContainsFunc(members, hasNoVote) {
+		return advice
+	}
+	const format = "the operators must decide on the proposed replacement; see 'frostfed proposal show %d'"
+	return fmt.Sprintf(format, r.Replacements[members[0]])
 }

@@ -82,7 +82,7 @@ func (r report) diagnoseBlockedKey(p keys.Progress) Diagnosis {
 	seated := r.membersWhere(func(m member.Peer) bool { return slices.Contains(p.Missing, m.ID) })
 	lost := r.membersWhere(func(m member.Peer) bool { return isAbsent(m) || slices.Contains(seated, m.ID) })
 	if len(seated) > 0 && len(r.Members)-len(lost) >= r.Committee.Threshold() {
-		action = steps(action, "if a member is gone for good, the operators must run {replace}")
+		action = steps(action, r.orReview("if a member is gone for good, the operators must run {replace}", seated))
 	}
 	return r.render(levelWarning, KindNewKey, cause, action, p.Missing...)
 }

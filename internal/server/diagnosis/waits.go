@@ -120,6 +120,12 @@ func (r report) adapt(f finding) finding {
 		f.cause = r.votesCause()
 		f.action = r.askOnline(f.action, f.members)
 
+	case f.kind() == membership.WaitTooFew:
+		f.action = r.orReview(f.action, f.members)
+
+	case f.kind() == membership.WaitOverdue:
+		f.action = steps(contactFirst, r.orReview(considerReplacing, f.members))
+
 	case f.kind() == signer.WaitApprovals:
 		f.action = r.askOnline(f.action, f.members)
 	}

@@ -237,6 +237,23 @@ func TestPrintedAdviceUnblocksTheFederation(t *testing.T) {
 	}
 }
 
+// TestNoticeRefersToAnOpenReplacement checks rule membership-9.
+func TestNoticeRefersToAnOpenReplacement(t *testing.T) {
+	level.Need(t, level.CI)
+	a := newAdviceTest(t)
+	a.stopDave()
+
+	a.voters[1].run("member admit --yes --replace dave "+a.card("erin"), cli.ExitOK)
+	const review = `^ +frostfed proposal show (\d+)$`
+	screen := a.alice.until("status", review).stdout
+	if strings.Contains(screen, "member invite") {
+		t.Errorf("the status suggests a second replacement:\n%s", screen)
+	}
+
+	a.alice.run("proposal reject "+a.alice.capture(screen, review), cli.ExitOK)
+	a.alice.until("status", "frostfed member invite")
+}
+
 // TestRemovalPreviewShowsThePendingMember checks rule membership-8.
 func TestRemovalPreviewShowsThePendingMember(t *testing.T) {
 	level.Need(t, level.CI)
