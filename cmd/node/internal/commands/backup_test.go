@@ -255,7 +255,8 @@ func TestRescueIsSuggestedWhenAllDatabasesAreLost(t *testing.T) {
 		c.Start(name)
 	}
 
-	awaitOutput(t, dir, "2 reachable", "status", "--timeout", "200ms").want(t, cli.ExitNotReady, "see .frostfed rescue")
+	awaitOutput(t, dir, `"reachableCount":2`, "status", "--json", "--timeout", "200ms")
+	execute(t, dir, "", "status", "--timeout", "200ms").want(t, cli.ExitNotReady, "see .frostfed rescue")
 	execute(t, dir, "", "member", "invite").want(t, cli.ExitError)
 	s.run(dir, "check", "--recovery", filepath.Join(dir, recoveryfile.Name)).
 		want(t, cli.ExitOK, before[:32], "Shares verified")
