@@ -30,12 +30,13 @@ type ReadyKind uint8
 
 // Reasons a backend may not be ready, each with its cause or fix.
 const (
-	Unreachable  ReadyKind = iota + 1 // start the node, or fix the address or credentials
+	Unreachable  ReadyKind = iota + 1 // start the node, or fix the address
 	Syncing                           // wait for the node to sync
 	WrongNetwork                      // the configuration points at another chain
 	OtherRules                        // the node follows a chain that split from Bitcoin; use another node
 	InvalidChain                      // the node's headers break consensus rules; it's broken or malicious
 	Restricted                        // the node denies required RPC methods; allow them
+	Unauthorized                      // the node is running, but rejects our credentials or IP address
 )
 
 var readyNames = [...]string{
@@ -45,6 +46,7 @@ var readyNames = [...]string{
 	OtherRules:   "on another chain",
 	InvalidChain: "on an invalid chain",
 	Restricted:   "restricted",
+	Unauthorized: "denying access",
 }
 
 func (k ReadyKind) String() string {

@@ -2,9 +2,11 @@ package funds
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 )
 
@@ -21,9 +23,12 @@ type loggedNode struct {
 // Status implements [chainstate.Node].
 func (n *loggedNode) Status() (chainstate.NodeStatus, error) {
 	status, err := n.Node.Status()
+	notReady, hasKind := errors.AsType[*chain.NotReadyError](err)
 	switch {
 	case n.memberCtx.Err() != nil:
 		// We're shutting down, so the result says nothing about the node.
+	case hasKind && notReady.Kind != chain.Unreachable:
+		n.logIfChanged(slog.LevelWarn, "the Bitcoin node is running, but can't be used", "err", err)
 	case err != nil:
 		n.logIfChanged(slog.LevelWarn, "the Bitcoin node is unreachable or unusable", "err", err)
 	case !status.Synced:

@@ -126,6 +126,22 @@ func TestErrorsOmitSecrets(t *testing.T) {
 	}
 }
 
+func TestNodeThatDeniesAccessIsNotUnreachable(t *testing.T) {
+	for status, want := range map[int]chain.ReadyKind{
+		http.StatusUnauthorized: chain.Unauthorized,
+		http.StatusForbidden:    chain.Unauthorized,
+		http.StatusBadGateway:   chain.Unreachable,
+	} {
+		c := fakeServer(t, Config{}, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
+
+		err := c.Ready(t.Context())
+
+		if notReady, ok := errors.AsType[*chain.NotReadyError](err); !ok || notReady.Kind != want {
+			t.Errorf("Ready after HTTP %d = %v, want %v", status, err, want)
+		}
+	}
+}
+
 func TestRotatedPasswordIsUsed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "password")
 	var accepted atomic.Value

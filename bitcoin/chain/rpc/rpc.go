@@ -223,6 +223,8 @@ func (c *Client) Ready(ctx context.Context) error {
 		return notReady
 	case errors.As(err, &rpcErr) && rpcErr.Code == codeWarmup:
 		return &chain.NotReadyError{Kind: chain.Syncing, Detail: "starting: " + rpcErr.redacted, Err: err}
+	case errors.Is(err, errCredentials), errors.Is(err, errAddress):
+		return &chain.NotReadyError{Kind: chain.Unauthorized, Detail: err.Error(), Err: err}
 	case err != nil:
 		return &chain.NotReadyError{Kind: chain.Unreachable, Detail: err.Error(), Err: err}
 	}

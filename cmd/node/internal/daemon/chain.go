@@ -88,6 +88,8 @@ func ChainAdvice(err error) string {
 		return "use a different node; this one isn't following the Bitcoin chain"
 	case chain.Restricted:
 		return "add the methods listed in docs/operations/bitcoin-node.md to the node's rpcwhitelist"
+	case chain.Unauthorized:
+		return "check the chain.* credentials in config.toml, and the Bitcoin node's rpcauth and rpcallowip"
 	case chain.Unreachable:
 	}
 	return checkNode

@@ -35,6 +35,9 @@ func bitcoinNodeHint(a *cli.App, err error) string {
 	case !ok || notReady.Kind == chain.Unreachable:
 		return fmt.Sprintf("start the Bitcoin node, or correct the settings with '%s' "+
 			"(for a password, see 'frostfed init --help')", relocate)
+	case notReady.Kind == chain.Unauthorized:
+		return fmt.Sprintf("correct the credentials with '%s' (for a password, see 'frostfed init --help'), "+
+			"or the Bitcoin node's rpcallowip", relocate)
 	case notReady.Kind == chain.WrongNetwork:
 		return fmt.Sprintf("correct the network with '%s', or the Bitcoin node with '%s'",
 			a.Next("init --network NETWORK"), relocate)
