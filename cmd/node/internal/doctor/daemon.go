@@ -13,6 +13,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -114,8 +115,13 @@ func rateDiagnosis(d *pb.Diagnosis) Check {
 		Detail:  d.Detail,
 		Steps:   d.Steps,
 	}
-	if d.Kind == member.WaitOwnClock {
+	switch d.Kind {
+	case member.WaitOwnClock:
 		c.Name = "clock" // for mergeClockChecks
+	case chainstate.WaitNode:
+		c.repeats = "bitcoin node"
+	case "recovery_copy":
+		c.repeats = "recovery copy"
 	}
 	return c
 }

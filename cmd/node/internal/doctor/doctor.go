@@ -44,6 +44,8 @@ type Check struct {
 	Detail  string  `json:"detail,omitempty"` // details of what the member is waiting for
 
 	Steps []string `json:"-"` // Action split into steps, if there's more than one
+
+	repeats string // name of a check that explains the same failure in more detail, if any
 }
 
 // Title returns the name followed by the subject.
@@ -114,8 +116,17 @@ func Examine(ctx context.Context, o Options) Report {
 	}
 
 	checks := runAll(ctx, o.Timeout, probes)
-	report.Checks = append(report.Checks, mergeClockChecks(checks)...)
+	report.Checks = append(report.Checks, mergeClockChecks(withoutRepeats(checks))...)
 	return report
+}
+
+// withoutRepeats drops the daemon's diagnoses of failures that doctor has found too. Their advice is to run doctor.
+func withoutRepeats(checks []Check) []Check {
+	return slices.DeleteFunc(slices.Clone(checks), func(c Check) bool {
+		return slices.ContainsFunc(checks, func(direct Check) bool {
+			return direct.Name == c.repeats && (direct.Verdict == Problem || direct.Verdict == c.Verdict)
+		})
+	})
 }
 
 // mergeClockChecks drops the other clock findings if one of them is a problem. Comparing against block times only

@@ -121,3 +121,14 @@ func TestUnreadableTermsAreAssumedToHoldFunds(t *testing.T) {
 	dc.charter.Modules = []membership.ModuleSpec{{Name: "chain", Version: 1, Params: []byte("?")}}
 	wantVerdicts(t, "no backup, and unreadable terms", dc.checkBackup(t.Context()), Problem)
 }
+
+func TestFailureThatTheDaemonAlsoSeesIsReportedOnce(t *testing.T) {
+	node := rateDiagnosis(&pb.Diagnosis{Level: pb.Diagnosis_LEVEL_PROBLEM, Kind: "bitcoin_node", Action: "act"})
+	theft := rateDiagnosis(&pb.Diagnosis{Level: pb.Diagnosis_LEVEL_PROBLEM, Kind: "unrecognized_spend", Action: "act"})
+
+	down := withoutRepeats([]Check{problem("bitcoin node", "down", "start it"), node, theft})
+	up := withoutRepeats([]Check{ok("bitcoin node", "synced"), node})
+
+	wantVerdicts(t, "a node that's down, and a theft", down, Problem, Problem)
+	wantVerdicts(t, "a node that only the daemon can't use", up, OK, Problem)
+}
