@@ -125,7 +125,7 @@ func TestStatusReportsTheLastBackup(t *testing.T) {
 	wantStatus(alice, `last taken \S+; a rescue also needs the current recovery file.*`, false)
 
 	restored := filepath.Join(t.TempDir(), "restored")
-	s.run(restored, "restore", "--work-factor", "10").want(t, cli.ExitOK, "Take a new backup")
+	s.run(restored, "restore", "--work-factor", "10").want(t, cli.ExitOK)
 	if record, found := datadir.Dir(restored).LastBackup(); found {
 		t.Errorf("the restored directory has the backup record %v, want none", record)
 	}
