@@ -48,7 +48,7 @@ const (
 	ErrorInfo_REASON_NOT_AUTHOR ErrorInfo_Reason = 7
 	// FAILED_PRECONDITION. The proposal has ended or is past its deadline.
 	ErrorInfo_REASON_ENDED ErrorInfo_Reason = 8
-	// FAILED_PRECONDITION. The key isn't usable yet, or its kind or suite doesn't support this operation.
+	// FAILED_PRECONDITION. The key's kind or suite doesn't support this operation.
 	ErrorInfo_REASON_WRONG_KEY ErrorInfo_Reason = 9
 	// FAILED_PRECONDITION. The federation's current state doesn't allow the change, and no more specific reason
 	// applies.
@@ -58,7 +58,8 @@ const (
 	ErrorInfo_REASON_LIMIT_REACHED ErrorInfo_Reason = 11
 	// RESOURCE_EXHAUSTED. A queue, quota or rate limit is temporarily exhausted. Try again later.
 	ErrorInfo_REASON_BUSY ErrorInfo_Reason = 41
-	// UNAVAILABLE. The call needs something that doesn't exist yet, such as the treasury's first key. Try again later.
+	// UNAVAILABLE. The call needs something that doesn't exist yet, such as a key that's still being created. Try
+	// again later.
 	ErrorInfo_REASON_NOT_READY ErrorInfo_Reason = 42
 	// UNAVAILABLE. This member is still fetching ledger entries that the call needs.
 	ErrorInfo_REASON_LEDGER_INCOMPLETE ErrorInfo_Reason = 40

@@ -91,8 +91,17 @@ func (ks Keys) Get(ctx context.Context, name string) (keys.Key, error) {
 		if key, _ := lc.Keys.Key(name); key.Usable && key.Kind == keys.Application {
 			return key, nil
 		}
-		return keys.Key{}, fmt.Errorf("%w: %q", signer.ErrUnknownKey, name)
+		return keys.Key{}, lc.missingKeyError(name)
 	})
+}
+
+// missingKeyError explains why there's no usable application key with the given name.
+func (v view) missingKeyError(name string) error {
+	_, isDecided := v.Keys.Decided(name)
+	if isDecided && !strings.HasPrefix(name, keys.TreasuryPrefix) {
+		return fmt.Errorf("%w: %q", keys.ErrNotReady, name)
+	}
+	return fmt.Errorf("%w: %q", signer.ErrUnknownKey, name)
 }
 
 // A KeySpec describes the key requested from [Keys.Ensure]. The zero value is a Bitcoin key with no options.

@@ -169,8 +169,11 @@ func (s *service) newKey(key keys.Key, watermark string) *pb.Key {
 // root returns the key that addresses are derived from. It rejects treasury keys, because callers wouldn't be able to
 // spend funds sent to those addresses.
 func (s *service) root(key keys.Key) (bitcoin.Key, error) {
-	if !key.Usable || key.Kind != keys.Application || key.Suite != keys.Bitcoin {
-		return bitcoin.Key{}, fmt.Errorf("%w: only usable Bitcoin application keys have addresses", rpc.ErrWrongKey)
+	if key.Kind != keys.Application || key.Suite != keys.Bitcoin {
+		return bitcoin.Key{}, fmt.Errorf("%w: only Bitcoin application keys have addresses", rpc.ErrWrongKey)
+	}
+	if !key.Usable {
+		return bitcoin.Key{}, fmt.Errorf("%w: %q", keys.ErrNotReady, key.Name)
 	}
 	network, err := bitcoin.ParseNetwork(s.member.Charter.Network)
 	if err != nil {

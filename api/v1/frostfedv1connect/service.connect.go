@@ -256,7 +256,7 @@ type MemberServiceClient interface {
 	// Lists keys by name, including approved keys that are still being generated.
 	ListKeys(context.Context, *v1.ListKeysRequest) (*v1.ListKeysResponse, error)
 	// Derives a key's Taproot addresses, ordered by index, without reserving them. Fails with REASON_WRONG_KEY unless the
-	// key is a usable application key with SUITE_BITCOIN.
+	// key is an application key with SUITE_BITCOIN, and with REASON_NOT_READY until it's usable.
 	ListAddresses(context.Context, *v1.ListAddressesRequest) (*v1.ListAddressesResponse, error)
 	// Requests a signature, and returns once the request is stored on this member's disk. Use WaitSigningRequest to get
 	// the result. Each member's validator (the application's validation callback) must approve or refuse the request.
@@ -887,7 +887,7 @@ type MemberServiceHandler interface {
 	// Lists keys by name, including approved keys that are still being generated.
 	ListKeys(context.Context, *v1.ListKeysRequest) (*v1.ListKeysResponse, error)
 	// Derives a key's Taproot addresses, ordered by index, without reserving them. Fails with REASON_WRONG_KEY unless the
-	// key is a usable application key with SUITE_BITCOIN.
+	// key is an application key with SUITE_BITCOIN, and with REASON_NOT_READY until it's usable.
 	ListAddresses(context.Context, *v1.ListAddressesRequest) (*v1.ListAddressesResponse, error)
 	// Requests a signature, and returns once the request is stored on this member's disk. Use WaitSigningRequest to get
 	// the result. Each member's validator (the application's validation callback) must approve or refuse the request.

@@ -29,6 +29,7 @@ var (
 	ErrRetired   = errors.New("keys: this name belongs to a retired key and cannot be reused")
 	ErrLimit     = errors.New("keys: too many keys")
 	ErrUnknown   = errors.New("keys: unknown key")
+	ErrNotReady  = errors.New("the key is approved but still being created")
 	ErrInUse     = errors.New("keys: key is in use")
 )
 
@@ -160,9 +161,12 @@ func (m *Module) checkRetire(name string) error {
 	if m.wasRetired(name) {
 		return module.ErrDecided
 	}
+	if _, isDecided := m.Decided(name); !isDecided {
+		return ErrUnknown
+	}
 	i := m.indexOfName(name)
 	if i < 0 {
-		return ErrUnknown
+		return ErrNotReady
 	}
 	key := m.keys[i]
 	if key.Retired {

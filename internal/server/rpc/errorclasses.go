@@ -288,7 +288,7 @@ var SigningClasses = Classes{
 		Code:   connect.CodeUnavailable,
 		Reason: pb.ErrorInfo_REASON_NOT_READY,
 		Hint:   "try again later",
-		Errors: []error{replica.ErrBehind, membership.ErrFutureCommittee},
+		Errors: []error{replica.ErrBehind, membership.ErrFutureCommittee, keys.ErrNotReady},
 	},
 
 	// Waiting won't help with these limits.

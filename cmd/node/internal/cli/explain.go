@@ -123,7 +123,7 @@ var knownErrors = []struct {
 	{frostfed.ErrInitialized, ReasonAlreadyExists, "choose a different directory with --dir"},
 	{frostfed.ErrNotInitialized, ReasonNotInitialized,
 		"run 'frostfed init', or point --dir at an existing data directory"},
-	{frostfed.ErrNoFederation, reasonNotReady, "run 'frostfed create' or 'frostfed join' first"},
+	{frostfed.ErrNoFederation, ReasonNotReady, "run 'frostfed create' or 'frostfed join' first"},
 	{frostfed.ErrAlreadyInFederation, ReasonAlreadyExists, "set up a separate node with 'frostfed init --dir NEW'"},
 	{frostfed.ErrDatabaseLost, reasonInvalidConfig,
 		"see docs/operations/recover.md for how to use 'frostfed join --restored' or run a rescue"},
@@ -151,12 +151,12 @@ var knownErrors = []struct {
 	{config.ErrInvalid, reasonInvalidConfig, "fix the configuration, then run 'frostfed doctor --preflight'"},
 	{datadir.ErrNotFounder, ReasonFailed,
 		"send the output of 'frostfed admin card' to the founder who is creating the charter"},
-	{setup.ErrNoWay, reasonNotReady,
+	{setup.ErrNoWay, ReasonNotReady,
 		"check with the first founder, then run 'frostfed create --public-network' or pass --seed"},
-	{p2p.ErrNoDHT, reasonNotReady, "check your network connection, and that the seed nodes are running"},
-	{p2p.ErrNoRelay, reasonNotReady, "on a private network, set lan = true in config.toml; " +
+	{p2p.ErrNoDHT, ReasonNotReady, "check your network connection, and that the seed nodes are running"},
+	{p2p.ErrNoRelay, ReasonNotReady, "on a private network, set lan = true in config.toml; " +
 		"otherwise try again, or forward the port and set announce"},
-	{setup.ErrSessionUnreachable, reasonNotReady,
+	{setup.ErrSessionUnreachable, ReasonNotReady,
 		"check that the founder is still running 'frostfed create' and that the address after the @ is correct; " +
 			"if you share a relay with that founder, enter only the part before the @"},
 	{setupcode.ErrCode, ReasonInvalidArgument,

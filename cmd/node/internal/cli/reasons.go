@@ -46,6 +46,7 @@ var (
 	ReasonInvalidArgument = reasonOf(pb.ErrorInfo_REASON_INVALID_ARGUMENT)
 	ReasonNotApproved     = reasonOf(pb.ErrorInfo_REASON_NOT_APPROVED)
 	ReasonNotFound        = reasonOf(pb.ErrorInfo_REASON_NOT_FOUND)
+	ReasonNotReady        = reasonOf(pb.ErrorInfo_REASON_NOT_READY)
 	ReasonOutcomeUnknown  = reasonOf(pb.ErrorInfo_REASON_OUTCOME_UNKNOWN)
 	ReasonPolicy          = reasonOf(pb.ErrorInfo_REASON_POLICY)
 	ReasonRejected        = reasonOf(pb.ErrorInfo_REASON_REJECTED)
@@ -59,7 +60,6 @@ var (
 	reasonHalted        = reasonOf(pb.ErrorInfo_REASON_HALTED)
 	reasonInvalidConfig = reasonOf(pb.ErrorInfo_REASON_INVALID_CONFIG)
 	reasonNotInCharter  = reasonOf(pb.ErrorInfo_REASON_NOT_IN_CHARTER)
-	reasonNotReady      = reasonOf(pb.ErrorInfo_REASON_NOT_READY)
 	reasonRefundAddress = reasonOf(pb.ErrorInfo_REASON_REFUND_ADDRESS)
 )
 
@@ -72,7 +72,7 @@ func reasonOf(reason pb.ErrorInfo_Reason) Reason {
 var exitCodes = map[Reason]int{
 	ReasonUsage: ExitUsage,
 
-	reasonNotReady:    ExitNotReady,
+	ReasonNotReady:    ExitNotReady,
 	ReasonTimeout:     ExitNotReady,
 	ReasonUnreachable: ExitNotReady,
 
@@ -112,7 +112,7 @@ func (r Reason) withExitCode(code int) Reason {
 	case ExitUsage:
 		return ReasonUsage
 	case ExitNotReady:
-		return reasonNotReady
+		return ReasonNotReady
 	case ExitRefused:
 		return ReasonNotApproved
 	case ExitHalted:

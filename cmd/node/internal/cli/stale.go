@@ -98,7 +98,7 @@ func (a *App) doubtAbsence(err error, e Explanation) Explanation {
 		return e
 	}
 	return Explanation{
-		Reason:  reasonNotReady,
+		Reason:  ReasonNotReady,
 		Message: e.Message + " (this node may be out of date)",
 		Hint:    "see 'frostfed status', then try again or ask another member",
 	}

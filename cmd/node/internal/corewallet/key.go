@@ -19,6 +19,7 @@ import (
 // Errors related to the wallet's key and addresses.
 var (
 	ErrNoKey    = errors.New("the federation has no usable Bitcoin application key with this name")
+	ErrNotReady = errors.New("the key is approved but still being created")
 	ErrChain    = errors.New("the wallet is on a different network than the federation")
 	ErrOtherKey = errors.New("the wallet was created for a different key")
 )
@@ -54,6 +55,9 @@ func FindKey(
 	found, err := member.GetKey(ctx, &pb.GetKeyRequest{Name: "keys/" + name})
 	if err != nil && connect.CodeOf(err) != connect.CodeNotFound {
 		return nil, err
+	}
+	if state := found.GetState(); state == pb.Key_STATE_GENERATING || state == pb.Key_STATE_PROVING {
+		return nil, fmt.Errorf("%w: %q", ErrNotReady, name)
 	}
 	if found.GetOutputDescriptor() == "" {
 		return nil, fmt.Errorf("%w: %q", ErrNoKey, name)

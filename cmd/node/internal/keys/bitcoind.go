@@ -176,6 +176,7 @@ var signerErrors = []struct {
 }{
 	{corewallet.ErrMaybeSigned, cli.ReasonOutcomeUnknown, "see 'frostfed sign list'"},
 	{corewallet.ErrNoKey, cli.ReasonNotFound, "see 'frostfed key list'"},
+	{corewallet.ErrNotReady, cli.ReasonNotReady, "try again later"},
 	{corewallet.ErrChain, cli.ReasonInvalidArgument, "use a Bitcoin node on the federation's network"},
 	{corewallet.ErrOtherKey, cli.ReasonWrongKey, "pass the --key that the wallet was created with"},
 }
