@@ -18,7 +18,7 @@ func TestListenersGetEverySetting(t *testing.T) {
 		CertFile:       "cert",
 		KeyFile:        "key",
 		Metrics:        "metrics",
-		Reload:         func(context.Context) ([]string, []string, error) { return nil, nil, nil },
+		Reload:         func(context.Context, bool) ([]string, []string, error) { return nil, nil, nil },
 		Stop:           func() {},
 	}
 	settings := reflect.ValueOf(cfg.settings())

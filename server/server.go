@@ -70,8 +70,9 @@ type Config struct {
 	Metrics string
 
 	// Reload implements the Reload RPC. It returns the names of the changed settings, split into those that were
-	// applied and those that need a restart. If it's nil, the RPC fails.
-	Reload func(ctx context.Context) (applied, needsRestart []string, err error)
+	// applied and those that need a restart. If previewOnly is true, it must return the same names without changing
+	// anything. If it's nil, the RPC fails.
+	Reload func(ctx context.Context, previewOnly bool) (applied, needsRestart []string, err error)
 
 	// Stop implements the Stop RPC. It runs in its own goroutine, so it can call Member.Close. If it's nil, the RPC
 	// fails.

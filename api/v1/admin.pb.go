@@ -802,7 +802,9 @@ func (*EndSessionResponse) Descriptor() ([]byte, []int) {
 
 // Request message for Reload.
 type ReloadRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If true, reports what a reload would do without changing anything.
+	PreviewOnly   bool `protobuf:"varint,1,opt,name=preview_only,json=previewOnly,proto3" json:"preview_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -837,10 +839,17 @@ func (*ReloadRequest) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
+func (x *ReloadRequest) GetPreviewOnly() bool {
+	if x != nil {
+		return x.PreviewOnly
+	}
+	return false
+}
+
 // Response message for Reload.
 type ReloadResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Changed settings that are now in effect.
+	// Changed settings that are now in effect or, with preview_only, that a reload would apply.
 	Applied []string `protobuf:"bytes,1,rep,name=applied,proto3" json:"applied,omitempty"`
 	// Changed settings that will take effect after a restart.
 	NeedsRestart  []string `protobuf:"bytes,2,rep,name=needs_restart,json=needsRestart,proto3" json:"needs_restart,omitempty"`
@@ -1013,8 +1022,9 @@ const file_frostfed_v1_admin_proto_rawDesc = "" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12,\n" +
 	"\asession\x18\x02 \x01(\v2\x12.frostfed.v1.TokenR\asession\"\x13\n" +
 	"\x11EndSessionRequest\"\x14\n" +
-	"\x12EndSessionResponse\"\x0f\n" +
-	"\rReloadRequest\"O\n" +
+	"\x12EndSessionResponse\"2\n" +
+	"\rReloadRequest\x12!\n" +
+	"\fpreview_only\x18\x01 \x01(\bR\vpreviewOnly\"O\n" +
 	"\x0eReloadResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x03(\tR\aapplied\x12#\n" +
 	"\rneeds_restart\x18\x02 \x03(\tR\fneedsRestart\"\r\n" +

@@ -141,7 +141,7 @@ func (s adminService) EndSession(ctx context.Context, _ *pb.EndSessionRequest) (
 	return new(pb.EndSessionResponse), nil
 }
 
-func (s adminService) Reload(ctx context.Context, _ *pb.ReloadRequest) (*pb.ReloadResponse, error) {
+func (s adminService) Reload(ctx context.Context, request *pb.ReloadRequest) (*pb.ReloadResponse, error) {
 	if s.cfg.Reload == nil {
 		return nil, errUnsupported("reloading its configuration")
 	}
@@ -149,7 +149,7 @@ func (s adminService) Reload(ctx context.Context, _ *pb.ReloadRequest) (*pb.Relo
 	var applied, needsRestart []string
 	err := logging.Catch(s.cfg.Log, "API.Reload", func() (err error) {
 		// Remove the caller from the context, so that the hook's own calls to the member count as in-process calls.
-		applied, needsRestart, err = s.cfg.Reload(context.WithValue(ctx, callerKey{}, nil))
+		applied, needsRestart, err = s.cfg.Reload(context.WithValue(ctx, callerKey{}, nil), request.GetPreviewOnly())
 		return err
 	})
 	if err != nil {

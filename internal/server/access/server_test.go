@@ -188,7 +188,9 @@ func TestReloadAndStopCallTheProgram(t *testing.T) {
 
 	server, closed := make(chan *Server, 1), make(chan error)
 	f := start(t, func(c *Config) {
-		c.Reload = func(context.Context) ([]string, []string, error) { return nil, nil, hint.New("bad key", "fix it") }
+		c.Reload = func(context.Context, bool) ([]string, []string, error) {
+			return nil, nil, hint.New("bad key", "fix it")
+		}
 		c.Stop = func() { closed <- (<-server).Close() }
 	})
 	server <- f.Server
@@ -216,7 +218,7 @@ func TestDashboardAtATakenAddressOpensNoSession(t *testing.T) {
 func TestHooksMayPanic(t *testing.T) {
 	stopped := make(chan struct{})
 	f := start(t, func(c *Config) {
-		c.Reload = func(context.Context) ([]string, []string, error) { panic("a bug") }
+		c.Reload = func(context.Context, bool) ([]string, []string, error) { panic("a bug") }
 		c.Stop = func() { defer close(stopped); panic("a bug") }
 	})
 	wantOK(t, "Stop", errorOf(f.operator.Stop(t.Context(), new(pb.StopRequest))))

@@ -13,6 +13,6 @@ type Settings struct {
 	Hosts             []string
 	CertFile, KeyFile string
 	Metrics           string
-	Reload            func(ctx context.Context) (applied, needsRestart []string, err error)
+	Reload            func(ctx context.Context, previewOnly bool) (applied, needsRestart []string, err error)
 	Stop              func()
 }

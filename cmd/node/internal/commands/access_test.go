@@ -31,7 +31,7 @@ func TestTokensAndSessions(t *testing.T) {
 		cfg.Listen = "0.0.0.0:0"
 		cfg.Stop = func() { close(stop) }
 		cfg.DashboardFiles = dashboard.Handler()
-		cfg.Reload = func(context.Context) (applied, needRestart []string, err error) {
+		cfg.Reload = func(context.Context, bool) (applied, needRestart []string, err error) {
 			return []string{"a"}, []string{"b"}, nil
 		}
 	})

@@ -147,7 +147,7 @@ func (d *daemon) supervise(ctx context.Context) error {
 	for {
 		select {
 		case <-d.Hangup:
-			_, _, err := d.reload(ctx)
+			_, _, err := d.reload(ctx, false /* previewOnly */)
 			for _, problem := range hint.Split(err) {
 				d.Log.Error("reload failed; configuration unchanged", "err", problem, "hint", hint.Of(problem))
 			}
@@ -167,8 +167,8 @@ func (e Env) announceStop() {
 }
 
 // reload rereads the configuration file. It returns the changed keys that took effect and those that require a restart.
-// If the file has any problem, nothing is changed.
-func (d *daemon) reload(ctx context.Context) (applied, restart []string, err error) {
+// If the file has any problem, or previewOnly is true, nothing is changed.
+func (d *daemon) reload(ctx context.Context, previewOnly bool) (applied, restart []string, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -184,6 +184,10 @@ func (d *daemon) reload(ctx context.Context) (applied, restart []string, err err
 
 	file := d.file
 	applied, restart = file.Reload(next)
+	if previewOnly {
+		return applied, restart, nil
+	}
+
 	err = funds.WalletOf(d.member).SetLimits(ctx, limits(file))
 	if err != nil && !errors.Is(err, funds.ErrNoFunds) {
 		return nil, nil, err

@@ -88,6 +88,7 @@ func Examine(ctx context.Context, o Options) Report {
 	// The probes run concurrently, but are reported in this order. The machine comes first, because its problems can
 	// prevent the member from joining a federation or starting.
 	probes := []probe{
+		{"settings", dc.checkApplied},
 		{"files", dc.checkFiles},
 		{"disk", dc.checkSpace},
 		{"disk speed", dc.checkSpeed},

@@ -1,16 +1,19 @@
 package operate
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/pelletier/go-toml/v2"
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/doctor"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/redact"
 	"github.com/frostfed/frostfed/internal/member/datadir"
@@ -21,9 +24,10 @@ func adminConfigCmd(a *cli.App) *cobra.Command {
 	var network string
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Print the effective configuration",
-		Long: `Print the effective configuration: config.toml with defaults filled in and environment
-variables applied. URL paths and queries are redacted, because they may contain an API key.
+		Short: "Print the configuration",
+		Long: `Print config.toml with defaults filled in and environment variables applied. URL paths and
+queries are redacted, because they may contain an API key. If the daemon is running, a warning
+lists any changes that aren't in effect yet, and says whether they need a reload or a restart.
 To validate the configuration, run 'frostfed doctor --preflight'.
 
 JSON: the keys of config.toml in lowerCamelCase, with their values as written in that file.`,
@@ -46,11 +50,34 @@ JSON: the keys of config.toml in lowerCamelCase, with their values as written in
 			if err != nil {
 				return err
 			}
-			return showConfig(a, file)
+			if err := showConfig(a, file); err != nil {
+				return err
+			}
+			warnIfNotApplied(cmd.Context(), a)
+			return nil
 		},
 	}
 	cmd.Flags().StringVar(&network, "default", "", "print the default config.toml for `NETWORK` instead")
 	return cmd
+}
+
+// previewTimeout is how long 'admin config' waits for the daemon, which only has to read config.toml.
+const previewTimeout = 3 * time.Second
+
+// warnIfNotApplied warns about settings that the running daemon isn't using.
+func warnIfNotApplied(ctx context.Context, a *cli.App) {
+	a.HideNotes = true // the call doesn't wait for other members
+	c, err := a.Client()
+	if err != nil {
+		a.Warn("can't tell whether the daemon is using these settings: " + err.Error())
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
+	defer cancel()
+	for _, check := range doctor.CheckApplied(ctx, c) {
+		a.Warn(check.Seen + "; " + check.Action)
+	}
 }
 
 func showConfig(a *cli.App, file config.File) error {
