@@ -1,6 +1,7 @@
 package funds
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 
@@ -32,7 +33,16 @@ func paymentSubject(id wallet.PaymentID) member.Subject {
 	return member.Subject{Kind: member.SubjectPayment, ID: fmt.Sprint(uint64(id))}
 }
 
-func (*hooks) Describe(event module.Event) member.Notice {
+// paymentLabel names a payment along with all of its payouts, so that searching the log for a payout ID finds it.
+func (h *hooks) paymentLabel(p wallet.Payment) string {
+	about := accountName(p.Owner)
+	if p.Owner == treasury.Name {
+		about = cmp.Or(h.b.Wallet.AllPayouts(p), about)
+	}
+	return fmt.Sprintf("payment %d (%s)", p.ID, about)
+}
+
+func (h *hooks) Describe(event module.Event) member.Notice {
 	switch e := event.(type) {
 	case chainstate.Extended:
 		return detail("blocks_read", noSubject, "chain tip is now block %d (%v)", e.Height, e.Hash)
@@ -57,10 +67,10 @@ func (*hooks) Describe(event module.Event) member.Notice {
 	case wallet.AttemptAdded:
 		p := e.Payment
 		return info("payment_changed", paymentSubject(p.ID),
-			"payment %d (%s) has a new transaction %v with a fee of %v",
-			p.ID, accountName(p.Owner), p.Newest().TxID, p.Newest().Fee())
+			"%s has a new transaction %v with a fee of %v", h.paymentLabel(p), p.Newest().TxID, p.Newest().Fee())
 	case wallet.StateChanged:
-		return info("payment_changed", paymentSubject(e.Payment.ID), "payment %d is %v", e.Payment.ID, e.Payment.State)
+		return info("payment_changed", paymentSubject(e.Payment.ID), "%s is %v",
+			h.paymentLabel(e.Payment), e.Payment.State)
 	case wallet.Rejected:
 		return warning("payment_changed", paymentSubject(e.Payment),
 			"the Bitcoin node won't relay %v for payment %d: %v; check its relay policy (Knots needs corepolicy=1), "+

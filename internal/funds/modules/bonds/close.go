@@ -97,7 +97,7 @@ func (m *Module) isClosingTxDue() bool {
 func (m *Module) awaitedPayment() (until string, isWaiting bool) {
 	for _, p := range m.wallet.AllUnconfirmed() {
 		if p.Owner != Name && !isSelfTransfer(p.Attempts[0]) {
-			return fmt.Sprintf("payment %d confirms", p.ID), true
+			return fmt.Sprintf("the transaction for %s confirms", m.wallet.Label(p)), true
 		}
 	}
 	if id, ok := m.treasury.FirstQueued(); ok {

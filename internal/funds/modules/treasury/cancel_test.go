@@ -175,7 +175,7 @@ func TestCancellationPaysTheInputsBack(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
 	w.fund(btc)
 	mistake, waiting := w.pay(list("mistake", 50_000)), w.pay(list("waiting", 60_000))
-	w.wantWait("waiting", treasury.WaitUTXOsBusy, "payment 1")
+	w.wantWait("waiting", treasury.WaitUTXOsBusy, `payout "mistake"`)
 
 	w.cancel("mistake")
 	w.setRate(10)

@@ -229,7 +229,7 @@ func TestQueuedPayoutsShareAPaymentAndKeepTheirOrder(t *testing.T) {
 	w.fund(btc, 1_000_000)
 	w.pay(list("first", 50_000))
 	second, third := w.pay(list("second", btc/2)), w.pay(list("third", 50_000))
-	w.wantWait("second", treasury.WaitUTXOsBusy, "payment 1 confirms")
+	w.wantWait("second", treasury.WaitUTXOsBusy, `payout "first" confirms`)
 	w.wantWait("third", treasury.WaitUTXOsBusy, `"second"`)
 	w.mine(1)
 	if a, b := w.payment("second"), w.payment("third"); a.ID != b.ID {
@@ -271,7 +271,7 @@ func TestRestEmptiesTheTreasury(t *testing.T) {
 	w.fund(btc, btc/2, btc/4)
 	w.pay(list("earlier", 50_000))
 	l := w.pay(listWithRest("all", 70_000))
-	w.wantWait("all", treasury.WaitUTXOsBusy, "payment 1 confirms")
+	w.wantWait("all", treasury.WaitUTXOsBusy, `payout "earlier" confirms`)
 	w.pay(list("later", 50_000))
 	w.mine(1)
 	first := w.payout("all").Parts[1]

@@ -1,6 +1,7 @@
 package treasury
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
@@ -108,6 +109,34 @@ func (o owner) Describe(payment wallet.Payment) []wallet.Memo {
 		}
 	}
 	return memos
+}
+
+var _ wallet.PayoutNamer = owner{}
+
+// Payouts names the payouts that an attempt pays, and says if it only pays some of a payout's rows.
+func (o owner) Payouts(a wallet.Attempt) []string {
+	var numbers []uint64
+	rows := make(map[uint64]int)
+	for _, s := range noteOf(a).portions {
+		if rows[s.number] == 0 {
+			numbers = append(numbers, s.number)
+		}
+		rows[s.number] += s.to - s.from
+	}
+
+	var names []string
+	for _, number := range numbers {
+		if number > uint64(len(o.m.payouts.all)) {
+			continue // The attempt comes from an event, and a snapshot has replaced the state since.
+		}
+		p := o.m.payouts.get(number)
+		name := fmt.Sprintf("payout %q", p.id)
+		if rows[number] < p.rows() {
+			name = "part of " + name
+		}
+		names = append(names, name)
+	}
+	return names
 }
 
 // Spent always returns false, because the treasury doesn't expect any spends other than its own attempts.

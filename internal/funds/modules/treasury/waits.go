@@ -1,7 +1,6 @@
 package treasury
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -171,7 +170,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	case insufficientFunds:
 		return r.fundsWait(missing)
 	case utxosBusy:
-		return waitUntil(WaitUTXOsBusy, "payment %d confirms", f.pending.oldest)
+		return waitUntil(WaitUTXOsBusy, "%s", r.confirms(f.pending.oldest))
 	case needsSweep:
 		return r.sweepWait(f)
 	case tooSmall, noObstacle:
@@ -215,8 +214,13 @@ func (r *Reactor) blockerWait(f *funds) module.Wait {
 	if f.pending.oldest == 0 { // The blocker isn't waiting for change, so its own wait has the cause.
 		return waitUntil(WaitUTXOsBusy, "the older payout %q is paid or canceled", blocker)
 	}
-	return waitUntil(WaitUTXOsBusy, "the older payout %q gets its UTXOs, once payment %d confirms",
-		blocker, f.pending.oldest)
+	return waitUntil(WaitUTXOsBusy, "the older payout %q gets its UTXOs, once %s",
+		blocker, r.confirms(f.pending.oldest))
+}
+
+// confirms describes the event that makes a pending payment's change available.
+func (r *Reactor) confirms(id wallet.PaymentID) string {
+	return fmt.Sprintf("the transaction for %s confirms", r.cfg.Wallet.Label(id))
 }
 
 // isBehindBlocker reports whether the last pass stopped before reaching the queued payout p.
@@ -240,7 +244,7 @@ func (r *Reactor) fundsWait(missing bitcoin.Sat) module.Wait {
 func (m *Module) describeUnavailable() string {
 	var lost, stuck, retired bitcoin.Sat
 	var releasedAt bitcoin.Height
-	var oldest wallet.PaymentID
+	var oldest wallet.Payment
 
 	for utxo, p := range m.wallet.Reserved(Name) {
 		switch {
@@ -249,7 +253,9 @@ func (m *Module) describeUnavailable() string {
 			releasedAt = max(releasedAt, p.Height+wallet.FinalDepth-1)
 		case p.State != wallet.Pending || !p.Newest().Spends(utxo.OutPoint) || m.isUnreliableSweep(p):
 			stuck += utxo.Value
-			oldest = cmp.Or(oldest, p.ID)
+			if oldest.ID == 0 {
+				oldest = p
+			}
 		}
 	}
 	for _, key := range m.chain.TreasuryKeys() {
@@ -263,7 +269,8 @@ func (m *Module) describeUnavailable() string {
 		text += fmt.Sprintf(", or block %d releases the %v reserved by losing transactions", releasedAt, lost)
 	}
 	if stuck > 0 {
-		text += fmt.Sprintf(", or payments release the %v they've reserved, starting with payment %d", stuck, oldest)
+		text += fmt.Sprintf(", or payments release the %v they've reserved, starting with %s",
+			stuck, m.wallet.Label(oldest))
 	}
 	if retired > 0 {
 		text += fmt.Sprintf(", or the members approve a sweep of %v at retired keys", retired)
@@ -278,8 +285,7 @@ func (r *Reactor) sweepWait(f *funds) module.Wait {
 	case sweep.proposal != 0:
 		return waitUntil(WaitUTXOsBusy, need+"the members approve the sweep in proposal %d", MaxInputs, sweep.proposal)
 	case f.pending.payments > 0:
-		return waitUntil(WaitUTXOsBusy, need+"payment %d confirms and the next sweep follows",
-			MaxInputs, f.pending.oldest)
+		return waitUntil(WaitUTXOsBusy, need+"%s and the next sweep follows", MaxInputs, r.confirms(f.pending.oldest))
 	}
 	return waitUntil(WaitTooSmall, need+"the fee rate of %v falls until a sweep costs at most a quarter of its UTXOs",
 		MaxInputs, f.rate)

@@ -56,6 +56,12 @@ type AccountNamer interface {
 	AccountName() string
 }
 
+// A PayoutNamer is an Owner whose payments are known to operators by what they pay, rather than by their numbers.
+type PayoutNamer interface {
+	// Payouts names each payout that an attempt pays, such as `payout "week-47"`. It must not change any state.
+	Payouts(a Attempt) []string
+}
+
 // A DepositNamer is an Owner that knows whose deposits an address receives.
 type DepositNamer interface {
 	// Depositor returns the Entry.Reference for a payment to script, or "". It must not change any state.

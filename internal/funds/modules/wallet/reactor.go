@@ -103,6 +103,9 @@ type progress struct {
 	// bumpError caches the result of Module.bumpTo as of revision bumpRevision.
 	bumpError    error
 	bumpRevision uint64
+
+	// label caches the result of Module.Label.
+	label string
 }
 
 func (prog *progress) isSigned() bool { return prog.signed == prog.attempts-1 }

@@ -67,7 +67,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	for _, p := range r.module.AllUnconfirmed() {
 		for _, wait := range r.waitsOf(local, p) {
 			count[wait.Reason]++
-			wait.Subject = fmt.Sprintf("payment %d of %s", p.ID, r.module.accountName(p.Owner))
+			wait.Subject = r.Label(p.ID)
 			i := slices.IndexFunc(waits, func(other module.Wait) bool { return other.Reason == wait.Reason })
 			switch {
 			case i < 0 && wait.Reason != WaitUnrecognizedSpend:
