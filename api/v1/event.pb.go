@@ -78,7 +78,8 @@ const (
 	Event_TYPE_ADDRESS_RESERVED Event_Type = 23
 	// A payout was accepted or changed.
 	Event_TYPE_PAYOUT_CHANGED Event_Type = 24
-	// A payment has a new transaction or a new state, or this member's Bitcoin node permanently rejected it.
+	// A payment has a new transaction or a new state, or this member's Bitcoin node permanently rejected it. Also
+	// sent if that node has confirmed it and the log has failed to record that for 30 seconds, or a reorg undoes this.
 	Event_TYPE_PAYMENT_CHANGED Event_Type = 25
 	// A member paused or resumed.
 	Event_TYPE_PAUSE_CHANGED Event_Type = 26

@@ -222,6 +222,83 @@ func (Payment_State) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4, 0}
 }
 
+// The node's answer. A reorg can change it.
+type NodeConfirmation_State int32
+
+const (
+	// Not used.
+	NodeConfirmation_STATE_UNSPECIFIED NodeConfirmation_State = 0
+	// None of the payment's transactions is in a block.
+	NodeConfirmation_STATE_UNCONFIRMED NodeConfirmation_State = 1
+	// A transaction that pays the payees is in a block. It isn't necessarily the latest attempt.
+	NodeConfirmation_STATE_CONFIRMED NodeConfirmation_State = 2
+	// A replacement that doesn't pay the payees, such as a cancellation, is in a block.
+	NodeConfirmation_STATE_REPLACED NodeConfirmation_State = 3
+	// A transaction that isn't one of the attempts is in a block, and rules them all out. It may pay anyone.
+	NodeConfirmation_STATE_CONFLICTED NodeConfirmation_State = 4
+	// The member is still checking the node's latest blocks. This is normal for a few seconds after each block.
+	NodeConfirmation_STATE_CHECKING NodeConfirmation_State = 5
+	// The member can't tell, because of a problem with its node.
+	NodeConfirmation_STATE_UNKNOWN NodeConfirmation_State = 6
+	// The log has recorded the outcome, but the node has since replaced that block.
+	NodeConfirmation_STATE_REORGANIZED NodeConfirmation_State = 7
+	// The answer differs between a payout's rows. See Payout.parts.
+	NodeConfirmation_STATE_MIXED NodeConfirmation_State = 8
+)
+
+// Enum value maps for NodeConfirmation_State.
+var (
+	NodeConfirmation_State_name = map[int32]string{
+		0: "STATE_UNSPECIFIED",
+		1: "STATE_UNCONFIRMED",
+		2: "STATE_CONFIRMED",
+		3: "STATE_REPLACED",
+		4: "STATE_CONFLICTED",
+		5: "STATE_CHECKING",
+		6: "STATE_UNKNOWN",
+		7: "STATE_REORGANIZED",
+		8: "STATE_MIXED",
+	}
+	NodeConfirmation_State_value = map[string]int32{
+		"STATE_UNSPECIFIED": 0,
+		"STATE_UNCONFIRMED": 1,
+		"STATE_CONFIRMED":   2,
+		"STATE_REPLACED":    3,
+		"STATE_CONFLICTED":  4,
+		"STATE_CHECKING":    5,
+		"STATE_UNKNOWN":     6,
+		"STATE_REORGANIZED": 7,
+		"STATE_MIXED":       8,
+	}
+)
+
+func (x NodeConfirmation_State) Enum() *NodeConfirmation_State {
+	p := new(NodeConfirmation_State)
+	*p = x
+	return p
+}
+
+func (x NodeConfirmation_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NodeConfirmation_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_payout_proto_enumTypes[3].Descriptor()
+}
+
+func (NodeConfirmation_State) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_payout_proto_enumTypes[3]
+}
+
+func (x NodeConfirmation_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NodeConfirmation_State.Descriptor instead.
+func (NodeConfirmation_State) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6, 0}
+}
+
 // What a payout should pay: a list of payees and an optional rest_address.
 type PayoutOrder struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -371,9 +448,12 @@ type Payout struct {
 	// Why the payout hasn't confirmed yet.
 	Waits []*Wait `protobuf:"bytes,12,rep,name=waits,proto3" json:"waits,omitempty"`
 	// Whether the state is final, which is the case for STATE_PAID and every state listed after it.
-	Ended         bool `protobuf:"varint,13,opt,name=ended,proto3" json:"ended,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Ended bool `protobuf:"varint,13,opt,name=ended,proto3" json:"ended,omitempty"`
+	// What this member's Bitcoin node knows about the payout as a whole. With several parts, it describes the one with
+	// the fewest confirmations.
+	NodeConfirmation *NodeConfirmation `protobuf:"bytes,14,opt,name=node_confirmation,json=nodeConfirmation,proto3" json:"node_confirmation,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Payout) Reset() {
@@ -497,6 +577,13 @@ func (x *Payout) GetEnded() bool {
 	return false
 }
 
+func (x *Payout) GetNodeConfirmation() *NodeConfirmation {
+	if x != nil {
+		return x.NodeConfirmation
+	}
+	return nil
+}
+
 // Describes a different order with the same payout ID. At most one of the two will be paid.
 type OrderConflict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -599,7 +686,7 @@ type Payment struct {
 	ConfirmedTxid string `protobuf:"bytes,5,opt,name=confirmed_txid,json=confirmedTxid,proto3" json:"confirmed_txid,omitempty"`
 	// The block height of the confirmed attempt or the conflicting transaction, or 0.
 	Height int32 `protobuf:"varint,6,opt,name=height,proto3" json:"height,omitempty"`
-	// In STATE_PENDING, the block height at which the next fee bump is due.
+	// In STATE_PENDING, the block height at which the next fee bump is due. It's 0 if node_confirmation has a txid.
 	NextBumpHeight int32 `protobuf:"varint,7,opt,name=next_bump_height,json=nextBumpHeight,proto3" json:"next_bump_height,omitempty"`
 	// Whether this member has the signatures for the latest attempt.
 	Signed bool `protobuf:"varint,8,opt,name=signed,proto3" json:"signed,omitempty"`
@@ -613,9 +700,11 @@ type Payment struct {
 	// Proposal.Cancel can target. Empty for any other payment.
 	Purpose string `protobuf:"bytes,12,opt,name=purpose,proto3" json:"purpose,omitempty"`
 	// The status of any cancellation of the whole payment.
-	Cancellation  Cancellation `protobuf:"varint,13,opt,name=cancellation,proto3,enum=frostfed.v1.Cancellation" json:"cancellation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Cancellation Cancellation `protobuf:"varint,13,opt,name=cancellation,proto3,enum=frostfed.v1.Cancellation" json:"cancellation,omitempty"`
+	// What this member's Bitcoin node knows about the payment.
+	NodeConfirmation *NodeConfirmation `protobuf:"bytes,14,opt,name=node_confirmation,json=nodeConfirmation,proto3" json:"node_confirmation,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Payment) Reset() {
@@ -739,6 +828,13 @@ func (x *Payment) GetCancellation() Cancellation {
 	return Cancellation_CANCELLATION_UNSPECIFIED
 }
 
+func (x *Payment) GetNodeConfirmation() *NodeConfirmation {
+	if x != nil {
+		return x.NodeConfirmation
+	}
+	return nil
+}
+
 // How this member's Bitcoin node responded when a payment was broadcast. Other members' nodes may respond differently.
 type NodeAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -803,6 +899,109 @@ func (x *NodeAnswer) GetAcceptedTxid() string {
 	return ""
 }
 
+// Whether this member's Bitcoin node has confirmed a payment. All other fields of a payout or payment come from the
+// log, which stops recording blocks while the federation is halted. Unset if the log has recorded the outcome and the
+// node doesn't contradict it, or if there's no transaction yet.
+type NodeConfirmation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node's answer.
+	State NodeConfirmation_State `protobuf:"varint,1,opt,name=state,proto3,enum=frostfed.v1.NodeConfirmation_State" json:"state,omitempty"`
+	// The ID of the transaction that's in a block. Only set in STATE_CONFIRMED, STATE_REPLACED and STATE_CONFLICTED.
+	Txid string `protobuf:"bytes,2,opt,name=txid,proto3" json:"txid,omitempty"`
+	// The height of that block, or 0.
+	Height int32 `protobuf:"varint,3,opt,name=height,proto3" json:"height,omitempty"`
+	// That transaction's number of confirmations, or 0.
+	ConfirmationCount int32 `protobuf:"varint,4,opt,name=confirmation_count,json=confirmationCount,proto3" json:"confirmation_count,omitempty"`
+	// Whether it has at least six, and the node hasn't replaced a block that the log has recorded. Until then, don't let
+	// this answer stop an operator from canceling.
+	Conclusive bool `protobuf:"varint,5,opt,name=conclusive,proto3" json:"conclusive,omitempty"`
+	// A few words to display after the state of the payout or payment. Empty in STATE_UNCONFIRMED.
+	Summary string `protobuf:"bytes,6,opt,name=summary,proto3" json:"summary,omitempty"`
+	// A human-readable explanation. Empty in STATE_UNCONFIRMED.
+	Description   string `protobuf:"bytes,7,opt,name=description,proto3" json:"description,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeConfirmation) Reset() {
+	*x = NodeConfirmation{}
+	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeConfirmation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeConfirmation) ProtoMessage() {}
+
+func (x *NodeConfirmation) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeConfirmation.ProtoReflect.Descriptor instead.
+func (*NodeConfirmation) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *NodeConfirmation) GetState() NodeConfirmation_State {
+	if x != nil {
+		return x.State
+	}
+	return NodeConfirmation_STATE_UNSPECIFIED
+}
+
+func (x *NodeConfirmation) GetTxid() string {
+	if x != nil {
+		return x.Txid
+	}
+	return ""
+}
+
+func (x *NodeConfirmation) GetHeight() int32 {
+	if x != nil {
+		return x.Height
+	}
+	return 0
+}
+
+func (x *NodeConfirmation) GetConfirmationCount() int32 {
+	if x != nil {
+		return x.ConfirmationCount
+	}
+	return 0
+}
+
+func (x *NodeConfirmation) GetConclusive() bool {
+	if x != nil {
+		return x.Conclusive
+	}
+	return false
+}
+
+func (x *NodeConfirmation) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *NodeConfirmation) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
 // Request message for CheckPayout.
 type CheckPayoutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -819,7 +1018,7 @@ type CheckPayoutRequest struct {
 
 func (x *CheckPayoutRequest) Reset() {
 	*x = CheckPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +1030,7 @@ func (x *CheckPayoutRequest) String() string {
 func (*CheckPayoutRequest) ProtoMessage() {}
 
 func (x *CheckPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +1043,7 @@ func (x *CheckPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPayoutRequest.ProtoReflect.Descriptor instead.
 func (*CheckPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CheckPayoutRequest) GetPayoutId() string {
@@ -900,7 +1099,7 @@ type CheckPayoutResponse struct {
 
 func (x *CheckPayoutResponse) Reset() {
 	*x = CheckPayoutResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -912,7 +1111,7 @@ func (x *CheckPayoutResponse) String() string {
 func (*CheckPayoutResponse) ProtoMessage() {}
 
 func (x *CheckPayoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -925,7 +1124,7 @@ func (x *CheckPayoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPayoutResponse.ProtoReflect.Descriptor instead.
 func (*CheckPayoutResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CheckPayoutResponse) GetPayees() []*Payee {
@@ -1009,7 +1208,7 @@ type GetPayoutRequest struct {
 
 func (x *GetPayoutRequest) Reset() {
 	*x = GetPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1021,7 +1220,7 @@ func (x *GetPayoutRequest) String() string {
 func (*GetPayoutRequest) ProtoMessage() {}
 
 func (x *GetPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1034,7 +1233,7 @@ func (x *GetPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPayoutRequest.ProtoReflect.Descriptor instead.
 func (*GetPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetPayoutRequest) GetName() string {
@@ -1061,7 +1260,7 @@ type ListPayoutsRequest struct {
 
 func (x *ListPayoutsRequest) Reset() {
 	*x = ListPayoutsRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1073,7 +1272,7 @@ func (x *ListPayoutsRequest) String() string {
 func (*ListPayoutsRequest) ProtoMessage() {}
 
 func (x *ListPayoutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1086,7 +1285,7 @@ func (x *ListPayoutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPayoutsRequest.ProtoReflect.Descriptor instead.
 func (*ListPayoutsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListPayoutsRequest) GetPageSize() int32 {
@@ -1130,7 +1329,7 @@ type ListPayoutsResponse struct {
 
 func (x *ListPayoutsResponse) Reset() {
 	*x = ListPayoutsResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1341,7 @@ func (x *ListPayoutsResponse) String() string {
 func (*ListPayoutsResponse) ProtoMessage() {}
 
 func (x *ListPayoutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1354,7 @@ func (x *ListPayoutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPayoutsResponse.ProtoReflect.Descriptor instead.
 func (*ListPayoutsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListPayoutsResponse) GetPayouts() []*Payout {
@@ -1187,7 +1386,7 @@ type WaitPayoutRequest struct {
 
 func (x *WaitPayoutRequest) Reset() {
 	*x = WaitPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1199,7 +1398,7 @@ func (x *WaitPayoutRequest) String() string {
 func (*WaitPayoutRequest) ProtoMessage() {}
 
 func (x *WaitPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1212,7 +1411,7 @@ func (x *WaitPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitPayoutRequest.ProtoReflect.Descriptor instead.
 func (*WaitPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WaitPayoutRequest) GetName() string {
@@ -1247,7 +1446,7 @@ type GetPaymentRequest struct {
 
 func (x *GetPaymentRequest) Reset() {
 	*x = GetPaymentRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1259,7 +1458,7 @@ func (x *GetPaymentRequest) String() string {
 func (*GetPaymentRequest) ProtoMessage() {}
 
 func (x *GetPaymentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1272,7 +1471,7 @@ func (x *GetPaymentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPaymentRequest.ProtoReflect.Descriptor instead.
 func (*GetPaymentRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetPaymentRequest) GetName() string {
@@ -1297,7 +1496,7 @@ type ListPaymentsRequest struct {
 
 func (x *ListPaymentsRequest) Reset() {
 	*x = ListPaymentsRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1508,7 @@ func (x *ListPaymentsRequest) String() string {
 func (*ListPaymentsRequest) ProtoMessage() {}
 
 func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,7 +1521,7 @@ func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPaymentsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListPaymentsRequest) GetPageSize() int32 {
@@ -1359,7 +1558,7 @@ type ListPaymentsResponse struct {
 
 func (x *ListPaymentsResponse) Reset() {
 	*x = ListPaymentsResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1371,7 +1570,7 @@ func (x *ListPaymentsResponse) String() string {
 func (*ListPaymentsResponse) ProtoMessage() {}
 
 func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1384,7 +1583,7 @@ func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPaymentsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListPaymentsResponse) GetPayments() []*Payment {
@@ -1421,14 +1620,17 @@ type Payout_Part struct {
 	// The height of the block that contains the transaction, or 0.
 	Height int32 `protobuf:"varint,7,opt,name=height,proto3" json:"height,omitempty"`
 	// Whether this member's Bitcoin node accepted the transaction. Set while the payment is unconfirmed.
-	NodeAnswer    *NodeAnswer `protobuf:"bytes,8,opt,name=node_answer,json=nodeAnswer,proto3" json:"node_answer,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NodeAnswer *NodeAnswer `protobuf:"bytes,8,opt,name=node_answer,json=nodeAnswer,proto3" json:"node_answer,omitempty"`
+	// What this member's Bitcoin node knows about these rows. If it has confirmed a transaction that pays them, txid
+	// and amount_sat are that transaction's.
+	NodeConfirmation *NodeConfirmation `protobuf:"bytes,9,opt,name=node_confirmation,json=nodeConfirmation,proto3" json:"node_confirmation,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Payout_Part) Reset() {
 	*x = Payout_Part{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1642,7 @@ func (x *Payout_Part) String() string {
 func (*Payout_Part) ProtoMessage() {}
 
 func (x *Payout_Part) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1512,6 +1714,13 @@ func (x *Payout_Part) GetNodeAnswer() *NodeAnswer {
 	return nil
 }
 
+func (x *Payout_Part) GetNodeConfirmation() *NodeConfirmation {
+	if x != nil {
+		return x.NodeConfirmation
+	}
+	return nil
+}
+
 // An address that the two orders pay differently.
 type OrderConflict_Row struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1531,7 +1740,7 @@ type OrderConflict_Row struct {
 
 func (x *OrderConflict_Row) Reset() {
 	*x = OrderConflict_Row{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1752,7 @@ func (x *OrderConflict_Row) String() string {
 func (*OrderConflict_Row) ProtoMessage() {}
 
 func (x *OrderConflict_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1611,7 +1820,7 @@ type Payment_Attempt struct {
 
 func (x *Payment_Attempt) Reset() {
 	*x = Payment_Attempt{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1832,7 @@ func (x *Payment_Attempt) String() string {
 func (*Payment_Attempt) ProtoMessage() {}
 
 func (x *Payment_Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1679,7 +1888,7 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x05Payee\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1d\n" +
 	"\n" +
-	"amount_sat\x18\x02 \x01(\x03R\tamountSat\"\x92\a\n" +
+	"amount_sat\x18\x02 \x01(\x03R\tamountSat\"\xaa\b\n" +
 	"\x06Payout\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x05order\x18\x02 \x01(\v2\x18.frostfed.v1.PayoutOrderR\x05order\x12/\n" +
@@ -1696,7 +1905,8 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	" \x01(\v2\x16.frostfed.v1.MemberRefR\x06author\x12.\n" +
 	"\x05parts\x18\v \x03(\v2\x18.frostfed.v1.Payout.PartR\x05parts\x12'\n" +
 	"\x05waits\x18\f \x03(\v2\x11.frostfed.v1.WaitR\x05waits\x12\x14\n" +
-	"\x05ended\x18\r \x01(\bR\x05ended\x1a\x90\x02\n" +
+	"\x05ended\x18\r \x01(\bR\x05ended\x12J\n" +
+	"\x11node_confirmation\x18\x0e \x01(\v2\x1d.frostfed.v1.NodeConfirmationR\x10nodeConfirmation\x1a\xdc\x02\n" +
 	"\x04Part\x12\x1b\n" +
 	"\tfirst_row\x18\x01 \x01(\x05R\bfirstRow\x12\x1b\n" +
 	"\trow_count\x18\x02 \x01(\x05R\browCount\x12/\n" +
@@ -1707,7 +1917,8 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x04txid\x18\x06 \x01(\tR\x04txid\x12\x16\n" +
 	"\x06height\x18\a \x01(\x05R\x06height\x128\n" +
 	"\vnode_answer\x18\b \x01(\v2\x17.frostfed.v1.NodeAnswerR\n" +
-	"nodeAnswer\"\x92\x01\n" +
+	"nodeAnswer\x12J\n" +
+	"\x11node_confirmation\x18\t \x01(\v2\x1d.frostfed.v1.NodeConfirmationR\x10nodeConfirmation\"\x92\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTATE_QUEUED\x10\x01\x12\x10\n" +
@@ -1730,7 +1941,7 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x10other_amount_sat\x18\x03 \x01(\x03R\x0eotherAmountSat\x12\x12\n" +
 	"\x04rest\x18\x04 \x01(\bR\x04rest\x12\x1d\n" +
 	"\n" +
-	"other_rest\x18\x05 \x01(\bR\totherRest\"\xf8\x05\n" +
+	"other_rest\x18\x05 \x01(\bR\totherRest\"\xc4\x06\n" +
 	"\aPayment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x120\n" +
@@ -1746,7 +1957,8 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"nodeAnswer\x12%\n" +
 	"\x04wait\x18\v \x01(\v2\x11.frostfed.v1.WaitR\x04wait\x12\x18\n" +
 	"\apurpose\x18\f \x01(\tR\apurpose\x12=\n" +
-	"\fcancellation\x18\r \x01(\x0e2\x19.frostfed.v1.CancellationR\fcancellation\x1aq\n" +
+	"\fcancellation\x18\r \x01(\x0e2\x19.frostfed.v1.CancellationR\fcancellation\x12J\n" +
+	"\x11node_confirmation\x18\x0e \x01(\v2\x1d.frostfed.v1.NodeConfirmationR\x10nodeConfirmation\x1aq\n" +
 	"\aAttempt\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\tR\x04txid\x12\x17\n" +
 	"\afee_sat\x18\x02 \x01(\x03R\x06feeSat\x12\x16\n" +
@@ -1763,7 +1975,27 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"NodeAnswer\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\tR\x04txid\x12\x18\n" +
 	"\arefusal\x18\x02 \x01(\tR\arefusal\x12#\n" +
-	"\raccepted_txid\x18\x03 \x01(\tR\facceptedTxid\"{\n" +
+	"\raccepted_txid\x18\x03 \x01(\tR\facceptedTxid\"\xca\x03\n" +
+	"\x10NodeConfirmation\x129\n" +
+	"\x05state\x18\x01 \x01(\x0e2#.frostfed.v1.NodeConfirmation.StateR\x05state\x12\x12\n" +
+	"\x04txid\x18\x02 \x01(\tR\x04txid\x12\x16\n" +
+	"\x06height\x18\x03 \x01(\x05R\x06height\x12-\n" +
+	"\x12confirmation_count\x18\x04 \x01(\x05R\x11confirmationCount\x12\x1e\n" +
+	"\n" +
+	"conclusive\x18\x05 \x01(\bR\n" +
+	"conclusive\x12\x18\n" +
+	"\asummary\x18\x06 \x01(\tR\asummary\x12 \n" +
+	"\vdescription\x18\a \x01(\tR\vdescription\"\xc3\x01\n" +
+	"\x05State\x12\x15\n" +
+	"\x11STATE_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11STATE_UNCONFIRMED\x10\x01\x12\x13\n" +
+	"\x0fSTATE_CONFIRMED\x10\x02\x12\x12\n" +
+	"\x0eSTATE_REPLACED\x10\x03\x12\x14\n" +
+	"\x10STATE_CONFLICTED\x10\x04\x12\x12\n" +
+	"\x0eSTATE_CHECKING\x10\x05\x12\x11\n" +
+	"\rSTATE_UNKNOWN\x10\x06\x12\x15\n" +
+	"\x11STATE_REORGANIZED\x10\a\x12\x0f\n" +
+	"\vSTATE_MIXED\x10\b\"{\n" +
 	"\x12CheckPayoutRequest\x12\x1b\n" +
 	"\tpayout_id\x18\x01 \x01(\tR\bpayoutId\x12.\n" +
 	"\x05order\x18\x02 \x01(\v2\x18.frostfed.v1.PayoutOrderR\x05order\x12\x18\n" +
@@ -1826,67 +2058,73 @@ func file_frostfed_v1_payout_proto_rawDescGZIP() []byte {
 	return file_frostfed_v1_payout_proto_rawDescData
 }
 
-var file_frostfed_v1_payout_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_frostfed_v1_payout_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_frostfed_v1_payout_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_frostfed_v1_payout_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_frostfed_v1_payout_proto_goTypes = []any{
 	(Cancellation)(0),            // 0: frostfed.v1.Cancellation
 	(Payout_State)(0),            // 1: frostfed.v1.Payout.State
 	(Payment_State)(0),           // 2: frostfed.v1.Payment.State
-	(*PayoutOrder)(nil),          // 3: frostfed.v1.PayoutOrder
-	(*Payee)(nil),                // 4: frostfed.v1.Payee
-	(*Payout)(nil),               // 5: frostfed.v1.Payout
-	(*OrderConflict)(nil),        // 6: frostfed.v1.OrderConflict
-	(*Payment)(nil),              // 7: frostfed.v1.Payment
-	(*NodeAnswer)(nil),           // 8: frostfed.v1.NodeAnswer
-	(*CheckPayoutRequest)(nil),   // 9: frostfed.v1.CheckPayoutRequest
-	(*CheckPayoutResponse)(nil),  // 10: frostfed.v1.CheckPayoutResponse
-	(*GetPayoutRequest)(nil),     // 11: frostfed.v1.GetPayoutRequest
-	(*ListPayoutsRequest)(nil),   // 12: frostfed.v1.ListPayoutsRequest
-	(*ListPayoutsResponse)(nil),  // 13: frostfed.v1.ListPayoutsResponse
-	(*WaitPayoutRequest)(nil),    // 14: frostfed.v1.WaitPayoutRequest
-	(*GetPaymentRequest)(nil),    // 15: frostfed.v1.GetPaymentRequest
-	(*ListPaymentsRequest)(nil),  // 16: frostfed.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil), // 17: frostfed.v1.ListPaymentsResponse
-	(*Payout_Part)(nil),          // 18: frostfed.v1.Payout.Part
-	(*OrderConflict_Row)(nil),    // 19: frostfed.v1.OrderConflict.Row
-	(*Payment_Attempt)(nil),      // 20: frostfed.v1.Payment.Attempt
-	(*MemberRef)(nil),            // 21: frostfed.v1.MemberRef
-	(*Wait)(nil),                 // 22: frostfed.v1.Wait
-	(*ErrorInfo)(nil),            // 23: frostfed.v1.ErrorInfo
-	(*durationpb.Duration)(nil),  // 24: google.protobuf.Duration
+	(NodeConfirmation_State)(0),  // 3: frostfed.v1.NodeConfirmation.State
+	(*PayoutOrder)(nil),          // 4: frostfed.v1.PayoutOrder
+	(*Payee)(nil),                // 5: frostfed.v1.Payee
+	(*Payout)(nil),               // 6: frostfed.v1.Payout
+	(*OrderConflict)(nil),        // 7: frostfed.v1.OrderConflict
+	(*Payment)(nil),              // 8: frostfed.v1.Payment
+	(*NodeAnswer)(nil),           // 9: frostfed.v1.NodeAnswer
+	(*NodeConfirmation)(nil),     // 10: frostfed.v1.NodeConfirmation
+	(*CheckPayoutRequest)(nil),   // 11: frostfed.v1.CheckPayoutRequest
+	(*CheckPayoutResponse)(nil),  // 12: frostfed.v1.CheckPayoutResponse
+	(*GetPayoutRequest)(nil),     // 13: frostfed.v1.GetPayoutRequest
+	(*ListPayoutsRequest)(nil),   // 14: frostfed.v1.ListPayoutsRequest
+	(*ListPayoutsResponse)(nil),  // 15: frostfed.v1.ListPayoutsResponse
+	(*WaitPayoutRequest)(nil),    // 16: frostfed.v1.WaitPayoutRequest
+	(*GetPaymentRequest)(nil),    // 17: frostfed.v1.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),  // 18: frostfed.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil), // 19: frostfed.v1.ListPaymentsResponse
+	(*Payout_Part)(nil),          // 20: frostfed.v1.Payout.Part
+	(*OrderConflict_Row)(nil),    // 21: frostfed.v1.OrderConflict.Row
+	(*Payment_Attempt)(nil),      // 22: frostfed.v1.Payment.Attempt
+	(*MemberRef)(nil),            // 23: frostfed.v1.MemberRef
+	(*Wait)(nil),                 // 24: frostfed.v1.Wait
+	(*ErrorInfo)(nil),            // 25: frostfed.v1.ErrorInfo
+	(*durationpb.Duration)(nil),  // 26: google.protobuf.Duration
 }
 var file_frostfed_v1_payout_proto_depIdxs = []int32{
-	4,  // 0: frostfed.v1.PayoutOrder.payees:type_name -> frostfed.v1.Payee
-	3,  // 1: frostfed.v1.Payout.order:type_name -> frostfed.v1.PayoutOrder
+	5,  // 0: frostfed.v1.PayoutOrder.payees:type_name -> frostfed.v1.Payee
+	4,  // 1: frostfed.v1.Payout.order:type_name -> frostfed.v1.PayoutOrder
 	1,  // 2: frostfed.v1.Payout.state:type_name -> frostfed.v1.Payout.State
 	0,  // 3: frostfed.v1.Payout.cancellation:type_name -> frostfed.v1.Cancellation
-	21, // 4: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
-	18, // 5: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
-	22, // 6: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
-	21, // 7: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
-	19, // 8: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
-	2,  // 9: frostfed.v1.Payment.state:type_name -> frostfed.v1.Payment.State
-	20, // 10: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
-	8,  // 11: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
-	22, // 12: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
-	0,  // 13: frostfed.v1.Payment.cancellation:type_name -> frostfed.v1.Cancellation
-	3,  // 14: frostfed.v1.CheckPayoutRequest.order:type_name -> frostfed.v1.PayoutOrder
-	4,  // 15: frostfed.v1.CheckPayoutResponse.payees:type_name -> frostfed.v1.Payee
-	23, // 16: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
-	22, // 17: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
-	5,  // 18: frostfed.v1.CheckPayoutResponse.accepted:type_name -> frostfed.v1.Payout
-	6,  // 19: frostfed.v1.CheckPayoutResponse.conflicts:type_name -> frostfed.v1.OrderConflict
-	5,  // 20: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
-	24, // 21: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
-	1,  // 22: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
-	7,  // 23: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
-	1,  // 24: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
-	8,  // 25: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	23, // 4: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
+	20, // 5: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
+	24, // 6: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
+	10, // 7: frostfed.v1.Payout.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
+	23, // 8: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
+	21, // 9: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
+	2,  // 10: frostfed.v1.Payment.state:type_name -> frostfed.v1.Payment.State
+	22, // 11: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
+	9,  // 12: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
+	24, // 13: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
+	0,  // 14: frostfed.v1.Payment.cancellation:type_name -> frostfed.v1.Cancellation
+	10, // 15: frostfed.v1.Payment.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
+	3,  // 16: frostfed.v1.NodeConfirmation.state:type_name -> frostfed.v1.NodeConfirmation.State
+	4,  // 17: frostfed.v1.CheckPayoutRequest.order:type_name -> frostfed.v1.PayoutOrder
+	5,  // 18: frostfed.v1.CheckPayoutResponse.payees:type_name -> frostfed.v1.Payee
+	25, // 19: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
+	24, // 20: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
+	6,  // 21: frostfed.v1.CheckPayoutResponse.accepted:type_name -> frostfed.v1.Payout
+	7,  // 22: frostfed.v1.CheckPayoutResponse.conflicts:type_name -> frostfed.v1.OrderConflict
+	6,  // 23: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
+	26, // 24: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
+	1,  // 25: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
+	8,  // 26: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
+	1,  // 27: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
+	9,  // 28: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
+	10, // 29: frostfed.v1.Payout.Part.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_payout_proto_init() }
@@ -1902,8 +2140,8 @@ func file_frostfed_v1_payout_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_payout_proto_rawDesc), len(file_frostfed_v1_payout_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   18,
+			NumEnums:      4,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -25,6 +25,9 @@ var (
 
 var noSubject member.Subject
 
+// logOnly is the type of notices that aren't shown in the API.
+const logOnly = ""
+
 // paymentSubject returns the subject for a payment. Payments are numbered from 1, so 0 means no subject.
 func paymentSubject(id wallet.PaymentID) member.Subject {
 	if id == 0 {
@@ -71,6 +74,17 @@ func (h *hooks) Describe(event module.Event) member.Notice {
 	case wallet.StateChanged:
 		return info("payment_changed", paymentSubject(e.Payment.ID), "%s is %v",
 			h.paymentLabel(e.Payment), e.Payment.State)
+	case wallet.Accepted:
+		return info(logOnly, noSubject, "%s was broadcast: the Bitcoin node accepted transaction %v",
+			h.paymentLabel(e.Payment), e.TxID)
+	case wallet.Unrecorded:
+		return warning("payment_changed", paymentSubject(e.Payment.ID),
+			"the federation hasn't recorded the outcome of %s yet, but %s",
+			h.paymentLabel(e.Payment), e.Description)
+	case wallet.Reorged:
+		return warning("payment_changed", paymentSubject(e.Payment.ID),
+			"a reorg on this member's Bitcoin node removed transaction %v from block %d, which had decided %s",
+			e.TxID, e.Height, h.paymentLabel(e.Payment))
 	case wallet.Rejected:
 		return warning("payment_changed", paymentSubject(e.Payment),
 			"the Bitcoin node won't relay %v for payment %d: %v; check its relay policy (Knots needs corepolicy=1), "+
@@ -94,7 +108,10 @@ func (h *hooks) Describe(event module.Event) member.Notice {
 		return detail("address_reserved", subject, "reserved address %s", e.Address.Text)
 	case treasury.PayoutChanged:
 		subject := member.Subject{Kind: member.SubjectPayout, ID: e.Payout.ID}
-		return detail("payout_changed", subject, "payout %q is %v", e.Payout.ID, e.Payout.State)
+		if e.Payout.State == treasury.Paying { // The payment's own notices say more.
+			return detail("payout_changed", subject, "payout %q is %v", e.Payout.ID, e.Payout.State)
+		}
+		return info("payout_changed", subject, "payout %q is %v", e.Payout.ID, e.Payout.State)
 	case bonds.TransactionBuilt:
 		return detail("bonds_changed", paymentSubject(e.Payment), "built bond transaction %v", e.TxID)
 	case bonds.TransactionConfirmed:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
@@ -35,6 +36,34 @@ type Payout struct {
 
 	// Broadcasts holds the response from this member's Bitcoin node for each element of Parts.
 	Broadcasts []wallet.Broadcast
+
+	// Confirmations holds what that node knows about each element of Parts, beyond what the log has recorded.
+	Confirmations []wallet.Confirmation
+}
+
+// Confirmation returns the node's answer for the part with the fewest confirmations. It returns false if that one can't
+// speak for the whole payout: if the parts have different verdicts, if one of several was replaced or conflicted, or if
+// any rows are queued or canceled.
+func (p Payout) Confirmation() (wallet.Confirmation, bool) {
+	var least wallet.Confirmation
+	var rows int
+	for i, c := range p.Confirmations {
+		rows += p.Parts[i].To - p.Parts[i].From
+		switch {
+		case c.Verdict == "" && p.Parts[i].State == treasury.Paying:
+			return wallet.Confirmation{}, false // The log has recorded a transaction that doesn't pay these rows.
+		case c.Verdict == "":
+		case least.Verdict != "" && c.Verdict != least.Verdict:
+			return wallet.Confirmation{}, false
+		case c.Verdict != wallet.NodeConfirmed && c.Verdict.IsMined() && len(p.Parts) > 1:
+			return wallet.Confirmation{}, false // The other parts may have been paid.
+		case least.Verdict == "" || c.Confirmations < least.Confirmations:
+			least = c
+		}
+	}
+
+	isCanceled := func(part treasury.Part) bool { return part.State == treasury.Canceled }
+	return least, rows == p.Rows && !slices.ContainsFunc(p.Parts, isCanceled)
 }
 
 // Pay waits until this member is ready, votes for a payout list, and returns its status once the members have accepted
@@ -179,7 +208,11 @@ func (ps Payouts) Estimates(ctx context.Context, lists []bitcoin.PayoutList) ([]
 
 // payout annotates p with this member's local view.
 func (lc loopContext) payout(p treasury.Payout) Payout {
-	payout := Payout{Payout: p, Broadcasts: make([]wallet.Broadcast, len(p.Parts))}
+	payout := Payout{
+		Payout:        p,
+		Broadcasts:    make([]wallet.Broadcast, len(p.Parts)),
+		Confirmations: make([]wallet.Confirmation, len(p.Parts)),
+	}
 	if p.State.IsFinal() {
 		return payout
 	}
@@ -190,7 +223,9 @@ func (lc loopContext) payout(p treasury.Payout) Payout {
 		payout.List = &list
 	}
 
+	payout.Parts = slices.Clone(p.Parts)
 	for i, part := range p.Parts {
+		payout.Parts[i], payout.Confirmations[i] = b.TreasuryReactor.Confirmation(lc.Local(treasury.Name), p, part)
 		if part.State == treasury.Paying {
 			status, _ := b.WalletReactor.Status(lc.Local(wallet.Name), part.Payment)
 			payout.Broadcasts[i] = status.Broadcast

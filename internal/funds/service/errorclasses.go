@@ -31,7 +31,8 @@ func extendClasses(cs rpc.Classes) rpc.Classes {
 	)
 	cs = cs.Extend(rpc.ClassNotApproved, funds.ErrOtherBalanceTable)
 	cs = cs.Extend(rpc.ClassPaused, wallet.ErrPaused)
-	cs = cs.Extend(rpc.ClassNotReady, treasury.ErrNoKey, wallet.ErrNoFeeRate, chainstate.ErrNotReady)
+	cs = cs.Extend(rpc.ClassNotReady, treasury.ErrNoKey, wallet.ErrNoFeeRate, chainstate.ErrNotReady,
+		chainstate.ErrUnread)
 	cs = cs.Extend(rpc.ClassBusy, treasury.ErrQuota, wallet.ErrTooManyPayments)
 	cs = cs.Extend(rpc.ClassRejected,
 		funds.ErrNoDepositDue, bonds.ErrStale, chainstate.ErrStale, hub.ErrStale, hub.ErrNotDue, treasury.ErrSweep,

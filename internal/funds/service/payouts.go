@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -154,7 +155,56 @@ func (r roster) payout(p funds.Payout) *pb.Payout {
 			Txid:       stringOrEmpty(part.TxID),
 			Height:     int32(part.Height),
 			NodeAnswer: nodeAnswer(p.Broadcasts[i]),
+
+			NodeConfirmation: nodeConfirmation(p.Confirmations[i]),
 		})
+	}
+	out.NodeConfirmation = payoutConfirmation(p)
+	return out
+}
+
+// payoutConfirmation returns what the Bitcoin node knows about a payout as a whole.
+func payoutConfirmation(p funds.Payout) *pb.NodeConfirmation {
+	isReorganized := func(c wallet.Confirmation) bool { return c.Verdict == wallet.NodeReorganized }
+	confirmation, isUniform := p.Confirmation()
+	if isUniform && (len(p.Parts) == 1 || !isReorganized(confirmation)) {
+		return nodeConfirmation(confirmation)
+	}
+	if slices.ContainsFunc(p.Confirmations, func(c wallet.Confirmation) bool { return c.Verdict.IsMined() }) {
+		const text = "your Bitcoin node has confirmed a transaction that decides some of its rows"
+		return &pb.NodeConfirmation{State: pb.NodeConfirmation_STATE_MIXED, Summary: text, Description: text}
+	}
+	if slices.ContainsFunc(p.Confirmations, isReorganized) {
+		// Each part says what happened since.
+		return nodeConfirmation(wallet.Confirmation{Verdict: wallet.NodeReorganized})
+	}
+
+	// No part is decided, so any doubt about one of them applies to the payout.
+	var whole wallet.Confirmation
+	for _, c := range p.Confirmations {
+		if whole.Verdict == "" || (whole.Verdict == wallet.NodeUnconfirmed && c.Verdict != "") {
+			whole = c
+		}
+	}
+	return nodeConfirmation(whole)
+}
+
+// nodeConfirmation returns nil if the Bitcoin node has nothing to add to the log's record.
+func nodeConfirmation(c wallet.Confirmation) *pb.NodeConfirmation {
+	if c.Verdict == "" {
+		return nil
+	}
+
+	out := &pb.NodeConfirmation{
+		State:       rpc.EnumOf[pb.NodeConfirmation_State]("STATE_", string(c.Verdict)),
+		Conclusive:  c.IsConclusive(),
+		Summary:     c.Summary(),
+		Description: c.Description(),
+	}
+	if c.Verdict.IsMined() {
+		out.Txid = c.TxID.String()
+		out.Height = int32(c.Height)
+		out.ConfirmationCount = int32(c.Confirmations)
 	}
 	return out
 }
@@ -261,11 +311,13 @@ func (r roster) payment(p funds.Payment) *pb.Payment {
 		Wait:         r.Wait(p.Wait),
 		Purpose:      p.Purpose,
 		Cancellation: cancellation(p.Cancellation()),
+
+		NodeConfirmation: nodeConfirmation(p.Confirmation),
 	}
 	if p.State == wallet.Confirmed {
 		out.ConfirmedTxid = p.Mined().TxID.String()
 	}
-	if p.State == wallet.Pending {
+	if p.State == wallet.Pending && !p.Confirmation.Verdict.IsMined() {
 		out.NextBumpHeight = int32(p.NextBump)
 	}
 	return out

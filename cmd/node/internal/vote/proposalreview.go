@@ -68,10 +68,12 @@ func (r *Review) examine(ctx context.Context, c cli.MemberClient) error {
 		// The target is either a payment or a payout, so one of the two queries is expected to fail.
 		if payment, err := c.GetPayment(ctx, &pb.GetPaymentRequest{Name: change.Cancel.Target}); err == nil {
 			r.add("payment", payment.Purpose)
+			r.add("Bitcoin node", payment.NodeConfirmation.GetDescription())
 		}
 		payout, err := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: change.Cancel.Target})
 		if err == nil {
 			r.add("payout", cli.Amount(payout.AmountSat)+", "+cli.EnumText(payout.State, "STATE_"))
+			r.add("Bitcoin node", payout.NodeConfirmation.GetDescription())
 		}
 	case *pb.Proposal_BumpFee_:
 		return r.examineBump(ctx, c, change.BumpFee)
@@ -112,6 +114,7 @@ func (r *Review) examineBump(ctx context.Context, c cli.MemberClient, bump *pb.P
 
 	latest := payment.Attempts[len(payment.Attempts)-1]
 	r.add("transaction", latest.Txid+" in account "+payment.Account)
+	r.add("Bitcoin node", payment.NodeConfirmation.GetDescription())
 	r.add("current fee", cli.AttemptFee(latest))
 	r.add("new fee", "about "+cli.Amount(bumpedFee(latest, bump.FeeRateSatPerKvb))+", or more if fee rates have risen")
 

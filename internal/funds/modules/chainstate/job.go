@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
@@ -23,6 +24,9 @@ type nodeView struct {
 
 	// replaced is the lowest block in the state that differs from the node's block at the same height, or nil.
 	replaced *header
+
+	// lacksSurveyed is true if the survey's last block is no longer in the node's best chain.
+	lacksSurveyed bool
 }
 
 // poll fetches the node's status and compares its best chain with blocks, which must be consecutive.
@@ -54,6 +58,24 @@ func poll(node Node, blocks []header) nodeView {
 	return view
 }
 
+// pollSurveyed adds to a poll's result whether the node still has the survey's last block.
+func pollSurveyed(node Node, view nodeView, last header) nodeView {
+	if view.err != nil || !view.Synced {
+		return view
+	}
+	if last.height >= view.Height {
+		view.lacksSurveyed = last.hash != view.Hash
+		return view
+	}
+
+	hash, err := node.BlockHash(last.height)
+	if err != nil {
+		return nodeView{err: err}
+	}
+	view.lacksSurveyed = hash != last.hash
+	return view
+}
+
 // A scannedBlock is a block above the state's tip that this member has filtered.
 type scannedBlock struct {
 	header
@@ -72,30 +94,64 @@ func scan(node Node, f *filter, last header, until bitcoin.Height) ([]scannedBlo
 
 	var scanned []scannedBlock
 	for work := 0; last.height < until && work < maxScanWork; {
-		height := last.height + 1
-		hash, err := node.BlockHash(height)
+		next, block, err := nextBlock(node, last)
 		if err != nil {
-			return scanned, fmt.Errorf("block %d: %w", height, err)
-		}
-		block, err := node.Block(hash)
-		if err != nil {
-			return scanned, fmt.Errorf("block %d: %w", height, err)
-		}
-		if block.BlockHash() != hash {
-			return scanned, fmt.Errorf("block %d: the node returned a block other than %v", height, hash)
-		}
-		if block.Header.PrevBlock != last.hash {
-			return scanned, fmt.Errorf("block %d: %w", height, errTipMoved)
+			return scanned, err
 		}
 
-		last = header{height: height, hash: hash}
-		filtered := f.apply(hash, block)
+		last = next
+		filtered := f.apply(last.hash, block)
 		scanned = append(scanned, scannedBlock{header: last, encoded: codec.Write(filtered.layout)})
 		for _, tx := range block.Transactions {
 			work += len(tx.TxIn) + len(tx.TxOut)
 		}
 	}
 	return scanned, nil
+}
+
+// nextBlock fetches the block after last in the node's best chain.
+func nextBlock(node Node, last header) (header, *wire.MsgBlock, error) {
+	height := last.height + 1
+	hash, err := node.BlockHash(height)
+	if err != nil {
+		return header{}, nil, fmt.Errorf("block %d: %w", height, err)
+	}
+	block, err := node.Block(hash)
+	if err != nil {
+		return header{}, nil, fmt.Errorf("block %d: %w", height, err)
+	}
+	if block.BlockHash() != hash {
+		return header{}, nil, fmt.Errorf("block %d: the node returned a block other than %v", height, hash)
+	}
+	if block.Header.PrevBlock != last.hash {
+		return header{}, nil, fmt.Errorf("block %d: %w", height, errTipMoved)
+	}
+	return header{height: height, hash: hash}, block, nil
+}
+
+// findSpends searches the blocks after last, up to height until, for spends of the outputs. It also returns the last
+// block that it searched. Both results are valid even on error.
+func findSpends(
+	node Node, outputs map[wire.OutPoint]bool, last header, until bitcoin.Height,
+) (map[wire.OutPoint]NodeSpend, header, error) {
+	spends := make(map[wire.OutPoint]NodeSpend)
+	for work := 0; last.height < until && work < maxScanWork && len(spends) < len(outputs); {
+		next, block, err := nextBlock(node, last)
+		if err != nil {
+			return spends, last, err
+		}
+
+		last = next
+		for _, tx := range block.Transactions {
+			work += len(tx.TxIn) + len(tx.TxOut)
+			for _, in := range tx.TxIn {
+				if outputs[in.PreviousOutPoint] {
+					spends[in.PreviousOutPoint] = NodeSpend{TxID: tx.TxHash(), Height: last.height}
+				}
+			}
+		}
+	}
+	return spends, last, nil
 }
 
 // lookUp looks up the imported outputs in the node, whose best block must be tip. It returns one observation per

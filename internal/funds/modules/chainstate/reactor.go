@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/protocols"
@@ -59,6 +60,12 @@ type Reactor struct {
 
 	// ahead contains the blocks above the state's tip that this member has filtered, or is nil.
 	ahead *lookahead
+
+	// watched lists the outputs whose spends the survey looks for. It may be nil. survey is nil unless the state has
+	// lagged behind the node for SurveyDelay.
+	watched func() []wire.OutPoint
+	survey  *survey
+	lag     lag
 
 	// answers is the result of the last import lookup.
 	answers []observation
@@ -129,11 +136,12 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 	return module.Effects{}
 }
 
-// Advance starts the next job: polling the node, filtering blocks or looking up imports.
+// Advance starts the next job: polling the node, filtering blocks, looking up imports or surveying.
 func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool, deadline protocols.Time) {
 	r.trimLookahead()
 	changed = r.changed
 	r.changed = false
+	surveyAt := r.planSurvey(local.Now())
 
 	mayRetry := r.jobErr == nil || r.isRetryDue
 	mayRead := local.Committee().Has(local.Self()) && r.isNodeUsable() && mayRetry
@@ -145,8 +153,10 @@ func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool,
 		out = r.startScan()
 	case mayRead && r.AtTip() && len(r.state.imports) > 0 && len(r.currentAnswers()) == 0:
 		out = r.startLookup()
+	case r.needsSurvey():
+		out = r.startSurvey()
 	default:
-		return out, changed, r.nextPoll
+		return out, changed, min(r.nextPoll, surveyAt)
 	}
 	return out, changed, protocols.Never
 }
@@ -182,10 +192,18 @@ func (r *Reactor) startPoll() module.Effects {
 		}
 	}
 
+	var surveyed *header
+	if r.survey != nil {
+		surveyed = new(r.survey.last)
+	}
+
 	r.isWoken = false
 	r.comparedTip = r.state.tip().hash
 	return r.startJob("poll", func() jobResult {
 		view := poll(node, blocks)
+		if surveyed != nil {
+			view = pollSurveyed(node, view, *surveyed)
+		}
 		return func(now protocols.Time) { r.endPoll(now, view) }
 	})
 }
@@ -197,6 +215,7 @@ func (r *Reactor) endPoll(now protocols.Time, view nodeView) {
 	r.node = view
 	r.isRetryDue = true
 	r.nextPoll = now + min(r.cfg.Poll, protocols.Never-now) // Avoid overflow if Poll is Never.
+	r.updateSurvey(view)
 
 	// Blocks filtered in advance are useless once they drop out of the node's best chain.
 	if r.isNodeUsable() && r.ahead != nil && (view.replaced != nil || view.Height < r.ahead.last().height) {

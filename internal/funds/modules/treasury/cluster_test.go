@@ -33,6 +33,7 @@ type node struct {
 	wallet   *wallet.Module
 	treasury *treasury.Module
 
+	source        *market.Node
 	chainReactor  *chainstate.Reactor
 	walletReactor *wallet.Reactor
 	policy        *policy.Reactor
@@ -68,6 +69,7 @@ func newWorld(t testing.TB, o options) *world {
 	build := func(base *moduletest.Base) (*node, []module.Instance) {
 		n := new(node)
 		source := w.market.NewNode()
+		n.source = source
 		params := chainstate.Params{BirthdayHash: genesis, GapLimit: gapLimit}
 		n.chain = chainstate.New(base.Keys, bitcoin.Regtest, params)
 		n.wallet = wallet.New(n.chain)

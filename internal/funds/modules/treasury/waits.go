@@ -105,6 +105,10 @@ func (r *Reactor) partWait(local module.Local, p *payout, part Part) module.Wait
 			payment.Height+wallet.FinalDepth-1, payment.Mined().TxID)
 	}
 
+	if _, confirmation := partConfirmation(payment, p.number, part); confirmation.Verdict.IsMined() {
+		return confirmation.Wait()
+	}
+
 	wait := payment.Wait
 	if wait.Reason == wallet.WaitRefused || wait.Reason == wallet.WaitRejected {
 		return wait
@@ -122,6 +126,30 @@ func (r *Reactor) partWait(local module.Local, p *payout, part Part) module.Wait
 		}
 	}
 	return wait
+}
+
+// Confirmation returns what this member's Bitcoin node knows about a part of a payout. If the node has confirmed an
+// attempt that pays the part, the returned part has that attempt's txid and amount.
+func (r *Reactor) Confirmation(local module.Local, p Payout, part Part) (Part, wallet.Confirmation) {
+	payment, _ := r.cfg.Wallet.Status(local, part.Payment) // The node has nothing to add to an ended payment.
+	return partConfirmation(payment, p.Number, part)
+}
+
+func partConfirmation(payment wallet.Status, number uint64, part Part) (Part, wallet.Confirmation) {
+	confirmation := payment.Confirmation
+	if confirmation.Verdict != wallet.NodeConfirmed {
+		return part, confirmation
+	}
+
+	// An attempt can drop one payout and still pay the others.
+	portion, isPaid := findPortion(payment.Attempts[confirmation.Attempt], number, part)
+	if !isPaid {
+		confirmation.Verdict = wallet.NodeReplaced
+		return part, confirmation
+	}
+	part.TxID = confirmation.TxID
+	part.Amount = portion.amount
+	return part, confirmation
 }
 
 func waitUntil(reason, format string, args ...any) module.Wait {
@@ -220,6 +248,9 @@ func (r *Reactor) blockerWait(f *funds) module.Wait {
 
 // confirms describes the event that makes a pending payment's change available.
 func (r *Reactor) confirms(id wallet.PaymentID) string {
+	if r.cfg.Wallet.IsMined(id) {
+		return fmt.Sprintf("the log records the block that decides %s", r.cfg.Wallet.Label(id))
+	}
 	return fmt.Sprintf("the transaction for %s confirms", r.cfg.Wallet.Label(id))
 }
 

@@ -108,7 +108,7 @@ func (p Payment) isRevoked(i int) bool {
 func (p Payment) isOriginalRevoked() bool { return p.isRevoked(0) }
 
 // recordSubmissions stores the node's responses when the broadcast job finishes. It only returns events for newly
-// rejected transactions, so that retries don't repeat the warning.
+// accepted or rejected transactions, so that retries don't repeat them.
 func (r *Reactor) recordSubmissions(batch []submission) []module.Event {
 	r.isBroadcasting = false
 
@@ -127,6 +127,9 @@ func (r *Reactor) recordSubmissions(batch []submission) []module.Event {
 		wasReported := prog.Sent == s.txid && prog.isRejected()
 		prog.Sent = s.txid
 		prog.Refusal = s.refusal
+		if p, isOpen := r.module.Payment(s.payment); isOpen && s.refusal == nil && prog.Accepted != s.txid {
+			events = append(events, Accepted{Payment: p, TxID: s.txid})
+		}
 		if s.refusal == nil {
 			prog.Accepted = s.txid
 		}

@@ -1,6 +1,10 @@
 package wallet
 
-import "github.com/btcsuite/btcd/chainhash/v2"
+import (
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+)
 
 // AttemptAdded is emitted when a payment begins and for each later attempt. The new attempt is Payment.Newest().
 type AttemptAdded struct{ Payment Payment }
@@ -13,6 +17,26 @@ type Rejected struct {
 	Payment PaymentID
 	TxID    chainhash.Hash
 	Err     error // the node's response
+}
+
+// Accepted is emitted by the reactor when this member's Bitcoin node accepts an attempt, but not for rebroadcasts.
+type Accepted struct {
+	Payment Payment
+	TxID    chainhash.Hash
+}
+
+// Unrecorded is emitted by the reactor when this member's Bitcoin node has decided a payment, and the log has failed to
+// record that for ReportDelay. Description names the transaction and its block, and says which payouts it pays.
+type Unrecorded struct {
+	Payment     Payment
+	Description string
+}
+
+// Reorged is emitted by the reactor when a reorg on this member's Bitcoin node undoes what Unrecorded reported.
+type Reorged struct {
+	Payment Payment
+	TxID    chainhash.Hash
+	Height  bitcoin.Height
 }
 
 // LedgerPosted is emitted for each new ledger entry when the block containing its transaction is connected.

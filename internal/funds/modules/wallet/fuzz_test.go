@@ -91,7 +91,7 @@ func FuzzDecode(f *testing.F) {
 			same("an entry", entry.Encode())
 		}
 
-		reactor := wallet.NewReactor(w.wallet(), wallet.ReactorConfig{})
+		reactor := wallet.NewReactor(w.wallet(), wallet.ReactorConfig{Chain: w.app().chainReactor})
 		_, err := wallet.ParseProposal(data)
 		if (err != nil) != (reactor.Describe(data) == wallet.ErrMalformed.Error()) {
 			t.Errorf("ParseProposal returns %v for %x, but Describe returns %q", err, data, reactor.Describe(data))

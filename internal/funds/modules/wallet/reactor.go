@@ -7,7 +7,9 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/pause"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -26,6 +28,12 @@ type ChainReactor interface {
 
 	// AtTip reports whether the state and this member's Bitcoin node have the same tip.
 	AtTip() bool
+
+	// These report what the node knows beyond the state. They're only used to inform the operator.
+	WatchSpends(outputs func() []wire.OutPoint)
+	SpendOf(output wire.OutPoint) (chainstate.NodeSpend, bool)
+	CheckSpends(output wire.OutPoint) error
+	HasReplaced(height bitcoin.Height) bool
 }
 
 // A Node broadcasts transactions. Every chainstate.Node is a Node. It's only called from jobs.
@@ -106,19 +114,23 @@ type progress struct {
 
 	// label caches the result of Module.Label.
 	label string
+
+	report report
 }
 
 func (prog *progress) isSigned() bool { return prog.signed == prog.attempts-1 }
 
 // NewReactor returns a member's reactor. Call Start before any other method.
 func NewReactor(m *Module, cfg ReactorConfig) *Reactor {
-	return &Reactor{
+	r := &Reactor{
 		module:     m,
 		cfg:        cfg,
 		holds:      make(map[string]Hold),
 		progress:   make(map[PaymentID]*progress),
 		signatures: newSignatureStore(),
 	}
+	cfg.Chain.WatchSpends(r.conflictInputs)
+	return r
 }
 
 // Start loads the signatures stored by earlier runs.
@@ -211,7 +223,7 @@ func (r *Reactor) Handle(_ module.Local, input module.Input) module.Effects {
 }
 
 // Advance starts any jobs that are due and deletes the signatures of ended payments.
-func (r *Reactor) Advance(module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
+func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
 	if r.prunedRevision != r.module.revision {
 		r.prunedRevision = r.module.revision
 		maps.DeleteFunc(r.progress, func(id PaymentID, _ *progress) bool {
@@ -224,5 +236,6 @@ func (r *Reactor) Advance(module.Local) (fx module.Effects, changed bool, deadli
 	unconfirmed := r.module.AllUnconfirmed()
 	r.startHashing(&fx, unconfirmed)
 	r.startBroadcast(&fx, unconfirmed)
-	return fx, false, protocols.Never
+	deadline = r.reportConfirmations(local.Now(), &fx, unconfirmed)
+	return fx, false, deadline
 }

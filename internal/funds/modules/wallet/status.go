@@ -29,6 +29,13 @@ const WaitRefused = "cancellation_refused"
 // fee is likely to fix (spec wallet-20).
 const WaitRejected = "transaction_rejected"
 
+// Wait reasons for a payment that the state may be wrong to call unconfirmed (spec wallet-20).
+const (
+	WaitUnrecorded = "confirmation_unrecorded" // this member's Bitcoin node has a block that decides the payment
+	WaitConflict   = "conflict_unrecorded"     // that block has a conflicting transaction, which may be a theft
+	WaitUnknown    = "confirmation_unknown"    // this member can't tell whether it does
+)
+
 // A Status is one member's view of a payment.
 type Status struct {
 	Payment
@@ -36,8 +43,10 @@ type Status struct {
 	// Signed reports whether this member has the signatures for the newest attempt.
 	Signed bool
 
-	// Broadcast is zero unless the payment is unconfirmed.
+	// Broadcast is zero unless the payment is unconfirmed, both in the state and on this member's Bitcoin node.
 	Broadcast
+
+	Confirmation Confirmation
 
 	// Wait is zero while the payment is confirmed.
 	Wait module.Wait
@@ -50,7 +59,8 @@ func (r *Reactor) Status(local module.Local, id PaymentID) (Status, bool) {
 		return Status{}, false
 	}
 	status := Status{Payment: p, Signed: r.newestSigned(p) == len(p.Attempts)-1, Wait: r.waitsOf(local, p)[0]}
-	if p.State.IsUnconfirmed() {
+	status.Confirmation = r.confirmationOf(p)
+	if p.State.IsUnconfirmed() && !status.Confirmation.Verdict.IsMined() {
 		status.Broadcast = r.progressOf(p).Broadcast
 	}
 	return status, true
@@ -96,6 +106,18 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 // waitsOf returns one or two waits for a payment, the most relevant first. A permanent rejection must not hide other
 // obstacles, because the other members' nodes may accept the payment.
 func (r *Reactor) waitsOf(local module.Local, p Payment) []module.Wait {
+	confirmation := r.confirmationOf(p)
+	if confirmation.Verdict.IsMined() {
+		return []module.Wait{confirmation.Wait()}
+	}
+
+	waits := r.obstacles(local, p)
+	waits[0] = confirmation.qualify(waits[0])
+	return waits
+}
+
+// obstacles is like waitsOf, but assumes that the state is up to date.
+func (r *Reactor) obstacles(local module.Local, p Payment) []module.Wait {
 	wait := r.wait(local, p)
 	if err := r.module.cancellationError(p); err != nil {
 		wait.Until += "; the original may still confirm, because its cancellation can't be built: " + err.Error()

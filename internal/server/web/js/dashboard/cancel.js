@@ -12,17 +12,40 @@ const CANCELLATIONS = {
   CANCELLATION_PARTIAL: ['canceled in time for only some rows', 'warn'],
 };
 
+const NODE_BADGES = {
+  STATE_CONFIRMED: ['confirmed by your Bitcoin node', 'good'],
+  STATE_REPLACED: ['replaced, according to your Bitcoin node', 'warn'],
+  STATE_CONFLICTED: ['conflicted, according to your Bitcoin node', 'bad'],
+  STATE_UNKNOWN: ['can’t tell whether it has confirmed', 'warn'],
+  STATE_REORGANIZED: ['your Bitcoin node has replaced its block', 'warn'],
+};
+
+/** Whether our Bitcoin node has a block that decides a payout, part or payment, which the log hasn't recorded. */
+export const isMined = p => Boolean(p.nodeConfirmation?.txid);
+
+/** Returns a badge for what our Bitcoin node knows beyond the log, or ''. */
+export function nodeBadge(p) {
+  const found = NODE_BADGES[p.nodeConfirmation?.state];
+  return found ? badge(...found) : '';
+}
+
 /** Returns the cancellation badge for a payout or payment, or '' if there's no cancellation. */
-export const cancellation = p => (p.cancellation in CANCELLATIONS ? badge(...CANCELLATIONS[p.cancellation]) : '');
+export function cancellation(p) {
+  if (p.cancellation === 'CANCELLATION_PENDING' && isMined(p)) return badge('cancellation approved');
+  return p.cancellation in CANCELLATIONS ? badge(...CANCELLATIONS[p.cancellation]) : '';
+}
 
 export const isReplaced = p => p.cancellation === 'CANCELLATION_SUCCEEDED';
 
-export const paymentBadges = p =>
-  html`${isReplaced(p) ? badge('replaced') : badge(enumText(p.state), 'act')} ${cancellation(p)}`;
+export function paymentBadges(p) {
+  const recorded = isReplaced(p) ? badge('replaced') : badge(enumText(p.state), 'act');
+  return html`${isMined(p) ? '' : recorded} ${nodeBadge(p)} ${cancellation(p)}`;
+}
 
 export function mayCancel(p) {
   const isProposed = state.proposals.some(open => open.cancel?.target === p.name);
-  return may('ACCESS_LEVEL_APPROVE') && isMember() && !cancellation(p) && !isProposed;
+  const isPaid = p.nodeConfirmation?.state === 'STATE_CONFIRMED';
+  return may('ACCESS_LEVEL_APPROVE') && isMember() && !cancellation(p) && !isProposed && !isPaid;
 }
 
 export const proposeCancellation = (p, subject, warning) => confirm({

@@ -19,6 +19,12 @@ function member(name) {
   return foreign(known?.displayName ?? idOf(name));
 }
 
+/** Returns a fact about what our Bitcoin node knows about a payout or payment beyond the log, if anything. */
+function nodeFact(p) {
+  const description = p?.nodeConfirmation?.description;
+  return description && ['Bitcoin node', foreign(description)];
+}
+
 const hasEnded = proposal => proposal.state !== 'STATE_OPEN';
 
 const LOOKUP_INTERVAL_MS = 60000;
@@ -149,10 +155,11 @@ const CHANGES = {
   },
   cancel: c => {
     if (c.target.startsWith('payments/')) {
+      const payment = state.payments.find(p => p.name === c.target);
       return {
         title: `Cancel payment ${idOf(c.target)}`,
         effect: 'The original transaction may still confirm.',
-        body: facts(['Purpose', state.payments.find(p => p.name === c.target)?.purpose ?? 'no longer unconfirmed']),
+        body: facts(['Purpose', payment?.purpose ?? 'no longer unconfirmed'], nodeFact(payment)),
       };
     }
 
@@ -160,7 +167,8 @@ const CHANGES = {
     return {
       title: html`Cancel payout ${quoted(idOf(c.target))}`,
       effect: 'Payees that are already in a transaction may still be paid.',
-      body: target && facts(['Amount', btc(target.amountSat)], ['Not yet in a transaction', btc(target.queuedSat)]),
+      body: target && facts(['Amount', btc(target.amountSat)], ['Not yet in a transaction', btc(target.queuedSat)],
+        nodeFact(target)),
     };
   },
   resumeSpending: c => ({
@@ -178,7 +186,7 @@ const CHANGES = {
       const payment = await fundsService.call('GetPayment', { name: c.payment });
       const { feeSat, weight } = payment.attempts.at(-1);
       return html`${btc(feeSat)}, or ${(feeSat * 4 / weight).toFixed(1)} sat/vB`;
-    })]),
+    })], nodeFact(state.payments.find(payment => payment.name === c.payment))),
   }),
   importOutputs: c => ({
     title: `Import ${plural(c.outputs.length, 'output')}`,

@@ -2,7 +2,8 @@
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural, sentence } from '../format.js';
 import { call, fundsService } from '../api.js';
-import { badge, enumText, facts, idOf, mono, payeeTable, quoted, who } from './parts.js';
+import { badge, enumText, facts, foreign, idOf, mono, payeeTable, quoted, who } from './parts.js';
+import { isMined, nodeBadge } from './cancel.js';
 import { closeButton, show } from './dialog.js';
 
 const TONES = { STATE_QUEUED: 'act', STATE_PAYING: 'act', STATE_CONFIRMED: 'good', STATE_PAID: 'good' };
@@ -41,8 +42,11 @@ function partView(part, order) {
   const hasTransaction = part.txid && part.state !== 'STATE_CANCELED';
   const label = `Payees from row ${part.firstRow + 1}`;
   return html`<div class="part">
-    <p>${payoutBadge(part.state)} ${btc(part.amountSat)} to ${plural(part.rowCount, 'address', 'addresses')}</p>
+    <p>${isMined(part) ? '' : payoutBadge(part.state)} ${nodeBadge(part)}
+      ${btc(part.amountSat)} to ${plural(part.rowCount, 'address', 'addresses')}</p>
     ${hasTransaction ? facts(['Transaction', mono(part.txid)], part.height && ['Block', int(part.height)]) : ''}
+    ${part.nodeConfirmation?.description
+      ? html`<p>${foreign(sentence(part.nodeConfirmation.description))}</p>` : ''}
     ${order ? rowTable(label, order, row => contains(part, row)) : ''}</div>`;
 }
 

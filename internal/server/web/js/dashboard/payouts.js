@@ -4,7 +4,7 @@ import { btc, int, plural, short } from '../format.js';
 import { may } from '../api.js';
 import { isMember, refresh, state } from './state.js';
 import { badge, foreign, idOf, moreButton, quoted, sum, until } from './parts.js';
-import { cancellation, isReplaced, mayCancel, proposeCancellation } from './cancel.js';
+import { cancellation, isMined, isReplaced, mayCancel, nodeBadge, proposeCancellation } from './cancel.js';
 import { newPayout } from './newpayout.js';
 import { payoutBadge, showPayees } from './payees.js';
 
@@ -15,7 +15,7 @@ const isUnderWay = p => ['STATE_QUEUED', 'STATE_PAYING'].includes(p.state);
 function currentStep(p) {
   if (p.state === 'STATE_QUEUED' || Number(p.queuedSat)) return 'Transaction';
   const paying = p.parts.filter(part => part.state === 'STATE_PAYING');
-  return paying.every(part => part.nodeAnswer?.acceptedTxid) ? 'Confirmation' : 'Broadcast';
+  return paying.every(part => part.nodeAnswer?.acceptedTxid || isMined(part)) ? 'Confirmation' : 'Broadcast';
 }
 
 function steps(p) {
@@ -32,8 +32,10 @@ function steps(p) {
 function part(x) {
   if (!x.txid || x.state === 'STATE_CANCELED') return '';
   const depth = state.balance.height - x.height + 1;
-  const where = x.height ? `, block ${int(x.height)}, ${plural(Math.max(1, depth), 'confirmation')}` : ', unconfirmed';
-  return html`<p>${plural(x.rowCount, 'row')} in ${short(x.txid)}${where}
+  const recorded = x.height ? `block ${int(x.height)}, ${plural(Math.max(1, depth), 'confirmation')}` : 'unconfirmed';
+  const summary = x.nodeConfirmation?.summary;
+  const where = x.height && summary ? `block ${int(x.height)}, ${summary}` : summary || recorded;
+  return html`<p>${plural(x.rowCount, 'row')} in ${short(x.txid)}, ${where}
     ${x.nodeAnswer?.refusal
       ? html`<span class="warn">Your Bitcoin node rejected it: ${foreign(x.nodeAnswer.refusal)}</span>` : ''}</p>`;
 }
@@ -50,13 +52,14 @@ function payout(p) {
   const queued = p.ended ? 0 : Number(p.queuedSat);
   // A payout can include the rest of the treasury. Only its parts show how much that is, so add them up.
   const amount = unpaid ? p.amountSat : paid + queued;
+  const recorded = p.state === 'STATE_PAYING' && isReplaced(p) ? badge('replaced') : payoutBadge(p.state);
 
   return html`<li class="payout">
     <div class="title"><span class="grow"><b>${foreign(idOf(p.name))}</b>
-      ${p.state === 'STATE_PAYING' && isReplaced(p) ? badge('replaced') : payoutBadge(p.state)}
+      ${isMined(p) ? '' : recorded} ${nodeBadge(p)}
       ${unpaid ? '' : cancellation(p)}</span>
       ${unpaid ? html`<s class="soft">${btc(amount)}</s>` : btc(amount)}</div>
-    ${isUnderWay(p) && !cancellation(p) ? steps(p) : ''}${p.parts.map(part)}
+    ${isUnderWay(p) && !cancellation(p) && !isMined(p) ? steps(p) : ''}${p.parts.map(part)}
     ${p.waits.map(w => html`<p>${until(w)}</p>`)}
     <p class="links"><button class="link" @click=${() => showPayees(p.name)}>Payees…</button>
       ${isUnderWay(p) && mayCancel(p) ? cancelButton(p) : ''}</p></li>`;

@@ -3,7 +3,7 @@ import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural, sentence } from '../format.js';
 import { isPaused, state } from './state.js';
 import { badge, bar, copyButton, enumText, foreign, idOf, mono, scrolling, sum, until } from './parts.js';
-import { cancellation, mayCancel } from './cancel.js';
+import { cancellation, mayCancel, nodeBadge } from './cancel.js';
 import { cancelButton } from './payouts.js';
 
 const ROWS = 5; // in the lists of rewards and paydays
@@ -123,7 +123,7 @@ function payday(p) {
 
   return html`<li class="payout">
     <div class="title"><span class="grow"><b>${plural(p.payeeCount, 'miner')}</b> ${isCanceling ? '' : stateBadge(p)}
-      ${first ? cancellation(first) : ''}</span>
+      ${first ? html`${nodeBadge(first)} ${cancellation(first)}` : ''}</span>
       ${p.state === 'STATE_CANCELED' ? html`<s class="soft">${amount}</s>` : amount}</div>
     <p>Proposal ${idOf(p.proposal)}${p.height ? `, started in block ${int(p.height)}` : ''}.
       ${isPaying && p.height ? 'Its first transaction has confirmed, and the payments to miners come next.' : ''}

@@ -3,7 +3,7 @@ import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital, short } from '../format.js';
 import { state } from './state.js';
 import { until } from './parts.js';
-import { cancellation, mayCancel, paymentBadges, proposeCancellation } from './cancel.js';
+import { cancellation, isMined, mayCancel, paymentBadges, proposeCancellation } from './cancel.js';
 
 /** Sweeps are the treasury's only payments with a purpose. */
 const isSweep = p => p.account === 'treasury' && Boolean(p.purpose);
@@ -13,7 +13,8 @@ const cancel = p => proposeCancellation(p, `the ${p.purpose}`, `You rarely need 
   transaction may still confirm.`);
 
 function transaction(p) {
-  const { txid, feeSat } = p.attempts.find(a => a.txid === p.confirmedTxid) ?? p.attempts.at(-1);
+  const mined = p.confirmedTxid || p.nodeConfirmation?.txid;
+  const { txid, feeSat } = p.attempts.find(a => a.txid === mined) ?? p.attempts.at(-1);
   return html`<li class="payout">
     <div class="title"><span class="grow"><b>${capital(p.purpose)}</b> ${paymentBadges(p)}</span></div>
     <p>Transaction ${short(txid)}, fee ${btc(feeSat)}. ${p.wait?.endingEvent ? until(p.wait) : ''}</p>
@@ -25,7 +26,7 @@ export function sweeps() {
   const all = state.balance ? state.payments.filter(isSweep) : [];
   if (!all.length) return '';
 
-  const isMoving = all.some(p => p.state === 'STATE_PENDING' && !cancellation(p));
+  const isMoving = all.some(p => p.state === 'STATE_PENDING' && !cancellation(p) && !isMined(p));
   return html`<section id="sweeps" class="note info-box" aria-labelledby="sweeps-title">
     <h2 id="sweeps-title">${isMoving ? 'A sweep is moving funds to the federation’s own current key' : 'Sweep'}</h2>
     ${isMoving ? html`<p>This is routine after a membership change or key rotation, or to consolidate UTXOs. Only the
