@@ -5,6 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
+	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/member"
@@ -84,4 +85,19 @@ func (h *hooks) Usage(lc member.LoopContext) []member.Usage {
 		usage = append(usage, member.Usage{Bound: "daily_sat", Used: int64(b.Policy.Used()), Limit: int64(daily)})
 	}
 	return usage
+}
+
+func (*hooks) DescribeDirectOp(c member.Change) string {
+	if c.Module == treasury.Name {
+		return "reserve a deposit address"
+	}
+	return ""
+}
+
+func (*hooks) PayoutID(c member.Change) string {
+	if c.Module != treasury.Name {
+		return ""
+	}
+	proposal, _ := treasury.ParseProposal(c.Body) // A malformed proposal has no payout ID.
+	return proposal.PayoutID
 }

@@ -48,6 +48,9 @@ type Reporter interface {
 	Waits(LoopContext) []Wait                       // excluding its modules' waits, which the core reports
 	PendingSteps(LoopContext, []Wait) []PendingStep // takes all of the member's waits
 	Usage(LoopContext) []Usage
+
+	DescribeDirectOp(Change) string // for a direct operation that the operator submitted
+	PayoutID(Change) string         // the payout that a proposal creates or cancels
 }
 
 // A SpendReview explains why this member hasn't voted for a spend yet.
@@ -76,3 +79,5 @@ func (noExtension) Describe(module.Event) Notice                   { return Noti
 func (noExtension) Waits(LoopContext) []Wait                       { return nil }
 func (noExtension) PendingSteps(LoopContext, []Wait) []PendingStep { return nil }
 func (noExtension) Usage(LoopContext) []Usage                      { return nil }
+func (noExtension) DescribeDirectOp(Change) string                 { return "" }
+func (noExtension) PayoutID(Change) string                         { return "" }

@@ -60,6 +60,7 @@ type loop struct {
 	validations validations
 	prober      prober
 	steps       stepWatch
+	described   map[replica.Ticket]Submission // the submissions in the last report
 	metrics     signingRecorder
 
 	// isReplaying is true during the first batch, whose events come from entries applied by an earlier process.

@@ -81,7 +81,7 @@ func (o *opener) update(
 // queue adds a pending operation to the operator's queue. If the queue is full, the operation is dropped. That's fine,
 // because the queued operations will produce an entry, after which update runs again.
 func (o *opener) queue(pending *operator, ops ...Op) {
-	ticket, err := pending.add(ops)
+	ticket, err := pending.add(Call{}, ops)
 	if err == nil {
 		o.last = ticket
 	}

@@ -85,8 +85,8 @@ func TestAutomaticProposalsFollowTheReactors(t *testing.T) {
 		t.Errorf("the author's operator withdraws: %v, want %v", err, ErrNotOpen)
 	}
 
-	c.must(r.enqueue(c.Now, r.state.proposals.find(1).op(OpCosponsor)))
-	c.must(r.enqueue(c.Now, openOps(payoutName, rent.Body, OpenOptions{Support: Cosponsor})...))
+	c.must(r.enqueue(c.Now, Call{}, r.state.proposals.find(1).op(OpCosponsor)))
+	c.must(r.enqueue(c.Now, Call{}, openOps(payoutName, rent.Body, OpenOptions{Support: Cosponsor})...))
 	c.waitIdle()
 	set(module.ErrUndecided)
 	c.waitIdle()

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
@@ -22,6 +23,66 @@ const (
 // them (spec replica-6). If the process exits before the event, the result is unknown. All of these calls fail with
 // ErrBehind until the state is trusted (spec replica-11).
 type Ticket uint64
+
+// A Call describes a pending operation.
+type Call struct {
+	Ticket Ticket
+	Time   protocols.Time // when the operator made the call
+
+	// Kind is OpOpen, OpCosponsor, OpYes, OpNo, OpWithdraw or OpDirect. Support is only set for OpOpen.
+	Kind    OpKind
+	Support Support
+
+	// Proposal is the open proposal that the call refers to. It's 0 for OpOpen and OpDirect.
+	Proposal module.ProposalID
+
+	// Body is the content of the proposal or direct operation. The caller must not modify it.
+	Module string
+	Body   []byte
+
+	digest module.Hash // hash of Body, if Proposal is 0
+}
+
+func newCall(kind OpKind, name string, body []byte) Call {
+	return Call{Kind: kind, Module: name, Body: bytes.Clone(body), digest: hashBlob(body)}
+}
+
+func (p *proposal) call(kind OpKind) Call {
+	return Call{Kind: kind, Proposal: p.id, Module: p.module, Body: p.motion().Body}
+}
+
+// Pending returns the pending operations in call order. A repeated call is listed once, in its last position and with
+// its first time. Automatic proposals aren't listed: the operator didn't ask for them, and they can reveal what a
+// member is signing.
+func (r *Replica) Pending() []Call {
+	type identity struct {
+		kind     OpKind
+		support  Support
+		proposal module.ProposalID
+		module   string
+		digest   module.Hash
+	}
+
+	var calls []Call
+	positions := make(map[identity]int)
+	for _, s := range slices.Backward(r.operator.queue) {
+		if !s.isLast || s.call.Kind == 0 {
+			continue
+		}
+		c := s.call
+		id := identity{kind: c.Kind, support: c.Support, proposal: c.Proposal, module: c.Module, digest: c.digest}
+		if i, isRepeated := positions[id]; isRepeated {
+			calls[i].Time = c.Time
+			continue
+		}
+
+		c.Ticket = s.ticket
+		positions[id] = len(calls)
+		calls = append(calls, c)
+	}
+	slices.Reverse(calls)
+	return calls
+}
 
 // Support specifies how an operator approves a proposal. The values are part of the wire format.
 type Support uint8
@@ -73,7 +134,9 @@ func (r *Replica) Open(now protocols.Time, name string, proposal []byte, options
 		}
 	}
 
-	return r.enqueue(now, openOps(name, proposal, options)...)
+	call := newCall(OpOpen, name, proposal)
+	call.Support = options.Support
+	return r.enqueue(now, call, openOps(name, proposal, options)...)
 }
 
 // Check returns the error that the module would refuse a new proposal with, if this member's operator opened it. It can
@@ -145,7 +208,7 @@ func (r *Replica) answer(now protocols.Time, id module.ProposalID, kinds ...OpKi
 	}
 
 	ops := xslices.Map(kinds, p.op)
-	return r.enqueue(now, ops...)
+	return r.enqueue(now, p.call(kinds[0]), ops...)
 }
 
 // Withdraw ends a proposal that this member opened. The proposal can still be approved until the withdrawal is in the
@@ -164,7 +227,7 @@ func (r *Replica) Withdraw(now protocols.Time, id module.ProposalID) (Ticket, er
 		return 0, ErrNotAuthor
 	}
 
-	return r.enqueue(now, p.op(OpWithdraw))
+	return r.enqueue(now, p.call(OpWithdraw), p.op(OpWithdraw))
 }
 
 // Submit submits a direct operation on the operator's behalf, such as an announcement that the member is leaving.
@@ -186,7 +249,7 @@ func (r *Replica) Submit(now protocols.Time, name string, directOp []byte) (Tick
 		return 0, ErrTooLarge
 	}
 
-	return r.enqueue(now, op)
+	return r.enqueue(now, newCall(OpDirect, name, directOp), op)
 }
 
 func maxDirectOpSize(isMember bool) int {
@@ -216,12 +279,13 @@ func (r *Replica) maySend(op Op) bool {
 }
 
 // enqueue queues the operations of one operator call, to be sent on the next Tick.
-func (r *Replica) enqueue(now protocols.Time, ops ...Op) (Ticket, error) {
+func (r *Replica) enqueue(now protocols.Time, call Call, ops ...Op) (Ticket, error) {
 	if !r.isTrusted {
 		return 0, ErrBehind // The operator may have been shown a false proposal under a genuine ID.
 	}
 
-	ticket, err := r.operator.add(ops)
+	call.Time = now
+	ticket, err := r.operator.add(call, ops)
 	if err != nil {
 		// Don't schedule a Tick here, or a driver that retries after every Tick would never go idle.
 		return 0, err
@@ -244,17 +308,18 @@ type step struct {
 	op     Op
 	ticket Ticket
 	isLast bool
+	call   Call // without its ticket; zero for an automatic proposal
 }
 
 // add queues the operations of one call, or returns ErrBusy.
-func (o *operator) add(ops []Op) (Ticket, error) {
+func (o *operator) add(call Call, ops []Op) (Ticket, error) {
 	if len(o.queue)+len(ops) > maxQueuedOps || o.size+sizeOf(ops) > maxQueuedBytes {
 		return 0, ErrBusy
 	}
 
 	o.lastTicket++
 	for i, op := range ops {
-		o.queue = append(o.queue, step{op: op, ticket: o.lastTicket, isLast: i == len(ops)-1})
+		o.queue = append(o.queue, step{op: op, ticket: o.lastTicket, isLast: i == len(ops)-1, call: call})
 	}
 	o.size += sizeOf(ops)
 	return o.lastTicket, nil

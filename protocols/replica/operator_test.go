@@ -69,7 +69,7 @@ func TestOperatorCallsRefuseWhatCannotSucceed(t *testing.T) {
 		{"long name", errOf(r.Submit(c.Now, strings.Repeat("n", 300), nil)), ErrUnknownModule},
 		{"vote on an unknown proposal", errOf(r.Vote(c.Now, others+1, true)), ErrNotOpen},
 		{"withdrawal of an unknown proposal", errOf(r.Withdraw(c.Now, others+1)), ErrNotOpen},
-		{"too many bytes", errOf((&operator{size: maxQueuedBytes}).add([]Op{{Body: "x"}})), ErrBusy},
+		{"too many bytes", errOf((&operator{size: maxQueuedBytes}).add(Call{}, []Op{{Body: "x"}})), ErrBusy},
 		{"withdrawal of another's proposal", errOf(r.Withdraw(c.Now, others)), ErrNotAuthor},
 		{"outsider's proposal", errOf(outsider.Open(c.Now, vaultName, nil, OpenOptions{})), ErrNotMember},
 		{"outsider's vote", errOf(outsider.Vote(c.Now, others, true)), ErrNotMember},
@@ -455,5 +455,45 @@ func TestBadMessagesAreFaults(t *testing.T) {
 
 	if got := r.mempool.batch(c.Now); len(got) > 0 {
 		t.Errorf("commands in the mempool = %d, want 0", len(got))
+	}
+}
+
+// TestPendingListsEachCallOnce checks rule replica-6: every kind of call is listed until it's in the log.
+func TestPendingListsEachCallOnce(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	id := c.open(0, vaultName, []byte("open"))
+	r := c.Nodes[0].M
+	want := []Call{
+		{Kind: OpOpen, Body: []byte("first")},
+		{Kind: OpOpen, Body: []byte("second")},
+		{Kind: OpDirect, Body: []byte("?")},
+		{Kind: OpCosponsor, Proposal: id, Body: []byte("open")},
+		{Kind: OpYes, Proposal: id, Body: []byte("open")},
+		{Kind: OpNo, Proposal: id, Body: []byte("open")},
+		{Kind: OpWithdraw, Proposal: id, Body: []byte("open")},
+	}
+
+	new(opener).queue(&r.operator, openOp(vaultName, []byte("automatic")))
+	var last Ticket
+	for _, key := range []string{"call", "retry"} {
+		c.must(r.Open(c.Now, vaultName, []byte("first"), OpenOptions{Key: key}))
+		c.must(r.Open(c.Now, vaultName, []byte("second"), OpenOptions{}))
+		c.must(r.Submit(c.Now, vaultName, []byte("?")))
+		c.must(r.Cosponsor(c.Now, id, Cosponsor))
+		c.must(r.Cosponsor(c.Now, id, CosponsorAndVote))
+		c.must(r.Vote(c.Now, id, false))
+		last = c.must(r.Withdraw(c.Now, id))
+	}
+
+	isSame := func(a, b Call) bool {
+		return a.Kind == b.Kind && a.Proposal == b.Proposal && string(a.Body) == string(b.Body)
+	}
+	if got := r.Pending(); !slices.EqualFunc(got, want, isSame) {
+		t.Errorf("Pending() = %+v, want %+v", got, want)
+	}
+	c.confirmed(0, last)
+	if got := r.Pending(); len(got) > 0 {
+		t.Errorf("Pending() = %+v after the last call was confirmed, want none", got)
 	}
 }

@@ -63,8 +63,8 @@ func TestJSONContainsWhatTextShows(t *testing.T) {
 
 func TestEmptyListsAreFlatJSONArrays(t *testing.T) {
 	tests := map[string]string{
-		"payout list":     `{"payments":[],"payouts":[],"proposals":[],"truncated":false}`,
-		"proposal list":   `{"notices":[],"proposals":[],"signingRequests":[]}`,
+		"payout list":     `{"payments":[],"payouts":[],"proposals":[],"submissions":[],"truncated":false}`,
+		"proposal list":   `{"notices":[],"proposals":[],"signingRequests":[],"submissions":[]}`,
 		"key list":        `{"keys":[],"memberCount":0}`,
 		"member list":     `{"members":[]}`,
 		"member evidence": `{"evidence":[]}`,

@@ -106,6 +106,16 @@ func (dc *doctorContext) checkHealth(ctx context.Context) []Check {
 	return xslices.Map(diagnoses, rateDiagnosis)
 }
 
+// checkSubmissions warns about restarting, which many other checks recommend, while that could lose a submission.
+func (dc *doctorContext) checkSubmissions(context.Context) []Check {
+	waiting := len(dc.status.Submissions) + int(dc.status.OmittedSubmissionCount)
+	if waiting == 0 {
+		return nil
+	}
+	return []Check{warning("submissions", fmt.Sprintf("%d not in the log yet, and a restart may drop them", waiting),
+		"if you restart the daemon before the log resumes, repeat the ones that 'frostfed status' lists now")}
+}
+
 func rateDiagnosis(d *pb.Diagnosis) Check {
 	c := Check{
 		Name:    "health",

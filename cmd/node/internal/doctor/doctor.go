@@ -110,6 +110,7 @@ func Examine(ctx context.Context, o Options) Report {
 		probes = append(probes,
 			probe{"members", dc.askMembers},
 			probe{"health", dc.checkHealth},
+			probe{"submissions", dc.checkSubmissions},
 			probe{"evidence", dc.checkEvidence},
 			probe{"limits", dc.checkLimits},
 			probe{"spare", dc.checkSpare},

@@ -31,10 +31,11 @@ func proposalListCmd(a *cli.App) *cobra.Command {
 		Long: `List all open proposals, such as payouts, membership changes and key changes. The YOU column
 shows "to vote" if this node won't vote automatically and needs your decision. After the list
 come notices about members that should be replaced or removed, and any signing requests that
-are waiting for you because this node doesn't have a validator.
+are waiting for you because this node doesn't have a validator. It also lists anything you've
+submitted that hasn't reached the log.
 
-JSON: an object with proposals, signingRequests and notices (lists of the API's Proposal,
-SigningRequest and Notice).`,
+JSON: an object with proposals, signingRequests, submissions and notices (lists of the API's
+Proposal, SigningRequest, Submission and Notice).`,
 		Example: "  frostfed proposal list\n  frostfed proposal list --all",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
 			req := &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"}
@@ -55,12 +56,18 @@ SigningRequest and Notice).`,
 			}
 
 			notices := slices.DeleteFunc(status.Notices, func(n *pb.Notice) bool { return !n.Due })
-			result := cli.JSONParts{"proposals": res.Proposals, "signingRequests": requests, "notices": notices}
+			result := cli.JSONParts{
+				"proposals":       res.Proposals,
+				"signingRequests": requests,
+				"submissions":     status.Submissions,
+				"notices":         notices,
+			}
 			return a.Show(result, func(w io.Writer) {
 				if len(res.Proposals) > 0 || len(requests) == 0 {
 					printProposals(w, res.Proposals)
 				}
 				PrintWaitingRequests(w, requests)
+				cli.PrintSubmissions(w, status.Submissions, status.OmittedSubmissionCount)
 				cli.PrintNotices(w, notices)
 			})
 		}),

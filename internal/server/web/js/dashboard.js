@@ -14,6 +14,7 @@ import { newAddressesNote, receive } from './dashboard/receive.js';
 import { backup, keys, members } from './dashboard/federation.js';
 import { bonds } from './dashboard/bonds.js';
 import { activity } from './dashboard/activity.js';
+import { submissions } from './dashboard/submissions.js';
 import { sweeps } from './dashboard/sweep.js';
 
 const messagePage = (title, body) => html`<main class="alone"><h1>${title}</h1>${body}</main>`;
@@ -112,7 +113,7 @@ function overview() {
     </header>
     <main class="grid ${state.pool ? 'with-pool' : ''}">
       <div class="now">${headline()}${accessNote()}
-        <div ?inert=${stale}>${problems()}${sweeps()}${newAddressesNote()}${proposals()}
+        <div ?inert=${stale}>${problems()}${submissions()}${sweeps()}${newAddressesNote()}${proposals()}
           ${reminders(!inboxLeads())}${waits()}</div></div>
       <div class="books" ?inert=${stale}>${miningPool()}${payouts()}${activity()}${ledger()}</div>
       <div class="side" ?inert=${stale}>${sidebar()}</div>
