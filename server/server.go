@@ -17,6 +17,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -110,11 +111,16 @@ type Server struct {
 	api     *server.Server
 	access  *access.Server
 	metrics *metrics.Monitor // nil unless Config.Metrics is set
+
+	stopHealthLog context.CancelFunc
+	healthLog     sync.WaitGroup
 }
 
 // Start opens the configured listeners and serves them until [frostfed.Member.Close]. A member can have only one
 // server. If the member has funds and [Config.Funds] is nil, the error wraps [frostfed.ErrFundsConfig]. On error, the
 // member keeps running without a server.
+//
+// The server also writes lasting changes in the member's health to [frostfed.Config.Logger].
 func Start(m *frostfed.Member, cfg Config) (*Server, error) {
 	s := new(Server)
 	inner := opaque.Unwrap(m)
@@ -165,6 +171,10 @@ func (s *Server) start(m *member.Member, cfg Config) error {
 		handlers.Metrics = s.metrics.Handler()
 	}
 
+	var ctx context.Context
+	ctx, s.stopHealthLog = context.WithCancel(context.Background())
+	s.healthLog.Go(func() { server.LogHealth(ctx, m, m.Log) })
+
 	if err := s.access.Start(handlers); err != nil {
 		return errors.Join(err, s.stop())
 	}
@@ -172,6 +182,9 @@ func (s *Server) start(m *member.Member, cfg Config) error {
 }
 
 func (s *Server) stop() error {
+	s.stopHealthLog()
+	s.healthLog.Wait()
+
 	err := s.access.Close()
 	if s.metrics != nil {
 		s.metrics.Close()

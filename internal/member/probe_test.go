@@ -96,6 +96,28 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 	})
 }
 
+func TestReportWithoutProbeTellsAnIdleLogFromAStalledOne(t *testing.T) {
+	level.Need(t, level.CI)
+	inFederation(t, func(t *testing.T, f *federation) {
+		n := f.nodes[0]
+		f.pass()
+		idle := must.Get(n.ReportWithoutProbe(f.context()))
+		f.pass()
+		if r := must.Get(n.ReportWithoutProbe(f.context())); r.HealthWait.Reason != "" || r.Log.Slot != idle.Log.Slot {
+			t.Errorf("while idle: health wait = %+v at slot %d, want none at slot %d",
+				r.HealthWait, r.Log.Slot, idle.Log.Slot)
+		}
+
+		for _, peer := range f.nodes[2:4] {
+			peer.Set(func() { peer.IsMute = true })
+		}
+		must.Get(n.Report(f.context())) // leaves a command waiting
+		if r := must.Get(n.ReportWithoutProbe(f.context())); r.HealthWait.Reason == "" {
+			t.Error("while a command is stuck: the member is healthy, want a health wait")
+		}
+	})
+}
+
 // TestOldEntriesDoNotMakeAMemberHealthy checks rule replica-10 after each frame that a returning member receives.
 func TestOldEntriesDoNotMakeAMemberHealthy(t *testing.T) {
 	level.Need(t, level.CI)

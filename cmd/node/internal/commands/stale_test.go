@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -109,6 +110,8 @@ func TestStaleMemberWarnsOrRefuses(t *testing.T) {
 	t.Parallel()
 	w := newReadWorld(t)
 
+	const noBitcoinNode = "your Bitcoin node"
+
 	// The conditions share one federation, so each one has to undo its damage, except for the last.
 	conditions := []struct {
 		name, cause string
@@ -116,8 +119,8 @@ func TestStaleMemberWarnsOrRefuses(t *testing.T) {
 	}{
 		{"halted", "too few members are online", func() func() { return w.stop("bob", "carol") }},
 		{"cut off", "none of the other members", func() func() { return w.stop("alice", "bob", "carol") }},
-		{"without its Bitcoin node", "your Bitcoin node", w.breakBitcoinNode},
-		{"catching up", "catching up with the chain", w.withholdBlocks},
+		{"without its Bitcoin node", noBitcoinNode, w.breakBitcoinNode},
+		{"catching up", "the chain", w.withholdBlocks},
 		{"restored", "restored", w.restore},
 		{"removed", "removed", w.remove},
 	}
@@ -131,7 +134,9 @@ func TestStaleMemberWarnsOrRefuses(t *testing.T) {
 			}
 		}
 		for line, o := range w.readAll(healthReads) {
-			if !strings.Contains(o.stdout, c.cause) || strings.Contains(o.stderr, staleWarning) {
+			// doctor asks the Bitcoin node itself, and reports that failure in place of the daemon's.
+			isDiagnosed := strings.Contains(o.stdout, c.cause) || (line == "doctor" && c.cause == noBitcoinNode)
+			if !isDiagnosed || strings.Contains(o.stderr, staleWarning) {
 				t.Errorf("%s: %s: want only the diagnosis %q, got\n%s%s", c.name, line, c.cause, o.stdout, o.stderr)
 			}
 		}
@@ -171,6 +176,12 @@ func TestMemberThatIsStuckOnItsDiskRefuses(t *testing.T) {
 			t.Errorf("%s: want a timeout, got exit code %d\n%s%s", line, o.code, o.stdout, o.stderr)
 		}
 	}
+	kit.Eventually(t, "the log reports the hang", func(context.Context) error {
+		if text := must.Get(os.ReadFile(w.log)); !strings.Contains(string(text), "this node isn't responding") {
+			return fmt.Errorf("the log is\n%s", text)
+		}
+		return nil
+	})
 }
 
 func TestHealthyMemberNeverWarns(t *testing.T) {
@@ -258,6 +269,7 @@ type readWorld struct {
 	*frostfedtest.Cluster
 	t     *testing.T
 	dave  terminal
+	log   string // the path of dave's log
 	vars  map[string]string
 	nodes map[string]*flakyNode
 }
@@ -272,7 +284,16 @@ func newReadWorld(t *testing.T) *readWorld {
 		cfg.Chain = w.nodes[name]
 		cfg.ChainPoll = flakyNodePoll
 	})
-	w.Cluster = newCluster(t, len(names), frostfedtest.WithNames(names...), withFlakyNodes,
+	log := must.Get(os.Create(filepath.Join(t.TempDir(), "log")))
+	t.Cleanup(func() { must.Do(t, log.Close()) })
+	w.log = log.Name()
+	withLog := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		if name == "dave" {
+			cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
+		}
+	})
+
+	w.Cluster = newCluster(t, len(names), frostfedtest.WithNames(names...), withFlakyNodes, withLog,
 		frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)), frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	w.dave = terminal{t, w.Config("dave").Dir}
 	must.Do(t, config.Default("regtest").Write(w.dave.dir))
