@@ -35,6 +35,17 @@ tests:
             exp_annotations: {summary: 'c has been unreachable from a for an hour'}
   - interval: 1m
     input_series:
+      - {series: 'frostfed_member_bitcoin_node_outage{instance="a", member="b"}', values: '0x90'}
+      - {series: 'frostfed_member_bitcoin_node_outage{instance="a", member="c"}', values: '1x90'}
+      - {series: 'frostfed_member_bitcoin_node_outage{instance="a", member="d"}', values: '1x50 0x40'}
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: FrostfedMemberBitcoinNode
+        exp_alerts:
+          - exp_labels: {severity: warning, member: c, instance: a}
+            exp_annotations: {summary: "a reports that c's Bitcoin node has been down or out of sync for an hour"}
+  - interval: 1m
+    input_series:
       - {series: 'frostfed_diagnosis{instance="a", level="problem", text="earlier"}', values: '1x11 stale'}
       - {series: 'frostfed_diagnosis{instance="a", level="problem", text="cause: action"}', values: '_x12 1x8'}
       - {series: 'frostfed_diagnosis{instance="b", level="problem", text="brief"}', values: '_x12 1x8'}

@@ -82,6 +82,7 @@ func TestMetricsShowTheFederation(t *testing.T) {
 		`frostfed_treasury_sat{state="spendable"} 123456`,
 		"frostfed_chain_lag_blocks 0\n",
 		`frostfed_member_up{member="member2"} 1`,
+		`frostfed_member_bitcoin_node_outage{member="member2"} 0`,
 		`frostfed_unready{check="log"} 0`,
 		`frostfed_health{state="degraded"} 1`, // two members can't tolerate a failure
 		`frostfed_events_total{type="member_faulty"} 0`,

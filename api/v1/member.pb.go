@@ -226,6 +226,61 @@ func (Member_Cause) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{0, 1}
 }
 
+// A problem with a member's Bitcoin node.
+type Member_Outage int32
+
+const (
+	// No problem is being reported. That's also the case if the node is unreachable or isn't on the committee.
+	Member_OUTAGE_UNSPECIFIED Member_Outage = 0
+	// The Bitcoin node lacks blocks that the federation has processed, or can't return the next one. The member can't
+	// vote for new blocks, but may still sign payments.
+	Member_OUTAGE_BEHIND Member_Outage = 1
+	// The Bitcoin node isn't responding, is still syncing, or is on another branch. The member can't vote for new
+	// blocks or sign payments.
+	Member_OUTAGE_UNUSABLE Member_Outage = 2
+)
+
+// Enum value maps for Member_Outage.
+var (
+	Member_Outage_name = map[int32]string{
+		0: "OUTAGE_UNSPECIFIED",
+		1: "OUTAGE_BEHIND",
+		2: "OUTAGE_UNUSABLE",
+	}
+	Member_Outage_value = map[string]int32{
+		"OUTAGE_UNSPECIFIED": 0,
+		"OUTAGE_BEHIND":      1,
+		"OUTAGE_UNUSABLE":    2,
+	}
+)
+
+func (x Member_Outage) Enum() *Member_Outage {
+	p := new(Member_Outage)
+	*p = x
+	return p
+}
+
+func (x Member_Outage) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Member_Outage) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_member_proto_enumTypes[3].Descriptor()
+}
+
+func (Member_Outage) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_member_proto_enumTypes[3]
+}
+
+func (x Member_Outage) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Member_Outage.Descriptor instead.
+func (Member_Outage) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{0, 2}
+}
+
 // How a connection was established.
 type Connection_Path int32
 
@@ -267,11 +322,11 @@ func (x Connection_Path) String() string {
 }
 
 func (Connection_Path) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_member_proto_enumTypes[3].Descriptor()
+	return file_frostfed_v1_member_proto_enumTypes[4].Descriptor()
 }
 
 func (Connection_Path) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_member_proto_enumTypes[3]
+	return &file_frostfed_v1_member_proto_enumTypes[4]
 }
 
 func (x Connection_Path) Number() protoreflect.EnumNumber {
@@ -312,8 +367,10 @@ type Member struct {
 	// Experimental: whether the node is a spare that isn't ready and would be skipped for promotion. Only the members and
 	// the spare itself know all the reasons why it might not be ready.
 	SpareNotReady bool `protobuf:"varint,12,opt,name=spare_not_ready,json=spareNotReady,proto3" json:"spare_not_ready,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// What the member reports about its own Bitcoin node, once a problem has lasted 30 seconds. Reports aren't verified.
+	BitcoinNodeOutage Member_Outage `protobuf:"varint,13,opt,name=bitcoin_node_outage,json=bitcoinNodeOutage,proto3,enum=frostfed.v1.Member_Outage" json:"bitcoin_node_outage,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -428,6 +485,13 @@ func (x *Member) GetSpareNotReady() bool {
 		return x.SpareNotReady
 	}
 	return false
+}
+
+func (x *Member) GetBitcoinNodeOutage() Member_Outage {
+	if x != nil {
+		return x.BitcoinNodeOutage
+	}
+	return Member_OUTAGE_UNSPECIFIED
 }
 
 // A libp2p connection to another node.
@@ -1142,7 +1206,7 @@ var File_frostfed_v1_member_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_member_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/member.proto\x12\vfrostfed.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe8\x06\n" +
+	"\x18frostfed/v1/member.proto\x12\vfrostfed.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xfe\a\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12%\n" +
@@ -1161,7 +1225,8 @@ const file_frostfed_v1_member_proto_rawDesc = "" +
 	" \x01(\v2\x17.frostfed.v1.ConnectionR\n" +
 	"connection\x12\x14\n" +
 	"\x05spare\x18\v \x01(\bR\x05spare\x12&\n" +
-	"\x0fspare_not_ready\x18\f \x01(\bR\rspareNotReady\"\xaf\x01\n" +
+	"\x0fspare_not_ready\x18\f \x01(\bR\rspareNotReady\x12J\n" +
+	"\x13bitcoin_node_outage\x18\r \x01(\x0e2\x1a.frostfed.v1.Member.OutageR\x11bitcoinNodeOutage\"\xaf\x01\n" +
 	"\fReachability\x12\x1c\n" +
 	"\x18REACHABILITY_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11REACHABILITY_SELF\x10\x01\x12\x17\n" +
@@ -1178,7 +1243,11 @@ const file_frostfed_v1_member_proto_rawDesc = "" +
 	"\rCAUSE_STALLED\x10\x04\x12\x13\n" +
 	"\x0fCAUSE_VOTED_OUT\x10\x05\x12\x12\n" +
 	"\x0eCAUSE_REPLACED\x10\x06\x12\x12\n" +
-	"\x0eCAUSE_UNBONDED\x10\a\"\xca\x02\n" +
+	"\x0eCAUSE_UNBONDED\x10\a\"H\n" +
+	"\x06Outage\x12\x16\n" +
+	"\x12OUTAGE_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rOUTAGE_BEHIND\x10\x01\x12\x13\n" +
+	"\x0fOUTAGE_UNUSABLE\x10\x02\"\xca\x02\n" +
 	"\n" +
 	"Connection\x120\n" +
 	"\x04path\x18\x01 \x01(\x0e2\x1c.frostfed.v1.Connection.PathR\x04path\x12\x18\n" +
@@ -1247,48 +1316,50 @@ func file_frostfed_v1_member_proto_rawDescGZIP() []byte {
 	return file_frostfed_v1_member_proto_rawDescData
 }
 
-var file_frostfed_v1_member_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_frostfed_v1_member_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
 var file_frostfed_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_frostfed_v1_member_proto_goTypes = []any{
 	(Role)(0),                     // 0: frostfed.v1.Role
 	(Member_Reachability)(0),      // 1: frostfed.v1.Member.Reachability
 	(Member_Cause)(0),             // 2: frostfed.v1.Member.Cause
-	(Connection_Path)(0),          // 3: frostfed.v1.Connection.Path
-	(*Member)(nil),                // 4: frostfed.v1.Member
-	(*Connection)(nil),            // 5: frostfed.v1.Connection
-	(*MemberRef)(nil),             // 6: frostfed.v1.MemberRef
-	(*GetMemberRequest)(nil),      // 7: frostfed.v1.GetMemberRequest
-	(*ListMembersRequest)(nil),    // 8: frostfed.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),   // 9: frostfed.v1.ListMembersResponse
-	(*Invitation)(nil),            // 10: frostfed.v1.Invitation
-	(*GetInvitationRequest)(nil),  // 11: frostfed.v1.GetInvitationRequest
-	(*LeaveRequest)(nil),          // 12: frostfed.v1.LeaveRequest
-	(*LeaveResponse)(nil),         // 13: frostfed.v1.LeaveResponse
-	(*Preview)(nil),               // 14: frostfed.v1.Preview
-	(*ForceVotingRequest)(nil),    // 15: frostfed.v1.ForceVotingRequest
-	(*ForceVotingResponse)(nil),   // 16: frostfed.v1.ForceVotingResponse
-	(*Preview_Fact)(nil),          // 17: frostfed.v1.Preview.Fact
-	(*durationpb.Duration)(nil),   // 18: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
+	(Member_Outage)(0),            // 3: frostfed.v1.Member.Outage
+	(Connection_Path)(0),          // 4: frostfed.v1.Connection.Path
+	(*Member)(nil),                // 5: frostfed.v1.Member
+	(*Connection)(nil),            // 6: frostfed.v1.Connection
+	(*MemberRef)(nil),             // 7: frostfed.v1.MemberRef
+	(*GetMemberRequest)(nil),      // 8: frostfed.v1.GetMemberRequest
+	(*ListMembersRequest)(nil),    // 9: frostfed.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),   // 10: frostfed.v1.ListMembersResponse
+	(*Invitation)(nil),            // 11: frostfed.v1.Invitation
+	(*GetInvitationRequest)(nil),  // 12: frostfed.v1.GetInvitationRequest
+	(*LeaveRequest)(nil),          // 13: frostfed.v1.LeaveRequest
+	(*LeaveResponse)(nil),         // 14: frostfed.v1.LeaveResponse
+	(*Preview)(nil),               // 15: frostfed.v1.Preview
+	(*ForceVotingRequest)(nil),    // 16: frostfed.v1.ForceVotingRequest
+	(*ForceVotingResponse)(nil),   // 17: frostfed.v1.ForceVotingResponse
+	(*Preview_Fact)(nil),          // 18: frostfed.v1.Preview.Fact
+	(*durationpb.Duration)(nil),   // 19: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
 }
 var file_frostfed_v1_member_proto_depIdxs = []int32{
 	0,  // 0: frostfed.v1.Member.role:type_name -> frostfed.v1.Role
-	6,  // 1: frostfed.v1.Member.replaces:type_name -> frostfed.v1.MemberRef
+	7,  // 1: frostfed.v1.Member.replaces:type_name -> frostfed.v1.MemberRef
 	2,  // 2: frostfed.v1.Member.causes:type_name -> frostfed.v1.Member.Cause
 	1,  // 3: frostfed.v1.Member.reachability:type_name -> frostfed.v1.Member.Reachability
-	6,  // 4: frostfed.v1.Member.forwarders:type_name -> frostfed.v1.MemberRef
-	18, // 5: frostfed.v1.Member.round_trip:type_name -> google.protobuf.Duration
-	5,  // 6: frostfed.v1.Member.connection:type_name -> frostfed.v1.Connection
-	3,  // 7: frostfed.v1.Connection.path:type_name -> frostfed.v1.Connection.Path
-	19, // 8: frostfed.v1.Connection.last_seen_time:type_name -> google.protobuf.Timestamp
-	4,  // 9: frostfed.v1.ListMembersResponse.members:type_name -> frostfed.v1.Member
-	14, // 10: frostfed.v1.LeaveResponse.preview:type_name -> frostfed.v1.Preview
-	17, // 11: frostfed.v1.Preview.facts:type_name -> frostfed.v1.Preview.Fact
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	7,  // 4: frostfed.v1.Member.forwarders:type_name -> frostfed.v1.MemberRef
+	19, // 5: frostfed.v1.Member.round_trip:type_name -> google.protobuf.Duration
+	6,  // 6: frostfed.v1.Member.connection:type_name -> frostfed.v1.Connection
+	3,  // 7: frostfed.v1.Member.bitcoin_node_outage:type_name -> frostfed.v1.Member.Outage
+	4,  // 8: frostfed.v1.Connection.path:type_name -> frostfed.v1.Connection.Path
+	20, // 9: frostfed.v1.Connection.last_seen_time:type_name -> google.protobuf.Timestamp
+	5,  // 10: frostfed.v1.ListMembersResponse.members:type_name -> frostfed.v1.Member
+	15, // 11: frostfed.v1.LeaveResponse.preview:type_name -> frostfed.v1.Preview
+	18, // 12: frostfed.v1.Preview.facts:type_name -> frostfed.v1.Preview.Fact
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_member_proto_init() }
@@ -1301,7 +1372,7 @@ func file_frostfed_v1_member_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_member_proto_rawDesc), len(file_frostfed_v1_member_proto_rawDesc)),
-			NumEnums:      4,
+			NumEnums:      5,
 			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,

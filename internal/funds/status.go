@@ -60,6 +60,16 @@ func (h *hooks) pendingPaymentSteps(lc member.LoopContext) []member.PendingStep 
 	})
 }
 
+var outages = map[chainstate.Outage]member.Outage{
+	chainstate.NoOutage:     member.NoOutage,
+	chainstate.NodeBehind:   member.NodeBehind,
+	chainstate.NodeUnusable: member.NodeUnusable,
+}
+
+func (h *hooks) Outage(lc member.LoopContext, id module.MemberID) member.Outage {
+	return outages[h.b.Outages.Of(lc.Local(chainstate.Name), id)]
+}
+
 func (h *hooks) Usage(lc member.LoopContext) []member.Usage {
 	if !lc.IsTrusted() {
 		return nil

@@ -175,23 +175,81 @@ func (n failingNode) Status() (chainstate.NodeStatus, error) {
 	return n.bank.Status()
 }
 
-// TestLaggingChainNamesTheMembersWithoutANode checks rule replica-10.
+// A frozenNode is a Bitcoin node that can stop getting new blocks without noticing.
+type frozenNode struct {
+	*bank
+	frozen *atomic.Pointer[chainstate.NodeStatus]
+}
+
+func (n frozenNode) Status() (chainstate.NodeStatus, error) {
+	if status := n.frozen.Load(); status != nil {
+		return *status, nil
+	}
+	return n.bank.Status()
+}
+
+// TestLaggingChainNamesTheMembersWithoutANode checks rule replica-10 for members that have no outage to report, because
+// their nodes froze at the state's tip.
 func TestLaggingChainNamesTheMembersWithoutANode(t *testing.T) {
 	level.Need(t, level.CI)
-	var isDown atomic.Bool
+	var frozen atomic.Pointer[chainstate.NodeStatus]
 	inBank(t, nil, func(cfg *nodeConfig) {
 		if b, ok := cfg.wiring.Node.(*bank); ok && cfg.Name >= "node2" {
-			cfg.wiring.Node = failingNode{b, &isDown}
+			cfg.wiring.Node = frozenNode{b, &frozen}
 		}
 	}, func(t *testing.T, b *bank) {
-		isDown.Store(true)
+		frozen.Store(new(must.Get(b.Status())))
 		b.mine(1)
 		b.wantDiagnoses(t, 0, "OK all.*\nOK .*catching up with the chain: no action")
 		b.mine(1) // which doesn't count as progress
 		b.pass()
 		b.wantDiagnoses(t, 0, "PROBLEM .*Bitcoin nodes of node2 and node3: the operators of node2 and node3 must")
-		b.wantDiagnoses(t, 2, "PROBLEM your Bitcoin node")
-		isDown.Store(false)
+		frozen.Store(nil)
+		b.mine(1)
+		b.wantDiagnoses(t, 0, "OK all")
+	})
+}
+
+// TestOutageIsKnownForAsLongAsItLasts checks rule chain-13, with restarts of the receiver and the sender.
+func TestOutageIsKnownForAsLongAsItLasts(t *testing.T) {
+	level.Need(t, level.CI)
+	isDown := map[string]*atomic.Bool{"node2": new(atomic.Bool), "node3": new(atomic.Bool)}
+	inBank(t, nil, func(cfg *nodeConfig) {
+		if b, ok := cfg.wiring.Node.(*bank); ok && isDown[cfg.Name] != nil {
+			cfg.wiring.Node = failingNode{b, isDown[cfg.Name]}
+		}
+	}, func(t *testing.T, b *bank) {
+		const onlyNode2 = "WARNING node2's Bitcoin node .*one more failure will halt payouts"
+		restartNode3 := func() {
+			b.nodes[3].stopLoop()
+			b.start(3)
+			b.settle()
+		}
+
+		isDown["node2"].Store(true)
+		b.mine(1)
+		b.wantDiagnoses(t, 0, "OK all")
+		b.pass()
+		b.pass()
+		b.wantDiagnoses(t, 0, onlyNode2)
+		restartNode3()
+		b.wantDiagnoses(t, 3, onlyNode2)
+
+		isDown["node3"].Store(true)
+		b.mine(1)
+		b.pass()
+		b.pass()
+		b.wantDiagnoses(t, 0, "PROBLEM the Bitcoin nodes of node2 and node3 .*too few members can pay")
+		b.wantDiagnoses(t, 2, "PROBLEM your Bitcoin node.*\nPROBLEM node3's Bitcoin node .*too few members can pay")
+		report := must.Get(b.nodes[0].Report(b.context()))
+		if report.HealthWait.Reason != "" || len(report.Notices) > 0 {
+			t.Errorf("health wait = %+v and notices = %+v, want neither", report.HealthWait, report.Notices)
+		}
+
+		isDown["node3"].Store(false)
+		restartNode3()
+		b.wantDiagnoses(t, 0, onlyNode2)
+		isDown["node2"].Store(false)
 		b.mine(1)
 		b.wantDiagnoses(t, 0, "OK all")
 	})

@@ -48,6 +48,7 @@ type Reporter interface {
 	Waits(LoopContext) []Wait                       // excluding its modules' waits, which the core reports
 	PendingSteps(LoopContext, []Wait) []PendingStep // takes all of the member's waits
 	Usage(LoopContext) []Usage
+	Outage(LoopContext, module.MemberID) Outage
 
 	DescribeDirectOp(Change) string // for a direct operation that the operator submitted
 	PayoutID(Change) string         // the payout that a proposal creates or cancels
@@ -81,3 +82,4 @@ func (noExtension) PendingSteps(LoopContext, []Wait) []PendingStep { return nil 
 func (noExtension) Usage(LoopContext) []Usage                      { return nil }
 func (noExtension) DescribeDirectOp(Change) string                 { return "" }
 func (noExtension) PayoutID(Change) string                         { return "" }
+func (noExtension) Outage(LoopContext, module.MemberID) Outage     { return NoOutage }

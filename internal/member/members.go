@@ -81,11 +81,16 @@ type Nodes struct {
 	Members, PendingMembers, Former []membership.Node
 	Links                           []channels.Status
 	UnreadySpares                   []module.MemberID // spares that aren't ready (spec membership-11)
+	Outages                         map[module.MemberID]Outage
 }
 
 // Nodes returns the members, the pending members and the nodes that left recently.
 func (ms Members) Nodes(ctx context.Context) (Nodes, error) {
 	return query(ctx, ms.m, func(lc LoopContext) (Nodes, error) {
+		outages := make(map[module.MemberID]Outage)
+		for _, id := range lc.Replica.Committee().Members {
+			outages[id] = lc.ext.Outage(lc, id)
+		}
 		return Nodes{
 			Directory:      lc.directory(),
 			Members:        lc.Membership.Members(),
@@ -93,6 +98,7 @@ func (ms Members) Nodes(ctx context.Context) (Nodes, error) {
 			Former:         lc.Membership.Former(),
 			Links:          lc.Peers.Status(),
 			UnreadySpares:  lc.unreadySpares(),
+			Outages:        outages,
 		}, nil
 	})
 }

@@ -60,6 +60,7 @@ func (s *service) members(ctx context.Context) ([]*pb.Member, error) {
 			m := s.memberMessage(s.newConverter(all.Directory), all.Links, role, n)
 			m.Connection = connections[n.ID]
 			m.SpareNotReady = slices.Contains(all.UnreadySpares, n.ID)
+			m.BitcoinNodeOutage = rpc.EnumOf[pb.Member_Outage]("OUTAGE_", string(all.Outages[n.ID]))
 			members = append(members, m)
 		}
 	}

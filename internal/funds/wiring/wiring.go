@@ -72,6 +72,7 @@ type Bitcoin struct {
 
 	Chain        *chainstate.Module
 	ChainReactor *chainstate.Reactor
+	Outages      *chainstate.OutageService
 
 	Wallet        *wallet.Module
 	WalletReactor *wallet.Reactor
@@ -138,6 +139,7 @@ func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
 		FeeMax: cfg.FeeMax,
 		Poll:   cfg.Poll,
 	})
+	b.Outages = chainstate.NewOutageService(b.ChainReactor)
 
 	b.Wallet = wallet.New(b.Chain)
 	b.Wallet.SetNames(c.Name)
@@ -235,10 +237,11 @@ func ParamsOf[P any](specs []membership.ModuleSpec, name string, decode func([]b
 
 // Services implements [core.Extension].
 func (b *Bitcoin) Services() []core.Service {
-	if b.cfg.Ledger == nil {
-		return nil
+	services := []core.Service{{Module: chainstate.Name, Name: "outages", Service: b.Outages}}
+	if b.cfg.Ledger != nil {
+		services = append(services, core.Service{Module: wallet.Name, Name: "ledger", Service: b.cfg.Ledger})
 	}
-	return []core.Service{{Module: wallet.Name, Name: "ledger", Service: b.cfg.Ledger}}
+	return services
 }
 
 // IsSynced implements [core.Extension].

@@ -14,8 +14,8 @@ var chainReasons = []pb.Wait_Reason{
 }
 
 // StaleWarning returns the reason that the member's state may be out of date, or "" if it's following both the log and
-// the Bitcoin chain (spec replica-10). The reason is the cause of one of the diagnoses from [Of], so the warning can't
-// contradict the status.
+// the Bitcoin chain (spec replica-10). It uses the same diagnoses as [Of], so it can't contradict the status. However,
+// it ignores reported outages (spec chain-13), so it may name a delay where [Of] names the outage behind it.
 func StaleWarning(facts member.Report) string {
 	r := report{facts}
 	if fork := r.diagnoseFork(); len(fork) > 0 {

@@ -43,6 +43,9 @@ var (
 	threshold = gauge("committee_threshold", "Number of members needed to decide and sign (t).")
 	reachable = gauge("committee_reachable", "Number of reachable members, including this one.")
 	memberUp  = gauge("member_up", "1 if the member is reachable, directly or through other members.", "member")
+	outage    = gauge("member_bitcoin_node_outage",
+		"1 if the member reports that its Bitcoin node is down or out of sync. Omitted for unreachable members.",
+		"member")
 
 	spares     = gauge("spares", "Number of spares on standby. Experimental.")
 	spareReady = gauge("spare_ready", "1 if the spare is ready, as far as this node knows. Experimental.", "member")
@@ -177,6 +180,9 @@ func (s *sample) collectMembers(ch chan<- prometheus.Metric) {
 			isUp := m.Reachability != pb.Member_REACHABILITY_SILENT &&
 				m.Reachability != pb.Member_REACHABILITY_UNREACHABLE
 			setFlag(ch, memberUp, isUp, m.DisplayName)
+			if isUp && s.wallet != nil {
+				setFlag(ch, outage, m.BitcoinNodeOutage != pb.Member_OUTAGE_UNSPECIFIED, m.DisplayName)
+			}
 		}
 	}
 }

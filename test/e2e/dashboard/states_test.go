@@ -77,6 +77,7 @@ func TestDashboardIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 		node("dave", pb.Member_REACHABILITY_DIRECT),
 	}
 	nodes[2].Forwarders = ref("bob")
+	nodes[2].BitcoinNodeOutage = pb.Member_OUTAGE_BEHIND
 	nodes[3].Connection = &pb.Connection{Path: pb.Connection_PATH_RELAYED}
 	p.overlay("ListMembers", &pb.ListMembersResponse{Members: nodes})
 	p.overlay("GetStatus", &pb.Status{Self: ref("alice")[0], Diagnoses: []*pb.Diagnosis{{
@@ -86,7 +87,7 @@ func TestDashboardIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 		Cause:   "the log is stalled",
 		Action:  "the operator of bob must run 'frostfed status'",
 	}}})
-	p.AwaitText("online, not voting", "2 of 4 voting", "forwarded by bob", "relayed")
+	p.AwaitText("online, not voting", "2 of 4 voting", "forwarded by bob", "relayed", "carol Bitcoin node behind")
 	p.await(`['direct', 'relayed', 'forwarded', 'idle'].every(c => document.querySelector('.routes > svg .' + c))`)
 	p.CheckLayout("stalled")
 }

@@ -11,6 +11,8 @@
 //
 // As a result, all members have the same UTXO set. New members receive it in a snapshot, and nobody ever rescans.
 //
+// If a member's node fails or falls behind, its [OutageService] tells the others, so that their status can say so.
+//
 // In this package, "node" always means a Bitcoin node, and "the state" is what the members have agreed on. An
 // observation is a fact that members vote for automatically. It takes effect with a quorum of t votes, or two-thirds of
 // the members. Up to f members, fewer than a third, may be faulty.

@@ -5,7 +5,7 @@ import { MAX_PAGE_SIZE, call } from '../api.js';
 import { isPaused, state } from './state.js';
 import { badge, copyButton, enumText, facts, foreign, hex, idOf, mono, quoted, who } from './parts.js';
 import { closeButton, show } from './dialog.js';
-import { drawing, isNotVoting, isReachable, isSelf, mark, pathOf } from './routes.js';
+import { drawing, hasOutage, isNotVoting, isReachable, isSelf, mark, pathOf } from './routes.js';
 
 const causeText = cause => cause === 'CAUSE_LEFT' ? 'asked to leave' : enumText(cause);
 
@@ -35,6 +35,7 @@ const memberRow = m => html`<li>
   <span class="grow"><b title=${idOf(m.name)}>${foreign(m.displayName)}</b>
     ${m.role === 'ROLE_MEMBER' ? '' : badge(m.spare ? 'spare' : enumText(m.role))}
     ${m.spareNotReady ? html`<small class="warn">not ready</small>` : ''}
+    ${hasOutage(m) ? html`<small class="warn">Bitcoin node ${enumText(m.bitcoinNodeOutage)}</small>` : ''}
     ${m.causes.length ? html`<small>${m.causes.map(causeText).join(', ')}</small>` : ''}</span>
   <span class="soft">${route(m)}</span></li>`;
 

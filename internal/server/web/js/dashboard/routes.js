@@ -12,11 +12,14 @@ export const isNotVoting = m => state.status.diagnoses.some(d => {
   return d.kind === 'stalled' && d.members.some(({ name }) => name === m.name);
 });
 
+/** Whether the member reports a problem with its Bitcoin node. */
+export const hasOutage = m => ['OUTAGE_BEHIND', 'OUTAGE_UNUSABLE'].includes(m.bitcoinNodeOutage);
+
 /** Returns the CSS class of a member's dot. */
 export function mark(m) {
   if (m.role === 'ROLE_DEPARTED') return '';
   if (!isReachable(m)) return 'off';
-  if (isNotVoting(m) || isPaused(m)) return 'idle';
+  if (isNotVoting(m) || isPaused(m) || hasOutage(m)) return 'idle';
   return 'on';
 }
 
