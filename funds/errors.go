@@ -42,8 +42,9 @@ var (
 var (
 	ErrNoBonds       = funds.ErrNoBonds       // the federation was created without Terms.Bonds
 	ErrNoPool        = funds.ErrNoPool        // the federation was created without Terms.Pool
+	ErrStaleAddress  = funds.ErrStaleAddress  // the member's log is too old for it to give out the pool's address
 	ErrRefundAddress = bonds.ErrRefundAddress // a card's refund address is missing, invalid or outdated
-	ErrNoDepositDue  = funds.ErrNoDepositDue  // the member already paid, doesn't need a bond, or is a restored spare
+	ErrNoDepositDue  = funds.ErrNoDepositDue  // the member has paid, has left, needs no bond, or is a restored spare
 	ErrNothingToExit = funds.ErrNothingToExit // the member has no unspent deposit, bond or refund
 	ErrTooEarly      = funds.ErrTooEarly      // the output's timelock hasn't expired
 )

@@ -7,6 +7,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/opaque"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/pool"
@@ -40,17 +41,25 @@ type Pool struct{ inner funds.Pool }
 // PoolOf returns a running member's Pool. If the federation doesn't have [Terms.Pool], the methods return [ErrNoPool].
 func PoolOf(m *frostfed.Member) Pool { return Pool{funds.Of(opaque.Unwrap(m)).Pool()} }
 
-// Address returns the address that the pool's coinbase transactions should pay. It blocks until setup is complete.
+// Address returns the address that the pool's coinbase transactions should pay. It blocks until the pool has one.
 //
 // Call Address for every block template, because the address changes with each membership change. Old addresses are
 // watched forever, but former members may be able to spend from them.
 //
+// Address fails with [frostfed.ErrNotMember] once the member has left the federation. A member that's halted or cut off
+// keeps returning the last address it knows, and fails with [ErrStaleAddress] once the latest block in its log is two
+// days old (except on regtest). In both cases, get the address from another member.
+//
 // Warning: Address keeps working after a theft, since block templates still need an address. Check
 // [Pool.AddressWarning] too.
-func (p Pool) Address(ctx context.Context) (string, error) { return p.inner.Address(ctx) }
+func (p Pool) Address(ctx context.Context) (string, error) {
+	address, err := p.inner.Address(ctx)
+	return address, hint.Inline(err)
+}
 
-// AddressWarning returns a message for the pool's operator if the key behind [Pool.Address] may have been stolen, and
-// an empty string otherwise. The warning appears after an unrecognized spend and clears when the operators resume.
+// AddressWarning returns a message for the pool's operator if the key behind [Pool.Address] may have been stolen or
+// the member has left the federation, and an empty string otherwise. The warning about a theft appears after an
+// unrecognized spend and clears when the operators resume. A halt doesn't cause a warning.
 func (p Pool) AddressWarning(ctx context.Context) (string, error) {
 	status, err := p.inner.Status(ctx)
 	if err != nil {

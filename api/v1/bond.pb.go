@@ -180,7 +180,8 @@ type BondStatus struct {
 	EquivocationPenaltySat int64 `protobuf:"varint,9,opt,name=equivocation_penalty_sat,json=equivocationPenaltySat,proto3" json:"equivocation_penalty_sat,omitempty"`
 	// The address for donations to the fee reserve. Empty until setup is complete.
 	ReserveAddress string `protobuf:"bytes,10,opt,name=reserve_address,json=reserveAddress,proto3" json:"reserve_address,omitempty"`
-	// A warning to display next to reserve_address. Only set while spending is paused after an unrecognized spend.
+	// A warning to display next to reserve_address. Only set while spending is paused after an unrecognized spend,
+	// or if this node has left the federation.
 	AddressWarning string `protobuf:"bytes,20,opt,name=address_warning,json=addressWarning,proto3" json:"address_warning,omitempty"`
 	// The fee reserve's balance, in satoshis.
 	ReserveSat int64 `protobuf:"varint,11,opt,name=reserve_sat,json=reserveSat,proto3" json:"reserve_sat,omitempty"`
@@ -403,7 +404,7 @@ type Bond struct {
 	// The address where the node must pay its bond plus the entry fee, in a single output.
 	//
 	// Only set in STAGE_MISSING, once setup is complete. A node only reports its own deposit address, and only if
-	// refund_address matches the address on its own card. Empty while spending is paused after an unrecognized spend.
+	// refund_address matches the address on its own card. Empty while BondStatus.address_warning is set.
 	DepositAddress string `protobuf:"bytes,12,opt,name=deposit_address,json=depositAddress,proto3" json:"deposit_address,omitempty"`
 	// The deposit address and amount as a BIP 21 payment URI.
 	DepositUri    string `protobuf:"bytes,13,opt,name=deposit_uri,json=depositUri,proto3" json:"deposit_uri,omitempty"`

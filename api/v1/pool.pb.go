@@ -289,9 +289,12 @@ func (Reward_Problem) EnumDescriptor() ([]byte, []int) {
 // The mining pool's status and terms.
 type Pool struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The address that the pool's blocks should pay. Empty until the founders have endorsed the first address.
+	// The address that the pool's blocks should pay. Empty if no_address is set.
 	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	// A warning to display next to the address. Only set while spending is paused after an unrecognized spend.
+	// Why address is empty. Unset if there is an address.
+	NoAddress *Pool_NoAddress `protobuf:"bytes,21,opt,name=no_address,json=noAddress,proto3" json:"no_address,omitempty"`
+	// A reason to stop paying any address that came from this node. Only set while spending is paused after an
+	// unrecognized spend, or if this node has left the federation. A halt doesn't set it.
 	AddressWarning string `protobuf:"bytes,11,opt,name=address_warning,json=addressWarning,proto3" json:"address_warning,omitempty"`
 	// The block height at which the next payday (the daily payment to miners) becomes due. It's proposed once a UTXO that
 	// has been divided among miners is spendable, provided the balances justify the transaction fees.
@@ -370,6 +373,13 @@ func (x *Pool) GetAddress() string {
 		return x.Address
 	}
 	return ""
+}
+
+func (x *Pool) GetNoAddress() *Pool_NoAddress {
+	if x != nil {
+		return x.NoAddress
+	}
+	return nil
 }
 
 func (x *Pool) GetAddressWarning() string {
@@ -1742,6 +1752,71 @@ func (*WithdrawCorrectionResponse) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{18}
 }
 
+// Why a member doesn't give out the pool's address.
+type Pool_NoAddress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// REASON_NOT_MEMBER if this node has left the federation. REASON_NOT_READY if the pool doesn't have an address yet,
+	// or if the latest block in this member's log is two days old (except on regtest).
+	Reason ErrorInfo_Reason `protobuf:"varint,1,opt,name=reason,proto3,enum=frostfed.v1.ErrorInfo_Reason" json:"reason,omitempty"`
+	// The cause, for display.
+	Description string `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`
+	// What to do next, for display.
+	Hint          string `protobuf:"bytes,3,opt,name=hint,proto3" json:"hint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Pool_NoAddress) Reset() {
+	*x = Pool_NoAddress{}
+	mi := &file_frostfed_v1_pool_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Pool_NoAddress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Pool_NoAddress) ProtoMessage() {}
+
+func (x *Pool_NoAddress) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_pool_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Pool_NoAddress.ProtoReflect.Descriptor instead.
+func (*Pool_NoAddress) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{0, 0}
+}
+
+func (x *Pool_NoAddress) GetReason() ErrorInfo_Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return ErrorInfo_REASON_UNSPECIFIED
+}
+
+func (x *Pool_NoAddress) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *Pool_NoAddress) GetHint() string {
+	if x != nil {
+		return x.Hint
+	}
+	return ""
+}
+
 // One member's view of how the reward should be divided. Reports are information for operators and don't count as
 // votes.
 type Reward_Report struct {
@@ -1758,7 +1833,7 @@ type Reward_Report struct {
 
 func (x *Reward_Report) Reset() {
 	*x = Reward_Report{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[19]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1770,7 +1845,7 @@ func (x *Reward_Report) String() string {
 func (*Reward_Report) ProtoMessage() {}
 
 func (x *Reward_Report) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[19]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1824,7 +1899,7 @@ type Reward_Redistribution struct {
 
 func (x *Reward_Redistribution) Reset() {
 	*x = Reward_Redistribution{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[20]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +1911,7 @@ func (x *Reward_Redistribution) String() string {
 func (*Reward_Redistribution) ProtoMessage() {}
 
 func (x *Reward_Redistribution) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[20]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1884,9 +1959,11 @@ var File_frostfed_v1_pool_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/pool.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb3\x06\n" +
+	"\x16frostfed/v1/pool.proto\x12\vfrostfed.v1\x1a\x17frostfed/v1/error.proto\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe9\a\n" +
 	"\x04Pool\x12\x18\n" +
-	"\aaddress\x18\x01 \x01(\tR\aaddress\x12'\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12:\n" +
+	"\n" +
+	"no_address\x18\x15 \x01(\v2\x1b.frostfed.v1.Pool.NoAddressR\tnoAddress\x12'\n" +
 	"\x0faddress_warning\x18\v \x01(\tR\x0eaddressWarning\x12,\n" +
 	"\x12next_payday_height\x18\x02 \x01(\x05R\x10nextPaydayHeight\x12'\n" +
 	"\x0fpayday_proposal\x18\x03 \x01(\tR\x0epaydayProposal\x12!\n" +
@@ -1905,7 +1982,11 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\rin_flight_sat\x18\x0f \x01(\x03R\vinFlightSat\x12+\n" +
 	"\x11fallbacks_current\x18\x10 \x01(\bR\x10fallbacksCurrent\x12@\n" +
 	"\x0erecent_paydays\x18\x11 \x03(\v2\x19.frostfed.v1.RecentPaydayR\rrecentPaydays\x125\n" +
-	"\ahistory\x18\x12 \x01(\v2\x1b.frostfed.v1.PaymentHistoryR\ahistory\"3\n" +
+	"\ahistory\x18\x12 \x01(\v2\x1b.frostfed.v1.PaymentHistoryR\ahistory\x1ax\n" +
+	"\tNoAddress\x125\n" +
+	"\x06reason\x18\x01 \x01(\x0e2\x1d.frostfed.v1.ErrorInfo.ReasonR\x06reason\x12 \n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x12\n" +
+	"\x04hint\x18\x03 \x01(\tR\x04hint\"3\n" +
 	"\x0ePaymentHistory\x12!\n" +
 	"\fstart_height\x18\x01 \x01(\x05R\vstartHeight\"\xd3\x02\n" +
 	"\fRecentPayday\x12\x1a\n" +
@@ -2054,7 +2135,7 @@ func file_frostfed_v1_pool_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_frostfed_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_frostfed_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_frostfed_v1_pool_proto_goTypes = []any{
 	(RecentPayday_State)(0),              // 0: frostfed.v1.RecentPayday.State
 	(PoolUtxo_State)(0),                  // 1: frostfed.v1.PoolUtxo.State
@@ -2079,34 +2160,38 @@ var file_frostfed_v1_pool_proto_goTypes = []any{
 	(*CorrectRewardRequest)(nil),         // 20: frostfed.v1.CorrectRewardRequest
 	(*WithdrawCorrectionRequest)(nil),    // 21: frostfed.v1.WithdrawCorrectionRequest
 	(*WithdrawCorrectionResponse)(nil),   // 22: frostfed.v1.WithdrawCorrectionResponse
-	(*Reward_Report)(nil),                // 23: frostfed.v1.Reward.Report
-	(*Reward_Redistribution)(nil),        // 24: frostfed.v1.Reward.Redistribution
-	(*timestamppb.Timestamp)(nil),        // 25: google.protobuf.Timestamp
-	(*MemberRef)(nil),                    // 26: frostfed.v1.MemberRef
+	(*Pool_NoAddress)(nil),               // 23: frostfed.v1.Pool.NoAddress
+	(*Reward_Report)(nil),                // 24: frostfed.v1.Reward.Report
+	(*Reward_Redistribution)(nil),        // 25: frostfed.v1.Reward.Redistribution
+	(*timestamppb.Timestamp)(nil),        // 26: google.protobuf.Timestamp
+	(ErrorInfo_Reason)(0),                // 27: frostfed.v1.ErrorInfo.Reason
+	(*MemberRef)(nil),                    // 28: frostfed.v1.MemberRef
 }
 var file_frostfed_v1_pool_proto_depIdxs = []int32{
-	6,  // 0: frostfed.v1.Pool.recent_paydays:type_name -> frostfed.v1.RecentPayday
-	5,  // 1: frostfed.v1.Pool.history:type_name -> frostfed.v1.PaymentHistory
-	0,  // 2: frostfed.v1.RecentPayday.state:type_name -> frostfed.v1.RecentPayday.State
-	25, // 3: frostfed.v1.MinerPayment.block_time:type_name -> google.protobuf.Timestamp
-	7,  // 4: frostfed.v1.Miner.payments:type_name -> frostfed.v1.MinerPayment
-	5,  // 5: frostfed.v1.Miner.history:type_name -> frostfed.v1.PaymentHistory
-	1,  // 6: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
-	2,  // 7: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
-	23, // 8: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
-	24, // 9: frostfed.v1.Reward.redistribution:type_name -> frostfed.v1.Reward.Redistribution
-	9,  // 10: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
-	10, // 11: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
-	5,  // 12: frostfed.v1.ListRewardsResponse.history:type_name -> frostfed.v1.PaymentHistory
-	11, // 13: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	11, // 14: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	26, // 15: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
-	3,  // 16: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	23, // 0: frostfed.v1.Pool.no_address:type_name -> frostfed.v1.Pool.NoAddress
+	6,  // 1: frostfed.v1.Pool.recent_paydays:type_name -> frostfed.v1.RecentPayday
+	5,  // 2: frostfed.v1.Pool.history:type_name -> frostfed.v1.PaymentHistory
+	0,  // 3: frostfed.v1.RecentPayday.state:type_name -> frostfed.v1.RecentPayday.State
+	26, // 4: frostfed.v1.MinerPayment.block_time:type_name -> google.protobuf.Timestamp
+	7,  // 5: frostfed.v1.Miner.payments:type_name -> frostfed.v1.MinerPayment
+	5,  // 6: frostfed.v1.Miner.history:type_name -> frostfed.v1.PaymentHistory
+	1,  // 7: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
+	2,  // 8: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
+	24, // 9: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
+	25, // 10: frostfed.v1.Reward.redistribution:type_name -> frostfed.v1.Reward.Redistribution
+	9,  // 11: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
+	10, // 12: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
+	5,  // 13: frostfed.v1.ListRewardsResponse.history:type_name -> frostfed.v1.PaymentHistory
+	11, // 14: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	11, // 15: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	27, // 16: frostfed.v1.Pool.NoAddress.reason:type_name -> frostfed.v1.ErrorInfo.Reason
+	28, // 17: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
+	3,  // 18: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_pool_proto_init() }
@@ -2114,6 +2199,7 @@ func file_frostfed_v1_pool_proto_init() {
 	if File_frostfed_v1_pool_proto != nil {
 		return
 	}
+	file_frostfed_v1_error_proto_init()
 	file_frostfed_v1_member_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2121,7 +2207,7 @@ func file_frostfed_v1_pool_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_pool_proto_rawDesc), len(file_frostfed_v1_pool_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

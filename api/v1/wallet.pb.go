@@ -248,7 +248,8 @@ type WalletStatus struct {
 	// Whether the condition for HOLD_CHAIN_BEHIND is met. The hold field only shows one reason, and pauses take
 	// precedence there.
 	ChainBehind bool `protobuf:"varint,14,opt,name=chain_behind,json=chainBehind,proto3" json:"chain_behind,omitempty"`
-	// A warning to display next to the descriptors. Only set while spending is paused after an unrecognized spend.
+	// A warning to display next to the descriptors. Only set while spending is paused after an unrecognized spend,
+	// or if this node has left the federation.
 	AddressWarning string `protobuf:"bytes,15,opt,name=address_warning,json=addressWarning,proto3" json:"address_warning,omitempty"`
 	// Whether payers need new addresses, because the treasury key has changed and every reserved address belongs to an
 	// old key. False if no address was ever reserved, and while CreateReceivingAddress is refusing to hand out addresses.
@@ -1041,7 +1042,8 @@ type ListReceivingAddressesResponse struct {
 	ReceivingAddresses []*ReceivingAddress `protobuf:"bytes,1,rep,name=receiving_addresses,json=receivingAddresses,proto3" json:"receiving_addresses,omitempty"`
 	// Pass this as page_token to get the next page. Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// A warning to display next to the addresses. Only set while spending is paused after an unrecognized spend.
+	// A warning to display next to the addresses. Only set while spending is paused after an unrecognized spend,
+	// or if this node has left the federation.
 	AddressWarning string `protobuf:"bytes,3,opt,name=address_warning,json=addressWarning,proto3" json:"address_warning,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

@@ -43,32 +43,14 @@ func queryPool[T any](ctx context.Context, f *Funds, call func(loopContext, *hub
 	return queryFunds(ctx, f, func(lc loopContext) (T, error) { return call(lc, lc.Bitcoin.Hub) })
 }
 
-// Address returns the address that the pool's blocks should pay. It blocks until the founders have endorsed the first
-// address and, on a new member, until the federation's history has been verified.
-func (pl Pool) Address(ctx context.Context) (string, error) {
-	if !pl.f.hasPool {
-		return "", cmp.Or(pl.f.Err(), ErrNoPool)
-	}
-
-	var address string
-	err := pl.f.await(ctx, func(lc loopContext) (bool, error) {
-		var ok bool
-		address, ok = lc.Bitcoin.Hub.Address()
-		return ok && lc.IsTrusted(), nil
-	})
-	if err != nil {
-		return "", pl.f.member.Explain(err)
-	}
-	return address, nil
-}
-
 // A PoolStatus describes the pool as a whole.
 type PoolStatus struct {
 	Params hub.Params
 
-	// Address is empty until the founders have endorsed the first address.
+	// Address is empty if this member can't give one out. AddressErr then says why, and has a hint.
 	Address        string
-	AddressWarning string // see wallet.Module.AddressWarning
+	AddressErr     error
+	AddressWarning string // see Wallet.AddressWarning
 
 	// NextPayday is the earliest height at which the next payday will be proposed. ProposedPayday is the payday
 	// awaiting votes, or nil.
@@ -88,8 +70,8 @@ type PoolStatus struct {
 func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
 	return queryPool(ctx, pl.f, func(lc loopContext, m *hub.Module) (PoolStatus, error) {
 		p := PoolStatus{Params: m.Params(), NextPayday: m.NextPayday(), IsClosing: m.IsClosing()}
-		p.Address, _ = m.Address()
-		p.AddressWarning = lc.Bitcoin.Wallet.AddressWarning()
+		p.Address, p.AddressErr = lc.poolAddress()
+		p.AddressWarning = lc.addressWarning()
 		p.Statement, _ = lc.Bitcoin.HubReactor.Statement()
 		p.FallbacksCurrent = lc.Bitcoin.HubReactor.FallbacksCurrent()
 		if payday, ok := m.ProposedPayday(); ok {

@@ -101,9 +101,24 @@ func (lc loopContext) checkReceiving() error {
 	return lc.Bitcoin.Wallet.CheckUnrecognizedSpends()
 }
 
-// AddressWarning returns [wallet.Module.AddressWarning].
+// addressWarning returns a reason not to pay the addresses that this member lists, or "" if there isn't one (spec
+// wallet-10). Pools stop paying when they see it, so it must never be set for a mere halt.
+func (lc loopContext) addressWarning() string {
+	const left = "this node has left the federation, so don't pay the addresses it lists; ask a current member"
+	theft := lc.Bitcoin.Wallet.AddressWarning()
+	switch {
+	case !lc.HasLeft():
+		return theft
+	case theft != "":
+		return theft + "; also, " + left
+	}
+	return left
+}
+
+// AddressWarning returns a warning to show with this member's addresses if the keys may be stolen or the member has
+// left the federation. Otherwise, it returns "".
 func (w Wallet) AddressWarning(ctx context.Context) (string, error) {
-	return queryFunds(ctx, w.f, func(lc loopContext) (string, error) { return lc.Bitcoin.Wallet.AddressWarning(), nil })
+	return queryFunds(ctx, w.f, func(lc loopContext) (string, error) { return lc.addressWarning(), nil })
 }
 
 // Addresses returns a page of the addresses reserved by any member, in ascending order starting at number from.
@@ -242,7 +257,7 @@ type ChainStatus struct {
 	IsBehind bool
 
 	UnrecognizedSpends []wallet.UnrecognizedSpend
-	AddressWarning     string // see wallet.Module.AddressWarning
+	AddressWarning     string // see Wallet.AddressWarning
 
 	// NeedsNewAddresses reports whether all reserved addresses belong to old keys and a new one can be reserved.
 	NeedsNewAddresses bool
@@ -269,7 +284,7 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 			RelaysTRUC:         b.Chain.RelaysTRUC(),
 			Held:               b.WalletReactor.CheckSpending(lc.Local(wallet.Name)),
 			UnrecognizedSpends: b.Wallet.UnrecognizedSpends(),
-			AddressWarning:     b.Wallet.AddressWarning(),
+			AddressWarning:     lc.addressWarning(),
 			Quota:              b.Treasury.Quota(),
 			Watched:            b.Chain.Watched(bitcoin.Receive),
 			Extents:            b.Chain.Extents(),

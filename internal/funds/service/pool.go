@@ -13,10 +13,12 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/pool/history"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/pool"
 )
@@ -55,6 +57,9 @@ func (s *Service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, 
 		RecentPaydays:            xslices.Map(view.RecentPaydays(), recentPayday),
 		History:                  paymentHistory(view),
 	}
+	if p.AddressErr != nil {
+		out.NoAddress = noAddress(p.AddressErr)
+	}
 	if p.ProposedPayday != nil {
 		out.PaydayProposal = rpc.ProposalName(p.ProposedPayday.Proposal)
 	}
@@ -62,6 +67,14 @@ func (s *Service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, 
 		out.StatementId = p.Statement.ID().String()
 	}
 	return out, nil
+}
+
+func noAddress(err error) *pb.Pool_NoAddress {
+	reason := pb.ErrorInfo_REASON_NOT_READY
+	if errors.Is(err, member.ErrNotMember) {
+		reason = pb.ErrorInfo_REASON_NOT_MEMBER
+	}
+	return &pb.Pool_NoAddress{Reason: reason, Description: err.Error(), Hint: hint.Of(err)}
 }
 
 func recentPayday(p hub.RecentPayday) *pb.RecentPayday {

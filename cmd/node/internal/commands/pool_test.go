@@ -196,3 +196,21 @@ func TestAWatchtowerServesItsCopyWhileItsNodeIsDown(t *testing.T) {
 	awaitSuccess(t, "", `^credited +0.01000000 BTC`,
 		"verify", "balance", annTheMiner, "--mirror", "http://"+listen, "--federation", f.ID.String())
 }
+
+func TestPoolCommandsExplainAWithheldAddress(t *testing.T) {
+	tests := []struct {
+		reason pb.ErrorInfo_Reason
+		code   int
+	}{
+		{pb.ErrorInfo_REASON_NOT_READY, cli.ExitNotReady},
+		{pb.ErrorInfo_REASON_NOT_MEMBER, cli.ExitError},
+	}
+	for _, test := range tests {
+		why := &pb.Pool_NoAddress{Reason: test.reason, Description: "the cause", Hint: "the next step"}
+		member := responses{"GetPool": &pb.Pool{NoAddress: why, AddressWarning: "the warning"}}
+
+		member.execute(t, "", "pool address").want(t, test.code, "the cause", "the next step", "the warning")
+		member.execute(t, "", "pool status").
+			want(t, cli.ExitOK, "^address +unavailable: the cause; the next step$", "the warning")
+	}
+}

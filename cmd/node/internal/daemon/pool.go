@@ -94,9 +94,13 @@ func keepAddressFile(ctx context.Context, m *frostfed.Member, path, network stri
 	var problem string // the last problem logged
 	var writes blocking.Queue
 	for {
+		// If the member withholds the address, it has to come out of the file too.
 		address, err := funds.PoolOf(m).Address(ctx)
 		var warning string
-		if err == nil {
+		switch {
+		case errors.Is(err, frostfed.ErrNotMember):
+			warning, err = err.Error(), nil
+		case err == nil || errors.Is(err, funds.ErrStaleAddress):
 			warning, err = funds.PoolOf(m).AddressWarning(ctx)
 		}
 		if err == nil {
@@ -126,12 +130,16 @@ func writeAddressFile(path, networkName, address, warning string) error {
 	if err != nil {
 		return err
 	}
-	script, err := bitcoin.ParseAddress(network, address)
-	if err != nil {
-		return err
-	}
 
-	fields := map[string]string{"address": address, "script": hex.EncodeToString(script)}
+	fields := make(map[string]string)
+	if address != "" {
+		script, err := bitcoin.ParseAddress(network, address)
+		if err != nil {
+			return err
+		}
+		fields["address"] = address
+		fields["script"] = hex.EncodeToString(script)
+	}
 	if warning != "" {
 		fields["addressWarning"] = warning
 	}

@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
@@ -46,6 +47,41 @@ func TestHungAddressFileIsLoggedAndDoesNotBlockShutdown(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// removeMember1 votes member1 out, but keeps it running.
+func removeMember1(t *testing.T, c *frostfedtest.Cluster) {
+	t.Helper()
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Remove(ctx, 1, "member1") })
+	isDeparted := func(s frostfed.Status) bool { return s.Role == frostfed.RoleDeparted }
+	must.Get(c.Member("member1").Await(t.Context(), isDeparted))
+}
+
+func TestFormerMemberTakesTheAddressOutOfItsFile(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithPool(funds.DefaultPoolTerms()))
+	path := filepath.Join(t.TempDir(), "address.json")
+	address := must.Get(funds.PoolOf(c.Member("member1")).Address(t.Context()))
+	must.Do(t, writeAddressFile(path, "regtest", address, ""))
+	removeMember1(t, c)
+
+	options := Options{File: config.Default("regtest")}
+	options.File.Pool.AddressFile = path
+	var log bytes.Buffer
+	stop := must.Get(PublishPool(t.Context(), c.Member("member1"), options, slog.New(slog.NewTextHandler(&log, nil))))
+	kit.Eventually(t, "the file only has a warning", func(context.Context) error {
+		text := string(must.Get(os.ReadFile(path)))
+		if strings.Contains(text, address) || !strings.Contains(text, "addressWarning") {
+			return errors.New(text)
+		}
+		return nil
+	})
+	stop()
+
+	if log.Len() > 0 {
+		t.Errorf("the log has %q, want nothing", &log)
+	}
 }
 
 // servePool serves member1's pool.public, and returns a function that waits until the response for a path contains all

@@ -118,6 +118,9 @@ func (v bondsView) printDeposit(w io.Writer) bool {
 	case v.depositHold != nil:
 		fmt.Fprintf(w, "Don't pay until %s.\n\n", cli.Clean(v.depositHold.EndingEvent))
 		return true
+	case v.status.AddressWarning != "":
+		fmt.Fprintf(w, "Don't pay a deposit: %s.\n\n", cli.Clean(v.status.AddressWarning))
+		return true
 	case own.DepositAddress == "":
 		fmt.Fprint(w, "Your deposit address will appear here once the founders have generated their key.\n\n")
 		return true

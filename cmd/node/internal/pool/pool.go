@@ -61,6 +61,11 @@ JSON: the API's Pool. With --utxos, it's the API's ListPoolUtxosResponse.`,
 }
 
 func printPool(w io.Writer, p *pb.Pool) {
+	address := p.Address
+	if why := p.NoAddress; why != nil {
+		address = "unavailable: " + why.Description + "; " + why.Hint
+	}
+
 	undecided := cli.Amount(p.UndecidedSat)
 	if p.UndecidedSat > 0 {
 		undecided += "; see 'frostfed pool rewards'"
@@ -77,7 +82,7 @@ func printPool(w io.Writer, p *pb.Pool) {
 	}
 
 	cli.Fields(w, [][2]string{
-		{"address", p.Address},
+		{"address", address},
 		{"undecided", undecided},
 		{"provisional", cli.Amount(p.ProvisionalSat)},
 		{"credited", cli.Amount(p.CreditedSat)},
@@ -109,6 +114,8 @@ func poolAddressCmd(a *cli.App) *cobra.Command {
 		Short: "Print the address that the pool's blocks should pay",
 		Long: `Print the address that the pool's coinbase transactions should pay. It changes with every
 membership change. Old addresses keep working, but former members may hold their keys.
+The command therefore fails if your node has left the federation, or if the latest block in its
+log is two days old (except on regtest).
 
 With --mirror, you don't need a running node: the address is read from the pool's public files
 and verified against the federation ID. Mirrors can be out of date, so pass the address you got
@@ -118,10 +125,10 @@ before the known address was created also won't be able to forge a newer one.`,
   frostfed pool address --mirror https://pool.example --federation 9d26fa79... --known-address bc1p...`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			address, warning, err := poolAddress(cmd.Context(), a, files)
+			a.Warn(warning)
 			if err != nil {
 				return err
 			}
-			a.Warn(warning)
 			return a.Show(addressResult{Address: address, Warning: warning}, func(w io.Writer) {
 				fmt.Fprintln(w, cli.Clean(address))
 			})
@@ -132,7 +139,8 @@ before the known address was created also won't be able to forge a newer one.`,
 	return cmd
 }
 
-// poolAddress gets the pool's address from a mirror or a node. Only a node can warn that the key may be compromised.
+// poolAddress gets the pool's address from a mirror or a node. Only a node can warn that the key may be compromised,
+// and it can do so even if it withholds the address.
 func poolAddress(ctx context.Context, a *cli.App, files poolFiles) (address, warning string, err error) {
 	if files != (poolFiles{}) {
 		ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
@@ -152,9 +160,9 @@ func poolAddress(ctx context.Context, a *cli.App, files poolFiles) (address, war
 	if err != nil {
 		return "", "", err
 	}
-	if p.Address == "" {
-		return "", "", cli.NotReady(errors.New("the founders haven't endorsed the pool's first address yet"),
-			"start the other members; 'frostfed status' shows who is missing")
+	if why := p.NoAddress; why != nil {
+		return "", p.AddressWarning, cli.FailAs(cli.Reason(why.Reason.String()), errors.New(why.Description),
+			"%s", why.Hint)
 	}
 	return p.Address, p.AddressWarning, nil
 }

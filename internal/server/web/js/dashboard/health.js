@@ -7,7 +7,7 @@ import { enumText, foreign, mono, quoted } from './parts.js';
 const TONES = { LEVEL_OK: 'good', LEVEL_WARNING: 'warn', LEVEL_PROBLEM: 'bad' };
 
 /** Shows a sentence, formatting quoted commands as code. */
-function withCode(text) {
+export function withCode(text) {
   const parts = sentence(text).split(/'(frostfed [^']+)'/); // The captured commands are at the odd indexes.
   return parts.map((part, i) => i % 2 ? html`<code>${part}</code>` : part);
 }

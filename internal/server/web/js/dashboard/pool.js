@@ -4,6 +4,7 @@ import { btc, int, plural, sentence } from '../format.js';
 import { isPaused, state } from './state.js';
 import { badge, bar, copyButton, enumText, foreign, idOf, mono, scrolling, sum, until } from './parts.js';
 import { cancellation, mayCancel, nodeBadge } from './cancel.js';
+import { withCode } from './health.js';
 import { cancelButton } from './payouts.js';
 
 const ROWS = 5; // in the lists of rewards and paydays
@@ -71,7 +72,10 @@ function fallbacks(pool) {
 
 function address(pool) {
   if (pool.addressWarning) return html`<p class="note bad-box">${foreign(sentence(pool.addressWarning))}</p>`;
-  if (!pool.address) return html`<p class="soft">The founders haven’t endorsed the pool’s first address yet.</p>`;
+  if (pool.noAddress) {
+    const { description, hint } = pool.noAddress;
+    return html`<p class="note warn-box">${sentence(description)} ${withCode(hint)}</p>`;
+  }
   return html`<div class="row"><p class="address grow">${mono(pool.address)}</p>
     ${copyButton('Copy', pool.address)}</div>
     ${pool.closing ? html`<p class="foot">The pool is closed, so stop mining to this address. Paydays now pay small

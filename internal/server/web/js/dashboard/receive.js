@@ -10,7 +10,9 @@ import { qrCode } from './qr.js';
 
 const LIST_ROWS = 100;
 
-const mayReserve = () => may('ACCESS_LEVEL_PROPOSE') && isMember();
+const mayReserve = () => may('ACCESS_LEVEL_PROPOSE') && isMember() && !state.wallet.addressWarning;
+
+const warningBox = warning => html`<p class="note bad-box">${foreign(sentence(warning))}</p>`;
 
 /** Reminds the operator that the addresses given to payers are out of date. */
 export const newAddressesNote = () => !state.wallet?.needsNewAddresses ? '' : html`
@@ -21,7 +23,8 @@ export const newAddressesNote = () => !state.wallet?.needsNewAddresses ? '' : ht
 
 function keyBadge(address) {
   if (address.retired) return badge('retired', 'warn');
-  return address.old ? badge('old', 'warn') : badge('current', 'good');
+  if (address.old) return badge('old', 'warn');
+  return state.wallet?.addressWarning ? '' : badge('current', 'good');
 }
 
 const listRow = a => html`<li class="event">
@@ -51,7 +54,7 @@ function listAddresses() {
   }
 
   const redraw = show('Receiving addresses', () => html`
-    ${page?.addressWarning ? html`<p class="note bad-box">${foreign(sentence(page.addressWarning))}</p>` : ''}
+    ${page?.addressWarning ? warningBox(page.addressWarning) : ''}
     ${addresses.some(a => a.old) ? html`<p class="note warn-box">Don’t hand out old or retired addresses: former
       members may be able to spend what they receive.</p>` : ''}
     ${addresses.length ? scrolling('Addresses', html`<ul>${addresses.map(listRow)}</ul>`) : ''}
@@ -71,7 +74,8 @@ function newAddress() {
     reserved = await fundsService.call('CreateReceivingAddress', { receivingAddress: { label }, requestId });
   };
 
-  const result = () => html`
+  const result = () => state.wallet?.addressWarning ? html`
+    ${warningBox(state.wallet.addressWarning)}<div class="row">${closeButton()}</div>` : html`
     ${qrCode(reserved.address)}
     <p class="address" role="status">${mono(reserved.address)}</p>
     <p class="soft">Before a large payment, ask another operator to confirm that this address appears in their own
@@ -96,9 +100,11 @@ export function receive() {
       <p class="bad">Don’t pay this federation until the operators resume. Its keys may be stolen.</p></section>`;
   }
 
+  const { addressWarning } = state.wallet;
+  const advice = mayReserve() ? 'Reserve a new address for each payment.' : 'No address to show.';
   return html`<section class="receive" aria-labelledby="receive-title">
     <div class="head"><h2 id="receive-title">Receive</h2>
       <button class="link" @click=${listAddresses}>All addresses…</button></div>
-    <p class="soft">${mayReserve() ? 'Reserve a new address for each payment.' : 'No address to show.'}</p>
+    ${addressWarning ? warningBox(addressWarning) : html`<p class="soft">${advice}</p>`}
     ${mayReserve() ? html`<div class="row"><button @click=${newAddress}>New address…</button></div>` : ''}</section>`;
 }
