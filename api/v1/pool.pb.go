@@ -512,7 +512,13 @@ func (x *Pool) GetHistory() *PaymentHistory {
 type PaymentHistory struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The height from which the history is complete. Payments in earlier blocks may be missing. 0 if none are missing.
-	StartHeight   int32 `protobuf:"varint,1,opt,name=start_height,json=startHeight,proto3" json:"start_height,omitempty"`
+	StartHeight int32 `protobuf:"varint,1,opt,name=start_height,json=startHeight,proto3" json:"start_height,omitempty"`
+	// The height of the last block that the history and the balances cover.
+	Height int32 `protobuf:"varint,2,opt,name=height,proto3" json:"height,omitempty"`
+	// That block's timestamp. Unset until the members have recorded a block.
+	BlockTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=block_time,json=blockTime,proto3" json:"block_time,omitempty"`
+	// Whether block_time is more than four hours ago, in which case there are probably later blocks.
+	Old           bool `protobuf:"varint,4,opt,name=old,proto3" json:"old,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -552,6 +558,27 @@ func (x *PaymentHistory) GetStartHeight() int32 {
 		return x.StartHeight
 	}
 	return 0
+}
+
+func (x *PaymentHistory) GetHeight() int32 {
+	if x != nil {
+		return x.Height
+	}
+	return 0
+}
+
+func (x *PaymentHistory) GetBlockTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.BlockTime
+	}
+	return nil
+}
+
+func (x *PaymentHistory) GetOld() bool {
+	if x != nil {
+		return x.Old
+	}
+	return false
 }
 
 // A payday and its progress.
@@ -1986,9 +2013,13 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\tNoAddress\x125\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1d.frostfed.v1.ErrorInfo.ReasonR\x06reason\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x12\n" +
-	"\x04hint\x18\x03 \x01(\tR\x04hint\"3\n" +
+	"\x04hint\x18\x03 \x01(\tR\x04hint\"\x98\x01\n" +
 	"\x0ePaymentHistory\x12!\n" +
-	"\fstart_height\x18\x01 \x01(\x05R\vstartHeight\"\xd3\x02\n" +
+	"\fstart_height\x18\x01 \x01(\x05R\vstartHeight\x12\x16\n" +
+	"\x06height\x18\x02 \x01(\x05R\x06height\x129\n" +
+	"\n" +
+	"block_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tblockTime\x12\x10\n" +
+	"\x03old\x18\x04 \x01(\bR\x03old\"\xd3\x02\n" +
 	"\fRecentPayday\x12\x1a\n" +
 	"\bproposal\x18\x01 \x01(\tR\bproposal\x125\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1f.frostfed.v1.RecentPayday.StateR\x05state\x12\x16\n" +
@@ -2171,27 +2202,28 @@ var file_frostfed_v1_pool_proto_depIdxs = []int32{
 	23, // 0: frostfed.v1.Pool.no_address:type_name -> frostfed.v1.Pool.NoAddress
 	6,  // 1: frostfed.v1.Pool.recent_paydays:type_name -> frostfed.v1.RecentPayday
 	5,  // 2: frostfed.v1.Pool.history:type_name -> frostfed.v1.PaymentHistory
-	0,  // 3: frostfed.v1.RecentPayday.state:type_name -> frostfed.v1.RecentPayday.State
-	26, // 4: frostfed.v1.MinerPayment.block_time:type_name -> google.protobuf.Timestamp
-	7,  // 5: frostfed.v1.Miner.payments:type_name -> frostfed.v1.MinerPayment
-	5,  // 6: frostfed.v1.Miner.history:type_name -> frostfed.v1.PaymentHistory
-	1,  // 7: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
-	2,  // 8: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
-	24, // 9: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
-	25, // 10: frostfed.v1.Reward.redistribution:type_name -> frostfed.v1.Reward.Redistribution
-	9,  // 11: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
-	10, // 12: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
-	5,  // 13: frostfed.v1.ListRewardsResponse.history:type_name -> frostfed.v1.PaymentHistory
-	11, // 14: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	11, // 15: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	27, // 16: frostfed.v1.Pool.NoAddress.reason:type_name -> frostfed.v1.ErrorInfo.Reason
-	28, // 17: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
-	3,  // 18: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	26, // 3: frostfed.v1.PaymentHistory.block_time:type_name -> google.protobuf.Timestamp
+	0,  // 4: frostfed.v1.RecentPayday.state:type_name -> frostfed.v1.RecentPayday.State
+	26, // 5: frostfed.v1.MinerPayment.block_time:type_name -> google.protobuf.Timestamp
+	7,  // 6: frostfed.v1.Miner.payments:type_name -> frostfed.v1.MinerPayment
+	5,  // 7: frostfed.v1.Miner.history:type_name -> frostfed.v1.PaymentHistory
+	1,  // 8: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
+	2,  // 9: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
+	24, // 10: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
+	25, // 11: frostfed.v1.Reward.redistribution:type_name -> frostfed.v1.Reward.Redistribution
+	9,  // 12: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
+	10, // 13: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
+	5,  // 14: frostfed.v1.ListRewardsResponse.history:type_name -> frostfed.v1.PaymentHistory
+	11, // 15: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	11, // 16: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	27, // 17: frostfed.v1.Pool.NoAddress.reason:type_name -> frostfed.v1.ErrorInfo.Reason
+	28, // 18: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
+	3,  // 19: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_pool_proto_init() }

@@ -1398,7 +1398,8 @@ type FundsServiceClient interface {
 	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
 	// Returns the mining pool's address, terms, balances and recent paydays.
 	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
-	// Returns a miner's balances and recent payments. An unknown miner has neither.
+	// Returns a miner's balances and recent payments. An unknown miner has neither. Fails with REASON_NOT_MEMBER if this
+	// node has left the federation.
 	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
 	// Lists the pool's UTXOs, ordered by name.
 	ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error)
@@ -1947,7 +1948,8 @@ type FundsServiceHandler interface {
 	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
 	// Returns the mining pool's address, terms, balances and recent paydays.
 	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
-	// Returns a miner's balances and recent payments. An unknown miner has neither.
+	// Returns a miner's balances and recent payments. An unknown miner has neither. Fails with REASON_NOT_MEMBER if this
+	// node has left the federation.
 	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
 	// Lists the pool's UTXOs, ordered by name.
 	ListPoolUtxos(context.Context, *v1.ListPoolUtxosRequest) (*v1.ListPoolUtxosResponse, error)

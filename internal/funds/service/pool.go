@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
@@ -93,7 +94,11 @@ func paymentHistory(view *history.View) *pb.PaymentHistory {
 	if !view.IsAvailable {
 		return nil
 	}
-	return &pb.PaymentHistory{StartHeight: int32(view.Start)}
+	h := &pb.PaymentHistory{StartHeight: int32(view.Start), Height: int32(view.Height), Old: view.IsOld(time.Now())}
+	if view.Time != 0 {
+		h.BlockTime = &timestamppb.Timestamp{Seconds: view.Time}
+	}
+	return h
 }
 
 // account returns the pool account for a miner's login.
@@ -120,7 +125,7 @@ func (s *Service) GetMiner(ctx context.Context, request *pb.GetMinerRequest) (*p
 		return nil, err
 	}
 
-	view, err := s.funds.Pool().View(ctx)
+	view, err := s.funds.Pool().MinersView(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -34,8 +34,12 @@ func (b *bank) testPool(t *testing.T) {
 	}
 	ben := &pb.GetMinerRequest{Name: "miners/" + address("ben") + "_rig2"}
 	rpctest.RefuseInvalid(t, b.one.GetMiner, &pb.GetMinerRequest{Name: "miners/ben"})
+	history := rpctest.Call(t, b.one.GetPool, new(pb.GetPoolRequest)).History
+	if history.StartHeight != 0 || history.Height != reward.Height || history.BlockTime == nil {
+		t.Errorf("the history = {%v}, want it complete and dated at block %d", history, reward.Height)
+	}
 	rpctest.WantEqual(t, "ben", rpctest.Call(t, b.one.GetMiner, ben),
-		&pb.Miner{Name: ben.Name, UndecidedSat: 40_000_000, History: new(pb.PaymentHistory)})
+		&pb.Miner{Name: ben.Name, UndecidedSat: 40_000_000, History: history})
 
 	correct := func(rows ...*pb.BalanceTableRow) *pb.CorrectRewardRequest {
 		return &pb.CorrectRewardRequest{Name: reward.Name, BalanceTableRows: rows}
@@ -73,7 +77,7 @@ func (b *bank) testPool(t *testing.T) {
 	))
 	b.CatchUp(t, b.Names()[0])
 	rpctest.WantEqual(t, "ben", rpctest.Call(t, b.one.GetMiner, ben),
-		&pb.Miner{Name: ben.Name, ProvisionalSat: 15_000_000, History: new(pb.PaymentHistory)})
+		&pb.Miner{Name: ben.Name, ProvisionalSat: 15_000_000, History: history})
 	rpctest.RefuseInvalid(t, b.one.ListBalanceTableRows,
 		&pb.ListBalanceTableRowsRequest{Parent: reward.Name, PageToken: first.NextPageToken})
 	utxos := rpctest.Call(t, b.one.ListPoolUtxos,

@@ -84,7 +84,7 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	link := p.minersPage()
 	miner := address(t, 0)
 
-	p.cluster.Regtest().SetTime(time.Now().Add(-24 * time.Hour)) // or miners would be warned of an old statement
+	p.cluster.Regtest().SetTime(time.Now()) // or miners would be warned of an old statement and history
 	p.mineReward()
 	p.AwaitText("Owed to miners 50.00000000 BTC Provisional 50.00000000", "At least 99 blocks from now", "Up to date")
 	p.CheckLayout("pool-before")
@@ -94,7 +94,7 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	p.cluster.Mine(coinbaseMaturity - 2)
 	p.cluster.MineReward(map[string]uint64{address(t, 1): 9, "typo.rig1": 1}) // 25 BTC, after a halving
 	p.cluster.AwaitBroadcast()
-	p.lookUp(link, miner, "not verified In flight 25.00000000 BTC")
+	p.lookUp(link, miner, "not verified As of block", "In flight 25.00000000 BTC Approved")
 	p.WantNoText("waiting for a payday", "meets the payout threshold")
 	p.CheckLayout("miner-during")
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_READ)
@@ -107,9 +107,9 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	p.cluster.Mine(1)
 	p.AwaitText("Its first transaction has confirmed")
 	txid := p.cluster.AwaitBroadcast()[0].TxHash().String()
-	p.lookUp(link, miner, "not verified In flight 24.99")
+	p.lookUp(link, miner, "In flight 24.99", "Approved, but not confirmed")
 	p.cluster.Mine(1)
-	p.lookUp(link, miner, "This address has no unpaid balance", "not verified Paid 24.99", txid)
+	p.lookUp(link, miner, "This address has no unpaid balance", "As of block 203", "Paid 24.99", txid)
 	p.WantNoText("aren’t listed", "no balance or recent payments", "In flight")
 	p.CheckLayout("miner-after")
 	p.lookUp(link, address(t, 9), "This server has no balance or recent payments for this address")

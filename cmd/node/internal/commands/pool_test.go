@@ -10,6 +10,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
@@ -95,6 +98,7 @@ func TestMinersPaymentIsShownFromApprovalUntilConfirmation(t *testing.T) {
 	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	dir := c.Config("member1").Dir
 	run := func(args ...string) outcome { return execute(t, dir, "", append([]string{"pool"}, args...)...) }
+	c.Regtest().SetTime(time.Now()) // or the history would be old
 	c.MineReward(map[string]uint64{annTheMiner: 1})
 	awaitSuccess(t, dir, `^provisional +50.00000000 BTC(.*\n)+No recent payments`, "pool", "miner", annTheMiner)
 	run("miner", benTheMiner).want(t, cli.ExitOK, "no balance or recent payments")
@@ -116,7 +120,7 @@ func TestMinersPaymentIsShownFromApprovalUntilConfirmation(t *testing.T) {
 	reward := strings.Fields(row)
 	run("rewards", "--balances", reward[0]).want(t, cli.ExitError, "its state is paid")
 	run("rewards", "--balances", reward[len(reward)-1]).want(t, cli.ExitError, "its state is paid")
-	run("rewards", "--json").want(t, cli.ExitOK, `"history":\{"startHeight":0\}`)
+	run("rewards", "--json").want(t, cli.ExitOK, `"history":\{"startHeight":0,"height":[1-9]`)
 	awaitSuccess(t, dir, `"fallbacksCurrent":true`, "pool", "status", "--json")
 }
 
@@ -147,6 +151,8 @@ func TestPoolCommandsReportGapsInTheHistory(t *testing.T) {
 
 func TestPoolMinerExplainsWhyThereAreNoPayments(t *testing.T) {
 	history := &pb.PaymentHistory{}
+	dated := &pb.PaymentHistory{Height: 113, BlockTime: timestamppb.Now()}
+	old := &pb.PaymentHistory{Height: 113, BlockTime: timestamppb.Now(), Old: true}
 	tests := []struct {
 		name  string
 		miner *pb.Miner
@@ -157,6 +163,8 @@ func TestPoolMinerExplainsWhyThereAreNoPayments(t *testing.T) {
 		{"provisional", &pb.Miner{History: history, ProvisionalSat: 1, UndecidedSat: 1}, `^No recent payments\.$`},
 		{"credited", &pb.Miner{History: history, CreditedSat: 1}, `^No recent payments\.$`},
 		{"in flight", &pb.Miner{History: history, InFlightSat: 1}, `^No recent payments\.$`},
+		{"dated", &pb.Miner{History: dated}, `^As of block 113, mined 20\S+\.$`},
+		{"old", &pb.Miner{History: old}, `no record of a recent payment\.\n\nAs of block 113.*\n.*over four hours`},
 		{"no history", &pb.Miner{UndecidedSat: 1}, "history is unavailable"},
 	}
 	for _, test := range tests {

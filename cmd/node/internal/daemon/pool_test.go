@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
@@ -149,6 +151,29 @@ func TestPublicHistorySurvivesReorgsAndLoss(t *testing.T) {
 	must.Do(t, os.RemoveAll(filepath.Join(c.Config("member1").Dir, "history")))
 	c.Start("member1")
 	servePool(t, c)(ann, `"startHeight":0`, paid)
+}
+
+func TestPublicHistoryIsDatedUntilItsMemberLeaves(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithPool(funds.DefaultPoolTerms()))
+	ann := "/history/" + pooltest.Miner("ann")
+	await := servePool(t, c)
+
+	// The date advances even if a block has nothing to do with the pool.
+	api := c.Server("member1").Client()
+	for range 2 {
+		c.Mine(1)
+		height := must.Get(api.GetBalance(t.Context(), new(pb.GetBalanceRequest))).Height
+		await(ann, fmt.Sprintf(`"height":%d,"time":1`, height))
+	}
+
+	removeMember1(t, c)
+	await(ann, `{"status":"no_history"}`)
+	_, err := api.GetMiner(t.Context(), &pb.GetMinerRequest{Name: "miners/" + pooltest.Miner("ann")})
+	if got := client.ErrorInfo(err).GetReason(); got != pb.ErrorInfo_REASON_NOT_MEMBER {
+		t.Errorf("GetMiner = %v, want REASON_NOT_MEMBER", err)
+	}
 }
 
 func TestHungHistoryDoesNotBlockPaydaysOrShutdown(t *testing.T) {

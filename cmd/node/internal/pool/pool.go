@@ -180,6 +180,8 @@ func poolMinerCmd(a *cli.App) *cobra.Command {
 		Long: `Show a miner's balances and up to 20 confirmed payments, as recorded by your node. MINER is
 the miner's address or login. An amount is in flight from the approval of its payday until the
 transaction to the miner confirms. Future transaction fees aren't subtracted from balances.
+The output ends with the last block that it covers. The command fails if your node has left the
+federation.
 
 Miners can use 'frostfed verify balance' to check their balances without access to a node.`,
 		Example: "  frostfed pool miner bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4",
@@ -207,6 +209,8 @@ func printMiner(w io.Writer, m *pb.Miner) {
 
 	switch {
 	case m.History == nil || len(m.Payments) > 0:
+	case m.History.Old:
+		fmt.Fprintln(w, "\nYour node has no record of a recent payment.")
 	case m.ProvisionalSat+m.CreditedSat+m.InFlightSat > 0:
 		fmt.Fprintln(w, "\nNo recent payments.")
 	case m.UndecidedSat > 0:
@@ -214,7 +218,22 @@ func printMiner(w io.Writer, m *pb.Miner) {
 	default:
 		fmt.Fprintln(w, "\nThis address has no balance or recent payments. Check that the miner logs in with it.")
 	}
+	printHistoryDate(w, m.History)
 	printHistoryGap(w, m.History)
+}
+
+func printHistoryDate(w io.Writer, h *pb.PaymentHistory) {
+	switch {
+	case h == nil:
+	case h.BlockTime == nil:
+		fmt.Fprintf(w, "\nAs of block %d.\n", h.Height)
+	default:
+		fmt.Fprintf(w, "\nAs of block %d, mined %s.\n", h.Height, cli.When(h.BlockTime))
+	}
+	if h.GetOld() {
+		fmt.Fprintln(w, "That's over four hours ago, so later rewards and payments may be missing. "+
+			"See 'frostfed status'.")
+	}
 }
 
 // historyGap explains why a node may not list some payments and paid rewards. It returns false if nothing is missing.

@@ -59,6 +59,7 @@ type History struct {
 	cfg     Config
 	maxSize int
 	view    atomic.Pointer[View]
+	hasLeft atomic.Bool
 	changed chan struct{} // wakes Run
 
 	// mu guards the fields below. It's never held while waiting for the Bitcoin node or the history's files.
@@ -114,6 +115,10 @@ func New(cfg Config) *History {
 	h.view.Store(new(View))
 	return h
 }
+
+// SetHasLeft records whether this member has left the federation. If it has, it won't hear of later payments, so the
+// history isn't served. SetHasLeft doesn't block.
+func (h *History) SetHasLeft(hasLeft bool) { h.hasLeft.Store(hasLeft) }
 
 // Update catches up with an overview, and returns a view that's at least as recent. It reads the ledger, so it must not
 // be called on the event loop.

@@ -108,7 +108,14 @@ func (f *fixture) post(rows ...wallet.Row) {
 }
 
 func (f *fixture) overview() hub.Overview {
-	return hub.Overview{Revision: f.head.Rows, LedgerRows: f.head.Rows, Balances: new(hub.Balances)}
+	height := len(f.blocks) - 1
+	return hub.Overview{
+		Revision:   f.head.Rows,
+		LedgerRows: f.head.Rows,
+		Height:     bitcoin.Height(height),
+		Time:       int64(7 * height),
+		Balances:   new(hub.Balances),
+	}
 }
 
 // sync brings the history up to date, as far as it can.
@@ -301,10 +308,18 @@ func TestEndpointTellsBadInputsApart(t *testing.T) {
 	ready := newFixture(t)
 	txid := ready.pay(1).TxID
 	must.Do(t, ready.sync())
+	ready.pay(1) // the history hasn't been told about this block, so its date mustn't include it
+	empty := newFixture(t)
+	must.Do(t, empty.sync())
+	former := newFixture(t)
+	former.pay(1)
+	must.Do(t, former.sync())
+	former.SetHasLeft(true)
 
 	paid := miner(0).Text(bitcoin.Regtest)
 	unknown := miner(1).Text(bitcoin.Regtest)
-	const figures = `"startHeight":0,"inFlightSat":"0"`
+	const figures = `"height":1,"time":7,"startHeight":0,"inFlightSat":"0"`
+	const undated = `"height":0,"time":0,"startHeight":0,"inFlightSat":"0"`
 	payment := fmt.Sprintf(`{"amountSat":"1000","txid":"%v","height":1,"time":7,"fallback":false}`, txid)
 	cases := []struct {
 		name  string
@@ -315,16 +330,34 @@ func TestEndpointTellsBadInputsApart(t *testing.T) {
 	}{
 		{"paid", ready, paid + ".rig/1", 200, `{"status":"ok",` + figures + `,"payments":[` + payment + `]}`},
 		{"unknown", ready, unknown, 200, `{"status":"unknown_miner",` + figures + `,"payments":[]}`},
+		{"no block yet", empty, paid, 200, `{"status":"unknown_miner",` + undated + `,"payments":[]}`},
 		{"empty", ready, "", 400, `{"status":"malformed_address"}`},
 		{"typo", ready, paid + "q", 400, `{"status":"malformed_address"}`},
 		{"other network", ready, miner(0).Text(bitcoin.Mainnet), 400, `{"status":"malformed_address"}`},
 		{"starting", starting, paid, 503, `{"status":"no_history"}`},
 		{"syncing", syncing, paid, 503, `{"status":"no_history"}`},
+		{"former member", former, paid, 503, `{"status":"no_history"}`},
 	}
 	for _, c := range cases {
 		w := c.f.get(c.login)
 		if body := strings.TrimSpace(w.Body.String()); w.Code != c.code || body != c.body {
 			t.Errorf("%s: got %d %s, want %d %s", c.name, w.Code, body, c.code, c.body)
+		}
+	}
+}
+
+func TestViewIsOldAfterFourHours(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	wantByTime := map[int64]bool{
+		0:                                false,
+		now.Add(2 * time.Hour).Unix():    false,
+		now.Add(-4 * time.Hour).Unix():   false,
+		now.Add(-4*time.Hour).Unix() - 1: true,
+	}
+	for blockTime, want := range wantByTime {
+		view := View{Overview: hub.Overview{Time: blockTime}}
+		if got := view.IsOld(now); got != want {
+			t.Errorf("IsOld with a block time of %d = %v, want %v", blockTime, got, want)
 		}
 	}
 }

@@ -19,13 +19,15 @@ type response struct {
 
 // A minerHistory leaves out the miner's other balances, because the pool's signed files have them.
 type minerHistory struct {
+	Height   bitcoin.Height `json:"height"`
+	Time     int64          `json:"time"`
 	Start    bitcoin.Height `json:"startHeight"`
 	InFlight bitcoin.Sat    `json:"inFlightSat,string"`
 	Payments []Payment      `json:"payments"`
 }
 
 // ServeHTTP serves a miner's payments to anyone. It only reads the latest view, so requests never reach the event loop
-// or the disk.
+// or the disk. The view may be old if either of those hangs, which is why the response is dated.
 func (h *History) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	code, body := h.lookUp(r.PathValue("miner"))
 	header := w.Header()
@@ -43,12 +45,18 @@ func (h *History) lookUp(login string) (code int, body response) {
 		return http.StatusBadRequest, response{Status: "malformed_address"}
 	}
 	view := h.view.Load()
-	if !view.IsAvailable {
+	if !view.IsAvailable || h.hasLeft.Load() {
 		return http.StatusServiceUnavailable, response{Status: "no_history"}
 	}
 
 	b := view.Balances.Of(id)
-	found := &minerHistory{Start: view.Start, InFlight: b.InFlight, Payments: view.Payments(id)}
+	found := &minerHistory{
+		Height:   view.Height,
+		Time:     view.Time,
+		Start:    view.Start,
+		InFlight: b.InFlight,
+		Payments: view.Payments(id),
+	}
 	if b.Provisional+b.Credited+b.InFlight == 0 && len(found.Payments) == 0 {
 		return http.StatusOK, response{"unknown_miner", found}
 	}

@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
@@ -22,6 +23,10 @@ const (
 	maxPaydays  = 10
 	maxRewards  = 50
 )
+
+// oldAfter is the age at which a view's last block is called old. It allows two hours for the block's timestamp to be
+// off, and two more for the next block to be found. The miners' page uses the same limit.
+const oldAfter = 4 * time.Hour
 
 // A View is an immutable snapshot of the pool's balances and history. Both are from the same moment, so an amount is
 // never in both.
@@ -48,6 +53,11 @@ func newView(o hub.Overview, spends, rewards []entry, dropped bitcoin.Height) *V
 		}
 	}
 	return v
+}
+
+// IsOld reports whether there are probably blocks that the view doesn't cover. It's false if the view has no time.
+func (v *View) IsOld(now time.Time) bool {
+	return v.Time != 0 && now.Sub(time.Unix(v.Time, 0)) > oldAfter
 }
 
 // A Payment is a confirmed output that paid a miner.

@@ -15,6 +15,11 @@ type Overview struct {
 	Revision   uint64 // see [Module.Revision]
 	LedgerRows uint64 // the ledger's length
 
+	// Height and Time identify the last block that the overview covers. Time is in Unix seconds, and is 0 until the
+	// members have recorded a block.
+	Height bitcoin.Height
+	Time   int64
+
 	Balances *Balances
 	UTXOs    map[wire.OutPoint]pool.State
 
@@ -65,6 +70,8 @@ func (m *Module) Overview() Overview {
 		UTXOs:      make(map[wire.OutPoint]pool.State),
 		Mined:      make(map[chainhash.Hash]*wire.MsgTx),
 	}
+	o.Height, _ = m.chain.Tip()
+	_, o.Time, _ = m.chain.Header(o.Height) // the tip always has a header
 
 	hasBatches := make(map[module.ProposalID]bool)
 	for _, r := range m.records.All() {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/frostfed/frostfed/test/e2e/browser"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
@@ -15,6 +16,8 @@ const (
 	annsBalance   = "Your balance at block 1,234 0.01761000 BTC Verified in this browser"
 	noHistory     = "This server doesn’t keep a payment history"
 	brokenHistory = "Couldn’t load the payment history"
+	oldHistory    = "This history is 5 hours old As of block 1,240, mined"
+	withheld      = "it may have left the federation"
 	unknownMiner  = "This server has no balance or recent payments for this address"
 )
 
@@ -26,8 +29,12 @@ func (s *site) respond(status int, body string) {
 	}))
 }
 
-func historyJSON(payments ...string) string {
-	return `{"status": "ok", "startHeight": 0, "inFlightSat": "0", "payments": [` + strings.Join(payments, ",") + `]}`
+func historyJSON(payments ...string) string { return historyAt(time.Now().Unix(), payments...) }
+
+// historyAt returns a history whose last block has the given timestamp.
+func historyAt(blockTime int64, payments ...string) string {
+	return fmt.Sprintf(`{"status": "ok", "startHeight": 0, "inFlightSat": "0", "height": 1240, "time": %d,
+		"payments": [%s]}`, blockTime, strings.Join(payments, ","))
 }
 
 // paymentJSON returns a payment whose txid is its height in hex.
@@ -46,7 +53,8 @@ func TestThePageShowsPaymentsAsTheServersWord(t *testing.T) {
 
 	s.respond(http.StatusOK, strings.Replace(historyJSON(payments...), `"0"`, `"999000000"`, 1))
 	s.visit(ann + ".rig1")
-	s.AwaitText(annsBalance, "Payments Reported by the server, not verified In flight 9.99000000 BTC",
+	s.AwaitText(annsBalance, "Payments Reported by the server, not verified As of block 1,240, mined",
+		"In flight 9.99000000 BTC",
 		"Paid 0.00052000 BTC", "Jan 2027", fmt.Sprintf("block 1,200 %064x", 1200), "Fallback payout 0.00052000 BTC",
 		"15 older payments")
 	s.WantNoText("predates", "may be missing")
@@ -57,6 +65,8 @@ func TestThePageShowsPaymentsAsTheServersWord(t *testing.T) {
 	}
 
 	unknown := strings.Replace(historyJSON(), "ok", "unknown_miner", 1)
+	hoursAgo := func(n int64) int64 { return time.Now().Unix() - n*3600 - 60 }
+	oldUnknown := strings.Replace(historyAt(hoursAgo(5)), "ok", "unknown_miner", 1)
 	stranger := pooltest.Miner("stranger")
 	tests := []struct {
 		name, miner string
@@ -69,7 +79,12 @@ func TestThePageShowsPaymentsAsTheServersWord(t *testing.T) {
 		{"paid after the statement", ann, http.StatusOK, historyJSON(paymentJSON(1235)), "predates your latest"},
 		{"partial", ann, http.StatusOK, strings.Replace(historyJSON(), ": 0", ": 900", 1), "from before block 900"},
 		{"watchtower", stranger, http.StatusNotFound, "404 page not found", noHistory},
-		{"starting", stranger, http.StatusServiceUnavailable, `{"status": "no_history"}`, brokenHistory},
+		{"starting", stranger, http.StatusServiceUnavailable, `{"status": "no_history"}`, withheld},
+		{"overloaded", stranger, http.StatusServiceUnavailable, "try later", brokenHistory},
+		{"a slow block", ann, http.StatusOK, historyAt(hoursAgo(3)), "No recent payments"},
+		{"old", ann, http.StatusOK, historyAt(hoursAgo(5)), oldHistory},
+		{"old and unknown", stranger, http.StatusOK, oldUnknown, oldHistory},
+		{"no block yet", ann, http.StatusOK, historyAt(0), "As of block 1,240. No recent payments"},
 		{"malformed address", "typo", http.StatusOK, historyJSON(), "That isn’t a valid address"},
 	}
 	for _, test := range tests {
@@ -77,7 +92,7 @@ func TestThePageShowsPaymentsAsTheServersWord(t *testing.T) {
 		s.respond(test.status, test.body)
 		s.visit(test.miner)
 		s.AwaitText(test.want)
-		for _, other := range []string{unknownMiner, noHistory, brokenHistory} {
+		for _, other := range []string{unknownMiner, noHistory, brokenHistory, withheld, oldHistory} {
 			if other != test.want {
 				s.WantNoText(other)
 			}
@@ -105,6 +120,7 @@ func TestABadHistoryDoesNotAffectTheVerifiedBalance(t *testing.T) {
 		"unknown status":     strings.Replace(historyJSON(), "ok", "absent", 1),
 		"no list":            strings.Replace(historyJSON(), "[]", `"none"`, 1),
 		"negative in flight": strings.Replace(historyJSON(), `"0"`, `"-1"`, 1),
+		"no date":            strings.Replace(historyJSON(), "height", "other", 1),
 		"too large":          historyJSON(good) + strings.Repeat(" ", 1<<20),
 		"too many payments":  historyJSON(strings.Repeat(good+",", 20) + good),
 		"null payment":       historyJSON("null", good, good),

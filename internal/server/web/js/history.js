@@ -24,11 +24,13 @@ function readPayment({ amountSat, txid, height, time, fallback }) {
   };
 }
 
-function readHistory({ status, startHeight, inFlightSat, payments }) {
+function readHistory({ status, height, time, startHeight, inFlightSat, payments }) {
   if (!['ok', 'unknown_miner'].includes(status)) throw new Error('unknown status');
   if (payments.length > MAX_PAYMENTS) throw new Error('too many payments');
   return {
     status,
+    height: whole(height, MAX_UINT32),
+    time: whole(time, MAX_UINT32),
     startHeight: whole(startHeight, MAX_UINT32),
     inFlight: whole(inFlightSat, MAX_MONEY),
     payments: payments.map(readPayment),
@@ -37,8 +39,9 @@ function readHistory({ status, startHeight, inFlightSat, payments }) {
 
 /**
  * Returns the server's history for an address, and never throws. If status is 'ok' or 'unknown_miner', the result also
- * has startHeight, inFlight and payments. Otherwise, status is 'absent' if the server doesn't keep a history, or
- * 'unavailable' if it didn't send a valid one before the timeout or the signal.
+ * has height, time, startHeight, inFlight and payments. Otherwise, status is 'absent' if the server doesn't keep a
+ * history, 'no_history' if it says that it has none right now, or 'unavailable' if it didn't send a valid one before
+ * the timeout or the signal.
  */
 export async function fetchHistory(address, signal) {
   try {
@@ -46,10 +49,11 @@ export async function fetchHistory(address, signal) {
       cache: 'no-store',
       signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
     });
-    if (!response.ok) return { status: response.status === 404 ? 'absent' : 'unavailable' };
+    if (response.status === 404) return { status: 'absent' };
 
-    const body = await readBody(response, MAX_SIZE);
-    return readHistory(JSON.parse(new TextDecoder().decode(body)));
+    const body = JSON.parse(new TextDecoder().decode(await readBody(response, MAX_SIZE)));
+    if (response.ok) return readHistory(body);
+    return { status: body.status === 'no_history' ? 'no_history' : 'unavailable' };
   } catch {
     return { status: 'unavailable' };
   }

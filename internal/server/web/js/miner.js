@@ -8,6 +8,9 @@ import { Invalid, accountOf, addressIn, checkAccount, threshold, verifyStatement
 /** Statements older than this get a warning. Members sign a new one at least every 144 blocks. */
 const STALE_SECONDS = 2 * 86400;
 
+/** A payment history whose last block is older than this gets a warning. See oldAfter in package history. */
+const OLD_HISTORY_SECONDS = 4 * 3600;
+
 /** The number of payments shown until the visitor asks for more. */
 const PAYMENT_ROWS = 5;
 
@@ -59,10 +62,14 @@ async function loadHistory(mine) {
   draw();
 }
 
-const ageOf = statement => Date.now() / 1000 - statement.time;
+// dated is a statement or a payment history.
+const ageOf = dated => Date.now() / 1000 - dated.time;
 
-function age(statement) {
-  const minutes = Math.floor(ageOf(statement) / 60);
+/** A server that's stuck can't say that its history is old, so the page goes by the date. */
+const isHistoryOld = () => current.history?.time > 0 && ageOf(current.history) > OLD_HISTORY_SECONDS;
+
+function age(dated) {
+  const minutes = Math.floor(ageOf(dated) / 60);
   if (minutes < 0) return 'dated in the future according to your clock';
   if (minutes < 120) return `${plural(minutes, 'minute')} old`;
 
@@ -187,7 +194,9 @@ function outlook(r) {
   if (r.unverified) return html`Couldn’t verify who owns ${btc(r.unverified)}, so your balance may be higher.`;
   if (!total(r)) return 'This address has no unpaid balance.';
   if (!waiting) return 'This balance is being paid. The transaction hadn’t confirmed as of this statement.';
-  if (current.history?.inFlight) return 'According to the server, a payment to you is in flight.';
+  if (current.history?.inFlight && !isHistoryOld()) {
+    return 'According to the server, a payment to you is in flight.';
+  }
   if (waiting < threshold(script, 1)) {
     return html`Your unpaid balance is below the payout threshold, which is ${btc(threshold(script, 1))} at 1 sat/vB.
       It will stay in the pool until it reaches the threshold.`;
@@ -200,7 +209,17 @@ function outlook(r) {
 
 const payments = r => html`<section class="payments">
   <h2>Payments <span class="tag">Reported by the server, not verified</span></h2>
-  ${paymentList(r)}</section>`;
+  ${historyDate()}${paymentList(r)}</section>`;
+
+function historyDate() {
+  const { height, time } = current.history ?? {};
+  if (height === undefined) return '';
+
+  const date = `As of block ${int(height)}${time ? `, mined ${dateTime(time * 1000)}` : ''}.`;
+  if (!isHistoryOld()) return html`<p class="soft">${date}</p>`;
+  return box('notice', `This history is ${age(current.history)}`,
+    `${date} Later payments may be missing, so check your wallet or try another mirror.`);
+}
 
 function paymentList(r) {
   const message = text => html`<p class="soft">${text}</p>`;
@@ -211,6 +230,10 @@ function paymentList(r) {
     return message(`This server doesn’t keep a payment history. To see what you’ve been paid, use the pool’s own site or
       check your wallet.`);
   }
+  if (status === 'no_history') {
+    return message(`This server has no payment history right now. It may be starting, or it may have left the
+      federation, in which case the balance above is no longer updated. Try another mirror, or check your wallet.`);
+  }
   if (status === 'unavailable') {
     return message(`Couldn’t load the payment history. This doesn’t affect your balance. Try again in a minute, or check
       your wallet.`);
@@ -218,6 +241,8 @@ function paymentList(r) {
 
   const gap = startHeight ? message(`This server may be missing payments from before block ${int(startHeight)}.`) : '';
   if (!inFlight && !paid.length) {
+    if (isHistoryOld()) return html`${message('This server has no record of a recent payment.')}${gap}`;
+
     const isUnknown = status === 'unknown_miner' && !total(r) && !r.unverified;
     const advice = r.undecided
       ? 'It may own part of an undecided reward, so check again later.'
