@@ -155,7 +155,7 @@ func TestPoolSectionShowsWhatNeedsAttention(t *testing.T) {
 	p.AwaitText("A reward is undecided", "Undecided 50.00000000 BTC On this node:", "Provisional 250.00000000",
 		"They don’t cover undecided rewards")
 	p.CheckLayout("pool-undecided")
-	wantGuideLinkWorks(p)
+	wantGuideLinkWorks(p, "#pool .note a")
 
 	closePool := &pb.Proposal{Change: &pb.Proposal_ClosePool_{ClosePool: new(pb.Proposal_ClosePool)}}
 	proposal := p.propose("bob", closePool)
@@ -187,17 +187,17 @@ func TestPoolSectionShowsWhatNeedsAttention(t *testing.T) {
 	p.AwaitText("Fallback payouts Unknown")
 }
 
-// wantGuideLinkWorks checks that the pool section links to a heading that exists.
-func wantGuideLinkWorks(p page) {
+// wantGuideLinkWorks checks that a link points to a heading that exists.
+func wantGuideLinkWorks(p page, selector string) {
 	p.t.Helper()
-	link := browser.Eval[string](p.Browser, `document.querySelector('#pool .note a').href`)
+	link := browser.Eval[string](p.Browser, fmt.Sprintf(`document.querySelector(%q).href`, selector))
 	_, target, _ := strings.Cut(link, "/blob/main/")
 	path, anchor, _ := strings.Cut(target, "#")
 	guide, err := os.ReadFile(filepath.Join("../../..", path))
 	p.check("read the guide", err)
 
 	heading := "# " + strings.ReplaceAll(anchor, "-", " ") + "\n"
-	if !strings.Contains(strings.ToLower(string(guide)), heading) {
+	if !strings.Contains(strings.ReplaceAll(strings.ToLower(string(guide)), "-", " "), heading) {
 		p.t.Errorf("the page links to %s, but that guide has no heading %q", link, heading)
 	}
 }

@@ -2,9 +2,9 @@
 import { html, render } from '../third_party/lit-html/lit-html.js';
 import { dateTime, int, plural, sentence } from './format.js';
 import { logIn, logOut, may } from './api.js';
-import { isMember, isStale, start, state } from './dashboard/state.js';
+import { isMember, isUnresponsive, start, state } from './dashboard/state.js';
 import { badge, foreign } from './dashboard/parts.js';
-import { problems, reminders, staleAdvice, verdict, waits } from './dashboard/health.js';
+import { problems, reminders, unresponsiveAdvice, verdict, waits } from './dashboard/health.js';
 import { inbox, notices, proposals } from './dashboard/inbox.js';
 import { miningPool } from './dashboard/pool.js';
 import { payouts } from './dashboard/payouts.js';
@@ -16,6 +16,8 @@ import { bonds } from './dashboard/bonds.js';
 import { activity } from './dashboard/activity.js';
 import { submissions } from './dashboard/submissions.js';
 import { sweeps } from './dashboard/sweep.js';
+import { updateDialog } from './dashboard/dialog.js';
+import { noneKnown, outOfDateHelp } from './dashboard/outofdate.js';
 
 const messagePage = (title, body) => html`<main class="alone"><h1>${title}</h1>${body}</main>`;
 
@@ -57,14 +59,14 @@ function inboxSummary() {
   const noun = state.requestCount ? 'request' : 'proposal';
   if (count) return html`<span class="act">${plural(count, noun)} waiting for you.</span>`;
   if (notices().length) return html`<span class="act">A notice needs your attention.</span>`;
-  return html`<span class="soft">No pending approvals.</span>`;
+  return html`<span class="soft">${noneKnown('pending approvals', 'No pending approvals.')}</span>`;
 }
 
 function headline() {
-  if (isStale()) {
+  if (isUnresponsive()) {
     return html`<h1 aria-live="polite"><span class="bad">The node isn’t responding.</span>
         <span class="soft">This page is out of date.</span></h1>
-      <p class="lead">Last updated ${dateTime(state.loaded)}. ${staleAdvice()}</p>`;
+      <p class="lead">Last updated ${dateTime(state.loaded)}. ${unresponsiveAdvice()}</p>`;
   }
 
   const yours = inboxSummary();
@@ -100,7 +102,7 @@ function sidebar() {
 
 function overview() {
   const { federationDisplayName, self, network, libraryVersion } = state.status;
-  const stale = isStale();
+  const unresponsive = isUnresponsive();
   return html`
     <a class="skip" href="#inbox">Skip to proposals</a>
     <header class="top">
@@ -112,11 +114,11 @@ function overview() {
         <button class="link" @click=${endSession}>Log out</button></span>
     </header>
     <main class="grid ${state.pool ? 'with-pool' : ''}">
-      <div class="now">${headline()}${accessNote()}
-        <div ?inert=${stale}>${problems()}${submissions()}${sweeps()}${newAddressesNote()}${proposals()}
+      <div class="now">${headline()}${unresponsive ? '' : outOfDateHelp()}${accessNote()}
+        <div ?inert=${unresponsive}>${problems()}${submissions()}${sweeps()}${newAddressesNote()}${proposals()}
           ${reminders(!inboxLeads())}${waits()}</div></div>
-      <div class="books" ?inert=${stale}>${miningPool()}${payouts()}${activity()}${ledger()}</div>
-      <div class="side" ?inert=${stale}>${sidebar()}</div>
+      <div class="books" ?inert=${unresponsive}>${miningPool()}${payouts()}${activity()}${ledger()}</div>
+      <div class="side" ?inert=${unresponsive}>${sidebar()}</div>
     </main>
     <footer class="bottom soft">frostfed ${libraryVersion}</footer>`;
 }
@@ -125,15 +127,15 @@ function view() {
   if (state.logOut) return loggedOut();
   if (state.denied) return denied();
   if (state.status) return overview();
-  if (isStale()) {
-    return messagePage(html`<span class="bad">The node isn’t responding.</span>`, html`<p>${staleAdvice()}</p>`);
+  if (isUnresponsive()) {
+    return messagePage(html`<span class="bad">The node isn’t responding.</span>`, html`<p>${unresponsiveAdvice()}</p>`);
   }
   return messagePage(html`<span class="soft">Connecting…</span>`);
 }
 
 function title() {
   if (state.logOut || state.denied) return 'Not logged in · frostfed';
-  if (isStale()) return 'Not responding · frostfed';
+  if (isUnresponsive()) return 'Not responding · frostfed';
   if (!state.status) return 'frostfed';
 
   const count = dueCount();
@@ -144,6 +146,7 @@ function title() {
 
 function draw() {
   render(view(), document.getElementById('page'));
+  updateDialog();
   document.title = title();
 }
 

@@ -5,6 +5,7 @@ import { showActivityRows, state } from './state.js';
 import { badge, enumText, foreign, idOf, moreButton, quoted, sum, who } from './parts.js';
 import { titleOf } from './changes.js';
 import { requestTitle } from './signing.js';
+import { noneKnown, outOfDateNote } from './outofdate.js';
 
 const TONES = {
   STATE_APPROVED: 'good',
@@ -51,9 +52,11 @@ export function activity() {
 
   const { items, hasMore } = state.activity;
   const rows = items.map(item => item.name.startsWith('proposals/') ? proposal(item) : request(item));
+  const none = noneKnown('recent activity', 'No recent activity.');
   return html`<section id="activity" aria-labelledby="activity-title">
     <div class="head"><h2 id="activity-title">Recent activity</h2></div>
-    ${rows.length ? html`<ul>${rows}</ul>` : html`<p class="none">No recent activity.</p>`}
+    ${outOfDateNote()}
+    ${rows.length ? html`<ul>${rows}</ul>` : html`<p class="none">${none}</p>`}
     ${hasMore ? moreButton(state.activityRows, 'proposal list --all', showActivityRows) : ''}
     <p class="foot">This node keeps finished proposals for up to 7 days, and its own signing requests for about a day.
       Other members’ finished signing requests aren’t kept.</p></section>`;

@@ -3,6 +3,7 @@ import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital } from '../format.js';
 import { state } from './state.js';
 import { badge, enumText, foreign, mono, sum } from './parts.js';
+import { outOfDateNote } from './outofdate.js';
 
 const bondRow = (b, deposit) => html`<li>
   <span class="grow"><b>${foreign(b.member.displayName)}</b>
@@ -22,6 +23,7 @@ export function bonds() {
   const { bondSat, entryFeeSat, returns, closed, closingAddress } = state.bondStatus;
   return html`<section class="bonds" aria-labelledby="bonds-title">
     <div class="head"><h2 id="bonds-title">Bonds</h2>${closingAddress ? badge(closed ? 'closed' : 'closing') : ''}</div>
+    ${outOfDateNote()}
     <ul class="lines">${state.bonds.map(b => bondRow(b, sum([bondSat, entryFeeSat])))}${returns.map(returnRow)}</ul>
   </section>`;
 }

@@ -3,23 +3,44 @@
 import { html, render } from '../../third_party/lit-html/lit-html.js';
 import { sentence } from '../format.js';
 import { CallError, watchChanges } from '../api.js';
-import { isStale, refresh } from './state.js';
+import { isUnresponsive, refresh, state } from './state.js';
+import { asOf, mayBeOutOfDate } from './outofdate.js';
 
 const dialog = document.getElementById('dialog');
 let current = null; // the open dialog's view
+let redrawCurrent; // redraws that view
+let drawnWarnings; // the result of warnings when it was last drawn
 
-/** Opens the dialog with a view and returns a function that redraws it, unless it has since been replaced. */
-export function show(title, view) {
-  current = view;
+const warnings = () => JSON.stringify([mayBeOutOfDate(), state.wallet?.addressWarning]);
+
+/**
+ * Opens the dialog with a view and returns a function that redraws it, unless it has since been replaced. Set usesLog
+ * to false if nothing in the view can be out of date.
+ */
+export function show(title, view, { usesLog = true } = {}) {
+  // A dialog doesn't reload its figures, so it keeps its date, and stays marked even if the node recovers.
+  const note = asOf(state.wallet);
+  let isMarked = false;
+
   const redraw = () => {
-    if (current === view) render(html`<h2 id="dialog-title">${title}</h2>${view(redraw)}`, dialog);
+    if (current !== view) return;
+    isMarked ||= usesLog && mayBeOutOfDate();
+    drawnWarnings = warnings();
+    render(html`<h2 id="dialog-title">${title}</h2>${isMarked ? note : ''}${view(redraw)}`, dialog);
   };
+  current = view;
+  redrawCurrent = redraw;
 
   render(null, dialog); // clear any input left over from the previous dialog
   redraw();
   if (!dialog.open) dialog.showModal();
   dialog.querySelector('[autofocus]')?.focus();
   return redraw;
+}
+
+/** Redraws the open dialog if the node's warnings have changed. */
+export function updateDialog() {
+  if (dialog.open && warnings() !== drawnWarnings) redrawCurrent();
 }
 
 /** Whether the dialog is open with this view. */
@@ -39,7 +60,7 @@ export class Attempt {
 
   async run(redraw, change) {
     if (this.busy) return;
-    if (isStale()) {
+    if (isUnresponsive()) {
       this.error = new CallError({ message: 'the node isn’t responding, so this dialog may be out of date' });
       return redraw();
     }
@@ -81,7 +102,7 @@ export class Attempt {
 export const closeButton = (focus = true) => html`<button ?autofocus=${focus} @click=${close}>Close</button>`;
 
 /** Asks the operator to confirm a change. */
-export function confirm({ title, body, verb, style, change }) {
+export function confirm({ title, body, verb, style, change, usesLog }) {
   const attempt = new Attempt();
   const view = redraw => html`${body}${attempt.view()}
     <div class="row">${closeButton()}${attempt.button(verb, () => attempt.run(redraw, run), style)}</div>`;
@@ -93,5 +114,5 @@ export function confirm({ title, body, verb, style, change }) {
     document.getElementById('inbox')?.focus(); // the button that had focus is about to disappear
   }
 
-  show(title, view);
+  show(title, view, { usesLog });
 }

@@ -6,6 +6,7 @@ import { isPaused, state } from './state.js';
 import { badge, copyButton, enumText, facts, foreign, hex, idOf, mono, quoted, who } from './parts.js';
 import { closeButton, show } from './dialog.js';
 import { drawing, hasOutage, isNotVoting, isReachable, isSelf, mark, pathOf } from './routes.js';
+import { mayBeOutOfDate, outOfDateNote } from './outofdate.js';
 
 const causeText = cause => cause === 'CAUSE_LEFT' ? 'asked to leave' : enumText(cause);
 
@@ -53,6 +54,7 @@ export function members() {
     <div class="head"><h2 id="members-title">Members</h2>
       ${committee.length ? html`<span class="soft">${pips(active, 0, committee.length, threshold)}
         ${active} of ${committee.length} ${idle ? 'voting' : 'online'}, ${threshold} ${needed}</span>` : ''}</div>
+    ${outOfDateNote()}
     ${drawing(sorted)}
     <ul class="lines">${sorted.map(memberRow)}</ul>
     <p class="foot">Committee ${number} of federation ${short(state.status.federationId, 8, 4)}</p>
@@ -71,6 +73,7 @@ export function backup() {
 
   return html`<section aria-labelledby="backup-title">
     <div class="head"><h2 id="backup-title">Backup</h2></div>
+    ${checksum ? outOfDateNote() : ''}
     <dl class="sums"><dt>Last backup</dt>
       <dd>${lastBackup ? dateTime(lastBackup.createTime) : html`<span class="warn">none recorded</span>`}</dd>
       ${checksum ? html`<dt>Recovery file</dt><dd>serial ${serial}, ${short(checksum.slice(0, 32), 8, 4)}</dd>
@@ -126,6 +129,13 @@ const keyRow = key => html`<li>
   <span class="soft">${key.kind === 'KIND_TREASURY' ? 'treasury' : SUITES[key.suite]}${
     key.majority ? ', majority' : ''}${key.doubleSignProtection ? ', double-sign protection' : ''}</span></li>`;
 
-export const keys = () => !state.keys.length ? '' : html`<section class="keys" aria-labelledby="keys-title">
-  <div class="head"><h2 id="keys-title">Keys</h2></div>
-  <ul class="lines">${state.keys.map(keyRow)}</ul></section>`;
+export function keys() {
+  const isUnknown = !state.keys.length && mayBeOutOfDate() && state.status.role !== 'ROLE_OUTSIDER';
+  if (!state.keys.length && !isUnknown) return '';
+
+  return html`<section class="keys" aria-labelledby="keys-title">
+    <div class="head"><h2 id="keys-title">Keys</h2></div>
+    ${outOfDateNote()}
+    ${isUnknown ? html`<p class="soft">This node can’t tell which keys exist right now.</p>`
+    : html`<ul class="lines">${state.keys.map(keyRow)}</ul>`}</section>`;
+}

@@ -95,7 +95,7 @@ export function waits() {
       <span class="soft">${action(d)}</span></li>`)}</ul></section>`;
 }
 
-/** Explains why the page is stale. */
-export const staleAdvice = () => html`${state.failure?.code ? sentence(state.failure.message) : ''}
+/** Explains why the page isn't being updated. */
+export const unresponsiveAdvice = () => html`${state.failure?.code ? sentence(state.failure.message) : ''}
   The dashboard will keep retrying. To find the cause, run <code>frostfed doctor</code> on the node’s machine. If the
   node has restarted, run <code>frostfed dashboard</code> to log in again.`;

@@ -7,6 +7,7 @@ import { badge, facts, foreign, idOf, mono, scrolling, until, who } from './part
 import { confirm } from './dialog.js';
 import { describe } from './changes.js';
 import { signingRequests } from './signing.js';
+import { outOfDateNote } from './outofdate.js';
 
 export const inbox = () => state.proposals.filter(p => p.awaitsOperator);
 export const notices = () => state.status.notices.filter(n => n.due);
@@ -143,6 +144,7 @@ const notice = n => html`<article class="card yours">
     <code class="break">${step.command}</code></p>`)}</article>`;
 
 export const proposals = () => html`<section id="inbox" tabindex="-1" aria-label="Inbox">
+  ${state.proposals.length || state.requests.length || notices().length ? outOfDateNote() : ''}
   ${notices().map(notice)}
   ${signingRequests()}
   ${[...inbox(), ...state.proposals.filter(p => !p.awaitsOperator)].map(card)}</section>`;

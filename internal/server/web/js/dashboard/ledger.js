@@ -8,6 +8,7 @@ import { badge, enumText, moreButton, quoted, who } from './parts.js';
 import { closeButton, show } from './dialog.js';
 import { ACCOUNTS } from './wallet.js';
 import { ledgerCSV } from './csv.js';
+import { noneKnown, outOfDateNote } from './outofdate.js';
 
 function row(e) {
   const kind = enumText(e.kind);
@@ -40,7 +41,7 @@ async function download() {
     setTimeout(() => URL.revokeObjectURL(href), 60000);
   } catch (e) {
     show('Couldn’t download the ledger', () => html`<p role="alert">${capital(e.message)}.</p>
-      <div class="row">${closeButton()}</div>`);
+      <div class="row">${closeButton()}</div>`, { usesLog: false });
   }
 }
 
@@ -48,7 +49,8 @@ function noEntries() {
   if (state.ledger.isIncomplete) {
     return html`<p class="none">This node is fetching the ledger from the other members.</p>`;
   }
-  return html`<p class="none">No confirmed payments to or from the federation yet.</p>`;
+  const none = noneKnown('confirmed payments', 'No confirmed payments to or from the federation yet.');
+  return html`<p class="none">${none}</p>`;
 }
 
 function showRows(count) {
@@ -62,6 +64,7 @@ export function ledger() {
   return html`<section id="ledger" aria-labelledby="ledger-title">
     <div class="head"><h2 id="ledger-title">Ledger</h2>
       ${entries.length ? html`<button @click=${download}>Download CSV</button>` : ''}</div>
+    ${outOfDateNote()}
     ${entries.length ? html`<table class="table stacked ledger">
       <thead><tr><th scope="col">Newest first, amounts in BTC</th>
         <th scope="col">In</th><th scope="col">Out</th><th scope="col">Fee</th></tr></thead>

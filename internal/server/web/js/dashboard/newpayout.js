@@ -118,7 +118,7 @@ function edit(draft) {
     <div class="row">${closeButton(false)}
       <button class="main" aria-disabled=${busy} @click=${check}>Check the ${isList ? 'list' : 'payout'}</button>
     </div>`;
-  const redraw = show(isList ? 'Pay a list' : 'Pay an address', view);
+  const redraw = show(isList ? 'Pay a list' : 'Pay an address', view, { usesLog: false });
 }
 
 /** Explains why the list can't be proposed or doesn't need to be. Returns undefined otherwise. */

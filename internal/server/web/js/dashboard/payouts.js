@@ -7,6 +7,7 @@ import { badge, foreign, idOf, moreButton, quoted, sum, until } from './parts.js
 import { cancellation, isMined, isReplaced, mayCancel, nodeBadge, proposeCancellation } from './cancel.js';
 import { newPayout } from './newpayout.js';
 import { payoutBadge, showPayees } from './payees.js';
+import { noneKnown, outOfDateNote } from './outofdate.js';
 
 const STEPS = ['Approval', 'Transaction', 'Broadcast', 'Confirmation'];
 const isUnderWay = p => ['STATE_QUEUED', 'STATE_PAYING'].includes(p.state);
@@ -76,13 +77,15 @@ export function payouts() {
   const underWay = state.openPayouts.filter(isUnderWay).reverse();
   const finished = state.payouts.payouts.filter(p => !underWay.some(u => u.name === p.name));
   const all = [...underWay, ...finished];
-  const none = state.pool ? 'None yet. Miners are paid by paydays instead.' : 'No approved payouts yet.';
+  const none = noneKnown('approved payouts',
+    state.pool ? 'None yet. Miners are paid by paydays instead.' : 'No approved payouts yet.');
 
   return html`<section id="payouts" aria-labelledby="payouts-title">
     <div class="head"><h2 id="payouts-title">${state.pool ? 'Treasury payouts' : 'Payouts'}</h2>
       ${may('ACCESS_LEVEL_PROPOSE') && isMember() ? html`<div class="row">
         <button @click=${() => newPayout('address')}>Pay an address…</button>
         <button @click=${() => newPayout('list')}>Pay a list…</button></div>` : ''}</div>
+    ${outOfDateNote()}
     ${all.length ? html`<ul>${all.map(payout)}</ul>` : html`<p class="none">${none}</p>`}
     ${state.payouts.nextPageToken ? moreButton(state.payoutRows, 'payout list', showRows) : ''}</section>`;
 }

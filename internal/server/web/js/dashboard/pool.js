@@ -6,6 +6,7 @@ import { badge, bar, copyButton, enumText, foreign, idOf, mono, scrolling, sum, 
 import { cancellation, mayCancel, nodeBadge } from './cancel.js';
 import { withCode } from './health.js';
 import { cancelButton } from './payouts.js';
+import { mayBeOutOfDate, noneKnown, outOfDateNote } from './outofdate.js';
 
 const ROWS = 5; // in the lists of rewards and paydays
 const COINBASE_MATURITY = 100;
@@ -31,9 +32,10 @@ function owed(pool) {
   const breakdown = html`${bar(parts)}<dl class="sums">${parts.map(p =>
     html`<dt class="key ${p.key}">${p.label}</dt><dd>${btc(p.amount, false)}</dd>`)}</dl>`;
 
+  const none = noneKnown('unpaid rewards', 'There are no unpaid rewards.');
   return html`<div><h3>Owed to miners</h3>
     <p class="total">${btc(sum(parts.map(p => p.amount)))}</p>
-    ${parts.length ? breakdown : html`<p class="soft">There are no unpaid rewards.</p>`}</div>`;
+    ${parts.length ? breakdown : html`<p class="soft">${none}</p>`}</div>`;
 }
 
 const outlook = (text, note, tone = '') => html`<p class="outlook ${tone}">${text}</p><p class="soft">${note}</p>`;
@@ -47,6 +49,9 @@ function nextPayday(pool) {
     const id = idOf(pool.paydayProposal);
     return outlook('Waiting for votes', html`See <a href="#proposal-${id}">proposal ${id}</a>.`, 'act');
   }
+
+  // The rest depends on the current height, and on rewards that this node may not have heard of.
+  if (mayBeOutOfDate()) return outlook('Unknown', 'This node may have missed blocks.');
 
   const provisional = state.rewards.filter(r => r.state === 'STATE_PROVISIONAL');
   const spendableAt = Number(pool.creditedSat) ? 0 : Math.min(...provisional.map(maturesAt));
@@ -64,7 +69,7 @@ function fallbacks(pool) {
   if (failure) return outlook('Not published', until(failure), 'bad');
 
   // A node that isn't keeping up with the log doesn't know about the latest UTXOs.
-  if (!state.status.healthy) return outlook('Unknown', 'This node may be out of date.', 'warn');
+  if (mayBeOutOfDate()) return outlook('Unknown', 'This node may have missed newer UTXOs.');
   if (!pool.fallbacksCurrent) return outlook('Updating', 'The latest ones aren’t signed and published yet.', 'warn');
   if (Number(pool.undecidedSat)) return outlook('Up to date', 'They don’t cover undecided rewards.');
   return outlook('Up to date', 'They pay the miners if the members disappear.', 'good');
@@ -99,7 +104,7 @@ function redistribution({ noAddressSat = 0, belowMinimumSat = 0 } = {}) {
 
 function reward(r) {
   const blocksLeft = maturesAt(r) - state.balance.height;
-  const isMaturing = r.state === 'STATE_PROVISIONAL' && blocksLeft > 0;
+  const isMaturing = r.state === 'STATE_PROVISIONAL' && blocksLeft > 0 && !mayBeOutOfDate();
   return html`<li class="payout">
     <div class="title"><span class="grow"><b>Block ${int(r.height)}</b> ${stateBadge(r)}</span>${btc(r.valueSat)}</div>
     ${isUndecided(r) && r.ownProblem ? html`<p>On this node: ${foreign(r.ownProblem)}</p>` : ''}
@@ -108,7 +113,7 @@ function reward(r) {
 }
 
 function rewards(newestFirst) {
-  if (!newestFirst.length) return html`<p class="none">No recent rewards.</p>`;
+  if (!newestFirst.length) return html`<p class="none">${noneKnown('recent rewards', 'No recent rewards.')}</p>`;
 
   // Newer rewards mustn't push an undecided one off the list.
   const undecided = newestFirst.filter(isUndecided).slice(0, ROWS);
@@ -139,7 +144,8 @@ function payday(p) {
 
 function paydays(pool) {
   const shown = pool.recentPaydays.filter((p, i) => i < ROWS || p.state === 'STATE_PAYING');
-  return html`${shown.length ? html`<ul>${shown.map(payday)}</ul>` : html`<p class="none">No recent paydays.</p>`}
+  const none = noneKnown('recent paydays', 'No recent paydays.');
+  return html`${shown.length ? html`<ul>${shown.map(payday)}</ul>` : html`<p class="none">${none}</p>`}
     ${pool.history ? '' : html`<p class="foot">This node’s payment history is unavailable, so finished paydays and paid
       rewards aren’t listed. This doesn’t affect any balances.</p>`}`;
 }
@@ -151,6 +157,7 @@ export function miningPool() {
   const newestFirst = state.rewards.toSorted((a, b) => b.height - a.height);
   return html`<section id="pool" aria-labelledby="pool-title">
     <div class="head"><h2 id="pool-title">Mining pool ${pool.closing ? badge('closed', 'warn') : ''}</h2></div>
+    ${outOfDateNote()}
     ${undecidedNote(newestFirst.filter(isUndecided))}
     <div class="card summary">
       ${owed(pool)}

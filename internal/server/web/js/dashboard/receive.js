@@ -7,6 +7,7 @@ import { isMember, state } from './state.js';
 import { badge, copyButton, foreign, idOf, mono, quoted, scrolling, who } from './parts.js';
 import { Attempt, closeButton, show } from './dialog.js';
 import { qrCode } from './qr.js';
+import { noneKnown } from './outofdate.js';
 
 const LIST_ROWS = 100;
 
@@ -30,7 +31,7 @@ function keyBadge(address) {
 const listRow = a => html`<li class="event">
   <div class="title"><span class="grow">${mono(a.address)}</span>${keyBadge(a)}</div>
   <p>Address ${idOf(a.name)} by ${who([a.member])}${a.label ? html`, labeled ${quoted(a.label)}` : ''}.
-    ${a.paid ? `Paid in block ${int(a.paidHeight)}.` : 'Not paid yet.'}</p></li>`;
+    ${a.paid ? `Paid in block ${int(a.paidHeight)}.` : noneKnown('payment to it', 'Not paid yet.')}</p></li>`;
 
 /** Lists the addresses that any member has reserved, oldest first. */
 function listAddresses() {
@@ -58,7 +59,8 @@ function listAddresses() {
     ${addresses.some(a => a.old) ? html`<p class="note warn-box">Don’t hand out old or retired addresses: former
       members may be able to spend what they receive.</p>` : ''}
     ${addresses.length ? scrolling('Addresses', html`<ul>${addresses.map(listRow)}</ul>`) : ''}
-    ${page && !addresses.length ? html`<p class="soft">No addresses have been reserved yet.</p>` : ''}
+    ${page && !addresses.length ? html`<p class="soft">
+      ${noneKnown('reserved addresses', 'No addresses have been reserved yet.')}</p>` : ''}
     ${error ? html`<p class="bad" role="alert">Couldn’t load the addresses. ${sentence(error.message)}</p>` : ''}
     <div class="row">${page?.nextPageToken ? html`<button @click=${loadMore}>Show more</button>` : ''}
       ${closeButton()}</div>`);
@@ -89,7 +91,7 @@ function newAddress() {
     <div class="row">${closeButton(false)}
       ${attempt.button('Reserve address', () => attempt.run(redraw, reserve))}</div>`;
 
-  show('New address', redraw => reserved ? result() : form(redraw));
+  show('New address', redraw => reserved ? result() : form(redraw), { usesLog: false });
 }
 
 export function receive() {

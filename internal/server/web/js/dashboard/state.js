@@ -2,7 +2,7 @@
 import { CallError, MAX_PAGE_SIZE, call, events, fundsService, listAll } from '../api.js';
 
 const POLL_MS = 3000; // votes and reachability change without an event
-const STALE_MS = 15000; // GetStatus may spend five seconds probing the log before it responds
+const UNRESPONSIVE_MS = 15000; // GetStatus may spend five seconds probing the log before it responds
 const LOAD_GAP_MS = 500; // minimum time between loads
 const RECONNECT_MS = 2000; // delay before reopening the event stream
 const ROWS = 8; // initial number of rows in the payout, ledger and activity lists
@@ -43,8 +43,8 @@ export const state = {
   logOut: null, // set by the logout button: first 'pending', then the result of logOut in api.js
 };
 
-/** A stale page must not look healthy, so it shows a warning and disables its buttons. */
-export const isStale = () => state.failure !== null || Date.now() - state.loaded > STALE_MS;
+/** A page that can't reach the node must not look healthy, so it shows a warning and disables its buttons. */
+export const isUnresponsive = () => state.failure !== null || Date.now() - state.loaded > UNRESPONSIVE_MS;
 export const isMember = () => ['ROLE_MEMBER', 'ROLE_LEAVING'].includes(state.status.role);
 export const isPaused = (m = state.status.self) => state.status.pauses.some(p => p.member.name === m.name);
 
@@ -229,7 +229,7 @@ export function start(draw) {
   follow();
 
   setInterval(() => {
-    if (isStale()) draw();
+    if (isUnresponsive()) draw();
     refresh();
   }, POLL_MS);
 

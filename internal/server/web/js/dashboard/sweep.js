@@ -4,6 +4,7 @@ import { btc, capital, short } from '../format.js';
 import { state } from './state.js';
 import { until } from './parts.js';
 import { cancellation, isMined, mayCancel, paymentBadges, proposeCancellation } from './cancel.js';
+import { outOfDateNote } from './outofdate.js';
 
 /** Sweeps are the treasury's only payments with a purpose. */
 const isSweep = p => p.account === 'treasury' && Boolean(p.purpose);
@@ -29,6 +30,7 @@ export function sweeps() {
   const isMoving = all.some(p => p.state === 'STATE_PENDING' && !cancellation(p) && !isMined(p));
   return html`<section id="sweeps" class="note info-box" aria-labelledby="sweeps-title">
     <h2 id="sweeps-title">${isMoving ? 'A sweep is moving funds to the federation’s own current key' : 'Sweep'}</h2>
+    ${outOfDateNote()}
     ${isMoving ? html`<p>This is routine after a membership change or key rotation, or to consolidate UTXOs. Only the
       fee leaves the treasury, and the rest is spendable again once the sweep confirms.</p>`
     : html`<p>A sweep only moves funds between the federation’s own keys. Its funds stay reserved until the outcome is

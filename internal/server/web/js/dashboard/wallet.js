@@ -5,6 +5,7 @@ import { call, may } from '../api.js';
 import { isMember, isPaused, state } from './state.js';
 import { bar, foreign } from './parts.js';
 import { confirm } from './dialog.js';
+import { outOfDateNote } from './outofdate.js';
 
 export const ACCOUNTS = { treasury: 'Treasury', bonds: 'Bonds and their fee reserve', pool: 'Mining pool' };
 
@@ -25,6 +26,7 @@ export function balance() {
 
   return html`<section class="balance" aria-labelledby="balance-title">
     <div class="head"><h2 id="balance-title">${state.pool ? 'Treasury balance' : 'Total balance'}</h2></div>
+    ${outOfDateNote()}
     <p class="total">${btc(b.totalSat)}</p>
     ${parts.length ? bar(parts) : ''}
     <dl class="sums">
@@ -41,6 +43,7 @@ function pause() {
   confirm({
     title: 'Pause signing?',
     verb: 'Pause',
+    usesLog: false,
     change: () => call('Pause', { reason }),
     body: html`<p class="soft">While paused, this node won’t sign payments or requests, or vote for spends, even after
         a restart. The other members can still sign if enough of them agree. A signature for an open request may already
@@ -53,6 +56,7 @@ function pause() {
 const resume = () => confirm({
   title: 'Resume signing?',
   verb: 'Resume',
+  usesLog: false,
   change: () => call('Resume'),
   body: html`<p class="soft">This node will start signing and voting again, including on spends and requests proposed
     during the pause.</p>`,
@@ -82,6 +86,7 @@ export function signing() {
 
   return html`<section class="spending" aria-labelledby="spending-title">
     <div class="head"><h2 id="spending-title">Signing</h2></div>
+    ${outOfDateNote()}
     <dl class="sums">
       <dt>This node</dt>
       <dd>${isHeld ? html`<span class="warn">${paused ? 'paused' : 'spending on hold'}</span>` : 'active'}</dd>
