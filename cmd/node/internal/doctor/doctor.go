@@ -68,6 +68,16 @@ func (r Report) With(v Verdict) []Check {
 	return checks
 }
 
+// LikelyCause returns the first problem that could be causing others. A missing backup or recovery copy can't.
+func (r Report) LikelyCause() (Check, bool) {
+	for _, c := range r.With(Problem) {
+		if c.Name != backupCheck && c.Name != copyCheck {
+			return c, true
+		}
+	}
+	return Check{}, false
+}
+
 // Options specify the member to examine. All fields are required.
 type Options struct {
 	Dir     string

@@ -132,3 +132,15 @@ func TestFailureThatTheDaemonAlsoSeesIsReportedOnce(t *testing.T) {
 	wantVerdicts(t, "a node that's down, and a theft", down, Problem, Problem)
 	wantVerdicts(t, "a node that only the daemon can't use", up, OK, Problem)
 }
+
+func TestUpkeepIsNeverTheLikelyCause(t *testing.T) {
+	upkeep := []Check{problem(copyCheck, "", ""), problem(backupCheck, "", ""), warning("member", "", "")}
+	if cause, ok := (Report{Checks: upkeep}).LikelyCause(); ok {
+		t.Errorf("the likely cause of upkeep is %q, want none", cause.Name)
+	}
+
+	halted := Report{Checks: append(upkeep, problem("health", "", ""), problem("limit", "", ""))}
+	if cause, _ := halted.LikelyCause(); cause.Name != "health" {
+		t.Errorf("the likely cause during a halt is %q, want health", cause.Name)
+	}
+}

@@ -157,6 +157,9 @@ func showReport(a *cli.App, report doctor.Report) error {
 			"%s", problems[0].Action)
 	}
 	titles := strings.Join(slices.Compact(xslices.Map(problems, doctor.Check.Title)), ", ")
-	return cli.FailAs(cli.ReasonCheckFailed, fmt.Errorf("found %d problems: %s", len(problems), titles),
-		"start with the first one, since it may be causing the others")
+	next := "follow the advice for each one"
+	if cause, ok := report.LikelyCause(); ok {
+		next = fmt.Sprintf("start with %q, since it may be causing others", cause.Title())
+	}
+	return cli.FailAs(cli.ReasonCheckFailed, fmt.Errorf("found %d problems: %s", len(problems), titles), "%s", next)
 }
