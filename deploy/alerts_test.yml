@@ -191,6 +191,16 @@ tests:
             exp_annotations: {summary: "The Bitcoin node for a rejected a payment, and waiting is unlikely to help"}
   - interval: 1m
     input_series:
+      - {series: 'frostfed_waits{instance="a", reason="broadcast_unanswered"}', values: '0 1'}
+      - {series: 'frostfed_waits{instance="b", reason="unconfirmed"}', values: '1 1'}
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: FrostfedBroadcastUnanswered
+        exp_alerts:
+          - exp_labels: {severity: warning, reason: broadcast_unanswered, instance: a}
+            exp_annotations: {summary: "The Bitcoin node for a has not answered a payment's broadcast"}
+  - interval: 1m
+    input_series:
       - {series: 'frostfed_waits{instance="a", reason="payday_limit"}', values: '1x200'}
       - {series: 'frostfed_waits{instance="a", reason="payday"}', values: '1x200'}
     alert_rule_test:

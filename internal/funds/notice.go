@@ -89,6 +89,10 @@ func (h *hooks) Describe(event module.Event) member.Notice {
 		return warning("payment_changed", paymentSubject(e.Payment),
 			"the Bitcoin node won't relay %v for payment %d: %v; check its relay policy (Knots needs corepolicy=1), "+
 				"and see 'FrostfedTransactionRejected' in docs/operations/monitoring.md", e.TxID, e.Payment, e.Err)
+	case wallet.Unanswered:
+		return warning("payment_changed", paymentSubject(e.Payment),
+			"the Bitcoin node hasn't answered the broadcast of %v for payment %d: %v; this member will keep trying; "+
+				"see 'FrostfedBroadcastUnanswered' in docs/operations/monitoring.md", e.TxID, e.Payment, e.Err)
 	case wallet.UnrecognizedSpendSeen:
 		return alarm("unrecognized_spend", noSubject,
 			"all members paused spending after unrecognized transaction %v spent UTXOs from %s; assume the key is "+

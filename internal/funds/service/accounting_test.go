@@ -2,7 +2,6 @@ package service_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -35,7 +34,7 @@ type refusingNode struct {
 
 func (n refusingNode) Submit(ctx context.Context, tx *wire.MsgTx) error {
 	if n.isRefusing.Load() {
-		return errors.New("mempool min fee not met")
+		return chain.Rejection("mempool min fee not met")
 	}
 	return n.Backend.Submit(ctx, tx)
 }

@@ -41,6 +41,9 @@ type Node struct {
 	// NoRelay makes the node accept every transaction without relaying it.
 	NoRelay bool
 
+	// Intercept, if set, is called before each submission. If it returns an error, Submit fails with that error.
+	Intercept func(tx *wire.MsgTx) error
+
 	// Tamper, if set, may change a copy of each block before the node returns it.
 	Tamper func(*wire.MsgBlock)
 
@@ -138,6 +141,12 @@ func (n *Node) Submit(tx *wire.MsgTx) error {
 		return err
 	}
 
+	if n.Intercept != nil {
+		if err := n.Intercept(tx); err != nil {
+			return err
+		}
+	}
+
 	var err error
 	switch {
 	case n.NoTRUC && tx.Version == trucVersion:
@@ -148,5 +157,16 @@ func (n *Node) Submit(tx *wire.MsgTx) error {
 	if n.OnSubmit != nil {
 		n.OnSubmit(tx, err)
 	}
-	return err
+	if err != nil {
+		return rejection{err}
+	}
+	return nil
 }
+
+// A rejection marks an error as the node's verdict on a transaction, like chain.RejectedError. The wallet treats any
+// other error as a failed call.
+type rejection struct{ error }
+
+func (r rejection) Unwrap() error      { return r.error }
+func (rejection) Permanent() bool      { return false }
+func (rejection) IsAboutVersion() bool { return false }

@@ -19,6 +19,14 @@ type Rejected struct {
 	Err     error // the node's response
 }
 
+// Unanswered is emitted by the reactor when this member's Bitcoin node has neither accepted nor rejected a payment for
+// [FailureDelay] (spec wallet-15).
+type Unanswered struct {
+	Payment PaymentID
+	TxID    chainhash.Hash
+	Err     error // why the last call failed
+}
+
 // Accepted is emitted by the reactor when this member's Bitcoin node accepts an attempt, but not for rebroadcasts.
 type Accepted struct {
 	Payment Payment

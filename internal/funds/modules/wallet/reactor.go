@@ -38,8 +38,8 @@ type ChainReactor interface {
 
 // A Node broadcasts transactions. Every chainstate.Node is a Node. It's only called from jobs.
 type Node interface {
-	// Submit returns nil if the node accepted the transaction or already has it. If the error is a permanent
-	// chain.RejectedError, the reactor warns the operator.
+	// Submit returns nil if the node accepted the transaction or already has it. If the node rejected it, the error is
+	// a chain.RejectedError. Any other error means that the call failed, and the reactor tries again.
 	Submit(tx *wire.MsgTx) error
 }
 
@@ -79,6 +79,10 @@ type Reactor struct {
 	// isBroadcasting is set while a job is talking to the node. Only one such job runs at a time, so a hung node can't
 	// delay signing jobs.
 	isBroadcasting bool
+
+	// backoff is zero unless the last broadcast job had a failure. failures counts all failed submissions.
+	backoff  backoff
+	failures uint64
 }
 
 var _ interface {
@@ -107,6 +111,15 @@ type progress struct {
 	// should be sent now.
 	sentAtTip chainhash.Hash
 	Broadcast
+	failure failure
+
+	// turn orders the payments that are due, lowest first. It's Reactor.failures as of the signed attempt's last
+	// failure, or zero.
+	turn uint64
+
+	// isUrgent is set from when an attempt is signed until it has been tried once. It may be a cancellation that's
+	// racing the original, so it goes first and doesn't wait for a retry.
+	isUrgent bool
 
 	// bumpError caches the result of Module.bumpTo as of revision bumpRevision.
 	bumpError    error
@@ -207,7 +220,7 @@ func (r *Reactor) Describe(proposal []byte) string {
 }
 
 // Handle processes job results. The wallet doesn't exchange any messages of its own.
-func (r *Reactor) Handle(_ module.Local, input module.Input) module.Effects {
+func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects {
 	if done, ok := input.(module.JobDone); ok {
 		switch result := done.Result.(type) {
 		case sighashResult:
@@ -216,7 +229,7 @@ func (r *Reactor) Handle(_ module.Local, input module.Input) module.Effects {
 				prog.isHashing = false
 			}
 		case []submission:
-			return module.Effects{Out: r.recordSubmissions(result)}
+			return module.Effects{Out: r.recordSubmissions(local.Now(), result)}
 		}
 	}
 	return module.Effects{}
@@ -235,7 +248,8 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 
 	unconfirmed := r.module.AllUnconfirmed()
 	r.startHashing(&fx, unconfirmed)
-	r.startBroadcast(&fx, unconfirmed)
-	deadline = r.reportConfirmations(local.Now(), &fx, unconfirmed)
-	return fx, false, deadline
+	retryAt := r.startBroadcast(local.Now(), &fx, unconfirmed)
+	warnAt := r.reportFailures(local.Now(), &fx, unconfirmed)
+	reportAt := r.reportConfirmations(local.Now(), &fx, unconfirmed)
+	return fx, false, min(retryAt, warnAt, reportAt)
 }

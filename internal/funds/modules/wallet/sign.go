@@ -123,7 +123,7 @@ func (r *Reactor) PaymentOf(task module.Hash) (Payment, bool) {
 }
 
 // Signed stores a task's signatures and broadcasts the attempt if it's fully signed.
-func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) module.Effects {
+func (r *Reactor) Signed(local module.Local, task module.Hash, signatures [][]byte) module.Effects {
 	var fx module.Effects
 	if p, ok := r.PaymentOf(task); ok {
 		progress := r.progressOf(p)
@@ -133,10 +133,11 @@ func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) 
 		if progress.isSigned() {
 			progress.tasks = nil
 			progress.resend()
+			progress.isUrgent = true
 		}
 	}
 
-	r.startBroadcast(&fx, r.module.AllUnconfirmed())
+	r.startBroadcast(local.Now(), &fx, r.module.AllUnconfirmed()) // Advance sets the deadline.
 	return fx
 }
 

@@ -29,6 +29,10 @@ const WaitRefused = "cancellation_refused"
 // fee is likely to fix (spec wallet-20).
 const WaitRejected = "transaction_rejected"
 
+// WaitUnanswered means that this member's Bitcoin node has neither accepted nor rejected an attempt for [FailureDelay],
+// because the calls failed (spec wallet-20).
+const WaitUnanswered = "broadcast_unanswered"
+
 // Wait reasons for a payment that the state may be wrong to call unconfirmed (spec wallet-20).
 const (
 	WaitUnrecorded = "confirmation_unrecorded" // this member's Bitcoin node has a block that decides the payment
@@ -103,7 +107,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	return waits
 }
 
-// waitsOf returns one or two waits for a payment, the most relevant first. A permanent rejection must not hide other
+// waitsOf returns at least one wait for a payment, the most relevant first. A permanent rejection must not hide other
 // obstacles, because the other members' nodes may accept the payment.
 func (r *Reactor) waitsOf(local module.Local, p Payment) []module.Wait {
 	confirmation := r.confirmationOf(p)
@@ -112,6 +116,15 @@ func (r *Reactor) waitsOf(local module.Local, p Payment) []module.Wait {
 	}
 
 	waits := r.obstacles(local, p)
+	if f := r.progressOf(p).failure; f.isPersistent(local.Now()) {
+		until := fmt.Sprintf("this member's node accepts or rejects %v; the last call failed: %v", f.txid, f.err)
+		unanswered := module.Wait{Reason: WaitUnanswered, Until: until}
+		if waits[0].Reason == WaitUnconfirmed {
+			waits[0] = unanswered // It would be wrong to advise waiting.
+		} else {
+			waits = append(waits, unanswered)
+		}
+	}
 	waits[0] = confirmation.qualify(waits[0])
 	return waits
 }

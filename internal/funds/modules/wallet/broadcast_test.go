@@ -1,0 +1,122 @@
+package wallet_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
+)
+
+var errBadGateway = fmt.Errorf("%w: HTTP 502", chain.ErrUnavailable)
+
+// answerWith makes the first member's node answer every submission with err, or work normally if it's nil.
+func (w *world) answerWith(err error) { w.nodes[0].Intercept = func(*wire.MsgTx) error { return err } }
+
+func (w *world) wantWaitReported(when, reason string, want bool) {
+	w.t.Helper()
+	waits := w.Members[0].Waits()
+	if slices.ContainsFunc(waits, func(wait module.Wait) bool { return wait.Reason == reason }) != want {
+		w.t.Errorf("%s: waits = %v, want %s reported: %t", when, waits, reason, want)
+	}
+}
+
+// TestFailedBroadcastIsRetriedWithoutABlock checks rule wallet-15 for each kind of error that isn't a rejection.
+func TestFailedBroadcastIsRetriedWithoutABlock(t *testing.T) {
+	failures := []error{errBadGateway, context.DeadlineExceeded, &chain.NotReadyError{Kind: chain.Restricted}}
+	for _, failure := range failures {
+		w := newSmallWorld(t)
+		w.fund(shop, 1_000_000)
+		w.answerWith(failure)
+		id := w.pay("alice", 300_000)
+		if got := w.status(w.Members[0], id).Broadcast; got != (wallet.Broadcast{}) {
+			t.Errorf("%v: broadcast = %+v, want no verdict", failure, got)
+		}
+
+		w.answerWith(nil)
+		w.Run(1000)
+		if got, want := w.status(w.Members[0], id), w.status(w.Members[1], id); got.Broadcast != want.Broadcast {
+			t.Errorf("%v: broadcast = %+v, want %+v", failure, got.Broadcast, want.Broadcast)
+		}
+
+		w.Run(wallet.FailureDelay)
+		w.wantWaitReported("after one failure", wallet.WaitUnanswered, false)
+		if got := moduletest.Only[wallet.Unanswered](w.Members[0].Events); len(got) > 0 {
+			t.Errorf("%v: got warnings %v, want none", failure, got)
+		}
+	}
+}
+
+// TestPersistentBroadcastFailureWarns checks rules wallet-15 and wallet-20. A failure neither hides an earlier
+// rejection nor keeps a later one from being reported.
+func TestPersistentBroadcastFailureWarns(t *testing.T) {
+	w := newSmallWorld(t)
+	w.fund(shop, 1_000_000)
+	w.answerWith(errBadGateway)
+	id := w.pay("alice", 300_000)
+
+	w.Run(wallet.FailureDelay - 1)
+	w.wantWaitReported("just before the delay", wallet.WaitUnanswered, false)
+	w.Run(1)
+	if wait := w.wantWait("after the delay", id, wallet.WaitUnanswered); !strings.Contains(wait.Until, "502") {
+		t.Errorf("wait = %q, want the error", wait.Until)
+	}
+	w.Run(10 * wallet.FailureDelay)
+	if got := moduletest.Only[wallet.Unanswered](w.Members[0].Events); len(got) != 1 {
+		t.Errorf("got warnings %v, want one", got)
+	}
+
+	w.answerWith(chain.Rejection("tokens-olga"))
+	w.Run(wallet.FailureDelay)
+	w.wantWaitReported("after a rejection", wallet.WaitUnanswered, false)
+	w.wantWaitReported("after a rejection", wallet.WaitRejected, true)
+
+	w.answerWith(errBadGateway)
+	w.idle(1)
+	w.Run(wallet.FailureDelay)
+	w.wantWaitReported("after more failures", wallet.WaitUnanswered, true)
+	w.wantWaitReported("after more failures", wallet.WaitRejected, true)
+}
+
+// TestRetriesShareOneBackoff checks rule wallet-15: more payments don't cause more retries, and a payment that always
+// fails doesn't block the others.
+func TestRetriesShareOneBackoff(t *testing.T) {
+	w := newSmallWorld(t)
+	w.fund(shop, 1_000_000, 900_000, 800_000, 700_000)
+	w.answerWith(errBadGateway)
+	ids := []wallet.PaymentID{w.pay("alice", 100_000), w.pay("bob", 100_000), w.pay("carol", 100_000)}
+	w.Run(60_000)
+
+	calls := 0
+	w.nodes[0].Intercept = func(*wire.MsgTx) error {
+		calls++
+		return errBadGateway
+	}
+	w.Run(300_000)
+	if calls != 10 {
+		t.Errorf("got %d calls in five minutes, want 10", calls)
+	}
+
+	stuck := w.payment(ids[0]).Newest().TxID
+	w.nodes[0].Intercept = func(tx *wire.MsgTx) error {
+		if tx.TxHash() == stuck {
+			return errBadGateway
+		}
+		return nil
+	}
+	w.Run(60_000)
+	w.wantWait("while it keeps failing", ids[0], wallet.WaitUnanswered)
+	ids = append(ids, w.pay("dave", 100_000)) // a new payment doesn't wait for the next retry
+	for _, id := range ids[1:] {
+		if got := w.status(w.Members[0], id); got.Accepted != got.Newest().TxID {
+			t.Errorf("payment %d: broadcast = %+v, want it accepted", id, got.Broadcast)
+		}
+	}
+}
