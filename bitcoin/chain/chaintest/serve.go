@@ -80,7 +80,6 @@ const (
 	codeInvalidParam = -8
 	codeDecodeFailed = -22
 	codeTxRejected   = -26
-	codeWarmup       = -28
 	codeNoMethod     = -32601
 )
 
@@ -189,10 +188,7 @@ func sendRawTransaction(ctx context.Context, b chain.Backend, args params) (any,
 	if errors.As(err, &rejected) {
 		return nil, &rpcError{codeTxRejected, rejected.Reason}
 	}
-	if err != nil { // clients treat other codes as rejections
-		return nil, &rpcError{codeWarmup, err.Error()}
-	}
-	return tx.TxHash().String(), nil
+	return tx.TxHash().String(), err
 }
 
 // inBTC formats a satoshi amount in BTC, the way nodes do in JSON.

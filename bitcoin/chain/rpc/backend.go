@@ -11,7 +11,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -51,7 +50,7 @@ func (c *Client) BlockHashAt(ctx context.Context, height int32) (chainhash.Hash,
 	}
 	var h hash
 	err := c.ask(ctx, &h, "getblockhash", height)
-	return chainhash.Hash(h), notFound(err, codeMisc, codeInvalidParam)
+	return chainhash.Hash(h), err
 }
 
 // Block implements chain.Backend.
@@ -67,7 +66,7 @@ func (c *Client) Block(ctx context.Context, id chainhash.Hash) (*wire.MsgBlock, 
 			"or set prune=0 on the node and restart it with -reindex: %w", id, chain.ErrUnavailable)
 	}
 	if err != nil {
-		return nil, notFound(err, codeNotFound)
+		return nil, err
 	}
 
 	block, err := decodeBlock(raw)
@@ -104,8 +103,9 @@ func (c *Client) refetch(ctx context.Context, raw *hexBytes, id chainhash.Hash) 
 			continue
 		}
 		asked++
-		// Ignore other errors, such as the one for a block that was already requested from this peer.
-		if err := c.ask(ctx, &struct{}{}, "getblockfrompeer", id.String(), peers[i].ID); isRestricted(err) {
+		// Ignore a rejection, such as the one for a block that was already requested from this peer.
+		err := c.ask(ctx, &struct{}{}, "getblockfrompeer", id.String(), peers[i].ID)
+		if err != nil && meaningOf(err) != meansRejected {
 			return err
 		}
 
@@ -136,7 +136,7 @@ func (c *Client) Output(ctx context.Context, op wire.OutPoint) (chain.Output, er
 		Coinbase bool `json:"coinbase"`
 	}
 	if err := c.ask(ctx, &answer, "gettxout", op.Hash.String(), op.Index, excludeMempool); err != nil {
-		return chain.Output{}, notFound(err, codeNotFound)
+		return chain.Output{}, err
 	}
 	if answer == nil {
 		return chain.Output{}, fmt.Errorf("unspent output %v: %w", op, chain.ErrNotFound)
@@ -161,16 +161,13 @@ func (c *Client) Submit(ctx context.Context, tx *wire.MsgTx) error {
 		// Disable the node's fee rate limit, which a small transaction can exceed when it replaces a large one.
 		err := c.call(ctx, new(hash), "sendrawtransaction", encodeTx(tx), noFeeRateLimit)
 		answer, ok := errors.AsType[*rpcError](err)
-		if !ok || answer.Code == codeWarmup {
-			return err
-		}
-		if answer.Code == codeTxKnown {
+		switch {
+		case ok && answer.meaning == meansKnown:
 			return nil
+		case ok && answer.meaning == meansRejected:
+			return c.rejection(answer.Message)
 		}
-
-		// Any other error is a rejection, whatever its code. A node that refuses to broadcast may answer all other
-		// calls, so nothing else would tell the operator (spec wallet-15).
-		return c.rejection(answer.Message)
+		return err
 	})
 }
 
@@ -223,12 +220,7 @@ func (c *Client) FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, er
 	var estimate struct {
 		Rate json.Number `json:"feerate"` // BTC per 1,000 vB; omitted if there's no data
 	}
-	err = c.ask(ctx, &estimate, "estimatesmartfee", target)
-	var answer *rpcError
-	if errors.As(err, &answer) && answer.Code == codeInternal { // "fee estimation disabled": -blocksonly
-		return 0, fmt.Errorf("%w: %s", chain.ErrNotFound, err.Error())
-	}
-	if err != nil {
+	if err := c.ask(ctx, &estimate, "estimatesmartfee", target); err != nil {
 		return 0, err
 	}
 
@@ -260,20 +252,7 @@ func (c *Client) mempoolFloor(ctx context.Context) (bitcoin.SatPerKWU, error) {
 }
 
 // isPruned reports whether err means that the node has pruned the requested block.
-func isPruned(err error) bool {
-	var answer *rpcError
-	return errors.As(err, &answer) && strings.Contains(answer.Message, "pruned")
-}
-
-// notFound converts a JSON-RPC error with one of the given codes to chain.ErrNotFound. It returns other errors
-// unchanged.
-func notFound(err error, codes ...int) error {
-	var answer *rpcError
-	if errors.As(err, &answer) && slices.Contains(codes, answer.Code) {
-		return fmt.Errorf("%w: %s", chain.ErrNotFound, err.Error()) // not wrapped, because err matches ErrUnavailable
-	}
-	return err
-}
+func isPruned(err error) bool { return meaningOf(err) == meansPruned }
 
 func encodeTx(tx *wire.MsgTx) string {
 	var buf bytes.Buffer

@@ -25,7 +25,7 @@ const (
 func (c *Client) Header(ctx context.Context, id chainhash.Hash) (wire.BlockHeader, error) {
 	var raw hexBytes
 	if err := c.ask(ctx, &raw, "getblockheader", id.String(), rawHeader); err != nil {
-		return wire.BlockHeader{}, notFound(err, codeNotFound)
+		return wire.BlockHeader{}, err
 	}
 	return decodeHeader(raw, id)
 }
@@ -34,14 +34,14 @@ func (c *Client) Header(ctx context.Context, id chainhash.Hash) (wire.BlockHeade
 func (c *Client) Headers(ctx context.Context, first int32, count int) ([]wire.BlockHeader, error) {
 	ids, err := askEach[hash](ctx, c, "getblockhash", count, func(i int) []any { return []any{int(first) + i} })
 	if err != nil {
-		return nil, notFound(err, codeMisc, codeInvalidParam)
+		return nil, err
 	}
 
 	raws, err := askEach[hexBytes](ctx, c, "getblockheader", count, func(i int) []any {
 		return []any{chainhash.Hash(ids[i]).String(), rawHeader}
 	})
 	if err != nil {
-		return nil, notFound(err, codeNotFound)
+		return nil, err
 	}
 
 	headers := make([]wire.BlockHeader, count)

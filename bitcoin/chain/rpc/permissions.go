@@ -64,7 +64,7 @@ func (c *Client) checkPermissions(ctx context.Context, pruned bool) error {
 		switch {
 		case isRestricted(err):
 			denied = append(denied, method)
-		case err != nil && !errors.As(err, &answer):
+		case err != nil && !errors.As(err, &answer) && !errors.Is(err, chain.ErrNotFound):
 			return err
 		}
 	}

@@ -67,9 +67,8 @@ func (c *Client) RelayPolicy(ctx context.Context, target int) (chain.RelayPolicy
 func (c *Client) btcdFeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, error) {
 	var estimate json.Number
 	err := c.ask(ctx, &estimate, "estimatefee", target)
-	var answer *rpcError
 	switch {
-	case errors.As(err, &answer) || isRestricted(err): // it has seen too few blocks, or the method is denied
+	case errors.Is(err, chain.ErrNotFound), meaningOf(err) == meansUnimplemented, isRestricted(err):
 		return 0, nil
 	case err != nil:
 		return 0, err

@@ -158,7 +158,7 @@ func (c *Client) identify(ctx context.Context) (identity, error) {
 
 	// Bitcoin Core implements getnetworkinfo, but btcd doesn't.
 	err := c.call(ctx, &struct{}{}, "getnetworkinfo")
-	if err != nil && !isUnimplemented(err) {
+	if err != nil && meaningOf(err) != meansUnimplemented {
 		return identity{}, err
 	}
 

@@ -44,16 +44,6 @@ const privateBroadcast = "-privatebroadcast is enabled, but none of the Tor or I
 // This test checks rule wallet-15.
 func TestSubmitClassifiesEveryKindOfAnswer(t *testing.T) {
 	tx := wire.NewMsgTx(3)
-	reply := func(status int, body string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) {
-			w.WriteHeader(status)
-			fmt.Fprint(w, body)
-		}
-	}
-	fail := func(code int, message string) http.HandlerFunc {
-		body := fmt.Sprintf(`{"result":null,"error":{"code":%d,"message":%q}}`, code, message)
-		return reply(http.StatusInternalServerError, body)
-	}
 	hangUp := func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
 	tests := []struct {
@@ -81,11 +71,13 @@ func TestSubmitClassifiesEveryKindOfAnswer(t *testing.T) {
 		{"unrecognized reason", fail(-26, "something new"), rejectedPermanently},
 		{"private broadcast without Tor", fail(-1, privateBroadcast), rejectedPermanently},
 		{"can't decode", fail(-22, "TX decode failed"), rejectedPermanently},
-		{"no such method", fail(-32601, "Method not found"), rejectedPermanently},
-		{"internal error", fail(-32603, "Internal error"), rejectedPermanently},
-		{"unrecognized code", fail(12345, "something new"), rejectedPermanently},
-		{"no code or message", reply(http.StatusOK, `{"error":{}}`), rejectedPermanently},
+		{"unrecognized reason, with the general code", fail(-25, "something new"), rejectedPermanently},
 
+		{"no such method", fail(-32601, "Method not found"), noVerdict},
+		{"internal error", fail(-32603, "Internal error"), noVerdict},
+		{"miscellaneous error", fail(-1, "something new"), noVerdict},
+		{"unrecognized code", fail(12345, "something new"), noVerdict},
+		{"no code or message", reply(http.StatusOK, `{"error":{}}`), noVerdict},
 		{"starting", fail(-28, "Loading block index…"), noVerdict},
 		{"busy", reply(http.StatusServiceUnavailable, "Work queue depth exceeded"), noVerdict},
 		{"wrong password", reply(http.StatusUnauthorized, ""), noVerdict},

@@ -28,31 +28,23 @@ const (
 	maxHTTPHeader = 16 << 10
 )
 
-// Error codes shared by Bitcoin Core (rpc/protocol.h) and btcd.
-const (
-	codeMisc         = -1 // btcd: height out of range
-	codeNotFound     = -5
-	codeInvalidParam = -8 // Core: height out of range
-	codeTxKnown      = -27
-	codeWarmup       = -28
-	codeNoMethod     = -32601
-	codeInternal     = -32603
-)
-
 // errNoResponse means that the node didn't respond or is busy. Retrying may succeed.
 var errNoResponse = errors.New("no response from the node")
 
 var (
+	errRateLimited = errors.New("too many requests (HTTP 429)")
 	errCredentials = errors.New("node rejected our credentials (HTTP 401): check the cookie or password file")
 	errAddress     = errors.New("node refuses requests from this address (HTTP 403): check its rpcallowip")
 )
 
-// rpcError is a JSON-RPC error returned by the node.
+// rpcError is a JSON-RPC error returned by the node, or by a gateway in front of it.
 type rpcError struct {
 	Code    int    `json:"code"`
 	Message string `json:"message"` // only used for matching, because it may contain secrets
 
-	redacted string // Message with secrets redacted; set by exchange
+	// These are set by exchange.
+	redacted string // Message with secrets redacted
+	meaning  meaning
 }
 
 func (e *rpcError) Error() string {
@@ -61,16 +53,6 @@ func (e *rpcError) Error() string {
 
 // Is matches chain.ErrUnavailable, so an error that the caller doesn't handle looks as if the node hadn't responded.
 func (e *rpcError) Is(target error) bool { return target == chain.ErrUnavailable }
-
-// isUnimplemented reports whether err means that the node doesn't implement the method. For some methods, btcd returns
-// codeMisc instead of codeNoMethod.
-func isUnimplemented(err error) bool {
-	var e *rpcError
-	if !errors.As(err, &e) {
-		return false
-	}
-	return e.Code == codeNoMethod || (e.Code == codeMisc && strings.Contains(e.Message, "unimplemented"))
-}
 
 // request is one JSON-RPC call.
 type request struct {
@@ -85,8 +67,9 @@ func newRequest(id int, method string, params []any) request {
 }
 
 // call makes a single RPC call and decodes the result. If the node doesn't respond, the error matches
-// chain.ErrUnavailable. An error from the node is returned as an *rpcError, or as a *chain.NotReadyError if the method
-// is denied. If ctx is done, call returns the context's error.
+// chain.ErrUnavailable. An error from the node is returned as chain.ErrNotFound if that's what it means, as a
+// *chain.NotReadyError if the method is denied, and otherwise as an *rpcError. If ctx is done, call returns the
+// context's error.
 func (c *Client) call(ctx context.Context, result any, method string, params ...any) error {
 	limit := maxResponse
 	if method == "getblock" || method == "getpeerinfo" {
@@ -128,10 +111,17 @@ func (c *Client) exchange(ctx context.Context, method string, requests any, limi
 	}
 	if refused {
 		answer.redacted = c.secrets(login).Text(answer.Message)
+		answer.meaning = classify(method, answer)
+		if answer.meaning == meansNotFound {
+			// Don't wrap answer, because it matches chain.ErrUnavailable.
+			return fmt.Errorf("%w: %s: %s", chain.ErrNotFound, method, answer.Error())
+		}
 		return fmt.Errorf("%s: %w", method, answer)
 	}
 
-	c.forget()
+	if !errors.Is(err, errRateLimited) { // checking the node again would use up even more of the limit
+		c.forget()
+	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -169,6 +159,8 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 		return nil, errCredentials
 	case http.StatusForbidden:
 		return nil, c.whyForbidden(ctx, login)
+	case http.StatusTooManyRequests:
+		return nil, errRateLimited
 	case http.StatusServiceUnavailable:
 		return nil, fmt.Errorf("%w: it is busy (HTTP %d)", errNoResponse, resp.StatusCode)
 	default:

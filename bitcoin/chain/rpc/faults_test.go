@@ -1,0 +1,278 @@
+package rpc
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/btcsuite/btcd/chaincfg/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/test/testutil/must"
+)
+
+func reply(status int, body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(status)
+		fmt.Fprint(w, body)
+	}
+}
+
+func fail(code int, message string) http.HandlerFunc {
+	body := fmt.Sprintf(`{"result":null,"error":{"code":%d,"message":%q}}`, code, message)
+	return reply(http.StatusInternalServerError, body)
+}
+
+// faults are the ways for a call to get no answer.
+var faults = map[string]http.HandlerFunc{
+	"timeout":               func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
+	"connection closed":     func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+	"HTTP 429":              reply(http.StatusTooManyRequests, ""),
+	"HTTP 502":              reply(http.StatusBadGateway, ""),
+	"HTTP 503":              reply(http.StatusServiceUnavailable, "Work queue depth exceeded"),
+	"HTTP 504":              reply(http.StatusGatewayTimeout, ""),
+	"warming up":            fail(-28, "Loading block index…"),
+	"HTML page":             reply(http.StatusOK, "<html>"),
+	"HTML 404 page":         reply(http.StatusNotFound, "<html>"),
+	"gateway's JSON":        reply(http.StatusInternalServerError, `{"message":"Internal server error"}`),
+	"gateway's error":       fail(-32603, "upstream timed out"),
+	"gateway's rate limit":  fail(-32005, "limit exceeded"),
+	"gateway's odd wording": fail(-32000, "no pruned or archival upstream supports this API version"),
+}
+
+// A flakyNode gives fixed answers over in-memory connections, so that timeouts can use synctest's clock.
+type flakyNode struct {
+	answers map[string]string // like fakeNode's
+	conns   chan net.Conn
+
+	// fault, if set, handles the request with index faultAt.
+	fault   http.HandlerFunc
+	faultAt int
+
+	mu       sync.Mutex
+	requests []string // the method of each request so far
+}
+
+func (n *flakyNode) Accept() (net.Conn, error) {
+	if conn, ok := <-n.conns; ok {
+		return conn, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (n *flakyNode) Addr() net.Addr { return &net.TCPAddr{} }
+
+func (n *flakyNode) Close() error {
+	close(n.conns)
+	return nil
+}
+
+func (n *flakyNode) start(t *testing.T) *Client {
+	n.conns = make(chan net.Conn)
+	server := &http.Server{Handler: n, ReadHeaderTimeout: DefaultTimeout}
+	go func() { _ = server.Serve(n) }() // always fails once it's closed
+
+	c := must.Get(New(Config{URL: "http://node", Params: &chaincfg.RegressionNetParams}))
+	c.http = connections{}
+	c.dial = func(context.Context, string, string) (net.Conn, error) {
+		ours, theirs := net.Pipe()
+		n.conns <- theirs
+		return ours, nil
+	}
+	t.Cleanup(func() {
+		synctest.Wait()
+		must.Do(t, errors.Join(c.Close(), server.Close()))
+	})
+	return c
+}
+
+func (n *flakyNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body := must.Get(io.ReadAll(r.Body))
+	isBatch := bytes.HasPrefix(body, []byte("["))
+	if !isBatch {
+		body = fmt.Appendf(nil, "[%s]", body)
+	}
+	var calls []request
+	_ = json.Unmarshal(body, &calls) // the client sends valid JSON
+	method := calls[0].Method
+
+	n.mu.Lock()
+	isFaulty := n.fault != nil && len(n.requests) == n.faultAt
+	n.requests = append(n.requests, method)
+	answer := n.answers[method]
+	if method == "getblock" && !slices.Contains(n.requests[:len(n.requests)-1], "getblockfrompeer") {
+		answer = `!{"code":-1,"message":"Block not available (pruned data)"}`
+	}
+	if isFaulty && method == "getblockfrompeer" {
+		n.requests[n.faultAt] = "lost getblockfrompeer"
+	}
+	n.mu.Unlock()
+
+	switch {
+	case isFaulty:
+		n.fault(w, r)
+	case strings.HasPrefix(answer, "!"):
+		fmt.Fprintf(w, `{"error":%s}`, answer[1:])
+	case isBatch:
+		fmt.Fprintf(w, `[{"id":0,"result":%s},{"id":1,"result":%[1]s}]`, answer)
+	default:
+		fmt.Fprintf(w, `{"result":%s}`, answer)
+	}
+}
+
+func (n *flakyNode) seen() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.requests)
+}
+
+// prunedCore returns the answers of a pruned Bitcoin Core node, with the given changes.
+func prunedCore(changes ...string) map[string]string {
+	var block bytes.Buffer
+	_ = chaincfg.RegressionNetParams.GenesisBlock.Serialize(&block) // writes to memory cannot fail
+	genesis := `"` + regtestGenesis + `"`
+
+	answers := map[string]string{
+		"estimatesmartfee":   `{"feerate":0.0005}`,
+		"getblock":           fmt.Sprintf(`"%x"`, block.Bytes()),
+		"getblockchaininfo":  `{"pruned":true,"bestblockhash":` + genesis + `}`,
+		"getblockfrompeer":   `{}`,
+		"getblockhash":       genesis,
+		"getblockheader":     fmt.Sprintf(`"%x"`, block.Bytes()[:wire.MaxBlockHeaderPayload]),
+		"getmempoolinfo":     `{"mempoolminfee":0.0002}`,
+		"getnetworkinfo":     `{"version":300000}`,
+		"getpeerinfo":        `[{"id":1,"servicesnames":["NETWORK"]}]`,
+		"gettxout":           `{"confirmations":1,"value":1,"bestblock":` + genesis + `}`,
+		"sendrawtransaction": genesis,
+		"testmempoolaccept":  `[{"allowed":true}]`,
+	}
+	for change := range slices.Chunk(changes, 2) {
+		answers[change[0]] = change[1]
+	}
+	return answers
+}
+
+// TestFailedCallIsNeverAVerdict checks rules chain-5 and wallet-15. It fails each request of each operation once, in
+// each way. The operation must either return its usual result, or say that the node is unavailable and return the usual
+// result the next time.
+func TestFailedCallIsNeverAVerdict(t *testing.T) {
+	type operation func(context.Context, *Client) (any, error)
+	genesis := *chaincfg.RegressionNetParams.GenesisHash
+	submit := func(ctx context.Context, c *Client) (any, error) { return nil, c.Submit(ctx, wire.NewMsgTx(3)) }
+	dryRun := func(ctx context.Context, c *Client) (any, error) { return nil, c.Test(ctx, wire.NewMsgTx(3)) }
+	output := func(ctx context.Context, c *Client) (any, error) { return c.Output(ctx, wire.OutPoint{}) }
+	estimate := func(ctx context.Context, c *Client) (any, error) { return c.FeeRate(ctx, 3) }
+	policy := func(ctx context.Context, c *Client) (any, error) { return c.RelayPolicy(ctx, 3) }
+	const noMethod = `!{"code":-32601,"message":"Method not found"}`
+
+	tests := []struct {
+		name    string
+		run     operation
+		changes []string // to prunedCore
+		wantErr string   // part of the usual error
+	}{
+		{name: "Ready", run: func(ctx context.Context, c *Client) (any, error) { return nil, c.Ready(ctx) }},
+		{name: "Tip", run: func(ctx context.Context, c *Client) (any, error) { return c.Tip(ctx) }},
+		{name: "BlockHashAt", run: func(ctx context.Context, c *Client) (any, error) { return c.BlockHashAt(ctx, 0) }},
+		{name: "Header", run: func(ctx context.Context, c *Client) (any, error) { return c.Header(ctx, genesis) }},
+		{name: "Headers", run: func(ctx context.Context, c *Client) (any, error) { return c.Headers(ctx, 0, 2) }},
+		{name: "Block", run: func(ctx context.Context, c *Client) (any, error) { return c.Block(ctx, genesis) }},
+		{name: "Output", run: output},
+		{name: "spent Output", run: output, changes: []string{"gettxout", "null"}, wantErr: "not found"},
+		{name: "Submit", run: submit},
+		{name: "rejected Submit", run: submit, wantErr: "transaction rejected",
+			changes: []string{"sendrawtransaction", `!{"code":-26,"message":"dust"}`}},
+		{name: "Test", run: dryRun},
+		{name: "rejected Test", run: dryRun, wantErr: "transaction rejected",
+			changes: []string{"testmempoolaccept", `[{"reject-reason":"dust"}]`}},
+		{name: "FeeRate", run: estimate},
+		{name: "FeeRate of a new node", run: estimate, changes: []string{"estimatesmartfee", "{}"}},
+		{name: "FeeRate with -blocksonly", run: estimate, wantErr: "not found",
+			changes: []string{"estimatesmartfee", `!{"code":-32603,"message":"Fee estimation disabled"}`}},
+		{name: "RelayPolicy", run: policy},
+		{name: "RelayPolicy of btcd", run: policy,
+			changes: []string{"getnetworkinfo", noMethod, "estimatefee", "0.0005"}},
+		{name: "RelayPolicy of a new btcd", run: policy, changes: []string{"getnetworkinfo", noMethod,
+			"estimatefee", `!{"code":-32600,"message":"Invalid request: malformed"}`}},
+	}
+
+	covered := make(map[string]bool)
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				healthy := &flakyNode{answers: prunedCore(test.changes...)}
+				want, wantErr := test.run(t.Context(), healthy.start(t))
+				if (wantErr == nil) != (test.wantErr == "") || !strings.Contains(fmt.Sprint(wantErr), test.wantErr) {
+					t.Fatalf("without a fault, error = %v, want %q", wantErr, test.wantErr)
+				}
+
+				for i, method := range healthy.seen() {
+					covered[method] = covered[method] || test.name != "Ready" // which only probes most methods
+					for name, fault := range faults {
+						c := (&flakyNode{answers: healthy.answers, fault: fault, faultAt: i}).start(t)
+						got, err := test.run(t.Context(), c)
+						if isNoAnswer(err) {
+							got, err = test.run(t.Context(), c)
+						}
+						if !reflect.DeepEqual(got, want) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
+							t.Errorf("%s in request %d (%s): got %v, %v; want %v, %v",
+								name, i, method, got, err, want, wantErr)
+						}
+					}
+				}
+			})
+		})
+	}
+
+	for _, method := range slices.Concat(methods, prunedMethods, []string{"estimatefee"}) {
+		if !covered[method] {
+			t.Errorf("no operation in the table calls %s", method)
+		}
+	}
+}
+
+// blame matches the errors that draw a conclusion about the node, but also match chain.ErrUnavailable.
+var blame = regexp.MustCompile(`prune=0|restricted|denying access`)
+
+// isNoAnswer reports whether err says that the node is unavailable, and nothing else.
+func isNoAnswer(err error) bool {
+	isVerdict := errors.Is(err, chain.ErrNotFound) || errors.Is(err, chain.ErrUnsupported) ||
+		errors.As(err, new(*chain.RejectedError))
+	return errors.Is(err, chain.ErrUnavailable) && !isVerdict && !blame.MatchString(err.Error())
+}
+
+// After most failures, the client checks the node's network and permissions again. That takes a dozen requests, which
+// would keep a rate limit exhausted.
+func TestRateLimitCausesNoExtraRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		healthy := &flakyNode{answers: prunedCore()}
+		must.Do(t, healthy.start(t).Ready(t.Context()))
+		setup := len(healthy.seen())
+
+		node := &flakyNode{answers: prunedCore(), fault: faults["HTTP 429"], faultAt: setup}
+		c := node.start(t)
+		must.Do(t, c.Ready(t.Context()))
+		if err := c.Submit(t.Context(), wire.NewMsgTx(3)); !isNoAnswer(err) {
+			t.Errorf("Submit = %v, want no answer", err)
+		}
+		must.Do(t, c.Ready(t.Context()))
+
+		want := []string{"sendrawtransaction", "getblockchaininfo"}
+		if got := node.seen()[setup:]; !slices.Equal(got, want) {
+			t.Errorf("requests = %v, want %v", got, want)
+		}
+	})
+}
