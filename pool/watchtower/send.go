@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
@@ -24,13 +25,16 @@ func (wt *Watchtower) Send(ctx context.Context) error {
 		return err
 	}
 
-	relayErr := probeRelay(ctx, wt.config.Backend)
-	wt.record(ctx, &wt.status.Relay, relayErr)
+	// A failed probe leaves the last result in place. It's reported as a node error, so that Run tries again.
+	relayErr, probeErr := probeRelay(ctx, wt.config.Backend)
+	if probeErr == nil {
+		wt.record(ctx, &wt.status.Relay, relayErr)
+	}
 
 	// An error in one fallback payout must not hold up the others.
 	due, dueErr := wt.dueAndPrune(ctx, height, rate)
 	submitErr := wt.submit(ctx, due)
-	err = errors.Join(dueErr, submitErr)
+	err = errors.Join(dueErr, submitErr, probeErr)
 	wt.record(ctx, &wt.status.Node, err)
 
 	wt.statusMu.Lock()
@@ -80,16 +84,20 @@ func (wt *Watchtower) dueAndPrune(
 	return due, errors.Join(dueErr, pruneErr)
 }
 
-// probeRelay returns an error if the node's policy rejects transactions shaped like a fallback transaction: version 3,
+// probeRelay returns a problem if the node's policy rejects transactions shaped like a fallback transaction: version 3,
 // with a pay-to-anchor output. Without the probe, the operator wouldn't find out until the fallback payouts were
-// needed.
+// needed. It returns an error if it couldn't check.
 //
 // Bitcoin Core and Knots check a transaction's shape before looking up its input, so a node that relays fallback
 // transactions only rejects the probe for its nonexistent input. The probe is only tested, never broadcast.
-func probeRelay(ctx context.Context, backend chain.Backend) error {
+func probeRelay(ctx context.Context, backend chain.Backend) (problem, err error) {
 	// btcd looks up the input first, so it would pass the probe. Detect it as the only node without FeeRate support.
-	if _, err := backend.FeeRate(ctx, feeTarget); errors.Is(err, chain.ErrUnsupported) {
-		return errors.New("the node does not relay fallback payouts: btcd rejects version 3 transactions")
+	_, err = backend.FeeRate(ctx, feeTarget)
+	if errors.Is(err, chain.ErrUnsupported) {
+		return errors.New("the node does not relay fallback payouts: btcd rejects version 3 transactions"), nil
+	}
+	if err != nil && !errors.Is(err, chain.ErrNotFound) {
+		return nil, fmt.Errorf("check the node's relay policy: %w", err)
 	}
 
 	p2wpkh := append([]byte{txscript.OP_0, txscript.OP_DATA_20}, make([]byte, 20)...)
@@ -98,11 +106,14 @@ func probeRelay(ctx context.Context, backend chain.Backend) error {
 	probe.AddTxOut(wire.NewTxOut(100_000, p2wpkh))
 	probe.AddTxOut(wire.NewTxOut(int64(pool.AnchorValue), txscript.PayToAnchorScript))
 
-	err := backend.Test(ctx, probe)
-	if isPermanent(err) {
-		return fmt.Errorf("the node does not relay fallback payouts: %w; %s", err, relayHint)
+	err = backend.Test(ctx, probe)
+	switch {
+	case isPermanent(err):
+		return fmt.Errorf("the node does not relay fallback payouts: %w; %s", err, relayHint), nil
+	case err != nil && !errors.As(err, new(*chain.RejectedError)):
+		return nil, fmt.Errorf("check the node's relay policy: %w", err)
 	}
-	return nil
+	return nil, nil
 }
 
 // relayHint is the advice for a permanent rejection. Fallback payouts are presigned, so the node has to change.
@@ -114,34 +125,37 @@ func isPermanent(err error) bool {
 	return ok && rejected.Permanent()
 }
 
-// submit sends all transactions to the node. Its error counts the failures. It describes the first permanent rejection
-// if there is one, so that routine failures can't hide it, and otherwise the first failure.
+// submit sends all transactions to the node. Its error counts rejections and failed calls separately, and describes the
+// first of each. A permanent rejection takes priority, so that routine ones can't hide it.
 func (wt *Watchtower) submit(ctx context.Context, txs []*wire.MsgTx) error {
-	var first error
-	failures := 0
+	var rejections, failures []error
 	for _, tx := range txs {
 		err := wt.config.Backend.Submit(ctx, tx)
-		rejected, _ := errors.AsType[*chain.RejectedError](err) // nil unless the node rejected tx
+		rejected, isRejected := errors.AsType[*chain.RejectedError](err)
 		switch {
 		case err == nil:
 			wt.config.Log.Info("broadcast a fallback transaction", "txid", tx.TxHash())
-		case rejected != nil && rejected.Kind == chain.RejectConflict:
+		case !isRejected:
+			failures = append(failures, fmt.Errorf("%v: %w", tx.TxHash(), err))
+		case rejected.Kind == chain.RejectConflict:
 			// The mempool has a conflicting transaction that this one can't replace, such as a payday or a higher fee
 			// tier of the same payment.
 		default:
-			if first == nil || (isPermanent(err) && !isPermanent(first)) {
-				first = fmt.Errorf("%v: %w", tx.TxHash(), err)
-			}
-			failures++
+			rejections = append(rejections, fmt.Errorf("%v: %w", tx.TxHash(), err))
 		}
 	}
 
-	if isPermanent(first) {
-		return fmt.Errorf("the node rejected %d of %d transactions, and is unlikely to ever accept %w; %s",
-			failures, len(txs), first, relayHint)
+	var rejectedErr, failedErr error
+	if i := slices.IndexFunc(rejections, isPermanent); i >= 0 {
+		rejectedErr = fmt.Errorf("the node rejected %d of %d transactions, and is unlikely to ever accept %w; %s",
+			len(rejections), len(txs), rejections[i], relayHint)
+	} else if len(rejections) > 0 {
+		rejectedErr = fmt.Errorf("the node rejected %d of %d transactions; the first was %w",
+			len(rejections), len(txs), rejections[0])
 	}
-	if failures > 0 {
-		return fmt.Errorf("the node rejected %d of %d transactions; the first was %w", failures, len(txs), first)
+	if len(failures) > 0 {
+		failedErr = fmt.Errorf("the node didn't answer for %d of %d transactions; the first was %w",
+			len(failures), len(txs), failures[0])
 	}
-	return nil
+	return errors.Join(rejectedErr, failedErr)
 }

@@ -20,6 +20,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
@@ -332,6 +335,58 @@ func TestRelayProbeReportsAnUnrecognizedRejection(t *testing.T) {
 	if err := wt.Status().Relay; err == nil || !strings.Contains(err.Error(), "something new") {
 		t.Errorf("Relay = %v, want the node's reason", err)
 	}
+}
+
+// A flakyNode is a filteringNode that doesn't answer calls to one method.
+type flakyNode struct {
+	filteringNode
+	failing string
+}
+
+func (n *flakyNode) Test(ctx context.Context, tx *wire.MsgTx) error {
+	if n.failing == "Test" {
+		return chain.ErrUnavailable
+	}
+	return n.filteringNode.Test(ctx, tx)
+}
+
+func (n *flakyNode) Submit(ctx context.Context, tx *wire.MsgTx) error {
+	if n.failing == "Submit" {
+		return chain.ErrUnavailable
+	}
+	return n.filteringNode.Submit(ctx, tx)
+}
+
+func TestFailedCallIsNeitherARejectionNorAPassedProbe(t *testing.T) {
+	config, honest, _ := setUp(t)
+	node := &flakyNode{filteringNode: filteringNode{honest}}
+	config.Backend = node
+	wt := must.Get(watchtower.New(config))
+	must.Do(t, wt.Sync(t.Context()))
+	must.Do(t, wt.Send(t.Context()))
+
+	for _, method := range []string{"Test", "Submit"} {
+		node.failing = method
+		err := wt.Send(t.Context())
+		if !errors.Is(err, chain.ErrUnavailable) || strings.Contains(err.Error(), "rejected") {
+			t.Errorf("%s fails: Send = %v, want an unavailable node and no rejection", method, err)
+		}
+		if wt.Status().Relay == nil {
+			t.Errorf("%s fails: Relay = nil, want the earlier probe's result", method)
+		}
+	}
+}
+
+// The probe must pass on the in-process chain, which local federations use.
+func TestRelayProbePassesOverRPC(t *testing.T) {
+	config, _, _ := setUp(t)
+	node := must.Get(regtest.Open(t.TempDir()))
+	t.Cleanup(func() { must.Do(t, node.Close()) })
+	config.Backend = must.Get(rpc.New(rpc.Config{URL: chaintest.Serve(t, node), Params: bitcoin.Regtest.Params()}))
+	wt := must.Get(watchtower.New(config))
+
+	must.Do(t, wt.Send(t.Context()))
+	must.Do(t, wt.Status().Relay)
 }
 
 func TestSyncSaysWhatIsWrongWithEachMirror(t *testing.T) {

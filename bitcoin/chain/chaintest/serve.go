@@ -109,6 +109,8 @@ func serve(ctx context.Context, b chain.Backend, method string, args params) (an
 		return getTxOut(ctx, b, args)
 	case "sendrawtransaction":
 		return sendRawTransaction(ctx, b, args)
+	case "testmempoolaccept":
+		return testMempoolAccept(ctx, b, args)
 	case "estimatesmartfee":
 		rate, err := b.FeeRate(ctx, 6)
 		perKvB := 4 * int64(rate)
@@ -189,6 +191,23 @@ func sendRawTransaction(ctx context.Context, b chain.Backend, args params) (any,
 		return nil, &rpcError{codeTxRejected, rejected.Reason}
 	}
 	return tx.TxHash().String(), err
+}
+
+func testMempoolAccept(ctx context.Context, b chain.Backend, args params) (any, error) {
+	var txs params
+	if err := args.decode(0, &txs); err != nil {
+		return nil, err
+	}
+	tx, err := txs.tx()
+	if err != nil {
+		return nil, err
+	}
+
+	err = b.Test(ctx, tx)
+	if rejected, ok := errors.AsType[*chain.RejectedError](err); ok {
+		return []map[string]any{{"allowed": false, "reject-reason": rejected.Reason}}, nil
+	}
+	return []map[string]any{{"allowed": true}}, err
 }
 
 // inBTC formats a satoshi amount in BTC, the way nodes do in JSON.
