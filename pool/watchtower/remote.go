@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -16,6 +17,10 @@ import (
 )
 
 const maxRedirects = 3
+
+// webPage matches the start of an HTML document. Proxies and captive portals send those with status 200, which says
+// nothing about the mirror's files. We can't go by Content-Type, because static servers guess it.
+var webPage = regexp.MustCompile(`(?i)^\s*<(!doctype html|html)`)
 
 // mirrorClient doesn't follow redirects to other hosts, so a mirror can't make the watchtower send requests into its
 // private network.
@@ -57,6 +62,9 @@ func (m httpMirror) Fetch(name string, limit int) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(response.Body, int64(limit)+1))
 	if err != nil {
 		return nil, err
+	}
+	if webPage.Match(data) {
+		return nil, errors.New("the mirror returned a web page instead of the file")
 	}
 	if len(data) > limit {
 		return nil, fmt.Errorf("%w: larger than %d bytes", pool.ErrInvalid, limit)

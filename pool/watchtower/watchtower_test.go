@@ -404,6 +404,17 @@ func TestSyncSaysWhatIsWrongWithEachMirror(t *testing.T) {
 	}
 }
 
+func TestWebPageFromAMirrorIsNotAnInvalidFile(t *testing.T) {
+	for _, page := range []string{"<html>", "\n<!DOCTYPE html>" + strings.Repeat("x", 1000)} {
+		base := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, page) }))
+		mirror := watchtower.HTTPMirror(t.Context(), must.Get(url.Parse(base)))
+
+		if _, err := pool.FetchLatest(mirror); err == nil || errors.Is(err, pool.ErrInvalid) {
+			t.Errorf("%.20q: FetchLatest = %v, want an error other than ErrInvalid", page, err)
+		}
+	}
+}
+
 func TestHandlerServesOnlyPublishedFiles(t *testing.T) {
 	config, _, fallback := setUp(t)
 	wt := must.Get(watchtower.New(config))

@@ -160,6 +160,14 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 	s.visit(ann)
 	s.AwaitText("Couldn’t run any checks")
 	s.CheckLayout("miner-down")
+
+	// A proxy's error page isn't evidence against the mirror.
+	page := "<!DOCTYPE html>" + strings.Repeat("<p>Bad gateway", 100)
+	if err := s.Dir.Publish(pool.File{Name: pool.LatestName, Data: []byte(page)}); err != nil {
+		t.Fatal(err)
+	}
+	s.visit(ben)
+	s.AwaitText("Couldn’t run any checks", "web page")
 }
 
 func (s *site) remove(name string) {

@@ -104,6 +104,9 @@ class Reader {
   }
 }
 
+/** Matches the start of an HTML document, such as a proxy's error page, which says nothing about the mirror's files. */
+const WEB_PAGE = /^\s*<(!doctype html|html)/i;
+
 /** Returns a response's body. Mirrors aren't trusted, so the download is aborted if it exceeds limit bytes. */
 export async function readBody(response, limit) {
   const stream = response.body.getReader();
@@ -112,6 +115,11 @@ export async function readBody(response, limit) {
   for (;;) {
     const { value, done } = await stream.read();
     if (done) break;
+
+    if (size === 0 && WEB_PAGE.test(new TextDecoder().decode(value.subarray(0, 128)))) {
+      await stream.cancel();
+      throw new Error('server returned a web page instead of the file');
+    }
 
     size += value.length;
     if (size > limit) await stream.cancel();
