@@ -31,6 +31,9 @@ var (
 	// ErrSuite means that a key's suite or options don't match what the operation needs.
 	ErrSuite = errors.New("wrong suite or options")
 
+	// ErrNotPaused means that ForceVoting was called without pausing the member first.
+	ErrNotPaused = errors.New("this member must be paused before it's forced to vote")
+
 	// ErrUnknownMember means that the name doesn't match any member or pending member.
 	ErrUnknownMember = errors.New("unknown member")
 )

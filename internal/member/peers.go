@@ -193,10 +193,16 @@ func (l *loop) noteFault(fault protocols.Fault) {
 
 // ForceVoting records that the operator has made sure no other process is running with this member's identity, and
 // accepts that votes may have been cast from a lost disk. A member that was abstaining for those reasons resumes
-// voting.
+// voting. It returns ErrNotPaused unless the operator has paused the member.
 func (m *Member) ForceVoting(ctx context.Context) error {
 	var hasForced bool
 	err := m.do(ctx, func(lc LoopContext) error {
+		// Forcing can lose log entries, so the member must not sign or approve spends until its operator has checked
+		// what was lost (spec consensus-11).
+		if !lc.Pauses.IsPausedLocally() {
+			return ErrNotPaused
+		}
+
 		effects, err := lc.ForceVoting(lc.Now)
 		lc.Effects.Append(effects)
 		hasForced = err == nil

@@ -88,8 +88,10 @@ func testStatus(t *testing.T, f federation) {
 	}
 	rpctest.RefuseInvalid(t, c.GetMember, &pb.GetMemberRequest{Name: "member1"})
 	rpctest.RefuseInvalid(t, c.ForceVoting, &pb.ForceVotingRequest{Name: "members/other"})
+	rpctest.Call(t, c.Pause, new(pb.PauseRequest))
 	rpctest.Until(t, c.ForceVoting, &pb.ForceVotingRequest{Name: s.Self.Name},
 		func(*pb.ForceVotingResponse) bool { return true })
+	rpctest.Call(t, c.Resume, new(pb.ResumeRequest))
 	rpctest.Until(t, c.GetStatus, new(pb.GetStatusRequest), (*pb.Status).GetHealthy)
 }
 

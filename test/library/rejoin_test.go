@@ -102,9 +102,16 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 
 	// Restored members abstain, so the log is stalled until three of the four are forced to vote.
 	for _, name := range c.Names()[:3] {
-		must.Succeed(t, "ForceVoting", c.Member(name).ForceVoting(libtest.Context(t)))
+		m := c.Member(name)
+		if err := m.ForceVoting(libtest.Context(t)); err == nil {
+			t.Fatalf("ForceVoting succeeded before %s was paused", name)
+		}
+		_, err := m.Pause(libtest.Context(t), "rolled back")
+		must.Succeed(t, "Pause", err)
+		must.Succeed(t, "ForceVoting", m.ForceVoting(libtest.Context(t)))
 	}
 	c.Settle()
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Resume(ctx) })
 
 	// This decision completes the restore for t members. They must not echo in a ceremony that starts before then (spec
 	// keys-2).

@@ -223,6 +223,8 @@ type MemberServiceClient interface {
 	// member may contradict an earlier vote that it has no record of, so it counts as one of the f faulty members that
 	// the federation tolerates.
 	//
+	// Fails with REASON_REJECTED unless you've called Pause. It can't check that the other members are paused.
+	//
 	// Warning: the log can fork if restored, offline, slow and malicious members add up to a quorum, even if everyone is
 	// honest. The federation can then pay or sign twice, and validators can't always prevent it. Only call this when
 	// following docs/operations/force-voting.md, which explains the risks and when you need a rescue instead.
@@ -853,6 +855,8 @@ type MemberServiceHandler interface {
 	// Only call this if the log can't advance without this member and you're sure that no other copy is running. The
 	// member may contradict an earlier vote that it has no record of, so it counts as one of the f faulty members that
 	// the federation tolerates.
+	//
+	// Fails with REASON_REJECTED unless you've called Pause. It can't check that the other members are paused.
 	//
 	// Warning: the log can fork if restored, offline, slow and malicious members add up to a quorum, even if everyone is
 	// honest. The federation can then pay or sign twice, and validators can't always prevent it. Only call this when

@@ -137,3 +137,30 @@ func FuzzOperations(f *testing.F) {
 		_ = pause.NewReactor(pause.New(), "").Start([]protocols.Record{{Value: data}})
 	})
 }
+
+// TestPauseFromTheLogIsNotLocal checks rule consensus-11.
+func TestPauseFromTheLogIsNotLocal(t *testing.T) {
+	c := newCluster(t)
+	m := c.Members[1]
+	wantLocal := func(when string, want bool) {
+		t.Helper()
+		if got := m.Pauses.IsPausedLocally(); got != want {
+			t.Errorf("%s: IsPausedLocally = %t, want %t", when, got, want)
+		}
+	}
+
+	m.Pause("audit")
+	c.Settle()
+	wantLocal("after pausing", true)
+
+	m.LoseDisk()
+	wantReason(t, "after losing the disk", m.Pauses, m.ID, "audit")
+	wantLocal("after losing the disk", false)
+
+	m.Muted = true
+	m.Pause("restored")
+	wantLocal("after pausing without the log", true)
+
+	m.Resume()
+	wantLocal("after resuming without the log", false)
+}

@@ -45,6 +45,10 @@ func (r *Reactor) Of(member module.MemberID) (reason string, isPaused bool) {
 	return s.reason, s.paused
 }
 
+// IsPausedLocally reports whether this member was paused since the process started, by its operator or by the pause
+// file. Any other pause comes from the log or the database, which may be old, so it can end as the member catches up.
+func (r *Reactor) IsPausedLocally() bool { return r.setSinceStart && r.stored.paused }
+
 // Serial returns the serial number of this member's latest pause or resume, or 0 if there hasn't been one.
 func (r *Reactor) Serial() uint64 { return r.latest(r.self).serial }
 

@@ -188,7 +188,8 @@ func (r report) diagnoseFork() []Diagnosis {
 		return alarm("another process has voted as this member",
 			"stop that process permanently",
 			"if there's none, the data directory may be stale: stop your node and run 'frostfed join --restored'",
-			"then see 'frostfed admin force-voting --help'",
+			"if it still doesn't vote, run 'frostfed admin pause' and see 'frostfed admin force-voting --help'",
+			"before you run 'frostfed admin resume', see 'Moving a member' in docs/operations/recover.md",
 		)
 	}
 	return nil

@@ -279,6 +279,12 @@ var SigningClasses = Classes{
 	},
 	{
 		Code:   connect.CodeFailedPrecondition,
+		Reason: pb.ErrorInfo_REASON_REJECTED,
+		Hint:   "pause it with 'frostfed admin pause', even if the log already shows a pause, and try again",
+		Errors: []error{member.ErrNotPaused},
+	},
+	{
+		Code:   connect.CodeFailedPrecondition,
 		Reason: pb.ErrorInfo_REASON_WRONG_KEY,
 		Hint:   "choose a usable application key with the right suite",
 		Errors: []error{ErrWrongKey, signer.ErrTreasuryKey},

@@ -57,12 +57,15 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	carol.until("status --timeout 300ms", "too few members are online")
 	c.Start("member2")
 
+	carol.run("admin force-voting --yes", cli.ExitError, "must be paused", "hint: .*'frostfed admin pause'")
+	carol.run("admin pause", cli.ExitOK)
 	carol.run("admin force-voting", cli.ExitError, `(?s)fork the log.*double-sign.*member4.*\[y/N\]`, "not confirmed")
 	if said := carol.run("admin force-voting --yes", cli.ExitOK).stderr; !strings.Contains(said, cli.RollbackWarning) {
 		t.Errorf("with --yes, the warning is missing from %q", said)
 	}
 	carol.until("status --timeout 300ms", "this node was forced to vote, but has to skip some rounds first")
 	c.Start("member4") // These rounds would take over a minute.
+	carol.run("admin resume", cli.ExitOK)
 	alice.run("status --timeout 1m", cli.ExitOK)
 }
 
