@@ -269,6 +269,16 @@ func TestInitRerunKeepsCardAddressesFromTheEnvironment(t *testing.T) {
 	}
 }
 
+func TestInitRerunUpdatesTheCardAfterAnEditByHand(t *testing.T) {
+	for _, flag := range []string{"--announce", "--listen"} {
+		n := newFreshNode(t, flag+" 127.0.0.1:7")
+		n.write(config.Name, strings.ReplaceAll(n.read(config.Name), `/tcp/7"`, `/tcp/8"`))
+
+		n.run("init").want(t, cli.ExitOK, "^addresses +/ip4/127.0.0.1/tcp/8", "Your card changed")
+		n.run("init").want(t, cli.ExitOK, "^addresses +/ip4/127.0.0.1/tcp/8", "card didn't change")
+	}
+}
+
 func TestInitRerunFinishesAnInterruptedSetup(t *testing.T) {
 	n := newFreshNode(t, "")
 	must.Do(t, os.Remove(config.Path(n.dir)))

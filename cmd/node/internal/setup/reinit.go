@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
@@ -15,9 +14,6 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/peering"
 )
-
-// cardFlagNames lists the 'frostfed init' flags that affect the member card.
-var cardFlagNames = []string{"name", "refund-address", "port", "listen", "announce", "proxy"}
 
 // update applies the flags to an existing node. It checks everything before writing, and never writes the master seed.
 func (r *initRun) update(ctx context.Context) error {
@@ -50,13 +46,12 @@ func (r *initRun) update(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	card := old
-	if slices.ContainsFunc(cardFlagNames, r.isGiven) {
-		network := peering.Network{Peering: r.withEnv(file).Peering}
-		card, err = datadir.ReviseCard(old, keys, r.name, r.refund, network)
-		if err != nil {
-			return err
-		}
+
+	// The addresses can change without a flag, for example if config.toml was edited by hand.
+	network := peering.Network{Peering: r.withEnv(file).Peering}
+	card, err := datadir.ReviseCard(old, keys, r.name, r.refund, network)
+	if err != nil {
+		return err
 	}
 
 	// A 'frostfed create' in another terminal may have finished while we waited for the passphrase.
