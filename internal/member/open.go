@@ -64,7 +64,7 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 		return nil, errRolledBack
 	}
 
-	keys, err := cfg.Dir.Keys(cfg.Passphrase)
+	keys, err := cfg.Dir.Unlock(cfg.Passphrase)
 	if err != nil {
 		return nil, err
 	}

@@ -46,6 +46,7 @@ const maxFileSize = 1 << 20
 var (
 	ErrInitialized         = errors.New("the data directory is already initialized")
 	ErrNotInitialized      = errors.New("the data directory is not initialized")
+	ErrForeignCard         = errors.New("the card does not belong to this master seed")
 	ErrNoFederation        = errors.New("this node has not created or joined a federation")
 	ErrAlreadyInFederation = errors.New("this node already belongs to another federation")
 	ErrNotFounder          = errors.New("the founders' cards do not include this node's card")
@@ -155,12 +156,8 @@ func (d Dir) matchCard(name, refund string, network peering.Network, passphrase 
 			"use that member's refund address, or a different directory")
 	}
 
-	keys, err := d.Keys(passphrase)
-	if err != nil {
+	if _, err := d.Unlock(passphrase); err != nil {
 		return nil, err
-	}
-	if card.NodeID() != protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey)) {
-		return nil, d.withRepairHint(cardFile, errors.New("the card does not belong to this master seed"))
 	}
 	if err := network.Check(card.NodeID()); err != nil {
 		return nil, err
@@ -202,7 +199,7 @@ func (d Dir) RenewCard(
 		return nil, err
 	}
 	defer clear(phrase)
-	keys, err := d.Keys(phrase)
+	keys, err := d.Unlock(phrase)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +211,7 @@ func (d Dir) RenewCard(
 }
 
 // ReviseCard returns a card with the given name, refund address and network addresses. That's old itself if it already
-// has them.
+// has them and belongs to keys.
 func ReviseCard(
 	old *membership.Card, keys *memberkey.Keys, name, refund string, network peering.Network,
 ) (*membership.Card, error) {
@@ -222,7 +219,8 @@ func ReviseCard(
 	if err != nil {
 		return nil, err
 	}
-	if name == old.Name && refund == old.Refund.Address && slices.Equal(card.Addrs, old.Addrs) {
+	isSameMember := card.NodeID() == old.NodeID() && name == old.Name
+	if isSameMember && refund == old.Refund.Address && slices.Equal(card.Addrs, old.Addrs) {
 		return old, nil
 	}
 	return card, network.CheckPresent()
@@ -312,6 +310,30 @@ func (d Dir) Keys(passphrase []byte) (*memberkey.Keys, error) {
 	}
 	defer clear(seed)
 	return memberkey.Derive(seed, 0)
+}
+
+// Unlock is like [Dir.Keys], but returns ErrForeignCard if the card belongs to another seed, which can happen when two
+// calls to Init overlap. Use it before acting as the member that the card describes.
+func (d Dir) Unlock(passphrase []byte) (*memberkey.Keys, error) {
+	keys, err := d.Keys(passphrase)
+	if err != nil {
+		return nil, err
+	}
+	card, err := d.Card()
+	if err != nil {
+		return nil, err
+	}
+	if card.NodeID() == protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey)) {
+		return keys, nil
+	}
+
+	next := "restore that file from the backup; if the federation was given this card, the others must replace " +
+		"this member; see docs/operations/recover.md"
+	if _, err := d.Charter(); errors.Is(err, ErrNoFederation) {
+		next = "rerun 'frostfed init' with your --name and --refund-address to get a new card, or start over in an " +
+			"empty directory; anyone who has the old card needs the new one"
+	}
+	return nil, hint.Add(fmt.Errorf("%s: %w", d.path(cardFile), ErrForeignCard), "%s", next)
 }
 
 // Card returns the member card created by Init.

@@ -105,13 +105,13 @@ func Join(c member.Config, invitation *membership.Invitation) error {
 	return c.Dir.Join(invitation)
 }
 
-// checkPassphrase verifies the passphrase, if the caller provided one. Storing a charter doesn't require any keys, but
-// the others would be left waiting for a member that can't decrypt its seed.
+// checkPassphrase verifies the passphrase and the card, if the caller provided a passphrase. Storing a charter doesn't
+// require any keys, but the others would be left waiting for a member that can't start.
 func checkPassphrase(c member.Config) error {
 	if len(c.Passphrase) == 0 {
 		return nil
 	}
-	_, err := c.Dir.Keys(c.Passphrase)
+	_, err := c.Dir.Unlock(c.Passphrase)
 	return err
 }
 

@@ -448,7 +448,7 @@ func (f Founder) prepare() (*memberkey.Keys, *membership.Card, error) {
 			"initialize a new node with the proxy already configured")
 	}
 
-	keys, err := f.Dir.Keys(f.Passphrase)
+	keys, err := f.Dir.Unlock(f.Passphrase)
 	return keys, card, err
 }
 

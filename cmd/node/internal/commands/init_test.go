@@ -279,6 +279,35 @@ func TestInitRerunUpdatesTheCardAfterAnEditByHand(t *testing.T) {
 	}
 }
 
+// Two overlapping runs of init can leave one's seed with the other's card.
+func TestCardOfAnotherSeedIsRefused(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	const (
+		flags   = "--network= --lan --listen 127.0.0.1:0"
+		create  = "create --name test --yes --cards ~/bob/card.txt"
+		refusal = "card does not belong to this master seed"
+	)
+	n, other := newFreshNode(t, flags), newFreshNode(t, flags)
+	delete(n.env, "FROSTFED_CHAIN_URL")
+	n.run("init --dir ~/bob --name bob --work-factor 10").want(t, cli.ExitOK)
+	n.write("card.txt", other.read("card.txt"))
+
+	for _, line := range []string{create, "create --name test --members 2 --timeout 10s"} {
+		n.run(line).want(t, cli.ExitError, refusal, "rerun 'frostfed init'")
+	}
+
+	n.run("init --name alice").want(t, cli.ExitOK, "Your card changed")
+	n.run(create).want(t, cli.ExitOK)
+
+	n.write("card.txt", other.read("card.txt"))
+	for _, line := range []string{"run", "doctor --preflight"} {
+		if o := n.run(line); o.code == cli.ExitOK || !strings.Contains(o.stdout+o.stderr, refusal) {
+			t.Errorf("%s: %v, want a failure with %q", line, o, refusal)
+		}
+	}
+}
+
 func TestInitRerunFinishesAnInterruptedSetup(t *testing.T) {
 	n := newFreshNode(t, "")
 	must.Do(t, os.Remove(config.Path(n.dir)))

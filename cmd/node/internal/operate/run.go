@@ -115,8 +115,8 @@ func checkPassphrase(ctx context.Context, a *cli.App, dir string, p cli.Passphra
 	}
 	defer clear(phrase)
 
-	_, err = datadir.Dir(dir).Keys(phrase)
-	if errors.Is(err, frostfed.ErrPassphrase) {
+	_, err = datadir.Dir(dir).Unlock(phrase)
+	if errors.Is(err, frostfed.ErrPassphrase) || errors.Is(err, datadir.ErrForeignCard) {
 		return true, err
 	}
 	return err == nil, nil

@@ -231,15 +231,7 @@ func runCreate(cmd *cobra.Command, a *cli.App, flags createFlags) error {
 		f.cfg.Funds = funds.New(funds.Config{Chain: backend, Terms: *terms})
 	}
 
-	switch {
-	case flags.charter != "":
-		err = f.byCharter(ctx)
-	case len(flags.cards) > 0:
-		err = f.byCards(ctx)
-	default:
-		err = f.byCode(ctx)
-	}
-
+	err = f.run(ctx)
 	switch {
 	case err == nil:
 		a.MarkChanged()
@@ -261,6 +253,27 @@ func runCreate(cmd *cobra.Command, a *cli.App, flags createFlags) error {
 	return err
 }
 
+// run creates the federation by the method that the flags select.
+func (f *createRun) run(ctx context.Context) error {
+	if f.flags.charter == "" && len(f.flags.cards) == 0 {
+		return f.byCode(ctx)
+	}
+
+	// File-based setup doesn't ask for the passphrase, but uses one that's supplied to check the card against the seed.
+	if f.flags.phrase.FD >= 0 || f.PassphraseFile(f.flags.phrase) != "" {
+		var err error
+		if f.cfg.Passphrase, err = f.Passphrase(ctx, f.flags.phrase, cli.ExistingPassphrase); err != nil {
+			return err
+		}
+		defer clear(f.cfg.Passphrase)
+	}
+
+	if f.flags.charter != "" {
+		return f.byCharter(ctx)
+	}
+	return f.byCards(ctx)
+}
+
 // choosePublicNetwork decides whether this node uses the public network. isBehindNAT indicates that the founders might
 // not be able to reach each other without it.
 func (f *createRun) choosePublicNetwork(ctx context.Context, isBehindNAT bool) error {
@@ -269,9 +282,19 @@ func (f *createRun) choosePublicNetwork(ctx context.Context, isBehindNAT bool) e
 	return err
 }
 
+// renewCard returns this node's current card. It only asks for the passphrase if it's needed and hasn't been read yet.
+func (f *createRun) renewCard(ctx context.Context) (*membership.Card, error) {
+	if f.cfg.Passphrase == nil {
+		return renewCard(ctx, f.App, f.cfg.Dir, f.file, f.flags.phrase)
+	}
+
+	// RenewCard erases the passphrase it's given, so hand it a copy. Setup still needs the original.
+	return daemon.RenewCard(f.cfg.Dir, f.file, func() ([]byte, error) { return slices.Clone(f.cfg.Passphrase), nil })
+}
+
 // byCards creates the charter from the founders' cards.
 func (f *createRun) byCards(ctx context.Context) error {
-	own, err := renewCard(ctx, f.App, f.cfg.Dir, f.file, f.flags.phrase)
+	own, err := f.renewCard(ctx)
 	if err != nil {
 		return err
 	}
@@ -343,9 +366,7 @@ func (f *createRun) byCode(ctx context.Context) error {
 	}
 	defer clear(f.cfg.Passphrase)
 
-	// RenewCard erases the passphrase it's given, so hand it a copy. Setup still needs the original.
-	copyPassphrase := func() ([]byte, error) { return slices.Clone(f.cfg.Passphrase), nil }
-	own, err := daemon.RenewCard(f.cfg.Dir, f.file, copyPassphrase)
+	own, err := f.renewCard(ctx)
 	if err != nil {
 		return err
 	}
