@@ -159,6 +159,9 @@ func TestPayoutToASingleAddress(t *testing.T) {
 		{"--amount 1btc", "missing address"},
 		{to + " --amount 0.25", "not an amount with a unit"},
 		{to + " --amount 25000", "not an amount with a unit"},
+		{to + " --amount 0.25btc sat", "not an amount with a unit"},
+		{to + " --amount 0.25 sat", "whole number"},
+		{to + " --amount 1 000sat", "combined with a list"},
 		{to + " --amount 0btc", "is zero"},
 		{to + " --amount 0.000000001btc", "up to 8 decimals"},
 		{to + " --amount 600.000sat", "whole number"},
@@ -185,6 +188,9 @@ func TestPayoutToASingleAddress(t *testing.T) {
 
 	// Repeating the command doesn't pay again, and the ID can't be reused for another amount.
 	alice.run(create+" --wait", cli.ExitOK, txid)
+	for _, args := range []string{"0.25 btc", "0.25 BTC", "25000000 sat", "25000000 sats", "0.25btc --yes"} {
+		alice.run("payout create --id rent --wait "+to+" --amount "+args, cli.ExitOK, txid)
+	}
 	alice.run("payout create --id rent --amount 0.26btc "+to, cli.ExitError, "payout ID is already in use")
 }
 

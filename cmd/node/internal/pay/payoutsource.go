@@ -50,6 +50,12 @@ func (src *payoutSource) parseArgs(args []string) error {
 			"pass a payout ID that doesn't look like a flag")
 	}
 
+	// The shell splits "--amount 0.25 btc", which makes the unit look like a list.
+	if len(src.amount) == 1 && len(args) == 1 && isUnit(args[0]) {
+		src.amount[0] += " " + args[0]
+		args = nil
+	}
+
 	hasPayee := len(src.to) > 0 || len(src.amount) > 0
 	switch {
 	case len(args) > 0 && hasPayee:
@@ -79,6 +85,11 @@ func (src *payoutSource) parseArgs(args []string) error {
 	}
 	src.sat = sat
 	return nil
+}
+
+// isUnit reports whether word is one of the units that an amount can have.
+func isUnit(word string) bool {
+	return slices.Contains([]string{"btc", "sat", "sats"}, strings.ToLower(word))
 }
 
 // read returns the payout in the form that the API uses.
