@@ -88,6 +88,21 @@ func TestPayoutIDListsItsProposalsWithoutVoting(t *testing.T) {
 	}
 }
 
+func TestApprovedPayoutIDIsExplainedWithoutVoting(t *testing.T) {
+	states := map[pb.Payout_State]string{pb.Payout_STATE_QUEUED: "queued", pb.Payout_STATE_CANCELED: "canceled"}
+	for state, text := range states {
+		member := responses{"GetPayout": &pb.Payout{Name: "payouts/week-52", State: state}}
+		for _, verb := range []string{"approve", "reject", "withdraw", "show"} {
+			o, sent := member.record(t, "yes\n", "proposal "+verb+" week-52")
+
+			o.want(t, cli.ExitUsage, `already approved \(state: `+text, "'frostfed payout show ID'")
+			if strings.Contains(sent, "proposals/") {
+				t.Errorf("proposal %s sent %q, want only queries", verb, sent)
+			}
+		}
+	}
+}
+
 // Any member can choose a payout ID, including one that's also a proposal number or a signing request ID.
 func TestApproveRefusesAnAmbiguousArgument(t *testing.T) {
 	signingID := strings.Repeat("ab", 32)

@@ -150,7 +150,7 @@ func checkNotPayoutID(ctx context.Context, a *cli.App, c cli.MemberClient, arg s
 		otherMeaning, strings.Join(numbers, " or "), numbers[0])
 }
 
-// explainPayoutID returns err, unless it means that arg didn't identify anything, and [checkNotPayoutID] can say why.
+// explainPayoutID returns err, unless it means that arg didn't identify anything because it's a payout ID.
 func explainPayoutID(ctx context.Context, a *cli.App, c cli.MemberClient, arg string, err error) error {
 	if err == nil {
 		return nil
@@ -158,10 +158,21 @@ func explainPayoutID(ctx context.Context, a *cli.App, c cli.MemberClient, arg st
 	if reason := a.Explain(err).Reason; reason != cli.ReasonUsage && reason != cli.ReasonNotFound {
 		return err
 	}
+	if cli.Proposals.Name(arg) == arg || cli.SigningRequests.Name(arg) == arg {
+		return err
+	}
 	if cause := checkNotPayoutID(ctx, a, c, arg); cause != nil && a.Explain(cause).Reason == cli.ReasonUsage {
 		return cause
 	}
-	return err
+
+	// The member only has a payout once it's been approved. If the lookup fails, err is still true.
+	payout, getErr := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: cli.Payouts.Name(arg)})
+	if getErr != nil || payout.State == pb.Payout_STATE_UNSPECIFIED {
+		return err
+	}
+	return cli.Usage(fmt.Errorf("%q is the ID of a payout that was already approved (state: %s)",
+		arg, cli.EnumText(payout.State, "STATE_")),
+		"check its payees and progress with 'frostfed payout show ID'; 'frostfed payout cancel ID' may still stop it")
 }
 
 // withProposal is like [WithSession] for a command whose argument is a proposal number.
@@ -249,7 +260,7 @@ of the result).`,
 
 		r, err := NewReview(s.SubmitCtx, s.Member, args[0])
 		if err != nil {
-			return err
+			return explainPayoutID(s.SubmitCtx, a, s.Member, args[0], err)
 		}
 		if r.State == pb.Proposal_STATE_APPROVED {
 			return a.Show(r.Proposal, func(w io.Writer) { PrintTally(w, r.Proposal) })
