@@ -157,7 +157,8 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	plan("@small", " --scan @small.json --allow-high-fee").want(t, cli.ExitOK)
 
 	plan("@first", " --to bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4").want(t, cli.ExitError, "is for mainnet")
-	plan("@first", " --exclude-pool").want(t, cli.ExitError, `^1 +1\.00000000 +left to the miners`, "for each reason")
+	plan("@first", " --exclude-pool").want(t, cli.ExitError, `^1 +1\.00000000 +left to the miners`, "for each reason",
+		"may have no fallback payout")
 	w.run("", "plan @first --scan @scan.json --signers alice --fee-rate 10 --to "+rescueAddress).
 		want(t, cli.ExitError, "wrong signers", "add enough .* to --signers")
 	plan("@first", "").want(t, cli.ExitOK, "voids the miners'")

@@ -113,7 +113,7 @@ outpoint, amountSat and reason.`,
 	f.StringVar(&options.Address, "to", "", "`ADDRESS` that receives all funds")
 	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
 	f.StringSliceVar(&options.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
-	f.BoolVar(&options.ExcludePool, "exclude-pool", false, "leave pool funds for the miners' fallback payouts")
+	f.BoolVar(&options.ExcludePool, "exclude-pool", false, "leave out pool funds, so fallback payouts stay valid")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or a fee over a tenth of the funds")
 	message.add(cmd)
 	cli.Require(cmd, "signers")
@@ -254,5 +254,14 @@ func printLeftOut(w io.Writer, utxos []rescue.LeftOut) {
 	if len(rows) > 0 {
 		fmt.Fprintln(w, "\nLEFT OUT (not rescued by these plans):")
 		cli.Table(w, "UTXOS BTC REASON", rows)
+	}
+
+	// The recovery file doesn't say which UTXOs have a fallback payout.
+	if counts[rescue.ErrLeftToMiners.Error()] > 0 {
+		fmt.Fprint(w, `
+WARNING: some pool UTXOs may have no fallback payout, such as the reward for a block found after
+the members stopped. No watchtower will pay those. Have the pool stop mining to the federation,
+and see "Rescue the pool's remaining funds" in docs/operations/rescue.md.
+`)
 	}
 }

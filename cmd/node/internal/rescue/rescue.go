@@ -351,7 +351,7 @@ func warnAboutMiners(w io.Writer, jobs []*rescue.Job) {
 WARNING: %s of these funds belong to the pool's miners. Spending them voids the miners'
 fallback payouts, and you'll owe the miners their balances. Those balances are only recorded in the
 pool's public files, so copy the files from a member or a watchtower first. To let the watchtowers
-pay the miners instead, plan with --exclude-pool.
+broadcast the fallback payouts instead, plan with --exclude-pool.
 `, cli.Amount(int64(owed)))
 	}
 }
