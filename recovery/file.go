@@ -87,6 +87,8 @@ type Sharing struct {
 	Threshold    int
 	HostKeys     [][33]byte
 	PublicShares [][]byte
+
+	lacksSignatures bool // some holders were absent, and didn't sign the record
 }
 
 // Bonds contains the data needed to derive the bond scripts.

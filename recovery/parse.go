@@ -31,7 +31,7 @@ var ErrInvalid = errors.New("invalid recovery file")
 //   - every record is signed by all of its holders, or by two-thirds of them for an application key
 //   - each key appears in its record
 //   - the listed members hold all live keys
-//   - no committee's treasury key is missing, and they aren't all retired
+//   - no committee's treasury key is missing, and none is marked as retired
 //   - all descriptors and scripts match the keys
 //
 // This can take seconds for a large federation with many keys.
@@ -249,6 +249,12 @@ func (f *File) checkRecordOf(key *Key, record recordContent, committee [][33]byt
 	if key.Treasury && record.lacksSignatures {
 		return fmt.Errorf("the record for treasury key %q is not signed by every holder", key.Name)
 	}
+
+	// Every committee inherits all treasury keys. Anyone can make up a retired key's holders, so the flag would let a
+	// forger replace a treasury key's record, or add made-up members to the committee.
+	if key.Treasury && key.Retired {
+		return fmt.Errorf("treasury key %q is marked as retired", key.Name)
+	}
 	return nil
 }
 
@@ -302,17 +308,13 @@ func (f *File) verifyKeys() error {
 			Threshold:    record.threshold,
 			HostKeys:     record.hostKeys,
 			PublicShares: record.keys[position].PublicShares,
+
+			lacksSignatures: record.lacksSignatures,
 		}
 	}
 
 	if treasuryKeys == 0 || treasuryKeys != f.Committee {
 		return fmt.Errorf("found %d treasury keys for %d committees, want one per committee", treasuryKeys, f.Committee)
-	}
-
-	// Only a live treasury key's record proves that every listed member belongs to the committee. Without one, a forger
-	// could add made-up members, and have them sign a live key that lists the real members as absent.
-	if !slices.ContainsFunc(f.Keys, func(key Key) bool { return key.Treasury && !key.Retired }) {
-		return errors.New("every treasury key is marked as retired")
 	}
 	return nil
 }

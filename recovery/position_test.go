@@ -78,6 +78,10 @@ func TestBadKeyIsRefusedInAnyPosition(t *testing.T) {
 			j.Keys[i].Treasury = true
 		})
 
+		if keys[i].Treasury {
+			wantRefused(t, "is marked as retired", func(j *fileJSON) { j.Keys[i].Retired = true })
+		}
+
 		for earlier := range i {
 			wantRefused(t, "listed twice", func(j *fileJSON) { j.Keys[i] = j.Keys[earlier] })
 			wantRefused(t, "two keys have the name", func(j *fileJSON) { j.Keys[i].Name = j.Keys[earlier].Name })
@@ -171,6 +175,15 @@ func TestCoversNoticesAChangedKeyInAnyPosition(t *testing.T) {
 		wantNotCovered("missing key", func(s *Summary) { s.keys = slices.Delete(s.keys, i, i+1) })
 		wantNotCovered("missing key", func(s *Summary) { s.keys[i].Name = "renamed" })
 		wantNotCovered("missing key", func(s *Summary) { s.keys[i].Treasury = !key.Treasury })
+
+		wantNotCovered("different record", func(s *Summary) { s.records[key.Record] = [32]byte{1} })
+		wantNotCovered("different record", func(s *Summary) { s.keys[i].Record = -1 })
+		if key.Retired {
+			wantNotCovered("different record", func(s *Summary) {
+				s.Committee++
+				s.records[key.Record] = [32]byte{1}
+			})
+		}
 
 		impostor := keyJSON{Name: key.Name, Public: []byte("another key")}
 		for position := range len(older.keys) + 1 {

@@ -199,7 +199,7 @@ func TestDamagedMixedAndForgedFilesAreRefusedWithTheReason(t *testing.T) {
 			for i := range j.Keys {
 				j.Keys[i].Retired = true
 			}
-		}), "every treasury key is marked as retired"},
+		}), "is marked as retired"},
 		{"Ed25519 treasury", forged(func(j *fileJSON) { j.Keys[2].Treasury = true }), `treasury key "notary" is not`},
 		{"foreign bonds", withBonds(func(d *bond.Descriptor) { d.Federation[0]++ }), "transaction 0 belongs to"},
 		{"bonds of an unknown key", withBonds(func(d *bond.Descriptor) { d.Key[0] ^= 1 }), "not a treasury key"},

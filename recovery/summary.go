@@ -3,6 +3,7 @@ package recovery
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,6 +25,7 @@ type Summary struct {
 	federation []byte
 	network    string
 	keys       []keyJSON
+	records    map[int][32]byte // hashes, by index
 
 	// delays contains the terms that bond and deposit scripts depend on. It's zero if there are no bonds.
 	delays bondDelays
@@ -52,6 +54,10 @@ func (j fileJSON) summary() Summary {
 		federation: j.Federation,
 		network:    j.Network,
 		keys:       j.Keys,
+		records:    make(map[int][32]byte),
+	}
+	for i, record := range j.Records {
+		s.records[i] = sha256.Sum256(record.Data)
 	}
 	if j.Bonds != nil {
 		s.delays = bondDelays{bond: j.Bonds.Delay, deposit: j.Bonds.DepositDelay}
@@ -64,11 +70,12 @@ func (s Summary) Compare(other Summary) int {
 	return cmp.Or(cmp.Compare(s.Committee, other.Committee), cmp.Compare(s.Serial, other.Serial))
 }
 
-// Covers returns an error unless f includes all the keys and address ranges of an older file and has the same bond
-// delays. Every genuine later version of a file passes this check. A forger can claim any serial number, so call Covers
-// before replacing the older file with f.
+// Covers returns an error unless f includes all the keys and address ranges of an older file, has the same bond delays,
+// and only replaces records as a handover would. Every genuine later version of a file passes this check. A forger can
+// claim any serial number, so call Covers before replacing the older file with f. Both files must come from [Parse].
 //
-// Covers doesn't compare bond transactions, because genuine later versions omit old ones.
+// Passing doesn't prove that f is genuine. Covers doesn't compare bond transactions, because genuine later versions
+// omit old ones, and it can't vouch for the record of a key that was retired after a handover that older predates.
 func (f *File) Covers(older *File) error {
 	newer, err := f.toJSON()
 	if err != nil {
@@ -78,10 +85,28 @@ func (f *File) Covers(older *File) error {
 	if err != nil {
 		return err
 	}
-	return newer.summary().Covers(old.summary())
+	if err := newer.summary().Covers(old.summary()); err != nil {
+		return err
+	}
+
+	// A handover's record is signed by every holder. Without this check, a forger could list the real members as absent
+	// and give them shares that verify but are useless.
+	for _, key := range f.Keys {
+		_, isKnown := older.Key(key.Public)
+		if isKnown && key.Sharing.lacksSignatures && !f.HasSameRecord(key, older) {
+			return fmt.Errorf("%w: its new record for key %.64q is not signed by every holder", ErrNotCovered, key.Name)
+		}
+	}
+	return nil
 }
 
-// Covers is like [File.Covers].
+// HasSameRecord reports whether other lists one of f's keys with the same record. Both files must come from [Parse].
+func (f *File) HasSameRecord(key Key, other *File) bool {
+	theirs, isListed := other.Key(key.Public)
+	return isListed && bytes.Equal(f.Records[key.Record].Data, other.Records[theirs.Record].Data)
+}
+
+// Covers is like [File.Covers], but doesn't check who signed a new record.
 func (s Summary) Covers(older Summary) error {
 	if !bytes.Equal(s.federation, older.federation) || s.network != older.network {
 		return fmt.Errorf("%w: it belongs to another federation", ErrNotCovered)
@@ -116,10 +141,19 @@ func (s Summary) Covers(older Summary) error {
 		if slices.ContainsFunc(old.Branches, key.lacks) {
 			return fmt.Errorf("%w: it is missing addresses for key %.64q", ErrNotCovered, old.Name)
 		}
-	}
 
-	// Superseded keys get a shorter scan, so the latest treasury key may only be marked superseded if a new one was
-	// added.
+		// Only a handover replaces a record, and only a live key's.
+		mayBeReshared := !old.Retired && s.Committee > older.Committee
+		if !mayBeReshared && s.records[key.Record] != older.records[old.Record] {
+			return fmt.Errorf("%w: it has a different record for key %.64q", ErrNotCovered, old.Name)
+		}
+	}
+	return s.checkSuperseded(older, keys)
+}
+
+// checkSuperseded only lets the latest treasury key be marked superseded if a new one was added, because superseded
+// keys get a shorter scan. keys contains s's keys, by public key.
+func (s Summary) checkSuperseded(older Summary, keys map[string]keyJSON) error {
 	if before := older.treasuryKeys(); len(before) > 0 && len(before) == len(s.treasuryKeys()) {
 		if newest := before[len(before)-1]; keys[string(newest.Public)].Superseded {
 			return fmt.Errorf("%w: it marks the latest key %.64q as superseded", ErrNotCovered, newest.Name)

@@ -20,6 +20,7 @@ func TestForgedNewerFileDoesNotCoverTheGenuineFile(t *testing.T) {
 	forgeries := map[string]func(*File){
 		"an application key in place of a treasury key": func(f *File) {
 			f.Keys[3].Treasury = true
+			f.Keys[3].Retired = false
 			f.Bonds.States = nil
 			f.Keys = slices.Delete(f.Keys, 1, 2)
 		},

@@ -27,7 +27,7 @@ import (
 )
 
 // The test federation has had two 3-of-4 committees. The first generated treasury/1 and the application key "app". The
-// second inherited "app" and generated treasury/2, while treasury/1 was retired and stayed with the first committee.
+// second inherited "app" and treasury/1 and generated treasury/2, while "old" was retired and stayed with the first.
 var (
 	firstCommittee  = []string{"alice", "bob", "carol", "dave"}
 	secondCommittee = []string{"erin", "alice", "frank", "bob"}
@@ -48,6 +48,7 @@ const (
 	appKey = iota
 	currentKey
 	retiredKey
+	firstTreasuryKey
 )
 
 func check(err error) {
@@ -136,13 +137,14 @@ var federations = sync.OnceValues(func() (before, after *Federation) {
 	id := [32]byte(seedOf("federation"))
 	records := [][]byte{
 		generate("app", firstCommittee), generate("2", secondCommittee), generate("1", firstCommittee),
+		generate("treasury/1", firstCommittee),
 	}
 
 	key := func(name string, position, record int, retired bool) recovery.Key {
 		public, _ := generatedKey(records[position], nil)
 		return recovery.Key{
 			Name:     name,
-			Treasury: name != "app",
+			Treasury: position == currentKey || position == firstTreasuryKey,
 			Retired:  retired,
 			Public:   public.Public,
 			Record:   record,
@@ -170,17 +172,22 @@ var federations = sync.OnceValues(func() (before, after *Federation) {
 	generated := func(position int) recovery.Record {
 		return recovery.Record{Kind: recovery.ChillDKG, Data: records[position]}
 	}
+	inherited := func(position int) recovery.Record {
+		return recovery.Record{Kind: recovery.Resharing, Data: inherit(id, records[position])}
+	}
 
 	before = open(1, firstCommittee,
-		[]recovery.Key{key("app", appKey, 0, false), key("treasury/1", retiredKey, 1, false)},
-		generated(appKey), generated(retiredKey))
+		[]recovery.Key{
+			key("app", appKey, 0, false), key("old", retiredKey, 1, false),
+			key("treasury/1", firstTreasuryKey, 2, false),
+		},
+		generated(appKey), generated(retiredKey), generated(firstTreasuryKey))
 	after = open(2, secondCommittee,
 		[]recovery.Key{
 			key("app", appKey, 0, false), key("treasury/2", currentKey, 1, false),
-			key("treasury/1", retiredKey, 2, true),
+			key("old", retiredKey, 2, true), key("treasury/1", firstTreasuryKey, 3, false),
 		},
-		recovery.Record{Kind: recovery.Resharing, Data: inherit(id, records[appKey])},
-		generated(currentKey), generated(retiredKey))
+		inherited(appKey), generated(currentKey), generated(retiredKey), inherited(firstTreasuryKey))
 	return before, after
 })
 

@@ -206,7 +206,31 @@ func TestForgerCannotAddALiveKey(t *testing.T) {
 		for i := range file.Keys {
 			file.Keys[i].Retired = i != position
 		}
-		wantInvalid(t, file, "every treasury key is marked as retired")
+		wantInvalid(t, file, `treasury key "treasury/2" is marked as retired`)
+	}
+}
+
+// The forger marks a genuine key as retired, and gives it a record that some holders haven't signed.
+func TestHandoverCannotExplainAnUnsignedRecord(t *testing.T) {
+	level.Need(t, level.CI)
+	k := skippedKeys()[0]
+	file := fileWith(k, lastPosition)
+	file.Keys[lastPosition].Retired = true
+	newer := must.Get(reparse(file))
+
+	// Covers only compares the older file's records, so they don't have to be valid.
+	before, _ := federations()
+	older := *before.File
+	key := newer.Keys[lastPosition]
+	key.Retired = false
+	key.Record = len(older.Records)
+	older.Keys = append(slices.Clone(older.Keys), key)
+	older.Records = append(slices.Clone(older.Records), recovery.Record{Kind: recovery.Resharing, Data: k.record})
+	must.Succeed(t, "compare with a file that has the same record", newer.Covers(&older))
+
+	older.Records[key.Record].Data = []byte("the genuine record")
+	if err := newer.Covers(&older); !errors.Is(err, recovery.ErrNotCovered) {
+		t.Errorf("Covers = %v, want %v", err, recovery.ErrNotCovered)
 	}
 }
 

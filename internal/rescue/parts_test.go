@@ -64,7 +64,7 @@ func coverage(t *testing.T, parts []Part, partSize uint32) map[string]uint32 {
 
 // This test checks rules rescue-1 and rescue-8.
 func TestPartsCoverEveryBranchExactlyOnce(t *testing.T) {
-	const addressesAtGap100 = 3 * (1200 + 110 + 101 + 3)
+	const addressesAtGap100 = 4 * (1200 + 110 + 101 + 3)
 	cases := []struct {
 		gapLimit, partSize uint32
 		wantParts          int
@@ -73,7 +73,7 @@ func TestPartsCoverEveryBranchExactlyOnce(t *testing.T) {
 		{100, addressesAtGap100, 1},
 		{100, addressesAtGap100 - 1, 2},
 		{100, 1, addressesAtGap100},
-		{1_500_000, MaxPartSize, 10},
+		{1_500_000, MaxPartSize, 13},
 	}
 
 	for _, c := range cases {
@@ -209,7 +209,7 @@ func TestBondsAreSplitIntoParts(t *testing.T) {
 
 // This test checks rule rescue-8.
 func TestOnlyACompleteTranscriptIsAccepted(t *testing.T) {
-	const partSize = 1500
+	const partSize = 2000
 	parts := must.Get(federation().FundParts(100, partSize))
 	if len(parts) != 3 {
 		t.Fatalf("got %d parts, want 3", len(parts))

@@ -105,8 +105,8 @@ func fileWith(k skippedKey, position int) *recovery.File {
 	return &file
 }
 
-// lastPosition appends a key to the test federation's three.
-const lastPosition = 3
+// lastPosition appends a key to the test federation's four.
+const lastPosition = 4
 
 func reparse(file *recovery.File) (*recovery.File, error) {
 	return recovery.Parse(must.Get(file.Encode()))

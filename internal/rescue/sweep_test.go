@@ -88,7 +88,7 @@ func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 		{"another script than its path has", foreign, ErrForeign, ""},
 		{"the pool's", utxoAt(currentKey, bitcoin.Pool, 0, 1e6), ErrLeftToMiners, ""},
 		{"a retired key's", utxoAt(retiredKey, bitcoin.Receive, 0, 1e6), ErrSigners,
-			"treasury/1 (retired) needs 3 of alice, bob, " + operator("carol").Name},
+			"old (retired) needs 3 of alice, bob, " + operator("carol").Name},
 	}
 
 	for _, c := range cases {
