@@ -112,6 +112,9 @@ func (r *rescuer) openBackup(ctx context.Context) (*backup.Backup, error) {
 		return nil, cli.Hinted(fmt.Errorf("%s: %w", r.recoveryFile, err),
 			"use this federation's latest recovery file; every member has a copy, and so does your backup")
 	}
+	if b.Original != nil && b.Recovery.Compare(b.Original) < 0 {
+		r.Warn(r.recoveryFile + " is older than the recovery file in your backup, so it may miss some funds")
+	}
 	return b, nil
 }
 
