@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/memberkey"
@@ -15,6 +16,27 @@ import (
 
 // ErrNoShares is returned by [File.Shares] if the seed's owner doesn't have a share of any key in the file.
 var ErrNoShares = errors.New("the recovery file has no share for this member")
+
+// An UnreadableError lists the application keys whose shares [File.Shares] couldn't decrypt. It wraps [ErrInvalid].
+type UnreadableError struct {
+	Keys []Key
+
+	causes []error // one per key
+}
+
+func (e *UnreadableError) Error() string {
+	var problems []string
+	for i, key := range e.Keys {
+		problem := fmt.Sprintf("the record for key %q is damaged or forged: %v", key.Name, e.causes[i])
+		problems = append(problems, problem)
+	}
+	return strings.Join(problems, "; ")
+}
+
+// Is reports whether target is [ErrInvalid], or the reason why one of the shares couldn't be decrypted.
+func (e *UnreadableError) Is(target error) bool {
+	return target == ErrInvalid || errors.Is(errors.Join(e.causes...), target)
+}
 
 // A RecordKind identifies the protocol that produced a record.
 type RecordKind string
@@ -58,8 +80,9 @@ func Wipe(shares []Share) {
 // the member doesn't have a share of, and returns [ErrNoShares] if that leaves none. The file must come from [Parse].
 // The caller must pass the result to [Wipe] after use.
 //
-// Parse can't check the share of a member that didn't sign a record, so a forged file can also fail here. The error
-// then wraps [ErrInvalid].
+// Parse can't check the share of a member that didn't sign a record, so decryption can fail with an error that wraps
+// [ErrInvalid]. If that only affects application keys, the error is an [UnreadableError], and Shares still returns the
+// other shares.
 func (f *File) Shares(seed []byte) ([]Share, error) {
 	host, err := memberkey.DeriveHost(seed)
 	if err != nil {
@@ -80,6 +103,7 @@ func (f *File) Shares(seed []byte) ([]Share, error) {
 	}()
 
 	var shares []Share
+	var unreadable UnreadableError
 	for _, key := range f.Keys {
 		index := slices.Index(key.Sharing.HostKeys, hostKey)
 		if index < 0 {
@@ -89,6 +113,11 @@ func (f *File) Shares(seed []byte) ([]Share, error) {
 		record, ok := records[key.Record]
 		if !ok {
 			record, err = f.Records[key.Record].open(f.Federation, hostSecret[:])
+			if err != nil && !key.Treasury {
+				unreadable.Keys = append(unreadable.Keys, key)
+				unreadable.causes = append(unreadable.causes, err)
+				continue
+			}
 			if err != nil {
 				Wipe(shares)
 				err = fmt.Errorf("%w: the record for key %q is damaged or forged: %w", ErrInvalid, key.Name, err)
@@ -101,6 +130,10 @@ func (f *File) Shares(seed []byte) ([]Share, error) {
 		shares = append(shares, Share{Key: key, Index: index, Secret: secret})
 	}
 
+	if len(unreadable.Keys) > 0 {
+		return shares, hint.Add(&unreadable, "try another member's copy of the recovery file; if it's the same, "+
+			"only the other members can sign with that key, so replace the key")
+	}
 	if len(shares) == 0 {
 		return nil, ErrNoShares
 	}

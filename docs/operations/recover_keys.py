@@ -228,27 +228,38 @@ def resharing_shares(data, public_key, secrets):
 # Step 4: combine the shares
 
 
-def refuse_record(key, reason):
-    sys.exit(f"{key['name']}: its record is damaged or forged ({reason}); use another member's recovery file")
-
-
-def secret_key(key, record, secrets):
-    """Return the secret key, or None if too few of its holders' seeds were provided."""
+def secret_key(key, records, secrets):
+    """Return the secret key, or None if too few of its holders' seeds were provided. Raise an error if its record is
+    unusable."""
     public_key = bytes.fromhex(key["public_key"])
+    record = records[key["record"]]
     decrypt = {"chilldkg": chilldkg_shares, "resharing": resharing_shares}[record["kind"]]
-    try:
-        t, shares = decrypt(bytes.fromhex(record["data"]), public_key, secrets)
-    except ValueError as error:
-        refuse_record(key, error)
+    t, shares = decrypt(bytes.fromhex(record["data"]), public_key, secrets)
     if len(shares) < t:
         print(f"{key['name']}: NOT recovered (need {t} matching seeds, have {len(shares)})", file=sys.stderr)
         return None
 
     x = sum(lagrange(j, shares) * share for j, share in shares.items()) % ORDER
     if x == 0 or multiply(x, G) != public_key:
-        refuse_record(key, "the shares don't match the public key")
+        raise ValueError("the shares don't match the public key")
     print(f"{key['name']}: recovered from its {record['kind']} record", file=sys.stderr)
     return x
+
+
+def secret_keys(recovery, secrets):
+    """Report on every key. Return the recovered secrets by public key, and whether any record is damaged."""
+    keys = {}
+    is_damaged = False
+    for key in recovery["keys"]:
+        if key["suite"] != "bitcoin":
+            print(f"{key['name']}: NOT recovered (this script doesn't support {key['suite']} keys)", file=sys.stderr)
+            continue
+        try:
+            keys[key["public_key"]] = secret_key(key, recovery["records"], secrets)
+        except (ValueError, LookupError) as error:
+            print(f"{key['name']}: NOT recovered (its record is damaged or forged: {error})", file=sys.stderr)
+            is_damaged = True
+    return keys, is_damaged
 
 
 # Step 5: write the descriptors
@@ -374,11 +385,9 @@ def main(recovery_file, *seed_files):
     with open(recovery_file, encoding="utf-8") as file:
         recovery = json.load(file)
     secrets = [host_key(name) for name in seed_files]
-    keys = {
-        key["public_key"]: secret_key(key, recovery["records"][key["record"]], secrets)
-        for key in recovery["keys"]
-        if key["suite"] == "bitcoin"
-    }
+    keys, is_damaged = secret_keys(recovery, secrets)
+    if is_damaged:
+        print("For a damaged record, try another member's recovery file, or other members' seeds.", file=sys.stderr)
 
     requests = []
     if not recovery["network"]:  # Without a network, the file has no descriptors.
@@ -386,7 +395,7 @@ def main(recovery_file, *seed_files):
     for descriptor, count in dict(public_descriptors(recovery)).items():
         xpub = find_xpub(descriptor)
         raw = decode_xpub(xpub)
-        x = keys[raw[XPUB_KEY].hex()]
+        x = keys.get(raw[XPUB_KEY].hex())
         if x is None:
             continue
 
@@ -400,6 +409,8 @@ def main(recovery_file, *seed_files):
         sys.exit("no keys were recovered")
     print("An outdated recovery file lacks newer keys, so compare it with the other members' files.", file=sys.stderr)
     print(json.dumps(requests))
+    if is_damaged:
+        sys.exit("The output is incomplete, but you can use it for the keys that were recovered.")
 
 
 if __name__ == "__main__":

@@ -52,3 +52,6 @@ type FileError struct {
 
 func (e *FileError) Error() string { return fmt.Sprintf("%s (%s): %v", e.Member, e.File, e.Err) }
 func (e *FileError) Unwrap() error { return e.Err }
+
+// ErrUnreadable means that a plan needs a key whose share the operator can't decrypt.
+var ErrUnreadable = errors.New("a share doesn't decrypt")

@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -177,6 +178,9 @@ func (h Holder) label() string {
 type Operator struct {
 	Name string // as in [Holder]
 
+	// Unreadable is nil unless some application keys' shares don't decrypt. The operator can still use the others.
+	Unreadable *recovery.UnreadableError
+
 	host   *memberkey.HostKey
 	shares map[[33]byte][]byte // by public key
 }
@@ -185,7 +189,8 @@ type Operator struct {
 // member doesn't hold any keys. The caller must wipe the result after use.
 func (f *Federation) Operator(seed []byte) (*Operator, error) {
 	shares, err := f.File.Shares(seed)
-	if err != nil {
+	unreadable, isPartial := errors.AsType[*recovery.UnreadableError](err)
+	if err != nil && !isPartial {
 		return nil, err
 	}
 	defer recovery.Wipe(shares)
@@ -196,10 +201,27 @@ func (f *Federation) Operator(seed []byte) (*Operator, error) {
 	}
 
 	o := &Operator{Name: f.File.MemberName(host.Public()), host: &host, shares: make(map[[33]byte][]byte)}
+	o.Unreadable = unreadable
 	for _, share := range shares {
 		o.shares[padded(share.Key.Public)] = slices.Clone(share.Secret)
 	}
 	return o, nil
+}
+
+// CheckShares returns [ErrUnreadable] unless the operator has a share of every key that a job signs with.
+func (o *Operator) CheckShares(j *Job) error {
+	for _, key := range j.Keys {
+		if o.shares[key.Public] != nil {
+			continue
+		}
+
+		name := key.Name
+		if !j.Plan.IsMessage() {
+			name += " (fingerprint " + key.fingerprint + ")" // identifies the key's UTXOs in a scan
+		}
+		return fmt.Errorf("%w: %s can't sign %s with key %s", ErrUnreadable, o.Name, j.Name, name)
+	}
+	return nil
 }
 
 // Format keeps the secrets out of logs and errors, regardless of the verb.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
@@ -137,27 +139,67 @@ func wantInvalid(t *testing.T, file *recovery.File, reason string) {
 	}
 }
 
-// wantNoShares checks that a file passes Parse, but that a member who can't decrypt a key's share is told what to do.
+// wantNoShares checks that a file passes Parse, and that a member who can't decrypt a key's share is told what to do
+// and can still use all of its other shares.
 func wantNoShares(t *testing.T, file *recovery.File, member, key string) {
 	t.Helper()
-	shares, err := must.Get(reparse(file)).Shares(seedOf(member))
-	if shares != nil || !errors.Is(err, recovery.ErrInvalid) || !errors.Is(err, reshare.ErrShare) {
+	parsed := must.Get(reparse(file))
+	shares, err := parsed.Shares(seedOf(member))
+	if !errors.Is(err, recovery.ErrInvalid) || !errors.Is(err, reshare.ErrShare) {
 		t.Fatalf("the shares of %s = %v, %v, want ErrInvalid and ErrShare", member, shares, err)
 	}
+	others := must.Get(federation().File.Shares(seedOf(member)))
+	if !slices.EqualFunc(shares, others, func(a, b recovery.Share) bool { return bytes.Equal(a.Secret, b.Secret) }) {
+		t.Errorf("the shares of %s = %v, want %v", member, shares, others)
+	}
+
+	b := backup.Backup{MasterSeed: seedOf(member), Recovery: parsed}
+	if keys, err := b.Check(); !backup.IsPartial(err) || len(keys) != len(others) {
+		t.Errorf("checking the backup gave %d keys and %v, want %d and a partial failure", len(keys), err, len(others))
+	}
+
+	f := must.Get(Open(parsed))
+	o := must.Get(f.Operator(seedOf(member)))
+	signers := append([]string{member}, secondCommittee...)
+	for name, want := range map[string]error{"app": nil, key: ErrUnreadable} {
+		job := must.Get(f.NewMessagePlan(signers, must.Get(f.KeyNamed(name)), seedOf("message")))
+		if _, err := newAttempt(job, o); !errors.Is(err, want) {
+			t.Errorf("signing with %s = %v, want %v", name, err, want)
+		}
+	}
+
 	if !strings.Contains(err.Error(), key) || !strings.Contains(hint.Of(err), "another member") {
 		t.Errorf("got %q with the hint %q, want the name %q and advice to use another file", err, hint.Of(err), key)
 	}
 }
 
-// wantScriptError checks that recover_keys.py stops with an explanation, and doesn't print any secret.
+// wantScriptError checks that recover_keys.py fails with an explanation, and only prints the other keys' secrets.
 func wantScriptError(t *testing.T, file *recovery.File, members []string, key string) {
 	t.Helper()
 	secrets, report, err := runScript(t, file, members)
-	isExplained := strings.Contains(report, key+": its record is damaged or forged") &&
+	isExplained := strings.Contains(report, key+": NOT recovered (its record is damaged or forged") &&
 		strings.Contains(report, "another member")
-	if err == nil || secrets != "" || !isExplained {
-		t.Errorf("the script printed %d bytes and returned %v, want only an error about %s:\n%s",
-			len(secrets), err, key, report)
+	if err == nil || !isExplained {
+		t.Errorf("the script returned %v, want an error about %s:\n%s", err, key, report)
+	}
+
+	// Each recovered key has three branches, so any further descriptor would belong to the bad key.
+	recovered := strings.Count(report, ": recovered")
+	if !strings.Contains(report, "treasury/2: recovered") || strings.Count(secrets, `"desc"`) != 3*recovered {
+		t.Errorf("the script printed %s, want only the descriptors of the other keys:\n%s", secrets, report)
+	}
+}
+
+func TestScriptListsKeysOfOtherSuites(t *testing.T) {
+	level.Need(t, level.CI)
+	file := must.Get(recovery.Parse(must.Get(os.ReadFile("../../recovery/testdata/recovery.json"))))
+
+	_, report, _ := runScript(t, file, trio) // fails because these seeds belong to another federation
+
+	for _, key := range file.Keys {
+		if !strings.Contains(report, key.Name+": NOT recovered") {
+			t.Errorf("the report doesn't list %s:\n%s", key.Name, report)
+		}
 	}
 }
 

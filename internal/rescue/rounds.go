@@ -28,6 +28,10 @@ type attempt struct {
 
 // newAttempt generates fresh nonces. o must be one of the job's signers.
 func newAttempt(j *Job, o *Operator) (*attempt, error) {
+	if err := o.CheckShares(j); err != nil {
+		return nil, err
+	}
+
 	a := &attempt{job: j, operator: o, position: j.position(o.host.Public())}
 	for _, t := range j.tasks {
 		n, err := t.newNonce(o, j.Plan.Signers[a.position], j.id)

@@ -155,6 +155,11 @@ func TestBackupOpensItsSharesAfterEveryDataDirIsGone(t *testing.T) {
 		"offline, pass another member's")
 	s.run("", "check", "--dir", cfg.Dir).want(t, cli.ExitError, "check --dir")
 
+	// A restored directory's recovery file came from the backup or from --recovery, so it can't vouch for either.
+	restored := filepath.Join(t.TempDir(), "restored")
+	s.run(restored, "restore", "--work-factor", "10").want(t, cli.ExitOK)
+	s.run(restored, "check").want(t, cli.ExitOK, "NOT CHECKED")
+
 	text, err := os.ReadFile(s.backup)
 	must.Do(t, err)
 	must.Do(t, os.WriteFile(s.phrase, []byte("another passphrase"), 0o600))

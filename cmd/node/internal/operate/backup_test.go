@@ -77,9 +77,11 @@ func TestCheckNeverVouchesForATamperedField(t *testing.T) {
 				}
 			}
 
-			forged.Serial = genuine.Serial + 1
-			if notChecked, err := compareRecovery(forged, genuine, genuine); err == nil && len(notChecked) == 0 {
-				t.Error("the check vouched for a higher serial number, want an error or a list of what wasn't checked")
+			for _, serial := range []uint64{genuine.Serial - 1, genuine.Serial + 1} {
+				forged.Serial = serial
+				if notChecked, err := compareRecovery(forged, genuine, genuine); err == nil && len(notChecked) == 0 {
+					t.Errorf("the check vouched for serial %d, want an error or a list of what wasn't checked", serial)
+				}
 			}
 		})
 	}
@@ -94,10 +96,10 @@ func TestCheckSaysWhatItCannotVerifyInAGenuineFile(t *testing.T) {
 		want          []string
 	}{
 		{name: "matches the data directory", inBackup: older, own: newer},
-		{name: "matches the backup", inBackup: newer, want: []string{"no data directory"}},
-		{name: "newer than the backup", inBackup: older, want: []string{"no data directory", "forger", `key "old"`}},
+		{name: "matches the backup", inBackup: newer, want: []string{"no confirmed copy"}},
+		{name: "newer than the backup", inBackup: older, want: []string{"no confirmed copy", "forger", `key "old"`}},
 		{name: "newer than the data directory", own: older, want: []string{"ahead", "forger", `key "old"`}},
-		{name: "nothing to compare with", want: []string{"no data directory", "forger", `key "old"`}},
+		{name: "nothing to compare with", want: []string{"no confirmed copy", "forger", `key "old"`}},
 	}
 	for _, test := range tests {
 		got, err := compareRecovery(newer, test.inBackup, test.own)

@@ -175,6 +175,8 @@ var rescueHints = []struct {
 	{rescue.ErrNoKey, cli.ExitError, "run 'frostfed rescue descriptors' to list the keys; " + useAnotherFile},
 	{rescue.ErrSigners, cli.ExitError, "check --signers"},
 	{rescue.ErrNotSigner, cli.ExitError, "check the backup, or ask the planner to add this name to --signers"},
+	{rescue.ErrUnreadable, cli.ExitError,
+		`have the planner leave out this signer or that key; see "Problems" in docs/operations/rescue.md`},
 	{rescue.ErrInUse, cli.ExitError, "use a new directory for each attempt"},
 	{rescue.ErrNoBonds, cli.ExitError, "use 'frostfed rescue plan', which covers all of its funds"},
 	{recovery.ErrNoShares, cli.ExitError, "check that the backup is from a member with a key in the recovery file"},

@@ -54,6 +54,7 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 			return err
 		}
 		defer operator.Wipe()
+		r.warnAboutUnreadableShares(operator)
 
 		dir := rescue.Dir(args[0])
 		all, err := dir.Jobs(federation)
@@ -66,6 +67,11 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 		}
 		if len(jobs) == 0 {
 			return r.showSigned(nil, "You've already signed these plans.")
+		}
+
+		jobs, blocked := signable(jobs, operator)
+		if len(jobs) == 0 {
+			return blocked
 		}
 
 		printRecoveryFile(r.Err, federation.File)
@@ -99,8 +105,31 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 			return err
 		}
 		r.MarkChanged()
+		if blocked != nil {
+			fmt.Fprintln(r.Err, "Signed the plans shown above, but not the rest. Pass the directory on as usual.")
+			return blocked
+		}
 		return r.showSigned(jobs, "Signed. Pass the directory to whoever will run 'frostfed rescue finish'.")
 	})
+}
+
+func (r *rescuer) warnAboutUnreadableShares(operator *rescue.Operator) {
+	if operator.Unreadable != nil {
+		r.Warn(operator.Unreadable.Error() + "; you can still sign with the other keys")
+	}
+}
+
+// signable returns the jobs that the operator has all the shares for, and an error that explains the others.
+func signable(all []*rescue.Job, operator *rescue.Operator) (jobs []*rescue.Job, blocked error) {
+	var problems []error
+	for _, j := range all {
+		if err := operator.CheckShares(j); err != nil {
+			problems = append(problems, err)
+			continue
+		}
+		jobs = append(jobs, j)
+	}
+	return jobs, hint.Join(problems...)
 }
 
 // checkDestination rejects jobs that pay anything other than address. Refunds are exempt because they can only pay the
