@@ -227,9 +227,12 @@ type Key struct {
 	// With double-sign protection, the highest reference that the key's series has forgotten, or empty if there is none.
 	// A series remembers its 100,000 highest references. Requests for this reference or a lower one end in
 	// STATE_REFERENCE_TOO_OLD.
-	LowWatermark  string `protobuf:"bytes,10,opt,name=low_watermark,json=lowWatermark,proto3" json:"low_watermark,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LowWatermark string `protobuf:"bytes,10,opt,name=low_watermark,json=lowWatermark,proto3" json:"low_watermark,omitempty"`
+	// The display names of the members that were skipped when the key was created. They hold shares like everyone else.
+	// Only set by GetKey, and only until the next membership change or rotation, which replaces all the shares.
+	SkippedMembers []string `protobuf:"bytes,11,rep,name=skipped_members,json=skippedMembers,proto3" json:"skipped_members,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Key) Reset() {
@@ -330,6 +333,13 @@ func (x *Key) GetLowWatermark() string {
 		return x.LowWatermark
 	}
 	return ""
+}
+
+func (x *Key) GetSkippedMembers() []string {
+	if x != nil {
+		return x.SkippedMembers
+	}
+	return nil
 }
 
 // A Taproot address with no script path, as in BIP 86.
@@ -702,7 +712,7 @@ var File_frostfed_v1_key_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_key_proto_rawDesc = "" +
 	"\n" +
-	"\x15frostfed/v1/key.proto\x12\vfrostfed.v1\"\xbd\x04\n" +
+	"\x15frostfed/v1/key.proto\x12\vfrostfed.v1\"\xe6\x04\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.frostfed.v1.Key.KindR\x04kind\x12(\n" +
@@ -715,7 +725,8 @@ const file_frostfed_v1_key_proto_rawDesc = "" +
 	"\x11output_descriptor\x18\x06 \x01(\tR\x10outputDescriptor\x12'\n" +
 	"\x0ffirst_committee\x18\a \x01(\x03R\x0efirstCommittee\x12#\n" +
 	"\rlow_watermark\x18\n" +
-	" \x01(\tR\flowWatermark\"E\n" +
+	" \x01(\tR\flowWatermark\x12'\n" +
+	"\x0fskipped_members\x18\v \x03(\tR\x0eskippedMembers\"E\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_TREASURY\x10\x01\x12\x14\n" +

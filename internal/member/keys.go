@@ -80,6 +80,26 @@ func (ks Keys) LowWatermarks(ctx context.Context) (map[string]string, error) {
 	})
 }
 
+// Skipped returns the names of a key's [keys.SkippedMembers], or nothing if the key isn't live.
+func (ks Keys) Skipped(ctx context.Context, name string) ([]string, error) {
+	return query(ctx, ks.m, func(lc LoopContext) ([]string, error) {
+		key, isLive := lc.Keys.Key(name)
+		if !isLive {
+			return nil, nil
+		}
+		skipped, err := keys.SkippedMembers(lc.Local(keys.Name), key)
+		if err != nil {
+			return nil, err
+		}
+
+		var names []string
+		for _, id := range skipped {
+			names = append(names, lc.Membership.Card(id).Name)
+		}
+		return names, nil
+	})
+}
+
 // Get returns the usable application key with the given name. After startup, it first waits until this member has
 // caught up or the log has stopped advancing (spec keys-11). It also waits for this node to be seated, because without
 // a trusted state it can't tell whether a key is missing.

@@ -40,7 +40,14 @@ func (s *service) GetKey(ctx context.Context, request *pb.GetKeyRequest) (*pb.Ke
 	if err != nil {
 		return nil, err
 	}
-	return s.newKey(key, watermarks[key.Name]), nil
+	skipped, err := s.member.Keys().Skipped(ctx, key.Name)
+	if err != nil {
+		return nil, err
+	}
+
+	out := s.newKey(key, watermarks[key.Name])
+	out.SkippedMembers = skipped
+	return out, nil
 }
 
 func (s *service) ListKeys(ctx context.Context, request *pb.ListKeysRequest) (*pb.ListKeysResponse, error) {

@@ -132,3 +132,28 @@ func (r *Reactor) skipVotes(role *role) [][]byte {
 	}
 	return [][]byte{codec.Write(o.layout)}
 }
+
+// SkippedMembers returns the members that were skipped when a live key was created. The result is empty once a handover
+// has replaced the key's record.
+func SkippedMembers(view module.View, key Key) ([]module.MemberID, error) {
+	committee := view.Committee()
+	if key.Committee != committee.Number {
+		return nil, nil
+	}
+
+	// Before its first handover, a key only has a resharing record if members were skipped (spec keys-13).
+	r, err := loadRecord(view, key.Record)
+	if err != nil || r.generation != nil {
+		return nil, err
+	}
+	transcript, err := reshare.OpenRecord(r.data)
+	if err != nil {
+		return nil, err
+	}
+
+	var skipped []module.MemberID
+	for _, i := range transcript.Absent() {
+		skipped = append(skipped, committee.Members[i])
+	}
+	return skipped, nil
+}

@@ -34,7 +34,7 @@ func (r report) diagnoseAdvancingKey(p keys.Progress) Diagnosis {
 	var cause string
 	switch {
 	case len(p.Skipped) > 0:
-		cause = fmt.Sprintf("key %q is being created without %s", p.Name, r.list(p.Skipped))
+		cause = fmt.Sprintf("key %q has skipped %s (skipped members still get shares)", p.Name, r.list(p.Skipped))
 		if len(p.Late) > 0 {
 			cause += ", and is waiting for {members}"
 		}
@@ -48,7 +48,8 @@ func (r report) diagnoseAdvancingKey(p keys.Progress) Diagnosis {
 	action := notYet
 	switch {
 	case len(p.Late) > 0:
-		action = "no action needed; the others will start creating it without {members} " + p.When()
+		action = "no action needed; the others will start creating it without {members} " + p.When() +
+			", but skipped members still get shares"
 	case lacksEchoes && p.RestartIn != protocols.Never:
 		action = "no action needed; a restore is holding it up, so it will restart " + p.When()
 	}

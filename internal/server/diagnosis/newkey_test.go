@@ -39,7 +39,7 @@ func TestNewKeyDiagnosis(t *testing.T) {
 			breakage: breakage{
 				absent: "d",
 				waits:  "transcript",
-				want:   away + "OK key .k. is being created without d: no action needed",
+				want:   away + "OK key .k. has skipped d .skipped members still get shares.: no action needed",
 			},
 			progress: keys.Progress{Missing: ids{"d"}, Skipped: ids{"d"}, MaxSkipped: 1, RestartIn: protocols.Never},
 		},
@@ -47,12 +47,12 @@ func TestNewKeyDiagnosis(t *testing.T) {
 			breakage: breakage{
 				members: "abcdefg",
 				waits:   "acknowledgements:c",
-				want:    "OK all .*\nOK .* without d, and is waiting for c: .* without c within 2 minutes",
+				want:    "OK all .*\nOK .* skipped d .*, and is waiting for c: .* without c within 2 minutes",
 			},
 			progress: keys.Progress{Skipped: ids{"d"}, Late: ids{"c"}, MaxSkipped: 2, RestartIn: 2 * minute},
 		},
 		"a withheld transcript vote": {
-			breakage: breakage{waits: "transcript", stuck: "c", want: "WARNING .*stuck .* c.*\nOK .*without d"},
+			breakage: breakage{waits: "transcript", stuck: "c", want: "WARNING .*stuck .* c.*\nOK .*skipped d"},
 			progress: keys.Progress{Skipped: ids{"d"}, MaxSkipped: 1, RestartIn: protocols.Never},
 		},
 		"restored members": {
