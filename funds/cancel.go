@@ -8,9 +8,9 @@ import (
 
 // A Cancellation is the result of [Wallet.CancelPayout] or [Wallet.CancelPayment].
 //
-// Warning: a reorg can change the result for 100 blocks. Don't pay a payout's payees some other way until its state is
-// [PayoutCanceled]. Even then, an unrecognized spend may have paid them; see "Pay another way" in
-// docs/operations/wallet.md.
+// Warning: a reorg can change the result for 100 blocks. Don't pay a payout's payees some other way until its outcome
+// is [OutcomeCanceled]. Even then, they may have been paid by hand or by an unrecognized spend; see "Pay another way"
+// in docs/operations/wallet.md.
 type Cancellation string
 
 // Cancellation results.

@@ -202,6 +202,8 @@ func TestLedgerEntryKeepsEveryField(t *testing.T) {
 func TestPayoutKeepsEveryField(t *testing.T) {
 	wait := member.Wait{Wait: module.Wait{Reason: "why", Subject: "what", Until: "when"}, Names: []string{"ann"}}
 	inner := treasury.Payout{Number: 1, ID: "may", State: treasury.Paying, Cancellation: wallet.CancellationPartial}
+	inner.Outcome = treasury.OutcomePossible
+	inner.OutcomeDescription = "why not"
 	inner.Parts = []treasury.Part{
 		{State: treasury.Confirmed, TxID: chainhash.Hash{2}},
 		{State: treasury.Canceled},
@@ -209,12 +211,15 @@ func TestPayoutKeepsEveryField(t *testing.T) {
 		{State: treasury.Paying, TxID: chainhash.Hash{3}},
 	}
 
-	wantCopy(t, newPayout(funds.Payout{Payout: inner, Waits: []member.Wait{wait}}), Payout{
+	wantCopy(t, newPayout("may", funds.Payout{Payout: inner, Waits: []member.Wait{wait}}), Payout{
 		ID:           "may",
 		State:        PayoutPaying,
 		Cancellation: CancellationPartial,
 		TxIDs:        []chainhash.Hash{{2}, {3}},
 		Waits:        []frostfed.Wait{{Reason: "why", Subject: "what", Until: "when", Members: []string{"ann"}}},
+
+		Outcome:            OutcomePossible,
+		OutcomeDescription: "why not",
 	})
 }
 

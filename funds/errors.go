@@ -19,9 +19,10 @@ var (
 
 // Errors returned by [Wallet] methods. Orders can also fail with errors from package bitcoin, such as bitcoin.ErrDust.
 var (
-	ErrPayoutIDUsed      = treasury.ErrPayoutIDUsed    // the payout ID is taken by a different or canceled payout
+	ErrPayoutCanceled    = treasury.ErrCanceled        // the payout ID's outcome is OutcomeCanceled
+	ErrPayoutNeedsReview = treasury.ErrNeedsReview     // the payout ID's outcome is OutcomeNeedsReview
 	ErrPayee             = treasury.ErrPayee           // an address can't be paid (e.g. its key is retired)
-	ErrUnknownPayout     = funds.ErrUnknownPayout      // no payout with that ID has been accepted
+	ErrUnknownPayout     = funds.ErrUnknownPayout      // this member hasn't seen that payout ID approved
 	ErrTooLate           = treasury.ErrTooLate         // the payout has nothing left to cancel
 	ErrUnknownPayment    = wallet.ErrUnknownPayment    // there is no open payment with that number
 	ErrCannotCancel      = wallet.ErrCannotCancel      // the payment isn't an unconfirmed sweep or payday

@@ -97,9 +97,11 @@ const (
 	// FAILED_PRECONDITION. The call needs a Bitcoin network, funds, bonds or a pool, and the federation was created
 	// without it. These are fixed by the charter and can't be added later.
 	ErrorInfo_REASON_NOT_IN_CHARTER ErrorInfo_Reason = 16
-	// ALREADY_EXISTS. The payout ID is already in use. Approve returns this only if the ID belongs to a different
-	// order or to a canceled payout.
-	ErrorInfo_REASON_PAYOUT_ID_USED ErrorInfo_Reason = 17
+	// ALREADY_EXISTS. The payout ID's outcome is OUTCOME_NEEDS_REVIEW, for example because it was approved with
+	// different payees or amounts.
+	ErrorInfo_REASON_PAYOUT_NEEDS_REVIEW ErrorInfo_Reason = 17
+	// ALREADY_EXISTS. The payout ID's outcome is OUTCOME_CANCELED. No other reason rules out a payment.
+	ErrorInfo_REASON_PAYOUT_CANCELED ErrorInfo_Reason = 59
 	// FAILED_PRECONDITION. The spend exceeds this member's per-payee limit.
 	ErrorInfo_REASON_PAYEE_LIMIT ErrorInfo_Reason = 53
 	// FAILED_PRECONDITION. The spend exceeds this member's per-spend limit.
@@ -166,7 +168,8 @@ var (
 		14: "REASON_CANCELED",
 		15: "REASON_INTERNAL",
 		16: "REASON_NOT_IN_CHARTER",
-		17: "REASON_PAYOUT_ID_USED",
+		17: "REASON_PAYOUT_NEEDS_REVIEW",
+		59: "REASON_PAYOUT_CANCELED",
 		53: "REASON_PAYEE_LIMIT",
 		54: "REASON_SPEND_LIMIT",
 		55: "REASON_DAILY_LIMIT",
@@ -214,7 +217,8 @@ var (
 		"REASON_CANCELED":            14,
 		"REASON_INTERNAL":            15,
 		"REASON_NOT_IN_CHARTER":      16,
-		"REASON_PAYOUT_ID_USED":      17,
+		"REASON_PAYOUT_NEEDS_REVIEW": 17,
+		"REASON_PAYOUT_CANCELED":     59,
 		"REASON_PAYEE_LIMIT":         53,
 		"REASON_SPEND_LIMIT":         54,
 		"REASON_DAILY_LIMIT":         55,
@@ -336,14 +340,14 @@ var File_frostfed_v1_error_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_error_proto_rawDesc = "" +
 	"\n" +
-	"\x17frostfed/v1/error.proto\x12\vfrostfed.v1\"\x89\n" +
+	"\x17frostfed/v1/error.proto\x12\vfrostfed.v1\"\xaa\n" +
 	"\n" +
 	"\tErrorInfo\x125\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1d.frostfed.v1.ErrorInfo.ReasonR\x06reason\x12\x12\n" +
 	"\x04hint\x18\x02 \x01(\tR\x04hint\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x1a\n" +
-	"\bresource\x18\x04 \x01(\tR\bresource\"\xf5\b\n" +
+	"\bresource\x18\x04 \x01(\tR\bresource\"\x96\t\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16REASON_OUTCOME_UNKNOWN\x10\x01\x12\x1b\n" +
@@ -376,8 +380,9 @@ const file_frostfed_v1_error_proto_rawDesc = "" +
 	"\x0eREASON_TIMEOUT\x10\r\x12\x13\n" +
 	"\x0fREASON_CANCELED\x10\x0e\x12\x13\n" +
 	"\x0fREASON_INTERNAL\x10\x0f\x12\x19\n" +
-	"\x15REASON_NOT_IN_CHARTER\x10\x10\x12\x19\n" +
-	"\x15REASON_PAYOUT_ID_USED\x10\x11\x12\x16\n" +
+	"\x15REASON_NOT_IN_CHARTER\x10\x10\x12\x1e\n" +
+	"\x1aREASON_PAYOUT_NEEDS_REVIEW\x10\x11\x12\x1a\n" +
+	"\x16REASON_PAYOUT_CANCELED\x10;\x12\x16\n" +
 	"\x12REASON_PAYEE_LIMIT\x105\x12\x16\n" +
 	"\x12REASON_SPEND_LIMIT\x106\x12\x16\n" +
 	"\x12REASON_DAILY_LIMIT\x107\x12\x1c\n" +

@@ -85,6 +85,70 @@ func (Cancellation) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{0}
 }
 
+// What the caller who ordered a payout can rely on. It belongs to the payout ID, whatever happened to the proposals
+// that used that ID. If a call fails or times out, assume OUTCOME_POSSIBLE. See docs/operations/wallet.md#outcomes.
+type Payout_Outcome int32
+
+const (
+	// Not used.
+	Payout_OUTCOME_UNSPECIFIED Payout_Outcome = 0
+	// The payout may or may not be paid. Either this member hasn't seen the members approve it, or its cancellation
+	// isn't final yet.
+	Payout_OUTCOME_POSSIBLE Payout_Outcome = 1
+	// The payout has been paid, or will be unless the operators cancel it.
+	Payout_OUTCOME_ACCEPTED Payout_Outcome = 2
+	// Some or all of the payees may have been paid, and a person must find out which.
+	Payout_OUTCOME_NEEDS_REVIEW Payout_Outcome = 3
+	// The federation will never pay this payout ID. That doesn't mean that the payees are still owed the money, so ask
+	// the operators why they canceled it.
+	Payout_OUTCOME_CANCELED Payout_Outcome = 4
+)
+
+// Enum value maps for Payout_Outcome.
+var (
+	Payout_Outcome_name = map[int32]string{
+		0: "OUTCOME_UNSPECIFIED",
+		1: "OUTCOME_POSSIBLE",
+		2: "OUTCOME_ACCEPTED",
+		3: "OUTCOME_NEEDS_REVIEW",
+		4: "OUTCOME_CANCELED",
+	}
+	Payout_Outcome_value = map[string]int32{
+		"OUTCOME_UNSPECIFIED":  0,
+		"OUTCOME_POSSIBLE":     1,
+		"OUTCOME_ACCEPTED":     2,
+		"OUTCOME_NEEDS_REVIEW": 3,
+		"OUTCOME_CANCELED":     4,
+	}
+)
+
+func (x Payout_Outcome) Enum() *Payout_Outcome {
+	p := new(Payout_Outcome)
+	*p = x
+	return p
+}
+
+func (x Payout_Outcome) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Payout_Outcome) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_payout_proto_enumTypes[1].Descriptor()
+}
+
+func (Payout_Outcome) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_payout_proto_enumTypes[1]
+}
+
+func (x Payout_Outcome) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Payout_Outcome.Descriptor instead.
+func (Payout_Outcome) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{2, 0}
+}
+
 // The progress of a payout or one of its parts. Each payee is one row. A reorg can undo STATE_CONFIRMED, but all
 // later states are final.
 type Payout_State int32
@@ -102,8 +166,7 @@ const (
 	Payout_STATE_PAID Payout_State = 4
 	// Some rows have 100 confirmations, and the rest were canceled.
 	Payout_STATE_PARTLY_PAID Payout_State = 5
-	// The wallet hasn't paid any of the rows, and never will. The operators also cancel a payout if an unrecognized
-	// spend has paid it, so find out why it was canceled before paying again.
+	// All of the rows were canceled. Only OUTCOME_CANCELED rules out a payment, so check the outcome.
 	Payout_STATE_CANCELED Payout_State = 6
 )
 
@@ -140,11 +203,11 @@ func (x Payout_State) String() string {
 }
 
 func (Payout_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_payout_proto_enumTypes[1].Descriptor()
+	return file_frostfed_v1_payout_proto_enumTypes[2].Descriptor()
 }
 
 func (Payout_State) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_payout_proto_enumTypes[1]
+	return &file_frostfed_v1_payout_proto_enumTypes[2]
 }
 
 func (x Payout_State) Number() protoreflect.EnumNumber {
@@ -153,7 +216,7 @@ func (x Payout_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Payout_State.Descriptor instead.
 func (Payout_State) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{2, 0}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{2, 1}
 }
 
 // A payment's on-chain status.
@@ -206,11 +269,11 @@ func (x Payment_State) String() string {
 }
 
 func (Payment_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_payout_proto_enumTypes[2].Descriptor()
+	return file_frostfed_v1_payout_proto_enumTypes[3].Descriptor()
 }
 
 func (Payment_State) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_payout_proto_enumTypes[2]
+	return &file_frostfed_v1_payout_proto_enumTypes[3]
 }
 
 func (x Payment_State) Number() protoreflect.EnumNumber {
@@ -283,11 +346,11 @@ func (x NodeConfirmation_State) String() string {
 }
 
 func (NodeConfirmation_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_payout_proto_enumTypes[3].Descriptor()
+	return file_frostfed_v1_payout_proto_enumTypes[4].Descriptor()
 }
 
 func (NodeConfirmation_State) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_payout_proto_enumTypes[3]
+	return &file_frostfed_v1_payout_proto_enumTypes[4]
 }
 
 func (x NodeConfirmation_State) Number() protoreflect.EnumNumber {
@@ -452,8 +515,12 @@ type Payout struct {
 	// What this member's Bitcoin node knows about the payout as a whole. With several parts, it describes the one with
 	// the fewest confirmations.
 	NodeConfirmation *NodeConfirmation `protobuf:"bytes,14,opt,name=node_confirmation,json=nodeConfirmation,proto3" json:"node_confirmation,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The payout ID's outcome. Only CheckPayout compares the payout with your own order.
+	Outcome Payout_Outcome `protobuf:"varint,15,opt,name=outcome,proto3,enum=frostfed.v1.Payout_Outcome" json:"outcome,omitempty"`
+	// A human-readable explanation of the outcome.
+	OutcomeDescription string `protobuf:"bytes,16,opt,name=outcome_description,json=outcomeDescription,proto3" json:"outcome_description,omitempty"`
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *Payout) Reset() {
@@ -582,6 +649,20 @@ func (x *Payout) GetNodeConfirmation() *NodeConfirmation {
 		return x.NodeConfirmation
 	}
 	return nil
+}
+
+func (x *Payout) GetOutcome() Payout_Outcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return Payout_OUTCOME_UNSPECIFIED
+}
+
+func (x *Payout) GetOutcomeDescription() string {
+	if x != nil {
+		return x.OutcomeDescription
+	}
+	return ""
 }
 
 // Describes a different order with the same payout ID. At most one of the two will be paid.
@@ -1086,13 +1167,19 @@ type CheckPayoutResponse struct {
 	// Why this member wouldn't vote immediately: a pause, a problem with its Bitcoin node, or its daily limit. Unset if
 	// none of these apply.
 	OwnWait *Wait `protobuf:"bytes,7,opt,name=own_wait,json=ownWait,proto3" json:"own_wait,omitempty"`
-	// The existing payout, if the members have already accepted an identical order. Approve would return it without
-	// paying again.
-	Accepted *Payout `protobuf:"bytes,8,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	// The existing payout with this ID, if there is one. It may have different payees, so check the outcome.
+	Payout *Payout `protobuf:"bytes,8,opt,name=payout,proto3" json:"payout,omitempty"`
 	// The oldest open proposal for an identical order, as "proposals/{number}". Empty if there isn't one.
 	Proposal string `protobuf:"bytes,9,opt,name=proposal,proto3" json:"proposal,omitempty"`
 	// Up to 8 different orders with the same payout ID, from an accepted payout or open proposals.
-	Conflicts     []*OrderConflict `protobuf:"bytes,10,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	Conflicts []*OrderConflict `protobuf:"bytes,10,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	// The outcome for a caller who placed this order.
+	Outcome Payout_Outcome `protobuf:"varint,11,opt,name=outcome,proto3,enum=frostfed.v1.Payout_Outcome" json:"outcome,omitempty"`
+	// A human-readable explanation of the outcome.
+	OutcomeDescription string `protobuf:"bytes,12,opt,name=outcome_description,json=outcomeDescription,proto3" json:"outcome_description,omitempty"`
+	// An open proposal that can still pay this payout ID, as "proposals/{number}". Its order may be different. Empty if
+	// there isn't one, or if payout is set.
+	OpenProposal  string `protobuf:"bytes,13,opt,name=open_proposal,json=openProposal,proto3" json:"open_proposal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1176,9 +1263,9 @@ func (x *CheckPayoutResponse) GetOwnWait() *Wait {
 	return nil
 }
 
-func (x *CheckPayoutResponse) GetAccepted() *Payout {
+func (x *CheckPayoutResponse) GetPayout() *Payout {
 	if x != nil {
-		return x.Accepted
+		return x.Payout
 	}
 	return nil
 }
@@ -1195,6 +1282,27 @@ func (x *CheckPayoutResponse) GetConflicts() []*OrderConflict {
 		return x.Conflicts
 	}
 	return nil
+}
+
+func (x *CheckPayoutResponse) GetOutcome() Payout_Outcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return Payout_OUTCOME_UNSPECIFIED
+}
+
+func (x *CheckPayoutResponse) GetOutcomeDescription() string {
+	if x != nil {
+		return x.OutcomeDescription
+	}
+	return ""
+}
+
+func (x *CheckPayoutResponse) GetOpenProposal() string {
+	if x != nil {
+		return x.OpenProposal
+	}
+	return ""
 }
 
 // Request message for GetPayout.
@@ -1888,7 +1996,8 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x05Payee\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1d\n" +
 	"\n" +
-	"amount_sat\x18\x02 \x01(\x03R\tamountSat\"\xaa\b\n" +
+	"amount_sat\x18\x02 \x01(\x03R\tamountSat\"\x92\n" +
+	"\n" +
 	"\x06Payout\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x05order\x18\x02 \x01(\v2\x18.frostfed.v1.PayoutOrderR\x05order\x12/\n" +
@@ -1906,7 +2015,9 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x05parts\x18\v \x03(\v2\x18.frostfed.v1.Payout.PartR\x05parts\x12'\n" +
 	"\x05waits\x18\f \x03(\v2\x11.frostfed.v1.WaitR\x05waits\x12\x14\n" +
 	"\x05ended\x18\r \x01(\bR\x05ended\x12J\n" +
-	"\x11node_confirmation\x18\x0e \x01(\v2\x1d.frostfed.v1.NodeConfirmationR\x10nodeConfirmation\x1a\xdc\x02\n" +
+	"\x11node_confirmation\x18\x0e \x01(\v2\x1d.frostfed.v1.NodeConfirmationR\x10nodeConfirmation\x125\n" +
+	"\aoutcome\x18\x0f \x01(\x0e2\x1b.frostfed.v1.Payout.OutcomeR\aoutcome\x12/\n" +
+	"\x13outcome_description\x18\x10 \x01(\tR\x12outcomeDescription\x1a\xdc\x02\n" +
 	"\x04Part\x12\x1b\n" +
 	"\tfirst_row\x18\x01 \x01(\x05R\bfirstRow\x12\x1b\n" +
 	"\trow_count\x18\x02 \x01(\x05R\browCount\x12/\n" +
@@ -1918,7 +2029,13 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x06height\x18\a \x01(\x05R\x06height\x128\n" +
 	"\vnode_answer\x18\b \x01(\v2\x17.frostfed.v1.NodeAnswerR\n" +
 	"nodeAnswer\x12J\n" +
-	"\x11node_confirmation\x18\t \x01(\v2\x1d.frostfed.v1.NodeConfirmationR\x10nodeConfirmation\"\x92\x01\n" +
+	"\x11node_confirmation\x18\t \x01(\v2\x1d.frostfed.v1.NodeConfirmationR\x10nodeConfirmation\"~\n" +
+	"\aOutcome\x12\x17\n" +
+	"\x13OUTCOME_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10OUTCOME_POSSIBLE\x10\x01\x12\x14\n" +
+	"\x10OUTCOME_ACCEPTED\x10\x02\x12\x18\n" +
+	"\x14OUTCOME_NEEDS_REVIEW\x10\x03\x12\x14\n" +
+	"\x10OUTCOME_CANCELED\x10\x04\"\x92\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fSTATE_QUEUED\x10\x01\x12\x10\n" +
@@ -1999,7 +2116,7 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x12CheckPayoutRequest\x12\x1b\n" +
 	"\tpayout_id\x18\x01 \x01(\tR\bpayoutId\x12.\n" +
 	"\x05order\x18\x02 \x01(\v2\x18.frostfed.v1.PayoutOrderR\x05order\x12\x18\n" +
-	"\aapprove\x18\x03 \x01(\bR\aapprove\"\xa4\x03\n" +
+	"\aapprove\x18\x03 \x01(\bR\aapprove\"\xad\x04\n" +
 	"\x13CheckPayoutResponse\x12*\n" +
 	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v1.PayeeR\x06payees\x12\x1d\n" +
 	"\n" +
@@ -2009,11 +2126,14 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"missingSat\x12\x18\n" +
 	"\arefusal\x18\x05 \x01(\tR\arefusal\x129\n" +
 	"\frefusal_info\x18\x06 \x01(\v2\x16.frostfed.v1.ErrorInfoR\vrefusalInfo\x12,\n" +
-	"\bown_wait\x18\a \x01(\v2\x11.frostfed.v1.WaitR\aownWait\x12/\n" +
-	"\baccepted\x18\b \x01(\v2\x13.frostfed.v1.PayoutR\baccepted\x12\x1a\n" +
+	"\bown_wait\x18\a \x01(\v2\x11.frostfed.v1.WaitR\aownWait\x12+\n" +
+	"\x06payout\x18\b \x01(\v2\x13.frostfed.v1.PayoutR\x06payout\x12\x1a\n" +
 	"\bproposal\x18\t \x01(\tR\bproposal\x128\n" +
 	"\tconflicts\x18\n" +
-	" \x03(\v2\x1a.frostfed.v1.OrderConflictR\tconflicts\"&\n" +
+	" \x03(\v2\x1a.frostfed.v1.OrderConflictR\tconflicts\x125\n" +
+	"\aoutcome\x18\v \x01(\x0e2\x1b.frostfed.v1.Payout.OutcomeR\aoutcome\x12/\n" +
+	"\x13outcome_description\x18\f \x01(\tR\x12outcomeDescription\x12#\n" +
+	"\ropen_proposal\x18\r \x01(\tR\fopenProposal\"&\n" +
 	"\x10GetPayoutRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x8b\x01\n" +
 	"\x12ListPayoutsRequest\x12\x1b\n" +
@@ -2058,73 +2178,76 @@ func file_frostfed_v1_payout_proto_rawDescGZIP() []byte {
 	return file_frostfed_v1_payout_proto_rawDescData
 }
 
-var file_frostfed_v1_payout_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_frostfed_v1_payout_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
 var file_frostfed_v1_payout_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_frostfed_v1_payout_proto_goTypes = []any{
 	(Cancellation)(0),            // 0: frostfed.v1.Cancellation
-	(Payout_State)(0),            // 1: frostfed.v1.Payout.State
-	(Payment_State)(0),           // 2: frostfed.v1.Payment.State
-	(NodeConfirmation_State)(0),  // 3: frostfed.v1.NodeConfirmation.State
-	(*PayoutOrder)(nil),          // 4: frostfed.v1.PayoutOrder
-	(*Payee)(nil),                // 5: frostfed.v1.Payee
-	(*Payout)(nil),               // 6: frostfed.v1.Payout
-	(*OrderConflict)(nil),        // 7: frostfed.v1.OrderConflict
-	(*Payment)(nil),              // 8: frostfed.v1.Payment
-	(*NodeAnswer)(nil),           // 9: frostfed.v1.NodeAnswer
-	(*NodeConfirmation)(nil),     // 10: frostfed.v1.NodeConfirmation
-	(*CheckPayoutRequest)(nil),   // 11: frostfed.v1.CheckPayoutRequest
-	(*CheckPayoutResponse)(nil),  // 12: frostfed.v1.CheckPayoutResponse
-	(*GetPayoutRequest)(nil),     // 13: frostfed.v1.GetPayoutRequest
-	(*ListPayoutsRequest)(nil),   // 14: frostfed.v1.ListPayoutsRequest
-	(*ListPayoutsResponse)(nil),  // 15: frostfed.v1.ListPayoutsResponse
-	(*WaitPayoutRequest)(nil),    // 16: frostfed.v1.WaitPayoutRequest
-	(*GetPaymentRequest)(nil),    // 17: frostfed.v1.GetPaymentRequest
-	(*ListPaymentsRequest)(nil),  // 18: frostfed.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil), // 19: frostfed.v1.ListPaymentsResponse
-	(*Payout_Part)(nil),          // 20: frostfed.v1.Payout.Part
-	(*OrderConflict_Row)(nil),    // 21: frostfed.v1.OrderConflict.Row
-	(*Payment_Attempt)(nil),      // 22: frostfed.v1.Payment.Attempt
-	(*MemberRef)(nil),            // 23: frostfed.v1.MemberRef
-	(*Wait)(nil),                 // 24: frostfed.v1.Wait
-	(*ErrorInfo)(nil),            // 25: frostfed.v1.ErrorInfo
-	(*durationpb.Duration)(nil),  // 26: google.protobuf.Duration
+	(Payout_Outcome)(0),          // 1: frostfed.v1.Payout.Outcome
+	(Payout_State)(0),            // 2: frostfed.v1.Payout.State
+	(Payment_State)(0),           // 3: frostfed.v1.Payment.State
+	(NodeConfirmation_State)(0),  // 4: frostfed.v1.NodeConfirmation.State
+	(*PayoutOrder)(nil),          // 5: frostfed.v1.PayoutOrder
+	(*Payee)(nil),                // 6: frostfed.v1.Payee
+	(*Payout)(nil),               // 7: frostfed.v1.Payout
+	(*OrderConflict)(nil),        // 8: frostfed.v1.OrderConflict
+	(*Payment)(nil),              // 9: frostfed.v1.Payment
+	(*NodeAnswer)(nil),           // 10: frostfed.v1.NodeAnswer
+	(*NodeConfirmation)(nil),     // 11: frostfed.v1.NodeConfirmation
+	(*CheckPayoutRequest)(nil),   // 12: frostfed.v1.CheckPayoutRequest
+	(*CheckPayoutResponse)(nil),  // 13: frostfed.v1.CheckPayoutResponse
+	(*GetPayoutRequest)(nil),     // 14: frostfed.v1.GetPayoutRequest
+	(*ListPayoutsRequest)(nil),   // 15: frostfed.v1.ListPayoutsRequest
+	(*ListPayoutsResponse)(nil),  // 16: frostfed.v1.ListPayoutsResponse
+	(*WaitPayoutRequest)(nil),    // 17: frostfed.v1.WaitPayoutRequest
+	(*GetPaymentRequest)(nil),    // 18: frostfed.v1.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),  // 19: frostfed.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil), // 20: frostfed.v1.ListPaymentsResponse
+	(*Payout_Part)(nil),          // 21: frostfed.v1.Payout.Part
+	(*OrderConflict_Row)(nil),    // 22: frostfed.v1.OrderConflict.Row
+	(*Payment_Attempt)(nil),      // 23: frostfed.v1.Payment.Attempt
+	(*MemberRef)(nil),            // 24: frostfed.v1.MemberRef
+	(*Wait)(nil),                 // 25: frostfed.v1.Wait
+	(*ErrorInfo)(nil),            // 26: frostfed.v1.ErrorInfo
+	(*durationpb.Duration)(nil),  // 27: google.protobuf.Duration
 }
 var file_frostfed_v1_payout_proto_depIdxs = []int32{
-	5,  // 0: frostfed.v1.PayoutOrder.payees:type_name -> frostfed.v1.Payee
-	4,  // 1: frostfed.v1.Payout.order:type_name -> frostfed.v1.PayoutOrder
-	1,  // 2: frostfed.v1.Payout.state:type_name -> frostfed.v1.Payout.State
+	6,  // 0: frostfed.v1.PayoutOrder.payees:type_name -> frostfed.v1.Payee
+	5,  // 1: frostfed.v1.Payout.order:type_name -> frostfed.v1.PayoutOrder
+	2,  // 2: frostfed.v1.Payout.state:type_name -> frostfed.v1.Payout.State
 	0,  // 3: frostfed.v1.Payout.cancellation:type_name -> frostfed.v1.Cancellation
-	23, // 4: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
-	20, // 5: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
-	24, // 6: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
-	10, // 7: frostfed.v1.Payout.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
-	23, // 8: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
-	21, // 9: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
-	2,  // 10: frostfed.v1.Payment.state:type_name -> frostfed.v1.Payment.State
-	22, // 11: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
-	9,  // 12: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
-	24, // 13: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
-	0,  // 14: frostfed.v1.Payment.cancellation:type_name -> frostfed.v1.Cancellation
-	10, // 15: frostfed.v1.Payment.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
-	3,  // 16: frostfed.v1.NodeConfirmation.state:type_name -> frostfed.v1.NodeConfirmation.State
-	4,  // 17: frostfed.v1.CheckPayoutRequest.order:type_name -> frostfed.v1.PayoutOrder
-	5,  // 18: frostfed.v1.CheckPayoutResponse.payees:type_name -> frostfed.v1.Payee
-	25, // 19: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
-	24, // 20: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
-	6,  // 21: frostfed.v1.CheckPayoutResponse.accepted:type_name -> frostfed.v1.Payout
-	7,  // 22: frostfed.v1.CheckPayoutResponse.conflicts:type_name -> frostfed.v1.OrderConflict
-	6,  // 23: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
-	26, // 24: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
-	1,  // 25: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
-	8,  // 26: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
-	1,  // 27: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
-	9,  // 28: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
-	10, // 29: frostfed.v1.Payout.Part.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
-	30, // [30:30] is the sub-list for method output_type
-	30, // [30:30] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	24, // 4: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
+	21, // 5: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
+	25, // 6: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
+	11, // 7: frostfed.v1.Payout.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
+	1,  // 8: frostfed.v1.Payout.outcome:type_name -> frostfed.v1.Payout.Outcome
+	24, // 9: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
+	22, // 10: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
+	3,  // 11: frostfed.v1.Payment.state:type_name -> frostfed.v1.Payment.State
+	23, // 12: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
+	10, // 13: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
+	25, // 14: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
+	0,  // 15: frostfed.v1.Payment.cancellation:type_name -> frostfed.v1.Cancellation
+	11, // 16: frostfed.v1.Payment.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
+	4,  // 17: frostfed.v1.NodeConfirmation.state:type_name -> frostfed.v1.NodeConfirmation.State
+	5,  // 18: frostfed.v1.CheckPayoutRequest.order:type_name -> frostfed.v1.PayoutOrder
+	6,  // 19: frostfed.v1.CheckPayoutResponse.payees:type_name -> frostfed.v1.Payee
+	26, // 20: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
+	25, // 21: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
+	7,  // 22: frostfed.v1.CheckPayoutResponse.payout:type_name -> frostfed.v1.Payout
+	8,  // 23: frostfed.v1.CheckPayoutResponse.conflicts:type_name -> frostfed.v1.OrderConflict
+	1,  // 24: frostfed.v1.CheckPayoutResponse.outcome:type_name -> frostfed.v1.Payout.Outcome
+	7,  // 25: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
+	27, // 26: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
+	2,  // 27: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
+	9,  // 28: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
+	2,  // 29: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
+	10, // 30: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
+	11, // 31: frostfed.v1.Payout.Part.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_payout_proto_init() }
@@ -2140,7 +2263,7 @@ func file_frostfed_v1_payout_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_payout_proto_rawDesc), len(file_frostfed_v1_payout_proto_rawDesc)),
-			NumEnums:      4,
+			NumEnums:      5,
 			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -320,8 +320,8 @@ func TestCanceledPayoutIsNeverPaid(t *testing.T) {
 		b.mine(1)
 		b.wantPayout("rent", treasury.Canceled, 0)
 		_, err = b.nodes[0].Payouts().Pay(b.context(), b.list("rent", 100_000), nil)
-		if !errors.Is(err, treasury.ErrPayoutIDUsed) {
-			t.Errorf("Pay after Cancel = %v, want ErrPayoutIDUsed", err)
+		if !errors.Is(err, treasury.ErrCanceled) {
+			t.Errorf("Pay after Cancel = %v, want ErrCanceled", err)
 		}
 	})
 }

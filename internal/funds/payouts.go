@@ -3,7 +3,6 @@ package funds
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -26,10 +25,14 @@ func (f *Funds) Payouts() Payouts { return Payouts{f} }
 // ErrUnknownPayout is returned if the members haven't accepted a payout with the given ID.
 var ErrUnknownPayout = treasury.ErrUnknown
 
-// A Payout is the status of an accepted payout list, including what it's waiting for.
+// A Payout is the status of a payout ID, including what it's waiting for. Until the members approve it, it only has an
+// ID, an outcome and possibly an OpenProposal.
 type Payout struct {
 	treasury.Payout
 	Waits []member.Wait
+
+	// OpenProposal is an open proposal that can still pay an unapproved order's payout ID, or 0.
+	OpenProposal module.ProposalID
 
 	// List is the payout list, or nil once the state is final. The caller must not modify it.
 	List *bitcoin.PayoutList
@@ -40,6 +43,9 @@ type Payout struct {
 	// Confirmations holds what that node knows about each element of Parts, beyond what the log has recorded.
 	Confirmations []wallet.Confirmation
 }
+
+// IsApproved reports whether the members have approved a list with this payout ID.
+func (p Payout) IsApproved() bool { return p.Number != 0 }
 
 // Confirmation returns the node's answer for the part with the fewest confirmations. It returns false if that one can't
 // speak for the whole payout: if the parts have different verdicts, if one of several was replaced or conflicted, or if
@@ -71,7 +77,7 @@ func (p Payout) Confirmation() (wallet.Confirmation, bool) {
 // returns its status without paying it again. See [treasury.Proposal] for the arguments.
 //
 // The vote doesn't override anything; see [member.Approval]. If the list exceeds this member's limits, Pay fails
-// immediately with an error from package policy.
+// immediately with an error from package policy. See [Payouts.Resolve] for the result.
 func (ps Payouts) Pay(ctx context.Context, list bitcoin.PayoutList, forValidators []byte) (Payout, error) {
 	proposal, err := treasury.PayoutProposal(list, forValidators)
 	if err != nil {
@@ -81,15 +87,8 @@ func (ps Payouts) Pay(ctx context.Context, list bitcoin.PayoutList, forValidator
 	if err := ps.f.readyForFunds(ctx); err != nil {
 		return Payout{}, err
 	}
-	if err := ps.f.member.Proposals().Decide(ctx, treasury.Name, proposal); err != nil {
-		return Payout{}, err
-	}
-
-	payout, err := ps.Payout(context.WithoutCancel(ctx), list.PayoutID) // already accepted, even if ctx is now done
-	if err != nil {
-		return Payout{}, &member.UnknownOutcomeError{Err: err}
-	}
-	return payout, nil
+	err = ps.f.member.Proposals().Decide(ctx, treasury.Name, proposal)
+	return ps.Resolve(ctx, member.Change{Module: treasury.Name, Body: proposal}, err)
 }
 
 // Payout returns the status of the payout with the given ID, or [ErrUnknownPayout].
@@ -146,10 +145,8 @@ type Forecast struct {
 	// Hold explains why this member would delay its vote. It's zero if there would be no delay.
 	Hold module.Wait
 
-	// Earlier is the existing payout with the same payout ID, or nil. IsDuplicate reports whether its content is the
-	// same too.
-	Earlier     *Payout
-	IsDuplicate bool
+	// Payout is the current status of the list's payout ID.
+	Payout Payout
 }
 
 // Forecast is a dry run of [Payouts.Pay]. It runs the same checks on an encoded payout proposal, but doesn't change
@@ -165,20 +162,18 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 		b := lc.Bitcoin
 		local := lc.Local(treasury.Name)
 		out.Spend, _ = b.Treasury.Spend(proposal) // fails only if the module refuses the proposal
-		if p, ok := b.Treasury.Payout(decoded.PayoutID); ok {
-			out.Earlier = new(lc.payout(p))
-		}
-
-		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: lc.Self})
-		out.IsDuplicate = errors.Is(err, treasury.ErrDuplicate)
-		if out.IsDuplicate {
+		out.Payout = lc.payoutFor(decoded, proposal)
+		if out.Payout.IsApproved() {
+			out.Refusal = out.Payout.orderError(nil)
 			return out, nil
 		}
 
-		out.Refusal = cmp.Or(err, b.Policy.Check(out.Spend))
+		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: lc.Self})
+		err = cmp.Or(err, b.Policy.Check(out.Spend))
 		if !lc.Replica.Committee().Has(lc.Self) {
-			out.Refusal = member.ErrNotMember
+			err = member.ErrNotMember
 		}
+		out.Refusal = out.Payout.orderError(err)
 		if wait, isHeld := b.Policy.Hold(local, out.Spend); isHeld {
 			out.Hold = wait
 		}

@@ -65,6 +65,9 @@ type Approval struct {
 // others have approved (spec replica-4). Once the approval is committed, it no longer depends on this call or this
 // process.
 func (ps Proposals) Approve(ctx context.Context, given Approval) (module.ProposalID, error) {
+	done := ps.m.inFlight.add(given.Change)
+	defer done()
+
 	a := &approvalTask{Approval: given, m: ps.m}
 	var isDone bool
 	var result error

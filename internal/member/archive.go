@@ -22,6 +22,9 @@ type Opening struct {
 // in an earlier process, that proposal is returned instead. OpenOnce doesn't approve the proposal; use
 // [Proposals.Approve] for that.
 func (ps Proposals) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, error) {
+	done := ps.m.inFlight.add(o.Change)
+	defer done()
+
 	var proposal archive.Proposal
 	var receipt archive.Receipt
 	var stepErr error

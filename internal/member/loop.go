@@ -90,6 +90,7 @@ func restore(cfg LoopConfig) (*loop, error) {
 		limitedLog:     logging.Limit(cfg.Log),
 		tasks:          make(chan *loopTask),
 		approvalLog:    newApprovalLog(cfg),
+		pacedProbe:     make(chan struct{}, 1),
 	}
 	l := &loop{
 		member:  m,

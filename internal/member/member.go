@@ -119,6 +119,7 @@ type Member struct {
 	limitedLog     *slog.Logger   // rate-limited log
 	tasks          chan *loopTask // received only by the loop
 	approvalLog    *approvalLog
+	pacedProbe     chan struct{} // holds a value while a call to ProbePaced has its turn
 
 	ctx  context.Context // canceled when the member stops, with the reason as its cause
 	stop context.CancelCauseFunc
@@ -127,6 +128,7 @@ type Member struct {
 	// These fields have their own locks.
 	feed     feed
 	problems problems
+	inFlight changesInFlight
 
 	// isCurrent is set once the member has caught up, letting catchUp return without going through the event loop. Only
 	// catchUp sets it, and it's never cleared.

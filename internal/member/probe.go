@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -28,6 +29,9 @@ const (
 
 	// probeTimeout is how long the log can take to commit a probe before this member is considered unhealthy.
 	probeTimeout protocols.Time = 5_000
+
+	// probeSpacing is how long [Member.ProbePaced] waits after the previous probe.
+	probeSpacing protocols.Time = 1_000
 )
 
 // dialingTime is how long after startup a missing quorum can be explained by the member still dialing its peers.
@@ -168,6 +172,47 @@ func (m *Member) Probe(ctx context.Context) error { return m.probe(ctx, waitForQ
 
 // ProbeNow is like [Member.Probe], but fails instead of waiting for a quorum, unless this member has just started.
 func (m *Member) ProbeNow(ctx context.Context) error { return m.probe(ctx, failWithoutQuorum) }
+
+// ProbePaced is like [Member.ProbeNow], but leaves probeSpacing between probes, so that read-only callers can't use up
+// this member's share of the log. It gives up early enough for the caller to report the failure before ctx's deadline.
+func (m *Member) ProbePaced(ctx context.Context) error {
+	limit := time.Duration(probeSpacing+probeTimeout) * time.Millisecond
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+
+	began, err := query(ctx, m, func(lc LoopContext) (protocols.Time, error) { return lc.Now, nil })
+	if err != nil {
+		return err
+	}
+
+	// Callers take turns, and one probe satisfies everyone who was already waiting when it was submitted.
+	select {
+	case m.pacedProbe <- struct{}{}:
+		defer func() { <-m.pacedProbe }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+
+	var isProven bool
+	var delay protocols.Time
+	err = m.do(ctx, func(lc LoopContext) error {
+		p := &lc.loop.prober
+		isProven = p.recentUntil > began+maxProbeAge
+		delay = p.submitted + probeSpacing - lc.Now
+		return nil
+	})
+	if err != nil || isProven {
+		return err
+	}
+
+	if !repeat.Pause(ctx, time.Duration(delay)*time.Millisecond) {
+		return ctx.Err()
+	}
+	return m.ProbeNow(ctx)
+}
 
 // Values for probe's awaitsQuorum argument.
 const (

@@ -43,7 +43,7 @@ func (lc LoopContext) submissions(isStalled bool) (listed []Submission, omitted 
 
 		s, ok := lc.loop.described[call.Ticket]
 		if !ok {
-			s = lc.describeCall(call)
+			s = lc.DescribeCall(call)
 			s.Time = lc.Local(replica.Name).Date() - int64(age)
 		}
 		described[call.Ticket] = s
@@ -62,7 +62,8 @@ var callVerbs = map[replica.OpKind]string{
 	replica.OpWithdraw:  "withdraw",
 }
 
-func (lc LoopContext) describeCall(call replica.Call) Submission {
+// DescribeCall describes a pending operation. It doesn't set the time.
+func (lc LoopContext) DescribeCall(call replica.Call) Submission {
 	change := Change{Module: call.Module, Body: call.Body}
 	if call.Kind == replica.OpDirect {
 		if call.Module == membership.Name { // the only one besides a probe

@@ -26,6 +26,10 @@ type Funds interface {
 	// SetChange is the inverse of EncodeChange. It leaves the change unset if it can't decode the proposal.
 	SetChange(p *pb.Proposal, moduleName string, body []byte)
 
+	// ResolveChange returns the error for a call that failed with err to propose or approve a change. It's nil if the
+	// change is a payout that the members have accepted anyway.
+	ResolveChange(ctx context.Context, change member.Change, err error) error
+
 	// Preview returns the consequences of a funds change, or nil.
 	Preview(p *pb.Proposal) *pb.Preview
 
@@ -48,6 +52,8 @@ type noFunds struct {
 func (noFunds) EncodeChange(*pb.Proposal) (string, []byte, error) {
 	return "", nil, member.ErrNoFunds
 }
+
+func (noFunds) ResolveChange(_ context.Context, _ member.Change, err error) error { return err }
 
 func (noFunds) ErrorClasses() rpc.Classes                                        { return rpc.SigningClasses }
 func (noFunds) SetChange(*pb.Proposal, string, []byte)                           {}

@@ -52,6 +52,10 @@ func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.
 
 	id, err := s.member.Proposals().Approve(ctx, a)
 	if err != nil {
+		id = 0 // If there's no error after all, another proposal made the change.
+		err = s.funds.ResolveChange(ctx, a.Change, err)
+	}
+	if err != nil {
 		return nil, rpc.ExplainOutcome(err, rpc.ProposalCollection, rpc.NoRequestID)
 	}
 	if id == 0 {
@@ -74,7 +78,8 @@ func (conv converter) change(p *pb.Proposal) (member.Change, error) {
 }
 
 func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposalRequest) (*pb.Proposal, error) {
-	o := member.Opening{ReuseOpen: request.GetReuse()}
+	// A second proposal for the same payout would split the votes, and then be refused even though the payout is paid.
+	o := member.Opening{ReuseOpen: request.GetReuse() || request.GetProposal().GetCreatePayout() != nil}
 	var err error
 	if o.RequestID, err = rpc.RequestID(request.GetRequestId()); err != nil {
 		return nil, err
@@ -98,7 +103,10 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 		return alreadyApproved(), nil
 	}
 	if err != nil {
-		return nil, rpc.ExplainOutcome(err, rpc.ProposalCollection, o.RequestID)
+		if err := s.funds.ResolveChange(ctx, o.Change, err); err != nil {
+			return nil, rpc.ExplainOutcome(err, rpc.ProposalCollection, o.RequestID)
+		}
+		return alreadyApproved(), nil
 	}
 	out, err := s.proposal(ctx, p.ID)
 	return out, rpc.ExplainOutcome(rpc.AsUnknownOutcome(err, p.ID), rpc.ProposalCollection, o.RequestID)

@@ -1370,15 +1370,17 @@ type FundsServiceClient interface {
 	// Parses a payout file into an order, so that clients don't need their own parser. If the list is invalid, the call
 	// still succeeds and returns the problems in its response.
 	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
-	// Reports what Approve would do with an order, without changing anything or consulting the validator. A refusal is
-	// reported in the response, but a malformed order makes the call fail.
+	// Returns an order's outcome and what Approve would do with it, without changing anything or consulting the
+	// validator. A refusal is reported in the response, but a malformed order makes the call fail.
 	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
-	// Returns an approved payout. Until it's approved, a payout only exists as a proposal.
+	// Returns an approved payout. If there isn't one, the call commits a no-op to make sure, and only fails with
+	// REASON_NOT_FOUND if nothing that this member has submitted or seen can still pay the ID. It fails with
+	// REASON_NOT_READY if a proposal is open, or if the member can't tell.
 	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
 	// Lists payouts, oldest first. Their orders are omitted.
 	ListPayouts(context.Context, *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error)
 	// Waits for a payout to end or to reach or pass the requested state, and returns it. If the timeout expires first,
-	// returns the payout in its current state.
+	// returns the payout in its current state, which for an unapproved payout is just its name and OUTCOME_POSSIBLE.
 	WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error)
 	// Returns a payment, including its latest signed transaction if this member has one. Payments are available until
 	// their outcome has 100 confirmations.
@@ -1920,15 +1922,17 @@ type FundsServiceHandler interface {
 	// Parses a payout file into an order, so that clients don't need their own parser. If the list is invalid, the call
 	// still succeeds and returns the problems in its response.
 	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
-	// Reports what Approve would do with an order, without changing anything or consulting the validator. A refusal is
-	// reported in the response, but a malformed order makes the call fail.
+	// Returns an order's outcome and what Approve would do with it, without changing anything or consulting the
+	// validator. A refusal is reported in the response, but a malformed order makes the call fail.
 	CheckPayout(context.Context, *v1.CheckPayoutRequest) (*v1.CheckPayoutResponse, error)
-	// Returns an approved payout. Until it's approved, a payout only exists as a proposal.
+	// Returns an approved payout. If there isn't one, the call commits a no-op to make sure, and only fails with
+	// REASON_NOT_FOUND if nothing that this member has submitted or seen can still pay the ID. It fails with
+	// REASON_NOT_READY if a proposal is open, or if the member can't tell.
 	GetPayout(context.Context, *v1.GetPayoutRequest) (*v1.Payout, error)
 	// Lists payouts, oldest first. Their orders are omitted.
 	ListPayouts(context.Context, *v1.ListPayoutsRequest) (*v1.ListPayoutsResponse, error)
 	// Waits for a payout to end or to reach or pass the requested state, and returns it. If the timeout expires first,
-	// returns the payout in its current state.
+	// returns the payout in its current state, which for an unapproved payout is just its name and OUTCOME_POSSIBLE.
 	WaitPayout(context.Context, *v1.WaitPayoutRequest) (*v1.Payout, error)
 	// Returns a payment, including its latest signed transaction if this member has one. Payments are available until
 	// their outcome has 100 confirmations.

@@ -158,11 +158,11 @@ func (s *shop) testConflict(t *testing.T) {
 	rpctest.Call(t, s.two.WithdrawProposal, &pb.WithdrawProposalRequest{Name: second.Name})
 	s.Vote(t, first, pb.Vote_VOTE_YES, "member2")
 	s.awaitPayout(t, "week 1", pb.Payout_STATE_PAYING)
-	if got := s.check(t, "week 1", mine); got.Accepted.GetName() != "payouts/week 1" || got.Refusal != "" {
+	if got := s.check(t, "week 1", mine); got.Payout.GetName() != "payouts/week 1" || got.Refusal != "" {
 		t.Errorf("CheckPayout of the accepted order = {%v}, want the payout", got)
 	}
 	got := s.check(t, "week 1", theirs)
-	if got.RefusalInfo.GetReason() != pb.ErrorInfo_REASON_PAYOUT_ID_USED || len(got.Conflicts) != 1 ||
+	if got.RefusalInfo.GetReason() != pb.ErrorInfo_REASON_PAYOUT_NEEDS_REVIEW || len(got.Conflicts) != 1 ||
 		got.Conflicts[0].RowCount != 1 {
 		t.Errorf("CheckPayout of the other order = {%v}, want a refusal with the differing row", got)
 	}

@@ -3,6 +3,7 @@ package service
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 )
@@ -24,7 +26,7 @@ const (
 	maxConflictRows = 100
 )
 
-// CheckPayout predicts the outcome of an order without proposing it. Approvals only add up if the orders are identical,
+// CheckPayout returns the outcome of an order without proposing it. Approvals only add up if the orders are identical,
 // so it also shows how the order differs from its rivals, the other orders with the same payout ID.
 func (s *Service) CheckPayout(
 	ctx context.Context, request *pb.CheckPayoutRequest,
@@ -51,24 +53,29 @@ func (s *Service) CheckPayout(
 		return nil, err
 	}
 
+	payout := r.payout(forecast.Payout)
 	out := &pb.CheckPayoutResponse{
 		Payees:     xslices.Map(forecast.Spend.Payees, r.payee),
 		AmountSat:  int64(forecast.Spend.Leaving() - forecast.Spend.Fee),
 		FeeSat:     int64(forecast.Spend.Fee),
 		MissingSat: int64(forecast.Missing),
 		OwnWait:    r.Wait(forecast.Hold),
+
+		Outcome:            payout.Outcome,
+		OutcomeDescription: payout.OutcomeDescription,
+		OpenProposal:       rpc.ProposalName(forecast.Payout.OpenProposal),
 	}
 	if forecast.Refusal != nil {
-		class := errorClasses.Of(forecast.Refusal)
 		out.Refusal = forecast.Refusal.Error()
-		out.RefusalInfo = &pb.ErrorInfo{Reason: class.Reason, Hint: class.Hint}
+		out.RefusalInfo = refusalInfo(forecast.Refusal)
 	}
 
-	if forecast.Earlier != nil && forecast.IsDuplicate {
-		out.Accepted = r.payout(*forecast.Earlier)
-	} else if forecast.Earlier != nil && !forecast.Earlier.CancelApproved {
-		// Canceled payouts are left out, because a cancellation isn't a difference between orders.
-		out.Conflicts = append(out.Conflicts, r.conflictWithPayout(own, *forecast.Earlier))
+	if forecast.Payout.IsApproved() {
+		out.Payout = payout
+	}
+	// Canceled payouts are left out, because a cancellation isn't a difference between orders.
+	if forecast.Payout.Outcome == treasury.OutcomeNeedsReview && !forecast.Payout.CancelApproved {
+		out.Conflicts = append(out.Conflicts, r.conflictWithPayout(own, forecast.Payout))
 	}
 
 	rivals := open[own.PayoutID]
@@ -77,6 +84,15 @@ func (s *Service) CheckPayout(
 	}
 	out.Conflicts = r.appendConflicts(out.Conflicts, own, body, rivals)
 	return out, nil
+}
+
+// refusalInfo returns the reason and hint that a call would fail with.
+func refusalInfo(err error) *pb.ErrorInfo {
+	if errors.As(err, new(*member.UnknownOutcomeError)) {
+		return &pb.ErrorInfo{Reason: pb.ErrorInfo_REASON_OUTCOME_UNKNOWN, Hint: payAnotherWayHint}
+	}
+	class := errorClasses.Of(err)
+	return &pb.ErrorInfo{Reason: class.Reason, Hint: class.Hint}
 }
 
 // An openOrder is an open payout proposal.

@@ -16,6 +16,8 @@ import (
 	"github.com/frostfed/frostfed/pool"
 )
 
+const payAnotherWayHint = "don't pay it another way without following 'Pay another way' in docs/operations/wallet.md"
+
 // errorClasses covers every error that a member with funds can return.
 var errorClasses = insertClasses(extendClasses(rpc.SigningClasses))
 
@@ -39,7 +41,7 @@ func extendClasses(cs rpc.Classes) rpc.Classes {
 		wallet.ErrTooManyAttempts, wallet.ErrState, wallet.ErrCannotCancel, wallet.ErrForm, wallet.ErrInput,
 		wallet.ErrReserved, wallet.ErrImmature, wallet.ErrConflict, wallet.ErrOutput, wallet.ErrFee, wallet.ErrAtLimit,
 		wallet.ErrStale, wallet.ErrNotDue, wallet.ErrPayees, wallet.ErrRate, pool.ErrBudget, pool.ErrOverhead,
-		pool.ErrNoPayees,
+		pool.ErrNoPayees, treasury.ErrDuplicate,
 	)
 	return cs
 }
@@ -74,9 +76,27 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 	cs = cs.InsertBefore(rpc.ClassPolicy,
 		rpc.Class{
 			Code:   connect.CodeAlreadyExists,
-			Reason: pb.ErrorInfo_REASON_PAYOUT_ID_USED,
-			Hint:   "check the existing payout; only use a new ID for a different payment, never for a retry",
-			Errors: []error{treasury.ErrPayoutIDUsed, treasury.ErrDuplicate},
+			Reason: pb.ErrorInfo_REASON_PAYOUT_NEEDS_REVIEW,
+			Hint:   "only a different payment needs a new ID; " + payAnotherWayHint,
+			Errors: []error{treasury.ErrNeedsReview},
+		},
+		rpc.Class{
+			Code:   connect.CodeAlreadyExists,
+			Reason: pb.ErrorInfo_REASON_PAYOUT_CANCELED,
+			Hint:   payAnotherWayHint,
+			Errors: []error{treasury.ErrCanceled},
+		},
+		rpc.Class{
+			Code:   connect.CodeUnknown,
+			Reason: pb.ErrorInfo_REASON_OUTCOME_UNKNOWN,
+			Hint:   payAnotherWayHint,
+			Errors: []error{treasury.ErrBeingCanceled},
+		},
+		rpc.Class{
+			Code:   connect.CodeUnavailable,
+			Reason: pb.ErrorInfo_REASON_NOT_READY,
+			Hint:   "try again later; " + payAnotherWayHint,
+			Errors: []error{funds.ErrPayoutPossible},
 		},
 		rpc.Class{
 			Code:   connect.CodeFailedPrecondition,

@@ -47,7 +47,18 @@ func (s *Service) GetPayout(ctx context.Context, request *pb.GetPayoutRequest) (
 	if err != nil {
 		return nil, err
 	}
-	return s.payout(ctx, id)
+	p, err := s.funds.Payouts().Find(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return s.payout(ctx, p)
+}
+
+// ResolveChange returns the error for a call that failed with err to propose or approve a change. It's nil if the
+// change is a payout that the members have accepted anyway.
+func (s *Service) ResolveChange(ctx context.Context, change member.Change, err error) error {
+	_, err = s.funds.Payouts().Resolve(ctx, change, err)
+	return err
 }
 
 func (s *Service) ListPayouts(
@@ -113,15 +124,18 @@ func (s *Service) WaitPayout(ctx context.Context, request *pb.WaitPayoutRequest)
 	if err != nil {
 		return nil, err
 	}
-	return s.payout(ctx, id)
-}
 
-func (s *Service) payout(ctx context.Context, id string) (*pb.Payout, error) {
-	r, err := s.roster(ctx)
-	if err != nil {
+	p, err := s.funds.Payouts().Payout(ctx, id)
+	if errors.Is(err, funds.ErrUnknownPayout) {
+		p = funds.UnapprovedPayout(id)
+	} else if err != nil {
 		return nil, err
 	}
-	p, err := s.funds.Payouts().Payout(ctx, id)
+	return s.payout(ctx, p)
+}
+
+func (s *Service) payout(ctx context.Context, p funds.Payout) (*pb.Payout, error) {
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -130,18 +144,24 @@ func (s *Service) payout(ctx context.Context, id string) (*pb.Payout, error) {
 
 func (r roster) payout(p funds.Payout) *pb.Payout {
 	out := &pb.Payout{
-		Name:         rpc.PayoutCollection + p.ID,
-		State:        payoutState(p.State),
-		Ended:        p.State.IsFinal(),
-		Number:       int64(p.Number),
-		RowCount:     int32(p.Rows),
-		AmountSat:    int64(p.Amount),
-		QueuedSat:    int64(p.Queued),
-		Cancellation: cancellation(p.Cancellation),
-		Proposal:     rpc.ProposalName(p.Proposal),
-		Author:       r.Ref(p.Author),
-		Waits:        xslices.Map(p.Waits, func(w member.Wait) *pb.Wait { return r.Wait(w.Wait) }),
+		Name:               rpc.PayoutCollection + p.ID,
+		Outcome:            rpc.EnumOf[pb.Payout_Outcome]("OUTCOME_", string(p.Outcome)),
+		OutcomeDescription: p.OutcomeDescription,
 	}
+	if !p.IsApproved() {
+		return out
+	}
+
+	out.State = payoutState(p.State)
+	out.Ended = p.State.IsFinal()
+	out.Number = int64(p.Number)
+	out.RowCount = int32(p.Rows)
+	out.AmountSat = int64(p.Amount)
+	out.QueuedSat = int64(p.Queued)
+	out.Cancellation = cancellation(p.Cancellation)
+	out.Proposal = rpc.ProposalName(p.Proposal)
+	out.Author = r.Ref(p.Author)
+	out.Waits = xslices.Map(p.Waits, func(w member.Wait) *pb.Wait { return r.Wait(w.Wait) })
 	if p.List != nil {
 		out.Order = r.order(*p.List)
 	}

@@ -113,7 +113,8 @@ func (b *bank) testBadOrders(t *testing.T) {
 		&pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: &pb.Proposal_Sweep_{Sweep: new(pb.Proposal_Sweep)}}})
 
 	rpctest.RefuseNotFound(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/bad"})
-	rpctest.RefuseNotFound(t, b.one.WaitPayout, &pb.WaitPayoutRequest{Name: "payouts/bad", Timeout: durationpb.New(0)})
+	waited := rpctest.Call(t, b.one.WaitPayout, &pb.WaitPayoutRequest{Name: "payouts/bad", Timeout: durationpb.New(0)})
+	rpctest.WantValue(t, "the outcome after a timeout", waited.Outcome, pb.Payout_OUTCOME_POSSIBLE)
 	rpctest.RefuseNotFound(t, b.one.Approve, cancellation("payouts/bad"))
 	rpctest.RefuseNotFound(t, b.one.GetPayment, &pb.GetPaymentRequest{Name: "payments/999"})
 	rpctest.WantEqual(t, "the proposals", rpctest.Call(t, b.one.ListProposals, new(pb.ListProposalsRequest)), before)
@@ -131,10 +132,17 @@ func (b *bank) testPayout(t *testing.T) {
 	rpctest.WantEqual(t, "the order at member2", open.GetCreatePayout().GetOrder(),
 		request.Proposal.GetCreatePayout().Order)
 
+	for _, c := range []*client.Client{b.one, b.two} {
+		repeated := rpctest.Call(t, c.CreateProposal, &pb.CreateProposalRequest{Proposal: request.Proposal})
+		rpctest.WantValue(t, "the proposal for a repeated order", repeated.Name, open.Name)
+		rpctest.Refuse(t, c.GetPayout, &pb.GetPayoutRequest{Name: "payouts/week 47"},
+			connect.CodeUnavailable, pb.ErrorInfo_REASON_NOT_READY)
+	}
+
 	atBoth(t, b, (*client.Client).Approve, request)
 	next(pb.Event_TYPE_PAYOUT_CHANGED)
 	rpctest.Refuse(t, b.one.Approve, payout("week 47", pay("ann", 100_001)),
-		connect.CodeAlreadyExists, pb.ErrorInfo_REASON_PAYOUT_ID_USED)
+		connect.CodeAlreadyExists, pb.ErrorInfo_REASON_PAYOUT_NEEDS_REVIEW)
 
 	txid := b.AwaitBroadcast()[0].TxID()
 	p := rpctest.Until(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/week 47"}, func(p *pb.Payout) bool {

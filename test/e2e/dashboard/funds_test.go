@@ -172,7 +172,7 @@ func paidListIsNotPaidAgain(p page) {
 	p.AwaitText("The members already approved this list")
 	p.WantNoText("Propose and approve")
 	p.checkFile(list(p.t, "week 46", 15_000_000, 10_000_001))
-	p.AwaitText("This node refuses the list", "Differs from the accepted payout")
+	p.AwaitText("This payout ID is already in use", "different payees or amounts", "Differs from the accepted payout")
 	p.WantNoText("Propose and approve")
 	p.CheckLayout("form-id-used")
 	p.confirm("Close")

@@ -16,6 +16,9 @@ const (
 	ExitHalted   = 5 // the daemon halted for safety; the operator must intervene before restarting it
 	ExitConfig   = 6 // the daemon can't start until its configuration or files are fixed
 	ExitUnknown  = 7 // the command may have taken effect, or still may
+
+	ExitPayoutCanceled    = 8 // the federation will never pay this payout ID
+	ExitPayoutNeedsReview = 9 // a person must find out who was paid
 )
 
 // A Reason is the machine-readable cause of a failed command. It's either the name of an ErrorInfo.Reason from the API
@@ -29,7 +32,6 @@ const (
 	ReasonUnreachable      Reason = "REASON_UNREACHABLE"
 	ReasonConnectionFailed Reason = "REASON_CONNECTION_FAILED"
 	ReasonReferenceUsed    Reason = "REASON_REFERENCE_USED"
-	ReasonPayoutCanceled   Reason = "REASON_PAYOUT_CANCELED"
 	ReasonNotConfirmed     Reason = "REASON_NOT_CONFIRMED"
 	ReasonCheckFailed      Reason = "REASON_CHECK_FAILED"
 	ReasonWrongPassphrase  Reason = "REASON_WRONG_PASSPHRASE"
@@ -54,6 +56,8 @@ var (
 	ReasonTooLate         = reasonOf(pb.ErrorInfo_REASON_TOO_LATE)
 	ReasonWrongKey        = reasonOf(pb.ErrorInfo_REASON_WRONG_KEY)
 
+	ReasonPayoutCanceled    = reasonOf(pb.ErrorInfo_REASON_PAYOUT_CANCELED)
+	ReasonPayoutNeedsReview = reasonOf(pb.ErrorInfo_REASON_PAYOUT_NEEDS_REVIEW)
 	ReasonUnrecognizedSpend = reasonOf(pb.ErrorInfo_REASON_UNRECOGNIZED_SPEND)
 
 	reasonCanceled      = reasonOf(pb.ErrorInfo_REASON_CANCELED)
@@ -81,11 +85,10 @@ var exitCodes = map[Reason]int{
 	reasonOf(pb.ErrorInfo_REASON_LEDGER_INCOMPLETE): ExitNotReady,
 	reasonOf(pb.ErrorInfo_REASON_STOPPED):           ExitNotReady,
 
-	ReasonNoResult:       ExitRefused,
-	ReasonNotApproved:    ExitRefused,
-	ReasonPayoutCanceled: ExitRefused,
-	ReasonPolicy:         ExitRefused,
-	ReasonReferenceUsed:  ExitRefused,
+	ReasonNoResult:      ExitRefused,
+	ReasonNotApproved:   ExitRefused,
+	ReasonPolicy:        ExitRefused,
+	ReasonReferenceUsed: ExitRefused,
 
 	reasonOf(pb.ErrorInfo_REASON_ALREADY_REFUSED):   ExitRefused,
 	reasonOf(pb.ErrorInfo_REASON_DAILY_LIMIT):       ExitRefused,
@@ -97,6 +100,9 @@ var exitCodes = map[Reason]int{
 	reasonHalted:         ExitHalted,
 	reasonInvalidConfig:  ExitConfig,
 	ReasonOutcomeUnknown: ExitUnknown,
+
+	ReasonPayoutCanceled:    ExitPayoutCanceled,
+	ReasonPayoutNeedsReview: ExitPayoutNeedsReview,
 }
 
 // ExitCode returns the exit code of a command that fails for this reason.

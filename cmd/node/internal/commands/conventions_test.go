@@ -91,7 +91,7 @@ func TestPayoutIDListsItsProposalsWithoutVoting(t *testing.T) {
 func TestApprovedPayoutIDIsExplainedWithoutVoting(t *testing.T) {
 	states := map[pb.Payout_State]string{pb.Payout_STATE_QUEUED: "queued", pb.Payout_STATE_CANCELED: "canceled"}
 	for state, text := range states {
-		member := responses{"GetPayout": &pb.Payout{Name: "payouts/week-52", State: state}}
+		member := responses{"WaitPayout": &pb.Payout{Name: "payouts/week-52", State: state}}
 		for _, verb := range []string{"approve", "reject", "withdraw", "show"} {
 			o, sent := member.record(t, "yes\n", "proposal "+verb+" week-52")
 
@@ -173,7 +173,8 @@ func TestPayoutIDInAHintIsNeverAFlag(t *testing.T) {
 	}{
 		{"bump --fee-rate 9 payouts/" + id, &pb.Payout{State: pb.Payout_STATE_PAID}},
 		{"cancel payouts/" + id, &pb.Payout{Cancellation: pb.Cancellation_CANCELLATION_PARTIAL}},
-		{create, &pb.Payout{State: pb.Payout_STATE_PARTLY_PAID}},
+		{create, &pb.Payout{Outcome: pb.Payout_OUTCOME_NEEDS_REVIEW}},
+		{create, &pb.Payout{Outcome: pb.Payout_OUTCOME_CANCELED}},
 		{create, &pb.Payout{State: pb.Payout_STATE_PAYING, Parts: []*pb.Payout_Part{rejected}}},
 	}
 	for _, test := range tests {

@@ -77,7 +77,7 @@ func TestEveryEntryPointChecksAPayoutAlike(t *testing.T) {
 
 			check, err := api.CheckPayout(ctx, &pb.CheckPayoutRequest{PayoutId: p.ID, Order: message})
 			wantProblem(t, p.Name+" in CheckPayout", err, p.Problem)
-			if err == nil && check.Accepted == nil {
+			if err == nil && check.Payout == nil {
 				t.Errorf("%s: CheckPayout = %v, want the library's payout", p.Name, check)
 			}
 

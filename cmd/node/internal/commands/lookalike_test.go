@@ -66,12 +66,13 @@ func TestACopyOfAPayoutUnderAnotherPayoutIDGetsAWarning(t *testing.T) {
 
 func TestARefusalIsUncertainWhileAnyProposalHasThePayoutID(t *testing.T) {
 	check := &pb.CheckPayoutResponse{
-		Refusal:   "above the limit",
-		Conflicts: []*pb.OrderConflict{{Other: "proposals/7"}},
+		Refusal:      "above the limit",
+		RefusalInfo:  &pb.ErrorInfo{Reason: pb.ErrorInfo_REASON_OUTCOME_UNKNOWN},
+		OpenProposal: "proposals/7",
 	}
 	member := responses{"GetStatus": &pb.Status{Network: "regtest"}, "CheckPayout": check}
 	for _, line := range []string{"payout create - --id a", "payout create - --id a --dry-run"} {
-		member.execute(t, "address,sats\n"+rescueAddress+",5000\n", line).want(t, cli.ExitUnknown, "through proposal 7")
+		member.execute(t, "address,sats\n"+rescueAddress+",5000\n", line).want(t, cli.ExitUnknown, "proposal show 7")
 	}
 }
 

@@ -99,8 +99,8 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	// Resubmitting the list doesn't pay again, and a different list can't reuse the payout ID.
 	dave.run(create+" --wait=confirmed", cli.ExitOK, txid)
 	taken := dave.run(`payout create --id "week 47" `+dave.list(52_000_000, 10_000),
-		cli.ExitError, "payout ID is already in use")
-	dave.followHint(taken, "week 47 +confirmed")
+		cli.ExitPayoutNeedsReview, "different payees or amounts")
+	dave.followHint(taken, "^state +confirmed")
 
 	// The ledger doesn't show change as income, or a label as a formula.
 	balance := dave.capture(dave.run("wallet balance", cli.ExitOK).stdout, `^spendable +(\S+ BTC)`)
@@ -124,10 +124,10 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	number = alice.proposalOf(alice.run("payout cancel large", cli.ExitOK))
 	bob.approve(number, `cancel payout "large"`, "5.00010000 BTC")
 	carol.approve(number)
-	carol.run("payout show large --wait", cli.ExitRefused, "was canceled")
+	carol.run("payout show large --wait", cli.ExitPayoutCanceled, "was canceled")
 	carol.run("payout cancel large --wait", cli.ExitOK, "^state +canceled", "^In force, and final")
 	carol.run("payout cancel --payment 1", cli.ExitError, "cancel a payout by its ID")
-	carol.run(large, cli.ExitError)
+	carol.run(large, cli.ExitPayoutCanceled)
 
 	together(all[:3], "wallet watch --gap-limit 4000 --wait", "approved")
 	alice.run("wallet watch --gap-limit 4000", cli.ExitOK, "4000 for --gap-limit")
@@ -191,7 +191,7 @@ func TestPayoutToASingleAddress(t *testing.T) {
 	for _, args := range []string{"0.25 btc", "0.25 BTC", "25000000 sat", "25000000 sats", "0.25btc --yes"} {
 		alice.run("payout create --id rent --wait "+to+" --amount "+args, cli.ExitOK, txid)
 	}
-	alice.run("payout create --id rent --amount 0.26btc "+to, cli.ExitError, "payout ID is already in use")
+	alice.run("payout create --id rent --amount 0.26btc "+to, cli.ExitPayoutNeedsReview, "different payees or amounts")
 }
 
 func TestDryRunFailsLikeTheRealPayout(t *testing.T) {
@@ -219,7 +219,7 @@ func TestDryRunFailsLikeTheRealPayout(t *testing.T) {
 
 	failures := []struct{ args, want string }{
 		{" --amount 20000sat", "has no ID"},
-		{" --amount 20000sat --id paid", "payout ID is already in use"},
+		{" --amount 20000sat --id paid", "different payees or amounts"},
 		{" --amount 50001sat --id new", "limit"},
 		{" --amount 20000sat --id new" + asShop, "requires approve access"},
 	}

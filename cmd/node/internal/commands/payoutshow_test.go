@@ -5,15 +5,10 @@ import (
 	"net/http/httptest"
 	"path"
 	"strings"
-	"sync/atomic"
 	"testing"
-
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestTheAmountOfAPayoutIncludesItsRest(t *testing.T) {
@@ -44,49 +39,50 @@ func TestAPayoutIsPayingOnlyUntilItsCancellationConfirms(t *testing.T) {
 	}
 }
 
-// A payout that's waiting to enter the log can still be paid, so only a log that advances proves that there's none.
-func TestAPayoutIsOnlyNotFoundIfTheLogAdvances(t *testing.T) {
-	committed := &pb.CheckHealthResponse{Latency: durationpb.New(1)}
-	tests := []struct {
-		name    string
-		health  *pb.CheckHealthResponse
-		arrives bool // whether the payout enters the log ahead of the no-op
-		want    cli.Reason
-	}{
-		{name: "stalled log", health: new(pb.CheckHealthResponse), want: "REASON_NOT_READY"},
-		{name: "advancing log", health: committed, want: cli.ReasonNotFound},
-		{name: "healthy spare", health: &pb.CheckHealthResponse{Healthy: true}, want: cli.ReasonNotFound},
-		{name: "late payout", health: committed, arrives: true},
-	}
-	for _, test := range tests {
+// Only the member can tell whether a payout that it doesn't have can still be paid.
+func TestAPayoutIsOnlyNotFoundIfTheMemberSaysSo(t *testing.T) {
+	for _, reason := range []pb.ErrorInfo_Reason{pb.ErrorInfo_REASON_NOT_FOUND, pb.ErrorInfo_REASON_NOT_READY} {
 		for _, line := range []string{"show a", "show a --wait", "cancel a", "bump a --fee-rate 9"} {
-			t.Run(test.name+"/"+line, func(t *testing.T) {
-				r := responses{"CheckHealth": test.health, "GetPayout": &pb.Payout{State: pb.Payout_STATE_PAID}}
-				var hasArrived atomic.Bool
+			t.Run(reason.String()+"/"+line, func(t *testing.T) {
 				server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-					method := path.Base(req.URL.Path)
-					if method == "CheckHealth" {
-						hasArrived.Store(test.arrives)
-					}
-					if method == "GetPayout" && !hasArrived.Load() {
-						writeMemberError(w, req, pb.ErrorInfo_REASON_NOT_FOUND)
+					if path.Base(req.URL.Path) == "GetPayout" {
+						writeMemberError(w, req, reason)
 						return
 					}
 					w.Header().Set("Content-Type", "application/proto")
-					_, _ = w.Write(must.Get(proto.Marshal(r[method]))) // the command reports a broken connection
 				}))
 				defer server.Close()
 
 				o := execute(t, "", "", strings.Fields("payout "+line+" --json --api "+server.URL)...)
 
-				if test.arrives {
-					if strings.Contains(o.stdout, string(cli.ReasonNotFound)) {
-						t.Errorf("got %s, want the payout to be found", o.stdout)
-					}
-				} else if got := o.failure(t); got.Reason != test.want {
-					t.Errorf("got %+v, want %s", got, test.want)
+				if got := o.failure(t); string(got.Reason) != reason.String() {
+					t.Errorf("got %+v, want %s", got, reason)
 				}
 			})
+		}
+	}
+}
+
+func TestPayoutCommandsExitWithTheMembersOutcome(t *testing.T) {
+	codes := map[pb.Payout_Outcome]int{
+		pb.Payout_OUTCOME_CANCELED:     cli.ExitPayoutCanceled,
+		pb.Payout_OUTCOME_NEEDS_REVIEW: cli.ExitPayoutNeedsReview,
+	}
+	for outcome, code := range codes {
+		p := &pb.Payout{
+			Name:               "payouts/a",
+			State:              pb.Payout_STATE_CANCELED,
+			Cancellation:       pb.Cancellation_CANCELLATION_SUCCEEDED,
+			Outcome:            outcome,
+			OutcomeDescription: "the member's words",
+		}
+		r := responses{"GetPayout": p}
+
+		r.execute(t, "", "payout show a").want(t, cli.ExitOK, "^outcome .*the member's words")
+		r.execute(t, "", "payout show a --wait").want(t, code, "the member's words")
+		if outcome == pb.Payout_OUTCOME_NEEDS_REVIEW {
+			r.execute(t, "", "payout cancel a").want(t, cli.ExitOK, "needs review: the member's words")
+			r.execute(t, "", "payout cancel a --wait").want(t, code, "the member's words")
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
@@ -166,7 +167,9 @@ func explainPayoutID(ctx context.Context, a *cli.App, c cli.MemberClient, arg st
 	}
 
 	// The member only has a payout once it's been approved. If the lookup fails, err is still true.
-	payout, getErr := c.GetPayout(ctx, &pb.GetPayoutRequest{Name: cli.Payouts.Name(arg)})
+	// Unlike GetPayout, this doesn't commit a no-op if it finds nothing.
+	request := &pb.WaitPayoutRequest{Name: cli.Payouts.Name(arg), Timeout: durationpb.New(0)}
+	payout, getErr := c.WaitPayout(ctx, request)
 	if getErr != nil || payout.State == pb.Payout_STATE_UNSPECIFIED {
 		return err
 	}

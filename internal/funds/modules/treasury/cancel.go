@@ -26,6 +26,9 @@ func (m *Module) prepareCancel(id string) (effect, error) {
 	return func(module.Env) error {
 		p = p.clone()
 		p.cancelApproved = true
+		if m.wallet.CheckUnrecognizedSpends() != nil {
+			p.mayBePaidElsewhere = true
+		}
 		p.setQueued(bitcoin.PayoutList{}, nil)
 		m.put(p)
 		m.entry.replan = true

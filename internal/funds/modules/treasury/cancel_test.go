@@ -30,7 +30,7 @@ func TestCanceledPayoutIsNeverPaid(t *testing.T) {
 	w.mine(1)
 	w.wantState("a", treasury.Canceled)
 	w.wantUnpaid(l)
-	w.wantRefusal(proposal(l), treasury.ErrPayoutIDUsed)
+	w.wantRefusal(proposal(l), treasury.ErrCanceled)
 	w.wantRefusal(must.Get(treasury.CancelProposal("a")), treasury.ErrTooLate)
 	w.wantRefusal(must.Get(treasury.CancelProposal("b")), treasury.ErrUnknown)
 }

@@ -10,11 +10,12 @@ var (
 	ErrMalformed = errors.New("treasury: malformed operation or motion")
 	ErrWatch     = errors.New("treasury: invalid address limits")
 
-	// ErrDuplicate means that the same list was already accepted under the same payout ID, so a caller that's retrying
-	// a proposal can treat it as success. ErrPayoutIDUsed means that the ID belongs to a different payout or a canceled
-	// one.
-	ErrDuplicate    = errors.New("treasury: payout was already accepted")
-	ErrPayoutIDUsed = errors.New("treasury: payout ID is already in use")
+	// These errors mean that the payout ID is already in use, and correspond to its [Outcome]. A caller that's retrying
+	// a proposal can treat ErrDuplicate as success.
+	ErrDuplicate     = errors.New("treasury: payout was already accepted")
+	ErrBeingCanceled = errors.New("treasury: payout is being canceled")
+	ErrNeedsReview   = errors.New("treasury: payout needs review")
+	ErrCanceled      = errors.New("treasury: payout was canceled")
 
 	ErrPayee   = errors.New("treasury: invalid payee")
 	ErrUnknown = errors.New("treasury: unknown payout ID")

@@ -28,24 +28,14 @@ func (m *Module) prepareList(motion module.Motion, proposal *decodedProposal) (e
 
 // checkPayoutID returns an error if the proposal's payout ID is already in use.
 func (m *Module) checkPayoutID(proposal *decodedProposal) error {
-	earlier := m.payouts.find(proposal.PayoutID)
-	if earlier == nil {
+	earlier, ok := m.payoutFor(proposal.PayoutID, proposal.hash)
+	if !ok {
 		return nil
 	}
-
-	state := m.status(earlier).State
-	switch {
-	case state == Canceled:
-		return fmt.Errorf("%w: %q was canceled; ask the operators why before you pay its payees again",
-			ErrPayoutIDUsed, proposal.PayoutID)
-	case earlier.cancelApproved:
-		return fmt.Errorf("%w: %q was canceled, but it has paid or may still pay its payees",
-			ErrPayoutIDUsed, proposal.PayoutID)
-	case earlier.hash != proposal.hash:
-		return fmt.Errorf("%w: %q belongs to a different payout, which is %v",
-			ErrPayoutIDUsed, proposal.PayoutID, state)
+	if err := earlier.Err(); err != nil {
+		return err
 	}
-	return module.Decided(fmt.Errorf("%w: payout %q is %v", ErrDuplicate, proposal.PayoutID, state))
+	return module.Decided(fmt.Errorf("%w: payout %q is %v", ErrDuplicate, earlier.ID, earlier.State))
 }
 
 func (m *Module) checkPayees(list bitcoin.PayoutList) error {

@@ -87,7 +87,7 @@ func TestPayoutIDIsPaidOnce(t *testing.T) {
 	}
 	for _, next := range []func(){func() { w.fund(btc) }, func() { w.mine(1) }, func() { w.mine(100) }, func() {}} {
 		w.wantRefusal(proposal(l), treasury.ErrDuplicate)
-		w.wantRefusal(proposal(list("a", 50_001)), treasury.ErrPayoutIDUsed)
+		w.wantRefusal(proposal(list("a", 50_001)), treasury.ErrNeedsReview)
 		next()
 	}
 	w.wantState("a", treasury.Paid)

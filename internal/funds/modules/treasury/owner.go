@@ -43,6 +43,13 @@ func (m *Module) markChanged(p wallet.Payment) {
 func (o owner) Ended(_ module.Env, payment wallet.Payment) {
 	for _, number := range payoutsOf(payment) {
 		p := o.m.payouts.get(number).clone()
+		switch {
+		case payment.IsAbandoned():
+			p.wasAbandoned = true
+		case payment.State == wallet.Dead:
+			p.mayBePaidElsewhere = true
+		}
+
 		parts := p.parts[:0]
 		queued := p.queued
 		for _, part := range slices.Clone(p.parts) {

@@ -47,6 +47,12 @@ type payout struct {
 
 	// See Payout.CancelApproved.
 	cancelApproved bool
+
+	// wasAbandoned is set once the operators abandon one of the payout's payments, whose attempts can still confirm.
+	// mayBePaidElsewhere is set if a foreign transaction ended one of its payments, or if the cancellation passed
+	// during the pause after an unrecognized spend. Neither is ever cleared, and both make a canceled payout need
+	// review (spec treasury-13).
+	wasAbandoned, mayBePaidElsewhere bool
 }
 
 // A span is the half-open range of rows [from, to).
@@ -66,7 +72,7 @@ func (p *payout) layout(c *codec.Codec) {
 	layoutMembers(c, &p.approvers)
 	codec.Number(c, &p.amount)
 	codec.Int(c, 2, &p.fixedRows)
-	for _, flag := range []*bool{&p.hasRest, &p.begun, &p.cancelApproved} {
+	for _, flag := range []*bool{&p.hasRest, &p.begun, &p.cancelApproved, &p.wasAbandoned, &p.mayBePaidElsewhere} {
 		c.Bool(flag)
 	}
 

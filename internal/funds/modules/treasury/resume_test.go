@@ -115,8 +115,8 @@ func TestRetryDoesNotCallACanceledPayoutUnpaid(t *testing.T) {
 	w.MustDecide(wallet.Name, wallet.ResumeProposal(signed.TxHash()))
 
 	err := w.Decide(treasury.Name, proposal(l)).Err
-	if !errors.Is(err, treasury.ErrPayoutIDUsed) {
-		t.Fatalf("retry = %v, want %v", err, treasury.ErrPayoutIDUsed)
+	if !errors.Is(err, treasury.ErrNeedsReview) {
+		t.Fatalf("retry = %v, want %v", err, treasury.ErrNeedsReview)
 	}
 	if text := err.Error(); strings.Contains(text, "without paying anyone") || strings.Contains(text, "new ID") {
 		t.Errorf("retry = %v, want no advice to pay again", err)

@@ -20,7 +20,7 @@ const (
 	Confirmed                   // all rows are confirmed, but some have fewer than 100 confirmations
 	Paid                        // all rows have at least 100 confirmations
 	PartlyPaid                  // some rows were paid, and the members canceled the rest
-	Canceled                    // none of the rows was paid or ever will be
+	Canceled                    // the members canceled all rows before any was paid
 )
 
 // String returns the state's name in snake_case.
@@ -41,6 +41,10 @@ type Payout struct {
 	Number uint64
 	ID     string
 	State  State
+
+	// Outcome is what a caller can rely on. OutcomeDescription explains it in a sentence.
+	Outcome            Outcome
+	OutcomeDescription string
 
 	// Proposal is the proposal that authorized the payout, and Author is the member who opened it.
 	Proposal module.ProposalID
@@ -188,6 +192,7 @@ func (m *Module) status(p *payout) Payout {
 		status.State = Canceled
 	}
 	status.Cancellation = m.cancellation(status)
+	status.Outcome, status.OutcomeDescription = p.outcome(status, p.hash)
 	return status
 }
 

@@ -149,7 +149,11 @@ func (w *incident) apply(stop moduletest.Stop) {
 			w.t.Fatalf("canceling: %v, want %v", err, want)
 		}
 		if w.kind != "sweep" && want == nil {
-			w.wantRefusal(proposal(w.wrong), treasury.ErrPayoutIDUsed)
+			if w.payout("wrong").State == treasury.Canceled {
+				w.wantRefusal(proposal(w.wrong), treasury.ErrCanceled)
+			} else {
+				w.wantRefusal(proposal(w.wrong), treasury.ErrBeingCanceled)
+			}
 		}
 
 	case moduletest.Limit:

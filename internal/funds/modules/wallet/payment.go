@@ -97,6 +97,9 @@ func (p Payment) Newest() Attempt { return p.Attempts[len(p.Attempts)-1] }
 // Mined returns the mined attempt. It's only valid in the Confirmed and Settled states.
 func (p Payment) Mined() Attempt { return p.Attempts[p.MinedIndex] }
 
+// IsAbandoned reports whether the operators abandoned the payment, in which case its attempts can still confirm.
+func (p Payment) IsAbandoned() bool { return p.State == Dead && p.Height == 0 }
+
 // An Attempt is one of a payment's transactions. The owner sets the first five fields, usually with
 // [Module.NewAttempt], and must not modify them after handing the attempt to the wallet.
 type Attempt struct {

@@ -124,16 +124,14 @@ function edit(draft) {
 /** Explains why the list can't be proposed or doesn't need to be. Returns undefined otherwise. */
 function obstacle(checked) {
   const open = state.proposals.find(p => p.name === checked.proposal);
-  if (checked.accepted) {
+  if (checked.outcome === 'OUTCOME_ACCEPTED') {
     return html`<div class="note" role="status"><h3>The members already approved this list</h3>
-      <p>Its state is “${enumText(checked.accepted.state)}”. It won’t be paid again.</p></div>`;
+      <p>Its state is “${enumText(checked.payout.state)}”. It won’t be paid again.</p></div>`;
   }
   if (checked.refusal) {
-    const isProposed = checked.proposal || checked.conflicts.some(c => c.other.startsWith('proposals/'));
-    return html`<div class="note bad-box" role="alert"><h3>This node refuses the list</h3>
-      <p>${foreign(sentence(checked.refusal))}</p>
-      ${isProposed ? html`<p>The other members
-        can still pay this payout ID. Don’t pay it any other way.</p>` : ''}</div>`;
+    const heading = checked.payout ? 'This payout ID is already in use' : 'This node refuses the list';
+    return html`<div class="note bad-box" role="alert"><h3>${heading}</h3>
+      <p>${foreign(sentence(checked.refusal))}</p><p>${sentence(checked.refusalInfo.hint)}</p></div>`;
   }
   if (open?.ownVote === 'VOTE_YES') {
     return html`<div class="note" role="status"><h3>You already approved this list</h3>
@@ -156,14 +154,18 @@ function review(draft, createPayout, checked) {
 
   async function send() {
     const proposal = votes ? await call('Approve', { proposal: { createPayout } })
-      : await call('CreateProposal', { proposal: { createPayout }, requestId, reuse: true });
+      : await call('CreateProposal', { proposal: { createPayout }, requestId });
 
     const outcome = proposal.state === 'STATE_OPEN'
       ? `is open and will be paid once ${state.status.committee.threshold} members approve it`
       : `ended as “${enumText(proposal.state)}”`;
+    // Another proposal can pay the same ID. The call above succeeded, so this one must not make it look failed.
+    const now = proposal.state === 'STATE_OPEN' ? {}
+      : await fundsService.call('CheckPayout', createPayout).catch(() => ({}));
     show(html`Payout ${quoted(payoutId)}`, () => html`
       <p role="status">${proposal.name ? `Proposal ${idOf(proposal.name)}` : 'An earlier proposal'} ${outcome}.
         ${foreign(proposal.failure ?? '')}</p>
+      ${now.outcomeDescription ? html`<p>${sentence(now.outcomeDescription)}</p>` : ''}
       <div class="row">${closeButton()}</div>`);
   }
 

@@ -56,7 +56,8 @@ function details({ payout, order, missing }) {
   return html`
     <p class="soft">Proposal ${idOf(payout.proposal)}${payout.author ? html` by ${who([payout.author])}` : ''}</p>
     ${missing ? html`<p class="note" role="status">${missing}
-      ${hasTransactions ? 'Look up the transactions below to see who was paid.' : 'The wallet paid no one.'}</p>` : ''}
+      ${hasTransactions ? 'Look up the transactions below to see who was paid.' : ''}</p>` : ''}
+    ${payout.outcome === 'OUTCOME_ACCEPTED' ? '' : html`<p>${sentence(payout.outcomeDescription)}</p>`}
     ${payout.parts.map(part => partView(part, order))}
     ${queued ? html`<div class="part"><p>${payoutBadge('STATE_QUEUED')}</p>${queued}</div>` : ''}`;
 }

@@ -1,6 +1,6 @@
 // The treasury's approved payouts: all those in progress, plus the latest finished ones.
 import { html, nothing } from '../../third_party/lit-html/lit-html.js';
-import { btc, int, plural, short } from '../format.js';
+import { btc, int, plural, sentence, short } from '../format.js';
 import { may } from '../api.js';
 import { isMember, refresh, state } from './state.js';
 import { badge, foreign, idOf, moreButton, quoted, sum, until } from './parts.js';
@@ -49,17 +49,19 @@ export function cancelButton(p) {
 
 function payout(p) {
   const paid = sum(p.parts.filter(x => x.state !== 'STATE_CANCELED').map(x => x.amountSat));
-  const unpaid = p.state === 'STATE_CANCELED';
+  const isCanceled = p.state === 'STATE_CANCELED';
   const queued = p.ended ? 0 : Number(p.queuedSat);
   // A payout can include the rest of the treasury. Only its parts show how much that is, so add them up.
-  const amount = unpaid ? p.amountSat : paid + queued;
+  const amount = isCanceled ? p.amountSat : paid + queued;
   const recorded = p.state === 'STATE_PAYING' && isReplaced(p) ? badge('replaced') : payoutBadge(p.state);
 
   return html`<li class="payout">
     <div class="title"><span class="grow"><b>${foreign(idOf(p.name))}</b>
       ${isMined(p) ? '' : recorded} ${nodeBadge(p)}
-      ${unpaid ? '' : cancellation(p)}</span>
-      ${unpaid ? html`<s class="soft">${btc(amount)}</s>` : btc(amount)}</div>
+      ${isCanceled ? '' : cancellation(p)}
+      ${p.outcome === 'OUTCOME_NEEDS_REVIEW' ? badge('needs review', 'bad') : ''}</span>
+      ${p.outcome === 'OUTCOME_CANCELED' ? html`<s class="soft">${btc(amount)}</s>` : btc(amount)}</div>
+    ${p.outcome === 'OUTCOME_ACCEPTED' ? '' : html`<p>${sentence(p.outcomeDescription)}</p>`}
     ${isUnderWay(p) && !cancellation(p) && !isMined(p) ? steps(p) : ''}${p.parts.map(part)}
     ${p.waits.map(w => html`<p>${until(w)}</p>`)}
     <p class="links"><button class="link" @click=${() => showPayees(p.name)}>Payees…</button>
