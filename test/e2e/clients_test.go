@@ -55,13 +55,14 @@ func TestClientsWorkAsWritten(t *testing.T) {
 
 	r.wantPaid(t, "week 48", follow("In Python"))
 	r.wantPaid(t, "week 48", r.run(t, "python3 pay.py")) // it doesn't pay again
-	script := filepath.Join(r.dir, "pay.py")
 	line := socketLine.FindStringSubmatch(section(t, clientsPage, "In Python"))[1]
-	bySocket := regexp.MustCompile(`(?m)^channel = .*$`).ReplaceAllLiteralString(string(readFile(t, script)), line)
-	must.Do(t, os.WriteFile(script, []byte(strings.ReplaceAll(bySocket, "week 48", "by socket")), 0o600))
-	r.wantPaid(t, "by socket", r.run(t, "python3 pay.py & approve 'by socket'; wait $!"))
+	script := strings.ReplaceAll(string(readFile(t, filepath.Join(r.dir, "pay.py"))), "week 48", "by socket")
+	script = regexp.MustCompile(`(?m)^channel = .*$`).ReplaceAllLiteralString(script, line)
+	must.Do(t, os.WriteFile(filepath.Join(r.dir, "by_socket.py"), []byte(script), 0o600))
+	r.wantPaid(t, "by socket", r.run(t, "python3 by_socket.py & approve 'by socket'; wait $!"))
 
 	r.wantPaid(t, "week 49", follow("In TypeScript"))
+	t.Run("the programs report every outcome", r.testOutcomes)
 	if books := follow("In Go"); !strings.Contains(books, `"treasury"`) {
 		t.Errorf("the ledger example printed\n%s\nwant the treasury's balance", books)
 	}
