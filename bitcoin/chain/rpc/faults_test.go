@@ -22,36 +22,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/test/testutil/noanswer"
 )
-
-func reply(status int, body string) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(status)
-		fmt.Fprint(w, body)
-	}
-}
-
-func fail(code int, message string) http.HandlerFunc {
-	body := fmt.Sprintf(`{"result":null,"error":{"code":%d,"message":%q}}`, code, message)
-	return reply(http.StatusInternalServerError, body)
-}
-
-// faults are the ways for a call to get no answer.
-var faults = map[string]http.HandlerFunc{
-	"timeout":               func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
-	"connection closed":     func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
-	"HTTP 429":              reply(http.StatusTooManyRequests, ""),
-	"HTTP 502":              reply(http.StatusBadGateway, ""),
-	"HTTP 503":              reply(http.StatusServiceUnavailable, "Work queue depth exceeded"),
-	"HTTP 504":              reply(http.StatusGatewayTimeout, ""),
-	"warming up":            fail(-28, "Loading block index…"),
-	"HTML page":             reply(http.StatusOK, "<html>"),
-	"HTML 404 page":         reply(http.StatusNotFound, "<html>"),
-	"gateway's JSON":        reply(http.StatusInternalServerError, `{"message":"Internal server error"}`),
-	"gateway's error":       fail(-32603, "upstream timed out"),
-	"gateway's rate limit":  fail(-32005, "limit exceeded"),
-	"gateway's odd wording": fail(-32000, "no pruned or archival upstream supports this API version"),
-}
 
 // A flakyNode gives fixed answers over in-memory connections, so that timeouts can use synctest's clock.
 type flakyNode struct {
@@ -221,7 +193,7 @@ func TestFailedCallIsNeverAVerdict(t *testing.T) {
 
 				for i, method := range healthy.seen() {
 					covered[method] = covered[method] || test.name != "Ready" // which only probes most methods
-					for name, fault := range faults {
+					for name, fault := range noanswer.Faults {
 						c := (&flakyNode{answers: healthy.answers, fault: fault, faultAt: i}).start(t)
 						got, err := test.run(t.Context(), c)
 						if isNoAnswer(err) {
@@ -262,7 +234,7 @@ func TestRateLimitCausesNoExtraRequests(t *testing.T) {
 		must.Do(t, healthy.start(t).Ready(t.Context()))
 		setup := len(healthy.seen())
 
-		node := &flakyNode{answers: prunedCore(), fault: faults["HTTP 429"], faultAt: setup}
+		node := &flakyNode{answers: prunedCore(), fault: noanswer.Faults["HTTP 429"], faultAt: setup}
 		c := node.start(t)
 		must.Do(t, c.Ready(t.Context()))
 		if err := c.Submit(t.Context(), wire.NewMsgTx(3)); !isNoAnswer(err) {

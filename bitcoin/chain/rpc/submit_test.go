@@ -117,3 +117,15 @@ func TestFailedNetworkCheckIsNotARejection(t *testing.T) {
 		}
 	}
 }
+
+func reply(status int, body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(status)
+		fmt.Fprint(w, body)
+	}
+}
+
+func fail(code int, message string) http.HandlerFunc {
+	body := fmt.Sprintf(`{"result":null,"error":{"code":%d,"message":%q}}`, code, message)
+	return reply(http.StatusInternalServerError, body)
+}
