@@ -10,6 +10,7 @@ import (
 // Error codes shared by Bitcoin Core (rpc/protocol.h) and btcd.
 const (
 	codeMisc         = -1
+	codeWrongType    = -3
 	codeNotFound     = -5
 	codeInvalidParam = -8
 	codeTxMalformed  = -22
@@ -19,6 +20,7 @@ const (
 	codeWarmup       = -28
 	codeInvalid      = -32600
 	codeNoMethod     = -32601
+	codeBadParams    = -32602
 	codeInternal     = -32603
 )
 

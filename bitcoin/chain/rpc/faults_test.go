@@ -148,7 +148,9 @@ func TestFailedCallIsNeverAVerdict(t *testing.T) {
 	output := func(ctx context.Context, c *Client) (any, error) { return c.Output(ctx, wire.OutPoint{}) }
 	estimate := func(ctx context.Context, c *Client) (any, error) { return c.FeeRate(ctx, 3) }
 	policy := func(ctx context.Context, c *Client) (any, error) { return c.RelayPolicy(ctx, 3) }
+	ready := func(ctx context.Context, c *Client) (any, error) { return nil, c.Ready(ctx) }
 	const noMethod = `!{"code":-32601,"message":"Method not found"}`
+	const denied = `!{"code":-32603,"message":"limited user not authorized for this method"}`
 
 	tests := []struct {
 		name    string
@@ -156,7 +158,9 @@ func TestFailedCallIsNeverAVerdict(t *testing.T) {
 		changes []string // to prunedCore
 		wantErr string   // part of the usual error
 	}{
-		{name: "Ready", run: func(ctx context.Context, c *Client) (any, error) { return nil, c.Ready(ctx) }},
+		{name: "Ready", run: ready},
+		{name: "restricted Ready", run: ready, changes: []string{"sendrawtransaction", denied},
+			wantErr: "to call sendrawtransaction"},
 		{name: "Tip", run: func(ctx context.Context, c *Client) (any, error) { return c.Tip(ctx) }},
 		{name: "BlockHashAt", run: func(ctx context.Context, c *Client) (any, error) { return c.BlockHashAt(ctx, 0) }},
 		{name: "Header", run: func(ctx context.Context, c *Client) (any, error) { return c.Header(ctx, genesis) }},
@@ -191,8 +195,9 @@ func TestFailedCallIsNeverAVerdict(t *testing.T) {
 					t.Fatalf("without a fault, error = %v, want %q", wantErr, test.wantErr)
 				}
 
+				isProbe := strings.HasSuffix(test.name, "Ready") // Ready only probes most methods.
 				for i, method := range healthy.seen() {
-					covered[method] = covered[method] || test.name != "Ready" // which only probes most methods
+					covered[method] = covered[method] || !isProbe
 					for name, fault := range noanswer.Faults {
 						c := (&flakyNode{answers: healthy.answers, fault: fault, faultAt: i}).start(t)
 						got, err := test.run(t.Context(), c)
@@ -247,4 +252,34 @@ func TestRateLimitCausesNoExtraRequests(t *testing.T) {
 			t.Errorf("requests = %v, want %v", got, want)
 		}
 	})
+}
+
+func TestOnlyTheNodesOwnErrorShowsThatAMethodIsAllowed(t *testing.T) {
+	tests := []struct {
+		method  string
+		code    int
+		message string
+		want    bool
+	}{
+		{"sendrawtransaction", -22, "TX decode failed", true},
+		{"gettxout", -32602, "wrong number of params", true},
+		{"estimatesmartfee", -32601, "Method not found", true},
+		{"sendrawtransaction", -32601, "Method not found", false},
+		{"sendrawtransaction", -32000, "upstream failed", false},
+
+		// A gateway forwards the node's message with a code of its own.
+		{"sendrawtransaction", -32000, "TX decode failed", true},
+		{"gettxout", -32000, "gettxout \"txid\" n ( include_mempool )\n\nReturns details\n\nExamples:\n", true},
+		{"gettxout", -32000, "gettxout timed out", false},
+	}
+	for _, test := range tests {
+		synctest.Test(t, func(t *testing.T) {
+			answer := fmt.Sprintf(`!{"code":%d,"message":%q}`, test.code, test.message)
+			c := (&flakyNode{answers: prunedCore(test.method, answer)}).start(t)
+
+			if err := c.Ready(t.Context()); (err == nil) != test.want {
+				t.Errorf("%s returns %s: Ready = %v, want ready: %t", test.method, answer, err, test.want)
+			}
+		})
+	}
 }

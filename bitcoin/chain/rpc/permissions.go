@@ -20,6 +20,10 @@ var (
 
 	// prunedMethods are only called on pruned nodes, to refetch a pruned block.
 	prunedMethods = []string{"getblockfrompeer", "getpeerinfo"}
+
+	// optionalMethods are missing from some or all versions of btcd. If any other method isn't found, a gateway is
+	// blocking it.
+	optionalMethods = []string{"estimatesmartfee", "getblockfrompeer", "getnetworkinfo", "testmempoolaccept"}
 )
 
 // errForbidden means that the node accepts our credentials, but not for this method.
@@ -60,12 +64,11 @@ func (c *Client) checkPermissions(ctx context.Context, pruned bool) error {
 	for _, method := range needed {
 		// Nodes check permissions before arguments, and this argument doesn't make any of the methods do anything.
 		err := c.call(ctx, new(json.RawMessage), method, "")
-		var answer *rpcError
 		switch {
 		case isRestricted(err):
 			denied = append(denied, method)
-		case err != nil && !errors.As(err, &answer) && !errors.Is(err, chain.ErrNotFound):
-			return err
+		case !isAllowed(method, err):
+			return fmt.Errorf("couldn't check which methods it allows: %w", err)
 		}
 	}
 	if len(denied) > 0 {
@@ -76,4 +79,35 @@ func (c *Client) checkPermissions(ctx context.Context, pruned bool) error {
 	defer c.mu.Unlock()
 	c.allowedMethods = len(needed)
 	return nil
+}
+
+// How nodes complain about a bad argument. Some gateways forward the node's message with a code of their own, so
+// either is enough.
+var (
+	argumentCodes = []int{codeMisc, codeWrongType, codeNotFound, codeInvalidParam, codeTxMalformed, codeBadParams}
+
+	argumentPhrases = []string{
+		"wrong type passed", "must be of length", "tx decode failed",
+		"\nexamples:\n",              // part of Bitcoin Core's help text
+		"invalid request: malformed", // btcd
+	}
+)
+
+// isAllowed reports whether the result of probing a method shows that the call got past the node's permissions. Just
+// any error isn't enough, because it may have come from a gateway.
+func isAllowed(method string, probeErr error) bool {
+	if probeErr == nil || errors.Is(probeErr, chain.ErrNotFound) {
+		return true
+	}
+	answer, ok := errors.AsType[*rpcError](probeErr)
+	if !ok {
+		return false
+	}
+	if answer.meaning == meansUnimplemented {
+		return slices.Contains(optionalMethods, method)
+	}
+
+	message := strings.ToLower(answer.Message)
+	hasPhrase := slices.ContainsFunc(argumentPhrases, func(p string) bool { return strings.Contains(message, p) })
+	return hasPhrase || answer.meaning != meansNothing || slices.Contains(argumentCodes, answer.Code)
 }
