@@ -56,7 +56,10 @@ type submission struct {
 	txid    chainhash.Hash
 	tx      *wire.MsgTx
 
-	// isTried is false if the job stopped before this submission. Otherwise, refusal is set if the node rejected the
+	// isRacing is true if the transaction cancels the payment or drops payees, so it has to beat the original.
+	isRacing bool
+
+	// isTried is false if the job skipped this submission. Otherwise, refusal is set if the node rejected the
 	// transaction, and failure is set if we don't know whether it did.
 	isTried bool
 	refusal error
@@ -95,10 +98,14 @@ func (r *Reactor) startBroadcast(now protocols.Time, fx *module.Effects, unconfi
 		return protocols.Never
 	}
 
-	// A job stops at its first failure. Payments take turns, so that one that always fails can't hold up the others.
+	// A job skips submissions after a failure. Payments take turns, so one that always fails can't hold up the others.
 	slices.SortStableFunc(due, func(a, b Payment) int {
 		first, second := r.progressOf(a), r.progressOf(b)
-		return cmp.Or(xslices.TrueFirst(first.isUrgent, second.isUrgent), cmp.Compare(first.turn, second.turn))
+		return cmp.Or(
+			xslices.TrueFirst(first.isUrgent, second.isUrgent),
+			xslices.TrueFirst(a.isOriginalRevoked(), b.isOriginalRevoked()),
+			cmp.Compare(first.turn, second.turn),
+		)
 	})
 	if now < r.backoff.retryAt && tip == r.backoff.tip && !r.progressOf(due[0]).isUrgent {
 		return r.backoff.retryAt
@@ -109,8 +116,16 @@ func (r *Reactor) startBroadcast(now protocols.Time, fx *module.Effects, unconfi
 	for _, p := range due[:min(len(due), maxSubmissions)] {
 		progress := r.progressOf(p)
 		progress.sentAtTip = tip
-		txid := p.Attempts[progress.signed].TxID
-		batch = append(batch, submission{payment: p.ID, txid: txid, tx: r.assemble(p, progress.signed)})
+		s := submission{
+			payment:  p.ID,
+			txid:     p.Attempts[progress.signed].TxID,
+			tx:       r.assemble(p, progress.signed),
+			isRacing: p.isOriginalRevoked(),
+		}
+		if s.isRacing && progress.isUrgent {
+			r.backoff.delay = 0 // If it fails, it shouldn't inherit a long delay from earlier failures.
+		}
+		batch = append(batch, s)
 	}
 
 	r.isBroadcasting = true
@@ -140,16 +155,23 @@ func (r *Reactor) dueForBroadcast(tip chainhash.Hash, unconfirmed []Payment) []P
 	return due
 }
 
-// submit sends a batch to the node and fills in the responses. It stops at the first failure, because the node may be
-// overloaded.
+// submit sends a batch to the node and fills in the responses. After a failure it skips the submissions of the same
+// kind, racing or not, because the node may be overloaded. It still tries the other kind, or a cancellation that always
+// fails would block every other payment.
 func submit(node Node, batch []submission) []submission {
+	hasFailed := make(map[bool]bool) // by isRacing
 	for i := range batch {
 		s := &batch[i]
+		if hasFailed[s.isRacing] {
+			continue
+		}
+
 		s.isTried = true
 		err := node.Submit(s.tx)
 		if _, isRejected := errors.AsType[rejection](err); err != nil && !isRejected {
 			s.failure = err
-			break
+			hasFailed[s.isRacing] = true
+			continue
 		}
 		s.refusal = err
 	}

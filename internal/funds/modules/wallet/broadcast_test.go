@@ -7,12 +7,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var errBadGateway = fmt.Errorf("%w: HTTP 502", chain.ErrUnavailable)
@@ -114,6 +119,101 @@ func TestRetriesShareOneBackoff(t *testing.T) {
 	w.Run(60_000)
 	w.wantWait("while it keeps failing", ids[0], wallet.WaitUnanswered)
 	ids = append(ids, w.pay("dave", 100_000)) // a new payment doesn't wait for the next retry
+	for _, id := range ids[1:] {
+		if got := w.status(w.Members[0], id); got.Accepted != got.Newest().TxID {
+			t.Errorf("payment %d: broadcast = %+v, want it accepted", id, got.Broadcast)
+		}
+	}
+}
+
+// addCancellation adds an attempt that returns all of a payment's inputs to the shop, and returns its txid.
+func (w *world) addCancellation(id wallet.PaymentID) chainhash.Hash {
+	w.t.Helper()
+	must.Do(w.t, w.decide(func(t *toy, env module.Env) error {
+		p, _ := t.wallet.Payment(id)
+		change := p.Newest().Change
+		a := t.wallet.NewAttempt(p.Newest().Inputs, []*wire.TxOut{market.Output(change[0].Script, 0)})
+		a.Change = change
+		a.Cancels = true
+
+		fee := must.Get(must.Get(t.wallet.QuoteReplacement(p)).Fee(a.Weight(), bitcoin.MaxMoney))
+		a.Tx.TxOut[0].Value = int64(a.Fee() - fee)
+		return t.addAttempt(env, id, a)
+	}))
+	return w.payment(id).Newest().TxID
+}
+
+// newFailingWorld returns three payments whose broadcasts have failed for long enough to reach the longest delay. The
+// next retry is a whole delay away. The first member's node keeps failing, and adds each later call to calls.
+func newFailingWorld(t *testing.T, calls *[]chainhash.Hash) (*world, []wallet.PaymentID) {
+	w := newSmallWorld(t)
+	w.fund(shop, 1_000_000, 900_000, 800_000, 700_000)
+	w.nodes[0].Intercept = func(tx *wire.MsgTx) error {
+		*calls = append(*calls, tx.TxHash())
+		return errBadGateway
+	}
+	ids := []wallet.PaymentID{w.pay("alice", 100_000), w.pay("bob", 100_000), w.pay("carol", 100_000)}
+
+	w.Run(60_000)
+	for before := len(*calls); len(*calls) == before; {
+		w.Run(1000)
+	}
+	*calls = nil
+	return w, ids
+}
+
+// TestNewlySignedAttemptSkipsTheBackoff checks rule wallet-15.
+func TestNewlySignedAttemptSkipsTheBackoff(t *testing.T) {
+	tests := map[string]func(*world, wallet.PaymentID) chainhash.Hash{
+		"cancellation": (*world).addCancellation,
+		"payment": func(w *world, _ wallet.PaymentID) chainhash.Hash {
+			return w.payment(w.pay("dave", 100_000)).Newest().TxID
+		},
+	}
+	for name, add := range tests {
+		var calls []chainhash.Hash
+		w, ids := newFailingWorld(t, &calls)
+
+		txid := add(w, ids[2])
+
+		if slices.Index(calls, txid) != 0 {
+			t.Errorf("%s: sent %v, want %v first and without a delay", name, calls, txid)
+		} else if slices.Contains(calls[1:], txid) {
+			t.Errorf("%s: sent %v, want %v to skip the delay only once", name, calls, txid)
+		}
+	}
+}
+
+// TestFailedCancellationIsRetriedFirst checks rule wallet-15.
+func TestFailedCancellationIsRetriedFirst(t *testing.T) {
+	var calls []chainhash.Hash
+	w, ids := newFailingWorld(t, &calls)
+	cancellation := w.addCancellation(ids[2])
+
+	for _, delay := range []protocols.Time{1000, 2000, 4000} {
+		calls = nil
+		w.Run(delay)
+		if len(calls) != 2 || calls[0] != cancellation {
+			t.Errorf("after %d ms: sent %v, want %v and one other transaction", delay, calls, cancellation)
+		}
+	}
+}
+
+// TestFailingCancellationBlocksNothing checks rule wallet-15.
+func TestFailingCancellationBlocksNothing(t *testing.T) {
+	var calls []chainhash.Hash
+	w, ids := newFailingWorld(t, &calls)
+	stuck := w.addCancellation(ids[0])
+	w.addCancellation(ids[1])
+
+	w.nodes[0].Intercept = func(tx *wire.MsgTx) error {
+		if tx.TxHash() == stuck {
+			return errBadGateway
+		}
+		return nil
+	}
+	w.Run(60_000)
+
 	for _, id := range ids[1:] {
 		if got := w.status(w.Members[0], id); got.Accepted != got.Newest().TxID {
 			t.Errorf("payment %d: broadcast = %+v, want it accepted", id, got.Broadcast)

@@ -113,8 +113,8 @@ type progress struct {
 	Broadcast
 	failure failure
 
-	// turn orders the payments that are due, lowest first. It's Reactor.failures as of the signed attempt's last
-	// failure, or zero.
+	// turn orders the due payments that have the same priority, lowest first. It's Reactor.failures as of the signed
+	// attempt's last failure, or zero.
 	turn uint64
 
 	// isUrgent is set from when an attempt is signed until it has been tried once. It may be a cancellation that's
