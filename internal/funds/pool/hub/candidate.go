@@ -23,11 +23,12 @@ import (
 
 // A pool node often hears about a block slightly later than the Bitcoin node does, so a failed query is retried up to
 // maxRetries times after each block. The delay starts at firstRetry milliseconds and doubles each time. The operator is
-// notified after quietRetries retries.
+// notified after quietRetries retries. After that, the rewards share one retry every slowRetry milliseconds.
 const (
 	firstRetry   protocols.Time = 2000
 	maxRetries   int            = 6
 	quietRetries int            = 3
+	slowRetry    protocols.Time = 64_000
 )
 
 // maxOldQueries limits how many rewards in final blocks a member asks its pool node about after each block. We need a
@@ -49,6 +50,9 @@ type candidate struct {
 	askAt    protocols.Time // when the next job starts, or protocols.Never
 	retries  int            // failures since the last block
 	isAsking bool           // whether a job is running
+
+	// answeredAt is when the last job finished.
+	answeredAt protocols.Time
 
 	// announced is the problem reported in the latest BalanceTableMissing event.
 	announced Problem
@@ -135,6 +139,7 @@ func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 			c.askAt = now
 			c.retries = 0
 		} else {
+			c.askAt = protocols.Never // The rotation replaces any retry.
 			old = append(old, oldReward{c, w.value})
 		}
 	}
@@ -145,13 +150,15 @@ func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 	})
 	for _, c := range old[:min(len(old), maxOldQueries)] {
 		c.askAt = now
-		c.retries = maxRetries // don't retry on failure
+		c.retries = maxRetries // only retry slowly
 		c.queriedAt = r.state.chain.MaxHeight()
 	}
 }
 
 // advanceCandidates starts any pool node queries that are due and reports problems with earlier ones.
 func (r *Reactor) advanceCandidates(now protocols.Time, out *module.Effects) protocols.Time {
+	r.scheduleSlowRetry()
+
 	deadline := protocols.Never
 	for _, c := range r.candidates {
 		w, ok := r.current(c)
@@ -182,6 +189,33 @@ func (r *Reactor) advanceCandidates(now protocols.Time, out *module.Effects) pro
 	return deadline
 }
 
+// scheduleSlowRetry keeps retrying failed queries once no others are running or scheduled, so that a pool node that
+// comes back doesn't have to wait for a block. The rewards take turns, because any miner can create rewards that the
+// pool node will never know about, and those must not cause a query each (spec hub-5).
+func (r *Reactor) scheduleSlowRetry() {
+	var failed []*candidate
+	for _, c := range r.candidates {
+		w, ok := r.current(c)
+		if !ok || !w.isAutomatic() || c.fromOperator {
+			continue
+		}
+		if c.isAsking || c.askAt != protocols.Never {
+			return
+		}
+		if c.answer != nil && c.answer.mayBeTemporary() {
+			failed = append(failed, c)
+		}
+	}
+	if len(failed) == 0 {
+		return
+	}
+
+	// The delay counts from the latest failure, so after a success the next reward is queried right away.
+	byTime := func(a, b *candidate) int { return cmp.Compare(a.answeredAt, b.answeredAt) }
+	next := slices.MinFunc(failed, byTime)
+	next.askAt = slices.MaxFunc(failed, byTime).answeredAt + slowRetry
+}
+
 // hasNewProblem reports whether it's time to tell the operator why c has no table.
 func (c *candidate) hasNewProblem() bool {
 	a := c.answer
@@ -199,6 +233,7 @@ func (a *answer) mayBeTemporary() bool {
 // storeAnswer records a job's result, and schedules a retry if needed.
 func (c *candidate) storeAnswer(now protocols.Time, a *answer) {
 	c.answer = a
+	c.answeredAt = now
 	c.isAsking = false
 	if a.mayBeTemporary() && c.retries < maxRetries {
 		delay := firstRetry << c.retries

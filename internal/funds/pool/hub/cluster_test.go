@@ -55,12 +55,18 @@ type site struct {
 	// shares is the pool node. questions counts how often it was asked.
 	shares    map[chainhash.Hash]pool.Shares
 	questions int
+
+	// source, if set, replaces shares.
+	source func(block chainhash.Hash) (pool.Shares, error)
 }
 
 var errNoWeights = errors.New("no weights for this block")
 
 func (s *site) Shares(block chainhash.Hash) (pool.Shares, error) {
 	s.questions++
+	if s.source != nil {
+		return s.source(block)
+	}
 	if shares, ok := s.shares[block]; ok {
 		return shares, nil
 	}

@@ -286,10 +286,10 @@ func TestOnlyEqualTablesDecide(t *testing.T) {
 		!strings.Contains(wait.Until, "1 of 4: could not get weights") {
 		t.Fatalf("wait = %+v, want the members 2 and 3, and each answer", wait)
 	}
-	questions := w.sites[3].questions
+	questions := w.sites[2].questions
 	w.Run(moduletest.Hour)
-	if w.sites[3].questions != questions {
-		t.Fatalf("a pool node was asked again an hour after the last block")
+	if w.sites[2].questions != questions {
+		t.Fatalf("a pool node that has answered was asked again an hour after the last block")
 	}
 
 	w.setShares(block, right, 2)
