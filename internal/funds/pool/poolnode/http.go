@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
 
@@ -19,6 +20,10 @@ import (
 
 // placeholder is replaced with the block hash in a URL.
 const placeholder = "{block}"
+
+// errorPage matches the start of an HTML page or a JSON-RPC error, which gateways can send with status 200. [Parse]
+// would reject those too, but with advice on how to fix the pool node's format.
+var errorPage = regexp.MustCompile(`^\x{feff}?\s*(<|\{\s*"(jsonrpc|id|result|error)"\s*:)`)
 
 // ProblemHeader is the HTTP header a pool node can use to explain a failure. The body of an error response is never
 // shown, because servers often echo the URL in it.
@@ -93,6 +98,10 @@ func get(ctx context.Context, client *http.Client, address string) ([]byte, erro
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1))
 	if err != nil {
 		return nil, failed(err)
+	}
+	if errorPage.Match(body) {
+		return nil, hint.New("got a web page or a JSON-RPC response instead of the pool node's weights",
+			"check pool.url, and any proxy in front of the pool node")
 	}
 	return body, nil
 }

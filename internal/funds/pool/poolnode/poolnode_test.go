@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/alloc"
 	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/test/testutil/noanswer"
 )
 
 const answer = `{"version": 1, "fees": [{"address": "bc1qfee", "sat": 3146000}],
@@ -202,5 +203,22 @@ func TestFeeNeedsOnlyItsAddress(t *testing.T) {
 	got, err := Parse([]byte(`{"version": 1, "fees": [{"address": "bc1qfee"}], "weights": {"a": 1}}`))
 	if err != nil || got.Fees["bc1qfee"] != pool.AllPaid {
 		t.Errorf("Parse = %+v, %v; want a fee of all that the address is paid", got, err)
+	}
+}
+
+func TestFailedCallIsNotBlamedOnThePoolsFormat(t *testing.T) {
+	gateway := new(noanswer.Gateway)
+	server := httptest.NewServer(gateway)
+	defer server.Close()
+	source := must.Get(HTTP(server.URL + "/{block}"))
+
+	for _, fault := range noanswer.Names() {
+		gateway.Fail(0, fault)
+
+		err := source.Probe(gateway.Deadline(t.Context()))
+
+		if err == nil || strings.HasPrefix(err.Error(), "line ") {
+			t.Errorf("%s: Probe = %v, want an error that isn't about the format", fault, err)
+		}
 	}
 }
