@@ -278,8 +278,8 @@ func (e Entry) continues(earlier Entry) bool {
 // does. A rate of 0 always selects the cheapest.
 //
 // Due won't start a fallback payout that was superseded by a correction, but will finish one if someone else broadcast
-// its first transaction. An error in one fallback payout doesn't affect the others, so broadcast the returned
-// transactions even if there's an error.
+// its first transaction. An error in one UTXO's fallback payouts doesn't affect the other UTXOs, so broadcast the
+// returned transactions even if there's an error.
 func (wt *Watchtower) Due(node Node, tip bitcoin.Height, rate bitcoin.SatPerKWU) ([]*wire.MsgTx, error) {
 	var due []*wire.MsgTx
 	var failures []error
@@ -287,8 +287,16 @@ func (wt *Watchtower) Due(node Node, tip bitcoin.Height, rate bitcoin.SatPerKWU)
 	// it if their batch outputs have the same values. Both then spend the same outpoints. kept lists the newest first,
 	// and handled stops the older one from double-spending its payments.
 	handled := make(map[wire.OutPoint]bool)
+
+	// After a failed lookup, handled may be incomplete, so that UTXO's older fallback payouts have to wait too.
+	unanswered := make(map[wire.OutPoint]bool)
 	for _, e := range wt.state.kept {
-		err := wt.eachUnspent(node, tip, e, func(ref partRef, p *part, out *Unspent) {
+		if unanswered[e.OutPoint] {
+			continue
+		}
+
+		watched := &watchedNode{node: node}
+		err := wt.eachUnspent(watched, tip, e, func(ref partRef, p *part, out *Unspent) {
 			startsOldFallback := e.superseded && ref.spends == e.OutPoint
 			if handled[ref.spends] || startsOldFallback {
 				return
@@ -299,8 +307,23 @@ func (wt *Watchtower) Due(node Node, tip bitcoin.Height, rate bitcoin.SatPerKWU)
 			}
 		})
 		failures = append(failures, err)
+		unanswered[e.OutPoint] = watched.hasFailed
 	}
 	return due, errors.Join(failures...)
+}
+
+// A watchedNode remembers whether a lookup has failed.
+type watchedNode struct {
+	node      Node
+	hasFailed bool
+}
+
+func (n *watchedNode) Output(outpoint wire.OutPoint) (*Unspent, error) {
+	out, err := n.node.Output(outpoint)
+	if err != nil {
+		n.hasFailed = true
+	}
+	return out, err
 }
 
 // chooseOpen returns the transaction in p to broadcast, or nil if BIP 68 doesn't allow any of them in the next block.

@@ -212,6 +212,46 @@ func TestWatchtowerSendsOnlyTheCorrectedFeeTierIfBothFallbacksHaveTheSameRootTx(
 	}
 }
 
+// A flakyNode fails one lookup.
+type flakyNode struct {
+	Node
+	calls, failAt int
+}
+
+var errNoAnswer = errors.New("no answer")
+
+func (n *flakyNode) Output(outpoint wire.OutPoint) (*Unspent, error) {
+	n.calls++
+	if n.calls == n.failAt {
+		return nil, errNoAnswer
+	}
+	return n.Node.Output(outpoint)
+}
+
+func TestFailedLookupDoesNotBringBackACorrectedFeeTier(t *testing.T) {
+	wrong, right := utxoOf(1, tableOf(1, each(100_000))), utxoOf(1, tableOf(2, each(50_000)))
+	f, wt, l, _ := keeping(t, wrong, Provisional)
+	f.state(11, f.add(t, right, Provisional, 10))
+	mustPoll(t, wt, f.files)
+	l.tip += 200
+	l.mine(t, due(t, wt, l, 1)...)
+	corrected := must.Get(NewFallbackPayout(right, testTerms)).Txs[1].ID
+
+	healthy := &flakyNode{Node: l}
+	must.Get(wt.Due(healthy, l.tip, 0))
+	for i := 1; i <= healthy.calls; i++ {
+		txs, err := wt.Due(&flakyNode{Node: l, failAt: i}, l.tip, 0)
+		if !errors.Is(err, errNoAnswer) {
+			t.Errorf("lookup %d fails: error = %v, want %v", i, err, errNoAnswer)
+		}
+		for _, tx := range txs {
+			if tx.TxHash() != corrected {
+				t.Errorf("lookup %d fails: the watchtower sends %v, want only %v", i, tx.TxHash(), corrected)
+			}
+		}
+	}
+}
+
 func TestWatchtowerNeverGoesBackToAnOlderStatementOrKey(t *testing.T) {
 	f, stale, former := newFederation(), newFederation(), newFederation()
 	f.rotate(newKey("second"))
