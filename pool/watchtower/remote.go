@@ -18,9 +18,13 @@ import (
 
 const maxRedirects = 3
 
-// webPage matches the start of an HTML document. Proxies and captive portals send those with status 200, which says
-// nothing about the mirror's files. We can't go by Content-Type, because static servers guess it.
-var webPage = regexp.MustCompile(`(?i)^\s*<(!doctype html|html)`)
+// errorPage matches the start of HTML or JSON. Gateways and captive portals send those with status 200, which says
+// nothing about the mirror's files. We can't go by Content-Type, because static servers guess it. A valid file never
+// matches, since it starts with a hex digit, a version number or the length of a payable script.
+var errorPage = regexp.MustCompile(`^\x{feff}?\s*[<{]`)
+
+// errNoAnswer marks a download that failed without showing whether the mirror has the file.
+var errNoAnswer = errors.New("download failed")
 
 // mirrorClient doesn't follow redirects to other hosts, so a mirror can't make the watchtower send requests into its
 // private network.
@@ -52,19 +56,23 @@ func (m httpMirror) Fetch(name string, limit int) ([]byte, error) {
 		err = withURL.Err // The URL may contain a secret.
 	}
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	defer response.Body.Close()
 
-	if response.StatusCode != http.StatusOK {
+	if response.StatusCode == http.StatusNotFound {
 		return nil, fmt.Errorf("the mirror returned HTTP status %d", response.StatusCode)
 	}
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%w: HTTP status %d", errNoAnswer, response.StatusCode)
+	}
+
 	data, err := io.ReadAll(io.LimitReader(response.Body, int64(limit)+1))
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
-	if webPage.Match(data) {
-		return nil, errors.New("the mirror returned a web page instead of the file")
+	if errorPage.Match(data) {
+		return nil, fmt.Errorf("%w: got a web page or an error message instead of the file", errNoAnswer)
 	}
 	if len(data) > limit {
 		return nil, fmt.Errorf("%w: larger than %d bytes", pool.ErrInvalid, limit)

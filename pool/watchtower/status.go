@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -55,15 +56,41 @@ func (s Status) Problems() []string {
 		problems = append(problems, fmt.Sprintf("missing the fallback payout or balance table for %d UTXOs", s.Missing))
 	}
 	if !slices.Contains(s.Mirrors, nil) {
-		problems = append(problems, "none of the mirrors is serving the latest files")
+		problems = append(problems, s.mirrorProblem())
 	}
-	if isPermanent(s.Node) {
-		problems = append(problems, "the Bitcoin node permanently rejected a fallback payout (check its relay policy)")
-	} else if s.Node != nil {
-		problems = append(problems, "the Bitcoin node is not ready or rejected a transaction")
-	}
+	problems = append(problems, s.nodeProblems()...)
 	if s.Relay != nil {
 		problems = append(problems, "the Bitcoin node does not relay fallback payouts (version 3 transactions)")
+	}
+	return problems
+}
+
+// mirrorProblem explains why none of the last polls succeeded.
+func (s Status) mirrorProblem() string {
+	switch all := errors.Join(s.Mirrors...); {
+	case errors.Is(all, errNoAnswer):
+		return "couldn't check for the latest files, because a download from a mirror failed"
+	case errors.Is(all, ErrNotPolled):
+		return "couldn't check for the latest files yet"
+	}
+	return "none of the mirrors is serving the latest files"
+}
+
+// nodeProblems describes s.Node, which can include both rejections and failed calls.
+func (s Status) nodeProblems() []string {
+	var problems []string
+	if isPermanent(s.Node) {
+		problems = append(problems, "the Bitcoin node permanently rejected a fallback payout (check its relay policy)")
+	} else if errors.As(s.Node, new(*chain.RejectedError)) {
+		problems = append(problems, "the Bitcoin node rejected a transaction")
+	}
+	if errors.Is(s.Node, chain.ErrUnavailable) {
+		problems = append(problems,
+			"couldn't check or send the fallback payouts, because a call to the Bitcoin node failed")
+	}
+
+	if s.Node != nil && len(problems) == 0 {
+		return []string{"the Bitcoin node is not ready, or the stored files couldn't be used"}
 	}
 	return problems
 }

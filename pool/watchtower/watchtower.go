@@ -68,7 +68,8 @@ type Config struct {
 	// each payment's lowest fee tier.
 	MinFeeRate bitcoin.SatPerKWU
 
-	// Interval is the time between the starts of consecutive polls of a mirror or the node.
+	// Interval is the time between the starts of consecutive polls of a mirror or the node. After a failed call,
+	// it drops to a quarter, and then doubles with each further failure until it's twice as long as usual.
 	Interval time.Duration
 
 	// Timeout limits a single poll of one mirror. The next poll picks up any files that are still missing.
@@ -104,15 +105,16 @@ type mirror struct {
 	latest *pool.Verified
 }
 
-// A countingStore counts writes, so the watchtower notices fallback payouts that arrive between blocks.
+// A countingStore counts writes, so the watchtower notices fallback payouts that arrive between blocks, and polls that
+// make progress.
 type countingStore struct {
-	Dir
+	pool.Store
 	writes atomic.Uint64
 }
 
 func (s *countingStore) Put(file pool.File) error {
 	defer s.writes.Add(1)
-	return s.Dir.Put(file)
+	return s.Store.Put(file)
 }
 
 // New returns a Watchtower, resuming from any state saved in config.Dir. It doesn't make any network requests.
@@ -128,7 +130,7 @@ func New(config Config) (*Watchtower, error) {
 	config.Timeout = cmp.Or(config.Timeout, DefaultTimeout)
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 
-	wt := &Watchtower{config: config, store: &countingStore{Dir: config.Dir}, status: Status{Node: ErrNotPolled}}
+	wt := &Watchtower{config: config, store: &countingStore{Store: config.Dir}, status: Status{Node: ErrNotPolled}}
 	for i, text := range config.Mirrors {
 		u, ok := httpURL(text)
 		if !ok {
@@ -163,7 +165,7 @@ func (wt *Watchtower) Run(ctx context.Context) {
 	defer group.Wait()
 	for i := range wt.mirrors {
 		group.Go(func() {
-			wt.repeat(ctx, func() { wt.poll(ctx, i) })
+			wt.repeat(ctx, func() bool { return wt.poll(ctx, i) })
 		})
 	}
 
@@ -174,7 +176,7 @@ func (wt *Watchtower) Run(ctx context.Context) {
 	}
 	var handled progress
 	var health string
-	wt.repeat(ctx, func() {
+	wt.repeat(ctx, func() bool {
 		tip, err := wt.config.Backend.Tip(ctx)
 		current := progress{tip, wt.store.writes.Load()}
 		if err != nil || current != handled || wt.Status().Node != nil {
@@ -182,18 +184,31 @@ func (wt *Watchtower) Run(ctx context.Context) {
 			_ = wt.Send(ctx) // The error is reported in the status and the log.
 		}
 		health = wt.logHealth(ctx, health)
+		return errors.Is(wt.Status().Node, chain.ErrUnavailable)
 	})
 }
 
 // repeat calls work once per interval until ctx is done. If a call overruns, the next one starts immediately, so a
 // large fallback payout is copied without pauses.
-func (wt *Watchtower) repeat(ctx context.Context, work func()) {
+//
+// While work reports that a call failed, repeat backs off instead. The longest delay is only two intervals, because a
+// new fallback payout must still be copied before it's needed (see [DefaultInterval]).
+func (wt *Watchtower) repeat(ctx context.Context, work func() (hasFailed bool)) {
+	interval := wt.config.Interval
+	var backoff time.Duration // zero unless the last call failed
 	for {
-		next := time.Now().Add(wt.config.Interval)
-		work()
+		start := time.Now()
+		hasFailed := work()
 		if ctx.Err() != nil {
 			return
 		}
+
+		if hasFailed {
+			backoff = min(max(2*backoff, interval/4), 2*interval)
+		} else {
+			backoff = 0
+		}
+		next := start.Add(cmp.Or(backoff, interval))
 		if !repeat.Pause(ctx, time.Until(next)) {
 			return
 		}
@@ -214,8 +229,9 @@ func (wt *Watchtower) Sync(ctx context.Context) error {
 	return nil
 }
 
-// poll fetches the latest statement and any missing files from mirror i, and records the result in the status.
-func (wt *Watchtower) poll(ctx context.Context, i int) {
+// poll fetches the latest statement and any missing files from mirror i, and records the result in the status. It
+// reports whether to back off, which it does if a download failed and the poll didn't copy anything.
+func (wt *Watchtower) poll(ctx context.Context, i int) (hasFailed bool) {
 	m := wt.mirrors[i]
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -228,7 +244,8 @@ func (wt *Watchtower) poll(ctx context.Context, i int) {
 	wt.mu.Lock()
 	entries := wt.logic.Entries()
 	wt.mu.Unlock()
-	copyErr := pool.Copy(from, wt.store, entries)
+	to := &countingStore{Store: wt.store}
+	copyErr := pool.Copy(from, to, entries)
 
 	countErr := wt.countFiles()
 	err := errors.Join(statementErr, copyErr, countErr)
@@ -236,6 +253,7 @@ func (wt *Watchtower) poll(ctx context.Context, i int) {
 		err = fmt.Errorf("mirror %s: %w", m.url.Host, err)
 	}
 	wt.record(ctx, &wt.status.Mirrors[i], err)
+	return errors.Is(err, errNoAnswer) && to.writes.Load() == 0
 }
 
 // fetchStatement fetches the mirror's latest statement and tries to adopt it.

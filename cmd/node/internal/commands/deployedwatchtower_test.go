@@ -77,13 +77,13 @@ func TestWatchtowersUnitKeepsItsFallbacksAcrossACrashWhenNoMirrorIsLeft(t *testi
 	}
 
 	p := start()
-	d.awaitLog("the Bitcoin node is not ready or rejected")
+	d.awaitLog("a call to the Bitcoin node failed")
 
 	p.Kill(t)
 	member.Close()
 	p = start()
 	must.Do(t, p.Cmd.Process.Signal(syscall.SIGHUP))
-	d.awaitLog("none of the mirrors is serving the latest files")
+	d.awaitLog("couldn't check for the latest files")
 	d.stop(p)
 }
 
