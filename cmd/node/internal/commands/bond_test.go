@@ -49,6 +49,12 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 	execute(t, t.TempDir(), "", "verify", "federation", dir, "--federation", strings.Repeat("0", 64)).
 		want(t, cli.ExitError, "another federation")
 
+	// A call that gets no answer says nothing about the files.
+	gateway, gatewayURL := newNodeGateway(t, c.Regtest())
+	wantNoVerdict(t, gateway, "don't trust|newer files", func() []string {
+		return append(strings.Fields(suggested)[1:], "--chain-url", gatewayURL)
+	})
+
 	// The federation stops. A member can withdraw its bond unilaterally, but only after the delay.
 	c.Stop("member1")
 	c.Stop("member2")

@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
@@ -68,6 +70,9 @@ couldn't be queried. The output ends with a list of what wasn't checked.`,
 			if err != nil {
 				return mirrorFailure(err)
 			}
+			if err := ctx.Err(); err != nil { // Locate would fail too, and its hint would blame the node.
+				return cli.NotReady(cmp.Or(report.Err(), err), "the check ran out of time; try again later")
+			}
 			position, err := watchtower.Locate(ctx, backend, report.Statement)
 			if err != nil {
 				return cli.NotReady(err, fullNodeHint)
@@ -109,6 +114,9 @@ type balanceView struct {
 	UTXOs      []balanceUTXO `json:"utxos"`
 	NotChecked []string      `json:"notChecked"`
 }
+
+// stateExpected is shown as the state of a UTXO that isn't in a block yet.
+const stateExpected = "expected"
 
 type balanceUTXO struct {
 	OutPoint     string      `json:"outpoint"`
@@ -177,7 +185,7 @@ func newBalanceView(r *pool.Report, position *watchtower.Position) balanceView {
 
 		state := u.Entry.State.String()
 		if isExpected {
-			state = "expected"
+			state = stateExpected
 		}
 		v.UTXOs = append(v.UTXOs, balanceUTXO{
 			OutPoint:     u.Entry.OutPoint.String(),
@@ -215,8 +223,10 @@ func showBalance(a *cli.App, r *pool.Report, position *watchtower.Position) erro
 			advice)
 	case hasFailed:
 		return cli.FailAs(cli.ReasonCheckFailed, err, advice)
+	case errors.Is(err, chain.ErrUnavailable):
+		return cli.NotReady(err, "a call to your Bitcoin node failed; check that it's running, and try again")
 	case err != nil:
-		return cli.NotReady(err, "this mirror may not have copied all files yet; retry later or use another mirror")
+		return cli.NotReady(err, "some files couldn't be fetched; retry later or use another mirror")
 	}
 	return nil
 }
@@ -243,7 +253,7 @@ func (v balanceView) print(w io.Writer) {
 		{"unverified", cli.UnlessZero(int64(v.Unverified), func(sat int64) string {
 			return cli.Amount(sat) + " of pool funds has an unverified balance table; the miner may own some of it"
 		})},
-		{"no fallback", cli.Amount(int64(v.Uncovered)) + " of the miner's balances"},
+		{"no fallback", v.uncoveredText()},
 		{"threshold", cli.UnlessZero(int64(v.Threshold), func(sat int64) string {
 			return fmt.Sprintf("%s at %v; rises with the fee rate", cli.Amount(sat), v.FeeRate)
 		})},
@@ -273,6 +283,23 @@ func (v balanceView) print(w io.Writer) {
 	}
 }
 
+// uncoveredText describes the amount without a verified fallback payout, and says how much of that may have one.
+func (v balanceView) uncoveredText() string {
+	var unchecked bitcoin.Sat
+	for _, u := range v.UTXOs {
+		isCounted := u.State != stateExpected && u.Unspent != pool.Failed.String()
+		if isCounted && u.Fallback == pool.NotChecked.String() {
+			unchecked += u.Amount
+		}
+	}
+
+	text := cli.Amount(int64(v.Uncovered)) + " of the miner's balances"
+	if unchecked > 0 {
+		text += ", including " + cli.Amount(int64(unchecked)) + " whose fallback payouts couldn't be checked"
+	}
+	return text
+}
+
 // payoutStatus says whether the unpaid balance qualifies for a payday. It doesn't say when, since the public files
 // don't promise a date.
 func (v balanceView) payoutStatus() string {
@@ -280,6 +307,8 @@ func (v balanceView) payoutStatus() string {
 	switch {
 	case v.Threshold == 0:
 		return "none: the login doesn't start with an address on the pool's network, so other miners get its earnings"
+	case v.Unverified > 0 && waiting < v.Threshold:
+		return "unknown: the miner may own some of the unverified funds"
 	case waiting+v.InFlight == 0:
 		return "no balance in this statement: the miner was paid, hasn't been credited yet, or uses another address"
 	case waiting == 0:
