@@ -38,7 +38,13 @@ type site struct {
 
 	// history holds the http.HandlerFunc for miners' histories. At first there are none, as on a watchtower.
 	history atomic.Value
+
+	// intercept holds an interceptor, or nothing.
+	intercept atomic.Value
 }
+
+// An interceptor sees each request first, and reports whether it has handled it.
+type interceptor func(http.ResponseWriter, *http.Request) bool
 
 // otherMiners holds each form of address, and logins that only look like regtest addresses.
 var otherMiners = []string{
@@ -79,12 +85,19 @@ func newSite(t *testing.T) *site {
 		s.history.Load().(http.HandlerFunc)(w, r)
 	})
 
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		intercept, _ := s.intercept.Load().(interceptor)
+		if intercept == nil || !intercept(w, r) {
+			mux.ServeHTTP(w, r)
+		}
+	})
+
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	done := make(chan error)
-	go func() { done <- httpd.Server{Handler: mux}.Serve(t.Context(), listener) }()
+	go func() { done <- httpd.Server{Handler: handler}.Serve(t.Context(), listener) }()
 	t.Cleanup(func() {
 		if err := <-done; err != nil {
 			t.Error(err)
@@ -147,7 +160,7 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 	s.Publish(noFallback, noTable)
 	s.visit(ann)
 	s.AwaitText("The verified part of your balance at block 1,234 0.00055000 BTC",
-		"This server is missing a fallback payout")
+		"Couldn’t fetch a fallback payout", "Fallback payout not checked")
 	s.WantNoText("A check failed")
 	s.CheckLayout("miner-missing")
 

@@ -14,7 +14,7 @@ import (
 
 const (
 	annsBalance   = "Your balance at block 1,234 0.01761000 BTC Verified in this browser"
-	noHistory     = "This server doesn’t keep a payment history"
+	noHistory     = "Couldn’t find a payment history on this server"
 	brokenHistory = "Couldn’t load the payment history"
 	oldHistory    = "This history is 5 hours old As of block 1,240, mined"
 	withheld      = "it may have left the federation"

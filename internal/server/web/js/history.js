@@ -39,9 +39,9 @@ function readHistory({ status, height, time, startHeight, inFlightSat, payments 
 
 /**
  * Returns the server's history for an address, and never throws. If status is 'ok' or 'unknown_miner', the result also
- * has height, time, startHeight, inFlight and payments. Otherwise, status is 'absent' if the server doesn't keep a
- * history, 'no_history' if it says that it has none right now, or 'unavailable' if it didn't send a valid one before
- * the timeout or the signal.
+ * has height, time, startHeight, inFlight and payments. Otherwise, status is 'absent' after HTTP status 404, which
+ * usually means that the server doesn't keep a history, 'no_history' if it says that it has none right now, or
+ * 'unavailable' if it didn't send a valid one before the timeout or the signal.
  */
 export async function fetchHistory(address, signal) {
   try {
@@ -51,7 +51,10 @@ export async function fetchHistory(address, signal) {
     });
     if (response.status === 404) return { status: 'absent' };
 
-    const body = JSON.parse(new TextDecoder().decode(await readBody(response, MAX_SIZE)));
+    const data = await readBody(response, MAX_SIZE);
+    if (data.length > MAX_SIZE) return { status: 'unavailable' };
+
+    const body = JSON.parse(new TextDecoder().decode(data));
     if (response.ok) return readHistory(body);
     return { status: body.status === 'no_history' ? 'no_history' : 'unavailable' };
   } catch {

@@ -123,7 +123,7 @@ function failure(error) {
         'Check your link and try another mirror. If you get the same result, contact the pool’s operators.')}`;
   }
   return html`<section><h1 class="title">Couldn’t run any checks</h1></section>
-    ${box('notice', 'This server didn’t send the pool’s statement', html`<span class="mono">${error.message}</span>`,
+    ${box('notice', 'Couldn’t fetch the pool’s statement', html`<span class="mono">${error.message}</span>`,
       'Try again in a minute, or use another mirror. Your balance doesn’t depend on this page.')}`;
 }
 
@@ -183,9 +183,17 @@ const balance = (r, failed) => html`<section class="owed">
   ${r.undecided ? box('notice', html`${btc(r.undecided)} in rewards is undecided`,
     'The members haven’t agreed on how to split it yet, and part of it may be yours. It has no fallback payout.') : ''}
   ${total(r) ? html`<dl class="sums">${sums(r)}
-    ${row('No fallback payout', 'The amount at risk if the members disappear', r.uncovered,
-      r.uncovered ? 'warn' : '')}</dl>` : ''}
+    ${coverage(r)}</dl>` : ''}
 </section>`;
+
+/** Shows the amount without a fallback payout, apart from any whose fallback payout couldn't be fetched. */
+function coverage({ uncovered, unchecked }) {
+  const atRisk = uncovered - unchecked;
+  const known = row('No fallback payout', 'The amount at risk if the members disappear', atRisk, atRisk ? 'warn' : '');
+  if (!unchecked) return known;
+  return html`${atRisk ? known : ''}
+    ${row('Fallback payout not checked', 'Its files couldn’t be fetched', unchecked, 'warn')}`;
+}
 
 /** Explains whether the balance qualifies for a payday. It doesn't say when, because the files don't promise a date. */
 function outlook(r) {
@@ -227,8 +235,8 @@ function paymentList(r) {
 
   const { status, startHeight, inFlight, payments: paid } = current.history;
   if (status === 'absent') {
-    return message(`This server doesn’t keep a payment history. To see what you’ve been paid, use the pool’s own site or
-      check your wallet.`);
+    return message(`Couldn’t find a payment history on this server, which may not keep one. To see what you’ve been
+      paid, use the pool’s own site or check your wallet.`);
   }
   if (status === 'no_history') {
     return message(`This server has no payment history right now. It may be starting, or it may have left the
@@ -321,7 +329,7 @@ function fallbackCheck(r) {
   if (!r.uncovered) return item('good', `Fallback payouts cover ${scope}`, pays);
 
   const reason = has('not checked')
-    ? 'This server is missing a fallback payout. Try again later, or use another server.'
+    ? 'Couldn’t fetch a fallback payout. Try again in a minute, or use another mirror.'
     : 'Amounts too small to cover their fees don’t get a fallback payout.';
   return item('open', html`${btc(r.uncovered)} has no verified fallback payout`, html`${pays}${reason}`);
 }

@@ -104,28 +104,28 @@ class Reader {
   }
 }
 
-/** Matches the start of an HTML document, such as a proxy's error page, which says nothing about the mirror's files. */
-const WEB_PAGE = /^\s*<(!doctype html|html)/i;
+/**
+ * Matches the start of HTML or JSON, such as a gateway's error page, which says nothing about the mirror's files. A
+ * valid file starts with a hex digit, a version number or the length of a payable script.
+ */
+const ERROR_PAGE = /^\s*[<{]/;
 
-/** Returns a response's body. Mirrors aren't trusted, so the download is aborted if it exceeds limit bytes. */
+/**
+ * Returns a response's body. Mirrors aren't trusted, so the download stops once it exceeds limit bytes. The caller must
+ * reject a result that's longer than that.
+ */
 export async function readBody(response, limit) {
   const stream = response.body.getReader();
   const chunks = [];
   let size = 0;
-  for (;;) {
+  while (size <= limit) {
     const { value, done } = await stream.read();
     if (done) break;
 
-    if (size === 0 && WEB_PAGE.test(new TextDecoder().decode(value.subarray(0, 128)))) {
-      await stream.cancel();
-      throw new Error('server returned a web page instead of the file');
-    }
-
     size += value.length;
-    if (size > limit) await stream.cancel();
-    must(size <= limit, 'file is too large');
     chunks.push(value);
   }
+  if (size > limit) await stream.cancel();
   return new Uint8Array(await new Blob(chunks).arrayBuffer());
 }
 
@@ -135,6 +135,10 @@ async function load(name, limit, decode) {
     const response = await fetch(name, { signal: AbortSignal.timeout(60_000) });
     if (!response.ok) throw new Error(`server returned status ${response.status}`);
     const data = await readBody(response, limit);
+    if (ERROR_PAGE.test(text(data.subarray(0, 1024)))) {
+      throw new Error('got a web page or an error message instead of the file');
+    }
+    must(data.length <= limit, 'file is too large');
 
     const r = new Reader(data);
     const value = decode(r);
@@ -548,6 +552,7 @@ export async function checkAccount(statement, account, progress = () => true) {
     credited: owned(u => u.entry.state === 'carry'),
     inFlight: owned(u => u.entry.state === 'batch'),
     uncovered: owned(u => u.fallback !== 'passed'),
+    unchecked: owned(u => u.fallback === 'not checked'), // part of uncovered
     undecided: whole(u => u.balanceTable === 'absent'),
     unverified: whole(u => u.balanceTable === 'failed' || u.balanceTable === 'not checked'),
   };
