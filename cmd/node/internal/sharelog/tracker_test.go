@@ -56,10 +56,14 @@ type rig struct {
 	block   *wire.MsgBlock           // the content of every block
 	failure error                    // returned with each known block hash
 	calls   int                      // number of calls to the node
+	failAt  int                      // the call that gets no answer, counting from 1
 }
 
 func (r *rig) BlockHashAt(_ context.Context, height int32) (chainhash.Hash, error) {
 	r.calls++
+	if r.calls == r.failAt {
+		return chainhash.Hash{}, chain.ErrUnavailable
+	}
 	if hash, ok := r.best[height]; ok {
 		return hash, r.failure
 	}
@@ -68,6 +72,9 @@ func (r *rig) BlockHashAt(_ context.Context, height int32) (chainhash.Hash, erro
 
 func (r *rig) Block(context.Context, chainhash.Hash) (*wire.MsgBlock, error) {
 	r.calls++
+	if r.calls == r.failAt {
+		return nil, chain.ErrUnavailable
+	}
 	return r.block, nil
 }
 
@@ -596,6 +603,26 @@ func TestTemporarilyMissingBlockIsAnswered(t *testing.T) {
 	r.best[2] = hashOf(200)
 	must.Do(t, r.poll(t.Context()))
 	r.wantWeights(hashOf(0), plainWeights(1))
+}
+
+// Package rpc turns every fault into chain.ErrUnavailable.
+func TestFailedNodeCallOnlyDelaysAnAnswer(t *testing.T) {
+	for call := 1; ; call++ {
+		r := newRig(t, 2)
+		r.write(0, plain(0))
+		r.failAt = call
+
+		_, err := r.ask(hashOf(0))
+		if r.calls < call {
+			must.Do(t, err)
+			return
+		}
+
+		if !errors.Is(err, errNode) {
+			t.Errorf("call %d fails: error = %v, want %v", call, err, errNode)
+		}
+		r.wantWeights(hashOf(0), plainWeights(1))
+	}
 }
 
 func TestStrangerReachesNeitherTheNodeNorLocalPaths(t *testing.T) {
