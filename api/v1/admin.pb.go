@@ -41,7 +41,8 @@ const (
 	// reject any proposal, answer signing requests and pause the member.
 	AccessLevel_ACCESS_LEVEL_APPROVE AccessLevel = 3
 	// Can do everything else, including casting any other yes vote, overriding the policy and leaving the federation.
-	// Can't create tokens or sessions.
+	// Can't create tokens or sessions. Unless it's restricted to keys, it can also use the part of the member's proposal
+	// and signing request quotas that's reserved for the operator.
 	AccessLevel_ACCESS_LEVEL_ADMIN AccessLevel = 4
 )
 

@@ -49,6 +49,9 @@ type Approval struct {
 	// Credential identifies the caller for [Member.Revoke]. If it's empty, the approval isn't affected by revocations.
 	Credential string
 
+	// IsRestricted keeps the call from using the part of the proposal quota that's reserved for the operator.
+	IsRestricted bool
+
 	// Wait blocks the call until the members decide, and makes it fail unless the change took effect.
 	Wait bool
 
@@ -267,7 +270,7 @@ func (a *approvalTask) sendChange(lc LoopContext) error {
 		}
 	}
 
-	ticket, err := lc.open(a.Module, a.Body, options)
+	ticket, err := lc.openFor(a.IsRestricted, a.Change, options)
 	a.ticket = ticket
 	return err
 }

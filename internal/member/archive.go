@@ -16,6 +16,9 @@ type Opening struct {
 
 	// ReuseOpen returns an open proposal for the same change, if there is one, instead of opening another.
 	ReuseOpen bool
+
+	// IsRestricted is the same as in [Approval].
+	IsRestricted bool
 }
 
 // OpenOnce opens a proposal and returns it once it's committed. If the request ID has already opened a proposal, even
@@ -67,9 +70,12 @@ func (lc LoopContext) advanceOpening(o Opening, awaited replica.Ticket) (archive
 	if id := lc.Replica.Find(o.Module, o.Body); id != 0 && o.ReuseOpen {
 		return archive.Receipt{Proposal: id}, nil
 	}
+	if o.IsRestricted && !receipt.WasSent() && lc.loop.archive.Receipts() >= maxRestrictedReceipts {
+		return receipt, reservedError(archive.ErrFull)
+	}
 
 	options := replica.OpenOptions{Key: receipt.Key()}
-	ticket, err := lc.open(o.Module, o.Body, options)
+	ticket, err := lc.openFor(o.IsRestricted, o.Change, options)
 	if ticket == 0 {
 		return receipt, err
 	}

@@ -3,10 +3,26 @@ package member
 import (
 	"container/list"
 	"errors"
+	"fmt"
 
+	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A restricted caller is an API client without full admin access. It can't open a proposal that takes the member past
+// these limits, so a stolen token can't keep the operator from canceling a payout (spec replica-6).
+//
+// Half of the quota is held back because the same token can also open signing requests, and double-sign protection
+// opens a proposal for each of those without checking these limits.
+const (
+	maxRestrictedProposals = replica.MaxOpenProposals / 2
+	maxRestrictedBytes     = replica.MaxOpenBytes / 2
+
+	// A request ID outlives its proposal, so a token could use them all up by opening and withdrawing proposals.
+	maxRestrictedReceipts = archive.MaxReceipts - replica.MaxOpenProposals
 )
 
 // A waitQueue contains tasks that are waiting for the same thing, oldest first. After a batch, only the tasks at the
@@ -22,8 +38,9 @@ func (q *waitQueue) first() *loopTask {
 
 // waitQueues contains all of a member's queues. Only the loop uses them.
 type waitQueues struct {
-	// requests contains the tasks waiting for room in this member's signing request quota (spec signer-6).
-	requests map[string]*waitQueue
+	// These maps contain the tasks waiting for room in this member's signing request quota, by key (spec signer-6).
+	// Restricted callers run out of room first, so the operator must not wait behind them.
+	requests, restrictedRequests map[string]*waitQueue
 
 	// These tasks are waiting for room in this member's proposal quota and in the queue of pending operations,
 	// respectively. Votes and withdrawals free up quota, so they must not wait behind proposals.
@@ -35,15 +52,24 @@ type waitQueues struct {
 }
 
 func newWaitQueues() *waitQueues {
-	return &waitQueues{requests: make(map[string]*waitQueue), outcomes: make(map[module.Hash]*waitQueue)}
+	return &waitQueues{
+		requests:           make(map[string]*waitQueue),
+		restrictedRequests: make(map[string]*waitQueue),
+		outcomes:           make(map[module.Hash]*waitQueue),
+	}
 }
 
 // forRequest returns the queue for a signing request. serveQueues deletes the queue once it's empty.
-func (w *waitQueues) forRequest(key string) *waitQueue {
-	if w.requests[key] == nil {
-		w.requests[key] = new(waitQueue)
+func (w *waitQueues) forRequest(p signer.RequestParams) *waitQueue {
+	queues := w.requests
+	if p.IsRestricted {
+		queues = w.restrictedRequests
 	}
-	return w.requests[key]
+
+	if queues[p.Key] == nil {
+		queues[p.Key] = new(waitQueue)
+	}
+	return queues[p.Key]
 }
 
 // forOutcome returns the queue of tasks waiting for an open request to end. serveQueues deletes it when the request
@@ -77,13 +103,8 @@ func (task *loopTask) move() {
 
 // serveQueues runs the queued tasks that may be able to continue after a batch.
 func (l *loop) serveQueues(lc LoopContext) {
-	for key, q := range lc.queues.requests { // Map order is random, so the same key isn't always served last.
-		l.serve(q, lc)
-		if q.Len() == 0 {
-			delete(lc.queues.requests, key)
-		}
-	}
-
+	l.serveRequests(lc.queues.requests, lc)
+	l.serveRequests(lc.queues.restrictedRequests, lc)
 	l.serve(&lc.queues.proposals, lc)
 	l.serve(&lc.queues.ops, lc)
 
@@ -93,6 +114,15 @@ func (l *loop) serveQueues(lc LoopContext) {
 			lc.Events = events[i : i+1]
 			l.serve(lc.queues.outcomes[e.Status.ID], lc)
 			delete(lc.queues.outcomes, e.Status.ID)
+		}
+	}
+}
+
+func (l *loop) serveRequests(queues map[string]*waitQueue, lc LoopContext) {
+	for key, q := range queues { // Map order is random, so the same key isn't always served last.
+		l.serve(q, lc)
+		if q.Len() == 0 {
+			delete(queues, key)
 		}
 	}
 }
@@ -121,6 +151,14 @@ func (lc LoopContext) startOp(q *waitQueue, start func() (replica.Ticket, error)
 	return 0, nil
 }
 
+// openFor opens a proposal for a caller that may be restricted.
+func (lc LoopContext) openFor(isRestricted bool, c Change, options replica.OpenOptions) (replica.Ticket, error) {
+	if isRestricted {
+		return lc.openRestricted(c, options)
+	}
+	return lc.open(c.Module, c.Body, options)
+}
+
 // open calls [replica.Replica.Open] through [LoopContext.startOp].
 func (lc LoopContext) open(moduleName string, body []byte, options replica.OpenOptions) (replica.Ticket, error) {
 	open := func() (replica.Ticket, error) { return lc.Replica.Open(lc.Now, moduleName, body, options) }
@@ -135,4 +173,45 @@ func (lc LoopContext) open(moduleName string, body []byte, options replica.OpenO
 		}
 		return open()
 	})
+}
+
+// openRestricted is like [LoopContext.open], but for a restricted caller. If only the operator's part of the quota is
+// left, it fails instead of waiting, because proposals can stay open for days.
+func (lc LoopContext) openRestricted(c Change, options replica.OpenOptions) (replica.Ticket, error) {
+	count, size := lc.Replica.QuotaUsed()
+	hasRoom := count < maxRestrictedProposals && size+len(c.Body) <= maxRestrictedBytes
+	if hasRoom && !lc.mayHaveUnseenOps() {
+		return lc.open(c.Module, c.Body, options)
+	}
+
+	if len(c.Body) > maxRestrictedBytes {
+		return 0, replica.ErrTooLarge
+	}
+	if err := lc.Replica.Check(c.Module, c.Body); err != nil {
+		return 0, err
+	}
+
+	// Joining a proposal doesn't need quota. Do it by number, because an approval by content opens a new proposal if
+	// the old one ends first, and the caller can arrange that.
+	if id := lc.Replica.Find(c.Module, c.Body); id != 0 && options.Support != 0 {
+		cosponsor := func() (replica.Ticket, error) { return lc.Replica.Cosponsor(lc.Now, id, options.Support) }
+		return lc.startOp(&lc.queues.ops, cosponsor)
+	}
+
+	if hasRoom {
+		return 0, nil // Try again after the next batch.
+	}
+	return 0, reservedError(replica.ErrOverQuota)
+}
+
+// mayHaveUnseenOps reports whether this member can submit operations, but can't tell yet whether an earlier process
+// left some on their way into the log. A command from this process rules that out (spec replica-6).
+func (lc LoopContext) mayHaveUnseenOps() bool {
+	canSubmit := lc.IsTrusted() && lc.newestCommittee().Has(lc.Self)
+	return canSubmit && lc.Local(replica.Name).LastCommand() == protocols.Never
+}
+
+// reservedError explains that a restricted caller has reached its share of a limit.
+func reservedError(limit error) error {
+	return fmt.Errorf("%w: the remaining room is reserved for admin access", limit)
 }

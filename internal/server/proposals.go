@@ -41,6 +41,7 @@ func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.
 	}
 
 	given := request.GetProposal()
+	a.IsRestricted = access.IsRestricted(ctx)
 	a.Credential = access.Credential(ctx)
 	if a.Credential != "" && a.Proposal != 0 {
 		given, _ = s.proposal(ctx, a.Proposal) // Approve reports unknown proposals below
@@ -79,7 +80,8 @@ func (conv converter) change(p *pb.Proposal) (member.Change, error) {
 
 func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposalRequest) (*pb.Proposal, error) {
 	// A second proposal for the same payout would split the votes, and then be refused even though the payout is paid.
-	o := member.Opening{ReuseOpen: request.GetReuse() || request.GetProposal().GetCreatePayout() != nil}
+	isPayout := request.GetProposal().GetCreatePayout() != nil
+	o := member.Opening{ReuseOpen: request.GetReuse() || isPayout, IsRestricted: access.IsRestricted(ctx)}
 	var err error
 	if o.RequestID, err = rpc.RequestID(request.GetRequestId()); err != nil {
 		return nil, err

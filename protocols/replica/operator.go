@@ -151,7 +151,17 @@ func (r *Replica) Check(name string, proposal []byte) error {
 // HasQuota reports whether this member's quota has room for another proposal of the given size, counting both open
 // proposals and those on their way into the log (spec replica-4). The log skips proposals that don't fit.
 func (r *Replica) HasQuota(size int) bool {
-	count := len(r.state.proposals.byAuthor[r.cfg.Self])
+	count, used := r.QuotaUsed()
+	return count < MaxOpenProposals && used+size <= MaxOpenBytes
+}
+
+// QuotaUsed returns the number and total size of the proposals that count toward this member's quota, including
+// automatic ones and those on their way into the log.
+func (r *Replica) QuotaUsed() (count, size int) {
+	for _, p := range r.state.proposals.byAuthor[r.cfg.Self] {
+		count++
+		size += len(p.body.data)
+	}
 	if parts := r.state.proposals.parts[r.cfg.Self]; parts != nil && len(r.operator.queue) > 0 {
 		size += len(parts.data) // If the queue is empty, these are leftovers that the next proposal discards.
 	}
@@ -164,7 +174,7 @@ func (r *Replica) HasQuota(size int) bool {
 			size += len(s.op.Body)
 		}
 	}
-	return count < MaxOpenProposals && r.state.proposals.fits(r.cfg.Self, size)
+	return count, size
 }
 
 // Find returns the open proposal that [Replica.Open] would add the operator's support to, or 0.

@@ -51,6 +51,11 @@ const (
 	SharedOpen  = MaxOpen - keys.MaxKeys
 	SharedBytes = MaxOpenBytes - MaxPayload
 
+	// ReservedOpen and ReservedBytes are kept for the proposer's operator: for a restricted caller, the limits above
+	// are lower by this much. The largest possible request fits.
+	ReservedOpen  = 32
+	ReservedBytes = MaxPayload + MaxContext
+
 	// MaxValidations limits the number of unanswered Validate events. A key that doesn't have any may exceed it.
 	MaxValidations = 32
 )

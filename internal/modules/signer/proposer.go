@@ -40,6 +40,9 @@ type RequestParams struct {
 	Approve    bool
 	Credential string
 
+	// IsRestricted keeps the request from using the part of the quota that's reserved for the operator (spec signer-6).
+	IsRestricted bool
+
 	prepared *preparation // set by Prepare
 }
 
@@ -66,6 +69,7 @@ type Finished struct{ Status Status }
 // An ownRequest contains the request state that only the proposer has.
 type ownRequest struct {
 	idempotencyKey string
+	isRestricted   bool // see RequestParams
 	state          State
 	reason         string // why the request ended without a signature
 
@@ -149,19 +153,45 @@ func (r *Reactor) Request(local module.Local, p RequestParams) (Status, module.E
 // HasQuota reports whether [Reactor.Request] can handle p right now without returning ErrLimit.
 func (r *Reactor) HasQuota(local module.Local, p RequestParams) bool {
 	request := Request{Proposer: local.Self(), Key: p.Key, Payload: p.Payload, Context: p.Context}
-	return p.check() != nil || r.checkOwnQuota(&request) == nil
+	return p.check() != nil || r.checkOwnQuota(&request, p.IsRestricted) == nil
 }
 
-// checkOwnQuota is like checkQuota, but also enforces the reserve for other keys (spec signer-6). Receivers don't check
-// the reserve, since it only protects the proposer.
-func (r *Reactor) checkOwnQuota(request *Request) error {
+// checkOwnQuota is like checkQuota, but also enforces the reserves for the operator and for other keys
+// (spec signer-6). Receivers don't check the reserves, since they only protect the proposer.
+func (r *Reactor) checkOwnQuota(request *Request, isRestricted bool) error {
 	used := r.quotas[request.Proposer]
-	needsReserve := used.open >= SharedOpen || used.bytes+request.size() > SharedBytes
+	if isRestricted {
+		used.open += ReservedOpen
+		used.bytes += ReservedBytes
+		if !used.fits(request, MaxOpen, MaxOpenBytes) {
+			return fmt.Errorf("%w: the rest of this member's quota is reserved for admin access", ErrLimit)
+		}
+	}
+
+	// The operator's reserve is good for any key. Otherwise, a token could block a key by keeping it busy.
 	isKeyBusy := r.keyQuotas[proposerKey{request.Proposer, request.Key}].open > 0
-	if needsReserve && isKeyBusy {
+	needsKeyReserve := isKeyBusy && !used.fits(request, SharedOpen, SharedBytes)
+	if needsKeyReserve && (isRestricted || !r.operatorUse().fits(request, ReservedOpen, ReservedBytes)) {
 		return fmt.Errorf("%w: the rest of this member's quota is reserved for other keys", ErrLimit)
 	}
 	return r.checkQuota(request)
+}
+
+// operatorUse returns the number and total size of this member's open requests that aren't from restricted callers.
+func (r *Reactor) operatorUse() quotaUse {
+	var used quotaUse
+	for _, req := range r.open {
+		if req.own != nil && !req.own.isRestricted {
+			used.open++
+			used.bytes += req.size()
+		}
+	}
+	return used
+}
+
+// fits reports whether request can be added to u without exceeding the given limits.
+func (u quotaUse) fits(request *Request, maxOpen, maxBytes int) bool {
+	return u.open < maxOpen && u.bytes+request.size() <= maxBytes
 }
 
 // Repeated returns the existing request with the same idempotency key as p (spec signer-9). The state is NoRequest if
@@ -256,7 +286,7 @@ func (r *Reactor) newRequest(local module.Local, p RequestParams) (*trackedReque
 		Deadline:  min(deadline, latestDate(local)+MaxLifetime),
 		serial:    r.position + 1,
 	}
-	if err := r.checkOwnQuota(&request); err != nil {
+	if err := r.checkOwnQuota(&request, p.IsRestricted); err != nil {
 		return nil, err
 	}
 	request = request.clone()
@@ -272,6 +302,7 @@ func (r *Reactor) newRequest(local module.Local, p RequestParams) (*trackedReque
 	request.ID = request.hash(local.Committee().Federation)
 	own := newOwnRequest()
 	own.idempotencyKey = p.IdempotencyKey
+	own.isRestricted = p.IsRestricted
 	own.created = now
 	return &trackedRequest{
 		Request:  request,

@@ -372,7 +372,9 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		waits[i].Members = slices.Compact(members)
 	}
 
-	if r.quotas[local.Self()].open >= SharedOpen {
+	open := r.quotas[local.Self()].open
+	blocksRestricted := open >= SharedOpen-ReservedOpen && open > r.operatorUse().open
+	if open >= SharedOpen || blocksRestricted {
 		waits = append(waits, module.Wait{Reason: WaitLimit, Until: "one of this member's open requests ends"})
 	}
 	return waits
@@ -380,7 +382,8 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 
 // Usage reports how close this member is to its limits, for metrics.
 type Usage struct {
-	// Open and OpenBytes cover this member's own requests. Calls start blocking at SharedOpen and SharedBytes.
+	// Open and OpenBytes cover this member's own requests. Calls start blocking at SharedOpen and SharedBytes, or
+	// earlier if they're restricted.
 	Open, OpenBytes int
 
 	// Incoming counts other members' open requests, and Validations counts unanswered Validate events.

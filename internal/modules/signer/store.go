@@ -309,4 +309,9 @@ func (req *trackedRequest) layoutRecord(c *codec.Codec) {
 		own.verdicts[*id] = verdict
 	})
 	codec.Bytes(c, 4, &own.result)
+
+	if c.More(own.isRestricted) {
+		c.Bool(&own.isRestricted)
+		c.Check(own.isRestricted)
+	}
 }

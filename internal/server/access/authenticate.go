@@ -35,6 +35,16 @@ func OnlyProposes(ctx context.Context) bool {
 	return ok && c.AccessLevel < approve
 }
 
+// IsRestricted reports whether the caller lacks full admin access, and so must leave room in the member's quotas for
+// the operator. In-process calls aren't restricted.
+func IsRestricted(ctx context.Context) bool {
+	c, ok := ctx.Value(callerKey{}).(caller)
+	return ok && !c.isFullAdmin()
+}
+
+// isFullAdmin reports whether g has admin access that isn't limited to certain keys.
+func (g *grant) isFullAdmin() bool { return g.AccessLevel >= admin && len(g.SigningKeys) == 0 }
+
 // An authenticator defines how a type of listener identifies its callers.
 type authenticator struct {
 	checkHost func(host string) error

@@ -29,8 +29,7 @@ func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			return next(ctx, request)
 		}
 
-		isFullAdmin := c.AccessLevel >= admin && len(c.SigningKeys) == 0
-		if check, ok := request.Any().(*pb.CheckHealthRequest); ok && !isFullAdmin {
+		if check, ok := request.Any().(*pb.CheckHealthRequest); ok && !c.isFullAdmin() {
 			return g.checkHealth(ctx, check)
 		}
 
