@@ -165,7 +165,13 @@ func (s *Server) start(m *member.Member, cfg Config) error {
 
 	s.access = access.New(listeners)
 	s.api = server.New(m, funds, s.access)
-	handlers := access.Handlers{API: s.api.Handler(), Member: s.Client(), Options: server.Encoding(), Revoke: m.Revoke}
+	handlers := access.Handlers{
+		API:      s.api.Handler(),
+		Member:   s.Client(),
+		Options:  server.Encoding(),
+		Revoke:   m.Revoke,
+		LeftOpen: s.api.LeftOpen,
+	}
 	if cfg.Metrics != "" {
 		s.metrics = metrics.Start(s.Client(), registry)
 		handlers.Metrics = s.metrics.Handler()

@@ -506,6 +506,126 @@ func (x *RevokeTokenRequest) GetName() string {
 	return ""
 }
 
+// Response message for RevokeToken.
+type RevokeTokenResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The revoked token.
+	Token *Token `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	// What the token left open. This includes anything left by an earlier token with the same name.
+	LeftOpen      *LeftOpen `protobuf:"bytes,2,opt,name=left_open,json=leftOpen,proto3" json:"left_open,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevokeTokenResponse) Reset() {
+	*x = RevokeTokenResponse{}
+	mi := &file_frostfed_v1_admin_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevokeTokenResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevokeTokenResponse) ProtoMessage() {}
+
+func (x *RevokeTokenResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_admin_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevokeTokenResponse.ProtoReflect.Descriptor instead.
+func (*RevokeTokenResponse) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RevokeTokenResponse) GetToken() *Token {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
+func (x *RevokeTokenResponse) GetLeftOpen() *LeftOpen {
+	if x != nil {
+		return x.LeftOpen
+	}
+	return nil
+}
+
+// The proposals and signing requests that a token has left open in this member's name.
+type LeftOpen struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The proposals that the token created, oldest first. A proposal that was opened by a call to Approve is listed if
+	// this token was the last to approve it, unless it's a cancellation.
+	Proposals []*LeftOpen_Item `protobuf:"bytes,1,rep,name=proposals,proto3" json:"proposals,omitempty"`
+	// The signing requests that the token created, oldest first.
+	SigningRequests []*LeftOpen_Item `protobuf:"bytes,2,rep,name=signing_requests,json=signingRequests,proto3" json:"signing_requests,omitempty"`
+	// True if the lists may be missing something, for example because a proposal is still on its way into the log.
+	Incomplete    bool `protobuf:"varint,3,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeftOpen) Reset() {
+	*x = LeftOpen{}
+	mi := &file_frostfed_v1_admin_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeftOpen) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeftOpen) ProtoMessage() {}
+
+func (x *LeftOpen) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_admin_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeftOpen.ProtoReflect.Descriptor instead.
+func (*LeftOpen) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *LeftOpen) GetProposals() []*LeftOpen_Item {
+	if x != nil {
+		return x.Proposals
+	}
+	return nil
+}
+
+func (x *LeftOpen) GetSigningRequests() []*LeftOpen_Item {
+	if x != nil {
+		return x.SigningRequests
+	}
+	return nil
+}
+
+func (x *LeftOpen) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
 // Request message for CreateSession.
 type CreateSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -517,7 +637,7 @@ type CreateSessionRequest struct {
 
 func (x *CreateSessionRequest) Reset() {
 	*x = CreateSessionRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[6]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -529,7 +649,7 @@ func (x *CreateSessionRequest) String() string {
 func (*CreateSessionRequest) ProtoMessage() {}
 
 func (x *CreateSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[6]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -542,7 +662,7 @@ func (x *CreateSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSessionRequest.ProtoReflect.Descriptor instead.
 func (*CreateSessionRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CreateSessionRequest) GetAccessLevel() AccessLevel {
@@ -569,7 +689,7 @@ type CreateSessionResponse struct {
 
 func (x *CreateSessionResponse) Reset() {
 	*x = CreateSessionResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[7]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -581,7 +701,7 @@ func (x *CreateSessionResponse) String() string {
 func (*CreateSessionResponse) ProtoMessage() {}
 
 func (x *CreateSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[7]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -594,7 +714,7 @@ func (x *CreateSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSessionResponse.ProtoReflect.Descriptor instead.
 func (*CreateSessionResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CreateSessionResponse) GetName() string {
@@ -636,7 +756,7 @@ type RedeemSessionRequest struct {
 
 func (x *RedeemSessionRequest) Reset() {
 	*x = RedeemSessionRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[8]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -648,7 +768,7 @@ func (x *RedeemSessionRequest) String() string {
 func (*RedeemSessionRequest) ProtoMessage() {}
 
 func (x *RedeemSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[8]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -661,7 +781,7 @@ func (x *RedeemSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemSessionRequest.ProtoReflect.Descriptor instead.
 func (*RedeemSessionRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RedeemSessionRequest) GetSecret() string {
@@ -685,7 +805,7 @@ type RedeemSessionResponse struct {
 
 func (x *RedeemSessionResponse) Reset() {
 	*x = RedeemSessionResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[9]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +817,7 @@ func (x *RedeemSessionResponse) String() string {
 func (*RedeemSessionResponse) ProtoMessage() {}
 
 func (x *RedeemSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[9]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +830,7 @@ func (x *RedeemSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemSessionResponse.ProtoReflect.Descriptor instead.
 func (*RedeemSessionResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RedeemSessionResponse) GetToken() string {
@@ -736,7 +856,7 @@ type EndSessionRequest struct {
 
 func (x *EndSessionRequest) Reset() {
 	*x = EndSessionRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[10]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +868,7 @@ func (x *EndSessionRequest) String() string {
 func (*EndSessionRequest) ProtoMessage() {}
 
 func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[10]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +881,7 @@ func (x *EndSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionRequest.ProtoReflect.Descriptor instead.
 func (*EndSessionRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 // Response message for EndSession.
@@ -773,7 +893,7 @@ type EndSessionResponse struct {
 
 func (x *EndSessionResponse) Reset() {
 	*x = EndSessionResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[11]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -785,7 +905,7 @@ func (x *EndSessionResponse) String() string {
 func (*EndSessionResponse) ProtoMessage() {}
 
 func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[11]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -798,7 +918,7 @@ func (x *EndSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSessionResponse.ProtoReflect.Descriptor instead.
 func (*EndSessionResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 // Request message for Reload.
@@ -812,7 +932,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[12]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -824,7 +944,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[12]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -837,7 +957,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReloadRequest) GetPreviewOnly() bool {
@@ -860,7 +980,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[13]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -872,7 +992,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[13]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -885,7 +1005,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -911,7 +1031,7 @@ type StopRequest struct {
 
 func (x *StopRequest) Reset() {
 	*x = StopRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[14]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -923,7 +1043,7 @@ func (x *StopRequest) String() string {
 func (*StopRequest) ProtoMessage() {}
 
 func (x *StopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[14]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -936,7 +1056,7 @@ func (x *StopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopRequest.ProtoReflect.Descriptor instead.
 func (*StopRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 // Response message for Stop.
@@ -948,7 +1068,7 @@ type StopResponse struct {
 
 func (x *StopResponse) Reset() {
 	*x = StopResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[15]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1080,7 @@ func (x *StopResponse) String() string {
 func (*StopResponse) ProtoMessage() {}
 
 func (x *StopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[15]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1093,80 @@ func (x *StopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopResponse.ProtoReflect.Descriptor instead.
 func (*StopResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{17}
+}
+
+// An open proposal or signing request.
+type LeftOpen_Item struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The resource name of the proposal or signing request.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Whether an approval from this member is still in effect. Withdrawing or canceling the item would undo it.
+	OperatorApproved bool `protobuf:"varint,2,opt,name=operator_approved,json=operatorApproved,proto3" json:"operator_approved,omitempty"`
+	// Whether another member has approved the proposal, so that it can't be withdrawn. Not set for signing requests.
+	OthersApproved bool `protobuf:"varint,3,opt,name=others_approved,json=othersApproved,proto3" json:"others_approved,omitempty"`
+	// Whether the proposal cancels a payout or payment. The operators may be relying on it to stop a theft.
+	Cancellation  bool `protobuf:"varint,4,opt,name=cancellation,proto3" json:"cancellation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeftOpen_Item) Reset() {
+	*x = LeftOpen_Item{}
+	mi := &file_frostfed_v1_admin_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeftOpen_Item) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeftOpen_Item) ProtoMessage() {}
+
+func (x *LeftOpen_Item) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_admin_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeftOpen_Item.ProtoReflect.Descriptor instead.
+func (*LeftOpen_Item) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{7, 0}
+}
+
+func (x *LeftOpen_Item) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LeftOpen_Item) GetOperatorApproved() bool {
+	if x != nil {
+		return x.OperatorApproved
+	}
+	return false
+}
+
+func (x *LeftOpen_Item) GetOthersApproved() bool {
+	if x != nil {
+		return x.OthersApproved
+	}
+	return false
+}
+
+func (x *LeftOpen_Item) GetCancellation() bool {
+	if x != nil {
+		return x.Cancellation
+	}
+	return false
 }
 
 var File_frostfed_v1_admin_proto protoreflect.FileDescriptor
@@ -1009,7 +1202,21 @@ const file_frostfed_v1_admin_proto_rawDesc = "" +
 	"\x12ListTokensResponse\x12*\n" +
 	"\x06tokens\x18\x01 \x03(\v2\x12.frostfed.v1.TokenR\x06tokens\"(\n" +
 	"\x12RevokeTokenRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"S\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"s\n" +
+	"\x13RevokeTokenResponse\x12(\n" +
+	"\x05token\x18\x01 \x01(\v2\x12.frostfed.v1.TokenR\x05token\x122\n" +
+	"\tleft_open\x18\x02 \x01(\v2\x15.frostfed.v1.LeftOpenR\bleftOpen\"\xc2\x02\n" +
+	"\bLeftOpen\x128\n" +
+	"\tproposals\x18\x01 \x03(\v2\x1a.frostfed.v1.LeftOpen.ItemR\tproposals\x12E\n" +
+	"\x10signing_requests\x18\x02 \x03(\v2\x1a.frostfed.v1.LeftOpen.ItemR\x0fsigningRequests\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x03 \x01(\bR\n" +
+	"incomplete\x1a\x94\x01\n" +
+	"\x04Item\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
+	"\x11operator_approved\x18\x02 \x01(\bR\x10operatorApproved\x12'\n" +
+	"\x0fothers_approved\x18\x03 \x01(\bR\x0eothersApproved\x12\"\n" +
+	"\fcancellation\x18\x04 \x01(\bR\fcancellation\"S\n" +
 	"\x14CreateSessionRequest\x12;\n" +
 	"\faccess_level\x18\x01 \x01(\x0e2\x18.frostfed.v1.AccessLevelR\vaccessLevel\"\xa1\x01\n" +
 	"\x15CreateSessionResponse\x12\x12\n" +
@@ -1036,12 +1243,12 @@ const file_frostfed_v1_admin_proto_rawDesc = "" +
 	"\x11ACCESS_LEVEL_READ\x10\x01\x12\x18\n" +
 	"\x14ACCESS_LEVEL_PROPOSE\x10\x02\x12\x18\n" +
 	"\x14ACCESS_LEVEL_APPROVE\x10\x03\x12\x16\n" +
-	"\x12ACCESS_LEVEL_ADMIN\x10\x042\x86\x05\n" +
+	"\x12ACCESS_LEVEL_ADMIN\x10\x042\x94\x05\n" +
 	"\fAdminService\x12P\n" +
 	"\vCreateToken\x12\x1f.frostfed.v1.CreateTokenRequest\x1a .frostfed.v1.CreateTokenResponse\x12R\n" +
 	"\n" +
-	"ListTokens\x12\x1e.frostfed.v1.ListTokensRequest\x1a\x1f.frostfed.v1.ListTokensResponse\"\x03\x90\x02\x01\x12G\n" +
-	"\vRevokeToken\x12\x1f.frostfed.v1.RevokeTokenRequest\x1a\x12.frostfed.v1.Token\"\x03\x90\x02\x02\x12V\n" +
+	"ListTokens\x12\x1e.frostfed.v1.ListTokensRequest\x1a\x1f.frostfed.v1.ListTokensResponse\"\x03\x90\x02\x01\x12U\n" +
+	"\vRevokeToken\x12\x1f.frostfed.v1.RevokeTokenRequest\x1a .frostfed.v1.RevokeTokenResponse\"\x03\x90\x02\x02\x12V\n" +
 	"\rCreateSession\x12!.frostfed.v1.CreateSessionRequest\x1a\".frostfed.v1.CreateSessionResponse\x12V\n" +
 	"\rRedeemSession\x12!.frostfed.v1.RedeemSessionRequest\x1a\".frostfed.v1.RedeemSessionResponse\x12M\n" +
 	"\n" +
@@ -1062,7 +1269,7 @@ func file_frostfed_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_frostfed_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_frostfed_v1_admin_proto_goTypes = []any{
 	(AccessLevel)(0),              // 0: frostfed.v1.AccessLevel
 	(Token_State)(0),              // 1: frostfed.v1.Token.State
@@ -1072,51 +1279,58 @@ var file_frostfed_v1_admin_proto_goTypes = []any{
 	(*ListTokensRequest)(nil),     // 5: frostfed.v1.ListTokensRequest
 	(*ListTokensResponse)(nil),    // 6: frostfed.v1.ListTokensResponse
 	(*RevokeTokenRequest)(nil),    // 7: frostfed.v1.RevokeTokenRequest
-	(*CreateSessionRequest)(nil),  // 8: frostfed.v1.CreateSessionRequest
-	(*CreateSessionResponse)(nil), // 9: frostfed.v1.CreateSessionResponse
-	(*RedeemSessionRequest)(nil),  // 10: frostfed.v1.RedeemSessionRequest
-	(*RedeemSessionResponse)(nil), // 11: frostfed.v1.RedeemSessionResponse
-	(*EndSessionRequest)(nil),     // 12: frostfed.v1.EndSessionRequest
-	(*EndSessionResponse)(nil),    // 13: frostfed.v1.EndSessionResponse
-	(*ReloadRequest)(nil),         // 14: frostfed.v1.ReloadRequest
-	(*ReloadResponse)(nil),        // 15: frostfed.v1.ReloadResponse
-	(*StopRequest)(nil),           // 16: frostfed.v1.StopRequest
-	(*StopResponse)(nil),          // 17: frostfed.v1.StopResponse
-	(*timestamppb.Timestamp)(nil), // 18: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 19: google.protobuf.Duration
+	(*RevokeTokenResponse)(nil),   // 8: frostfed.v1.RevokeTokenResponse
+	(*LeftOpen)(nil),              // 9: frostfed.v1.LeftOpen
+	(*CreateSessionRequest)(nil),  // 10: frostfed.v1.CreateSessionRequest
+	(*CreateSessionResponse)(nil), // 11: frostfed.v1.CreateSessionResponse
+	(*RedeemSessionRequest)(nil),  // 12: frostfed.v1.RedeemSessionRequest
+	(*RedeemSessionResponse)(nil), // 13: frostfed.v1.RedeemSessionResponse
+	(*EndSessionRequest)(nil),     // 14: frostfed.v1.EndSessionRequest
+	(*EndSessionResponse)(nil),    // 15: frostfed.v1.EndSessionResponse
+	(*ReloadRequest)(nil),         // 16: frostfed.v1.ReloadRequest
+	(*ReloadResponse)(nil),        // 17: frostfed.v1.ReloadResponse
+	(*StopRequest)(nil),           // 18: frostfed.v1.StopRequest
+	(*StopResponse)(nil),          // 19: frostfed.v1.StopResponse
+	(*LeftOpen_Item)(nil),         // 20: frostfed.v1.LeftOpen.Item
+	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 22: google.protobuf.Duration
 }
 var file_frostfed_v1_admin_proto_depIdxs = []int32{
 	0,  // 0: frostfed.v1.Token.access_level:type_name -> frostfed.v1.AccessLevel
 	1,  // 1: frostfed.v1.Token.state:type_name -> frostfed.v1.Token.State
-	18, // 2: frostfed.v1.Token.create_time:type_name -> google.protobuf.Timestamp
-	18, // 3: frostfed.v1.Token.expire_time:type_name -> google.protobuf.Timestamp
+	21, // 2: frostfed.v1.Token.create_time:type_name -> google.protobuf.Timestamp
+	21, // 3: frostfed.v1.Token.expire_time:type_name -> google.protobuf.Timestamp
 	0,  // 4: frostfed.v1.CreateTokenRequest.access_level:type_name -> frostfed.v1.AccessLevel
-	19, // 5: frostfed.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	22, // 5: frostfed.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
 	2,  // 6: frostfed.v1.CreateTokenResponse.token:type_name -> frostfed.v1.Token
 	2,  // 7: frostfed.v1.ListTokensResponse.tokens:type_name -> frostfed.v1.Token
-	0,  // 8: frostfed.v1.CreateSessionRequest.access_level:type_name -> frostfed.v1.AccessLevel
-	2,  // 9: frostfed.v1.RedeemSessionResponse.session:type_name -> frostfed.v1.Token
-	3,  // 10: frostfed.v1.AdminService.CreateToken:input_type -> frostfed.v1.CreateTokenRequest
-	5,  // 11: frostfed.v1.AdminService.ListTokens:input_type -> frostfed.v1.ListTokensRequest
-	7,  // 12: frostfed.v1.AdminService.RevokeToken:input_type -> frostfed.v1.RevokeTokenRequest
-	8,  // 13: frostfed.v1.AdminService.CreateSession:input_type -> frostfed.v1.CreateSessionRequest
-	10, // 14: frostfed.v1.AdminService.RedeemSession:input_type -> frostfed.v1.RedeemSessionRequest
-	12, // 15: frostfed.v1.AdminService.EndSession:input_type -> frostfed.v1.EndSessionRequest
-	14, // 16: frostfed.v1.AdminService.Reload:input_type -> frostfed.v1.ReloadRequest
-	16, // 17: frostfed.v1.AdminService.Stop:input_type -> frostfed.v1.StopRequest
-	4,  // 18: frostfed.v1.AdminService.CreateToken:output_type -> frostfed.v1.CreateTokenResponse
-	6,  // 19: frostfed.v1.AdminService.ListTokens:output_type -> frostfed.v1.ListTokensResponse
-	2,  // 20: frostfed.v1.AdminService.RevokeToken:output_type -> frostfed.v1.Token
-	9,  // 21: frostfed.v1.AdminService.CreateSession:output_type -> frostfed.v1.CreateSessionResponse
-	11, // 22: frostfed.v1.AdminService.RedeemSession:output_type -> frostfed.v1.RedeemSessionResponse
-	13, // 23: frostfed.v1.AdminService.EndSession:output_type -> frostfed.v1.EndSessionResponse
-	15, // 24: frostfed.v1.AdminService.Reload:output_type -> frostfed.v1.ReloadResponse
-	17, // 25: frostfed.v1.AdminService.Stop:output_type -> frostfed.v1.StopResponse
-	18, // [18:26] is the sub-list for method output_type
-	10, // [10:18] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	2,  // 8: frostfed.v1.RevokeTokenResponse.token:type_name -> frostfed.v1.Token
+	9,  // 9: frostfed.v1.RevokeTokenResponse.left_open:type_name -> frostfed.v1.LeftOpen
+	20, // 10: frostfed.v1.LeftOpen.proposals:type_name -> frostfed.v1.LeftOpen.Item
+	20, // 11: frostfed.v1.LeftOpen.signing_requests:type_name -> frostfed.v1.LeftOpen.Item
+	0,  // 12: frostfed.v1.CreateSessionRequest.access_level:type_name -> frostfed.v1.AccessLevel
+	2,  // 13: frostfed.v1.RedeemSessionResponse.session:type_name -> frostfed.v1.Token
+	3,  // 14: frostfed.v1.AdminService.CreateToken:input_type -> frostfed.v1.CreateTokenRequest
+	5,  // 15: frostfed.v1.AdminService.ListTokens:input_type -> frostfed.v1.ListTokensRequest
+	7,  // 16: frostfed.v1.AdminService.RevokeToken:input_type -> frostfed.v1.RevokeTokenRequest
+	10, // 17: frostfed.v1.AdminService.CreateSession:input_type -> frostfed.v1.CreateSessionRequest
+	12, // 18: frostfed.v1.AdminService.RedeemSession:input_type -> frostfed.v1.RedeemSessionRequest
+	14, // 19: frostfed.v1.AdminService.EndSession:input_type -> frostfed.v1.EndSessionRequest
+	16, // 20: frostfed.v1.AdminService.Reload:input_type -> frostfed.v1.ReloadRequest
+	18, // 21: frostfed.v1.AdminService.Stop:input_type -> frostfed.v1.StopRequest
+	4,  // 22: frostfed.v1.AdminService.CreateToken:output_type -> frostfed.v1.CreateTokenResponse
+	6,  // 23: frostfed.v1.AdminService.ListTokens:output_type -> frostfed.v1.ListTokensResponse
+	8,  // 24: frostfed.v1.AdminService.RevokeToken:output_type -> frostfed.v1.RevokeTokenResponse
+	11, // 25: frostfed.v1.AdminService.CreateSession:output_type -> frostfed.v1.CreateSessionResponse
+	13, // 26: frostfed.v1.AdminService.RedeemSession:output_type -> frostfed.v1.RedeemSessionResponse
+	15, // 27: frostfed.v1.AdminService.EndSession:output_type -> frostfed.v1.EndSessionResponse
+	17, // 28: frostfed.v1.AdminService.Reload:output_type -> frostfed.v1.ReloadResponse
+	19, // 29: frostfed.v1.AdminService.Stop:output_type -> frostfed.v1.StopResponse
+	22, // [22:30] is the sub-list for method output_type
+	14, // [14:22] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_admin_proto_init() }
@@ -1130,7 +1344,7 @@ func file_frostfed_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_admin_proto_rawDesc), len(file_frostfed_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   16,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

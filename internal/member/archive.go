@@ -17,6 +17,9 @@ type Opening struct {
 	// ReuseOpen returns an open proposal for the same change, if there is one, instead of opening another.
 	ReuseOpen bool
 
+	// Credential identifies the caller for [Member.LeftOpen]. It may be empty.
+	Credential string
+
 	// IsRestricted is the same as in [Approval].
 	IsRestricted bool
 }
@@ -79,6 +82,7 @@ func (lc LoopContext) advanceOpening(o Opening, awaited replica.Ticket) (archive
 	if ticket == 0 {
 		return receipt, err
 	}
+	receipt.Credential = o.Credential
 	lc.Effects.Persist = append(lc.Effects.Persist, lc.loop.archive.Send(receipt, ticket))
 	return lc.loop.archive.Receipt(o.RequestID, o.Module, o.Body)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -103,12 +104,11 @@ func (ps Proposals) rejectApprovedBy(credential string) error {
 			if !slices.Contains(p.Cosponsors, lc.Self) {
 				continue
 			}
-			change := Change{Module: p.Module, Body: p.Body}
-			record, err := protocols.LazyRecords(lc.loop.seek).First(change.approverKey(), "")
+			approver, err := lc.lastApprover(p)
 			if err != nil {
 				return true, err
 			}
-			if string(record.Value) == credential {
+			if approver == credential {
 				approved = append(approved, p.ID)
 			}
 		}
@@ -125,4 +125,68 @@ func (ps Proposals) rejectApprovedBy(credential string) error {
 		}
 	}
 	return err
+}
+
+// lastApprover returns the credential that last approved a proposal's change. It's empty if nobody did, or if that
+// approval can't be revoked.
+func (lc LoopContext) lastApprover(p replica.Proposal) (string, error) {
+	change := Change{Module: p.Module, Body: p.Body}
+	record, err := protocols.LazyRecords(lc.loop.seek).First(change.approverKey(), "")
+	return string(record.Value), err
+}
+
+// Leftovers lists what a credential has left open in this member's name, oldest first.
+type Leftovers struct {
+	Proposals []replica.Proposal
+	Requests  []signer.Status
+
+	// IsComplete is false if more of its proposals may still reach the log, or if the state isn't trusted yet.
+	IsComplete bool
+}
+
+// LeftOpen returns the open signing requests that were created with a credential, and this member's open proposals that
+// were created or last approved with it. It waits briefly for proposals that are on their way into the log.
+//
+// Revoking a credential doesn't end these, because the operator may be relying on one, such as a cancellation.
+func (m *Member) LeftOpen(ctx context.Context, credential string) (Leftovers, error) {
+	brief, cancel := context.WithTimeout(ctx, ownVoteTimeout)
+	defer cancel()
+	// Ignore the error: the result says whether anything is still on its way.
+	_ = m.Await(brief, func(lc LoopContext) (bool, error) { return !lc.mayStillOpen(credential), nil })
+
+	return query(ctx, m, func(lc LoopContext) (Leftovers, error) {
+		left := Leftovers{Requests: lc.Signer.OpenedBy(lc.Local(signer.Name), credential)}
+		if !lc.IsTrusted() {
+			return left, nil
+		}
+
+		isCreated := make(map[module.ProposalID]bool)
+		for _, receipt := range lc.loop.archive.ReceiptsOf(credential) {
+			isCreated[receipt.Proposal] = true
+		}
+		for _, p := range lc.Replica.Proposals() {
+			if p.Author != lc.Self {
+				continue
+			}
+			approver, err := lc.lastApprover(p)
+			if err != nil {
+				return left, err
+			}
+
+			isOpenedByApproval := p.Key == "" && approver == credential
+			if isCreated[p.ID] || isOpenedByApproval {
+				left.Proposals = append(left.Proposals, p)
+			}
+		}
+		left.IsComplete = !lc.mayStillOpen(credential)
+		return left, nil
+	})
+}
+
+// mayStillOpen reports whether a proposal created with a credential may be on its way into the log.
+func (lc LoopContext) mayStillOpen(credential string) bool {
+	hasUnseenOps := lc.mayHaveUnseenOps()
+	return slices.ContainsFunc(lc.loop.archive.ReceiptsOf(credential), func(r archive.Receipt) bool {
+		return r.Proposal == 0 && (r.Ticket != 0 || hasUnseenOps)
+	})
 }

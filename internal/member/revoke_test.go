@@ -2,8 +2,10 @@ package member
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
@@ -105,5 +107,43 @@ func TestProposeOnlyCallerCannotUndoAnApproval(t *testing.T) {
 		if !must.Get(signing.Get(f.context(), approved.ID)).IsOperatorApproved {
 			t.Error("the operator's approval has ended")
 		}
+	})
+}
+
+func TestLeftOpenSurvivesARestartAndAdmitsWhatItCannotSee(t *testing.T) {
+	withSink(t, func(t *testing.T, f *federation) {
+		n := f.nodes[3]
+		request := f.messageRequest([]byte("message"))
+		request.Deadline = time.Now().Add(time.Hour).UnixMilli()
+		create := func(credential string) error {
+			o := Opening{RequestID: rand.Text(), Change: randomChange(16), Credential: credential}
+			_, err := n.Proposals().OpenOnce(f.context(), o)
+			return err
+		}
+		for _, credential := range []string{"thief", "shop", ""} {
+			must.Do(t, create(credential))
+			must.Get(n.Proposals().Approve(f.context(), Approval{Change: randomChange(16), Credential: credential}))
+			request.Credential = credential
+			must.Get(n.Signing().Request(f.context(), request))
+		}
+		want := func(when string, proposals int, isComplete bool) {
+			t.Helper()
+			left := must.Get(n.LeftOpen(f.context(), "thief"))
+			if len(left.Proposals) != proposals || len(left.Requests) != 1 || left.IsComplete != isComplete {
+				t.Errorf("%s: got %d proposals, %d requests, complete = %t; want %d, 1, %t",
+					when, len(left.Proposals), len(left.Requests), left.IsComplete, proposals, isComplete)
+			}
+		}
+		want("at first", 2, true)
+
+		n.Set(func() { n.IsMute = true })
+		created := inBackground(func() error { return create("thief") })
+		want("with a proposal on its way", 2, false)
+
+		n.Set(func() { n.IsMute = false })
+		must.Do(t, <-created)
+		f.restartLast()
+		f.pass()
+		want("after a restart", 3, true)
 	})
 }

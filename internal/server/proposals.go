@@ -81,7 +81,11 @@ func (conv converter) change(p *pb.Proposal) (member.Change, error) {
 func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposalRequest) (*pb.Proposal, error) {
 	// A second proposal for the same payout would split the votes, and then be refused even though the payout is paid.
 	isPayout := request.GetProposal().GetCreatePayout() != nil
-	o := member.Opening{ReuseOpen: request.GetReuse() || isPayout, IsRestricted: access.IsRestricted(ctx)}
+	o := member.Opening{
+		ReuseOpen:    request.GetReuse() || isPayout,
+		Credential:   access.Credential(ctx),
+		IsRestricted: access.IsRestricted(ctx),
+	}
 	var err error
 	if o.RequestID, err = rpc.RequestID(request.GetRequestId()); err != nil {
 		return nil, err

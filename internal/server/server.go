@@ -33,7 +33,10 @@ const (
 )
 
 // A Server serves one member's API.
-type Server struct{ handler http.Handler }
+type Server struct {
+	handler http.Handler
+	service *service
+}
 
 // service implements MemberService. Its methods may return any error; see [rpc.Classes.ToStatus].
 type service struct {
@@ -89,7 +92,7 @@ func New(m *member.Member, funds Funds, listeners *access.Server) *Server {
 	)
 	mux.Handle(grpcreflect.NewHandlerV1(reflector, limits))
 	mux.Handle(grpcreflect.NewHandlerV1Alpha(reflector, limits))
-	return &Server{handler: mux}
+	return &Server{handler: mux, service: s}
 }
 
 // Encoding returns the request decoding options shared by all of a member's services.

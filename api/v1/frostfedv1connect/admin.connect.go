@@ -71,8 +71,9 @@ type AdminServiceClient interface {
 	// with this token, except cancellations. If the log doesn't show that yet, the call fails with REASON_OUTCOME_UNKNOWN
 	// and should be retried.
 	//
-	// Signing requests opened with the token still count toward this member's quota until they're canceled or end.
-	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.Token, error)
+	// The proposals and signing requests that the token opened stay open, and count toward this member's quotas until
+	// they end. The response lists them. Repeat the call to get a new list.
+	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.RevokeTokenResponse, error)
 	// Starts serving the dashboard and returns a one-time secret to pass to RedeemSession. Like CreateToken, this call is
 	// only allowed on the operator's Unix socket.
 	CreateSession(context.Context, *v1.CreateSessionRequest) (*v1.CreateSessionResponse, error)
@@ -112,7 +113,7 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
-		revokeToken: connect.NewClient[v1.RevokeTokenRequest, v1.Token](
+		revokeToken: connect.NewClient[v1.RevokeTokenRequest, v1.RevokeTokenResponse](
 			httpClient,
 			baseURL+AdminServiceRevokeTokenProcedure,
 			connect.WithSchema(adminServiceMethods.ByName("RevokeToken")),
@@ -158,7 +159,7 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 type adminServiceClient struct {
 	createToken   *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
 	listTokens    *connect.Client[v1.ListTokensRequest, v1.ListTokensResponse]
-	revokeToken   *connect.Client[v1.RevokeTokenRequest, v1.Token]
+	revokeToken   *connect.Client[v1.RevokeTokenRequest, v1.RevokeTokenResponse]
 	createSession *connect.Client[v1.CreateSessionRequest, v1.CreateSessionResponse]
 	redeemSession *connect.Client[v1.RedeemSessionRequest, v1.RedeemSessionResponse]
 	endSession    *connect.Client[v1.EndSessionRequest, v1.EndSessionResponse]
@@ -185,7 +186,7 @@ func (c *adminServiceClient) ListTokens(ctx context.Context, req *v1.ListTokensR
 }
 
 // RevokeToken calls frostfed.v1.AdminService.RevokeToken.
-func (c *adminServiceClient) RevokeToken(ctx context.Context, req *v1.RevokeTokenRequest) (*v1.Token, error) {
+func (c *adminServiceClient) RevokeToken(ctx context.Context, req *v1.RevokeTokenRequest) (*v1.RevokeTokenResponse, error) {
 	response, err := c.revokeToken.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
@@ -254,8 +255,9 @@ type AdminServiceHandler interface {
 	// with this token, except cancellations. If the log doesn't show that yet, the call fails with REASON_OUTCOME_UNKNOWN
 	// and should be retried.
 	//
-	// Signing requests opened with the token still count toward this member's quota until they're canceled or end.
-	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.Token, error)
+	// The proposals and signing requests that the token opened stay open, and count toward this member's quotas until
+	// they end. The response lists them. Repeat the call to get a new list.
+	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.RevokeTokenResponse, error)
 	// Starts serving the dashboard and returns a one-time secret to pass to RedeemSession. Like CreateToken, this call is
 	// only allowed on the operator's Unix socket.
 	CreateSession(context.Context, *v1.CreateSessionRequest) (*v1.CreateSessionResponse, error)
@@ -365,7 +367,7 @@ func (UnimplementedAdminServiceHandler) ListTokens(context.Context, *v1.ListToke
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.AdminService.ListTokens is not implemented"))
 }
 
-func (UnimplementedAdminServiceHandler) RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.Token, error) {
+func (UnimplementedAdminServiceHandler) RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.RevokeTokenResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.AdminService.RevokeToken is not implemented"))
 }
 

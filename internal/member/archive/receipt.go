@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
@@ -37,6 +38,10 @@ var (
 // containing the proposal is sent, so a request ID without a receipt hasn't opened anything.
 type Receipt struct {
 	RequestID string
+
+	// Credential identifies the API caller that last tried to open the proposal, or is empty. The member sets it before
+	// calling [Archive.Send].
+	Credential string
 
 	// Proposal is 0 until the proposal appears in the log.
 	Proposal module.ProposalID
@@ -85,6 +90,18 @@ func (a *Archive) Receipt(requestID, moduleName string, body []byte) (Receipt, e
 // Receipts returns the number of receipts.
 func (a *Archive) Receipts() int { return len(a.receipts) }
 
+// ReceiptsOf returns the receipts with the given credential, sorted by request ID.
+func (a *Archive) ReceiptsOf(credential string) []Receipt {
+	var found []Receipt
+	for _, r := range a.receipts {
+		if r.Credential == credential {
+			found = append(found, *r)
+		}
+	}
+	slices.SortFunc(found, func(x, y Receipt) int { return strings.Compare(x.RequestID, y.RequestID) })
+	return found
+}
+
 // Send notes that the replica accepted the operation that opens a receipt's proposal. The returned record must be
 // written before the replica's next messages are sent.
 func (a *Archive) Send(r Receipt, ticket replica.Ticket) protocols.Record {
@@ -129,4 +146,9 @@ func (r *Receipt) layout(c *codec.Codec) {
 	c.Bool(&r.IsLost)
 	c.Fixed(r.content[:])
 	codec.Int(c, 8, &r.retentionStart)
+
+	if c.More(r.Credential != "") {
+		codec.Bytes(c, 1, &r.Credential)
+		c.Check(r.Credential != "")
+	}
 }

@@ -36,7 +36,7 @@ type RequestParams struct {
 	IdempotencyKey string
 
 	// Approve adds the operator's approval, unless the member has a validator (spec signer-21). It isn't allowed for
-	// PSBTs. Credential is the same as in [AnswerParams].
+	// PSBTs. Credential is the same as in [AnswerParams], and also identifies the caller for [Reactor.OpenedBy].
 	Approve    bool
 	Credential string
 
@@ -69,7 +69,8 @@ type Finished struct{ Status Status }
 // An ownRequest contains the request state that only the proposer has.
 type ownRequest struct {
 	idempotencyKey string
-	isRestricted   bool // see RequestParams
+	credential     string // the caller that opened the request; see RequestParams
+	isRestricted   bool
 	state          State
 	reason         string // why the request ended without a signature
 
@@ -302,6 +303,7 @@ func (r *Reactor) newRequest(local module.Local, p RequestParams) (*trackedReque
 	request.ID = request.hash(local.Committee().Federation)
 	own := newOwnRequest()
 	own.idempotencyKey = p.IdempotencyKey
+	own.credential = p.Credential
 	own.isRestricted = p.IsRestricted
 	own.created = now
 	return &trackedRequest{
@@ -346,6 +348,17 @@ func (r *Reactor) CancelAndRevoke(local module.Local, id module.Hash) (Status, m
 		r.endApprovals(&fx, func(other answers.Subject) bool { return other == subject })
 	}
 	return s, fx, err
+}
+
+// OpenedBy returns this member's open requests that were opened with a credential, oldest first.
+func (r *Reactor) OpenedBy(local module.Local, credential string) []Status {
+	var opened []Status
+	for _, req := range r.open {
+		if req.own != nil && req.own.credential == credential {
+			opened = append(opened, r.status(local, req))
+		}
+	}
+	return opened
 }
 
 // announce sends all of this member's open requests to nodes that may be missing them (spec signer-1). It sends the

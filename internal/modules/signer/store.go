@@ -310,8 +310,10 @@ func (req *trackedRequest) layoutRecord(c *codec.Codec) {
 	})
 	codec.Bytes(c, 4, &own.result)
 
-	if c.More(own.isRestricted) {
+	hasCaller := func() bool { return own.credential != "" || own.isRestricted }
+	if c.More(hasCaller()) {
 		c.Bool(&own.isRestricted)
-		c.Check(own.isRestricted)
+		codec.Bytes(c, 1, &own.credential)
+		c.Check(hasCaller())
 	}
 }

@@ -63,7 +63,7 @@ func (s adminService) ListTokens(context.Context, *pb.ListTokensRequest) (*pb.Li
 	return &pb.ListTokensResponse{Tokens: s.tokens.list()}, nil
 }
 
-func (s adminService) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest) (*pb.Token, error) {
+func (s adminService) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest) (*pb.RevokeTokenResponse, error) {
 	if r.Name == "" { // an empty credential would mean the operator's socket
 		return nil, invalid("token name is required")
 	}
@@ -74,7 +74,8 @@ func (s adminService) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest)
 	}
 
 	// If the token just revoked itself, ctx is already canceled.
-	if err := s.revoke(context.WithoutCancel(ctx), r.Name); err != nil {
+	ctx = context.WithoutCancel(ctx)
+	if err := s.revoke(ctx, r.Name); err != nil {
 		return nil, refuse(pb.ErrorInfo_REASON_OUTCOME_UNKNOWN, "retry revoking it until it succeeds",
 			"token %q can't be used, but its approvals haven't been withdrawn yet: %v", r.Name, err)
 	}
@@ -82,9 +83,10 @@ func (s adminService) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest)
 	if token == nil { // Approvals outlive forgotten credentials, such as sessions from before a restart.
 		return nil, refuse(pb.ErrorInfo_REASON_NOT_FOUND, "list the tokens",
 			"no token or session named %q; if one existed, its approvals have been withdrawn, "+
-				"but after a restore you must manually reject any proposals it approved", r.Name)
+				"but after a restore you must manually reject any proposals it approved; "+
+				"look through the open proposals and signing requests for anything that it left open", r.Name)
 	}
-	return token, nil
+	return &pb.RevokeTokenResponse{Token: token, LeftOpen: s.leftOpen(ctx, r.Name)}, nil
 }
 
 func (s adminService) CreateSession(_ context.Context, r *pb.CreateSessionRequest) (*pb.CreateSessionResponse, error) {

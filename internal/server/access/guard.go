@@ -35,8 +35,8 @@ func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 
 		// Don't return early if the call is refused, because its result still has to be logged.
 		err = g.restrict(ctx, c, request.Any())
-		if c.hasToken() && mayApprove(request.Any()) {
-			// Revocation waits for this call, so it can withdraw anything the call approves.
+		if c.hasToken() && delaysRevocation(request.Any()) {
+			// Revocation waits for this call, so it can withdraw anything the call approves and list what it opens.
 			release, endedErr := g.tokens.beginApproval(c.grant)
 			defer release()
 			err = cmp.Or(endedErr, err)
@@ -65,11 +65,12 @@ func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	}
 }
 
-// mayApprove reports whether a request can approve something or resume the member, meaning that revocation must wait
-// for it.
-func mayApprove(request any) bool {
+// delaysRevocation reports whether a request can approve or open something, or resume the member, meaning that
+// revocation must wait for it.
+func delaysRevocation(request any) bool {
 	switch request.(type) {
-	case *pb.AnswerSigningRequestRequest, *pb.CreateSigningRequestRequest, *pb.ApproveRequest, *pb.ResumeRequest:
+	case *pb.AnswerSigningRequestRequest, *pb.CreateSigningRequestRequest, *pb.ApproveRequest, *pb.ResumeRequest,
+		*pb.CreateProposalRequest:
 		return true
 	}
 	return false

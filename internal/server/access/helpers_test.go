@@ -142,7 +142,13 @@ func newFixture(t *testing.T, cfg Config) (*fixture, Handlers) {
 	api.Handle(frostfedv1connect.NewMemberServiceHandler(f.fake, connect.WithInterceptors(f.Interceptor())))
 	api.Handle(frostfedv1connect.NewFundsServiceHandler(f.fake, connect.WithInterceptors(f.Interceptor())))
 	member := frostfedv1connect.NewMemberServiceClient(direct{api}, "http://frostfed")
-	return f, Handlers{API: api, Member: member, Metrics: http.NotFoundHandler(), Revoke: f.fake.revoke}
+	return f, Handlers{
+		API:      api,
+		Member:   member,
+		Metrics:  http.NotFoundHandler(),
+		Revoke:   f.fake.revoke,
+		LeftOpen: func(context.Context, string) *pb.LeftOpen { return new(pb.LeftOpen) },
+	}
 }
 
 // start returns a server with all listeners enabled, after applying changes to its configuration.

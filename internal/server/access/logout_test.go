@@ -40,8 +40,8 @@ func TestLogOut(t *testing.T) {
 			}
 			revoked, err := f.operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: session.Name})
 			wantOK(t, "revoking the session", err)
-			if revoked.GetState() != pb.Token_STATE_REVOKED {
-				t.Errorf("state after revoking = %v, want STATE_REVOKED", revoked.GetState())
+			if state := revoked.GetToken().GetState(); state != pb.Token_STATE_REVOKED {
+				t.Errorf("state after revoking = %v, want STATE_REVOKED", state)
 			}
 			if got := f.fake.revoked.Load(); got != session.Name {
 				t.Errorf("revoking took back the approvals of %v, want %s", got, session.Name)

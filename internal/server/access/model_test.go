@@ -209,6 +209,7 @@ func (m *model) start() {
 			m.lastRevoked = credential
 			return nil
 		},
+		LeftOpen: func(context.Context, string) *pb.LeftOpen { return new(pb.LeftOpen) },
 	}))
 }
 

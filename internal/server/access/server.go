@@ -30,6 +30,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/filemode"
@@ -112,6 +113,9 @@ type Handlers struct {
 
 	// Revoke undoes the calls made with a [Credential], as far as the member is able to.
 	Revoke func(ctx context.Context, credential string) error
+
+	// LeftOpen lists what's still open after Revoke.
+	LeftOpen func(ctx context.Context, credential string) *pb.LeftOpen
 }
 
 // A Server runs a member's listeners.
@@ -130,6 +134,7 @@ type Server struct {
 	audit              auditor
 	member             frostfedv1connect.MemberServiceClient
 	revoke             func(context.Context, string) error
+	leftOpen           func(context.Context, string) *pb.LeftOpen
 	services           http.Handler
 	apiURL, metricsURL string
 
@@ -216,6 +221,7 @@ func (s *Server) open(h Handlers) error {
 		connect.WithInterceptors(s.Interceptor()), connect.WithHandlerOptions(h.Options...)))
 	s.member = h.Member
 	s.revoke = h.Revoke
+	s.leftOpen = h.LeftOpen
 	s.services = mux
 	return nil
 }

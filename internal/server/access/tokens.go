@@ -303,9 +303,9 @@ func (t *tokens) markRevoked(name string) (*pb.Token, error) {
 	return t.describe(all[i]), nil
 }
 
-// beginApproval registers a call that may approve something, until release is called. Revoking a credential withdraws
-// its approvals, but would miss any that an in-flight call adds afterward, so [tokens.revoke] waits for registered
-// calls first.
+// beginApproval registers a call that may approve or open something, until release is called. Revoking a credential
+// withdraws its approvals, but would miss any that an in-flight call adds afterward, so [tokens.revoke] waits for
+// registered calls first.
 //
 // If the grant has already ended, beginApproval returns an error and release is a no-op.
 func (t *tokens) beginApproval(g *grant) (release func(), err error) {

@@ -85,6 +85,24 @@ func (r *remoteFlags) usesTLS() bool {
 	return strings.HasPrefix(strings.ToLower(r.address), "https://")
 }
 
+// NextCall is like [App.Next] for a command that calls the API. It also repeats the flags that selected the node, so
+// that the command can't reach a different one.
+func (a *App) NextCall(command string) string {
+	next := a.Next(command)
+	flags := [][2]string{
+		{a.remote.addressSource, a.remote.address},
+		{a.remote.tokenSource, a.remote.tokenFile},
+		{a.remote.certSource, a.remote.certFile},
+	}
+	for _, flag := range flags {
+		source, value := flag[0], flag[1]
+		if value != "" && strings.HasPrefix(source, "--") { // a variable is still set for the next command
+			next += " " + source + " " + QuotePath(value)
+		}
+	}
+	return next
+}
+
 // IsRemote reports whether the node was selected with --api or $FROSTFED_API. If so, the data directory may belong to a
 // different node and must not be used as a fallback.
 func (a *App) IsRemote() bool { return a.remote.address != "" }

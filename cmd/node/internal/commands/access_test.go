@@ -77,7 +77,7 @@ func TestTokensAndSessions(t *testing.T) {
 		execute(t, "", "", list...).want(t, cli.ExitOK, `^root +valid +admin `)
 
 		execute(t, dir, "", "admin", "token", "revoke", "root").
-			want(t, cli.ExitOK, "(?s)^Revoked root.*can block yours.*sign cancel.*withdraw.*override a rejection")
+			want(t, cli.ExitOK, "(?s)^Revoked root.*override a rejection.*Found no proposals or signing requests")
 		execute(t, "", "", list...).want(t, cli.ExitError, "the token was revoked")
 
 		must.Do(t, os.Chmod(file, 0o644))

@@ -131,11 +131,12 @@ request approvals become void, and this member rejects any open proposals the to
 except cancellations. Anything the federation has already decided still stands. The token's
 calls are listed in audit/NAME.log in the data directory.
 
-Signing requests that the token opened stay open, and can block yours by using up this
-member's quota. Find them with 'frostfed sign list' and cancel them with 'frostfed sign cancel'.
-The same goes for its proposals, which you can withdraw with 'frostfed proposal withdraw'.
+The proposals and signing requests that the token opened stay open. They can use up the quota
+that other tokens need, but only admin access can use the part that's reserved for you. The
+output lists them, each with the command to run next, except for cancellations that it opened
+by approving them. Revoke the token again for a new list.
 
-JSON: the API's Token.`,
+JSON: the API's RevokeTokenResponse.`,
 		Example: "  frostfed admin token revoke dashboard\n  frostfed admin token revoke session:k3v7qd2m",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.RevokeToken,
@@ -147,16 +148,62 @@ JSON: the API's Token.`,
 				fmt.Fprintf(w, "Revoked %s.\nIn force: it can't make any more calls, and its approvals are revoked.\n"+
 					"A signature may already exist for any request that it approved.\n"+
 					"See 'frostfed proposal list', 'frostfed sign list' and 'frostfed payout list' "+
-					"for what it opened and what was already decided.\n"+
+					"for what was already decided.\n"+
 					"With double-sign protection, a payload that's already bound to its reference "+
 					"will still be signed unless you reject the request or pause.\n"+
-					"Its open signing requests can block yours until you cancel them with 'frostfed sign cancel ID'.\n"+
-					"So can its proposals, until you withdraw them with 'frostfed proposal withdraw NUMBER'.\n"+
 					"Its other actions, such as rejections and reward corrections, still stand; "+
 					"see audit/ in the data directory.\n"+
 					"To override a rejection, run 'frostfed proposal approve --override ID'.\n",
-					cli.Clean(res.Name))
+					cli.Clean(res.GetToken().GetName()))
+				printLeftOpen(w, a, res.GetLeftOpen())
 			})
 		},
 	}
+}
+
+// printLeftOpen lists what a revoked token left open, as one command per item.
+func printLeftOpen(w io.Writer, a *cli.App, left *pb.LeftOpen) {
+	var toEnd, toReject, toReview []string
+	for _, p := range left.GetProposals() {
+		switch id := cli.IDOf(p.Name); {
+		case p.OperatorApproved, p.Cancellation: // An operator may be relying on it, so don't suggest ending it.
+			toReview = append(toReview, "proposal show "+id)
+		case p.OthersApproved:
+			toReject = append(toReject, "proposal reject "+id)
+		default:
+			toEnd = append(toEnd, "proposal withdraw "+id)
+		}
+	}
+	for _, r := range left.GetSigningRequests() {
+		if r.OperatorApproved {
+			toReview = append(toReview, "sign show "+cli.IDOf(r.Name))
+		} else {
+			toEnd = append(toEnd, "sign cancel "+cli.IDOf(r.Name))
+		}
+	}
+
+	printCommands := func(heading string, commands []string) {
+		if len(commands) > 0 {
+			fmt.Fprintf(w, "\n%s\n", heading)
+		}
+		for _, command := range commands {
+			fmt.Fprintln(w, " ", cli.Clean(a.NextCall(command)))
+		}
+	}
+	printCommands("It opened these, or was the last to approve them. To end them and free this member's quota, run:",
+		toEnd)
+	printCommands("It left these open, and you can't withdraw them because another member approved them.\n"+
+		"Reject them, and ask the other operators to do the same:", toReject)
+	printCommands("It left these open, and they cancel a payment or still have this member's approval. Review them:",
+		toReview)
+
+	switch {
+	case left.GetIncomplete():
+		fmt.Fprintln(w, "\nCan't tell yet whether it left anything else open. "+
+			"Run this command again once the member is caught up and the log is moving.")
+	case len(toEnd)+len(toReject)+len(toReview) == 0:
+		fmt.Fprintln(w, "\nFound no proposals or signing requests that it left open.")
+	}
+	fmt.Fprintf(w, "Cancellations that it approved aren't listed, and still stand; check '%s'.\n",
+		cli.Clean(a.NextCall("proposal list")))
 }
