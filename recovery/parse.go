@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"unicode"
@@ -48,6 +49,9 @@ func parse(text []byte) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := j.checkUnambiguous(text); err != nil {
+		return nil, err
+	}
 	f, err := j.toFile()
 	if err != nil {
 		return nil, err
@@ -89,6 +93,25 @@ func decode(text []byte) (fileJSON, error) {
 	}
 
 	return j, nil
+}
+
+// checkUnambiguous checks that other programs, such as recover_keys.py, would read the same values from text. Go's
+// decoder ignores the case of field names and merges repeated fields, and the checksum only covers the result. A forger
+// could otherwise put false values in "keys" and the genuine ones in "KEYS" without changing the checksum.
+func (j fileJSON) checkUnambiguous(text []byte) error {
+	canonical, err := json.Marshal(j)
+	if err != nil {
+		return err
+	}
+
+	var got, want any
+	if err := errors.Join(json.Unmarshal(text, &got), json.Unmarshal(canonical, &want)); err != nil {
+		return err
+	}
+	if !reflect.DeepEqual(got, want) {
+		return errors.New("it has repeated, renamed or rewritten fields; the file was edited")
+	}
+	return nil
 }
 
 // checkFormat checks that text is small enough to decode and has a supported format and version.

@@ -229,3 +229,24 @@ func FuzzParse(f *testing.F) {
 		must.Succeed(t, "parse it again", err)
 	})
 }
+
+func TestFileThatOtherProgramsReadDifferentlyIsRefused(t *testing.T) {
+	text := string(read(t, "recovery.json"))
+	tests := []struct {
+		name, old, new string
+		want           error
+	}{
+		{name: "other whitespace", old: `"keys":`, new: "\r\n\t\"keys\" :"},
+		{name: "other escapes", old: `"keys":`, new: `"\u006beys":`},
+		{name: "field in another case", old: `"keys":`, new: `"KEYS":`, want: ErrInvalid},
+		{name: "decoy field", old: `"keys":`, new: `"keys": [], "KEYS":`, want: ErrInvalid},
+		{name: "nested decoy field", old: `"count":`, new: `"count": 1, "Count":`, want: ErrInvalid},
+		{name: "value hidden by a null", old: `"branches":`, new: `"name": null, "branches":`, want: ErrInvalid},
+	}
+	for _, test := range tests {
+		_, err := Parse([]byte(strings.Replace(text, test.old, test.new, 1)))
+		if !errors.Is(err, test.want) {
+			t.Errorf("%s: Parse = %v, want %v", test.name, err, test.want)
+		}
+	}
+}
