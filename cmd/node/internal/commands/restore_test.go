@@ -1,0 +1,104 @@
+package commands
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
+	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
+)
+
+func recoveryIn(dir string) *recovery.File {
+	return must.Get(recovery.Parse(must.Get(recoveryfile.Read(dir))))
+}
+
+// saveRecovery writes a recovery file to a new path, with a valid checksum.
+func saveRecovery(t *testing.T, file *recovery.File) string {
+	path := filepath.Join(t.TempDir(), "recovery.json")
+	must.Do(t, os.WriteFile(path, must.Get(file.Encode()), 0o600))
+	return path
+}
+
+func randomHost() *memberkey.HostKey {
+	seed := sha256.Sum256([]byte(rand.Text()))
+	return &must.Get(memberkey.Derive(seed[:], 0)).Host
+}
+
+// withForgedKey returns a copy of file with a retired key whose holders are made up. If victim isn't nil, the key also
+// lists that host key as absent, and gives it a share that doesn't decrypt.
+func withForgedKey(file *recovery.File, name string, victim *[33]byte) *recovery.File {
+	holders := []*memberkey.HostKey{randomHost(), randomHost(), randomHost()}
+	receivers := [][33]byte{holders[0].Public(), holders[1].Public(), holders[2].Public()}
+	var absent []int
+	if victim != nil {
+		absent = []int{len(receivers)}
+		receivers = append(receivers, *victim)
+	}
+
+	secret := holders[0].Secret() // serves as the dealer's host key and as the whole key
+	public := receivers[0][:]
+	session := must.Get(reshare.NewSession(reshare.Params{
+		Federation:   file.Federation,
+		Ceremony:     1,
+		Keys:         []reshare.Key{{Public: public, PublicShares: [][]byte{public}}},
+		OldThreshold: 1,
+		NewThreshold: 3,
+		Receivers:    receivers,
+		Absent:       absent,
+	}))
+	dealing := must.Get(session.CheckDealing(0, must.Get(session.Deal(0, secret[:], [][]byte{secret[:]}, [32]byte{}))))
+	record := slices.Clone(must.Get(session.Combine([]*reshare.Dealing{dealing})).Bytes())
+
+	// The transcript ends with the encrypted copies of the victim's share (spec resharing-12).
+	const copies, copySize = 30, 33 + 32
+	for i := range copies * len(absent) {
+		record[len(record)-i*copySize-1] ^= 1
+	}
+	hash := sha256.Sum256(record)
+	for i, holder := range holders {
+		message := memberkey.Hash("frostfed/v1/reshare ack", binary.BigEndian.AppendUint32(nil, uint32(i)), hash[:])
+		ack := must.Get(holder.Sign(message[:], [32]byte{}))
+		record = append(record, ack[:]...)
+	}
+
+	forged := *file
+	key := recovery.Key{Name: name, Retired: true, Suite: reshare.Bitcoin, Public: public, Record: len(file.Records)}
+	forged.Keys = append(slices.Clone(file.Keys), key)
+	forged.Records = append(slices.Clone(file.Records), recovery.Record{Kind: recovery.Resharing, Data: record})
+	return &forged
+}
+
+func hostKeyOf(file *recovery.File, member string) *[33]byte {
+	i := slices.IndexFunc(file.Members, func(m recovery.Member) bool { return m.Name == member })
+	return &file.Members[i].HostKey
+}
+
+func TestBackupOfAFormerMember(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 3)
+	cfg := c.Config("member3")
+	s := newSafe(t, cfg)
+	before := recoveryIn(cfg.Dir)
+	c.Remove("member3")
+	c.EnsureKey("late") // which also waits until the handover is complete
+	after := recoveryIn(c.Config("member1").Dir)
+	genuine := saveRecovery(t, after)
+	unreadable := saveRecovery(t, withForgedKey(after, "old", hostKeyOf(before, "member3")))
+
+	s.run(t.TempDir(), "check", "--recovery", genuine).want(t, cli.ExitError, "not in the recovery file's committee")
+	s.run(t.TempDir(), "check", "--recovery", unreadable).
+		want(t, cli.ExitError, `key "old" is damaged or forged.*has no share for member3`)
+	s.run(t.TempDir(), "restore", "--recovery", unreadable, "--work-factor", "10").
+		want(t, cli.ExitError, `key "old" is damaged or forged`, "restore without --recovery")
+}
