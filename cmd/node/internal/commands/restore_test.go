@@ -101,4 +101,98 @@ func TestBackupOfAFormerMember(t *testing.T) {
 		want(t, cli.ExitError, `key "old" is damaged or forged.*has no share for member3`)
 	s.run(t.TempDir(), "restore", "--recovery", unreadable, "--work-factor", "10").
 		want(t, cli.ExitError, `key "old" is damaged or forged`, "restore without --recovery")
+
+	// A forger can make up a committee without this member, so such a file doesn't replace the backup's.
+	dir := t.TempDir()
+	s.run(dir, "restore", "--recovery", genuine, "--work-factor", "10").
+		want(t, cli.ExitOK, "warning: this member has no current key shares in .* file is forged")
+	if got := recoveryIn(dir); got.Checksum() != before.Checksum() {
+		t.Errorf("the restored file has committee %d, want the backup's file", got.Committee)
+	}
+}
+
+func TestRestoreDoesNotReplaceAGoodRecoveryFileWithABadOne(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2)
+	c.EnsureKey("k")
+	c.Stop("member1")
+	cfg := c.Config("member1")
+	genuine := recoveryIn(cfg.Dir)
+	self := hostKeyOf(genuine, "member1")
+	good := newSafe(t, cfg)
+
+	// The second backup's own recovery file has a share that doesn't decrypt.
+	flawed := withForgedKey(genuine, "flawed", self)
+	must.Do(t, os.WriteFile(filepath.Join(cfg.Dir, recoveryfile.Name), must.Get(flawed.Encode()), 0o600))
+	partial := newSafe(t, cfg)
+
+	later := func(file *recovery.File) *recovery.File {
+		next := *file
+		next.Serial++
+		return &next
+	}
+	renamed := *genuine
+	renamed.Name = "other"
+
+	// A file with a full list of retired keys may omit any application key.
+	crowded := later(genuine)
+	crowded.Keys = slices.DeleteFunc(slices.Clone(crowded.Keys), func(key recovery.Key) bool { return key.Name == "k" })
+	for range recovery.MaxRetiredApplicationKeys {
+		crowded = withForgedKey(crowded, rand.Text(), nil)
+	}
+
+	const (
+		differs    = "same serial number but different contents"
+		unreadable = `key "flawed" is damaged or forged`
+		unchecked  = "warning: not checked: its names, bonds"
+	)
+	tests := []struct {
+		name        string
+		from        safe
+		given, want *recovery.File // want is nil if the restore must fail
+		output      string
+	}{
+		{name: "no file", from: good, want: genuine, output: "may be out of date"},
+		{name: "same file", from: good, given: genuine, want: genuine, output: "may be out of date"},
+		{name: "later file", from: good, given: later(genuine), want: later(genuine), output: unchecked},
+		{name: "edited file", from: good, given: &renamed, output: differs},
+		{name: "unreadable share, same serial", from: good, given: flawed, output: differs},
+		{name: "unreadable share, later serial", from: good, given: later(flawed), output: unreadable},
+		{name: "live key pushed out", from: good, given: crowded, want: genuine, output: `omits key "k"`},
+		{name: "unreadable share in the backup", from: partial, want: flawed, output: unreadable},
+		{name: "same unreadable share", from: partial, given: later(flawed), want: later(flawed), output: unreadable},
+		{
+			name:   "another unreadable share",
+			from:   partial,
+			given:  later(withForgedKey(flawed, "another", self)),
+			output: `key "another" is damaged or forged`,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			dir := t.TempDir()
+			args := []string{"--work-factor", "10", "--json"}
+			if test.given != nil {
+				args = append(args, "--recovery", saveRecovery(t, test.given))
+			}
+			if test.want == nil {
+				args = slices.Delete(args, 2, 3) // errors are easier to match as text
+			}
+
+			o := test.from.run(dir, "restore", args...)
+
+			if test.want == nil {
+				o.want(t, cli.ExitError, test.output)
+				must.Do(t, os.Remove(dir)) // fails unless it's still empty
+				return
+			}
+			o.want(t, cli.ExitOK, test.output)
+			if got, want := recoveryIn(dir).Checksum(), test.want.Checksum(); got != want {
+				t.Errorf("the restored file has checksum %s, want %s", got, want)
+			}
+		})
+	}
+
+	good.run(t.TempDir(), "check", "--recovery", saveRecovery(t, crowded)).want(t, cli.ExitOK, `why it omits key "k"`)
 }
