@@ -132,7 +132,8 @@ var layers = map[string]layer{
 	"recovery":        {pure: true, imports: "crypto/... bitcoin bitcoin/bond"},
 	"internal/rescue": {imports: "crypto/... bitcoin bitcoin/bond recovery"},
 	"internal/member/datadir/backup": {
-		imports: "crypto/... protocols/membership recovery internal/member/datadir/keystore",
+		imports: "crypto/... protocols/membership recovery internal/member/datadir/keystore " +
+			"internal/member/datadir/recoveryfile",
 	},
 
 	// The packages that serve both halves.

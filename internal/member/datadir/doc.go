@@ -14,6 +14,7 @@
 //	halted.txt        why the daemon's member stopped on its own; removed on the next start
 //	backup.txt        time of the last backup, and the serial number of its recovery file
 //	recovery.json     recovery file, which a rescue needs along with the seeds; contains no secrets
+//	recovery-*        recovery files that were set aside, and a marker for a restored one; see package recoveryfile
 //	state/state.db    the log, the member's votes and requests, and peer addresses; contains no secret keys
 //	state/old.txt     marks the database as an old copy; the member won't start until it rejoins
 //	state/ledger.bin  ledger entries, which are the same on every member

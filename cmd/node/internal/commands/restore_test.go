@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -195,4 +196,26 @@ func TestRestoreDoesNotReplaceAGoodRecoveryFileWithABadOne(t *testing.T) {
 	}
 
 	good.run(t.TempDir(), "check", "--recovery", saveRecovery(t, crowded)).want(t, cli.ExitOK, `why it omits key "k"`)
+}
+
+func TestRestoredRecoveryFileVouchesForNothingUntilTheLogConfirmsIt(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2)
+	cfg := c.Config("member1")
+	s := newSafe(t, cfg)
+	dir := t.TempDir()
+	s.run(dir, "restore", "--work-factor", "10").want(t, cli.ExitOK)
+
+	// Once the node has started, it has a database and no restore marker, even if it can't reach another member.
+	c.Stop("member1")
+	must.Do(t, os.CopyFS(filepath.Join(dir, "state"), os.DirFS(filepath.Join(cfg.Dir, "state"))))
+	s.run(dir, "check").want(t, cli.ExitOK, "NOT CHECKED", "no confirmed copy")
+	another := safe{t: t, backup: filepath.Join(t.TempDir(), "another"), phrase: s.phrase}
+	another.run(dir, "create", "--work-factor", "10").want(t, cli.ExitOK, "warning: .*hasn't confirmed")
+
+	w := recoveryfile.NewWriter(dir, "", slog.New(slog.DiscardHandler))
+	defer w.Close()
+	must.Do(t, w.Save(recoveryIn(cfg.Dir)))
+	s.run(dir, "check").want(t, cli.ExitOK, "covers everything", "only as recent as")
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/recovery"
 )
 
@@ -78,9 +79,12 @@ func (b *Backup) Restore(dir string, passphrase []byte, workFactor int) error {
 		return fmt.Errorf("create data directory: %w", err)
 	}
 
-	// Write the marker first and the seed last, so a crash can't leave a member that starts without the marker.
+	// Write the markers first and the seed last, so a crash can't leave a member that starts without them.
 	if err := MarkStarted(dir); err != nil {
 		return err
+	}
+	if err := recoveryfile.MarkUnconfirmed(dir); err != nil {
+		return fmt.Errorf("write data directory: %w", err)
 	}
 	for name, content := range b.files {
 		if err := durable.Create(filepath.Join(dir, name), content, 0o600); err != nil {

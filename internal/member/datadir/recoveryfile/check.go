@@ -52,3 +52,15 @@ func IsBehind(dir string) bool {
 	_, err := os.Lstat(filepath.Join(dir, BehindName))
 	return err == nil
 }
+
+// MarkUnconfirmed writes [UnconfirmedName] into a data directory.
+func MarkUnconfirmed(dir string) error {
+	const text = "The recovery file was restored, and the node's log hasn't confirmed it yet.\n"
+	return durable.Replace(filepath.Join(dir, UnconfirmedName), []byte(text), 0o600)
+}
+
+// IsUnconfirmed reports whether the recovery file in a data directory may not have come from the member's log.
+func IsUnconfirmed(dir string) bool {
+	_, err := os.Lstat(filepath.Join(dir, UnconfirmedName))
+	return err == nil || IsBehind(dir)
+}

@@ -30,6 +30,10 @@ const Name = "recovery.json"
 // up, but it can also be forged.
 const BehindName = "recovery-behind.json"
 
+// UnconfirmedName marks a data directory in which [Name] came from a restore, and so could be forged. It's removed once
+// the member has derived the file from its own log.
+const UnconfirmedName = "recovery-unconfirmed.txt"
+
 const (
 	// copyTimeout is how long the member waits for the copy to be written, since it may be on a hung network drive.
 	copyTimeout = 2 * time.Second
@@ -136,10 +140,7 @@ func (w *Writer) Save(file *recovery.File) error {
 		err = w.replace(behind, text, 0o600)
 		text = stored
 	case err == nil:
-		err = os.Remove(behind)
-		if errors.Is(err, fs.ErrNotExist) {
-			err = nil
-		}
+		err = errors.Join(removeIfPresent(behind), removeIfPresent(filepath.Join(w.dir, UnconfirmedName)))
 	}
 	if err != nil {
 		return fmt.Errorf("write recovery file: %w", err)
@@ -161,6 +162,13 @@ func (w *Writer) Save(file *recovery.File) error {
 
 	if mustCopy {
 		w.requestCopy(copyWorks)
+	}
+	return nil
+}
+
+func removeIfPresent(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	return nil
 }
