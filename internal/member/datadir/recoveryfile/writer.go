@@ -7,6 +7,7 @@ package recoveryfile
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -49,6 +50,7 @@ var (
 	ErrLink    = errors.New("the copy's path is a symbolic link")
 	ErrForeign = errors.New("the file at the copy's path is not a version of this recovery file")
 	ErrNewer   = errors.New("the copy is newer than this node's recovery file")
+	errBehind  = errors.New("this node's recovery file is ahead of its log, so it can't replace the copy yet")
 	errPending = errors.New("the write has not finished")
 )
 
@@ -75,9 +77,10 @@ type Writer struct {
 	stop chan struct{}
 	done chan struct{} // closed when keepCopy returns
 
-	mu     sync.Mutex
-	text   []byte // contents of the file in the data directory, or nil
-	status Status
+	mu       sync.Mutex
+	text     []byte // contents of the file in the data directory, or nil
+	isBehind bool   // whether text claims to be newer than the log
+	status   Status
 }
 
 // NewWriter returns a Writer for a data directory. copyPath is the optional path of the copy. The caller must call
@@ -134,9 +137,10 @@ func (w *Writer) Save(file *recovery.File) error {
 	}
 
 	behind := filepath.Join(w.dir, BehindName)
+	isBehind := errors.Is(err, ErrNewer)
 	switch {
-	case errors.Is(err, ErrNewer):
-		// Keep the stored file, and use it for the status and the copy too.
+	case isBehind:
+		// Keep the stored file, and use it for the status and for a missing copy too.
 		err = w.replace(behind, text, 0o600)
 		text = stored
 	case err == nil:
@@ -151,9 +155,11 @@ func (w *Writer) Save(file *recovery.File) error {
 	}
 
 	w.mu.Lock()
-	mustCopy := w.status.Copy != "" && !bytes.Equal(w.text, text)
+	hasChanged := !bytes.Equal(w.text, text) || w.isBehind != isBehind
+	mustCopy := w.status.Copy != "" && hasChanged
 	copyWorks := w.status.CopyErr == nil
 	w.text = text
+	w.isBehind = isBehind
 	w.status.Summary = summary
 	if mustCopy && copyWorks {
 		w.status.CopyErr = errPending
@@ -245,12 +251,16 @@ func (w *Writer) keepCopy(path string) {
 func (w *Writer) copyOnce(path string) error {
 	w.mu.Lock()
 	text := w.text
+	isBehind := w.isBehind
 	w.mu.Unlock()
 	if text == nil {
 		return nil
 	}
 
 	err := checkCopyPath(w.dir, path)
+	if err == nil && isBehind {
+		err = checkReplacesNothing(path, text)
+	}
 	if err == nil {
 		_, err = w.update(path, text)
 	}
@@ -261,6 +271,19 @@ func (w *Writer) copyOnce(path string) error {
 		w.status.CopyErr = err
 	}
 	return err
+}
+
+// checkReplacesNothing returns an error if writing text to path would replace another file. It guards the copy while
+// the stored file is ahead of the log, because that file could be forged and the copy may be the only genuine one.
+func checkReplacesNothing(path string, text []byte) error {
+	stored, err := durable.Read(path, recovery.MaxSize)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if len(stored) > 0 && !bytes.Equal(stored, text) {
+		return cmp.Or(checkSupersedes(text, stored), errBehind)
+	}
+	return nil
 }
 
 // wait returns when done is closed, or after copyTimeout.

@@ -225,3 +225,27 @@ func TestCopyThatOthersCanReadIsReportedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestFileThatIsAheadOfTheLogDoesNotReplaceTheCopy(t *testing.T) {
+	dir := t.TempDir()
+	copyPath := filepath.Join(t.TempDir(), "copy.json")
+	text, genuine := load(t, "recovery.json")
+	_, forged := load(t, "recovery.json")
+	forged.Serial += 1000
+	forged.Bonds.States = nil
+	must.Do(t, os.WriteFile(copyPath, text, 0o600))
+	must.Do(t, os.WriteFile(filepath.Join(dir, Name), must.Get(forged.Encode()), 0o600))
+
+	status := save(t, dir, copyPath, genuine)
+
+	wantContent(t, copyPath, text, "the genuine file")
+	if status.CopyErr == nil {
+		t.Error("the copy is reported as up to date, want an error")
+	}
+
+	// If the log does reach the stored file, the copy follows.
+	if status := save(t, dir, copyPath, forged); status.CopyErr != nil {
+		t.Errorf("after the log caught up, the copy failed: %v", status.CopyErr)
+	}
+	wantContent(t, copyPath, must.Get(forged.Encode()), "the confirmed file")
+}
