@@ -91,6 +91,10 @@ type Sharing struct {
 	lacksSignatures bool // some holders were absent, and didn't sign the record
 }
 
+// LacksSignatures reports whether some holders were absent and didn't sign the key's record. Only those holders can
+// tell whether their shares decrypt.
+func (s Sharing) LacksSignatures() bool { return s.lacksSignatures }
+
 // Bonds contains the data needed to derive the bond scripts.
 type Bonds struct {
 	Terms bond.Terms

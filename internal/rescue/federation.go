@@ -38,6 +38,9 @@ type Key struct {
 	isSuperseded bool // see [recovery.Key]
 	sharing      reshare.Key
 
+	// mayBeUnreadable is true if some holders didn't sign the key's record, so their shares may not decrypt.
+	mayBeUnreadable bool
+
 	// These fields, like ChainCode, are only set for Bitcoin keys.
 	root        bitcoin.Key
 	fingerprint string // hex-encoded fingerprint of root
@@ -75,6 +78,7 @@ func Open(file *recovery.File) (*Federation, error) {
 			branches:     k.Branches,
 			sharing:      reshare.Key{Public: k.Public, PublicShares: k.Sharing.PublicShares},
 		}
+		key.mayBeUnreadable = k.Sharing.LacksSignatures()
 		if k.Retired {
 			key.Name += " (retired)"
 		}
@@ -158,6 +162,15 @@ func (k *Key) signersAmong(operators []string) ([]int, error) {
 func (k *Key) sameCommittee(other *Key) bool {
 	return k.Threshold == other.Threshold &&
 		slices.EqualFunc(k.Holders, other.Holders, func(a, b Holder) bool { return a.HostKey == b.HostKey })
+}
+
+// sweepsWith reports whether a sweep puts two keys' UTXOs in the same plan. A key that may be unreadable gets its own
+// plans, so that it can't block the rescue of other keys (spec rescue-2).
+func (k *Key) sweepsWith(other *Key) bool {
+	if k.mayBeUnreadable || other.mayBeUnreadable {
+		return k == other
+	}
+	return k.sameCommittee(other)
 }
 
 // label returns the holder's name for use in a file name. Member names can contain any printable ASCII character, so

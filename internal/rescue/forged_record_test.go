@@ -347,3 +347,27 @@ func TestMalformedRecordIsExplained(t *testing.T) {
 		})
 	}
 }
+
+func TestUnreadableKeyDoesNotShareAPlanWithTheTreasury(t *testing.T) {
+	level.Need(t, level.CI)
+	k := skippedKeys()[0]
+	f := must.Get(Open(must.Get(reparse(fileWith(k.spoiled(0).signedAgain(), lastPosition)))))
+	scan := &Scan{UTXOs: []UTXO{
+		utxoOf(f.Keys[currentKey], bitcoin.Receive, 0, 100_000),
+		utxoOf(f.Keys[lastPosition], bitcoin.Receive, 0, 100_000),
+		utxoOf(f.Keys[appKey], bitcoin.Receive, 0, 100_000),
+	}}
+	skipped := must.Get(f.Operator(seedOf(k.skipped[0])))
+
+	jobs := must.Get(f.Sweep(scan, order(k.quorum()))).Jobs
+
+	if len(jobs) != 2 {
+		t.Fatalf("got %d plans, want 2", len(jobs))
+	}
+	if err := skipped.CheckShares(jobs[0]); err != nil || len(jobs[0].Keys) != 2 {
+		t.Errorf("the first plan has %d keys and the error %v, want 2 keys and no error", len(jobs[0].Keys), err)
+	}
+	if err := skipped.CheckShares(jobs[1]); !errors.Is(err, ErrUnreadable) {
+		t.Errorf("the second plan has the error %v, want %v", err, ErrUnreadable)
+	}
+}

@@ -40,7 +40,7 @@ type SweepOptions struct {
 // A Sweep moves scanned UTXOs to one address.
 type Sweep struct {
 	// Jobs has one transaction for each committee and threshold whose keys have funds, or more if it would exceed
-	// MaxInputs. The transactions are independent of each other.
+	// MaxInputs. A key whose record lacks signatures gets its own. The transactions are independent of each other.
 	Jobs []*Job
 
 	LeftOut []LeftOut
@@ -166,7 +166,7 @@ func (f *Federation) groupSpendable(
 			continue
 		}
 
-		i := slices.IndexFunc(groups, func(group []candidate) bool { return group[0].key.sameCommittee(key) })
+		i := slices.IndexFunc(groups, func(group []candidate) bool { return group[0].key.sweepsWith(key) })
 		if i < 0 {
 			groups = append(groups, []candidate{c})
 		} else {
