@@ -13,6 +13,8 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -218,4 +220,20 @@ func TestRestoredRecoveryFileVouchesForNothingUntilTheLogConfirmsIt(t *testing.T
 	defer w.Close()
 	must.Do(t, w.Save(recoveryIn(cfg.Dir)))
 	s.run(dir, "check").want(t, cli.ExitOK, "covers everything", "only as recent as")
+}
+
+func TestRescueWarnsAboutAnEditedFileWithTheSameSerial(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	cfg := newCluster(t, 2, frostfedtest.WithBitcoin()).Config("member1")
+	s := newSafe(t, cfg)
+	file := must.Get(backup.Open(s.backup, cfg.Passphrase)).Recovery
+	own := saveRecovery(t, file)
+	file.Name = "other"
+	edited := saveRecovery(t, file)
+
+	const warning = "warning: .*same serial number as .* but different contents"
+	execute(t, "", "", "rescue", "descriptors", "--recovery", edited, "--own", own).want(t, cli.ExitOK, warning)
+	execute(t, "", "", "rescue", "sign", t.TempDir(), "--recovery", edited, "--backup", s.backup,
+		"--passphrase-file", s.phrase).want(t, cli.ExitNotReady, warning) // there are no plans
 }

@@ -53,9 +53,7 @@ another operator's file, pass your own with --own so that the command can check 
 			if err := federation.File.Covers(older); err != nil {
 				return cli.Hinted(fmt.Errorf("%s: %w", r.recoveryFile, err), "do not use it; it's older or forged")
 			}
-			if federation.File.Compare(older) < 0 {
-				r.Warn(r.recoveryFile + " is older than " + own + ", so it may miss some funds")
-			}
+			r.warnUnlessCurrent(federation.File, older, own)
 		}
 
 		printRecoveryFile(r.Err, federation.File)

@@ -112,10 +112,22 @@ func (r *rescuer) openBackup(ctx context.Context) (*backup.Backup, error) {
 		return nil, cli.Hinted(fmt.Errorf("%s: %w", r.recoveryFile, err),
 			"use this federation's latest recovery file; every member has a copy, and so does your backup")
 	}
-	if b.Original != nil && b.Recovery.Compare(b.Original) < 0 {
-		r.Warn(r.recoveryFile + " is older than the recovery file in your backup, so it may miss some funds")
+	if b.Original != nil {
+		r.warnUnlessCurrent(b.Recovery, b.Original, "the recovery file in your backup")
 	}
 	return b, nil
+}
+
+// warnUnlessCurrent warns if the --recovery file is older than the operator's own, or contradicts it. Neither stops a
+// rescue, because a bad file can only hide funds, and it may be the only one that the other signers have.
+func (r *rescuer) warnUnlessCurrent(given, own *recovery.File, ownName string) {
+	switch order := given.Compare(own); {
+	case order < 0:
+		r.Warn(r.recoveryFile + " is older than " + ownName + ", so it may miss some funds")
+	case order == 0 && given.Checksum() != own.Checksum():
+		r.Warn(r.recoveryFile + " has the same serial number as " + ownName +
+			" but different contents, so one of them is forged and may hide some funds")
+	}
 }
 
 // openOperator uses the backup to decrypt the operator's key shares. The caller must wipe the operator.
