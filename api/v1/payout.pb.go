@@ -1179,9 +1179,13 @@ type CheckPayoutResponse struct {
 	OutcomeDescription string `protobuf:"bytes,12,opt,name=outcome_description,json=outcomeDescription,proto3" json:"outcome_description,omitempty"`
 	// An open proposal that can still pay this payout ID, as "proposals/{number}". Its order may be different. Empty if
 	// there isn't one, or if payout is set.
-	OpenProposal  string `protobuf:"bytes,13,opt,name=open_proposal,json=openProposal,proto3" json:"open_proposal,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	OpenProposal string `protobuf:"bytes,13,opt,name=open_proposal,json=openProposal,proto3" json:"open_proposal,omitempty"`
+	// The warnings that approvers would see in Proposal.preview. Empty if payout is set.
+	Warnings []string `protobuf:"bytes,14,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Whether any of the warnings is about a payout with another ID that this order may be a copy of.
+	PossibleDuplicate bool `protobuf:"varint,15,opt,name=possible_duplicate,json=possibleDuplicate,proto3" json:"possible_duplicate,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *CheckPayoutResponse) Reset() {
@@ -1303,6 +1307,20 @@ func (x *CheckPayoutResponse) GetOpenProposal() string {
 		return x.OpenProposal
 	}
 	return ""
+}
+
+func (x *CheckPayoutResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *CheckPayoutResponse) GetPossibleDuplicate() bool {
+	if x != nil {
+		return x.PossibleDuplicate
+	}
+	return false
 }
 
 // Request message for GetPayout.
@@ -2116,7 +2134,7 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x12CheckPayoutRequest\x12\x1b\n" +
 	"\tpayout_id\x18\x01 \x01(\tR\bpayoutId\x12.\n" +
 	"\x05order\x18\x02 \x01(\v2\x18.frostfed.v1.PayoutOrderR\x05order\x12\x18\n" +
-	"\aapprove\x18\x03 \x01(\bR\aapprove\"\xad\x04\n" +
+	"\aapprove\x18\x03 \x01(\bR\aapprove\"\xf8\x04\n" +
 	"\x13CheckPayoutResponse\x12*\n" +
 	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v1.PayeeR\x06payees\x12\x1d\n" +
 	"\n" +
@@ -2133,7 +2151,9 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	" \x03(\v2\x1a.frostfed.v1.OrderConflictR\tconflicts\x125\n" +
 	"\aoutcome\x18\v \x01(\x0e2\x1b.frostfed.v1.Payout.OutcomeR\aoutcome\x12/\n" +
 	"\x13outcome_description\x18\f \x01(\tR\x12outcomeDescription\x12#\n" +
-	"\ropen_proposal\x18\r \x01(\tR\fopenProposal\"&\n" +
+	"\ropen_proposal\x18\r \x01(\tR\fopenProposal\x12\x1a\n" +
+	"\bwarnings\x18\x0e \x03(\tR\bwarnings\x12-\n" +
+	"\x12possible_duplicate\x18\x0f \x01(\bR\x11possibleDuplicate\"&\n" +
 	"\x10GetPayoutRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x8b\x01\n" +
 	"\x12ListPayoutsRequest\x12\x1b\n" +

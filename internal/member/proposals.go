@@ -44,11 +44,12 @@ func (ps Proposals) List(ctx context.Context, q archive.ProposalQuery, limit int
 	})
 }
 
-// ListOpen returns all open proposals, oldest first. Unlike [Proposals.List], it doesn't decode them.
+// ListOpen returns all open proposals, oldest first. Unlike [Proposals.List], it doesn't decode them, and it
+// fails with ErrUnverified until the state is trusted.
 func (ps Proposals) ListOpen(ctx context.Context) ([]archive.Proposal, error) {
 	return query(ctx, ps.m, func(lc LoopContext) ([]archive.Proposal, error) {
 		if !lc.IsTrusted() {
-			return nil, nil
+			return nil, ErrUnverified
 		}
 		return slices.Collect(lc.loop.archive.Proposals(archive.ProposalQuery{OpenOnly: true})), nil
 	})

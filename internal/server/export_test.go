@@ -1,8 +1,11 @@
 package server
 
 import (
+	"context"
+
 	"connectrpc.com/connect"
 
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/member"
 )
@@ -13,4 +16,10 @@ func NewForLoop(m *member.Member) *Server {
 	options := connect.WithInterceptors(connect.UnaryInterceptorFunc(s.intercept))
 	_, handler := frostfedv1connect.NewMemberServiceHandler(s, options)
 	return &Server{handler: handler}
+}
+
+// AddDetails runs the queries that complete p's description.
+func AddDetails(ctx context.Context, m *member.Member, funds Funds, p *pb.Proposal) {
+	s := &service{member: m, funds: funds}
+	s.addDetails(ctx, converter{funds: funds}, p)
 }

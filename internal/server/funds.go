@@ -30,11 +30,11 @@ type Funds interface {
 	// change is a payout that the members have accepted anyway.
 	ResolveChange(ctx context.Context, change member.Change, err error) error
 
-	// Preview returns the consequences of a funds change, or nil.
-	Preview(p *pb.Proposal) *pb.Preview
+	// Describe writes the review of a funds change and warns of its consequences.
+	Describe(r rpc.Reviewer)
 
-	// AddDetails fills in the parts of proposals and their previews that depend on the state of the funds modules.
-	AddDetails(ctx context.Context, r rpc.Roster, proposals ...*pb.Proposal) error
+	// AddDetails completes the descriptions of proposals with whatever depends on the state of the funds modules.
+	AddDetails(ctx context.Context, r rpc.Roster, proposals ...*pb.Proposal)
 
 	// BondFacts returns the bond-related facts for the preview of a membership change that removes departing.
 	BondFacts(p *member.Preview, departing []*membership.Card) []*pb.Preview_Fact
@@ -57,8 +57,8 @@ func (noFunds) ResolveChange(_ context.Context, _ member.Change, err error) erro
 
 func (noFunds) ErrorClasses() rpc.Classes                                        { return rpc.SigningClasses }
 func (noFunds) SetChange(*pb.Proposal, string, []byte)                           {}
-func (noFunds) Preview(*pb.Proposal) *pb.Preview                                 { return nil }
-func (noFunds) AddDetails(context.Context, rpc.Roster, ...*pb.Proposal) error    { return nil }
+func (noFunds) Describe(rpc.Reviewer)                                            {}
+func (noFunds) AddDetails(context.Context, rpc.Roster, ...*pb.Proposal)          {}
 func (noFunds) BondFacts(*member.Preview, []*membership.Card) []*pb.Preview_Fact { return nil }
 func (noFunds) HasBonds() bool                                                   { return false }
 func (noFunds) ValidatesSpends() bool                                            { return false }

@@ -153,8 +153,8 @@ func (s *service) ListProposals(
 		return nil, err
 	}
 
-	err = s.funds.AddDetails(ctx, conv.Roster, p.Items...)
-	return &pb.ListProposalsResponse{Proposals: p.Items, NextPageToken: p.Next}, err
+	s.addDetails(ctx, conv, p.Items...)
+	return &pb.ListProposalsResponse{Proposals: p.Items, NextPageToken: p.Next}, nil
 }
 
 func (s *service) RejectProposal(ctx context.Context, request *pb.RejectProposalRequest) (*pb.Proposal, error) {
@@ -223,8 +223,8 @@ func (s *service) proposal(ctx context.Context, id module.ProposalID) (*pb.Propo
 		return nil, err
 	}
 	out := conv.proposal(p, s.self())
-	err = s.funds.AddDetails(ctx, conv.Roster, out)
-	return out, err
+	s.addDetails(ctx, conv, out)
+	return out, nil
 }
 
 func (conv converter) proposal(p member.Proposal, self module.MemberID) *pb.Proposal {
@@ -245,14 +245,12 @@ func (conv converter) proposal(p member.Proposal, self module.MemberID) *pb.Prop
 		OwnWait:        conv.Wait(p.OwnWait),
 		AwaitsOperator: p.AwaitsOperator,
 		OwnObjection:   p.Objection,
+		Spend:          p.IsSpend,
 
 		OperatorApproved: p.IsCosponsored && p.Outcome == archive.Open,
 	}
 	if p.HasBody {
 		conv.setChange(out, p.Module, p.Body)
-	}
-	if p.Outcome == archive.Open {
-		out.Preview = conv.previewOf(out, p.Preview)
 	}
 
 	isSelf := func(n archive.Node) bool { return n.ID == self }
@@ -264,6 +262,7 @@ func (conv converter) proposal(p member.Proposal, self module.MemberID) *pb.Prop
 	if sweep := out.GetSweep(); sweep != nil {
 		sweep.FeeSat = int64(p.SweepFee)
 	}
+	conv.describe(out, p.Preview)
 	return out
 }
 

@@ -83,6 +83,12 @@ func (s *Service) CheckPayout(
 		out.Proposal = rpc.ProposalName(rivals[i].proposal.ID)
 	}
 	out.Conflicts = r.appendConflicts(out.Conflicts, own, body, rivals)
+
+	if out.Payout == nil {
+		others := s.otherPayouts(ctx, open)
+		out.Warnings, out.PossibleDuplicate = others.duplicates(own.PayoutID, orderTotal(request.GetOrder()))
+		out.Warnings = append(out.Warnings, missingFundsWarnings(forecast.Missing)...)
+	}
 	return out, nil
 }
 

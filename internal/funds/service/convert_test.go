@@ -128,9 +128,9 @@ func FuzzSetChange(f *testing.F) {
 	s := newBondedService()
 	f.Fuzz(func(t *testing.T, body []byte) {
 		for _, name := range []string{chainstate.Name, wallet.Name, treasury.Name, bonds.Name, hub.Name, "unknown"} {
-			p := new(pb.Proposal)
+			p := &pb.Proposal{Review: new(pb.Review)}
 			s.SetChange(p, name, body)
-			p.Preview = s.Preview(p)
+			s.Describe(rpc.Reviewer{Proposal: p})
 
 			rpc.MakePrintable(p.ProtoReflect())
 			if _, err := protojson.Marshal(p); err != nil {

@@ -293,6 +293,10 @@ func (b *bank) testReorganization(t *testing.T) {
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}})
 	rpctest.RefuseNotFound(t, b.one.GetPayment, payment)
 	atBoth(t, b, (*client.Client).Approve, cancellation("payouts/swap"))
+	again := &pb.CheckPayoutRequest{PayoutId: "another way", Order: pay("ben", 5_900_000)}
+	if check := rpctest.Call(t, b.one.CheckPayout, again); !check.PossibleDuplicate {
+		t.Errorf("CheckPayout = {%v}, want a warning that the abandoned payout can still be paid", check)
+	}
 
 	_, err = chain.MineTxs(script("miner"), funding.Transactions[1], signed)
 	must.Succeed(t, "mine the abandoned transaction", err)

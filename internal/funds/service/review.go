@@ -1,0 +1,327 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/server/rpc"
+)
+
+// Describe describes every field of a funds change. It doesn't read any state; see [Service.AddDetails].
+func (*Service) Describe(r rpc.Reviewer) {
+	switch change := r.Change.(type) {
+	case *pb.Proposal_CreatePayout_:
+		describePayout(r, change.CreatePayout)
+	case *pb.Proposal_Cancel_:
+		describeCancellation(r, change.Cancel.Target)
+	case *pb.Proposal_BumpFee_:
+		r.Literal("payment", strings.TrimPrefix(change.BumpFee.Payment, rpc.PaymentCollection))
+		r.Detail("new rate", "%s", rateText(change.BumpFee.FeeRateSatPerKvb))
+		r.Effect("The fee will increase by at least 50%, within the members' limits.")
+	case *pb.Proposal_AbandonPayment_:
+		r.Literal("payment", strings.TrimPrefix(change.AbandonPayment.Payment, rpc.PaymentCollection))
+		r.Detail("reason", "a reorg removed its input")
+		r.Warn("The payees will be paid again, unless their payout was canceled. If the lost input ever confirms " +
+			"again, this payment can too, so they could be paid twice.")
+	case *pb.Proposal_ResumeSpending_:
+		r.Literal("transaction", change.ResumeSpending.Txid)
+		r.Warn("Only resume if the operators signed every unrecognized transaction, or former members could have. " +
+			"Anything else, such as a theft from the current key, means that the thief can take the rest too. In " +
+			"that case, reject this proposal and immediately follow 'If the keys are stolen' in " +
+			"docs/operations/rescue.md.")
+	case *pb.Proposal_ImportOutputs_:
+		r.Review.Columns = []string{"Output", "Path", "Key"}
+		for _, o := range change.ImportOutputs.Outputs {
+			r.Row(rpc.Escape(o.Outpoint), fmt.Sprintf("/%d/%d", o.Branch, o.Index), fmt.Sprintf("%x", o.TreasuryKey))
+		}
+		r.Effect("Each member will look up the outputs on its own Bitcoin node. Nothing is spent.")
+	case *pb.Proposal_RaiseAddressQuota:
+		r.Detail("gap limit", "%d", change.RaiseAddressQuota.GapLimit)
+		r.Detail("unpaid per member", "%d", change.RaiseAddressQuota.Unpaid)
+	case *pb.Proposal_Sweep_:
+		describeSweep(r, change.Sweep)
+	case *pb.Proposal_Payday_:
+		r.Title("payday: %s to %d miners", btc(change.Payday.AmountSat), change.Payday.PayeeCount)
+		r.Detail("amount", "%s, including all fees", btc(change.Payday.AmountSat))
+		r.Detail("proposed at", "block %d", change.Payday.Height)
+	case *pb.Proposal_ClosePool_:
+		r.Effect("All future paydays will also pay out small balances.")
+		r.Warn("Small miners will be paid from now on, even if it costs about 15% of their balances. This can't be " +
+			"undone, so stop mining first.")
+	case *pb.Proposal_CloseFederation_:
+		r.Literal("fee reserve goes to", change.CloseFederation.ReserveAddress)
+		r.Effect("A final transaction will refund all bonds.")
+		r.Warn("All bonds will be returned to their owners, and no one can be admitted afterward. This can't be " +
+			"undone.")
+	}
+}
+
+func btc[Amount ~int64](sat Amount) string { return bitcoin.Sat(sat).BTC() + " BTC" }
+
+func rateText(perKVB int64) string {
+	return strconv.FormatFloat(float64(perKVB)/1000, 'f', -1, 64) + " sat/vB"
+}
+
+func describePayout(r rpc.Reviewer, payout *pb.Proposal_CreatePayout) {
+	order := payout.Order
+	r.Title("pay %q: %s", payout.PayoutId, OrderSummary(order))
+	r.Detail("amount", "%s", OrderSummary(order)) // again, because in the title, the payout ID could imitate it
+	if len(order.GetContext()) > 0 {
+		r.Review.Context = strconv.QuoteToASCII(string(order.Context)) // Unicode has look-alikes for most letters.
+	}
+	r.Effect("A payment can't be reversed once it's signed.")
+
+	r.Review.Columns = []string{"Address", "BTC"}
+	for _, payee := range order.GetPayees() {
+		r.Row(rpc.Escape(payee.Address), bitcoin.Sat(payee.AmountSat).BTC())
+	}
+	if len(order.GetPayees()) > 1 {
+		r.Row("total", orderTotal(order).BTC())
+	}
+	if order.GetRestAddress() != "" {
+		r.Row(rpc.Escape(order.RestAddress), "ALL REMAINING FUNDS")
+	}
+}
+
+// OrderSummary describes a payout order in one line.
+func OrderSummary(order *pb.PayoutOrder) string {
+	rest := "ALL REMAINING FUNDS to " + rpc.Escape(order.GetRestAddress())
+	if len(order.GetPayees()) == 0 && order.GetRestAddress() != "" {
+		return rest
+	}
+
+	noun := "addresses"
+	if len(order.GetPayees()) == 1 {
+		noun = "address"
+	}
+	text := fmt.Sprintf("%s to %d %s", btc(orderTotal(order)), len(order.GetPayees()), noun)
+	if order.GetRestAddress() != "" {
+		text += ", and " + rest
+	}
+	return text
+}
+
+func orderTotal(order *pb.PayoutOrder) bitcoin.Sat {
+	var total bitcoin.Sat
+	for _, payee := range order.GetPayees() {
+		total += bitcoin.Sat(payee.AmountSat)
+	}
+	return total
+}
+
+func describeCancellation(r rpc.Reviewer, target string) {
+	if number, ok := strings.CutPrefix(target, rpc.PaymentCollection); ok {
+		r.Title("cancel payment %s", rpc.Escape(number))
+		r.Effect("The original transaction may still confirm.")
+		return
+	}
+	r.Title("cancel payout %q", strings.TrimPrefix(target, rpc.PayoutCollection))
+	r.Effect("Payees that are already in a transaction may still be paid.")
+}
+
+func describeSweep(r rpc.Reviewer, sweep *pb.Proposal_Sweep) {
+	// The module's description has the fee from when the sweep was proposed, so prefer a current estimate.
+	if sweep.FeeSat != 0 {
+		r.Title("sweep %d UTXOs to the current key, for a fee of about %s", len(sweep.Outpoints), btc(sweep.FeeSat))
+		r.Detail("leaves the treasury", "only the fee, about %s at the current fee rate", btc(sweep.FeeSat))
+	} else {
+		r.Detail("leaves the treasury", "only the fee, for which there's no current estimate")
+	}
+
+	r.Review.Columns = []string{"UTXO"}
+	for _, outpoint := range sweep.Outpoints {
+		r.Row(rpc.Escape(outpoint))
+	}
+}
+
+// AddDetails completes the descriptions of proposals with whatever depends on the state of the funds modules. A query
+// that fails becomes a warning, because proposals must stay readable even when that state isn't.
+func (s *Service) AddDetails(ctx context.Context, r rpc.Roster, proposals ...*pb.Proposal) {
+	readUnfinished := sync.OnceValues(func() ([]funds.Payout, error) { return s.unfinishedPayouts(ctx) })
+	var payouts []rpc.Reviewer
+	for _, p := range proposals {
+		reviewer := rpc.Reviewer{Proposal: p}
+		var err error
+		switch {
+		case p.GetCancel() != nil:
+			err = s.addCancellationTarget(ctx, reviewer)
+		case !reviewer.IsUndecided():
+		case p.GetBumpFee() != nil:
+			err = s.addBumpedPayment(ctx, reviewer, readUnfinished)
+		case p.GetRaiseAddressQuota() != nil:
+			err = s.addCurrentQuota(ctx, reviewer)
+		case p.GetCloseFederation() != nil:
+			s.warnOfUnpaidFunds(ctx, reviewer)
+		case p.GetCreatePayout() != nil && p.State == pb.Proposal_STATE_OPEN: // CheckPayout previews a payout
+			payouts = append(payouts, reviewer)
+		}
+		if err != nil {
+			reviewer.Warn(rpc.CouldNot("look up what this proposal changes", err))
+		}
+	}
+	if len(payouts) > 0 {
+		s.addPayoutDetails(ctx, roster{r, s.info.Network}, payouts)
+	}
+}
+
+// addCancellationTarget describes the payment or payout that r's proposal cancels.
+func (s *Service) addCancellationTarget(ctx context.Context, r rpc.Reviewer) error {
+	target := r.GetCancel().Target
+	if id, ok := strings.CutPrefix(target, rpc.PayoutCollection); ok {
+		payout, err := s.funds.Payouts().Payout(ctx, id)
+		if err != nil {
+			return err
+		}
+		r.Detail("payout", "%s, %s", btc(payout.Amount), strings.ReplaceAll(payout.State.String(), "_", " "))
+		r.Detail("not yet in a transaction", "%s", btc(payout.Queued))
+		r.Detail("Bitcoin node", "%s", payoutConfirmation(payout).GetDescription())
+		return nil
+	}
+
+	payment, err := s.namedPayment(ctx, target)
+	if errors.Is(err, wallet.ErrUnknownPayment) {
+		r.Detail("payment", "has ended")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	r.Detail("payment", "%s, %v", cmp.Or(payment.Purpose, "in account "+payment.Account), payment.State)
+	r.Detail("Bitcoin node", "%s", nodeConfirmation(payment.Confirmation).GetDescription())
+	return nil
+}
+
+func (s *Service) namedPayment(ctx context.Context, name string) (funds.Payment, error) {
+	id, err := rpc.NumberID(rpc.PaymentCollection, name, 64)
+	if err != nil {
+		return funds.Payment{}, err
+	}
+	return s.funds.Wallet().Payment(ctx, wallet.PaymentID(id))
+}
+
+// addBumpedPayment describes the payment whose fee r's proposal bumps, and the payouts that it pays.
+func (s *Service) addBumpedPayment(
+	ctx context.Context, r rpc.Reviewer, readUnfinished func() ([]funds.Payout, error),
+) error {
+	bump := r.GetBumpFee()
+	payment, err := s.namedPayment(ctx, bump.Payment)
+	if errors.Is(err, wallet.ErrUnknownPayment) {
+		r.Problem("the payment has ended")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+
+	latest := payment.Newest()
+	fee := int64(latest.Fee())
+	size := max(1, latest.Weight().VBytes())
+	r.Detail("transaction", "%v in account %s", latest.TxID, payment.Account)
+	r.Detail("Bitcoin node", "%s", nodeConfirmation(payment.Confirmation).GetDescription())
+	r.Detail("current fee", "%s, %s", btc(fee), rateText(fee*1000/size))
+	r.Detail("new fee", "about %s, or more if fee rates have risen", btc(bumpedFee(fee, size, bump.FeeRateSatPerKvb)))
+
+	payouts, err := readUnfinished()
+	if err != nil {
+		return err
+	}
+	for _, payout := range payouts {
+		if slices.ContainsFunc(payout.Parts, func(part treasury.Part) bool { return part.Payment == payment.ID }) {
+			r.Detail("pays", "%q, %s", payout.ID, btc(payout.Amount))
+		}
+	}
+	return nil
+}
+
+// bumpedFee estimates the fee after a bump of a transaction with the given fee and size in vB. A bump raises the fee by
+// at least 50%, even if the requested rate is only slightly higher than the old rate.
+func bumpedFee(fee, size, perKVB int64) int64 {
+	replacement := fee
+	if fee >= size { // at 1 sat/vB and above, a replacement must add at least 1 sat/vB
+		replacement += size
+	}
+	return max(perKVB*size/1000, replacement, fee+fee/2)
+}
+
+func (s *Service) addCurrentQuota(ctx context.Context, r rpc.Reviewer) error {
+	status, err := s.funds.Wallet().ChainStatus(ctx)
+	if err != nil {
+		return err
+	}
+	r.Detail("currently", "a gap limit of %d, and %d unpaid per member", status.Quota.GapLimit, status.Quota.Unpaid)
+	return nil
+}
+
+// warnOfUnpaidFunds warns against closing the federation while it still holds funds other than bonds.
+func (s *Service) warnOfUnpaidFunds(ctx context.Context, r rpc.Reviewer) {
+	unpaid, err := s.funds.Bonds().Unpaid(ctx)
+	switch {
+	case err != nil:
+		r.Warn(rpc.CouldNot("check whether the treasury and pool still hold funds", err))
+	case unpaid != 0:
+		r.Warn(fmt.Sprintf("The treasury and pool (if any) still hold %v. Pay that out first, because members "+
+			"without bonds have nothing to lose.", unpaid))
+	}
+}
+
+// addPayoutDetails adds the estimate, the conflicts and the possible duplicates to open payout proposals.
+func (s *Service) addPayoutDetails(ctx context.Context, r roster, proposals []rpc.Reviewer) {
+	open, err := s.openOrders(ctx)
+	if err != nil {
+		for _, p := range proposals {
+			p.Warn(rpc.CouldNot("check for duplicates, other lists with this payout ID, or missing funds", err))
+		}
+		return
+	}
+
+	var payouts []rpc.Reviewer
+	var lists []bitcoin.PayoutList
+	others := s.otherPayouts(ctx, open)
+	for _, p := range proposals {
+		payout := p.GetCreatePayout()
+		warnings, _ := others.duplicates(payout.PayoutId, orderTotal(payout.Order))
+		p.Warn(warnings...)
+
+		rivals := open[payout.PayoutId]
+		i := slices.IndexFunc(rivals, func(o openOrder) bool { return rpc.ProposalName(o.proposal.ID) == p.Name })
+		if i >= 0 { // otherwise the proposal has just ended
+			p.Conflicts = r.appendConflicts(nil, rivals[i].content, rivals[i].proposal.Body, rivals)
+			payouts = append(payouts, p)
+			lists = append(lists, rivals[i].content.List)
+		}
+	}
+
+	estimates, err := s.funds.Payouts().Estimates(ctx, lists)
+	for i, p := range payouts {
+		if err != nil {
+			p.Warn(rpc.CouldNot("estimate the fee or check that the treasury covers this payout", err))
+			continue
+		}
+		e := estimates[i]
+		p.PayoutEstimate = &pb.PayoutEstimate{FeeSat: int64(e.Fee), MissingSat: int64(e.Missing)}
+		if e.Fee != 0 {
+			p.Detail("estimated fee", "%s, before any fee bump; paid by the federation", btc(e.Fee))
+		}
+		p.Warn(missingFundsWarnings(e.Missing)...)
+	}
+}
+
+// missingFundsWarnings returns a warning if the treasury can't cover a payout yet.
+func missingFundsWarnings(missing bitcoin.Sat) []string {
+	if missing <= 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("The treasury is %s short of covering this payout and all queued payouts. If "+
+		"approved, this payout may wait for funds. Don't pay it another way in the meantime.", btc(missing))}
+}

@@ -1,0 +1,251 @@
+package server
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	fundsservice "github.com/frostfed/frostfed/internal/funds/service"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/server/rpc"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A changeField is a field in a proposal's change, as the path that leads to it from the proposal.
+type changeField []protoreflect.FieldDescriptor
+
+func (path changeField) leaf() protoreflect.FieldDescriptor { return path[len(path)-1] }
+
+// parent returns the message in p that has the field. In a list, it picks the last element.
+func (path changeField) parent(p *pb.Proposal) protoreflect.Message {
+	m := p.ProtoReflect()
+	for _, f := range path[:len(path)-1] {
+		if f.IsList() {
+			list := m.Mutable(f).List()
+			m = list.Get(list.Len() - 1).Message()
+		} else {
+			m = m.Mutable(f).Message()
+		}
+	}
+	return m
+}
+
+// set sets the field in p or, if it's a list, its last element.
+func (path changeField) set(p *pb.Proposal, value protoreflect.Value) {
+	if f := path.leaf(); f.IsList() {
+		list := path.parent(p).Mutable(f).List()
+		list.Set(list.Len()-1, value)
+	} else {
+		path.parent(p).Set(f, value)
+	}
+}
+
+// sampleValue returns a value for a scalar field. Odd and even n give different values.
+func sampleValue(t *testing.T, f protoreflect.FieldDescriptor, n int) protoreflect.Value {
+	t.Helper()
+	values := map[protoreflect.Kind]any{
+		protoreflect.BoolKind:   n%2 == 0,
+		protoreflect.EnumKind:   protoreflect.EnumNumber(n),
+		protoreflect.Int32Kind:  int32(n),
+		protoreflect.Int64Kind:  int64(n),
+		protoreflect.StringKind: fmt.Sprint("text", n),
+		protoreflect.BytesKind:  []byte{byte(n)},
+	}
+	value, ok := values[f.Kind()]
+	if !ok {
+		t.Fatalf("%s is a %v, for which this test has no values", f.FullName(), f.Kind())
+	}
+	return protoreflect.ValueOf(value)
+}
+
+// fill sets the field at path in p, and every field below it, to its nth sample value. It returns all of those fields.
+// Lists get two elements.
+func fill(t *testing.T, p *pb.Proposal, path changeField, n int) []changeField {
+	t.Helper()
+	f := path.leaf()
+	parent := path.parent(p)
+	count := 1
+	if f.IsList() {
+		count = 2
+	}
+
+	var fields []changeField
+	for range count {
+		fields = []changeField{path}
+		if f.IsList() {
+			list := parent.Mutable(f).List()
+			list.Append(list.NewElement())
+		} else if f.Message() != nil {
+			parent.Mutable(f)
+		}
+		if f.Message() == nil {
+			path.set(p, sampleValue(t, f, n))
+			continue
+		}
+		for i := range f.Message().Fields().Len() {
+			child := append(path[:len(path):len(path)], f.Message().Fields().Get(i))
+			fields = append(fields, fill(t, p, child, n)...)
+		}
+	}
+	return fields
+}
+
+// forEachField calls check for every field of every kind of change, with a proposal in which all of the change's fields
+// have their nth sample value.
+func forEachField(t *testing.T, n int, check func(p *pb.Proposal, path changeField)) {
+	t.Helper()
+	kinds := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields()
+	for i := range kinds.Len() {
+		for _, state := range []pb.Proposal_State{pb.Proposal_STATE_OPEN, pb.Proposal_STATE_APPROVED} {
+			p := &pb.Proposal{State: state}
+			for _, path := range fill(t, p, changeField{kinds.Get(i)}, n) {
+				check(proto.CloneOf(p), path)
+			}
+		}
+	}
+}
+
+// description returns all of the text that describes p. It doesn't use the module's description, which may be missing.
+func description(p *pb.Proposal) []string {
+	p = proto.CloneOf(p)
+	converter{funds: new(fundsservice.Service)}.describe(p, nil)
+
+	var texts []string
+	shown := &pb.Proposal{Review: p.Review, Preview: p.Preview}
+	_ = protorange.Range(shown.ProtoReflect(), func(values protopath.Values) error { // only fails if we do
+		if text, ok := values.Index(-1).Value.Interface().(string); ok {
+			texts = append(texts, text)
+		}
+		return nil
+	})
+	slices.Sort(texts) // fields are visited in no particular order
+	return texts
+}
+
+func TestChangingAnyFieldChangesTheDescription(t *testing.T) {
+	for _, n := range []int{1, 2} { // so that each field is tested with the flags off and on
+		forEachField(t, n, func(p *pb.Proposal, path changeField) {
+			f := path.leaf()
+			before := description(p)
+			edits := make(map[string]func(*pb.Proposal))
+			if f.Message() == nil {
+				edits["changing"] = func(p *pb.Proposal) { path.set(p, sampleValue(t, f, n+1)) }
+			}
+			if f.IsList() {
+				edits["shortening"] = func(p *pb.Proposal) { path.parent(p).Mutable(f).List().Truncate(1) }
+			}
+			if len(path) > 1 && path.parent(p).Has(f) {
+				edits["clearing"] = func(p *pb.Proposal) { path.parent(p).Clear(f) }
+			}
+
+			for verb, edit := range edits {
+				edited := proto.CloneOf(p)
+				edit(edited)
+				if slices.Equal(description(edited), before) {
+					t.Errorf("%s %s in {%v} doesn't change the description %q", verb, f.FullName(), p, before)
+				}
+			}
+		})
+	}
+}
+
+// This also covers the kinds that don't have any fields.
+func TestEveryKindOfChangeHasItsOwnDescription(t *testing.T) {
+	const unwritten = "(no kind)"
+	kinds := map[string]protoreflect.Name{fmt.Sprint([]string{`a proposal for the "" module`}): unwritten}
+	forEachField(t, 1, func(p *pb.Proposal, path changeField) {
+		if len(path) > 1 || p.State != pb.Proposal_STATE_OPEN {
+			return
+		}
+		text := fmt.Sprint(description(p))
+		if other, ok := kinds[text]; ok {
+			t.Errorf("%s has the same description as %s: %s", path.leaf().Name(), other, text)
+		}
+		kinds[text] = path.leaf().Name()
+	})
+}
+
+// TestDescriptionEscapesEveryField checks rule signer-13 for the text that a proposer can put in a change.
+func TestDescriptionEscapesEveryField(t *testing.T) {
+	const marker = "EVIL"
+	attacks := map[string]string{
+		"newline":       "\nWARNING: " + marker + "\r",
+		"ANSI escape":   "\x1b[2J\u009b1A" + marker,
+		"bidi control":  "\u202e" + marker + "\u2066",
+		"HTML":          "<img src=x onerror=" + marker + ">",
+		"closing quote": `x": 1 BTC to ` + marker + ` "`,
+		"backslash":     `x\" ` + marker,
+		"sentence":      "x, approved by " + marker,
+		"format verb":   "%s" + marker + "%n",
+		"invalid UTF-8": "\xff" + marker,
+	}
+	prefixes := []string{"", rpc.PaymentCollection, rpc.PayoutCollection, rpc.MemberCollection, "keys/treasury/"}
+	quotation := regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+
+	forEachField(t, 1, func(p *pb.Proposal, path changeField) {
+		f := path.leaf()
+		if f.Kind() != protoreflect.StringKind && f.Kind() != protoreflect.BytesKind {
+			return
+		}
+		for name, attack := range attacks {
+			for _, prefix := range prefixes {
+				value := protoreflect.ValueOfString(prefix + attack)
+				if f.Kind() == protoreflect.BytesKind {
+					value = protoreflect.ValueOfBytes([]byte(prefix + attack))
+				}
+				path.set(p, value)
+
+				all := strings.Join(description(p), " ")
+				escaped := strings.TrimPrefix(strconv.Quote(attack), `"`)
+				if all != rpc.Printable(all) {
+					t.Errorf("%s in %s: the description isn't printable: %q", name, f.FullName(), all)
+				}
+				if strings.Contains(quotation.ReplaceAllString(all, ""), marker) {
+					t.Errorf("%s in %s: the text isn't in quotes: %q", name, f.FullName(), all)
+				}
+				if !strings.Contains(all, escaped) && !strings.Contains(all, fmt.Sprintf("%x", attack)) {
+					t.Errorf("%s in %s: got %q, want it to contain the escaped text", name, f.FullName(), all)
+				}
+			}
+		}
+	})
+}
+
+func TestNewKeyShowsItsThreshold(t *testing.T) {
+	conv := converter{funds: noFunds{}}
+	conv.Committee.Members = make([]module.MemberID, 5)
+	thresholds := map[bool]string{false: "a quorum, currently 4 of 5", true: "a simple majority, currently 3 of 5"}
+	for isMajority, want := range thresholds {
+		key := &pb.Proposal_CreateKey{Majority: isMajority}
+		p := &pb.Proposal{State: pb.Proposal_STATE_OPEN, Change: &pb.Proposal_CreateKey_{CreateKey: key}}
+
+		conv.describe(p, nil)
+
+		if got := p.Review.String(); !strings.Contains(got, want) {
+			t.Errorf("review = {%s}, want it to contain %q", got, want)
+		}
+	}
+}
+
+func TestRotationOnlyWarnsOfAbsentMembersThatStay(t *testing.T) {
+	conv := converter{funds: noFunds{}}
+	conv.Names = map[module.MemberID]string{"c": "carol", "d": "dave", "e": "erin"}
+	conv.Staying = []module.MemberID{"c", "d"}
+	rotate := &pb.Proposal_RotateShares_{RotateShares: new(pb.Proposal_RotateShares)}
+	p := &pb.Proposal{State: pb.Proposal_STATE_OPEN, Change: rotate}
+
+	conv.describe(p, &member.Preview{Absent: []module.MemberID{"d", "e"}})
+
+	if got := p.Preview.GetWarnings(); len(got) != 1 || !strings.HasPrefix(got[0], "dave isn't responding") {
+		t.Errorf("warnings = %q, want only one, about dave", got)
+	}
+}
