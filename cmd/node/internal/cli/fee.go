@@ -12,12 +12,6 @@ import (
 // AttemptSize returns the size of a payment attempt's transaction in vB.
 func AttemptSize(a *pb.Payment_Attempt) int64 { return bitcoin.Weight(a.Weight).VBytes() }
 
-// AttemptFee formats a payment attempt's fee and fee rate.
-func AttemptFee(a *pb.Payment_Attempt) string {
-	perKVB := a.FeeSat * 1000 / max(1, AttemptSize(a))
-	return Amount(a.FeeSat) + ", " + FeeRateText(perKVB)
-}
-
 // FeeRateText formats a fee rate given in sat/kvB as sat/vB.
 func FeeRateText(perKVB int64) string {
 	return strconv.FormatFloat(float64(perKVB)/1000, 'f', -1, 64) + " sat/vB"

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed"
-	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/member/datadir"
@@ -265,24 +264,24 @@ func TestRemovalPreviewShowsThePendingMember(t *testing.T) {
 }
 
 func TestRotationWarnsAboutAnOfflineMember(t *testing.T) {
-	const warning = "WARNING: dave isn't responding"
-	cases := map[string]struct {
-		dave  *pb.Member
-		warns bool
-	}{
-		"online":    {&pb.Member{Role: pb.Role_ROLE_MEMBER, Reachability: pb.Member_REACHABILITY_DIRECT}, false},
-		"offline":   {&pb.Member{Role: pb.Role_ROLE_MEMBER, Reachability: pb.Member_REACHABILITY_SILENT}, true},
-		"departing": {&pb.Member{Role: pb.Role_ROLE_LEAVING, Reachability: pb.Member_REACHABILITY_SILENT}, false},
-	}
-	for name, c := range cases {
-		c.dave.DisplayName = "dave"
-		r := responses{"ListMembers": &pb.ListMembersResponse{Members: []*pb.Member{c.dave}}}
+	level.Need(t, level.CI)
+	t.Parallel()
+	const warning = "^WARNING: dave isn't responding. Once approved, the rotation blocks new keys"
+	c := newCluster(t, 4, frostfedtest.WithNames("alice", "bob", "carol", "dave"))
+	all := terminalsOf(t, c)
+	alice, bob, carol := all[0], all[1], all[2]
 
-		got := r.execute(t, "", "key rotate").want(t, cli.ExitOK).stderr
-		if strings.Contains(got, warning) != c.warns {
-			t.Errorf("%s: standard error = %q, want a warning: %t", name, got, c.warns)
-		}
+	proposed := alice.run("key rotate", cli.ExitOK)
+	if strings.Contains(proposed.stderr, "WARNING") {
+		t.Errorf("got a warning although everyone is online:\n%s", proposed.stderr)
 	}
+	number := alice.proposalOf(proposed)
+
+	c.Stop("dave")
+	bob.until("proposal show "+number, warning)
+	bob.approve(number, warning)
+	carol.until("proposal show "+number, warning)
+	carol.run("key rotate", cli.ExitOK, warning)
 }
 
 // An invitation doesn't list pending members, so a node can't tell that it was admitted before it was renamed.

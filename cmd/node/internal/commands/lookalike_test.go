@@ -1,9 +1,12 @@
 package commands
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"path"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,56 +15,69 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestACopyOfAPayoutUnderAnotherPayoutIDGetsAWarning(t *testing.T) {
-	propose := func(name, payoutID string, sat int64) *pb.Proposal {
-		order := &pb.PayoutOrder{Payees: []*pb.Payee{{AmountSat: sat}}}
-		payout := &pb.Proposal_CreatePayout{PayoutId: payoutID, Order: order}
-		change := &pb.Proposal_CreatePayout_{CreatePayout: payout}
-		return &pb.Proposal{Name: name, State: pb.Proposal_STATE_OPEN, Change: change}
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithBitcoin())
+	all := terminalsOf(t, c)
+	alice, bob := all[0], all[1]
+	create := func(id string, sat int) string {
+		return fmt.Sprintf("payout create --to %s --amount %dsat --id %q", firstPayee, sat, id)
 	}
-	p := propose("proposals/9", "week 10", 5000)
-	open := []*pb.Proposal{p, propose("proposals/7", "Week  1O ", 5001), propose("proposals/8", "week 11", 6000), {}}
-	payouts := []*pb.Payout{
-		{Name: "payouts/wages", AmountSat: 5000, State: pb.Payout_STATE_PAID},
-		{Name: "payouts/week-10", AmountSat: 5000, State: pb.Payout_STATE_CANCELED},
-	}
-	reviewer := responses{
-		"GetProposal":   p,
-		"ListProposals": &pb.ListProposalsResponse{Proposals: open},
-		"ListPayouts":   &pb.ListPayoutsResponse{Payouts: payouts},
+	approve := func(line string) {
+		bob.approve(alice.proposalOf(alice.run(line, cli.ExitOK)))
+		alice.until("proposal list", "No open proposals")
 	}
 
-	o := reviewer.execute(t, "", "proposal show 9").want(t, cli.ExitOK)
-	got := strings.Split(o.stdout, "WARNING: ")[1:]
-	if len(got) != 2 {
-		t.Fatalf("the warnings are %q, want two", got)
+	// The treasury is empty, so approved payouts stay queued, however many newer ones there are.
+	approve(create("wages", 5000))
+	approve(create("week-10", 5000))
+	together(all, "payout cancel week-10 --wait")
+	for i := range cli.RecentPayouts {
+		approve(create(fmt.Sprint("other ", i), 7000+i))
 	}
-	if !strings.Contains(got[0], "proposal 7") {
-		t.Errorf("the first warning is %q, want one about proposal 7", got[0])
-	}
-	if !strings.Contains(got[1], `"wages" has the same`) {
-		t.Errorf("the second warning is %q, want one about wages", got[1])
-	}
-
-	member := responses{
-		"GetStatus":     &pb.Status{Network: "regtest"},
-		"Approve":       p,
-		"ListProposals": &pb.ListProposalsResponse{Proposals: []*pb.Proposal{propose("proposals/7", "week-1", 5000)}},
-	}
+	similar := alice.proposalOf(alice.run(create("Week  1O", 5001), cli.ExitOK))
 
 	// Anyone who submits a copy gets a warning instead of the suggestion to approve.
-	for id, isCopy := range map[string]bool{"week-1": false, "week_1": true} {
-		o = member.execute(t, "address,sats\n"+rescueAddress+",5000\n", "payout create - --id "+id).want(t, cli.ExitOK)
-		if warns := strings.Contains(o.stderr, "BOTH"); warns != isCopy {
-			t.Errorf("%s: warning = %t, want %t\n%s", id, warns, isCopy, o.stderr)
-		}
-		if advises := strings.Contains(o.stdout, "proposal approve"); advises == isCopy {
-			t.Errorf("%s: advice to approve = %t, want %t\n%s", id, advises, !isCopy, o.stdout)
+	original := alice.run(create("week 11", 6000), cli.ExitOK, "proposal approve")
+	if strings.Contains(original.stderr, "BOTH") {
+		t.Errorf("got a warning for a payout that isn't a copy:\n%s", original.stderr)
+	}
+	copied := alice.run(create("week 10", 5000), cli.ExitOK, "^Next, check the warning")
+	number := alice.proposalOf(copied)
+	shown := bob.until("proposal show "+number, "^state +open")
+
+	want := []string{
+		`WARNING: The approved payout "wages" has the same amount`,
+		`WARNING: In proposal ` + similar + `, the payout "Week ␣1O" has a similar payout ID`,
+	}
+	for _, text := range []string{copied.stderr, shown.stdout} {
+		if got := regexp.MustCompile(`WARNING: .* has [\w ]+`).FindAllString(text, -1); !slices.Equal(got, want) {
+			t.Errorf("the warnings are %q, want %q", got, want)
 		}
 	}
+}
+
+func TestAdmissionWarnsOfADifferentNodeWithASimilarName(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	all := terminalsOf(t, newCluster(t, 2))
+	alice, bob := all[0], all[1]
+	admitCarol := "member admit --yes " + newNode(t, "carol", 9471).cardFile()
+	admitTwin := "member admit --yes " + newNode(t, "caro1", 9472).cardFile()
+
+	first := alice.run(admitCarol, cli.ExitOK)
+	if strings.Contains(first.stderr, "DIFFERENT") {
+		t.Errorf("got a warning for the only admission:\n%s", first.stderr)
+	}
+	number := alice.proposalOf(first)
+	alice.run(admitTwin, cli.ExitOK, `^WARNING: Proposal `+number+` admits a DIFFERENT node as "carol"`)
+	bob.until("proposal show "+number, `^WARNING: Proposal \d+ admits a DIFFERENT node as "caro1"`)
 }
 
 func TestARefusalIsUncertainWhileAnyProposalHasThePayoutID(t *testing.T) {
@@ -131,16 +147,6 @@ func TestANameThatTwoNodesHaveHadNeedsThePeerID(t *testing.T) {
 
 	member.execute(t, "", "member remove dave").want(t, cli.ExitError, "multiple nodes are named")
 	member.execute(t, "", "member remove new").want(t, cli.ExitError, "Vote to remove dave", "not confirmed")
-}
-
-func TestTheReviewOfASmallBumpShowsThatTheFeeRisesByHalf(t *testing.T) {
-	bump := &pb.Proposal_BumpFee{FeeRateSatPerKvb: 10_004}
-	member := responses{
-		"GetProposal": &pb.Proposal{Change: &pb.Proposal_BumpFee_{BumpFee: bump}},
-		"GetPayment":  &pb.Payment{Attempts: []*pb.Payment_Attempt{{FeeSat: 10_000, Weight: 4000}}},
-	}
-
-	member.execute(t, "", "proposal show 1").want(t, cli.ExitOK, `^new fee +about 0\.00015000 BTC`)
 }
 
 func TestAnApprovedCancellationIsNotTakenForASuccess(t *testing.T) {

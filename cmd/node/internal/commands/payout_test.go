@@ -115,7 +115,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 
 	// Operators who submit a list at the same time don't split their votes. The list is underfunded and gets canceled.
 	large := "payout create --id large " + alice.list(500_000_000, 10_000)
-	together(all[:3], large, "the treasury is .* short")
+	together(all[:3], large, "The treasury is .* short")
 	alice.until("payout show large", "^waiting +until another .* deposited")
 	alice.timesOut("payout show large --wait", "stopped waiting")
 	tooEarly := alice.run("payout bump large --fee-rate 5", cli.ExitError)
@@ -257,7 +257,7 @@ func TestApproversSeeTheProposersEstimate(t *testing.T) {
 		want := []string{"^estimated fee +" + alice.capture(check, `^estimated fee +(.*)`)}
 		isCovered := amount == "0.001btc"
 		if !isCovered {
-			want = append(want, "WARNING: the treasury is "+alice.capture(check, `^missing funds +(.*)`)+" short")
+			want = append(want, "WARNING: The treasury is "+alice.capture(check, `^missing funds +(.*)`)+" short")
 		}
 
 		number := alice.proposalOf(alice.run(create, cli.ExitOK, want...))
@@ -311,7 +311,7 @@ func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T)
 
 	bob.until(`payout show "week 47"`, old)
 	number := bob.proposalOf(bob.run(bump("30"), cli.ExitOK, "30 sat/vB"))
-	alice.until("proposal show "+number, `^pays +"week 47"`).want(t, cli.ExitOK, "^current fee")
+	alice.until("proposal show "+number, `^pays +"week 47"`).want(t, cli.ExitOK, "^current fee", "^new fee +about")
 	txid := alice.capture(alice.run(bump("30")+" --wait", cli.ExitOK, "has accepted it").stdout, `^txid +(\w+)`)
 	if txid == old {
 		t.Fatalf("the bump returned the rejected txid %s, want a new one", old)

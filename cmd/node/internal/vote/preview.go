@@ -74,3 +74,16 @@ func PrintPreview(w io.Writer, preview *pb.Preview) {
 		fmt.Fprintf(w, "\nWARNING: %s\n", cli.Clean(warning))
 	}
 }
+
+// PrintWarnings prints the node's warnings ahead of a command's result.
+func PrintWarnings(w io.Writer, warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintf(w, "WARNING: %s\n\n", cli.Clean(warning))
+	}
+}
+
+// WarnOfPayout prints the node's warnings about a payout, and records a possible duplicate for [Session.PrintTally].
+func (s *Session) WarnOfPayout(check *pb.CheckPayoutResponse) {
+	PrintWarnings(s.Err, check.Warnings)
+	s.hasLookAlikes = check.PossibleDuplicate
+}

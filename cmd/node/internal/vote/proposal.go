@@ -95,7 +95,7 @@ func printProposals(w io.Writer, proposals []*pb.Proposal) {
 			own = "waiting: " + cli.EnumText(p.OwnWait.Reason, "REASON_")
 		}
 
-		title := ProposalTitle(p)
+		title := p.Review.GetTitle()
 		for _, conflict := range p.Conflicts {
 			title += "; DIFFERS from proposal " + cli.IDOf(conflict.Other)
 		}
@@ -196,7 +196,7 @@ card and fingerprint. If you pass a signing request ID instead of a number, this
 'frostfed sign show'.
 
 JSON: an object with proposal (the API's Proposal), problem (a reason not to approve it),
-warnings (about similar-looking payouts, keys or members) and details (each with label and text).`,
+warnings (such as a similar-looking payout or member) and details (each with label and text).`,
 		Example: "  frostfed proposal show 7",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
 			if isSigningID(args[0]) {
@@ -273,8 +273,8 @@ of the result).`,
 		}
 
 		r.Print(a.Err)
-		if r.problem != "" && !override {
-			return cli.FailAs(cli.ReasonPolicy, errors.New(r.problem),
+		if problem := r.Review.GetProblem(); problem != "" && !override {
+			return cli.FailAs(cli.ReasonPolicy, errors.New(problem),
 				"ask its author, or vote against it with 'frostfed proposal reject %s'", cli.IDOf(r.Name))
 		}
 		if err := confirmVote(a, r.Preview, c, "Approve "+r.summary()+"?"); err != nil {
