@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -13,7 +14,8 @@ import (
 func (p page) awaitNewestActivity(texts ...string) {
 	p.t.Helper()
 	for _, text := range texts {
-		p.await(`document.querySelector('#activity li')?.innerText.replace(/\s+/g, ' ').includes("` + text + `")`)
+		p.await(`document.querySelector('#activity li')?.innerText.replace(/\s+/g, ' ').includes(` +
+			strconv.Quote(text) + `)`)
 	}
 }
 
@@ -36,7 +38,7 @@ func TestRecentActivityShowsOutcomesNewestFirst(t *testing.T) {
 	// This proposal opens first and finishes last.
 	slow := p.propose("bob", payout(t, "week 47", 2_150_000, 1_412_000))
 	p.cluster.EnsureKey("orders")
-	p.awaitNewestActivity("Create key “orders” Approved")
+	p.awaitNewestActivity(`key "orders" Approved`)
 
 	// There are more requests than rows, so the page has to ask for the newest ones.
 	oldest := sign("keys/orders", 0)
@@ -50,7 +52,7 @@ func TestRecentActivityShowsOutcomesNewestFirst(t *testing.T) {
 	typo := p.propose("alice", payout(t, "wek 48", 5000))
 	_, err := alice.WithdrawProposal(t.Context(), &pb.WithdrawProposalRequest{Name: typo})
 	p.check("withdraw", err)
-	p.awaitNewestActivity("Pay “wek 48” Withdrawn")
+	p.awaitNewestActivity(`Pay "wek 48": 0.00005000 BTC to 1 address Withdrawn`)
 
 	const markup = "<img src=x>"
 	unwanted := p.propose("dave", payout(t, markup, 90_000_000))
@@ -60,16 +62,16 @@ func TestRecentActivityShowsOutcomesNewestFirst(t *testing.T) {
 		_, err := p.cluster.Server(member).Client().RejectProposal(t.Context(), request)
 		p.check("reject", err)
 	}
-	p.awaitNewestActivity("Pay “"+markup+"” Refused", "by dave", "No from")
+	p.awaitNewestActivity(`Pay "`+markup+`": 0.90000000 BTC to 1 address Refused`, "by dave", "No from")
 
 	p.approve(slow, "carol", "dave")
-	p.awaitNewestActivity("Pay “week 47” Approved", "0.03562000 BTC to 2 addresses", "Yes from")
+	p.awaitNewestActivity(`Pay "week 47": 0.03562000 BTC to 2 addresses Approved`, "Yes from")
 	if rows := browser.Eval[int](p.Browser, `document.querySelectorAll('#activity li').length`); rows != 8 {
 		t.Errorf("the activity has %d rows, want 8", rows)
 	}
 	p.CheckLayout("activity")
 
 	p.run(`document.querySelector('#activity .more').click()`)
-	p.AwaitText(oldest, "Create key “orders” Approved")
+	p.AwaitText(oldest, `key "orders" Approved`)
 	p.WantNoText("undefined", "Invalid Date")
 }

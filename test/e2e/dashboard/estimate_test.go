@@ -24,7 +24,7 @@ func TestApproverSeesTheFeeAndMissingFunds(t *testing.T) {
 	p.propose("bob", &pb.Proposal{Change: &pb.Proposal_CreatePayout_{CreatePayout: payout}})
 
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
-	p.AwaitText("about "+bitcoin.Sat(check.FeeSat).BTC(), bitcoin.Sat(check.MissingSat).BTC()+" BTC short")
+	p.AwaitText("Estimated fee "+bitcoin.Sat(check.FeeSat).BTC(), bitcoin.Sat(check.MissingSat).BTC()+" BTC short")
 	p.CheckLayout("missing-funds")
 
 	// The estimate follows the balance. They come from separate calls, so it can lag by one refresh.

@@ -229,7 +229,7 @@ func onlyAnOverrideApprovesBeyondTheLimit(p page) {
 
 	p.Click("Cancel")
 	p.confirm("Propose cancellation")
-	p.AwaitText("Cancel payout “bonus”")
+	p.AwaitText(`Cancel payout "bonus"`)
 	p.approve(p.openProposals()[0].Name, "bob", "carol")
 	p.AwaitText("bonus Canceled")
 }
@@ -277,7 +277,7 @@ func downloadIsTheFileOfTheCommand(p page) {
 func readOnlySessionOffersNoChange(p page) {
 	p.propose("bob", payout(p.t, "week 48", 2_000_000))
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_READ)
-	p.AwaitText("Read-only", "Pay “week 48”", "Download CSV")
+	p.AwaitText("Read-only", `Pay "week 48"`, "Download CSV")
 	p.WantNoText("Review and approve", "Reject", "Pay a", "New address", "Pause signing")
 	p.CheckLayout("read-only")
 }

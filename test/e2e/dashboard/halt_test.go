@@ -40,7 +40,7 @@ func TestHaltedDashboardSaysWhatWasPaid(t *testing.T) {
 	p.CheckLayout("halted-payouts")
 
 	p.cluster.Start("carol")
-	p.AwaitText("Pay “<b>limbo</b>”", "6 confirmations")
+	p.AwaitText(`Pay "<b>limbo</b>"`, "6 confirmations")
 	p.await(`!document.querySelector('#submissions')`)
 	p.await(`!document.querySelector('#payouts').innerText.includes('your Bitcoin node')`)
 }

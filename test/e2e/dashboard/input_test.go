@@ -48,7 +48,7 @@ func TestPayoutFormReadsUTF16AndWarnsOfLookAlikes(t *testing.T) {
 	p := newPage(t, frostfedtest.WithBitcoin())
 	p.propose("bob", payout(t, "week 47", 5000))
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
-	p.AwaitText("Pay “week 47”")
+	p.AwaitText(`Pay "week 47"`)
 
 	p.Click("Pay a list")
 	p.run(`const text = '\ufeff' + %q, field = document.querySelector('dialog [type=file]'), drop = new DataTransfer();
@@ -59,5 +59,5 @@ func TestPayoutFormReadsUTF16AndWarnsOfLookAlikes(t *testing.T) {
 	p.Click("Check the list")
 
 	p.AwaitText("Pay “Week-47”?")
-	p.await(`document.querySelector('dialog').innerText.includes('Both could be paid')`)
+	p.await(`document.querySelector('dialog').innerText.includes('BOTH can be paid')`)
 }

@@ -17,7 +17,7 @@ func TestDashboardAndLibraryShowASpare(t *testing.T) {
 
 	admit := &pb.Proposal_AdmitMember{Card: string(card), Committee: 1, Spare: true}
 	p.propose("bob", &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
-	p.AwaitText("Admit a spare", "Vet a spare as carefully as a member")
+	p.AwaitText("Joins as a spare", "Vet a spare as carefully as a member")
 
 	p.cluster.Each(func(ctx context.Context, m *frostfed.Member) error { return m.AdmitSpare(ctx, 1, card) })
 	p.AwaitText("erin Spare not ready")

@@ -2,12 +2,9 @@ package dashboard
 
 import (
 	"encoding/hex"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
-
-	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -127,7 +124,7 @@ func TestOperatorAdmitsANewMember(t *testing.T) {
 	admit := &pb.Proposal_AdmitMember_{AdmitMember: &pb.Proposal_AdmitMember{Card: string(card), Committee: 1}}
 	p.approve(p.propose("bob", &pb.Proposal{Change: admit}), "carol")
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_APPROVE)
-	p.AwaitText("Admit a new member", "frank (fingerprint ")
+	p.AwaitText("Admit frank (fingerprint ", "Show the card")
 	p.WantNoText(string(card))
 	p.CheckLayout("admit")
 	p.Click("Reject")
@@ -166,7 +163,7 @@ func TestOperatorRemovesALeaverAfterANoticeAndAPreview(t *testing.T) {
 	p.AwaitText("3 of 3 online", "No pending approvals.")
 }
 
-func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
+func TestWholeDescriptionIsShownAndHostileTextStaysText(t *testing.T) {
 	const markup = `<img src=x onerror="window.hacked=1">`
 	hostile := &pb.MemberRef{Name: "members/x", DisplayName: markup + "\u202e" + strings.Repeat("W", 64)}
 	txid := strings.Repeat("5e", 32)
@@ -174,44 +171,41 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
 	p.AwaitText("Healthy.")
 
-	rest := payout(t, markup, 70_000)
-	rest.GetCreatePayout().Order.RestAddress = address(t, 9)
-	rest.GetCreatePayout().Order.Context = []byte(markup)
-	all := []*pb.Proposal{rest}
-	changes := []string{
-		`admitMember: {card: "frostcard1:xyz", replaces: "members/x"}`,
-		`closePool: {}`,
-		`closeFederation: {reserveAddress: "bcrt1qxyz"}`,
-		`removeMember: {member: "members/x"}`,
-		`rotateShares: {}`,
-		`createKey: {keyId: "ssh", suite: "SUITE_ED25519"}`,
-		`retireKey: {key: "keys/ssh"}`,
-		`upgradeModule: {module: "wallet", version: 99}`,
-		`cancel: {target: "payouts/week 3"}`,
-		`resumeSpending: {txid: "` + txid + `"}`,
-		`abandonPayment: {payment: "payments/4"}`,
-		`bumpFee: {payment: "payments/5", feeRateSatPerKvb: 12000}`,
-		`importOutputs: {outputs: [{outpoint: "` + txid + `:1", index: 7}]}`,
-		`raiseAddressQuota: {gapLimit: 5000, unpaid: 2000}`,
-		`sweep: {outpoints: ["` + txid + `:0"], feeSat: 400}`,
-		`payday: {height: 100, payeeCount: 907, amountSat: 312500000}`,
+	// The dashboard must show every part of the node's description, whatever the kind of proposal.
+	var shown []string
+	text := func(part string) string {
+		shown = append(shown, "In the "+part+": "+markup+"\ufffd↵")
+		return "In the " + part + ": " + markup + "\u202e\n"
 	}
-	for _, text := range changes {
-		all = append(all, parseProposal(t, text))
+	described := &pb.Proposal{
+		Review: &pb.Review{
+			Title:   text("title"),
+			Context: text("context"),
+			Details: []*pb.Review_Detail{
+				{Label: "plain", Text: text("detail")}, {Label: "literal", Text: text("literal"), Literal: true},
+			},
+			Columns: []string{"Output", "Path", "Key"},
+			Rows:    []*pb.Review_Row{{Cells: []string{text("first cell"), "/0/7", text("last cell")}}},
+			Effect:  text("effect"),
+		},
+		Preview: &pb.Preview{
+			Facts:    []*pb.Preview_Fact{{Label: "fact", Text: text("fact")}},
+			Warnings: []string{text("warning")},
+		},
 	}
-	missing := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields().Len() - len(all)
-	if missing != 0 {
-		t.Errorf("the test is missing %d kinds of proposals", missing)
+	unreadable := &pb.Proposal{Review: &pb.Review{Title: "a proposal", Problem: "unreadable " + markup}}
+	payday := &pb.Proposal{
+		Review: &pb.Review{Title: "payday"},
+		Change: &pb.Proposal_Payday_{Payday: new(pb.Proposal_Payday)},
 	}
-
+	all := []*pb.Proposal{payday, unreadable, described} // Click picks the last one
 	for i, proposal := range all {
 		proposal.Name = "proposals/" + strconv.Itoa(i+1)
 		proposal.State = pb.Proposal_STATE_OPEN
 		proposal.AwaitsOperator = true
-		proposal.Author = &pb.MemberRef{Name: "members/y", DisplayName: "bob"}
+		proposal.Author = hostile
 	}
-	rest.Author = hostile
-	rest.YesVoters = []*pb.MemberRef{hostile}
+	described.YesVoters = []*pb.MemberRef{hostile}
 	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all})
 	p.overlay("ListMembers", &pb.ListMembersResponse{Members: []*pb.Member{{
 		Name:         hostile.Name,
@@ -220,16 +214,26 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		Causes:       []pb.Member_Cause{pb.Member_CAUSE_CHEATED},
 		Reachability: pb.Member_REACHABILITY_SILENT,
 	}}})
-	p.AwaitText("17 proposals waiting for you.", "Pay “"+markup+"”", "Plus the rest of the treasury",
-		"doesn’t support this version", "Not verified")
-	p.WantNoText("The dashboard can’t display this proposal", "undefined", "NaN")
-	p.CheckLayout("kinds")
+	p.AwaitText("3 proposals waiting for you.", "You can’t approve this here: unreadable "+markup)
+	p.await(`document.querySelector('#proposal-1').textContent.includes('Not verified')`)
+	p.await(`!document.querySelector('#proposal-2').innerText.includes('Review and approve')`)
+	p.CheckLayout("descriptions")
+	p.Click("Review and approve")
+	dialog := browser.Eval[string](p.Browser, `document.querySelector('dialog').innerText`)
+	for _, want := range shown {
+		if !strings.Contains(dialog, want) {
+			t.Errorf("the dialog shows %q, want it to contain %q", dialog, want)
+		}
+	}
+	p.WantNoText("undefined", "NaN")
+	p.CheckLayout("description")
+	p.confirm("Close")
 
 	p.overlay("GetWalletStatus", &pb.WalletStatus{
 		Hold:               pb.WalletStatus_HOLD_UNRECOGNIZED_SPEND,
 		UnrecognizedSpends: []*pb.WalletStatus_UnrecognizedSpend{{Txid: txid, Height: 101, Key: "keys/treasury/1"}},
 	})
-	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all[8:9]})
+	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all[2:]})
 	twoSteps := []string{"run 'frostfed " + markup + "'", "call the others"}
 	p.overlay("GetStatus", &pb.Status{Diagnoses: []*pb.Diagnosis{
 		{Level: pb.Diagnosis_LEVEL_PROBLEM, Cause: "a theft by " + markup, Action: "act", Steps: twoSteps},
@@ -252,17 +256,6 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	if browser.Eval[bool](p.Browser, `'hacked' in window || document.querySelector('main img') !== null`) {
 		t.Error("text from another member was rendered as markup")
 	}
-}
-
-// parseProposal parses a proposal's fields from JSON with unquoted keys.
-func parseProposal(t *testing.T, fields string) *pb.Proposal {
-	t.Helper()
-	proposal := new(pb.Proposal)
-	quoted := regexp.MustCompile(`(\w+): `).ReplaceAllString(fields, `"$1": `)
-	if err := protojson.Unmarshal([]byte("{"+quoted+"}"), proposal); err != nil {
-		t.Fatalf("parse %s: %v", fields, err)
-	}
-	return proposal
 }
 
 // This tests how rule keys-11 is shown.

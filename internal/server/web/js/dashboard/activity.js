@@ -1,9 +1,9 @@
 // Finished proposals and signing requests, for as long as the node retains them.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { btc, capital, dateTime, plural, sentence } from '../format.js';
+import { dateTime, sentence } from '../format.js';
 import { showActivityRows, state } from './state.js';
-import { badge, enumText, foreign, idOf, moreButton, quoted, sum, who } from './parts.js';
-import { titleOf } from './changes.js';
+import { badge, enumText, foreign, idOf, moreButton, quoted, who } from './parts.js';
+import { titleOf } from './review.js';
 import { requestTitle } from './signing.js';
 import { noneKnown, outOfDateNote } from './outofdate.js';
 
@@ -23,18 +23,9 @@ const row = (item, title, origin, details) => html`<li class="event">
 
 const voters = (vote, members) => members.length ? html`${vote} from ${who(members)}. ` : '';
 
-function orderSummary({ payees = [], restAddress }) {
-  const fixed = html`${btc(sum(payees.map(p => p.amountSat)))} to ${plural(payees.length, 'address', 'addresses')}`;
-  if (!restAddress) return html`${fixed}. `;
-  return payees.length ? html`${fixed}, plus the rest of the treasury. ` : 'The rest of the treasury. ';
-}
-
 function proposal(p) {
-  // The node drops the content of a large proposal when it ends, but keeps its description.
-  const title = titleOf(p) ?? foreign(capital(p.description || `proposal for the ${p.module} module`));
   const author = p.author ? html`by ${who([p.author])}` : 'opened automatically';
-  const order = p.createPayout?.order;
-  return row(p, title, html`Proposal ${idOf(p.name)} ${author}.`, html`${order ? orderSummary(order) : ''}
+  return row(p, titleOf(p), html`Proposal ${idOf(p.name)} ${author}.`, html`
     ${voters('Yes', p.yesVoters)}${voters('No', p.noVoters)}
     ${p.state === 'STATE_UNKNOWN' ? 'This node missed the outcome. Ask another member.' : ''}`);
 }

@@ -83,7 +83,7 @@ export function backup() {
       needs both the backup and the current recovery file.</p>` : ''}</section>`;
 }
 
-export const SUITES = {
+const SUITES = {
   SUITE_BITCOIN: 'Bitcoin (BIP 340)',
   SUITE_ED25519: 'Ed25519',
   SUITE_RISTRETTO255: 'ristretto255',

@@ -1,11 +1,11 @@
 // Notices about members, and open proposals. Proposals waiting for the operator come first.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { btc, capital, dateTime, pips, plural, sentence } from '../format.js';
+import { btc, dateTime, pips, plural, sentence } from '../format.js';
 import { call, may } from '../api.js';
 import { isMember, state } from './state.js';
-import { badge, facts, foreign, idOf, mono, scrolling, until, who } from './parts.js';
+import { badge, foreign, idOf, mono, scrolling, until, who } from './parts.js';
 import { confirm } from './dialog.js';
-import { describe } from './changes.js';
+import { summary, table, titleOf } from './review.js';
 import { signingRequests } from './signing.js';
 import { outOfDateNote } from './outofdate.js';
 
@@ -37,12 +37,6 @@ const author = p => p.author ? who([p.author]) : `the ${p.module} module`;
 const origin = p => html`<p class="soft">Proposal ${idOf(p.name)} by ${author(p)}${p.expireTime
     ? `, open until ${dateTime(p.expireTime)}` : ''}</p>`;
 
-/** Shows a proposal's consequences, as described by the node. */
-const preview = p => !p.preview ? '' : html`<div class="note ${p.preview.warnings.length ? 'warn-box' : ''}">
-  <h3>After this change</h3>
-  ${p.preview.facts.length ? facts(...p.preview.facts.map(f => [capital(f.label), foreign(f.text)])) : ''}
-  ${p.preview.warnings.map(text => html`<p><b>${foreign(text)}</b></p>`)}</div>`;
-
 function tally(p) {
   const { threshold, members } = state.status.committee;
   const yes = p.yesVoters;
@@ -57,12 +51,10 @@ function tally(p) {
 /** Whether this node's vote is waiting for something other than the operator. */
 const waitsForMember = p => p.ownWait && p.ownWait.reason !== 'REASON_OPERATOR';
 
-// Below, p is a proposal and d is its description (see describe in changes.js).
-
 // The dialog captures the proposal as it was when the button was clicked. A proposal's content never changes, so the
 // vote is for exactly what the operator read, even if the cards move in the meantime.
-function approve(p, d, overridePolicy) {
-  const held = d.isSpend && !overridePolicy && waitsForMember(p);
+function approve(p, overridePolicy) {
+  const held = p.spend && !overridePolicy && waitsForMember(p);
   const weaken = !overridePolicy && Boolean(p.preview?.weakens);
 
   let verb = 'Approve';
@@ -70,20 +62,20 @@ function approve(p, d, overridePolicy) {
   if (weaken) verb = 'Weaken and approve';
 
   confirm({
-    title: html`Approve: ${d.title}`,
+    title: html`Approve: ${titleOf(p)}`,
     verb,
     style: overridePolicy || weaken ? 'danger' : 'main',
-    body: html`${origin(p)}${d.body}${preview(p)}${d.rows}${p.conflicts.map(conflict)}${tally(p)}
-      ${d.effect ? html`<p class="soft">${d.effect}</p>` : ''}
+    body: html`${origin(p)}${summary(p)}${table(p)}${p.conflicts.map(conflict)}${tally(p)}
+      ${p.review.effect ? html`<p class="soft">${foreign(p.review.effect)}</p>` : ''}
       ${held ? html`<p class="warn">This node can’t vote right away. ${until(p.ownWait)}</p>` : ''}
       ${overridePolicy ? html`<p class="warn">This vote bypasses your limits, pause and validator.</p>` : ''}
-      <p>Approve proposal ${idOf(p.name)} (${d.title}) from ${author(p)}?</p>`,
+      <p>Approve proposal ${idOf(p.name)} (${titleOf(p)}) from ${author(p)}?</p>`,
     change: () => call('Approve', { name: p.name, overridePolicy, weaken }),
   });
 }
 
-const reject = (p, d) => confirm({
-  title: html`Reject: ${d.title}`,
+const reject = p => confirm({
+  title: html`Reject: ${titleOf(p)}`,
   verb: 'Reject',
   style: 'danger',
   body: html`<p class="soft">The other members can still approve proposal ${idOf(p.name)} if
@@ -91,29 +83,29 @@ const reject = (p, d) => confirm({
   change: () => call('RejectProposal', { name: p.name }),
 });
 
-const withdraw = (p, d) => confirm({
-  title: html`Withdraw: ${d.title}`,
+const withdraw = p => confirm({
+  title: html`Withdraw: ${titleOf(p)}`,
   verb: 'Withdraw',
   style: 'danger',
   body: html`<p class="soft">This will close proposal ${idOf(p.name)}, unless another operator has approved it.</p>`,
   change: () => call('WithdrawProposal', { name: p.name }),
 });
 
-function actions(p, d) {
+function actions(p) {
   if (!isMember() || !may('ACCESS_LEVEL_APPROVE')) return '';
 
-  const override = Boolean(d.isSpend) && (p.ownVote === 'VOTE_NO' || p.ownObjection !== '');
-  const isDue = p.ownVote !== 'VOTE_YES' && !d.isUnreadable;
-  const needsAdmin = override || !(d.isSpend || p.cancel);
+  const override = p.spend && (p.ownVote === 'VOTE_NO' || p.ownObjection !== '');
+  const isDue = p.ownVote !== 'VOTE_YES' && !p.review.problem;
+  const needsAdmin = override || !(p.spend || p.cancel);
   const mayApprove = may('ACCESS_LEVEL_ADMIN') || !needsAdmin;
 
   const approveLabel = override ? 'Approve anyway' : 'Review and approve';
   const approveStyle = p.awaitsOperator ? 'main' : '';
   const button = (text, act, style = '') => html`<button class=${style} @click=${act}>${text}…</button>`;
   return html`<div class="row">
-    ${isDue && mayApprove ? button(approveLabel, () => approve(p, d, override), approveStyle) : ''}
-    ${p.ownVote === 'VOTE_NO' ? '' : button('Reject', () => reject(p, d))}
-    ${p.author?.name === state.status.self.name ? button('Withdraw', () => withdraw(p, d)) : ''}</div>
+    ${isDue && mayApprove ? button(approveLabel, () => approve(p, override), approveStyle) : ''}
+    ${p.ownVote === 'VOTE_NO' ? '' : button('Reject', () => reject(p))}
+    ${p.author?.name === state.status.self.name ? button('Withdraw', () => withdraw(p)) : ''}</div>
     ${isDue && !mayApprove ? html`<p class="soft">You need a session with admin access to approve this.</p>` : ''}`;
 }
 
@@ -124,17 +116,17 @@ function voteBadge(vote) {
 }
 
 function card(p) {
-  const d = describe(p);
+  const rows = table(p);
   return html`<article class="card ${p.awaitsOperator ? 'yours' : ''}" id="proposal-${idOf(p.name)}">
-    <header><div class="head"><h2>${d.title}</h2>
+    <header><div class="head"><h2>${titleOf(p)}</h2>
       ${voteBadge(p.ownVote)}</div>
       ${origin(p)}</header>
-    ${d.body}${preview(p)}
-    ${d.rows ? html`<details><summary>All rows</summary>${d.rows}</details>` : ''}
+    ${summary(p)}
+    ${rows ? html`<details><summary>All rows</summary>${rows}</details>` : ''}
     ${p.conflicts.map(conflict)}
     ${p.ownObjection ? html`<p class="warn">This node voted no automatically: ${foreign(p.ownObjection)}.</p>` : ''}
     ${waitsForMember(p) ? html`<p class="soft">This node hasn’t voted yet. ${until(p.ownWait)}</p>` : ''}
-    ${tally(p)}${actions(p, d)}</article>`;
+    ${tally(p)}${actions(p)}</article>`;
 }
 
 const notice = n => html`<article class="card yours">

@@ -6,7 +6,7 @@ import { call, fundsService, may, newRequestId } from '../api.js';
 import { state } from './state.js';
 import { enumText, facts, foreign, idOf, payeeTable, quoted, sum, until } from './parts.js';
 import { Attempt, closeButton, isShown, show } from './dialog.js';
-import { feeFact, lookAlikes, missingFunds } from './changes.js';
+import { warnings } from './review.js';
 import { conflict } from './inbox.js';
 
 const MAX_FILE = 1 << 20; // bitcoin.MaxListFile
@@ -174,13 +174,13 @@ function review(draft, createPayout, checked) {
       ['Amount', html`<b>${btc(total)}</b>
         to ${plural(payees.length, 'address', 'addresses')}`],
       order.restAddress && ['Plus', html`<b class="warn">the rest of the treasury</b>`],
-      !blocked && feeFact(checked),
-      !blocked && lookAlikes(payoutId, total))}
+      !blocked && Number(checked.feeSat) &&
+        ['Fee', html`about ${btc(checked.feeSat)} initially, paid by the federation`])}
     ${payeeTable('Payees', payees, order.restAddress)}
     ${checked.conflicts.map(conflict)}
     ${blocked ?? html`
       ${checked.proposal ? html`<p>Proposal ${idOf(checked.proposal)} contains exactly the same list.</p>` : ''}
-      ${missingFunds(checked)}
+      ${checked.warnings.length ? html`<div class="note warn-box">${warnings(checked.warnings)}</div>` : ''}
       ${checked.ownWait ? html`<p class="warn">This node can’t vote right away. ${until(checked.ownWait)}</p>` : ''}`}
     ${attempt.view('It’s safe to try again. Never send this list under another payout ID: both could be paid.')}
     <div class="row">
