@@ -23,6 +23,10 @@ const (
 
 	// A request ID outlives its proposal, so a token could use them all up by opening and withdrawing proposals.
 	maxRestrictedReceipts = archive.MaxReceipts - replica.MaxOpenProposals
+
+	// Pending operations enter the log in order and at a limited rate (spec replica-8), so the operator's cancellation
+	// has to wait for whatever is ahead of it. This many bytes take about four seconds.
+	maxRestrictedBacklog = 64 << 10
 )
 
 // A waitQueue contains tasks that are waiting for the same thing, oldest first. After a batch, only the tasks at the
@@ -45,6 +49,9 @@ type waitQueues struct {
 	// These tasks are waiting for room in this member's proposal quota and in the queue of pending operations,
 	// respectively. Votes and withdrawals free up quota, so they must not wait behind proposals.
 	proposals, ops waitQueue
+
+	// backlog contains the restricted callers that are waiting for earlier operations to enter the log.
+	backlog waitQueue
 
 	// outcomes contains the tasks waiting for a signing request to end. Every key is one of this member's open
 	// requests.
@@ -107,6 +114,7 @@ func (l *loop) serveQueues(lc LoopContext) {
 	l.serveRequests(lc.queues.restrictedRequests, lc)
 	l.serve(&lc.queues.proposals, lc)
 	l.serve(&lc.queues.ops, lc)
+	l.serve(&lc.queues.backlog, lc)
 
 	events := lc.Events
 	for i, event := range events {
@@ -181,6 +189,10 @@ func (lc LoopContext) openRestricted(c Change, options replica.OpenOptions) (rep
 	count, size := lc.Replica.QuotaUsed()
 	hasRoom := count < maxRestrictedProposals && size+len(c.Body) <= maxRestrictedBytes
 	if hasRoom && !lc.mayHaveUnseenOps() {
+		if !lc.isNext(&lc.queues.backlog) || lc.Replica.PendingBytes() >= maxRestrictedBacklog {
+			lc.waitIn(&lc.queues.backlog)
+			return 0, nil
+		}
 		return lc.open(c.Module, c.Body, options)
 	}
 

@@ -226,3 +226,39 @@ func TestRestrictedCallerCannotSpendItsQuotaTwiceAcrossARestart(t *testing.T) {
 		}
 	})
 }
+
+// The operator's call enters the log behind everything that's pending, at the member's limited rate.
+func TestRestrictedCallersCannotDelayTheOperator(t *testing.T) {
+	same := randomChange(16 << 10)
+	floods := map[string]quotaCall{
+		"new proposals": createProposal,
+		"the same approval": func(ctx context.Context, n *testNode, _ int, isRestricted bool) error {
+			_, err := n.Proposals().Approve(ctx, Approval{Change: same, IsRestricted: isRestricted})
+			return err
+		},
+	}
+	for name, call := range floods {
+		t.Run(name, func(t *testing.T) {
+			withSink(t, func(t *testing.T, f *federation) {
+				n := f.nodes[0]
+				f.pass()
+				must.Do(t, createProposal(f.context(), n, maxRestrictedBytes/4, false)) // uses up the burst
+				ctx, cancel := context.WithCancel(f.context())
+				var calls sync.WaitGroup
+				defer calls.Wait()
+				defer cancel()
+				for range 300 {
+					calls.Go(func() { _ = call(ctx, n, len(same.Body), true) }) // Some are refused or canceled.
+				}
+				<-time.After(5 * time.Second)
+
+				start := time.Now()
+				must.Do(t, approveChange(f.context(), n, 16, false))
+
+				if got, limit := time.Since(start), 10*time.Second; got > limit {
+					t.Errorf("the operator's call took %v, want at most %v", got, limit)
+				}
+			})
+		})
+	}
+}

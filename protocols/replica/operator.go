@@ -84,6 +84,9 @@ func (r *Replica) Pending() []Call {
 	return calls
 }
 
+// PendingBytes returns the total size of the pending operations, including automatic proposals.
+func (r *Replica) PendingBytes() int { return r.operator.size }
+
 // Support specifies how an operator approves a proposal. The values are part of the wire format.
 type Support uint8
 
