@@ -24,6 +24,167 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Whether the payday is on schedule.
+type NextPayday_State int32
+
+const (
+	// Not used.
+	NextPayday_STATE_UNSPECIFIED NextPayday_State = 0
+	// There are no divided funds that are worth paying.
+	NextPayday_STATE_NONE NextPayday_State = 1
+	// The payday will be proposed at height or later.
+	NextPayday_STATE_SCHEDULED NextPayday_State = 2
+	// The payday has been proposed or is about to be, or it's being paid and there are no funds for another.
+	NextPayday_STATE_DUE NextPayday_State = 3
+	// There won't be a payday until operators act.
+	NextPayday_STATE_HELD NextPayday_State = 4
+	// Funds have waited two payday periods. An undecided reward only counts if no others are waiting. Blocks are
+	// counted by this member's own Bitcoin node, so this is reported even if the federation has halted. With
+	// REASON_BEHIND, other members may know of a later payday.
+	NextPayday_STATE_OVERDUE NextPayday_State = 5
+	// This member's log may be out of date, or it has left the federation.
+	NextPayday_STATE_UNKNOWN NextPayday_State = 6
+)
+
+// Enum value maps for NextPayday_State.
+var (
+	NextPayday_State_name = map[int32]string{
+		0: "STATE_UNSPECIFIED",
+		1: "STATE_NONE",
+		2: "STATE_SCHEDULED",
+		3: "STATE_DUE",
+		4: "STATE_HELD",
+		5: "STATE_OVERDUE",
+		6: "STATE_UNKNOWN",
+	}
+	NextPayday_State_value = map[string]int32{
+		"STATE_UNSPECIFIED": 0,
+		"STATE_NONE":        1,
+		"STATE_SCHEDULED":   2,
+		"STATE_DUE":         3,
+		"STATE_HELD":        4,
+		"STATE_OVERDUE":     5,
+		"STATE_UNKNOWN":     6,
+	}
+)
+
+func (x NextPayday_State) Enum() *NextPayday_State {
+	p := new(NextPayday_State)
+	*p = x
+	return p
+}
+
+func (x NextPayday_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NextPayday_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_pool_proto_enumTypes[0].Descriptor()
+}
+
+func (NextPayday_State) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_pool_proto_enumTypes[0]
+}
+
+func (x NextPayday_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NextPayday_State.Descriptor instead.
+func (NextPayday_State) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{1, 0}
+}
+
+// Why payments are delayed or reduced. If several apply, the first in this list is given.
+type NextPayday_Reason int32
+
+const (
+	// Nothing is known to be in the way.
+	NextPayday_REASON_UNSPECIFIED NextPayday_Reason = 0
+	// This member's log is more than two blocks behind its Bitcoin node, or four hours old (except on regtest). If
+	// the next three reasons don't apply, it's also given while that node isn't answering.
+	NextPayday_REASON_BEHIND NextPayday_Reason = 1
+	// Spending is paused after an unrecognized spend.
+	NextPayday_REASON_THEFT NextPayday_Reason = 2
+	// So many members are paused that the rest can't sign.
+	NextPayday_REASON_PAUSED NextPayday_Reason = 3
+	// The wallet can't start a payment, or the payday couldn't be planned. The member's waits give the cause.
+	NextPayday_REASON_BLOCKED NextPayday_Reason = 4
+	// Operators have to approve the payday, because an earlier one was refused or canceled.
+	NextPayday_REASON_APPROVAL NextPayday_Reason = 5
+	// A spending limit is holding back some of the balances.
+	NextPayday_REASON_LIMIT NextPayday_Reason = 6
+	// The payday is waiting for votes.
+	NextPayday_REASON_VOTES NextPayday_Reason = 7
+	// A payday didn't go through, and its remaining inputs are reserved until that outcome has 100 confirmations.
+	NextPayday_REASON_RESERVED NextPayday_Reason = 8
+	// The last payday's transactions haven't all confirmed.
+	NextPayday_REASON_CONFIRMING NextPayday_Reason = 9
+	// A mature reward hasn't been divided among miners.
+	NextPayday_REASON_UNDECIDED NextPayday_Reason = 10
+	// The unpaid balances weren't worth the fees.
+	NextPayday_REASON_FEES NextPayday_Reason = 11
+)
+
+// Enum value maps for NextPayday_Reason.
+var (
+	NextPayday_Reason_name = map[int32]string{
+		0:  "REASON_UNSPECIFIED",
+		1:  "REASON_BEHIND",
+		2:  "REASON_THEFT",
+		3:  "REASON_PAUSED",
+		4:  "REASON_BLOCKED",
+		5:  "REASON_APPROVAL",
+		6:  "REASON_LIMIT",
+		7:  "REASON_VOTES",
+		8:  "REASON_RESERVED",
+		9:  "REASON_CONFIRMING",
+		10: "REASON_UNDECIDED",
+		11: "REASON_FEES",
+	}
+	NextPayday_Reason_value = map[string]int32{
+		"REASON_UNSPECIFIED": 0,
+		"REASON_BEHIND":      1,
+		"REASON_THEFT":       2,
+		"REASON_PAUSED":      3,
+		"REASON_BLOCKED":     4,
+		"REASON_APPROVAL":    5,
+		"REASON_LIMIT":       6,
+		"REASON_VOTES":       7,
+		"REASON_RESERVED":    8,
+		"REASON_CONFIRMING":  9,
+		"REASON_UNDECIDED":   10,
+		"REASON_FEES":        11,
+	}
+)
+
+func (x NextPayday_Reason) Enum() *NextPayday_Reason {
+	p := new(NextPayday_Reason)
+	*p = x
+	return p
+}
+
+func (x NextPayday_Reason) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NextPayday_Reason) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_pool_proto_enumTypes[1].Descriptor()
+}
+
+func (NextPayday_Reason) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_pool_proto_enumTypes[1]
+}
+
+func (x NextPayday_Reason) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NextPayday_Reason.Descriptor instead.
+func (NextPayday_Reason) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{1, 1}
+}
+
 // How far a payday has progressed. A reorganization can move it back.
 type RecentPayday_State int32
 
@@ -70,11 +231,11 @@ func (x RecentPayday_State) String() string {
 }
 
 func (RecentPayday_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_pool_proto_enumTypes[0].Descriptor()
+	return file_frostfed_v1_pool_proto_enumTypes[2].Descriptor()
 }
 
 func (RecentPayday_State) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_pool_proto_enumTypes[0]
+	return &file_frostfed_v1_pool_proto_enumTypes[2]
 }
 
 func (x RecentPayday_State) Number() protoreflect.EnumNumber {
@@ -83,7 +244,125 @@ func (x RecentPayday_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecentPayday_State.Descriptor instead.
 func (RecentPayday_State) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{2, 0}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{3, 0}
+}
+
+// What happened.
+type MinerActivity_Kind int32
+
+const (
+	// Not used.
+	MinerActivity_KIND_UNSPECIFIED MinerActivity_Kind = 0
+	// The miner was credited with part of a block reward.
+	MinerActivity_KIND_CREDIT MinerActivity_Kind = 1
+	// The miner lost a credit, because a reorganization removed its block. The credit itself is no longer listed.
+	MinerActivity_KIND_ORPHANED MinerActivity_Kind = 2
+	// One of the pool's blocks paid the miner directly. This amount never passed through the federation.
+	MinerActivity_KIND_COINBASE MinerActivity_Kind = 3
+	// A payday paid the miner. Fees have already been subtracted.
+	MinerActivity_KIND_PAYDAY MinerActivity_Kind = 4
+	// A fallback payout paid the miner. Fees have already been subtracted.
+	MinerActivity_KIND_FALLBACK MinerActivity_Kind = 5
+)
+
+// Enum value maps for MinerActivity_Kind.
+var (
+	MinerActivity_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "KIND_CREDIT",
+		2: "KIND_ORPHANED",
+		3: "KIND_COINBASE",
+		4: "KIND_PAYDAY",
+		5: "KIND_FALLBACK",
+	}
+	MinerActivity_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED": 0,
+		"KIND_CREDIT":      1,
+		"KIND_ORPHANED":    2,
+		"KIND_COINBASE":    3,
+		"KIND_PAYDAY":      4,
+		"KIND_FALLBACK":    5,
+	}
+)
+
+func (x MinerActivity_Kind) Enum() *MinerActivity_Kind {
+	p := new(MinerActivity_Kind)
+	*p = x
+	return p
+}
+
+func (x MinerActivity_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MinerActivity_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_pool_proto_enumTypes[3].Descriptor()
+}
+
+func (MinerActivity_Kind) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_pool_proto_enumTypes[3]
+}
+
+func (x MinerActivity_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MinerActivity_Kind.Descriptor instead.
+func (MinerActivity_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{4, 0}
+}
+
+// Why an amount is unknown. It could turn out to be zero.
+type MinerActivity_Unknown int32
+
+const (
+	// Not used.
+	MinerActivity_UNKNOWN_UNSPECIFIED MinerActivity_Unknown = 0
+	// The members haven't divided the reward.
+	MinerActivity_UNKNOWN_UNDECIDED MinerActivity_Unknown = 1
+	// This member doesn't have the reward's balance table or coinbase. Another member may.
+	MinerActivity_UNKNOWN_MISSING MinerActivity_Unknown = 2
+)
+
+// Enum value maps for MinerActivity_Unknown.
+var (
+	MinerActivity_Unknown_name = map[int32]string{
+		0: "UNKNOWN_UNSPECIFIED",
+		1: "UNKNOWN_UNDECIDED",
+		2: "UNKNOWN_MISSING",
+	}
+	MinerActivity_Unknown_value = map[string]int32{
+		"UNKNOWN_UNSPECIFIED": 0,
+		"UNKNOWN_UNDECIDED":   1,
+		"UNKNOWN_MISSING":     2,
+	}
+)
+
+func (x MinerActivity_Unknown) Enum() *MinerActivity_Unknown {
+	p := new(MinerActivity_Unknown)
+	*p = x
+	return p
+}
+
+func (x MinerActivity_Unknown) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MinerActivity_Unknown) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_pool_proto_enumTypes[4].Descriptor()
+}
+
+func (MinerActivity_Unknown) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_pool_proto_enumTypes[4]
+}
+
+func (x MinerActivity_Unknown) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MinerActivity_Unknown.Descriptor instead.
+func (MinerActivity_Unknown) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{4, 1}
 }
 
 // How far a UTXO has progressed toward being paid to miners.
@@ -132,11 +411,11 @@ func (x PoolUtxo_State) String() string {
 }
 
 func (PoolUtxo_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_pool_proto_enumTypes[1].Descriptor()
+	return file_frostfed_v1_pool_proto_enumTypes[5].Descriptor()
 }
 
 func (PoolUtxo_State) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_pool_proto_enumTypes[1]
+	return &file_frostfed_v1_pool_proto_enumTypes[5]
 }
 
 func (x PoolUtxo_State) Number() protoreflect.EnumNumber {
@@ -145,7 +424,7 @@ func (x PoolUtxo_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PoolUtxo_State.Descriptor instead.
 func (PoolUtxo_State) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{5, 0}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6, 0}
 }
 
 // How far a reward has progressed toward being paid to miners. A reorganization can move it back.
@@ -158,12 +437,18 @@ const (
 	Reward_STATE_UNDECIDED Reward_State = 1
 	// The reward has been divided among miners, but the operators can still correct the division.
 	Reward_STATE_PROVISIONAL Reward_State = 2
-	// The division is final, but the reward's payday didn't go through, so it's waiting for another.
+	// The division can't be corrected, but the reward's payday didn't go through, so it's waiting for another.
 	Reward_STATE_CREDITED Reward_State = 3
 	// An approved payday or a fallback payout is paying the reward out.
 	Reward_STATE_PAYING Reward_State = 4
-	// The reward has been paid out, except for any balances that were carried over to a later payday.
+	// The reward has been paid out, except for any small balances that were carried over to a later payday.
 	Reward_STATE_PAID Reward_State = 5
+	// A spending limit held back some of the balances in the reward's payday, and they haven't been paid since.
+	Reward_STATE_PARTLY_PAID Reward_State = 6
+	// A reorganization removed the reward's block, so the miners have lost their credits from it.
+	Reward_STATE_ORPHANED Reward_State = 7
+	// A transaction that the members don't recognize spent the reward, as in a theft or a rescue.
+	Reward_STATE_SPENT_ELSEWHERE Reward_State = 8
 )
 
 // Enum value maps for Reward_State.
@@ -175,14 +460,20 @@ var (
 		3: "STATE_CREDITED",
 		4: "STATE_PAYING",
 		5: "STATE_PAID",
+		6: "STATE_PARTLY_PAID",
+		7: "STATE_ORPHANED",
+		8: "STATE_SPENT_ELSEWHERE",
 	}
 	Reward_State_value = map[string]int32{
-		"STATE_UNSPECIFIED": 0,
-		"STATE_UNDECIDED":   1,
-		"STATE_PROVISIONAL": 2,
-		"STATE_CREDITED":    3,
-		"STATE_PAYING":      4,
-		"STATE_PAID":        5,
+		"STATE_UNSPECIFIED":     0,
+		"STATE_UNDECIDED":       1,
+		"STATE_PROVISIONAL":     2,
+		"STATE_CREDITED":        3,
+		"STATE_PAYING":          4,
+		"STATE_PAID":            5,
+		"STATE_PARTLY_PAID":     6,
+		"STATE_ORPHANED":        7,
+		"STATE_SPENT_ELSEWHERE": 8,
 	}
 )
 
@@ -197,11 +488,11 @@ func (x Reward_State) String() string {
 }
 
 func (Reward_State) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_pool_proto_enumTypes[2].Descriptor()
+	return file_frostfed_v1_pool_proto_enumTypes[6].Descriptor()
 }
 
 func (Reward_State) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_pool_proto_enumTypes[2]
+	return &file_frostfed_v1_pool_proto_enumTypes[6]
 }
 
 func (x Reward_State) Number() protoreflect.EnumNumber {
@@ -210,7 +501,7 @@ func (x Reward_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Reward_State.Descriptor instead.
 func (Reward_State) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6, 0}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{7, 0}
 }
 
 // Why a member doesn't have a balance table for a reward.
@@ -270,11 +561,11 @@ func (x Reward_Problem) String() string {
 }
 
 func (Reward_Problem) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_pool_proto_enumTypes[3].Descriptor()
+	return file_frostfed_v1_pool_proto_enumTypes[7].Descriptor()
 }
 
 func (Reward_Problem) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_pool_proto_enumTypes[3]
+	return &file_frostfed_v1_pool_proto_enumTypes[7]
 }
 
 func (x Reward_Problem) Number() protoreflect.EnumNumber {
@@ -283,7 +574,7 @@ func (x Reward_Problem) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Reward_Problem.Descriptor instead.
 func (Reward_Problem) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6, 1}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{7, 1}
 }
 
 // The mining pool's status and terms.
@@ -296,9 +587,8 @@ type Pool struct {
 	// A reason to stop paying any address that came from this node. Only set while spending is paused after an
 	// unrecognized spend, or if this node has left the federation. A halt doesn't set it.
 	AddressWarning string `protobuf:"bytes,11,opt,name=address_warning,json=addressWarning,proto3" json:"address_warning,omitempty"`
-	// The block height at which the next payday (the daily payment to miners) becomes due. It's proposed once a UTXO that
-	// has been divided among miners is spendable, provided the balances justify the transaction fees.
-	NextPaydayHeight int32 `protobuf:"varint,2,opt,name=next_payday_height,json=nextPaydayHeight,proto3" json:"next_payday_height,omitempty"`
+	// When the miners will next be paid.
+	NextPayday *NextPayday `protobuf:"bytes,2,opt,name=next_payday,json=nextPayday,proto3" json:"next_payday,omitempty"`
 	// The payday that's waiting for votes, as "proposals/{number}". Empty if there isn't one.
 	PaydayProposal string `protobuf:"bytes,3,opt,name=payday_proposal,json=paydayProposal,proto3" json:"payday_proposal,omitempty"`
 	// The ID of the latest statement published by this process, if any.
@@ -389,11 +679,11 @@ func (x *Pool) GetAddressWarning() string {
 	return ""
 }
 
-func (x *Pool) GetNextPaydayHeight() int32 {
+func (x *Pool) GetNextPayday() *NextPayday {
 	if x != nil {
-		return x.NextPaydayHeight
+		return x.NextPayday
 	}
-	return 0
+	return nil
 }
 
 func (x *Pool) GetPaydayProposal() string {
@@ -508,11 +798,106 @@ func (x *Pool) GetHistory() *PaymentHistory {
 	return nil
 }
 
-// The extent of a member's local history of payments to miners.
+// A member's verdict on the next payday (the daily payment to miners). It's about the pool as a whole: a payday skips
+// balances that aren't worth their fee.
+type NextPayday struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The payday's state.
+	State NextPayday_State `protobuf:"varint,1,opt,name=state,proto3,enum=frostfed.v1.NextPayday_State" json:"state,omitempty"`
+	// The most important cause of a delay. It can be set in any state.
+	Reason NextPayday_Reason `protobuf:"varint,2,opt,name=reason,proto3,enum=frostfed.v1.NextPayday_Reason" json:"reason,omitempty"`
+	// The earliest height of the payday, allowing for coinbase maturity. 0 unless it's scheduled.
+	Height int32 `protobuf:"varint,3,opt,name=height,proto3" json:"height,omitempty"`
+	// The number of blocks in which the payday has been overdue. 0 unless it's overdue.
+	OverdueBlocks int32 `protobuf:"varint,4,opt,name=overdue_blocks,json=overdueBlocks,proto3" json:"overdue_blocks,omitempty"`
+	// The state in a few words, for display, such as "block 912530 or later (about 8 hours)".
+	Summary string `protobuf:"bytes,5,opt,name=summary,proto3" json:"summary,omitempty"`
+	// The reason in words, for display. May be empty.
+	Explanation   string `protobuf:"bytes,6,opt,name=explanation,proto3" json:"explanation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NextPayday) Reset() {
+	*x = NextPayday{}
+	mi := &file_frostfed_v1_pool_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NextPayday) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NextPayday) ProtoMessage() {}
+
+func (x *NextPayday) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_pool_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NextPayday.ProtoReflect.Descriptor instead.
+func (*NextPayday) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *NextPayday) GetState() NextPayday_State {
+	if x != nil {
+		return x.State
+	}
+	return NextPayday_STATE_UNSPECIFIED
+}
+
+func (x *NextPayday) GetReason() NextPayday_Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return NextPayday_REASON_UNSPECIFIED
+}
+
+func (x *NextPayday) GetHeight() int32 {
+	if x != nil {
+		return x.Height
+	}
+	return 0
+}
+
+func (x *NextPayday) GetOverdueBlocks() int32 {
+	if x != nil {
+		return x.OverdueBlocks
+	}
+	return 0
+}
+
+func (x *NextPayday) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *NextPayday) GetExplanation() string {
+	if x != nil {
+		return x.Explanation
+	}
+	return ""
+}
+
+// The extent of a member's local history of credits and payments to miners.
 type PaymentHistory struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The height from which the history is complete. Payments in earlier blocks may be missing. 0 if none are missing.
+	// The federation's payments in blocks before this height may be missing. 0 if none are missing.
 	StartHeight int32 `protobuf:"varint,1,opt,name=start_height,json=startHeight,proto3" json:"start_height,omitempty"`
+	// Rewards in blocks before this height may be missing, along with their credits and coinbase payments. 0 if none are
+	// missing.
+	CreditsStartHeight int32 `protobuf:"varint,5,opt,name=credits_start_height,json=creditsStartHeight,proto3" json:"credits_start_height,omitempty"`
 	// The height of the last block that the history and the balances cover.
 	Height int32 `protobuf:"varint,2,opt,name=height,proto3" json:"height,omitempty"`
 	// That block's timestamp. Unset until the members have recorded a block.
@@ -525,7 +910,7 @@ type PaymentHistory struct {
 
 func (x *PaymentHistory) Reset() {
 	*x = PaymentHistory{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[1]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -537,7 +922,7 @@ func (x *PaymentHistory) String() string {
 func (*PaymentHistory) ProtoMessage() {}
 
 func (x *PaymentHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[1]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -550,12 +935,19 @@ func (x *PaymentHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaymentHistory.ProtoReflect.Descriptor instead.
 func (*PaymentHistory) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{1}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PaymentHistory) GetStartHeight() int32 {
 	if x != nil {
 		return x.StartHeight
+	}
+	return 0
+}
+
+func (x *PaymentHistory) GetCreditsStartHeight() int32 {
+	if x != nil {
+		return x.CreditsStartHeight
 	}
 	return 0
 }
@@ -606,7 +998,7 @@ type RecentPayday struct {
 
 func (x *RecentPayday) Reset() {
 	*x = RecentPayday{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[2]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -618,7 +1010,7 @@ func (x *RecentPayday) String() string {
 func (*RecentPayday) ProtoMessage() {}
 
 func (x *RecentPayday) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[2]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -631,7 +1023,7 @@ func (x *RecentPayday) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecentPayday.ProtoReflect.Descriptor instead.
 func (*RecentPayday) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{2}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RecentPayday) GetProposal() string {
@@ -683,38 +1075,45 @@ func (x *RecentPayday) GetPayment() string {
 	return ""
 }
 
-// A confirmed payment to a miner.
-type MinerPayment struct {
+// A credit or a confirmed payment to a miner.
+type MinerActivity struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The value of the miner's output, in satoshis. Fees have already been subtracted.
-	AmountSat int64 `protobuf:"varint,1,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
-	// The ID of the transaction.
-	Txid string `protobuf:"bytes,2,opt,name=txid,proto3" json:"txid,omitempty"`
+	// What happened.
+	Kind MinerActivity_Kind `protobuf:"varint,1,opt,name=kind,proto3,enum=frostfed.v1.MinerActivity_Kind" json:"kind,omitempty"`
+	// The amount, if this member knows it.
+	//
+	// Types that are valid to be assigned to Amount:
+	//
+	//	*MinerActivity_AmountSat
+	//	*MinerActivity_Unknown_
+	Amount isMinerActivity_Amount `protobuf_oneof:"amount"`
+	// The ID of the payment or the coinbase transaction.
+	Txid string `protobuf:"bytes,4,opt,name=txid,proto3" json:"txid,omitempty"`
 	// The height of the block that contains the transaction.
-	Height int32 `protobuf:"varint,3,opt,name=height,proto3" json:"height,omitempty"`
-	// The block's timestamp.
-	BlockTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=block_time,json=blockTime,proto3" json:"block_time,omitempty"`
-	// Whether the transaction is part of a fallback payout.
-	Fallback      bool `protobuf:"varint,5,opt,name=fallback,proto3" json:"fallback,omitempty"`
+	Height int32 `protobuf:"varint,5,opt,name=height,proto3" json:"height,omitempty"`
+	// The block's timestamp. Unset for an imported reward.
+	BlockTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=block_time,json=blockTime,proto3" json:"block_time,omitempty"`
+	// Whether this is a credit that the operators can still correct.
+	Provisional   bool `protobuf:"varint,7,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *MinerPayment) Reset() {
-	*x = MinerPayment{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[3]
+func (x *MinerActivity) Reset() {
+	*x = MinerActivity{}
+	mi := &file_frostfed_v1_pool_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *MinerPayment) String() string {
+func (x *MinerActivity) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*MinerPayment) ProtoMessage() {}
+func (*MinerActivity) ProtoMessage() {}
 
-func (x *MinerPayment) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[3]
+func (x *MinerActivity) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_pool_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -725,45 +1124,88 @@ func (x *MinerPayment) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use MinerPayment.ProtoReflect.Descriptor instead.
-func (*MinerPayment) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{3}
+// Deprecated: Use MinerActivity.ProtoReflect.Descriptor instead.
+func (*MinerActivity) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *MinerPayment) GetAmountSat() int64 {
+func (x *MinerActivity) GetKind() MinerActivity_Kind {
 	if x != nil {
-		return x.AmountSat
+		return x.Kind
+	}
+	return MinerActivity_KIND_UNSPECIFIED
+}
+
+func (x *MinerActivity) GetAmount() isMinerActivity_Amount {
+	if x != nil {
+		return x.Amount
+	}
+	return nil
+}
+
+func (x *MinerActivity) GetAmountSat() int64 {
+	if x != nil {
+		if x, ok := x.Amount.(*MinerActivity_AmountSat); ok {
+			return x.AmountSat
+		}
 	}
 	return 0
 }
 
-func (x *MinerPayment) GetTxid() string {
+func (x *MinerActivity) GetUnknown() MinerActivity_Unknown {
+	if x != nil {
+		if x, ok := x.Amount.(*MinerActivity_Unknown_); ok {
+			return x.Unknown
+		}
+	}
+	return MinerActivity_UNKNOWN_UNSPECIFIED
+}
+
+func (x *MinerActivity) GetTxid() string {
 	if x != nil {
 		return x.Txid
 	}
 	return ""
 }
 
-func (x *MinerPayment) GetHeight() int32 {
+func (x *MinerActivity) GetHeight() int32 {
 	if x != nil {
 		return x.Height
 	}
 	return 0
 }
 
-func (x *MinerPayment) GetBlockTime() *timestamppb.Timestamp {
+func (x *MinerActivity) GetBlockTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.BlockTime
 	}
 	return nil
 }
 
-func (x *MinerPayment) GetFallback() bool {
+func (x *MinerActivity) GetProvisional() bool {
 	if x != nil {
-		return x.Fallback
+		return x.Provisional
 	}
 	return false
 }
+
+type isMinerActivity_Amount interface {
+	isMinerActivity_Amount()
+}
+
+type MinerActivity_AmountSat struct {
+	// The amount, in satoshis.
+	AmountSat int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3,oneof"`
+}
+
+type MinerActivity_Unknown_ struct {
+	// Why the amount is unknown.
+	Unknown MinerActivity_Unknown `protobuf:"varint,3,opt,name=unknown,proto3,enum=frostfed.v1.MinerActivity_Unknown,oneof"`
+}
+
+func (*MinerActivity_AmountSat) isMinerActivity_Amount() {}
+
+func (*MinerActivity_Unknown_) isMinerActivity_Amount() {}
 
 // One miner's share of the pool's UTXOs. Amounts are in satoshis, before any fees that have yet to be paid.
 type Miner struct {
@@ -772,16 +1214,20 @@ type Miner struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The miner's share of rewards whose division the operators can still correct.
 	ProvisionalSat int64 `protobuf:"varint,2,opt,name=provisional_sat,json=provisionalSat,proto3" json:"provisional_sat,omitempty"`
-	// The amount permanently credited to the miner and waiting for a payday.
+	// The amount that's waiting for a payday and can't be corrected. If it's part of a reward, canceling that reward's
+	// payday would make it undecided again.
 	CreditedSat int64 `protobuf:"varint,3,opt,name=credited_sat,json=creditedSat,proto3" json:"credited_sat,omitempty"`
 	// The amount being paid, from the approval of a payday until its transaction to the miner confirms.
 	InFlightSat int64 `protobuf:"varint,4,opt,name=in_flight_sat,json=inFlightSat,proto3" json:"in_flight_sat,omitempty"`
 	// The total value of the UTXOs that haven't been divided among miners yet. The miner may own any portion of it.
 	UndecidedSat int64 `protobuf:"varint,5,opt,name=undecided_sat,json=undecidedSat,proto3" json:"undecided_sat,omitempty"`
-	// Up to 20 of the latest confirmed payments to the miner, newest first.
-	Payments []*MinerPayment `protobuf:"bytes,6,rep,name=payments,proto3" json:"payments,omitempty"`
-	// The extent of this member's payment history. Unset while the history is unavailable, in which case there are
-	// no payments.
+	// When the pool will next pay its miners.
+	NextPayday *NextPayday `protobuf:"bytes,8,opt,name=next_payday,json=nextPayday,proto3" json:"next_payday,omitempty"`
+	// The miner's credits and confirmed payments, newest first. It covers up to 1,000 rewards and 1,000 payments from the
+	// federation, and leaves out rewards that are known to have earned the miner nothing.
+	Activity []*MinerActivity `protobuf:"bytes,6,rep,name=activity,proto3" json:"activity,omitempty"`
+	// The extent of this member's payment history. Unset while the history is unavailable, in which case there is
+	// no activity.
 	History       *PaymentHistory `protobuf:"bytes,7,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -789,7 +1235,7 @@ type Miner struct {
 
 func (x *Miner) Reset() {
 	*x = Miner{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[4]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +1247,7 @@ func (x *Miner) String() string {
 func (*Miner) ProtoMessage() {}
 
 func (x *Miner) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[4]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +1260,7 @@ func (x *Miner) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Miner.ProtoReflect.Descriptor instead.
 func (*Miner) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Miner) GetName() string {
@@ -852,9 +1298,16 @@ func (x *Miner) GetUndecidedSat() int64 {
 	return 0
 }
 
-func (x *Miner) GetPayments() []*MinerPayment {
+func (x *Miner) GetNextPayday() *NextPayday {
 	if x != nil {
-		return x.Payments
+		return x.NextPayday
+	}
+	return nil
+}
+
+func (x *Miner) GetActivity() []*MinerActivity {
+	if x != nil {
+		return x.Activity
 	}
 	return nil
 }
@@ -890,7 +1343,7 @@ type PoolUtxo struct {
 
 func (x *PoolUtxo) Reset() {
 	*x = PoolUtxo{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[5]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -902,7 +1355,7 @@ func (x *PoolUtxo) String() string {
 func (*PoolUtxo) ProtoMessage() {}
 
 func (x *PoolUtxo) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[5]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -915,7 +1368,7 @@ func (x *PoolUtxo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolUtxo.ProtoReflect.Descriptor instead.
 func (*PoolUtxo) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PoolUtxo) GetName() string {
@@ -977,21 +1430,22 @@ type Reward struct {
 	ValueSat int64 `protobuf:"varint,2,opt,name=value_sat,json=valueSat,proto3" json:"value_sat,omitempty"`
 	// The height of the block that contains the reward.
 	Height int32 `protobuf:"varint,3,opt,name=height,proto3" json:"height,omitempty"`
-	// The hash of the block whose coinbase paid the reward. Empty for an imported output, and once the division is final.
+	// The hash of the block whose coinbase paid the reward. Empty for an imported output, and for a past reward if
+	// this member has no record of it.
 	BlockHash string `protobuf:"bytes,4,opt,name=block_hash,json=blockHash,proto3" json:"block_hash,omitempty"`
 	// The reward's current state. Only undecided and provisional rewards can be corrected.
 	State Reward_State `protobuf:"varint,5,opt,name=state,proto3,enum=frostfed.v1.Reward_State" json:"state,omitempty"`
-	// The ID of the reward's balance table. Empty unless the reward is provisional.
+	// The ID of the reward's balance table. Empty if the reward is undecided, or this member doesn't have the table.
 	BalanceTableId string `protobuf:"bytes,6,opt,name=balance_table_id,json=balanceTableId,proto3" json:"balance_table_id,omitempty"`
-	// How many balance tables have been decided for this reward.
+	// How many balance tables have been decided for this reward. 0 once it can no longer be corrected.
 	Revision int32 `protobuf:"varint,7,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The members' reports on the next balance table.
 	Reports []*Reward_Report `protobuf:"bytes,8,rep,name=reports,proto3" json:"reports,omitempty"`
 	// A detailed explanation of why this member doesn't have a balance table, or empty.
 	OwnProblem string `protobuf:"bytes,9,opt,name=own_problem,json=ownProblem,proto3" json:"own_problem,omitempty"`
 	// What the current balance table leaves out, according to this member's pool node. Unset means unknown rather than
-	// zero: the reward isn't provisional, the operators supplied a different table, or this member hasn't computed the
-	// table since it last started.
+	// zero: the reward is undecided, the operators supplied a different table, or this member didn't compute the table
+	// itself or has lost its record.
 	Redistribution *Reward_Redistribution `protobuf:"bytes,10,opt,name=redistribution,proto3" json:"redistribution,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -999,7 +1453,7 @@ type Reward struct {
 
 func (x *Reward) Reset() {
 	*x = Reward{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[6]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1011,7 +1465,7 @@ func (x *Reward) String() string {
 func (*Reward) ProtoMessage() {}
 
 func (x *Reward) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[6]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1024,7 +1478,7 @@ func (x *Reward) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reward.ProtoReflect.Descriptor instead.
 func (*Reward) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Reward) GetName() string {
@@ -1112,7 +1566,7 @@ type BalanceTableRow struct {
 
 func (x *BalanceTableRow) Reset() {
 	*x = BalanceTableRow{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[7]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1124,7 +1578,7 @@ func (x *BalanceTableRow) String() string {
 func (*BalanceTableRow) ProtoMessage() {}
 
 func (x *BalanceTableRow) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[7]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1137,7 +1591,7 @@ func (x *BalanceTableRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceTableRow.ProtoReflect.Descriptor instead.
 func (*BalanceTableRow) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BalanceTableRow) GetMiner() string {
@@ -1170,7 +1624,7 @@ type GetPoolRequest struct {
 
 func (x *GetPoolRequest) Reset() {
 	*x = GetPoolRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[8]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1182,7 +1636,7 @@ func (x *GetPoolRequest) String() string {
 func (*GetPoolRequest) ProtoMessage() {}
 
 func (x *GetPoolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[8]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1195,7 +1649,7 @@ func (x *GetPoolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPoolRequest.ProtoReflect.Descriptor instead.
 func (*GetPoolRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{9}
 }
 
 // Request message for GetMiner.
@@ -1209,7 +1663,7 @@ type GetMinerRequest struct {
 
 func (x *GetMinerRequest) Reset() {
 	*x = GetMinerRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[9]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1221,7 +1675,7 @@ func (x *GetMinerRequest) String() string {
 func (*GetMinerRequest) ProtoMessage() {}
 
 func (x *GetMinerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[9]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1234,7 +1688,7 @@ func (x *GetMinerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMinerRequest.ProtoReflect.Descriptor instead.
 func (*GetMinerRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetMinerRequest) GetName() string {
@@ -1259,7 +1713,7 @@ type ListPoolUtxosRequest struct {
 
 func (x *ListPoolUtxosRequest) Reset() {
 	*x = ListPoolUtxosRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1725,7 @@ func (x *ListPoolUtxosRequest) String() string {
 func (*ListPoolUtxosRequest) ProtoMessage() {}
 
 func (x *ListPoolUtxosRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[10]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1284,7 +1738,7 @@ func (x *ListPoolUtxosRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoolUtxosRequest.ProtoReflect.Descriptor instead.
 func (*ListPoolUtxosRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListPoolUtxosRequest) GetPageSize() int32 {
@@ -1321,7 +1775,7 @@ type ListPoolUtxosResponse struct {
 
 func (x *ListPoolUtxosResponse) Reset() {
 	*x = ListPoolUtxosResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1333,7 +1787,7 @@ func (x *ListPoolUtxosResponse) String() string {
 func (*ListPoolUtxosResponse) ProtoMessage() {}
 
 func (x *ListPoolUtxosResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[11]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1346,7 +1800,7 @@ func (x *ListPoolUtxosResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPoolUtxosResponse.ProtoReflect.Descriptor instead.
 func (*ListPoolUtxosResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListPoolUtxosResponse) GetPoolUtxos() []*PoolUtxo {
@@ -1378,7 +1832,7 @@ type ListRewardsRequest struct {
 
 func (x *ListRewardsRequest) Reset() {
 	*x = ListRewardsRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1390,7 +1844,7 @@ func (x *ListRewardsRequest) String() string {
 func (*ListRewardsRequest) ProtoMessage() {}
 
 func (x *ListRewardsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[12]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1403,7 +1857,7 @@ func (x *ListRewardsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRewardsRequest.ProtoReflect.Descriptor instead.
 func (*ListRewardsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListRewardsRequest) GetPageSize() int32 {
@@ -1443,7 +1897,7 @@ type ListRewardsResponse struct {
 
 func (x *ListRewardsResponse) Reset() {
 	*x = ListRewardsResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1455,7 +1909,7 @@ func (x *ListRewardsResponse) String() string {
 func (*ListRewardsResponse) ProtoMessage() {}
 
 func (x *ListRewardsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[13]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1468,7 +1922,7 @@ func (x *ListRewardsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRewardsResponse.ProtoReflect.Descriptor instead.
 func (*ListRewardsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListRewardsResponse) GetRewards() []*Reward {
@@ -1502,7 +1956,8 @@ type ListBalanceTableRowsRequest struct {
 	// Filter expression. Supports the field miner.
 	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
 	// Required: the resource name of a pool UTXO, a reward, or the proposal for an open or recent payday. If a
-	// cancellation has made a reward undecided again, the canceled balance table is listed.
+	// cancellation has made a reward undecided again, the canceled balance table is listed. A past reward's table comes
+	// from this member's history.
 	Parent string `protobuf:"bytes,4,opt,name=parent,proto3" json:"parent,omitempty"`
 	// If true, lists the balance table that would result from the weights reported by this member's pool node. Only
 	// applies to rewards for which this member reports PROBLEM_MISMATCH.
@@ -1513,7 +1968,7 @@ type ListBalanceTableRowsRequest struct {
 
 func (x *ListBalanceTableRowsRequest) Reset() {
 	*x = ListBalanceTableRowsRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1525,7 +1980,7 @@ func (x *ListBalanceTableRowsRequest) String() string {
 func (*ListBalanceTableRowsRequest) ProtoMessage() {}
 
 func (x *ListBalanceTableRowsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[14]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1538,7 +1993,7 @@ func (x *ListBalanceTableRowsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBalanceTableRowsRequest.ProtoReflect.Descriptor instead.
 func (*ListBalanceTableRowsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListBalanceTableRowsRequest) GetPageSize() int32 {
@@ -1589,7 +2044,7 @@ type ListBalanceTableRowsResponse struct {
 
 func (x *ListBalanceTableRowsResponse) Reset() {
 	*x = ListBalanceTableRowsResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1601,7 +2056,7 @@ func (x *ListBalanceTableRowsResponse) String() string {
 func (*ListBalanceTableRowsResponse) ProtoMessage() {}
 
 func (x *ListBalanceTableRowsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[15]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1614,7 +2069,7 @@ func (x *ListBalanceTableRowsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBalanceTableRowsResponse.ProtoReflect.Descriptor instead.
 func (*ListBalanceTableRowsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListBalanceTableRowsResponse) GetBalanceTableRows() []*BalanceTableRow {
@@ -1647,7 +2102,7 @@ type CorrectRewardRequest struct {
 
 func (x *CorrectRewardRequest) Reset() {
 	*x = CorrectRewardRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1659,7 +2114,7 @@ func (x *CorrectRewardRequest) String() string {
 func (*CorrectRewardRequest) ProtoMessage() {}
 
 func (x *CorrectRewardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[16]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1672,7 +2127,7 @@ func (x *CorrectRewardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CorrectRewardRequest.ProtoReflect.Descriptor instead.
 func (*CorrectRewardRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{16}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CorrectRewardRequest) GetName() string {
@@ -1707,7 +2162,7 @@ type WithdrawCorrectionRequest struct {
 
 func (x *WithdrawCorrectionRequest) Reset() {
 	*x = WithdrawCorrectionRequest{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[17]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +2174,7 @@ func (x *WithdrawCorrectionRequest) String() string {
 func (*WithdrawCorrectionRequest) ProtoMessage() {}
 
 func (x *WithdrawCorrectionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[17]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +2187,7 @@ func (x *WithdrawCorrectionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawCorrectionRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawCorrectionRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{17}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *WithdrawCorrectionRequest) GetName() string {
@@ -1751,7 +2206,7 @@ type WithdrawCorrectionResponse struct {
 
 func (x *WithdrawCorrectionResponse) Reset() {
 	*x = WithdrawCorrectionResponse{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[18]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +2218,7 @@ func (x *WithdrawCorrectionResponse) String() string {
 func (*WithdrawCorrectionResponse) ProtoMessage() {}
 
 func (x *WithdrawCorrectionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[18]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +2231,7 @@ func (x *WithdrawCorrectionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawCorrectionResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawCorrectionResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{18}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{19}
 }
 
 // Why a member doesn't give out the pool's address.
@@ -1795,7 +2250,7 @@ type Pool_NoAddress struct {
 
 func (x *Pool_NoAddress) Reset() {
 	*x = Pool_NoAddress{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[19]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1807,7 +2262,7 @@ func (x *Pool_NoAddress) String() string {
 func (*Pool_NoAddress) ProtoMessage() {}
 
 func (x *Pool_NoAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[19]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +2315,7 @@ type Reward_Report struct {
 
 func (x *Reward_Report) Reset() {
 	*x = Reward_Report{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[20]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1872,7 +2327,7 @@ func (x *Reward_Report) String() string {
 func (*Reward_Report) ProtoMessage() {}
 
 func (x *Reward_Report) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[20]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1885,7 +2340,7 @@ func (x *Reward_Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reward_Report.ProtoReflect.Descriptor instead.
 func (*Reward_Report) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6, 0}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{7, 0}
 }
 
 func (x *Reward_Report) GetMember() *MemberRef {
@@ -1926,7 +2381,7 @@ type Reward_Redistribution struct {
 
 func (x *Reward_Redistribution) Reset() {
 	*x = Reward_Redistribution{}
-	mi := &file_frostfed_v1_pool_proto_msgTypes[21]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1938,7 +2393,7 @@ func (x *Reward_Redistribution) String() string {
 func (*Reward_Redistribution) ProtoMessage() {}
 
 func (x *Reward_Redistribution) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_pool_proto_msgTypes[21]
+	mi := &file_frostfed_v1_pool_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1951,7 +2406,7 @@ func (x *Reward_Redistribution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reward_Redistribution.ProtoReflect.Descriptor instead.
 func (*Reward_Redistribution) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{6, 1}
+	return file_frostfed_v1_pool_proto_rawDescGZIP(), []int{7, 1}
 }
 
 func (x *Reward_Redistribution) GetNoAddressPercent() float64 {
@@ -1986,13 +2441,14 @@ var File_frostfed_v1_pool_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/pool.proto\x12\vfrostfed.v1\x1a\x17frostfed/v1/error.proto\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe9\a\n" +
+	"\x16frostfed/v1/pool.proto\x12\vfrostfed.v1\x1a\x17frostfed/v1/error.proto\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xf5\a\n" +
 	"\x04Pool\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12:\n" +
 	"\n" +
 	"no_address\x18\x15 \x01(\v2\x1b.frostfed.v1.Pool.NoAddressR\tnoAddress\x12'\n" +
-	"\x0faddress_warning\x18\v \x01(\tR\x0eaddressWarning\x12,\n" +
-	"\x12next_payday_height\x18\x02 \x01(\x05R\x10nextPaydayHeight\x12'\n" +
+	"\x0faddress_warning\x18\v \x01(\tR\x0eaddressWarning\x128\n" +
+	"\vnext_payday\x18\x02 \x01(\v2\x17.frostfed.v1.NextPaydayR\n" +
+	"nextPayday\x12'\n" +
 	"\x0fpayday_proposal\x18\x03 \x01(\tR\x0epaydayProposal\x12!\n" +
 	"\fstatement_id\x18\x04 \x01(\tR\vstatementId\x12#\n" +
 	"\rpayday_blocks\x18\x05 \x01(\x05R\fpaydayBlocks\x12\x18\n" +
@@ -2013,9 +2469,42 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\tNoAddress\x125\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1d.frostfed.v1.ErrorInfo.ReasonR\x06reason\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x12\n" +
-	"\x04hint\x18\x03 \x01(\tR\x04hint\"\x98\x01\n" +
+	"\x04hint\x18\x03 \x01(\tR\x04hint\"\xfa\x04\n" +
+	"\n" +
+	"NextPayday\x123\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x1d.frostfed.v1.NextPayday.StateR\x05state\x126\n" +
+	"\x06reason\x18\x02 \x01(\x0e2\x1e.frostfed.v1.NextPayday.ReasonR\x06reason\x12\x16\n" +
+	"\x06height\x18\x03 \x01(\x05R\x06height\x12%\n" +
+	"\x0eoverdue_blocks\x18\x04 \x01(\x05R\roverdueBlocks\x12\x18\n" +
+	"\asummary\x18\x05 \x01(\tR\asummary\x12 \n" +
+	"\vexplanation\x18\x06 \x01(\tR\vexplanation\"\x88\x01\n" +
+	"\x05State\x12\x15\n" +
+	"\x11STATE_UNSPECIFIED\x10\x00\x12\x0e\n" +
+	"\n" +
+	"STATE_NONE\x10\x01\x12\x13\n" +
+	"\x0fSTATE_SCHEDULED\x10\x02\x12\r\n" +
+	"\tSTATE_DUE\x10\x03\x12\x0e\n" +
+	"\n" +
+	"STATE_HELD\x10\x04\x12\x11\n" +
+	"\rSTATE_OVERDUE\x10\x05\x12\x11\n" +
+	"\rSTATE_UNKNOWN\x10\x06\"\xf8\x01\n" +
+	"\x06Reason\x12\x16\n" +
+	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rREASON_BEHIND\x10\x01\x12\x10\n" +
+	"\fREASON_THEFT\x10\x02\x12\x11\n" +
+	"\rREASON_PAUSED\x10\x03\x12\x12\n" +
+	"\x0eREASON_BLOCKED\x10\x04\x12\x13\n" +
+	"\x0fREASON_APPROVAL\x10\x05\x12\x10\n" +
+	"\fREASON_LIMIT\x10\x06\x12\x10\n" +
+	"\fREASON_VOTES\x10\a\x12\x13\n" +
+	"\x0fREASON_RESERVED\x10\b\x12\x15\n" +
+	"\x11REASON_CONFIRMING\x10\t\x12\x14\n" +
+	"\x10REASON_UNDECIDED\x10\n" +
+	"\x12\x0f\n" +
+	"\vREASON_FEES\x10\v\"\xca\x01\n" +
 	"\x0ePaymentHistory\x12!\n" +
-	"\fstart_height\x18\x01 \x01(\x05R\vstartHeight\x12\x16\n" +
+	"\fstart_height\x18\x01 \x01(\x05R\vstartHeight\x120\n" +
+	"\x14credits_start_height\x18\x05 \x01(\x05R\x12creditsStartHeight\x12\x16\n" +
 	"\x06height\x18\x02 \x01(\x05R\x06height\x129\n" +
 	"\n" +
 	"block_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tblockTime\x12\x10\n" +
@@ -2036,22 +2525,38 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\fSTATE_PAYING\x10\x02\x12\x0e\n" +
 	"\n" +
 	"STATE_PAID\x10\x03\x12\x12\n" +
-	"\x0eSTATE_CANCELED\x10\x04\"\xb0\x01\n" +
-	"\fMinerPayment\x12\x1d\n" +
+	"\x0eSTATE_CANCELED\x10\x04\"\x81\x04\n" +
+	"\rMinerActivity\x123\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1f.frostfed.v1.MinerActivity.KindR\x04kind\x12\x1f\n" +
 	"\n" +
-	"amount_sat\x18\x01 \x01(\x03R\tamountSat\x12\x12\n" +
-	"\x04txid\x18\x02 \x01(\tR\x04txid\x12\x16\n" +
-	"\x06height\x18\x03 \x01(\x05R\x06height\x129\n" +
+	"amount_sat\x18\x02 \x01(\x03H\x00R\tamountSat\x12>\n" +
+	"\aunknown\x18\x03 \x01(\x0e2\".frostfed.v1.MinerActivity.UnknownH\x00R\aunknown\x12\x12\n" +
+	"\x04txid\x18\x04 \x01(\tR\x04txid\x12\x16\n" +
+	"\x06height\x18\x05 \x01(\x05R\x06height\x129\n" +
 	"\n" +
-	"block_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tblockTime\x12\x1a\n" +
-	"\bfallback\x18\x05 \x01(\bR\bfallback\"\x9e\x02\n" +
+	"block_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\tblockTime\x12 \n" +
+	"\vprovisional\x18\a \x01(\bR\vprovisional\"w\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
+	"\vKIND_CREDIT\x10\x01\x12\x11\n" +
+	"\rKIND_ORPHANED\x10\x02\x12\x11\n" +
+	"\rKIND_COINBASE\x10\x03\x12\x0f\n" +
+	"\vKIND_PAYDAY\x10\x04\x12\x11\n" +
+	"\rKIND_FALLBACK\x10\x05\"N\n" +
+	"\aUnknown\x12\x17\n" +
+	"\x13UNKNOWN_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11UNKNOWN_UNDECIDED\x10\x01\x12\x13\n" +
+	"\x0fUNKNOWN_MISSING\x10\x02B\b\n" +
+	"\x06amount\"\xd9\x02\n" +
 	"\x05Miner\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
 	"\x0fprovisional_sat\x18\x02 \x01(\x03R\x0eprovisionalSat\x12!\n" +
 	"\fcredited_sat\x18\x03 \x01(\x03R\vcreditedSat\x12\"\n" +
 	"\rin_flight_sat\x18\x04 \x01(\x03R\vinFlightSat\x12#\n" +
-	"\rundecided_sat\x18\x05 \x01(\x03R\fundecidedSat\x125\n" +
-	"\bpayments\x18\x06 \x03(\v2\x19.frostfed.v1.MinerPaymentR\bpayments\x125\n" +
+	"\rundecided_sat\x18\x05 \x01(\x03R\fundecidedSat\x128\n" +
+	"\vnext_payday\x18\b \x01(\v2\x17.frostfed.v1.NextPaydayR\n" +
+	"nextPayday\x126\n" +
+	"\bactivity\x18\x06 \x03(\v2\x1a.frostfed.v1.MinerActivityR\bactivity\x125\n" +
 	"\ahistory\x18\a \x01(\v2\x1b.frostfed.v1.PaymentHistoryR\ahistory\"\xc0\x02\n" +
 	"\bPoolUtxo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
@@ -2066,7 +2571,7 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x0fSTATE_UNDECIDED\x10\x01\x12\x15\n" +
 	"\x11STATE_PROVISIONAL\x10\x02\x12\x0f\n" +
 	"\vSTATE_CARRY\x10\x03\x12\x0f\n" +
-	"\vSTATE_BATCH\x10\x04\"\xb5\b\n" +
+	"\vSTATE_BATCH\x10\x04\"\xfb\b\n" +
 	"\x06Reward\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\x12\x16\n" +
@@ -2089,7 +2594,7 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x12no_address_percent\x18\x01 \x01(\x01R\x10noAddressPercent\x12$\n" +
 	"\x0eno_address_sat\x18\x02 \x01(\x03R\fnoAddressSat\x122\n" +
 	"\x15below_minimum_percent\x18\x03 \x01(\x01R\x13belowMinimumPercent\x12*\n" +
-	"\x11below_minimum_sat\x18\x04 \x01(\x03R\x0fbelowMinimumSat\"\x80\x01\n" +
+	"\x11below_minimum_sat\x18\x04 \x01(\x03R\x0fbelowMinimumSat\"\xc6\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fSTATE_UNDECIDED\x10\x01\x12\x15\n" +
@@ -2097,7 +2602,10 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x0eSTATE_CREDITED\x10\x03\x12\x10\n" +
 	"\fSTATE_PAYING\x10\x04\x12\x0e\n" +
 	"\n" +
-	"STATE_PAID\x10\x05\"\xc2\x01\n" +
+	"STATE_PAID\x10\x05\x12\x15\n" +
+	"\x11STATE_PARTLY_PAID\x10\x06\x12\x12\n" +
+	"\x0eSTATE_ORPHANED\x10\a\x12\x19\n" +
+	"\x15STATE_SPENT_ELSEWHERE\x10\b\"\xc2\x01\n" +
 	"\aProblem\x12\x17\n" +
 	"\x13PROBLEM_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fPROBLEM_NONE\x10\x01\x12\x18\n" +
@@ -2165,65 +2673,76 @@ func file_frostfed_v1_pool_proto_rawDescGZIP() []byte {
 	return file_frostfed_v1_pool_proto_rawDescData
 }
 
-var file_frostfed_v1_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_frostfed_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_frostfed_v1_pool_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_frostfed_v1_pool_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_frostfed_v1_pool_proto_goTypes = []any{
-	(RecentPayday_State)(0),              // 0: frostfed.v1.RecentPayday.State
-	(PoolUtxo_State)(0),                  // 1: frostfed.v1.PoolUtxo.State
-	(Reward_State)(0),                    // 2: frostfed.v1.Reward.State
-	(Reward_Problem)(0),                  // 3: frostfed.v1.Reward.Problem
-	(*Pool)(nil),                         // 4: frostfed.v1.Pool
-	(*PaymentHistory)(nil),               // 5: frostfed.v1.PaymentHistory
-	(*RecentPayday)(nil),                 // 6: frostfed.v1.RecentPayday
-	(*MinerPayment)(nil),                 // 7: frostfed.v1.MinerPayment
-	(*Miner)(nil),                        // 8: frostfed.v1.Miner
-	(*PoolUtxo)(nil),                     // 9: frostfed.v1.PoolUtxo
-	(*Reward)(nil),                       // 10: frostfed.v1.Reward
-	(*BalanceTableRow)(nil),              // 11: frostfed.v1.BalanceTableRow
-	(*GetPoolRequest)(nil),               // 12: frostfed.v1.GetPoolRequest
-	(*GetMinerRequest)(nil),              // 13: frostfed.v1.GetMinerRequest
-	(*ListPoolUtxosRequest)(nil),         // 14: frostfed.v1.ListPoolUtxosRequest
-	(*ListPoolUtxosResponse)(nil),        // 15: frostfed.v1.ListPoolUtxosResponse
-	(*ListRewardsRequest)(nil),           // 16: frostfed.v1.ListRewardsRequest
-	(*ListRewardsResponse)(nil),          // 17: frostfed.v1.ListRewardsResponse
-	(*ListBalanceTableRowsRequest)(nil),  // 18: frostfed.v1.ListBalanceTableRowsRequest
-	(*ListBalanceTableRowsResponse)(nil), // 19: frostfed.v1.ListBalanceTableRowsResponse
-	(*CorrectRewardRequest)(nil),         // 20: frostfed.v1.CorrectRewardRequest
-	(*WithdrawCorrectionRequest)(nil),    // 21: frostfed.v1.WithdrawCorrectionRequest
-	(*WithdrawCorrectionResponse)(nil),   // 22: frostfed.v1.WithdrawCorrectionResponse
-	(*Pool_NoAddress)(nil),               // 23: frostfed.v1.Pool.NoAddress
-	(*Reward_Report)(nil),                // 24: frostfed.v1.Reward.Report
-	(*Reward_Redistribution)(nil),        // 25: frostfed.v1.Reward.Redistribution
-	(*timestamppb.Timestamp)(nil),        // 26: google.protobuf.Timestamp
-	(ErrorInfo_Reason)(0),                // 27: frostfed.v1.ErrorInfo.Reason
-	(*MemberRef)(nil),                    // 28: frostfed.v1.MemberRef
+	(NextPayday_State)(0),                // 0: frostfed.v1.NextPayday.State
+	(NextPayday_Reason)(0),               // 1: frostfed.v1.NextPayday.Reason
+	(RecentPayday_State)(0),              // 2: frostfed.v1.RecentPayday.State
+	(MinerActivity_Kind)(0),              // 3: frostfed.v1.MinerActivity.Kind
+	(MinerActivity_Unknown)(0),           // 4: frostfed.v1.MinerActivity.Unknown
+	(PoolUtxo_State)(0),                  // 5: frostfed.v1.PoolUtxo.State
+	(Reward_State)(0),                    // 6: frostfed.v1.Reward.State
+	(Reward_Problem)(0),                  // 7: frostfed.v1.Reward.Problem
+	(*Pool)(nil),                         // 8: frostfed.v1.Pool
+	(*NextPayday)(nil),                   // 9: frostfed.v1.NextPayday
+	(*PaymentHistory)(nil),               // 10: frostfed.v1.PaymentHistory
+	(*RecentPayday)(nil),                 // 11: frostfed.v1.RecentPayday
+	(*MinerActivity)(nil),                // 12: frostfed.v1.MinerActivity
+	(*Miner)(nil),                        // 13: frostfed.v1.Miner
+	(*PoolUtxo)(nil),                     // 14: frostfed.v1.PoolUtxo
+	(*Reward)(nil),                       // 15: frostfed.v1.Reward
+	(*BalanceTableRow)(nil),              // 16: frostfed.v1.BalanceTableRow
+	(*GetPoolRequest)(nil),               // 17: frostfed.v1.GetPoolRequest
+	(*GetMinerRequest)(nil),              // 18: frostfed.v1.GetMinerRequest
+	(*ListPoolUtxosRequest)(nil),         // 19: frostfed.v1.ListPoolUtxosRequest
+	(*ListPoolUtxosResponse)(nil),        // 20: frostfed.v1.ListPoolUtxosResponse
+	(*ListRewardsRequest)(nil),           // 21: frostfed.v1.ListRewardsRequest
+	(*ListRewardsResponse)(nil),          // 22: frostfed.v1.ListRewardsResponse
+	(*ListBalanceTableRowsRequest)(nil),  // 23: frostfed.v1.ListBalanceTableRowsRequest
+	(*ListBalanceTableRowsResponse)(nil), // 24: frostfed.v1.ListBalanceTableRowsResponse
+	(*CorrectRewardRequest)(nil),         // 25: frostfed.v1.CorrectRewardRequest
+	(*WithdrawCorrectionRequest)(nil),    // 26: frostfed.v1.WithdrawCorrectionRequest
+	(*WithdrawCorrectionResponse)(nil),   // 27: frostfed.v1.WithdrawCorrectionResponse
+	(*Pool_NoAddress)(nil),               // 28: frostfed.v1.Pool.NoAddress
+	(*Reward_Report)(nil),                // 29: frostfed.v1.Reward.Report
+	(*Reward_Redistribution)(nil),        // 30: frostfed.v1.Reward.Redistribution
+	(*timestamppb.Timestamp)(nil),        // 31: google.protobuf.Timestamp
+	(ErrorInfo_Reason)(0),                // 32: frostfed.v1.ErrorInfo.Reason
+	(*MemberRef)(nil),                    // 33: frostfed.v1.MemberRef
 }
 var file_frostfed_v1_pool_proto_depIdxs = []int32{
-	23, // 0: frostfed.v1.Pool.no_address:type_name -> frostfed.v1.Pool.NoAddress
-	6,  // 1: frostfed.v1.Pool.recent_paydays:type_name -> frostfed.v1.RecentPayday
-	5,  // 2: frostfed.v1.Pool.history:type_name -> frostfed.v1.PaymentHistory
-	26, // 3: frostfed.v1.PaymentHistory.block_time:type_name -> google.protobuf.Timestamp
-	0,  // 4: frostfed.v1.RecentPayday.state:type_name -> frostfed.v1.RecentPayday.State
-	26, // 5: frostfed.v1.MinerPayment.block_time:type_name -> google.protobuf.Timestamp
-	7,  // 6: frostfed.v1.Miner.payments:type_name -> frostfed.v1.MinerPayment
-	5,  // 7: frostfed.v1.Miner.history:type_name -> frostfed.v1.PaymentHistory
-	1,  // 8: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
-	2,  // 9: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
-	24, // 10: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
-	25, // 11: frostfed.v1.Reward.redistribution:type_name -> frostfed.v1.Reward.Redistribution
-	9,  // 12: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
-	10, // 13: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
-	5,  // 14: frostfed.v1.ListRewardsResponse.history:type_name -> frostfed.v1.PaymentHistory
-	11, // 15: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	11, // 16: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	27, // 17: frostfed.v1.Pool.NoAddress.reason:type_name -> frostfed.v1.ErrorInfo.Reason
-	28, // 18: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
-	3,  // 19: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	28, // 0: frostfed.v1.Pool.no_address:type_name -> frostfed.v1.Pool.NoAddress
+	9,  // 1: frostfed.v1.Pool.next_payday:type_name -> frostfed.v1.NextPayday
+	11, // 2: frostfed.v1.Pool.recent_paydays:type_name -> frostfed.v1.RecentPayday
+	10, // 3: frostfed.v1.Pool.history:type_name -> frostfed.v1.PaymentHistory
+	0,  // 4: frostfed.v1.NextPayday.state:type_name -> frostfed.v1.NextPayday.State
+	1,  // 5: frostfed.v1.NextPayday.reason:type_name -> frostfed.v1.NextPayday.Reason
+	31, // 6: frostfed.v1.PaymentHistory.block_time:type_name -> google.protobuf.Timestamp
+	2,  // 7: frostfed.v1.RecentPayday.state:type_name -> frostfed.v1.RecentPayday.State
+	3,  // 8: frostfed.v1.MinerActivity.kind:type_name -> frostfed.v1.MinerActivity.Kind
+	4,  // 9: frostfed.v1.MinerActivity.unknown:type_name -> frostfed.v1.MinerActivity.Unknown
+	31, // 10: frostfed.v1.MinerActivity.block_time:type_name -> google.protobuf.Timestamp
+	9,  // 11: frostfed.v1.Miner.next_payday:type_name -> frostfed.v1.NextPayday
+	12, // 12: frostfed.v1.Miner.activity:type_name -> frostfed.v1.MinerActivity
+	10, // 13: frostfed.v1.Miner.history:type_name -> frostfed.v1.PaymentHistory
+	5,  // 14: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
+	6,  // 15: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
+	29, // 16: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
+	30, // 17: frostfed.v1.Reward.redistribution:type_name -> frostfed.v1.Reward.Redistribution
+	14, // 18: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
+	15, // 19: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
+	10, // 20: frostfed.v1.ListRewardsResponse.history:type_name -> frostfed.v1.PaymentHistory
+	16, // 21: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	16, // 22: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	32, // 23: frostfed.v1.Pool.NoAddress.reason:type_name -> frostfed.v1.ErrorInfo.Reason
+	33, // 24: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
+	7,  // 25: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_pool_proto_init() }
@@ -2233,13 +2752,17 @@ func file_frostfed_v1_pool_proto_init() {
 	}
 	file_frostfed_v1_error_proto_init()
 	file_frostfed_v1_member_proto_init()
+	file_frostfed_v1_pool_proto_msgTypes[4].OneofWrappers = []any{
+		(*MinerActivity_AmountSat)(nil),
+		(*MinerActivity_Unknown_)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_pool_proto_rawDesc), len(file_frostfed_v1_pool_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   22,
+			NumEnums:      8,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

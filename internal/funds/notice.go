@@ -65,6 +65,11 @@ func (h *hooks) Describe(event module.Event) member.Notice {
 		return detail("ledger_changed", noSubject,
 			"%s account: posted ledger entry %s", accountName(e.Entry.Account), e.Entry.ID)
 	case wallet.LedgerReverted:
+		if e.Entry.Account == hub.Name && e.Entry.Kind == wallet.KindMiningReward {
+			return warning("ledger_changed", member.Subject{Kind: member.SubjectReward, ID: e.Entry.ID},
+				"a reorg orphaned block %d, so the miners have lost its reward of %v (%s)",
+				e.Entry.Height, e.Entry.In, e.Entry.ID)
+		}
 		return detail("ledger_changed", noSubject, "%s account: reverted ledger entry %s",
 			accountName(e.Entry.Account), e.Entry.ID)
 	case wallet.AttemptAdded:

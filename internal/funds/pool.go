@@ -8,7 +8,6 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/member"
@@ -52,9 +51,7 @@ type PoolStatus struct {
 	AddressErr     error
 	AddressWarning string // see Wallet.AddressWarning
 
-	// NextPayday is the earliest height at which the next payday will be proposed. ProposedPayday is the payday
-	// awaiting votes, or nil.
-	NextPayday     bitcoin.Height
+	// ProposedPayday is the payday awaiting votes, or nil.
 	ProposedPayday *hub.Payday
 
 	IsClosing bool
@@ -69,7 +66,7 @@ type PoolStatus struct {
 // Status returns the current state of the pool.
 func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
 	return queryPool(ctx, pl.f, func(lc loopContext, m *hub.Module) (PoolStatus, error) {
-		p := PoolStatus{Params: m.Params(), NextPayday: m.NextPayday(), IsClosing: m.IsClosing()}
+		p := PoolStatus{Params: m.Params(), IsClosing: m.IsClosing()}
 		p.Address, p.AddressErr = lc.poolAddress()
 		p.AddressWarning = lc.addressWarning()
 		p.Statement, _ = lc.Bitcoin.HubReactor.Statement()
@@ -87,20 +84,13 @@ type Reward struct {
 
 	// Problem, if not nil, explains why this member has no balance table for the reward. See [hub.Reactor.Problem].
 	Problem error
-
-	// Redistributed is nil if it's unknown. See [hub.Reactor.Redistribution].
-	Redistributed *pool.Redistribution
 }
 
 // Rewards returns the rewards whose balance tables can still change, ordered by outpoint.
 func (pl Pool) Rewards(ctx context.Context) ([]Reward, error) {
 	return queryPool(ctx, pl.f, func(lc loopContext, m *hub.Module) ([]Reward, error) {
 		return xslices.Map(m.Rewards(), func(r hub.Reward) Reward {
-			reward := Reward{Reward: r, Problem: lc.Bitcoin.HubReactor.Problem(r.OutPoint)}
-			if portions, ok := lc.Bitcoin.HubReactor.Redistribution(r.OutPoint); ok {
-				reward.Redistributed = &portions
-			}
-			return reward
+			return Reward{Reward: r, Problem: lc.Bitcoin.HubReactor.Problem(r.OutPoint)}
 		}), nil
 	})
 }

@@ -6,10 +6,14 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/funds/pool/history"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/pool"
 )
 
 // historyRetry is how often the payment history checks whether this member has finished syncing its ledger.
@@ -17,8 +21,9 @@ const historyRetry = time.Second
 
 // View returns the pool's current balances and this member's payment history.
 func (pl Pool) View(ctx context.Context) (*history.View, error) {
-	overview, err := queryPool(ctx, pl.f, func(_ loopContext, m *hub.Module) (hub.Overview, error) {
-		return m.Overview(), nil
+	overview, err := queryPool(ctx, pl.f, func(lc loopContext, _ *hub.Module) (hub.Overview, error) {
+		pl.f.history.SetLocal(lc.poolConditions())
+		return lc.Bitcoin.HubReactor.Overview(), nil
 	})
 	if err != nil {
 		return nil, err
@@ -29,15 +34,38 @@ func (pl Pool) View(ctx context.Context) (*history.View, error) {
 // MinersView is like [Pool.View], but fails with [member.ErrNotMember] if this member has left the federation. Its view
 // would show every miner who has been paid since then as unpaid.
 func (pl Pool) MinersView(ctx context.Context) (*history.View, error) {
-	hasLeft, err := queryPool(ctx, pl.f, func(lc loopContext, _ *hub.Module) (bool, error) { return lc.HasLeft(), nil })
+	view, err := pl.View(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if hasLeft {
+	if view.HasLeft {
 		return nil, fmt.Errorf("%w anymore, so only a current member knows what a miner is owed or has been paid",
 			member.ErrNotMember)
 	}
-	return pl.View(ctx)
+	return view, nil
+}
+
+// PastBalanceTable returns the table that divided a reward that can no longer be corrected. The error may wrap
+// [history.ErrNoTable].
+func (pl Pool) PastBalanceTable(ctx context.Context, reward wire.OutPoint) (pool.BalanceTable, error) {
+	if _, err := pl.View(ctx); err != nil {
+		return nil, err
+	}
+	table, err := pl.f.history.BalanceTable(reward)
+	if err != nil {
+		return nil, hint.Add(err, "check the reward in 'frostfed pool rewards'; if it was divided, ask another member")
+	}
+	return table, nil
+}
+
+func (lc loopContext) poolConditions() history.Local {
+	node, err := lc.Bitcoin.ChainReactor.NodeStatus()
+	return history.Local{
+		HasLeft:    lc.HasLeft(),
+		IsPaused:   tooFewUnpaused(lc.LoopContext),
+		NodeHeight: node.Height,
+		IsNodeDown: err != nil,
+	}
 }
 
 // ServeHistory adds the public payment history to mux. It does nothing if the federation doesn't run a pool.
@@ -53,13 +81,13 @@ func (f *Funds) followPool(ctx context.Context) {
 	for {
 		var overview hub.Overview
 		err := f.await(ctx, func(lc loopContext) (bool, error) {
-			f.history.SetHasLeft(lc.HasLeft())
+			f.history.SetLocal(lc.poolConditions())
 
-			isCurrent := view.IsAvailable && view.Revision == lc.Bitcoin.Hub.Revision()
+			isCurrent := view.IsAvailable && view.Revision == lc.Bitcoin.HubReactor.Revision()
 			if isCurrent || !lc.IsTrusted() {
 				return false, nil
 			}
-			overview = lc.Bitcoin.Hub.Overview()
+			overview = lc.Bitcoin.HubReactor.Overview()
 			return true, nil
 		})
 		if err != nil {

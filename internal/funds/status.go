@@ -47,17 +47,22 @@ func (h *hooks) PendingSteps(lc member.LoopContext, waits []member.Wait) []membe
 // omits the delays they cause: paused members' steps, or all steps if too few unpaused members remain to sign. Tasks
 // that are exempt from pauses keep all their steps.
 func (h *hooks) pendingPaymentSteps(lc member.LoopContext) []member.PendingStep {
+	tooFew := tooFewUnpaused(lc)
+	steps := lc.PendingSigningSteps(wallet.WaitSignature, wallet.Name)
+	return slices.DeleteFunc(steps, func(step member.PendingStep) bool {
+		_, isPaused := lc.Pauses.Of(step.Member)
+		return (tooFew || isPaused) && !h.b.IsExempt(h.b.WalletReactor, module.SigningTask{ID: step.Task})
+	})
+}
+
+// tooFewUnpaused reports whether so many members are paused that the rest can't sign.
+func tooFewUnpaused(lc member.LoopContext) bool {
 	isPaused := func(id module.MemberID) bool {
 		_, ok := lc.Pauses.Of(id)
 		return ok
 	}
 	c := lc.Replica.Committee()
-	tooFew := len(c.Members)-xslices.Count(c.Members, isPaused) < c.Threshold()
-
-	steps := lc.PendingSigningSteps(wallet.WaitSignature, wallet.Name)
-	return slices.DeleteFunc(steps, func(step member.PendingStep) bool {
-		return (tooFew || isPaused(step.Member)) && !h.b.IsExempt(h.b.WalletReactor, module.SigningTask{ID: step.Task})
-	})
+	return len(c.Members)-xslices.Count(c.Members, isPaused) < c.Threshold()
 }
 
 var outages = map[chainstate.Outage]member.Outage{

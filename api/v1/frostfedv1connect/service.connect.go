@@ -1404,7 +1404,7 @@ type FundsServiceClient interface {
 	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
 	// Returns the mining pool's address, terms, balances and recent paydays.
 	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
-	// Returns a miner's balances and recent payments. An unknown miner has neither. Fails with REASON_NOT_MEMBER if this
+	// Returns a miner's balances and earnings, and the pool's next payday. Fails with REASON_NOT_MEMBER if this
 	// node has left the federation.
 	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
 	// Lists the pool's UTXOs, ordered by name.
@@ -1956,7 +1956,7 @@ type FundsServiceHandler interface {
 	GetExitData(context.Context, *v1.GetExitDataRequest) (*v1.ExitData, error)
 	// Returns the mining pool's address, terms, balances and recent paydays.
 	GetPool(context.Context, *v1.GetPoolRequest) (*v1.Pool, error)
-	// Returns a miner's balances and recent payments. An unknown miner has neither. Fails with REASON_NOT_MEMBER if this
+	// Returns a miner's balances and earnings, and the pool's next payday. Fails with REASON_NOT_MEMBER if this
 	// node has left the federation.
 	GetMiner(context.Context, *v1.GetMinerRequest) (*v1.Miner, error)
 	// Lists the pool's UTXOs, ordered by name.

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/funds/pool/history"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/pool"
@@ -29,7 +30,7 @@ func extendClasses(cs rpc.Classes) rpc.Classes {
 	)
 	cs = cs.Extend(rpc.ClassNotFound,
 		treasury.ErrUnknown, wallet.ErrUnknownPayment, funds.ErrUnknownBondTransaction, funds.ErrUnknownUTXO,
-		hub.ErrFinal, chainstate.ErrUnknown,
+		hub.ErrFinal, history.ErrNoTable, chainstate.ErrUnknown,
 	)
 	cs = cs.Extend(rpc.ClassNotApproved, funds.ErrOtherBalanceTable)
 	cs = cs.Extend(rpc.ClassPaused, wallet.ErrPaused)

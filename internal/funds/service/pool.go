@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
 func (s *Service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, error) {
@@ -42,7 +43,7 @@ func (s *Service) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, 
 	out := &pb.Pool{
 		Address:                  p.Address,
 		AddressWarning:           p.AddressWarning,
-		NextPaydayHeight:         int32(p.NextPayday),
+		NextPayday:               nextPayday(view),
 		PaydayBlocks:             int32(p.Params.PaydayEvery),
 		Closing:                  p.IsClosing,
 		RenewalBlocks:            int32(p.Params.RenewAfter),
@@ -78,6 +79,21 @@ func noAddress(err error) *pb.Pool_NoAddress {
 	return &pb.Pool_NoAddress{Reason: reason, Description: err.Error(), Hint: hint.Of(err)}
 }
 
+func nextPayday(view *history.View) *pb.NextPayday {
+	p := view.NextPayday(time.Now())
+	out := &pb.NextPayday{
+		State:         rpc.EnumOf[pb.NextPayday_State]("STATE_", string(p.State)),
+		Height:        int32(p.Height),
+		OverdueBlocks: int32(p.OverdueBlocks),
+		Summary:       p.Summary,
+		Explanation:   p.Explanation,
+	}
+	if p.Reason != "" {
+		out.Reason = rpc.EnumOf[pb.NextPayday_Reason]("REASON_", string(p.Reason))
+	}
+	return out
+}
+
 func recentPayday(p hub.RecentPayday) *pb.RecentPayday {
 	return &pb.RecentPayday{
 		Proposal:   rpc.ProposalName(p.Proposal),
@@ -94,7 +110,12 @@ func paymentHistory(view *history.View) *pb.PaymentHistory {
 	if !view.IsAvailable {
 		return nil
 	}
-	h := &pb.PaymentHistory{StartHeight: int32(view.Start), Height: int32(view.Height), Old: view.IsOld(time.Now())}
+	h := &pb.PaymentHistory{
+		StartHeight:        int32(view.Start),
+		CreditsStartHeight: int32(view.CreditsStart),
+		Height:             int32(view.Height),
+		Old:                view.IsOld(time.Now()),
+	}
 	if view.Time != 0 {
 		h.BlockTime = &timestamppb.Timestamp{Seconds: view.Time}
 	}
@@ -130,25 +151,40 @@ func (s *Service) GetMiner(ctx context.Context, request *pb.GetMinerRequest) (*p
 		return nil, err
 	}
 	b := view.Balances.Of(id)
-	return &pb.Miner{
+	earnings := view.Earnings(id)
+	out := &pb.Miner{
 		Name:           request.Name,
 		ProvisionalSat: int64(b.Provisional),
 		CreditedSat:    int64(b.Credited),
 		InFlightSat:    int64(b.InFlight),
 		UndecidedSat:   int64(b.Undecided),
-		Payments:       xslices.Map(view.Payments(id), minerPayment),
+		NextPayday:     nextPayday(view),
+		Activity:       xslices.Map(earnings.Activity, minerActivity),
 		History:        paymentHistory(view),
-	}, nil
+	}
+	if out.History != nil {
+		out.History.StartHeight = int32(earnings.Start)
+	}
+	return out, nil
 }
 
-func minerPayment(p history.Payment) *pb.MinerPayment {
-	return &pb.MinerPayment{
-		AmountSat: int64(p.Amount),
-		Txid:      p.TxID.String(),
-		Height:    int32(p.Height),
-		BlockTime: &timestamppb.Timestamp{Seconds: p.Time},
-		Fallback:  p.IsFallback,
+func minerActivity(a history.Activity) *pb.MinerActivity {
+	out := &pb.MinerActivity{
+		Kind:        rpc.EnumOf[pb.MinerActivity_Kind]("KIND_", string(a.Kind)),
+		Height:      int32(a.Height),
+		Txid:        a.TxID.String(),
+		Provisional: a.IsProvisional,
 	}
+	if a.Time != 0 {
+		out.BlockTime = &timestamppb.Timestamp{Seconds: a.Time}
+	}
+	if a.Unknown == "" {
+		out.Amount = &pb.MinerActivity_AmountSat{AmountSat: int64(a.Amount)}
+	} else {
+		reason := rpc.EnumOf[pb.MinerActivity_Unknown]("UNKNOWN_", string(a.Unknown))
+		out.Amount = &pb.MinerActivity_Unknown_{Unknown: reason}
+	}
+	return out
 }
 
 func (s *Service) ListPoolUtxos(
@@ -222,23 +258,26 @@ func (s *Service) ListRewards(
 		return nil, err
 	}
 
-	all := xslices.Map(rewards, r.reward)
-	for _, final := range view.FinalRewards() {
+	all := xslices.Map(rewards, func(open funds.Reward) *pb.Reward { return r.reward(open, view) })
+	for _, past := range view.PastRewards() {
 		// A payday may have been approved between the two queries.
-		if !slices.ContainsFunc(rewards, func(open funds.Reward) bool { return open.OutPoint == final.OutPoint }) {
-			all = append(all, finalReward(final))
+		if !slices.ContainsFunc(rewards, func(open funds.Reward) bool { return open.OutPoint == past.OutPoint }) {
+			all = append(all, pastReward(past, view))
 		}
 	}
 	p.AddByName(all, (*pb.Reward).GetName)
 	return &pb.ListRewardsResponse{Rewards: p.Items, NextPageToken: p.Next, History: paymentHistory(view)}, nil
 }
 
-func finalReward(reward history.Reward) *pb.Reward {
+func pastReward(reward history.Reward, view *history.View) *pb.Reward {
 	return &pb.Reward{
-		Name:     rewardName(reward.OutPoint),
-		ValueSat: int64(reward.Value),
-		Height:   int32(reward.Height),
-		State:    rpc.EnumOf[pb.Reward_State]("STATE_", string(reward.State)),
+		Name:           rewardName(reward.OutPoint),
+		ValueSat:       int64(reward.Value),
+		Height:         int32(reward.Height),
+		BlockHash:      stringOrEmpty(reward.Block),
+		State:          rpc.EnumOf[pb.Reward_State]("STATE_", string(reward.State)),
+		BalanceTableId: stringOrEmpty(reward.Table),
+		Redistribution: redistribution(view, reward.OutPoint, reward.Table),
 	}
 }
 
@@ -252,7 +291,7 @@ var problems = map[hub.Problem]pb.Reward_Problem{
 	hub.ProblemTooLarge: pb.Reward_PROBLEM_TOO_LARGE,
 }
 
-func (r roster) reward(reward funds.Reward) *pb.Reward {
+func (r roster) reward(reward funds.Reward, view *history.View) *pb.Reward {
 	state := pb.Reward_STATE_PROVISIONAL
 	if stringOrEmpty(reward.BalanceTable) == "" {
 		state = pb.Reward_STATE_UNDECIDED
@@ -273,12 +312,13 @@ func (r roster) reward(reward funds.Reward) *pb.Reward {
 			}
 		}),
 		OwnProblem:     rpc.ErrorText(reward.Problem),
-		Redistribution: redistribution(reward.Redistributed),
+		Redistribution: redistribution(view, reward.OutPoint, reward.BalanceTable),
 	}
 }
 
-func redistribution(r *pool.Redistribution) *pb.Reward_Redistribution {
-	if r == nil {
+func redistribution(view *history.View, reward wire.OutPoint, table module.Hash) *pb.Reward_Redistribution {
+	r, ok := view.Redistribution(reward, table)
+	if !ok {
 		return nil
 	}
 	return &pb.Reward_Redistribution{
@@ -341,12 +381,16 @@ func (s *Service) balanceTable(ctx context.Context, parent string, isMismatched 
 	if table, err := s.funds.Pool().CanceledBalanceTable(ctx, asReward); err != nil || len(table) > 0 {
 		return table, err
 	}
-	return s.funds.Pool().BalanceTableOf(ctx, func(u hub.UTXO) bool {
+	table, err := s.funds.Pool().BalanceTableOf(ctx, func(u hub.UTXO) bool {
 		if utxoErr == nil && u.OutPoint == asUTXO {
 			return true
 		}
 		return rewardErr == nil && stringOrEmpty(u.Reward) == asReward.String()
 	})
+	if rewardErr == nil && errors.Is(err, funds.ErrUnknownUTXO) {
+		return s.funds.Pool().PastBalanceTable(ctx, asReward)
+	}
+	return table, err
 }
 
 func (s *Service) mismatchedBalanceTable(ctx context.Context, name string) (pool.BalanceTable, error) {
@@ -392,7 +436,11 @@ func (s *Service) CorrectReward(ctx context.Context, request *pb.CorrectRewardRe
 	if err != nil {
 		return nil, rpc.AsUnknownOutcome(err, 0)
 	}
-	return r.reward(reward), nil
+	view, err := s.funds.Pool().View(ctx)
+	if err != nil {
+		return nil, rpc.AsUnknownOutcome(err, 0)
+	}
+	return r.reward(reward, view), nil
 }
 
 func (r roster) parseBalanceTable(rows []*pb.BalanceTableRow) (pool.BalanceTable, error) {

@@ -1,7 +1,9 @@
 package service_test
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/btcsuite/btcd/wire/v2"
@@ -38,8 +40,25 @@ func (b *bank) testPool(t *testing.T) {
 	if history.StartHeight != 0 || history.Height != reward.Height || history.BlockTime == nil {
 		t.Errorf("the history = {%v}, want it complete and dated at block %d", history, reward.Height)
 	}
-	rpctest.WantEqual(t, "ben", rpctest.Call(t, b.one.GetMiner, ben),
-		&pb.Miner{Name: ben.Name, UndecidedSat: 40_000_000, History: history})
+
+	// Ben's payment in the coinbase is listed as unknown until the history has fetched the block.
+	getBen := func() *pb.Miner {
+		return rpctest.Until(t, b.one.GetMiner, ben, func(m *pb.Miner) bool { return len(m.Activity) == 1 })
+	}
+	credit := &pb.MinerActivity{
+		Kind:      pb.MinerActivity_KIND_CREDIT,
+		Amount:    &pb.MinerActivity_Unknown_{Unknown: pb.MinerActivity_UNKNOWN_UNDECIDED},
+		Txid:      strings.TrimSuffix(strings.TrimPrefix(reward.Name, "rewards/"), ":0"),
+		Height:    reward.Height,
+		BlockTime: history.BlockTime,
+	}
+	rpctest.WantEqual(t, "ben", getBen(), &pb.Miner{
+		Name:         ben.Name,
+		UndecidedSat: 40_000_000,
+		NextPayday:   rpctest.Call(t, b.one.GetPool, new(pb.GetPoolRequest)).NextPayday,
+		Activity:     []*pb.MinerActivity{credit},
+		History:      history,
+	})
 
 	correct := func(rows ...*pb.BalanceTableRow) *pb.CorrectRewardRequest {
 		return &pb.CorrectRewardRequest{Name: reward.Name, BalanceTableRows: rows}
@@ -76,8 +95,19 @@ func (b *bank) testPool(t *testing.T) {
 		&pb.BalanceTableRow{Miner: address("ben") + " ", AmountSat: 10_000_000},
 	))
 	b.CatchUp(t, b.Names()[0])
-	rpctest.WantEqual(t, "ben", rpctest.Call(t, b.one.GetMiner, ben),
-		&pb.Miner{Name: ben.Name, ProvisionalSat: 15_000_000, History: history})
+	credit.Amount = &pb.MinerActivity_AmountSat{AmountSat: 15_000_000}
+	credit.Provisional = true
+	rpctest.WantEqual(t, "ben", getBen(), &pb.Miner{
+		Name:           ben.Name,
+		ProvisionalSat: 15_000_000,
+		NextPayday: &pb.NextPayday{
+			State:   pb.NextPayday_STATE_SCHEDULED,
+			Height:  reward.Height + 99,
+			Summary: fmt.Sprintf("block %d or later", reward.Height+99),
+		},
+		Activity: []*pb.MinerActivity{credit},
+		History:  history,
+	})
 	rpctest.RefuseInvalid(t, b.one.ListBalanceTableRows,
 		&pb.ListBalanceTableRowsRequest{Parent: reward.Name, PageToken: first.NextPageToken})
 	utxos := rpctest.Call(t, b.one.ListPoolUtxos,

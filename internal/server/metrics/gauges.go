@@ -84,7 +84,7 @@ var (
 
 	undecided    = gauge("pool_undecided_rewards", "Number of rewards not yet split among miners, capped at 500.")
 	undecidedAge = gauge("pool_undecided_reward_age_blocks", "Age in blocks of the oldest undecided reward.")
-	paydayDue    = gauge("pool_payday_overdue_blocks", "Blocks since the next payday became due, or 0.")
+	paydayDue    = gauge("pool_payday_overdue_blocks", "Blocks in which the next payday has been overdue, or 0.")
 )
 
 // label converts an enum value's name to a label value.
@@ -129,7 +129,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		}
 		set(ch, undecided, len(s.rewards.GetRewards()))
 		set(ch, undecidedAge, age)
-		set(ch, paydayDue, s.blocksSince(s.pool.NextPaydayHeight))
+		set(ch, paydayDue, s.pool.NextPayday.GetOverdueBlocks())
 	}
 }
 

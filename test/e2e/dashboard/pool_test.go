@@ -174,7 +174,7 @@ func TestPoolSectionShowsWhatNeedsAttention(t *testing.T) {
 	p.logIn("carol", pb.AccessLevel_ACCESS_LEVEL_READ)
 	p.overlay("GetStatus", &pb.Status{Diagnoses: []*pb.Diagnosis{{Level: pb.Diagnosis_LEVEL_OK, Kind: "healthy"}}})
 	p.overlay("GetPool", &pb.Pool{PaydayProposal: "proposals/7", AddressWarning: "the keys may be stolen"})
-	p.AwaitText("Waiting for votes See proposal 7", "The keys may be stolen")
+	p.AwaitText("See proposal 7", "The keys may be stolen")
 	p.WantNoText(poolAddress)
 	failure := &pb.Wait{Reason: pb.Wait_REASON_PUBLISHING_FAILED, EndingEvent: "the disk has space"}
 	p.overlay("GetStatus", &pb.Status{Waits: []*pb.Wait{failure}})

@@ -8,10 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/btcsuite/btcd/chainhash/v2"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -72,7 +74,7 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	execute(t, one, owners, "pool", "correct", block, "-").
 		want(t, cli.ExitOK, `^revision +1$`, "^member1", "once a quorum")
 	execute(t, two, owners, "pool", "correct", block, "-").
-		want(t, cli.ExitOK, `^revision +2$`, `^redistributed +unknown, because the operators supplied`)
+		want(t, cli.ExitOK, `^revision +2$`, `^redistributed +unknown, because your node has no record`)
 	execute(t, two, "", "pool", "rewards", "--balances", block).want(t, cli.ExitOK, "^"+benTheMiner+",2000000000$")
 
 	// A reward without weights stays undecided.
@@ -89,7 +91,7 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	// The operators can supply a reward's first table too.
 	execute(t, one, owners, "pool", "correct", unknown, "-").want(t, cli.ExitOK)
 	execute(t, two, owners, "pool", "correct", unknown, "-").
-		want(t, cli.ExitOK, `^revision +1$`, `^redistributed +unknown, because the operators supplied`)
+		want(t, cli.ExitOK, `^revision +1$`, `^redistributed +unknown, because your node has no record`)
 }
 
 func TestMinersPaymentIsShownFromApprovalUntilConfirmation(t *testing.T) {
@@ -100,8 +102,9 @@ func TestMinersPaymentIsShownFromApprovalUntilConfirmation(t *testing.T) {
 	run := func(args ...string) outcome { return execute(t, dir, "", append([]string{"pool"}, args...)...) }
 	c.Regtest().SetTime(time.Now()) // or the history would be old
 	c.MineReward(map[string]uint64{annTheMiner: 1})
-	awaitSuccess(t, dir, `^provisional +50.00000000 BTC(.*\n)+No recent payments`, "pool", "miner", annTheMiner)
-	run("miner", benTheMiner).want(t, cli.ExitOK, "no balance or recent payments")
+	awaitSuccess(t, dir, `^provisional +50.00000000 BTC(.*\n)+.* 50.00000000 +credit \(provisional\)`,
+		"pool", "miner", annTheMiner)
+	awaitSuccess(t, dir, "no balance, credits or payments", "pool", "miner", benTheMiner)
 	run("miner", "ben").want(t, cli.ExitError, "doesn't start with a regtest address")
 
 	c.Mine(99)
@@ -114,21 +117,83 @@ func TestMinersPaymentIsShownFromApprovalUntilConfirmation(t *testing.T) {
 	batch := c.AwaitBroadcast()[0]
 	c.Mine(1)
 	payment := fmt.Sprintf(` %s +payday +%v$`, cli.BTC(batch.TxOut[0].Value), batch.TxHash())
-	run("miner", annTheMiner).want(t, cli.ExitOK, `^credited +0.00000000.*\n\nPAID `, payment) // nothing in flight
+	run("miner", annTheMiner).want(t, cli.ExitOK, `^credited +0.00000000.*\nnext payday `, payment) // none in flight
+	payment = fmt.Sprintf(",payday,,%d,,%v,$", batch.TxOut[0].Value, batch.TxHash())
+	run("miner", annTheMiner, "--csv").want(t, cli.ExitOK, payment, ",credit,5000000000,")
 	run("status", "--json").want(t, cli.ExitOK, `"STATE_PAID"`, `"payeeCount":1`, batch.TxHash().String())
 	_, row, _ := strings.Cut(run("rewards").want(t, cli.ExitOK, ` 50.00000000 +paid `).stdout, "\n")
 	reward := strings.Fields(row)
-	run("rewards", "--balances", reward[0]).want(t, cli.ExitError, "its state is paid")
-	run("rewards", "--balances", reward[len(reward)-1]).want(t, cli.ExitError, "its state is paid")
-	run("rewards", "--json").want(t, cli.ExitOK, `"history":\{"startHeight":0,"height":[1-9]`)
+	run("rewards", "--balances", reward[0]).want(t, cli.ExitOK, "^"+annTheMiner+",5000000000$")
+	run("rewards", "--balances", reward[len(reward)-1]).want(t, cli.ExitOK, "^"+annTheMiner+",5000000000$")
+	run("correct", reward[0], "--remove").want(t, cli.ExitError, "its state is paid")
+	run("rewards", "--json").want(t, cli.ExitOK, `"history":\{"startHeight":0,"creditsStartHeight":0,"height":[1-9]`)
 	awaitSuccess(t, dir, `"fallbacksCurrent":true`, "pool", "status", "--json")
+}
+
+func TestPaydayIsOverdueWhilePausedOrHalted(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	terms := funds.DefaultPoolTerms()
+	terms.PaydayEvery = 10
+	c := newCluster(t, 2, frostfedtest.WithPool(terms))
+	dir := c.Config("member1").Dir
+	wantNextPayday := func(pattern string) {
+		t.Helper()
+		awaitSuccess(t, dir, "^next payday +"+pattern, "pool", "status")
+		awaitSuccess(t, dir, "^next payday +"+pattern, "pool", "miner", annTheMiner)
+	}
+	c.MineReward(map[string]uint64{annTheMiner: 1})
+	wantNextPayday(`block \d+ or later$`)
+
+	c.Stop("member2")
+	must.Get(c.Regtest().Mine(99+19, nil))
+	wantNextPayday("unknown: .* either the federation has halted or this member has fallen behind")
+	must.Get(c.Regtest().Mine(1, nil))
+	wantNextPayday("overdue: .* either the federation has halted")
+
+	must.Get(c.Member("member1").Pause(t.Context(), ""))
+	c.Start("member2")
+	wantNextPayday("overdue: too many members are paused")
+}
+
+func TestPastRewardsSurviveARestartAndAPayday(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
+	dir := c.Config("member1").Dir
+	weights := map[string]uint64{annTheMiner: 4, "satoshi.bitaxe": 1}
+	awaitSaved := func(block chainhash.Hash) {
+		awaitSuccess(t, dir, `^redistributed +1000000000 sat`, "pool", "rewards", block.String())
+	}
+	paid := c.MineReward(weights)
+	awaitSaved(paid)
+	orphaned := c.MineReward(weights)
+	awaitSaved(orphaned)
+	must.Do(t, c.Regtest().Invalidate(orphaned))
+	c.Mine(2)
+	c.Restart("member1")
+
+	c.Mine(99)
+	for range 2 {
+		c.AwaitBroadcast()
+		c.Mine(1)
+	}
+	c.Mine(101) // so that the replicated state forgets both rewards
+	c.Restart("member1")
+
+	awaitSuccess(t, dir, ` paid .* 1000000000 sat .*\n.* orphaned .* 1000000000 sat `, "pool", "rewards")
+	awaitSuccess(t, dir, "A reorganization removed this block", "pool", "rewards", orphaned.String())
+	awaitSuccess(t, dir, "^"+annTheMiner+",5000000000$", "pool", "rewards", "--balances", paid.String())
+	awaitSuccess(t, dir, ` payday .*\n.* 50.00000000 +orphaned .*\n.* 50.00000000 +credit `,
+		"pool", "miner", annTheMiner)
 }
 
 func TestPoolCommandsReportGapsInTheHistory(t *testing.T) {
 	t.Parallel()
 	cases := map[string]*pb.PaymentHistory{
-		"history is unavailable":          nil,
-		"before block 120 may be missing": {StartHeight: 120},
+		"history is unavailable":                nil,
+		"paid before block 120 may be missing":  {StartHeight: 120},
+		"earned before block 90 may be missing": {CreditsStartHeight: 90},
 	}
 	for want, history := range cases {
 		m := &fakeMember{inputs: commandInputs{before: responses{
@@ -149,22 +214,28 @@ func TestPoolCommandsReportGapsInTheHistory(t *testing.T) {
 	}
 }
 
-func TestPoolMinerExplainsWhyThereAreNoPayments(t *testing.T) {
+func TestPoolMinerOnlyClaimsWhatTheRecordsCover(t *testing.T) {
 	history := &pb.PaymentHistory{}
 	dated := &pb.PaymentHistory{Height: 113, BlockTime: timestamppb.Now()}
 	old := &pb.PaymentHistory{Height: 113, BlockTime: timestamppb.Now(), Old: true}
+	unknown := func(why pb.MinerActivity_Unknown, count int) *pb.Miner {
+		amount := &pb.MinerActivity_Unknown_{Unknown: why}
+		credit := &pb.MinerActivity{Kind: pb.MinerActivity_KIND_CREDIT, Amount: amount}
+		return &pb.Miner{History: history, Activity: slices.Repeat([]*pb.MinerActivity{credit}, count)}
+	}
+	overdue := &pb.NextPayday{Summary: "overdue", Explanation: "the cause"}
 	tests := []struct {
 		name  string
 		miner *pb.Miner
 		want  string
 	}{
-		{"unknown", &pb.Miner{History: history}, `Check that the miner logs in with it\.$`},
-		{"undecided", &pb.Miner{History: history, UndecidedSat: 1}, `payments yet\. See 'frostfed pool rewards'`},
-		{"provisional", &pb.Miner{History: history, ProvisionalSat: 1, UndecidedSat: 1}, `^No recent payments\.$`},
-		{"credited", &pb.Miner{History: history, CreditedSat: 1}, `^No recent payments\.$`},
-		{"in flight", &pb.Miner{History: history, InFlightSat: 1}, `^No recent payments\.$`},
+		{"no records", &pb.Miner{History: history}, `It only records blocks that pay the federation,\n.*the minimum`},
+		{"undecided", unknown(pb.MinerActivity_UNKNOWN_UNDECIDED, 1), ` unknown +credit \(undecided\)`},
+		{"missing", unknown(pb.MinerActivity_UNKNOWN_MISSING, 1), ` unknown +credit \(missing\).*\n\n.*Another member`},
+		{"long", unknown(pb.MinerActivity_UNKNOWN_UNDECIDED, 23), `^Add --csv to see 3 more`},
+		{"overdue", &pb.Miner{History: history, NextPayday: overdue}, `^next payday +overdue: the cause$`},
 		{"dated", &pb.Miner{History: dated}, `^As of block 113, mined 20\S+\.$`},
-		{"old", &pb.Miner{History: old}, `no record of a recent payment\.\n\nAs of block 113.*\n.*over four hours`},
+		{"old", &pb.Miner{History: old}, `^As of block 113.*\n.*over four hours`},
 		{"no history", &pb.Miner{UndecidedSat: 1}, "history is unavailable"},
 	}
 	for _, test := range tests {

@@ -42,7 +42,7 @@ func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 
 	verifyBalance(t, f, annTheMiner+".rig1", "--mirror", mirror.URL).want(t, cli.ExitOK,
 		`^statement +signed by the federation at block 1234; 3 h \d+ min old`, `^block +`+f.Block.String(),
-		`^provisional +0.01000000 BTC`, `^credited +0.00070000 BTC, final but not paid yet\nundecided `,
+		`^provisional +0.01000000 BTC`, `^credited +0.00070000 BTC, waiting to be paid\nundecided `,
 		`^undecided +0.50000000 BTC`, `^no fallback +0.00000000 BTC`, `^payout +reaches the threshold`,
 		reward.OutPoint.String()+` +provisional +0.01000000 +passed +not checked +passed .* from block 1200$`,
 		`^Not checked:\n +- that the UTXOs and the block exist`)

@@ -115,6 +115,12 @@ func servePool(t *testing.T, c *frostfedtest.Cluster) func(path string, texts ..
 	}
 }
 
+// A miner's activity is listed newest first, so its first item tells whether the only reward has been paid.
+const (
+	creditIsNewest = `"activity":[{"kind":"credit"`
+	paydayIsNewest = `"activity":[{"kind":"payday"`
+)
+
 func TestPublicHistorySurvivesReorgsAndLoss(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
@@ -126,13 +132,12 @@ func TestPublicHistorySurvivesReorgsAndLoss(t *testing.T) {
 	c.MineReward(map[string]uint64{pooltest.Miner("ann"): 1})
 	c.Mine(99)
 	c.AwaitBroadcast()
-	await(ann, `"inFlightSat":"5000000000","payments":[]`)
+	await(ann, `"inFlightSat":"5000000000"`, creditIsNewest)
 	c.Mine(1)
 	batch := c.AwaitBroadcast()[0]
 	block := c.Mine(1)[0]
-	paid := fmt.Sprintf(`"inFlightSat":"0","payments":[{"amountSat":"%d","txid":"%v"`,
-		batch.TxOut[0].Value, batch.TxHash())
-	await(ann, paid)
+	paid := fmt.Sprintf(`"txid":"%v","amountSat":"%d"`, batch.TxHash(), batch.TxOut[0].Value)
+	await(ann, `"inFlightSat":"0"`, paydayIsNewest, paid)
 
 	// A reorg removes the payment while the member is stopped.
 	c.Stop("member1")
@@ -142,7 +147,7 @@ func TestPublicHistorySurvivesReorgsAndLoss(t *testing.T) {
 	}
 	c.Start("member1")
 	await = servePool(t, c)
-	await(ann, `"status":"ok"`, `"payments":[]`)
+	await(ann, `"status":"ok"`, creditIsNewest)
 
 	// Once the payment is final, only the Bitcoin node has its transaction.
 	c.AwaitBroadcast()
@@ -150,7 +155,7 @@ func TestPublicHistorySurvivesReorgsAndLoss(t *testing.T) {
 	c.Stop("member1")
 	must.Do(t, os.RemoveAll(filepath.Join(c.Config("member1").Dir, "history")))
 	c.Start("member1")
-	servePool(t, c)(ann, `"startHeight":0`, paid)
+	servePool(t, c)(ann, `"startHeight":0`, `"inFlightSat":"0"`, paydayIsNewest, paid)
 }
 
 func TestPublicHistoryIsDatedUntilItsMemberLeaves(t *testing.T) {
@@ -190,7 +195,7 @@ func TestHungHistoryDoesNotBlockPaydaysOrShutdown(t *testing.T) {
 		c.AwaitBroadcast()
 		c.Mine(1)
 	}
-	servePool(t, c)("/history/"+pooltest.Miner("ann"), `"inFlightSat":"0","payments":[{`)
+	servePool(t, c)("/history/"+pooltest.Miner("ann"), `"inFlightSat":"0"`, paydayIsNewest)
 
 	c.Stop("member1") // HungDrive fails the test if this blocks.
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/pool"
 )
@@ -71,11 +70,9 @@ func printPool(w io.Writer, p *pb.Pool) {
 		undecided += "; see 'frostfed pool rewards'"
 	}
 
-	payday := "as soon as a reward matures"
+	payday := nextPaydayText(p.NextPayday)
 	if p.PaydayProposal != "" {
-		payday = "waiting for votes on proposal " + cli.IDOf(p.PaydayProposal)
-	} else if p.NextPaydayHeight > 0 {
-		payday = fmt.Sprintf("at block %d or later", p.NextPaydayHeight)
+		payday += "; see proposal " + cli.IDOf(p.PaydayProposal)
 	}
 	if p.Closing {
 		payday += "; the pool is closed, so small balances are paid too"
@@ -96,6 +93,13 @@ func printPool(w io.Writer, p *pb.Pool) {
 		{"minimum credit", cli.UnlessZero(p.MinCreditSat, minCreditText)},
 		{"statement", p.StatementId},
 	})
+}
+
+func nextPaydayText(p *pb.NextPayday) string {
+	if p.GetExplanation() == "" {
+		return p.GetSummary()
+	}
+	return p.Summary + ": " + p.Explanation
 }
 
 func minCreditText(sat int64) string {
@@ -171,99 +175,6 @@ func poolAddress(ctx context.Context, a *cli.App, files poolFiles) (address, war
 func signerAddress(v *pool.Verified) string {
 	script := append([]byte(taprootPrefix), v.Statement.Signer[:]...)
 	return pool.ScriptAccount(script).Text(v.Network)
-}
-
-func poolMinerCmd(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "miner MINER",
-		Short: "Show a miner's balances and recent payments",
-		Long: `Show a miner's balances and up to 20 confirmed payments, as recorded by your node. MINER is
-the miner's address or login. An amount is in flight from the approval of its payday until the
-transaction to the miner confirms. Future transaction fees aren't subtracted from balances.
-The output ends with the last block that it covers. The command fails if your node has left the
-federation.
-
-Miners can use 'frostfed verify balance' to check their balances without access to a node.`,
-		Example: "  frostfed pool miner bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			request := &pb.GetMinerRequest{Name: cli.Miners.Name(args[0])}
-			return cli.Ask(cmd, a, cli.MemberClient.GetMiner, request, printMiner)
-		},
-	}
-}
-
-func printMiner(w io.Writer, m *pb.Miner) {
-	balances := balanceRows(bitcoin.Sat(m.ProvisionalSat), bitcoin.Sat(m.CreditedSat),
-		bitcoin.Sat(m.InFlightSat), bitcoin.Sat(m.UndecidedSat))
-	cli.Fields(w, balances)
-
-	var rows [][]string
-	for _, p := range m.Payments {
-		kind := "payday"
-		if p.Fallback {
-			kind = "fallback payout"
-		}
-		rows = append(rows, []string{cli.When(p.BlockTime), cli.Count(p.Height), cli.BTC(p.AmountSat), kind, p.Txid})
-	}
-	cli.TableBelow(w, "PAID BLOCK BTC KIND TXID", rows)
-
-	switch {
-	case m.History == nil || len(m.Payments) > 0:
-	case m.History.Old:
-		fmt.Fprintln(w, "\nYour node has no record of a recent payment.")
-	case m.ProvisionalSat+m.CreditedSat+m.InFlightSat > 0:
-		fmt.Fprintln(w, "\nNo recent payments.")
-	case m.UndecidedSat > 0:
-		fmt.Fprintln(w, "\nNo balance or recent payments yet. See 'frostfed pool rewards' for what's undecided.")
-	default:
-		fmt.Fprintln(w, "\nThis address has no balance or recent payments. Check that the miner logs in with it.")
-	}
-	printHistoryDate(w, m.History)
-	printHistoryGap(w, m.History)
-}
-
-func printHistoryDate(w io.Writer, h *pb.PaymentHistory) {
-	switch {
-	case h == nil:
-	case h.BlockTime == nil:
-		fmt.Fprintf(w, "\nAs of block %d.\n", h.Height)
-	default:
-		fmt.Fprintf(w, "\nAs of block %d, mined %s.\n", h.Height, cli.When(h.BlockTime))
-	}
-	if h.GetOld() {
-		fmt.Fprintln(w, "That's over four hours ago, so later rewards and payments may be missing. "+
-			"See 'frostfed status'.")
-	}
-}
-
-// historyGap explains why a node may not list some payments and paid rewards. It returns false if nothing is missing.
-func historyGap(h *pb.PaymentHistory) (string, bool) {
-	if h == nil {
-		return "the payment history is unavailable until your node has synced its ledger", true
-	}
-	return fmt.Sprintf("anything paid before block %d may be missing from your node's history", h.StartHeight),
-		h.StartHeight > 0
-}
-
-func printHistoryGap(w io.Writer, h *pb.PaymentHistory) {
-	if gap, ok := historyGap(h); ok {
-		fmt.Fprintf(w, "\nNote: %s.\n", gap)
-	}
-}
-
-// balanceRows returns a miner's balances as rows for [cli.Fields], each with a short explanation. A statement counts a
-// payday's funds as credited until its first transaction confirms, so showing nothing in flight could be misleading.
-func balanceRows(provisional, credited, inFlight, undecided bitcoin.Sat) [][2]string {
-	return [][2]string{
-		{"provisional", cli.Amount(int64(provisional)) + ", operators can correct it until payday"},
-		{"credited", cli.Amount(int64(credited)) + ", final but not paid yet"},
-		{"in flight", cli.UnlessZero(int64(inFlight), func(sat int64) string {
-			return cli.Amount(sat) + ", being paid now"
-		})},
-		{"undecided", cli.UnlessZero(int64(undecided), func(sat int64) string {
-			return cli.Amount(sat) + " of pool funds isn't divided yet; the miner may own some of it"
-		})},
-	}
 }
 
 func printUTXOs(w io.Writer, utxos []*pb.PoolUtxo) {

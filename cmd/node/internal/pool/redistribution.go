@@ -10,7 +10,7 @@ import (
 func redistributedTotal(r *pb.Reward) string {
 	d := r.Redistribution
 	switch {
-	case r.State != pb.Reward_STATE_PROVISIONAL:
+	case r.State == pb.Reward_STATE_UNDECIDED:
 		return ""
 	case d == nil:
 		return "unknown"
@@ -22,10 +22,10 @@ func redistributedTotal(r *pb.Reward) string {
 func redistributedDetails(r *pb.Reward) string {
 	d := r.Redistribution
 	switch {
-	case r.State != pb.Reward_STATE_PROVISIONAL:
+	case r.State == pb.Reward_STATE_UNDECIDED:
 		return ""
 	case d == nil:
-		return "unknown, because the operators supplied this table or your node hasn't computed it since it started"
+		return "unknown, because your node has no record of computing its balance table"
 	}
 	return fmt.Sprintf("%d sat (%.4f%% of the weight) from logins without a valid address, "+
 		"%d sat (%.4f%%) from miners below the minimum credit",

@@ -26,7 +26,7 @@ func (h *History) Run(ctx context.Context) {
 		case <-h.changed:
 		}
 
-		err := h.syncFiles(ctx)
+		err := h.Sync(ctx)
 		if err != nil && !isFailing && ctx.Err() == nil {
 			h.cfg.Log.Warn("failed to update the payment history; this doesn't affect balances or paydays", "err", err)
 		}
@@ -34,21 +34,27 @@ func (h *History) Run(ctx context.Context) {
 	}
 }
 
-// syncFiles works back from the newest transaction until all of them are both in memory and on disk.
-func (h *History) syncFiles(ctx context.Context) error {
-	view := h.view.Load()
-	if !view.IsAvailable {
+// Sync does one round of the work of [History.Run]. It must not be called while that's running.
+func (h *History) Sync(ctx context.Context) error {
+	if !h.view.Load().IsAvailable {
 		return nil
 	}
 
+	// Tables go first, because they don't have to wait for the Bitcoin node and can't be fetched later.
+	splitsErr := h.syncSplits()
+	return cmp.Or(h.syncTransactions(ctx), splitsErr)
+}
+
+// syncTransactions works back from the newest transaction until all of them are both in memory and on disk.
+func (h *History) syncTransactions(ctx context.Context) error {
 	// The directory is only listed once, so that we finish even if the files that we write don't show up there.
-	view, stored := h.load(view)
+	view, stored := h.load(h.view.Load())
 	var diskErr error
 	for ctx.Err() == nil && view.IsAvailable {
 		diskErr = cmp.Or(diskErr, h.prune(view, stored))
 
 		// If the disk fails, the history still works from memory.
-		wanted := slices.DeleteFunc(slices.Clone(view.spends), func(e entry) bool {
+		wanted := slices.DeleteFunc(view.confirmed(), func(e entry) bool {
 			return e.tx != nil && (stored[e.TxID] || diskErr != nil)
 		})
 		if len(wanted) == 0 {
@@ -70,6 +76,11 @@ func (h *History) syncFiles(ctx context.Context) error {
 	return diskErr
 }
 
+// confirmed returns a new list of the entries whose transactions are in the chain.
+func (v *View) confirmed() []entry {
+	return slices.DeleteFunc(slices.Concat(v.spends, v.rewards), func(e entry) bool { return e.isOrphaned })
+}
+
 // load reads the missing transactions that have files. It returns the resulting view and the IDs of all the files,
 // except for those that turned out to be damaged.
 func (h *History) load(view *View) (*View, map[chainhash.Hash]bool) {
@@ -82,7 +93,7 @@ func (h *History) load(view *View) (*View, map[chainhash.Hash]bool) {
 	}
 
 	found := make(map[chainhash.Hash]*summary)
-	for _, e := range view.spends {
+	for _, e := range view.confirmed() {
 		if e.tx != nil || !stored[e.TxID] {
 			continue
 		}
@@ -100,7 +111,7 @@ func (h *History) load(view *View) (*View, map[chainhash.Hash]bool) {
 // prune deletes the files of transactions that were dropped to make room or removed by a reorg, and updates stored.
 func (h *History) prune(view *View, stored map[chainhash.Hash]bool) error {
 	isNeeded := make(map[chainhash.Hash]bool)
-	for _, e := range view.spends {
+	for _, e := range view.confirmed() {
 		isNeeded[e.TxID] = true
 	}
 
@@ -131,7 +142,7 @@ func (h *History) fetch(view *View, wanted []entry) (map[chainhash.Hash]*wire.Ms
 		return txs, nil
 	}
 
-	newest := wanted[len(wanted)-1]
+	newest := slices.MaxFunc(wanted, func(a, b entry) int { return cmp.Compare(a.Height, b.Height) })
 	hash, err := h.cfg.Node.BlockHash(newest.Height)
 	if err != nil {
 		return nil, fmt.Errorf("find block %d: %w", newest.Height, err)

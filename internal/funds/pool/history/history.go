@@ -5,6 +5,9 @@
 // txid. The files don't say anything about confirmations, so they can't be out of date. If one is missing or doesn't
 // match its name, the transaction is fetched from the Bitcoin node again.
 //
+// The directory also has a file for each reward's balance table, which the replicated state forgets after its payday.
+// These can't be fetched again, so if one is lost, the reward's credits are unknown.
+//
 // Readers get an immutable [View] from memory. Nothing in the core depends on the history.
 package history
 
@@ -24,10 +27,12 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/pool"
 )
 
 const (
-	// maxSize limits the disk space for transactions. The oldest ones are dropped to make room.
+	// maxSize limits the disk space for the pool's spends, and separately for its rewards. The oldest ones are dropped
+	// to make room.
 	maxSize = 64 << 20
 
 	// diskBlock is the unit in which file systems usually allocate space. Even a transaction that we don't have counts
@@ -59,7 +64,7 @@ type History struct {
 	cfg     Config
 	maxSize int
 	view    atomic.Pointer[View]
-	hasLeft atomic.Bool
+	local   atomic.Pointer[Local]
 	changed chan struct{} // wakes Run
 
 	// mu guards the fields below. It's never held while waiting for the Bitcoin node or the history's files.
@@ -67,17 +72,42 @@ type History struct {
 	overview hub.Overview
 
 	// spends and rewards contain the pool's confirmed entries among the ledger's first rowsRead rows, oldest first.
+	// rewards also keeps the ones that a reorg removed.
 	rowsRead        uint64
 	spends, rewards []entry
 
-	// dropped is the height of the newest spend that was dropped to make room, or 0.
-	dropped bitcoin.Height
+	// droppedSpend and droppedReward are the greatest heights that were dropped to make room, or 0.
+	droppedSpend, droppedReward bitcoin.Height
 }
 
-// An entry is a ledger entry. If it's a spend, tx summarizes its transaction, or is nil while we don't have that.
+// An entry is a ledger entry. tx summarizes its transaction, or is nil while we don't have that.
 type entry struct {
 	*wallet.Entry
 	tx *summary
+
+	// The remaining fields are only for rewards.
+	outPoint   wire.OutPoint
+	isOrphaned bool
+
+	// unsaved is the latest split from an overview, until saved has the same contents. saved is nil until the reward's
+	// file has been read or written. Both are immutable.
+	unsaved *hub.Split
+	saved   *savedSplit
+
+	// tableSize is the encoded size of the latest balance table, in bytes.
+	tableSize int
+}
+
+// diskUse returns the space that an entry's files take up, in bytes, or would if we had them.
+func (e entry) diskUse() int {
+	blocks := 1
+	if e.tx != nil {
+		blocks += e.tx.size / diskBlock
+	}
+	if e.Kind == wallet.KindMiningReward {
+		blocks += 1 + (splitOverhead+e.tableSize)/diskBlock
+	}
+	return blocks * diskBlock
 }
 
 // A summary is the part of a transaction that's kept in memory. It's immutable.
@@ -97,6 +127,16 @@ var seed = maphash.MakeSeed()
 
 func byScript(a, b output) int { return cmp.Compare(a.script, b.script) }
 
+// amountFor returns the sum of the outputs that pay an account. outputs must be sorted by script.
+func amountFor(outputs []output, id pool.AccountID) (sum bitcoin.Sat) {
+	wanted := output{script: maphash.Bytes(seed, id.Script())}
+	i, _ := slices.BinarySearchFunc(outputs, wanted, byScript)
+	for ; i < len(outputs) && outputs[i].script == wanted.script; i++ {
+		sum += outputs[i].value
+	}
+	return sum
+}
+
 func summarize(tx *wire.MsgTx) *summary {
 	s := &summary{size: tx.SerializeSizeStripped(), outputs: make([]output, len(tx.TxOut))}
 	for _, in := range tx.TxIn {
@@ -113,22 +153,40 @@ func summarize(tx *wire.MsgTx) *summary {
 func New(cfg Config) *History {
 	h := &History{cfg: cfg, maxSize: maxSize, changed: make(chan struct{}, 1)}
 	h.view.Store(new(View))
+	h.local.Store(new(Local))
 	return h
 }
 
-// SetHasLeft records whether this member has left the federation. If it has, it won't hear of later payments, so the
-// history isn't served. SetHasLeft doesn't block.
-func (h *History) SetHasLeft(hasLeft bool) { h.hasLeft.Store(hasLeft) }
+// Local contains the conditions that can change without a new overview.
+type Local struct {
+	// HasLeft is true if this member has left the federation. It won't hear of later payments, so the history isn't
+	// served.
+	HasLeft bool
+
+	// IsPaused is true if so many members are paused that the rest can't sign.
+	IsPaused bool
+
+	// NodeHeight is the last tip that this member's Bitcoin node reported, or 0. IsNodeDown is true if the node isn't
+	// answering, in which case there may be later blocks.
+	NodeHeight bitcoin.Height
+	IsNodeDown bool
+}
+
+// SetLocal records the current conditions. It doesn't block, so it can be called on the event loop.
+func (h *History) SetLocal(local Local) {
+	if *h.local.Load() != local {
+		h.local.Store(new(local))
+	}
+}
 
 // Update catches up with an overview, and returns a view that's at least as recent. It reads the ledger, so it must not
 // be called on the event loop.
 func (h *History) Update(o hub.Overview) *View {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	view := h.view.Load()
-	isCurrent := o.Revision == h.overview.Revision && view.IsAvailable
+	isCurrent := o.Revision == h.overview.Revision && h.view.Load().IsAvailable
 	if isCurrent || o.Revision < h.overview.Revision {
-		return view
+		return h.current()
 	}
 
 	h.overview = o
@@ -140,13 +198,26 @@ func (h *History) Update(o hub.Overview) *View {
 			h.spends[i].tx = summarize(tx)
 		}
 	}
+	for i, e := range h.rewards {
+		if split, ok := o.Splits[e.outPoint]; ok {
+			h.rewards[i].setSplit(split)
+		}
+	}
 	h.publish()
 
 	select {
 	case h.changed <- struct{}{}:
 	default: // Run already has a signal waiting.
 	}
-	return h.view.Load()
+	return h.current()
+}
+
+// current returns the latest view, with the latest local conditions.
+func (h *History) current() *View {
+	view := *h.view.Load()
+	view.Local = *h.local.Load()
+	view.network = h.cfg.Network
+	return &view
 }
 
 // readLedger applies the ledger's rows up to the overview. It stops early if this member is still syncing them.
@@ -172,20 +243,31 @@ func (h *History) readLedger() {
 }
 
 func (h *History) apply(row wallet.Row) {
-	var list *[]entry
+	isSame := func(e entry) bool { return e.ID == row.ID }
 	switch row.Kind {
 	case wallet.KindMiningReward:
-		list = &h.rewards
-	case hub.KindFanOut, hub.KindBatch, hub.KindRenewal, hub.KindFallbackPayout, wallet.KindCancellation:
-		list = &h.spends
-	default:
-		return
-	}
+		op, err := wire.NewOutPointFromString(row.ID)
+		if err != nil {
+			return // A reward's ID is always its outpoint.
+		}
 
-	if row.IsReversal {
-		*list = slices.DeleteFunc(*list, func(e entry) bool { return e.ID == row.ID })
-	} else {
-		*list = append(*list, entry{Entry: &row.Entry})
+		e := entry{outPoint: *op}
+		if i := slices.IndexFunc(h.rewards, isSame); i >= 0 {
+			e = h.rewards[i]
+			h.rewards = slices.Delete(h.rewards, i, i+1)
+		}
+		e.Entry = &row.Entry
+		e.isOrphaned = row.IsReversal
+		h.rewards = append(h.rewards, e)
+		h.rewards = keepNewest(h.rewards, maxRewardEntries, &h.droppedReward)
+
+	case hub.KindFanOut, hub.KindBatch, hub.KindRenewal, hub.KindFallbackPayout, wallet.KindCancellation,
+		wallet.KindUnrecognizedSpend:
+		if row.IsReversal {
+			h.spends = slices.DeleteFunc(h.spends, isSame)
+		} else {
+			h.spends = append(h.spends, entry{Entry: &row.Entry})
+		}
 	}
 }
 
@@ -193,8 +275,10 @@ func (h *History) apply(row wallet.Row) {
 func (h *History) add(txs map[chainhash.Hash]*summary) *View {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for i, e := range h.spends {
-		h.spends[i].tx = cmp.Or(e.tx, txs[e.TxID])
+	for _, entries := range [][]entry{h.spends, h.rewards} {
+		for i, e := range entries {
+			entries[i].tx = cmp.Or(e.tx, txs[e.TxID])
+		}
 	}
 	h.publish()
 	return h.view.Load()
@@ -202,23 +286,33 @@ func (h *History) add(txs map[chainhash.Hash]*summary) *View {
 
 // publish drops the entries that no longer fit, and replaces the view. The caller must hold mu.
 func (h *History) publish() {
-	h.rewards = h.rewards[max(0, len(h.rewards)-maxRewardEntries):]
-	blocks := 0
-	for i, e := range slices.Backward(h.spends) {
-		blocks++
-		if e.tx != nil {
-			blocks += e.tx.size / diskBlock
-		}
-		if blocks*diskBlock > h.maxSize {
-			h.dropped = e.Height
-			h.spends = slices.Clone(h.spends[i+1:])
-			break
-		}
-	}
+	h.spends = keepNewest(h.spends, h.numFitting(h.spends), &h.droppedSpend)
+	h.rewards = keepNewest(h.rewards, h.numFitting(h.rewards), &h.droppedReward)
 
 	view := &View{Overview: h.overview}
 	if h.rowsRead == h.overview.LedgerRows {
-		view = newView(h.overview, h.spends, h.rewards, h.dropped)
+		view = h.newView()
 	}
 	h.view.Store(view)
+}
+
+// numFitting returns how many of the newest entries fit in maxSize.
+func (h *History) numFitting(entries []entry) int {
+	size := 0
+	for i, e := range slices.Backward(entries) {
+		size += e.diskUse()
+		if size > h.maxSize {
+			return len(entries) - 1 - i
+		}
+	}
+	return len(entries)
+}
+
+// keepNewest drops all but the last n entries, and raises dropped to their greatest height.
+func keepNewest(entries []entry, n int, dropped *bitcoin.Height) []entry {
+	excess := max(0, len(entries)-n)
+	for _, e := range entries[:excess] {
+		*dropped = max(*dropped, e.Height)
+	}
+	return slices.Delete(entries, 0, excess)
 }

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -39,21 +41,29 @@ type fixture struct {
 	t    testing.TB
 	head wallet.Head
 
+	splits   map[wire.OutPoint]hub.Split // what the replicated state has
+	revision uint64
+
 	blocks   []*wire.MsgBlock // by height
 	prunedTo bitcoin.Height   // the node doesn't have blocks up to this height
 	onFetch  func()           // if set, called for each block that the node returns
 }
+
+// An unsyncedFile saves the time that it takes to make a ledger durable.
+type unsyncedFile struct{ *os.File }
+
+func (unsyncedFile) Sync() error { return nil }
 
 func newFixture(t testing.TB) *fixture {
 	dir := t.TempDir()
 	file := must.Get(os.Create(filepath.Join(dir, "ledger")))
 	t.Cleanup(func() { file.Close() })
 
-	f := &fixture{t: t, blocks: make([]*wire.MsgBlock, 1)}
+	f := &fixture{t: t, blocks: make([]*wire.MsgBlock, 1), splits: make(map[wire.OutPoint]hub.Split)}
 	f.History = New(Config{
 		Dir:     filepath.Join(dir, "history"),
 		Network: bitcoin.Regtest,
-		Ledger:  ledger.NewJournal(file),
+		Ledger:  ledger.NewJournal(unsyncedFile{file}),
 		Node:    f,
 		Log:     slog.New(slog.DiscardHandler),
 	})
@@ -109,19 +119,21 @@ func (f *fixture) post(rows ...wallet.Row) {
 
 func (f *fixture) overview() hub.Overview {
 	height := len(f.blocks) - 1
+	f.revision++
 	return hub.Overview{
-		Revision:   f.head.Rows,
+		Revision:   f.revision,
 		LedgerRows: f.head.Rows,
 		Height:     bitcoin.Height(height),
 		Time:       int64(7 * height),
 		Balances:   new(hub.Balances),
+		Splits:     maps.Clone(f.splits),
 	}
 }
 
 // sync brings the history up to date, as far as it can.
 func (f *fixture) sync() error {
 	f.Update(f.overview())
-	return f.syncFiles(f.t.Context())
+	return f.Sync(f.t.Context())
 }
 
 func (f *fixture) restart() {
@@ -134,7 +146,7 @@ func (f *fixture) restart() {
 func (f *fixture) want(start bitcoin.Height, heights ...bitcoin.Height) {
 	f.t.Helper()
 	view := f.view.Load()
-	got := xslices.Map(view.Payments(miner(0)), func(p Payment) bitcoin.Height { return p.Height })
+	got := xslices.Map(view.Earnings(miner(0)).Activity, func(p Activity) bitcoin.Height { return p.Height })
 	if !slices.Equal(got, heights) || view.Start != start {
 		f.t.Fatalf("got payments at %v and a start of %d, want %v and %d", got, view.Start, heights, start)
 	}
@@ -240,7 +252,8 @@ func TestReorgRemovesAPaymentEvenDuringARestart(t *testing.T) {
 		}
 		f.post(wallet.Row{Entry: removed, IsReversal: true})
 		f.Update(f.overview())
-		if slices.ContainsFunc(f.view.Load().Payments(miner(0)), func(p Payment) bool { return p.Height == 2 }) {
+		listed := f.view.Load().Earnings(miner(0)).Activity
+		if slices.ContainsFunc(listed, func(p Activity) bool { return p.Height == 2 }) {
 			t.Error("the payment is listed until the files are synced")
 		}
 		must.Do(t, f.sync())
@@ -266,7 +279,7 @@ func TestViewIgnoresRowsAfterItsOverview(t *testing.T) {
 	f.pay(1)
 
 	f.Update(older)
-	must.Do(t, f.syncFiles(t.Context()))
+	must.Do(t, f.Sync(t.Context()))
 	f.want(0, 1)
 
 	must.Do(t, f.sync())
@@ -311,16 +324,23 @@ func TestEndpointTellsBadInputsApart(t *testing.T) {
 	ready.pay(1) // the history hasn't been told about this block, so its date mustn't include it
 	empty := newFixture(t)
 	must.Do(t, empty.sync())
+	outsider := newFixture(t)
+	must.Do(t, outsider.sync())
+	outsider.SetLocal(Local{NodeHeight: 100})
 	former := newFixture(t)
 	former.pay(1)
 	must.Do(t, former.sync())
-	former.SetHasLeft(true)
+	former.SetLocal(Local{HasLeft: true})
 
 	paid := miner(0).Text(bitcoin.Regtest)
 	unknown := miner(1).Text(bitcoin.Regtest)
-	const figures = `"height":1,"time":7,"startHeight":0,"inFlightSat":"0"`
-	const undated = `"height":0,"time":0,"startHeight":0,"inFlightSat":"0"`
-	payment := fmt.Sprintf(`{"amountSat":"1000","txid":"%v","height":1,"time":7,"fallback":false}`, txid)
+	const rest = `"startHeight":0,"creditsStartHeight":0,"inFlightSat":"0",` +
+		`"nextPayday":{"state":"none","summary":"not scheduled","explanation":"no reward is ready for one yet"}`
+	const figures = `"height":1,"time":7,` + rest
+	const undated = `"height":0,"time":0,` + rest
+	payment := fmt.Sprintf(`{"kind":"payday","height":1,"time":7,"txid":"%v","amountSat":"1000"}`, txid)
+	const end = "1,,end,,,,,later blocks aren't included"
+	csv := fmt.Sprintf("%s\n%s\n1,1970-01-01T00:00:07Z,payday,,1000,,%v,", csvHeader, end, txid)
 	cases := []struct {
 		name  string
 		f     *fixture
@@ -328,14 +348,17 @@ func TestEndpointTellsBadInputsApart(t *testing.T) {
 		code  int
 		body  string
 	}{
-		{"paid", ready, paid + ".rig/1", 200, `{"status":"ok",` + figures + `,"payments":[` + payment + `]}`},
-		{"unknown", ready, unknown, 200, `{"status":"unknown_miner",` + figures + `,"payments":[]}`},
-		{"no block yet", empty, paid, 200, `{"status":"unknown_miner",` + undated + `,"payments":[]}`},
+		{"paid", ready, paid + ".rig/1", 200, `{"status":"ok",` + figures + `,"activity":[` + payment + `]}`},
+		{"unknown", ready, unknown, 200, `{"status":"unknown_miner",` + figures + `,"activity":[]}`},
+		{"no block yet", empty, paid, 200, `{"status":"unknown_miner",` + undated + `,"activity":[]}`},
+		{"CSV", ready, paid + "?format=csv", 200, csv},
+		{"CSV from a former member", former, paid + "?format=csv", 503, `{"status":"no_history"}`},
 		{"empty", ready, "", 400, `{"status":"malformed_address"}`},
 		{"typo", ready, paid + "q", 400, `{"status":"malformed_address"}`},
 		{"other network", ready, miner(0).Text(bitcoin.Mainnet), 400, `{"status":"malformed_address"}`},
 		{"starting", starting, paid, 503, `{"status":"no_history"}`},
 		{"syncing", syncing, paid, 503, `{"status":"no_history"}`},
+		{"outsider", outsider, paid, 503, `{"status":"no_history"}`},
 		{"former member", former, paid, 503, `{"status":"no_history"}`},
 	}
 	for _, c := range cases {
@@ -362,33 +385,49 @@ func TestViewIsOldAfterFourHours(t *testing.T) {
 	}
 }
 
-// BenchmarkFullHistory measures the endpoint and the files after 10,000 miners have been paid on more paydays than fit.
-// An unknown miner is the slowest to look up, because the search can't stop early. The fixture has no balances, so add
-// the time from BenchmarkBalance in package hub.
+// BenchmarkFullHistory measures the endpoint, the files and the memory after 10,000 miners have had more rewards and
+// paydays than fit. The fixture has no balances, so add the time from BenchmarkBalance in package hub.
 func BenchmarkFullHistory(b *testing.B) {
 	const miners = 10_000
 	f := newFixture(b)
-	for range 170 {
-		f.pay(miners)
+	for range 230 {
+		op := f.reward(tableFor(miners, 31_250))
+		f.spend(op, f.pay(miners))
+		must.Do(b, f.sync())
+		delete(f.splits, op)
 	}
-	must.Do(b, f.sync())
 
+	heapUse := func() float64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return float64(stats.HeapAlloc)
+	}
 	f.restart()
+	before := heapUse()
 	start := time.Now()
 	must.Do(b, f.sync())
 	loadTime := time.Since(start)
-	view := f.view.Load()
-	if got := len(view.Payments(miner(miners - 1))); got != maxPayments || view.Start == 0 {
-		b.Fatalf("got %d payments and a start of %d, want a full history", got, view.Start)
+	memory := heapUse() - before
+
+	earnings := f.view.Load().Earnings(miner(miners - 1))
+	count := func(kind Kind) float64 {
+		isKnown := func(a Activity) bool { return a.Kind == kind && a.Amount > 0 }
+		return float64(xslices.Count(earnings.Activity, isKnown))
+	}
+	if earnings.Start == 0 || earnings.CreditsStart == 0 {
+		b.Fatalf("the history starts at %d and %d, want it to be full", earnings.Start, earnings.CreditsStart)
 	}
 
-	for name, id := range map[string]pool.AccountID{"paid": miner(miners / 2), "unknown": miner(miners)} {
+	for name, id := range map[string]pool.AccountID{"paid": miner(miners / 2), "unknown": miner(miners + 1)} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				f.get(id.Text(bitcoin.Regtest))
 			}
 			b.ReportMetric(float64(f.diskUse())/1e6, "disk-MB")
-			b.ReportMetric(float64(len(f.blocks)-int(view.Start)), "paydays")
+			b.ReportMetric(memory/1e6, "memory-MB")
+			b.ReportMetric(count(KindCredit), "credits")
+			b.ReportMetric(count(KindPayday), "paydays")
 			b.ReportMetric(loadTime.Seconds(), "load-s")
 		})
 	}

@@ -2,7 +2,10 @@ package history
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
+	"slices"
+	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/pool"
@@ -19,46 +22,66 @@ type response struct {
 
 // A minerHistory leaves out the miner's other balances, because the pool's signed files have them.
 type minerHistory struct {
-	Height   bitcoin.Height `json:"height"`
-	Time     int64          `json:"time"`
-	Start    bitcoin.Height `json:"startHeight"`
-	InFlight bitcoin.Sat    `json:"inFlightSat,string"`
-	Payments []Payment      `json:"payments"`
+	Height       bitcoin.Height `json:"height"`
+	Time         int64          `json:"time"`
+	Start        bitcoin.Height `json:"startHeight"`
+	CreditsStart bitcoin.Height `json:"creditsStartHeight"`
+	InFlight     bitcoin.Sat    `json:"inFlightSat,string"`
+	NextPayday   NextPayday     `json:"nextPayday"`
+	Activity     []Activity     `json:"activity"`
 }
 
-// ServeHTTP serves a miner's payments to anyone. It only reads the latest view, so requests never reach the event loop
+// ServeHTTP serves a miner's earnings to anyone. It only reads the latest view, so requests never reach the event loop
 // or the disk. The view may be old if either of those hangs, which is why the response is dated.
 func (h *History) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	code, body := h.lookUp(r.PathValue("miner"))
 	header := w.Header()
 	header.Set("Access-Control-Allow-Origin", "*")
 	header.Set("Cache-Control", "no-cache")
-	header.Set("Content-Type", "application/json")
 	header.Set("X-Content-Type-Options", "nosniff")
+
+	id := pool.ParseAccount(h.cfg.Network, r.PathValue("miner"))
+	if id == pool.NoAccount {
+		writeJSON(w, http.StatusBadRequest, response{Status: "malformed_address"})
+		return
+	}
+	view := h.current()
+	hasNoLog := view.Time == 0 && view.isBehindNode() // as on a node that hasn't been admitted
+	if !view.IsAvailable || view.HasLeft || hasNoLog {
+		writeJSON(w, http.StatusServiceUnavailable, response{Status: "no_history"})
+		return
+	}
+
+	earnings := view.Earnings(id)
+	if r.URL.Query().Get("format") != "csv" {
+		writeJSON(w, http.StatusOK, newResponse(view, id, earnings))
+		return
+	}
+	header.Set("Content-Type", "text/csv; charset=utf-8")
+	header.Set("Content-Disposition", fmt.Sprintf(`attachment; filename="earnings-at-block-%d.csv"`, view.Height))
+	_ = earnings.WriteCSV(w) // fails only if the client is gone
+}
+
+func writeJSON(w http.ResponseWriter, code int, body response) {
+	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
 	_ = json.NewEncoder(w).Encode(body) // fails only if the client is gone
 }
 
-func (h *History) lookUp(login string) (code int, body response) {
-	id := pool.ParseAccount(h.cfg.Network, login)
-	if id == pool.NoAccount {
-		return http.StatusBadRequest, response{Status: "malformed_address"}
-	}
-	view := h.view.Load()
-	if !view.IsAvailable || h.hasLeft.Load() {
-		return http.StatusServiceUnavailable, response{Status: "no_history"}
-	}
-
+func newResponse(view *View, id pool.AccountID, earnings Earnings) response {
 	b := view.Balances.Of(id)
 	found := &minerHistory{
-		Height:   view.Height,
-		Time:     view.Time,
-		Start:    view.Start,
-		InFlight: b.InFlight,
-		Payments: view.Payments(id),
+		Height:       view.Height,
+		Time:         view.Time,
+		Start:        earnings.Start,
+		CreditsStart: earnings.CreditsStart,
+		InFlight:     b.InFlight,
+		NextPayday:   view.NextPayday(time.Now()),
+		Activity:     earnings.Activity,
 	}
-	if b.Provisional+b.Credited+b.InFlight == 0 && len(found.Payments) == 0 {
-		return http.StatusOK, response{"unknown_miner", found}
+
+	hasAmount := func(a Activity) bool { return a.Amount > 0 }
+	if b.Provisional+b.Credited+b.InFlight == 0 && !slices.ContainsFunc(found.Activity, hasAmount) {
+		return response{"unknown_miner", found}
 	}
-	return http.StatusOK, response{"ok", found}
+	return response{"ok", found}
 }

@@ -2,27 +2,20 @@ package history
 
 import (
 	"cmp"
-	"hash/maphash"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
-	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The number of recent items that a [View] lists.
-const (
-	maxPayments = 20 // per miner
-	maxPaydays  = 10
-	maxRewards  = 50
-)
+// maxPaydays is the number of recent paydays that a [View] lists.
+const maxPaydays = 10
 
 // oldAfter is the age at which a view's last block is called old. It allows two hours for the block's timestamp to be
 // off, and two more for the next block to be found. The miners' page uses the same limit.
@@ -32,22 +25,41 @@ const oldAfter = 4 * time.Hour
 // never in both.
 type View struct {
 	hub.Overview
+	Local
 
 	// IsAvailable is false while this member is syncing its ledger. The view then only contains the overview.
 	IsAvailable bool
 
-	// Start is the height from which the history is complete, or 0 if nothing is missing.
-	Start bitcoin.Height
+	// Start is the height from which the view has all of the pool's spends, and CreditsStart is the height from which
+	// it lists all rewards. They're 0 if nothing is missing.
+	Start, CreditsStart bitcoin.Height
 
+	network         bitcoin.Network
 	spends, rewards []entry // oldest first
+
+	// isSpend contains the txids of spends, and droppedSpend is the greatest height that was dropped from that list.
+	isSpend      map[chainhash.Hash]bool
+	droppedSpend bitcoin.Height
 }
 
-func newView(o hub.Overview, spends, rewards []entry, dropped bitcoin.Height) *View {
-	v := &View{Overview: o, IsAvailable: true, spends: slices.Clone(spends), rewards: slices.Clone(rewards)}
-	if dropped > 0 {
-		v.Start = dropped + 1
+// newView returns the view for an overview whose ledger rows have been read. The caller must hold mu.
+func (h *History) newView() *View {
+	v := &View{
+		Overview:     h.overview,
+		IsAvailable:  true,
+		spends:       slices.Clone(h.spends),
+		rewards:      slices.Clone(h.rewards),
+		isSpend:      make(map[chainhash.Hash]bool),
+		droppedSpend: h.droppedSpend,
 	}
-	for _, e := range spends {
+	if h.droppedSpend > 0 {
+		v.Start = h.droppedSpend + 1
+	}
+	if h.droppedReward > 0 {
+		v.CreditsStart = h.droppedReward + 1
+	}
+	for _, e := range h.spends {
+		v.isSpend[e.TxID] = true
 		if e.tx == nil {
 			v.Start = max(v.Start, e.Height+1)
 		}
@@ -58,42 +70,6 @@ func newView(o hub.Overview, spends, rewards []entry, dropped bitcoin.Height) *V
 // IsOld reports whether there are probably blocks that the view doesn't cover. It's false if the view has no time.
 func (v *View) IsOld(now time.Time) bool {
 	return v.Time != 0 && now.Sub(time.Unix(v.Time, 0)) > oldAfter
-}
-
-// A Payment is a confirmed output that paid a miner.
-type Payment struct {
-	Amount     bitcoin.Sat    `json:"amountSat,string"`
-	TxID       chainhash.Hash `json:"txid"`
-	Height     bitcoin.Height `json:"height"`
-	Time       int64          `json:"time"` // the block's timestamp, in Unix seconds
-	IsFallback bool           `json:"fallback"`
-}
-
-// Payments returns the latest payments to a miner, newest first.
-func (v *View) Payments(id pool.AccountID) []Payment {
-	payments := make([]Payment, 0, maxPayments)
-	wanted := output{script: maphash.Bytes(seed, id.Script())}
-	for _, e := range slices.Backward(v.spends) {
-		isFallback := e.Kind == hub.KindFallbackPayout
-		paysMiners := isFallback || e.Kind == hub.KindBatch
-		if e.tx == nil || !paysMiners {
-			continue
-		}
-
-		if i, found := slices.BinarySearchFunc(e.tx.outputs, wanted, byScript); found {
-			payments = append(payments, Payment{
-				Amount:     e.tx.outputs[i].value,
-				TxID:       e.TxID,
-				Height:     e.Height,
-				Time:       e.Time,
-				IsFallback: isFallback,
-			})
-		}
-		if len(payments) == maxPayments {
-			break
-		}
-	}
-	return payments
 }
 
 // RecentPaydays returns the latest paydays, newest first.
@@ -140,67 +116,4 @@ func (v *View) confirmedPaydays() map[module.ProposalID]hub.RecentPayday {
 		paydays[p.Proposal] = p
 	}
 	return paydays
-}
-
-// A RewardState describes a reward whose balance table is final.
-type RewardState string
-
-// Reward states.
-const (
-	Credited RewardState = "credited" // its payday didn't go through, so it's waiting for another
-	Paying   RewardState = "paying"
-	Paid     RewardState = "paid" // except for any balances that were carried over
-)
-
-// A Reward is a coinbase output whose balance table is final.
-type Reward struct {
-	OutPoint wire.OutPoint
-	Value    bitcoin.Sat
-	Height   bitcoin.Height
-	State    RewardState
-}
-
-// FinalRewards returns the latest rewards whose balance tables are final, newest first.
-func (v *View) FinalRewards() []Reward {
-	spentBy := make(map[wire.OutPoint]entry)
-	for _, e := range v.spends {
-		if e.tx != nil {
-			for _, input := range e.tx.inputs {
-				spentBy[input] = e
-			}
-		}
-	}
-
-	var rewards []Reward
-	for _, e := range slices.Backward(v.rewards) {
-		op, err := wire.NewOutPointFromString(e.ID)
-		if err != nil || len(rewards) == maxRewards {
-			break // A reward's ID is always its outpoint.
-		}
-		if state, ok := v.rewardState(*op, spentBy); ok {
-			rewards = append(rewards, Reward{OutPoint: *op, Value: e.In, Height: e.Height, State: state})
-		}
-	}
-	return rewards
-}
-
-// rewardState follows a reward's funds from op. It returns false if they can still be corrected, or were spent by a
-// transaction that isn't in the history.
-func (v *View) rewardState(op wire.OutPoint, spentBy map[wire.OutPoint]entry) (RewardState, bool) {
-	spend, isSpent := spentBy[op]
-	switch {
-	case v.Balances.IsPaydayInput(op):
-		return Paying, true
-	case !isSpent:
-		return Credited, v.UTXOs[op] == pool.Carry
-	case spend.Kind == hub.KindRenewal || spend.Kind == wallet.KindCancellation:
-		return v.rewardState(wire.OutPoint{Hash: spend.TxID}, spentBy)
-	}
-
-	for i := range spend.tx.outputs {
-		if v.UTXOs[wire.OutPoint{Hash: spend.TxID, Index: uint32(i)}] == pool.Batch {
-			return Paying, true
-		}
-	}
-	return Paid, true
 }

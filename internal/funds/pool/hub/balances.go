@@ -15,7 +15,8 @@ type Balance struct {
 	// Provisional is the account's share of rewards whose tables can still be corrected.
 	Provisional bitcoin.Sat
 
-	// Credited is the amount that permanently belongs to the account and is waiting for a payday.
+	// Credited is the amount that's waiting for a payday and can't be corrected. If it's part of a reward, canceling
+	// that reward's payday would make it undecided again.
 	Credited bitcoin.Sat
 
 	// InFlight is the amount being paid, from a payday's approval until the transaction to the account confirms. The

@@ -141,7 +141,7 @@ func BenchmarkPayday(b *testing.B) {
 		w.afterStep = func() { // Each member also takes an overview for its payment history.
 			for _, m := range w.Running() {
 				stop := watch.measure("Overview")
-				m.App.hub.Overview()
+				m.App.reactor.Overview()
 				stop()
 			}
 		}
@@ -178,7 +178,7 @@ func BenchmarkBalance(b *testing.B) {
 
 	b.Run("overview", func(b *testing.B) {
 		for b.Loop() {
-			w.hub().Overview()
+			w.Running()[0].App.reactor.Overview()
 		}
 	})
 	b.Run("lookup", func(b *testing.B) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -105,3 +106,6 @@ func IsCanonical(data []byte) bool {
 	m := decode(data)
 	return m == nil || bytes.Equal(encode(m), data)
 }
+
+// NextPayday returns the height before which the module won't propose a payday, whatever the pool holds.
+func (m *Module) NextPayday() bitcoin.Height { return m.nextPayday }

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/funds/pool/history"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/pool"
@@ -454,6 +455,7 @@ func TestTheftIsNotTakenForAFallback(t *testing.T) {
 	w.mine(2)
 	w.wantWait(0, hub.WaitWallet)
 	w.wantBalance("bob", hub.Balance{Provisional: btc})
+	w.wantNextPayday(history.Held, history.ReasonTheft)
 	w.MustDecide(wallet.Name, wallet.ResumeProposal(theft.TxHash()))
 	w.mine(3)
 	w.wantPaid("bob", btc, 1)

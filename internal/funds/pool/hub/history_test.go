@@ -1,13 +1,10 @@
 package hub_test
 
 import (
-	"context"
-	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"testing"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -22,14 +19,14 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A historian maintains the payment history for a world.
 type historian struct {
 	*history.History
-	journal *ledger.Journal
+	journal  *ledger.Journal
+	revision uint64
 }
 
 // An unsyncedFile saves the time that it takes to make a ledger durable.
@@ -55,25 +52,20 @@ func (w *world) view() *history.View {
 	}
 
 	must.Get(w.history.journal.Append(w.Running()[0].App.wallet.Head(), w.Events))
-	overview := w.hub().Overview()
-	view := w.history.Update(overview)
-	if view.Start == 0 {
-		return view
-	}
+	overview := w.Running()[0].App.reactor.Overview()
 
-	// The market isn't safe for concurrent use, so the history only runs while the test is waiting for it.
-	var running sync.WaitGroup
-	defer running.Wait()
-	ctx, cancel := context.WithCancel(w.t.Context())
-	defer cancel()
-	running.Go(func() { w.history.Run(ctx) })
-	kit.Eventually(w.t, "the history is complete", func(context.Context) error {
-		if view = w.history.Update(overview); view.Start > 0 {
-			return errors.New("transactions are missing")
-		}
-		return nil
-	})
-	return view
+	// Revisions from different processes can't be compared, and the world's members come and go.
+	w.history.revision++
+	overview.Revision = w.history.revision
+	w.history.Update(overview)
+	must.Do(w.t, w.history.Sync(w.t.Context()))
+	return w.history.Update(overview)
+}
+
+// activity returns an account's activity of the given kinds.
+func activity(view *history.View, id pool.AccountID, kinds ...history.Kind) []history.Activity {
+	isOther := func(a history.Activity) bool { return !slices.Contains(kinds, a.Kind) }
+	return slices.DeleteFunc(view.Earnings(id).Activity, isOther)
 }
 
 // checkHistory checks that the accounts' balances add up to what the pool holds, and that the history lists exactly the
@@ -97,14 +89,22 @@ func (w *world) checkHistory(accounts []pool.AccountID, held bitcoin.Sat) {
 		}
 
 		received := w.market.Received(id.Script())
-		payments := view.Payments(id)
-		isWrong := func(p history.Payment) bool {
+		payments := activity(view, id, history.KindCoinbase, history.KindPayday, history.KindFallback)
+		isWrong := func(p history.Activity) bool {
 			return !slices.ContainsFunc(received, func(o market.TXO) bool {
 				return o.OutPoint.Hash == p.TxID && o.Value == p.Amount && o.Height == p.Height
 			})
 		}
-		if len(payments) != min(len(received), 20) || slices.ContainsFunc(payments, isWrong) {
+		if len(payments) != len(received) || slices.ContainsFunc(payments, isWrong) {
 			w.t.Fatalf("the payments to %s are %+v, want %+v", id.Text(bitcoin.Regtest), payments, received)
+		}
+
+		// The history is only updated when a test looks at it, so it may have missed a table. It must never be wrong.
+		for _, credit := range activity(view, id, history.KindCredit) {
+			table, ok := w.credited[wire.OutPoint{Hash: credit.TxID}]
+			if want := table.Find(id).Amount; ok && credit.Unknown == "" && credit.Amount != want {
+				w.t.Fatalf("%s was credited %+v, want %d sat", id.Text(bitcoin.Regtest), credit, want)
+			}
 		}
 	}
 }
@@ -117,7 +117,7 @@ func (w *world) wantProgress(want hub.PaydayState, wantRewards ...history.Reward
 	if len(paydays) == 0 || paydays[0].State != want {
 		w.t.Fatalf("the paydays are %+v, want the latest to be %s", paydays, want)
 	}
-	states := xslices.Map(view.FinalRewards(), func(r history.Reward) history.RewardState { return r.State })
+	states := xslices.Map(view.PastRewards(), func(r history.Reward) history.RewardState { return r.State })
 	if !slices.Equal(states, wantRewards) {
 		w.t.Fatalf("the final rewards are %v, want %v", states, wantRewards)
 	}
@@ -251,7 +251,7 @@ func TestHistoryFollowsAFallbackThatDefeatsAPayday(t *testing.T) {
 	must.Get(w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{tier}, IgnoreMempool: true}))
 	w.sync()
 	w.wantProgress(hub.StateCanceled, history.Credited, history.Paid)
-	if got := w.view().Payments(account("alice")); len(got) != 1 || !got[0].IsFallback {
-		t.Errorf("alice's payments are %+v, want a fallback payout", got)
+	if got := activity(w.view(), account("alice"), history.KindFallback); len(got) != 1 {
+		t.Errorf("alice's fallback payouts are %+v, want one", got)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // An Overview is an immutable snapshot of what the pool owes and is paying. The ledger has what it has already paid.
 type Overview struct {
-	Revision   uint64 // see [Module.Revision]
+	Revision   uint64 // see [Reactor.Revision]
 	LedgerRows uint64 // the ledger's length
 
 	// Height and Time identify the last block that the overview covers. Time is in Unix seconds, and is 0 until the
@@ -22,6 +22,8 @@ type Overview struct {
 
 	Balances *Balances
 	UTXOs    map[wire.OutPoint]pool.State
+	Splits   map[wire.OutPoint]Split // by coinbase output
+	Schedule Schedule
 
 	// Paydays lists the paydays that are proposed, being paid or recently canceled. It leaves out their heights and
 	// confirmed transactions, which are in the ledger.
@@ -59,19 +61,39 @@ type RecentPayday struct {
 }
 
 // Revision returns a number that increases whenever the [Overview] changes.
-func (m *Module) Revision() uint64 { return m.revision }
+func (r *Reactor) Revision() uint64 { return r.state.revision + r.numRedistributions }
 
 // Overview returns the current overview.
-func (m *Module) Overview() Overview {
+func (r *Reactor) Overview() Overview {
+	o := r.state.overview()
+	o.Revision = r.Revision()
+	for _, d := range r.redistributions {
+		if split, ok := o.Splits[d.reward]; ok && split.Table == d.table {
+			split.Redistributed = &d.portions
+			o.Splits[d.reward] = split
+		}
+	}
+	return o
+}
+
+// overview returns the part of the overview that comes from the replicated state.
+func (m *Module) overview() Overview {
 	o := Overview{
-		Revision:   m.revision,
 		LedgerRows: m.wallet.Head().Rows,
 		Balances:   m.Balances(),
 		UTXOs:      make(map[wire.OutPoint]pool.State),
+		Splits:     make(map[wire.OutPoint]Split),
+		Schedule:   m.schedule(),
 		Mined:      make(map[chainhash.Hash]*wire.MsgTx),
 	}
 	o.Height, _ = m.chain.Tip()
 	_, o.Time, _ = m.chain.Header(o.Height) // the tip always has a header
+
+	for _, w := range m.rewards.All() {
+		if split, ok := m.splitOf(w); ok {
+			o.Splits[w.outPoint] = split
+		}
+	}
 
 	hasBatches := make(map[module.ProposalID]bool)
 	for _, r := range m.records.All() {

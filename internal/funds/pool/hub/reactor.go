@@ -105,7 +105,9 @@ type Reactor struct {
 	candidates []*candidate
 
 	// redistributions has at most one entry per reward, for the last table computed from the pool node's weights.
-	redistributions []*redistribution
+	// numRedistributions counts the entries that have ever been added.
+	redistributions    []*redistribution
+	numRedistributions uint64
 
 	// listing is the latest result of Module.listing. fallbacks has an entry for each listed output with a table.
 	listing   []listedOutput

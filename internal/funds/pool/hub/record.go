@@ -49,7 +49,7 @@ type record struct {
 	// keepUntil is set when a reorg removes the output. It's the height up to which another reorg could restore it.
 	keepUntil bitcoin.Height
 
-	// payday is the proposal whose fan-out created the output, or 0.
+	// payday is the proposal whose fan-out created the output or the carry that it renews, or 0.
 	payday module.ProposalID
 
 	// fallbackSpends lists the transactions that spend this output as part of a fallback payout whose first transaction

@@ -29,6 +29,7 @@ func (r *Reactor) keepRedistribution(d *redistribution) {
 	}
 	isReplaced := func(old *redistribution) bool { return old.reward == d.reward }
 	r.redistributions = append(slices.DeleteFunc(r.redistributions, isReplaced), d)
+	r.numRedistributions++
 }
 
 // announceRedistributions emits an event for each table that has taken effect and leaves out some work. It also drops
@@ -48,16 +49,4 @@ func (r *Reactor) announceRedistributions(out *module.Effects) {
 		}
 	}
 	r.redistributions = kept
-}
-
-// Redistribution returns the work that a reward's current table leaves out, according to this member's pool node. It
-// returns false unless the member has computed that very table since it started.
-func (r *Reactor) Redistribution(reward wire.OutPoint) (pool.Redistribution, bool) {
-	w, _ := r.state.reward(reward) // An unknown reward has no table, so nothing matches it.
-	for _, d := range r.redistributions {
-		if d.reward == reward && d.table == w.table {
-			return d.portions, true
-		}
-	}
-	return pool.Redistribution{}, false
 }

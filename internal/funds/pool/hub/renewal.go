@@ -99,6 +99,9 @@ func (m *Module) recordRenewal(a wallet.Attempt) {
 		return
 	}
 
+	if old.state == pool.Carry {
+		r.payday = old.payday // so that isHeldBack still works
+	}
 	if old.table != noTable {
 		r.table = m.tables.put(afterRenewal(m.tables.get(old.table), a.Fee()))
 	}

@@ -99,7 +99,8 @@ func TestRedistributionDescribesTheTableInEffect(t *testing.T) {
 	op, block := w.mineReward(btc)
 	wantKnown := func(when string, index int, want bool) {
 		t.Helper()
-		got, isKnown := w.Members[index].App.reactor.Redistribution(op)
+		got := w.Members[index].App.reactor.Overview().Splits[op].Redistributed
+		isKnown := got != nil
 		if isKnown != want {
 			t.Fatalf("%s: known to member %d = %t, want %t", when, index, isKnown, want)
 		}
@@ -139,7 +140,8 @@ func TestRedistributionIsKnownForAnAcceptedMismatch(t *testing.T) {
 
 	w.correct(op, weights{"alice": 1e8}.table(), 0, 1, 2)
 
-	if got, _ := w.Members[0].App.reactor.Redistribution(op); got.NoAddress.Amount != btc/4 {
+	got := w.Members[0].App.reactor.Overview().Splits[op].Redistributed
+	if got == nil || got.NoAddress.Amount != btc/4 {
 		t.Errorf("redistributed %+v, want a quarter of the reward", got)
 	}
 }

@@ -133,9 +133,5 @@ func (m *Module) Payees(proposal module.ProposalID) pool.BalanceTable {
 	return m.tables.get(p.payees)
 }
 
-// NextPayday returns the earliest height at which the module will propose the next payday. A payday also requires a
-// spendable UTXO whose owners have been decided.
-func (m *Module) NextPayday() bitcoin.Height { return m.nextPayday }
-
 // Queued returns the amount that approved paydays owe to miners but the wallet hasn't started paying yet.
 func (m *Module) Queued() bitcoin.Sat { return m.queued }

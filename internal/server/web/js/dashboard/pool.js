@@ -1,6 +1,6 @@
 // The mining pool: what it owes, when it pays next, and its recent rewards and paydays.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { btc, int, plural, sentence } from '../format.js';
+import { btc, capital, int, plural, sentence } from '../format.js';
 import { isPaused, state } from './state.js';
 import { badge, bar, copyButton, enumText, foreign, idOf, mono, scrolling, sum, until } from './parts.js';
 import { cancellation, mayCancel, nodeBadge } from './cancel.js';
@@ -13,7 +13,15 @@ const COINBASE_MATURITY = 100;
 const UNDECIDED_GUIDE = 'https://github.com/frostfed/frostfed/blob/main/docs/operations/pools.md' +
   '#if-a-reward-stays-undecided';
 
-const TONES = { STATE_UNDECIDED: 'warn', STATE_PROPOSED: 'act', STATE_PAYING: 'act', STATE_PAID: 'good' };
+const TONES = {
+  STATE_UNDECIDED: 'warn',
+  STATE_PROPOSED: 'act',
+  STATE_PAYING: 'act',
+  STATE_PARTLY_PAID: 'warn',
+  STATE_PAID: 'good',
+  STATE_ORPHANED: 'bad',
+  STATE_SPENT_ELSEWHERE: 'bad',
+};
 const stateBadge = item => badge(enumText(item.state), TONES[item.state]);
 
 const isUndecided = reward => reward.state === 'STATE_UNDECIDED';
@@ -40,27 +48,19 @@ function owed(pool) {
 
 const outlook = (text, note, tone = '') => html`<p class="outlook ${tone}">${text}</p><p class="soft">${note}</p>`;
 
+const PAYDAY_TONES = { STATE_DUE: 'act', STATE_HELD: 'bad', STATE_OVERDUE: 'bad' };
+
+/** States that still matter if the node is out of date. */
+const BAD_NEWS = ['STATE_HELD', 'STATE_OVERDUE', 'STATE_UNKNOWN'];
+
 function nextPayday(pool) {
-  if (state.wallet.unrecognizedSpends?.length) return outlook('On hold', 'Until the operators resume spending.', 'bad');
-  if (state.status.diagnoses.some(d => d.kind === 'paused' && d.level === 'LEVEL_PROBLEM')) {
-    return outlook('On hold', 'Too many members are paused.', 'bad');
-  }
-  if (pool.paydayProposal) {
-    const id = idOf(pool.paydayProposal);
-    return outlook('Waiting for votes', html`See <a href="#proposal-${id}">proposal ${id}</a>.`, 'act');
-  }
+  const { state: timing, summary, explanation } = pool.nextPayday;
+  if (mayBeOutOfDate() && !BAD_NEWS.includes(timing)) return outlook('Unknown', 'This node may have missed blocks.');
 
-  // The rest depends on the current height, and on rewards that this node may not have heard of.
-  if (mayBeOutOfDate()) return outlook('Unknown', 'This node may have missed blocks.');
-
-  const provisional = state.rewards.filter(r => r.state === 'STATE_PROVISIONAL');
-  const spendableAt = Number(pool.creditedSat) ? 0 : Math.min(...provisional.map(maturesAt));
-  if (spendableAt === Infinity) return outlook('Not scheduled', 'No reward is ready for one yet.');
-
-  const height = Math.max(pool.nextPaydayHeight, spendableAt);
-  const blocksLeft = height - state.balance.height;
-  if (blocksLeft <= 0) return outlook('Due', 'Waiting until there are balances that can be paid.');
-  return outlook(`Block ${int(height)} or later`, `At least ${plural(blocksLeft, 'block')} from now.`);
+  const id = pool.paydayProposal && idOf(pool.paydayProposal);
+  const note = html`${explanation ? withCode(explanation) : ''}
+    ${id ? html`See <a href="#proposal-${id}">proposal ${id}</a>.` : ''}`;
+  return outlook(capital(summary), note, PAYDAY_TONES[timing]);
 }
 
 function fallbacks(pool) {
@@ -109,7 +109,8 @@ function reward(r) {
     <div class="title"><span class="grow"><b>Block ${int(r.height)}</b> ${stateBadge(r)}</span>${btc(r.valueSat)}</div>
     ${isUndecided(r) && r.ownProblem ? html`<p>On this node: ${foreign(r.ownProblem)}</p>` : ''}
     ${isMaturing ? html`<p>Matures in ${plural(blocksLeft, 'block')}.</p>` : ''}
-    ${redistribution(r.redistribution)}</li>`;
+    ${r.state === 'STATE_ORPHANED' ? html`<p>A reorganization removed this block, so its reward is lost.</p>`
+    : redistribution(r.redistribution)}</li>`;
 }
 
 function rewards(newestFirst) {
