@@ -28,7 +28,8 @@ type Shares struct {
 	Credits map[string]uint64
 }
 
-// AllPaid is a special fee amount meaning whatever the coinbase pays to the fee address, which may be nothing.
+// AllPaid is a special fee amount meaning whatever the coinbase pays to the fee address, which may be nothing. It
+// can't be used for an address that also has weight.
 const AllPaid = bitcoin.MaxMoney
 
 // A Reward is a coinbase output that pays the federation.
@@ -138,7 +139,7 @@ func (r Reward) Credit(shares Shares) (Split, error) {
 		return Split{}, err
 	}
 	coinbase := r.readCoinbase()
-	if err := r.subtractFees(&coinbase, shares.Fees); err != nil {
+	if err := r.subtractFees(&coinbase, shares.Fees, ids); err != nil {
 		return Split{}, err
 	}
 
@@ -307,8 +308,8 @@ func (r Reward) isHub(script []byte) bool {
 	return equal(r.Outputs[r.Index].PkScript) || slices.ContainsFunc(r.Hub, equal)
 }
 
-// subtractFees moves the pool's declared fees from c.direct to c.fees.
-func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat) error {
+// subtractFees moves the pool's declared fees from c.direct to c.fees. miners lists the accounts with weight.
+func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat, miners []AccountID) error {
 	for _, address := range slices.Sorted(maps.Keys(fees)) {
 		script, err := bitcoin.ParseAddress(r.Network, address)
 		if err != nil {
@@ -321,6 +322,12 @@ func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat) error {
 		id := ScriptAccount(script)
 		fee := fees[address]
 		if fee == AllPaid {
+			// The coinbase may also pay this address for its work. If that counted as a fee, the address would be
+			// credited for the same work again, at the other miners' expense (spec hub-2).
+			if slices.Contains(miners, id) {
+				return fmt.Errorf(`%w: the fee address %s also has weight, so the pool node must give its fee in "sat"`,
+					ErrShares, address)
+			}
 			fee = c.direct[id]
 		}
 		if fee < 0 || fee > c.direct[id] {

@@ -224,6 +224,37 @@ func TestPoolFeeThatIsNotNamedIsNotTakenFromTheSmallMiners(t *testing.T) {
 	}
 }
 
+// TestFeeAddressThatMinesNeedsAnAmount checks rule hub-2.
+func TestFeeAddressThatMinesNeedsAnAmount(t *testing.T) {
+	operator, ann := miner(0), miner(1)
+	r := rewardOf(490_000, Account{ID: operator, Amount: 20_000}, Account{ID: operator, Amount: 490_000})
+	tests := []struct {
+		name, login string
+		weight      uint64
+		fee         bitcoin.Sat
+		wantErr     error
+	}{
+		{name: "no amount", login: address(operator), weight: 1, fee: AllPaid, wantErr: ErrShares},
+		{name: "no amount, a worker", login: address(operator) + ".rig1", weight: 1, fee: AllPaid, wantErr: ErrShares},
+		{name: "no amount, no weight", login: address(operator), weight: 0, fee: AllPaid},
+		{name: "an amount", login: address(operator), weight: 1, fee: 20_000},
+	}
+
+	for _, test := range tests {
+		split, err := r.Credit(Shares{
+			Weights: map[string]uint64{test.login: test.weight, address(ann): 1},
+			Fees:    map[string]bitcoin.Sat{address(operator): test.fee},
+		})
+
+		if !errors.Is(err, test.wantErr) {
+			t.Errorf("%s: Credit = %v, want %v", test.name, err, test.wantErr)
+		}
+		if want := (BalanceTable{{ann, 490_000, 1}}); err == nil && !slices.Equal(split.Balances, want) {
+			t.Errorf("%s: the table is %v, want %v", test.name, split.Balances, want)
+		}
+	}
+}
+
 func TestCoinbaseMayDifferFromTheWeightsByOneThousandth(t *testing.T) {
 	shares := Shares{Weights: map[string]uint64{address(miner(0)): 1, address(miner(1)): 1}}
 	for extra, allowed := range map[bitcoin.Sat]bool{1000: true, -1000: true, 1001: false, -1001: false} {

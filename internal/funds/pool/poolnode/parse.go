@@ -31,9 +31,9 @@ const maxRows = 4_000_000
 //	 "fees": [{"address": "bc1q…", "sat": 3146000}],
 //	 "weights": {"bc1q…": 177603, "bc1p….rig1": "99371"}}
 //
-// The block, fees and sat fields are optional. Weights are whole numbers or strings of digits, and only their ratios
-// matter. A pool with its own payout rules sends credits instead of weights and fees (see [pool.Shares]). Miner names
-// are interpreted by [pool.ParseAccount], so any name is accepted.
+// The block, fees and sat fields are optional, but see [pool.AllPaid]. Weights are whole numbers or strings of digits,
+// and only their ratios matter. A pool with its own payout rules sends credits instead of weights and fees (see
+// [pool.Shares]). Miner names are interpreted by [pool.ParseAccount], so any name is accepted.
 //
 // Parse rejects unknown fields, duplicate names and sums of 2^63 or more. Every error includes a hint.
 func Parse(data []byte) (Answer, error) {
