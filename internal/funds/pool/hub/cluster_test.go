@@ -120,6 +120,7 @@ type setup struct {
 	hasValidator bool
 	maxAccounts  int
 	unchecked    bool
+	clock        func() int64 // see market.Config
 
 	// wrap may replace each member's hub instance.
 	wrap func(index int, instance module.Instance) module.Instance
@@ -149,7 +150,7 @@ func newWorld(t testing.TB, s setup) *world {
 	}
 	w := &world{
 		t:        t,
-		market:   market.New(market.Config{VerifyScripts: true}),
+		market:   market.New(market.Config{VerifyScripts: true, Clock: s.clock}),
 		sites:    make(map[int]*site),
 		credited: make(map[wire.OutPoint]pool.BalanceTable),
 	}

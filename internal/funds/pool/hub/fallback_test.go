@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -480,6 +481,38 @@ func TestStatementFollowsChangesAndIsAtMostADayOld(t *testing.T) {
 	w.reorg(1)
 	if s := w.check(0, "alice").Statement; s.Block != w.market.BlockAt(s.Height).BlockHash() {
 		t.Fatalf("after a reorganization the statement names the removed block %v", s.Block)
+	}
+}
+
+// TestIdlePoolRenewsItsStatementDaily checks rule hub-18. Readers stop trusting a statement after two days, however
+// rare the paydays are and however slow the blocks.
+func TestIdlePoolRenewsItsStatementDaily(t *testing.T) {
+	tests := map[string]struct {
+		interval time.Duration
+		want     int // blocks per statement
+	}{
+		"fast blocks": {interval: time.Minute, want: 144},
+		"slow blocks": {interval: time.Hour, want: 24},
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			params := testParams
+			params.PaydayEvery = 1008
+			now := int64(market.FirstTime)
+			w := newWorld(t, setup{params: params, clock: func() int64 {
+				now += int64(test.interval.Seconds())
+				return now
+			}})
+
+			// The birthday block has no timestamp, so the first block replaces its statement.
+			steps := []struct{ blocks, want int }{{1, 1}, {test.want - 1, 1}, {1, 1 + test.want}}
+			for _, step := range steps {
+				w.skip(step.blocks)
+				if got := w.check(0, "alice").Statement.Height; int(got) != step.want {
+					t.Fatalf("at block %d the statement is for block %d, want %d", w.market.Height(), got, step.want)
+				}
+			}
+		})
 	}
 }
 
