@@ -1,14 +1,12 @@
 package commands
 
 import (
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
-	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/kit"
@@ -36,13 +34,6 @@ func TestFailedWritesAreNotOnlyLogged(t *testing.T) {
 	must.Do(t, os.Remove(path("audit")))
 	alice.run("admin resume", cli.ExitOK)
 	alice.until("status", "^health +degraded: the federation will halt if any member fails")
-
-	options := daemon.Options{Dir: alice.dir, File: config.Default("regtest")}
-	options.File.Pool.AddressFile = "missing/address.json"
-	stop, err := daemon.PublishPool(t.Context(), c.Member("member1"), options, slog.New(slog.DiscardHandler))
-	must.Do(t, err)
-	defer stop()
-	alice.until("status --json", "makes pool.address_file writable")
 
 	must.Do(t, os.WriteFile(path("recovery.json"), []byte("damaged"), 0o600))
 	c.Restart("member1")

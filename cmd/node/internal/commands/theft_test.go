@@ -1,23 +1,15 @@
 package commands
 
 import (
-	"context"
-	"fmt"
-	"log/slog"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/config"
-	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/thief"
@@ -52,18 +44,6 @@ func TestEveryAddressIsWithheldOrFlaggedAfterATheft(t *testing.T) {
 	alice.run("wallet address", cli.ExitError, "FrostfedUnrecognizedSpend")
 	wantWarnings(true)
 	alice.run("status", cli.ExitError, "FrostfedUnrecognizedSpend")
-
-	options := daemon.Options{Dir: t.TempDir(), File: config.Default("regtest")}
-	options.File.Pool.AddressFile = "address.json"
-	stop := must.Get(daemon.PublishPool(t.Context(), c.Member("member1"), options, slog.New(slog.DiscardHandler)))
-	defer stop()
-	kit.Eventually(t, "the address file has the warning", func(context.Context) error {
-		got, err := os.ReadFile(filepath.Join(options.Dir, "address.json"))
-		if err == nil && !strings.Contains(string(got), warning) {
-			return fmt.Errorf("output contains %s", got)
-		}
-		return err
-	})
 
 	for _, operator := range all {
 		got := operator.run("admin resume --after "+theft.TxID(), cli.ExitOK).stderr

@@ -16,14 +16,13 @@ const (
 	SourceHTTP    = "http"
 )
 
-// Pool configures this member's pool node, and where the pool's address and files are published.
+// Pool configures this member's pool node, and where the pool's files are served.
 type Pool struct {
 	Source  string
 	Command string
 	URL     string
 
-	AddressFile string
-	Public      string
+	Public string
 }
 
 // Node returns the source of miner weights, or nil if there is none. It doesn't contact the pool node.

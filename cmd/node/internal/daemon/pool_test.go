@@ -32,58 +32,12 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
-func TestHungAddressFileIsLoggedAndDoesNotBlockShutdown(t *testing.T) {
-	t.Parallel()
-	options := Options{File: config.Default("regtest")}
-	options.File.Pool.AddressFile = filepath.Join(kit.HungDrive(t), "address.json")
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
-	log := must.Get(os.Create(filepath.Join(t.TempDir(), "log")))
-	defer log.Close()
-
-	stop := must.Get(PublishPool(t.Context(), c.Member("member1"), options, slog.New(slog.NewTextHandler(log, nil))))
-	defer stop() // HungDrive fails the test if this blocks.
-
-	kit.Eventually(t, "the problem is logged", func(context.Context) error {
-		if !bytes.Contains(must.Get(os.ReadFile(log.Name())), []byte("pool.address_file")) {
-			return errors.New("the log doesn't mention pool.address_file")
-		}
-		return nil
-	})
-}
-
 // removeMember1 votes member1 out, but keeps it running.
 func removeMember1(t *testing.T, c *frostfedtest.Cluster) {
 	t.Helper()
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Remove(ctx, 1, "member1") })
 	isDeparted := func(s frostfed.Status) bool { return s.Role == frostfed.RoleDeparted }
 	must.Get(c.Member("member1").Await(t.Context(), isDeparted))
-}
-
-func TestFormerMemberTakesTheAddressOutOfItsFile(t *testing.T) {
-	level.Need(t, level.CI)
-	t.Parallel()
-	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithPool(funds.DefaultPoolTerms()))
-	path := filepath.Join(t.TempDir(), "address.json")
-	address := must.Get(funds.PoolOf(c.Member("member1")).Address(t.Context()))
-	must.Do(t, writeAddressFile(path, "regtest", address, ""))
-	removeMember1(t, c)
-
-	options := Options{File: config.Default("regtest")}
-	options.File.Pool.AddressFile = path
-	var log bytes.Buffer
-	stop := must.Get(PublishPool(t.Context(), c.Member("member1"), options, slog.New(slog.NewTextHandler(&log, nil))))
-	kit.Eventually(t, "the file only has a warning", func(context.Context) error {
-		text := string(must.Get(os.ReadFile(path)))
-		if strings.Contains(text, address) || !strings.Contains(text, "addressWarning") {
-			return errors.New(text)
-		}
-		return nil
-	})
-	stop()
-
-	if log.Len() > 0 {
-		t.Errorf("the log has %q, want nothing", &log)
-	}
 }
 
 // servePool serves member1's pool.public, and returns a function that waits until the response for a path contains all
@@ -219,16 +173,4 @@ func TestPublicHistoryIsPaced(t *testing.T) {
 			t.Errorf("one client's lookups took %v, want at least %v", got, want)
 		}
 	})
-}
-
-func TestAddressFileSymlinkIsReported(t *testing.T) {
-	link := filepath.Join(t.TempDir(), "address.json")
-	must.Do(t, os.Symlink(filepath.Join(t.TempDir(), "target.json"), link))
-
-	if err := writeAddressFile(link, "regtest", "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", ""); err == nil {
-		t.Error("writeAddressFile succeeded, but the link's target is stale")
-	}
-	if _, err := os.Readlink(link); err != nil {
-		t.Errorf("the link was replaced: %v", err)
-	}
 }

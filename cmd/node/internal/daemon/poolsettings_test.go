@@ -2,7 +2,6 @@ package daemon_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -12,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -36,7 +34,6 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	f.Pool.Source = config.SourceHTTP
 	f.Pool.URL = poolNode.URL + "/{block}"
 	f.Funds.Pool.Dir = "files"
-	f.Pool.AddressFile = "address.json"
 	f.Pool.Public = kit.FreeAddress(t)
 	must.Do(t, f.Validate())
 
@@ -52,18 +49,6 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	stop, err := daemon.PublishPool(t.Context(), m, daemon.Options{Dir: dir, File: f}, slog.New(slog.DiscardHandler))
 	must.Do(t, err)
 	defer stop()
-
-	address, err := funds.PoolOf(m).Address(t.Context())
-	must.Do(t, err)
-	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
-	must.Do(t, err)
-	kit.Eventually(t, "the address file is written", func(context.Context) error {
-		got, err := os.ReadFile(filepath.Join(dir, "address.json"))
-		if want := fmt.Sprintf("{\"address\":%q,\"script\":\"%x\"}\n", address, script); string(got) != want {
-			return errors.Join(err, fmt.Errorf("contains %q, want %q", got, want))
-		}
-		return nil
-	})
 
 	block := c.MineReward(nil)
 	answer := fmt.Appendf(nil, `{"version": 1, "weights": {%q: 1, %q: 4}}`, pooltest.Miner("a"), pooltest.Miner("b"))
