@@ -38,7 +38,7 @@ type Statement struct {
 	// Signer is the latest key in the federation's [KeyChain].
 	Signer [32]byte
 
-	// Number increases whenever the entries change. Statements with the same signer are ordered by Number, then Height.
+	// Number increases with each new statement. Statements with the same signer are ordered by Number, then Height.
 	Number uint64
 
 	// Height and Block identify the block as of which the entries are accurate. Time is its timestamp, in Unix seconds.
@@ -48,6 +48,10 @@ type Statement struct {
 
 	// MinCredit is the smallest share of a reward that opens a new account; see [Reward.MinCredit].
 	MinCredit bitcoin.Sat
+
+	// TheftWarning is true from an unrecognized spend of the federation's funds until the operators resume. Its keys
+	// may be stolen, so no one should pay it. A thief can sign statements too, so false proves nothing.
+	TheftWarning bool
 
 	// Entries is sorted by [bitcoin.CompareOutPoints], with no duplicate outpoints.
 	Entries []Entry
@@ -175,6 +179,7 @@ func (s *Statement) signedLayout(c *codec.Codec) {
 	c.Fixed(s.Block[:])
 	codec.Int(c, 8, &s.Time)
 	codec.Int(c, 8, &s.MinCredit)
+	c.Bool(&s.TheftWarning)
 	codec.List(c, 4, &s.Entries, func(e *Entry) { e.layout(c) })
 }
 

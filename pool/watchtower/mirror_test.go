@@ -238,6 +238,15 @@ func TestHealthNamesEachProblemButNoHost(t *testing.T) {
 	f.Publish(addCarry(f))
 	want()
 
+	f.TheftWarning = true
+	f.Publish()
+	want("keys may be stolen")
+	wt = must.Get(watchtower.New(config))
+	want("keys may be stolen")
+	f.TheftWarning = false
+	f.Publish()
+	want()
+
 	withheld := addCarry(f)
 	if err := f.Dir.Remove(pool.FallbackDir(withheld.Fallback)); err != nil {
 		t.Fatal(err)

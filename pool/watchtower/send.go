@@ -55,10 +55,10 @@ func (wt *Watchtower) readNode(ctx context.Context) (bitcoin.Height, bitcoin.Sat
 		return 0, 0, err
 	}
 	wt.mu.Lock()
-	network := wt.network
+	adopted := wt.adopted
 	wt.mu.Unlock()
-	if network.Valid() && genesis != *network.Params().GenesisHash {
-		return 0, 0, fmt.Errorf("the node is not on the federation's network (%v)", network)
+	if adopted != nil && genesis != *adopted.Network.Params().GenesisHash {
+		return 0, 0, fmt.Errorf("the node is not on the federation's network (%v)", adopted.Network)
 	}
 
 	tip, err := backend.Tip(ctx)

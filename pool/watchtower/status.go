@@ -25,6 +25,9 @@ type Status struct {
 	Height    bitcoin.Height
 	Missing   int
 
+	// TheftWarning is that statement's [pool.Statement.TheftWarning].
+	TheftWarning bool
+
 	// Mirrors holds the error from each mirror's last poll, in the order of [Config.Mirrors]. Nil means that the mirror
 	// reported the latest statement and the watchtower had every file after that poll.
 	Mirrors []error
@@ -51,6 +54,9 @@ func (s Status) Problems() []string {
 		// Watchtowers that mirror each other keep answering polls after losing contact with the members. The
 		// statement's age is the only sign of that.
 		problems = append(problems, "the statement is over two days old, so the members are gone or unreachable")
+	}
+	if s.TheftWarning {
+		problems = append(problems, "the federation's keys may be stolen, and fallback payouts can't stop a thief")
 	}
 	if s.Missing > 0 {
 		problems = append(problems, fmt.Sprintf("missing the fallback payout or balance table for %d UTXOs", s.Missing))
@@ -104,8 +110,8 @@ func (wt *Watchtower) Status() Status {
 	return status
 }
 
-// ServeHealth responds with a JSON object containing statementHeight, nodeHeight and problems. The HTTP status is 200
-// if [Status.Problems] is empty, and 503 otherwise.
+// ServeHealth responds with a JSON object containing statementHeight, nodeHeight, theftWarning and problems. The HTTP
+// status is 200 if [Status.Problems] is empty, and 503 otherwise.
 func (wt *Watchtower) ServeHealth(w http.ResponseWriter, _ *http.Request) {
 	status := wt.Status()
 	problems := append([]string{}, status.Problems()...) // non-nil, so it isn't encoded as null
@@ -120,6 +126,7 @@ func (wt *Watchtower) ServeHealth(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(map[string]any{
 		"statementHeight": status.Height,
 		"nodeHeight":      status.NodeHeight,
+		"theftWarning":    status.TheftWarning,
 		"problems":        problems,
 	})
 }
@@ -137,6 +144,7 @@ func (wt *Watchtower) countFiles() error {
 	defer wt.statusMu.Unlock()
 	wt.status.Statement, wt.status.Height = wt.logic.Latest()
 	wt.status.Missing = missing
+	wt.status.TheftWarning = wt.adopted != nil && wt.adopted.Statement.TheftWarning
 	return nil
 }
 

@@ -68,10 +68,11 @@ type Federation struct {
 	Key   Key
 	Chain pool.KeyChain
 
-	// Height, Block and Time are used for the next statement.
-	Height bitcoin.Height
-	Block  chainhash.Hash
-	Time   time.Time
+	// Height, Block, Time and TheftWarning are used for the next statement.
+	Height       bitcoin.Height
+	Block        chainhash.Hash
+	Time         time.Time
+	TheftWarning bool
 
 	t     testing.TB
 	count uint32 // number of UTXOs and statements so far
@@ -168,12 +169,13 @@ func (f *Federation) Add(u pool.UTXO, state pool.State) pool.Entry {
 func (f *Federation) Publish(entries ...pool.Entry) {
 	f.count++
 	s := &pool.Statement{
-		Federation: f.ID,
-		Signer:     f.Key.Public(),
-		Number:     uint64(f.count),
-		Height:     f.Height,
-		Block:      f.Block,
-		Time:       f.Time.Unix(),
+		Federation:   f.ID,
+		Signer:       f.Key.Public(),
+		Number:       uint64(f.count),
+		Height:       f.Height,
+		Block:        f.Block,
+		Time:         f.Time.Unix(),
+		TheftWarning: f.TheftWarning,
 		Entries: slices.SortedFunc(slices.Values(entries), func(a, b pool.Entry) int {
 			return bitcoin.CompareOutPoints(a.OutPoint, b.OutPoint)
 		}),

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
@@ -60,6 +61,21 @@ func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 	want := figures{Height: 1234, UncoveredSat: 400, ThresholdSat: 3100, UndecidedSat: 50_000_000}
 	if got != want {
 		t.Errorf("JSON = %+v, want %+v", got, want)
+	}
+}
+
+func TestVerifyBalanceShowsTheTheftWarning(t *testing.T) {
+	t.Parallel()
+	f := pooltest.New(t)
+	for _, want := range []bool{false, true} {
+		f.TheftWarning = want
+		f.Publish()
+
+		text := verifyBalance(t, f, annTheMiner).want(t, cli.ExitOK).stdout
+		if strings.Contains(text, "keys may be stolen") != want {
+			t.Errorf("verify balance printed %q, want warning = %t", text, want)
+		}
+		verifyBalance(t, f, annTheMiner, "--json").want(t, cli.ExitOK, fmt.Sprintf(`"theftWarning":%t`, want))
 	}
 }
 

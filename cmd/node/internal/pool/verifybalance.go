@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
 )
@@ -36,7 +37,8 @@ Only your own Bitcoin node can confirm that the pool's UTXOs exist. Pass --node 
 this machine, or specify one with the --chain flags.
 
 The exit code is 1 if a check failed, and 3 if a file couldn't be read or the Bitcoin node
-couldn't be queried. The output ends with a list of what wasn't checked.`,
+couldn't be queried. The output ends with a list of what wasn't checked. It has a warning if
+the members suspect that their keys were stolen, which doesn't affect the exit code.`,
 		Example: `  frostfed verify balance bc1q... --mirror https://pool.example --federation 9d26fa79...
   frostfed verify balance bc1q... --mirror ./watchtower --federation 9d26fa79... --node`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -98,6 +100,8 @@ type balanceView struct {
 	BlockCheck  string    `json:"blockCheck"`
 	NodeHeight  uint32    `json:"nodeHeight"` // 0 without a Bitcoin node
 
+	TheftWarning bool `json:"theftWarning"`
+
 	Provisional bitcoin.Sat `json:"provisionalSat,string"`
 	Credited    bitcoin.Sat `json:"creditedSat,string"`
 	InFlight    bitcoin.Sat `json:"inFlightSat,string"`
@@ -145,21 +149,22 @@ func (l satList) MarshalJSON() ([]byte, error) {
 func newBalanceView(r *pool.Report, position *watchtower.Position) balanceView {
 	s := r.Statement
 	v := balanceView{
-		Miner:       r.Account.Text(r.Network),
-		PoolAddress: signerAddress(&r.Verified),
-		Height:      uint32(s.Height),
-		Block:       s.Block.String(),
-		BlockTime:   time.Unix(s.Time, 0).UTC(),
-		BlockCheck:  pool.NotChecked.String(),
-		Provisional: r.Provisional,
-		Credited:    r.Credited,
-		InFlight:    r.InFlight,
-		Uncovered:   r.Uncovered,
-		Undecided:   r.Undecided,
-		Unverified:  r.Unknown - r.Undecided,
-		FeeRate:     bitcoin.MinFeeRate,
-		MinCredit:   s.MinCredit,
-		UTXOs:       []balanceUTXO{},
+		Miner:        r.Account.Text(r.Network),
+		PoolAddress:  signerAddress(&r.Verified),
+		Height:       uint32(s.Height),
+		Block:        s.Block.String(),
+		BlockTime:    time.Unix(s.Time, 0).UTC(),
+		BlockCheck:   pool.NotChecked.String(),
+		TheftWarning: s.TheftWarning,
+		Provisional:  r.Provisional,
+		Credited:     r.Credited,
+		InFlight:     r.InFlight,
+		Uncovered:    r.Uncovered,
+		Undecided:    r.Undecided,
+		Unverified:   r.Unknown - r.Undecided,
+		FeeRate:      bitcoin.MinFeeRate,
+		MinCredit:    s.MinCredit,
+		UTXOs:        []balanceUTXO{},
 	}
 
 	if position == nil {
@@ -247,6 +252,9 @@ func (v balanceView) print(w io.Writer) {
 			return fmt.Sprintf("at block %d; lookup of the statement's block: %s", tip, v.BlockCheck)
 		})},
 		{"pool address", v.PoolAddress},
+	}
+	if v.TheftWarning {
+		statement = append(statement, [2]string{"WARNING", wallet.TheftWarning})
 	}
 	balances := balanceRows(v.Provisional, v.Credited, v.InFlight, v.Undecided)
 	conditions := [][2]string{

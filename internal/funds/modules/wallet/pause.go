@@ -17,6 +17,9 @@ import (
 // maxUnrecognizedSpends is the maximum number of unrecognized spends kept in the state. The ledger has all of them.
 const maxUnrecognizedSpends = 16
 
+// TheftWarning is shown with the federation's addresses during the pause after an unrecognized spend.
+const TheftWarning = "the federation's keys may be stolen; don't send it any funds until the operators resume"
+
 // Errors that explain why a member isn't voting for or signing spends.
 var (
 	ErrPaused            = errors.New("this member is paused")
@@ -54,7 +57,7 @@ func (m *Module) AddressWarning() string {
 	if len(m.unrecognized) == 0 {
 		return ""
 	}
-	return "the federation's keys may be stolen; don't send it any funds until the operators resume"
+	return TheftWarning
 }
 
 // noteUnrecognizedSpend pauses all members if tx spends an output that only an unretired treasury key can spend (spec

@@ -462,6 +462,36 @@ func TestTheftIsNotTakenForAFallback(t *testing.T) {
 	w.wantPaid("bob", btc, 1)
 }
 
+// TestStatementWarnsOfATheftUntilTheOperatorsResume checks rule hub-18. When they resume, the warning is the only thing
+// in the statement that changes.
+func TestStatementWarnsOfATheftUntilTheOperatorsResume(t *testing.T) {
+	w := newWorld(t, setup{})
+	wantWarning := func(when string, want bool) {
+		t.Helper()
+		for i := range w.Members {
+			if got := w.check(i, "alice").Statement.TheftWarning; got != want {
+				t.Fatalf("%s member %d publishes TheftWarning = %t, want %t", when, i, got, want)
+			}
+		}
+	}
+	stolen := w.reward(btc, weights{"bob": 1})
+	w.reward(btc, weights{"alice": 1})
+	for i := range w.Members {
+		w.pause(i)
+	}
+	w.skip(98)
+	wantWarning("after an ordinary pause", false)
+
+	theft := w.market.Spend([]wire.OutPoint{stolen}, market.Output(market.Script("thief"), btc-1000))
+	must.Get(w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{theft}}))
+	w.sync()
+	wantWarning("after the theft", true)
+
+	w.MustDecide(wallet.Name, wallet.ResumeProposal(theft.TxHash()))
+	w.sync()
+	wantWarning("after the vote to resume", false)
+}
+
 // TestStatementFollowsChangesAndIsAtMostADayOld checks rule hub-18.
 func TestStatementFollowsChangesAndIsAtMostADayOld(t *testing.T) {
 	w := newWorld(t, setup{})

@@ -209,6 +209,9 @@ func (m *Module) EndEntry(env module.Env) {
 	if m.openProposal != 0 && !env.IsOpen(m.openProposal) {
 		m.changed = true // The proposal was refused, or it passed but couldn't be executed.
 	}
+	if m.header.theftWarning != m.suspectsTheft() {
+		m.changed = true // The operators can resume between blocks, even if the wallet stays blocked.
+	}
 	isBlocked := func() bool { return m.wallet.CheckTerms(wallet.Terms{Owner: Name}) != nil }
 	hasWork := m.changed || (m.isWalletBlocked && !isBlocked())
 	if !hasWork {

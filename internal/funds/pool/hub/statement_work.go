@@ -107,13 +107,14 @@ func (r *Reactor) draftStatement() (*pool.Statement, []module.SigningTask, error
 
 	signer := m.keys[m.numCertified()-1]
 	s := &pool.Statement{
-		Federation: m.federation(),
-		Signer:     signer.output,
-		Number:     m.header.number,
-		Height:     m.header.height,
-		Block:      m.header.block,
-		Time:       m.header.time,
-		MinCredit:  m.params.MinCredit,
+		Federation:   m.federation(),
+		Signer:       signer.output,
+		Number:       m.header.number,
+		Height:       m.header.height,
+		Block:        m.header.block,
+		Time:         m.header.time,
+		MinCredit:    m.params.MinCredit,
+		TheftWarning: m.header.theftWarning,
 	}
 	for _, l := range r.listing {
 		entry := pool.Entry{OutPoint: l.outPoint, Value: l.value, Script: l.script, Height: l.height, State: l.state}

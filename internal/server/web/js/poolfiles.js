@@ -265,6 +265,8 @@ function readStatement(r, id) {
   const block = hex(r.bytes(32).toReversed());
   const time = r.int(8);
   const minCredit = r.int(8);
+  const theftFlag = r.int(1);
+  must(theftFlag <= 1, 'unknown format');
   const entries = r.list(4, () => readEntry(r));
 
   const hash = poolHash('statement of UTXOs', r.since(0));
@@ -277,7 +279,7 @@ function readStatement(r, id) {
   // An entry with height 0 is only expected so far, and its funds are still listed in other entries.
   const confirmed = entries.filter(e => e.height > 0);
   must(sum(confirmed.map(e => e.value)) <= MAX_MONEY, 'total amount is out of range');
-  return { federation, signer, height, block, time, minCredit, entries };
+  return { federation, signer, height, block, time, minCredit, theftWarning: theftFlag === 1, entries };
 }
 
 const STATES = { 1: 'undecided', 2: 'provisional', 3: 'carry', 4: 'batch' };
