@@ -13,9 +13,10 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 )
 
-// maxAddressAge is how old the log's latest block can be before a member withholds the pool's address. It's long enough
-// that a block's timestamp, which can be about two hours off, doesn't need any allowance.
-const maxAddressAge = 48 * time.Hour
+// MaxAddressAge is how old the latest block in a member's log, or the block in a mirror's statement, can be before it
+// no longer vouches for the pool's address. It's long enough that a block's timestamp, which can be about two hours
+// off, doesn't need any allowance.
+const MaxAddressAge = 48 * time.Hour
 
 // ErrStaleAddress means that the member's log is too old to show that the pool's address hasn't been replaced.
 var ErrStaleAddress = errors.New("the pool's address may be out of date")
@@ -27,7 +28,7 @@ var errNoAddressYet = errors.New("the pool's address isn't ready")
 // give one out (spec hub-19).
 //
 // A member that's cut off can't know whether the address has been replaced, and former members may hold the old key.
-// Mining can't wait for the log, though, so the member keeps serving the address for maxAddressAge.
+// Mining can't wait for the log, though, so the member keeps serving the address for [MaxAddressAge].
 func (lc loopContext) poolAddress() (string, error) {
 	if lc.HasLeft() {
 		return "", hint.Add(fmt.Errorf("%w anymore, so it doesn't know the pool's address", member.ErrNotMember),
@@ -60,7 +61,7 @@ func (lc loopContext) poolAddress() (string, error) {
 	case blockTime == 0:
 		// The birthday block has no timestamp. It's at least 100 blocks deep, so there are others to record right away.
 		return notYet("the members haven't recorded a Bitcoin block yet")
-	case now.Sub(mined) >= maxAddressAge:
+	case now.Sub(mined) >= MaxAddressAge:
 		err := fmt.Errorf("%w: the latest block in this node's log is over two days old (block %d, mined %s)",
 			ErrStaleAddress, height, mined.Format(time.RFC3339))
 		return "", hint.Add(err, "ask another member, and run 'frostfed status' on this node to see why it's behind")

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"time"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -16,7 +17,12 @@ import (
 	"github.com/frostfed/frostfed/pool"
 )
 
-const maxRedirects = 3
+const (
+	maxRedirects = 3
+
+	// maxHeaderSize limits a response's header, in bytes. The default is 10 MiB, all of which can end up in an error.
+	maxHeaderSize = 32 << 10
+)
 
 // errorPage matches the start of HTML or JSON. Gateways and captive portals send those with status 200, which says
 // nothing about the mirror's files. We can't go by Content-Type, because static servers guess it. A valid file never
@@ -28,12 +34,21 @@ var errNoAnswer = errors.New("download failed")
 
 // mirrorClient doesn't follow redirects to other hosts, so a mirror can't make the watchtower send requests into its
 // private network.
-var mirrorClient = &http.Client{CheckRedirect: func(r *http.Request, via []*http.Request) error {
-	if r.URL.Hostname() != via[0].URL.Hostname() || len(via) > maxRedirects {
-		return errors.New("the mirror redirected to another host or too many times")
-	}
-	return nil
-}}
+var mirrorClient = &http.Client{
+	Transport: &http.Transport{
+		Proxy:                  http.ProxyFromEnvironment,
+		ForceAttemptHTTP2:      true,
+		IdleConnTimeout:        90 * time.Second,
+		TLSHandshakeTimeout:    10 * time.Second,
+		MaxResponseHeaderBytes: maxHeaderSize,
+	},
+	CheckRedirect: func(r *http.Request, via []*http.Request) error {
+		if r.URL.Hostname() != via[0].URL.Hostname() || len(via) > maxRedirects {
+			return errors.New("the mirror redirected to another host or too many times")
+		}
+		return nil
+	},
+}
 
 // HTTPMirror returns a mirror that fetches files under base, for use with [pool.Check]. Requests are canceled when ctx
 // is done, so it should have a deadline. It only follows redirects to the same host.

@@ -53,6 +53,7 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	files := []string{"--mirror", filepath.Join(one, "public"), "--federation", status.Federation.String()}
 	address := strings.TrimSpace(awaitSuccess(t, one, "^bcrt1p", "pool", "address").stdout)
 
+	c.Regtest().SetTime(time.Now()) // or the statement would be too old to give an address
 	cay := pooltest.Miner("cay")
 	block := c.MineReward(map[string]uint64{annTheMiner + ".rig1": 3, cay + "_rig2": 2, "=cmd\x1b\xff": 1}).String()
 	awaitSuccess(t, one, `^provisional +30.00000000 BTC`, "pool", "miner", annTheMiner)

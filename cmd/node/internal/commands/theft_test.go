@@ -1,8 +1,10 @@
 package commands
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
@@ -27,8 +29,18 @@ func TestEveryAddressIsWithheldOrFlaggedAfterATheft(t *testing.T) {
 
 	const warning = "keys may be stolen"
 	commands := []string{"wallet address --list", "wallet descriptor", "bond status", "pool status", "pool address"}
+	federation := must.Get(c.Member("member1").Status(t.Context())).Federation
+	fromMirrors := []string{"pool", "address", "--json", "--federation", federation.String()}
+	for _, operator := range all {
+		fromMirrors = append(fromMirrors, "--mirror", filepath.Join(operator.dir, "public"))
+	}
+	c.Regtest().SetTime(time.Now()) // or the statements would be old
+	c.Mine(1)
+
 	wantWarnings := func(want bool) {
 		t.Helper()
+		inJSON := map[bool]string{false: `"addressWarning":""`, true: warning}
+		awaitSuccess(t, "", inJSON[want], fromMirrors...)
 		for _, command := range commands {
 			if got := alice.run(command, cli.ExitOK).stderr; strings.Contains(got, warning) != want {
 				t.Errorf("%s printed %q on stderr, want warning = %t", command, got, want)

@@ -24,7 +24,11 @@ const (
 
 	// mirrorTimeout limits the total time a command spends on requests to a mirror.
 	mirrorTimeout = 5 * time.Minute
+
+	mirrorHint = "set --mirror to a directory or a URL starting with http:// or https://"
 )
+
+var errOtherKey = errors.New("the statement's key does not descend from the known address")
 
 // poolFiles holds the flags for locating and verifying a pool's public files.
 type poolFiles struct{ mirror, federation, knownAddress string }
@@ -74,17 +78,11 @@ func (f poolFiles) open(ctx context.Context) (pool.Mirror, *pool.Verified, pool.
 	if query.Federation, err = parsePoolID(f.federation); err != nil {
 		return nil, nil, query, err
 	}
-	mirror, err := watchtower.OpenMirror(ctx, f.mirror)
+	mirror, err := openMirror(ctx, f.mirror)
 	if err != nil {
-		return nil, nil, query, cli.Usage(err,
-			"set --mirror to a directory or a URL starting with http:// or https://")
+		return nil, nil, query, err
 	}
-
-	id, err := pool.FetchLatest(mirror)
-	if err != nil {
-		return nil, nil, query, mirrorFailure(err)
-	}
-	verified, err := pool.FetchStatement(mirror, query.Federation, id)
+	verified, err := fetchLatestStatement(mirror, query.Federation)
 	if err != nil {
 		return nil, nil, query, mirrorFailure(err)
 	}
@@ -95,14 +93,43 @@ func (f poolFiles) open(ctx context.Context) (pool.Mirror, *pool.Verified, pool.
 	if query.KnownKey, err = parseKnownAddress(verified.Network, f.knownAddress); err != nil {
 		return nil, nil, query, err
 	}
-	// Former members can still certify a fake successor to a key they held. A key chain that includes the known key
-	// can't have been forged by members who left before that key was generated.
-	if !verified.Keys.Contains(query.KnownKey) {
-		return nil, nil, query, cli.FailAs(cli.ReasonCheckFailed,
-			errors.New("the statement's key does not descend from the known address"),
+	if err := checkDescent(verified, query.KnownKey); err != nil {
+		return nil, nil, query, cli.FailAs(cli.ReasonCheckFailed, err,
 			"this mirror is out of date or its files are forged; use another mirror")
 	}
 	return mirror, verified, query, nil
+}
+
+func openMirror(ctx context.Context, location string) (pool.Mirror, error) {
+	mirror, err := watchtower.OpenMirror(ctx, location)
+	if err != nil {
+		return nil, cli.Usage(err, mirrorHint)
+	}
+	return mirror, nil
+}
+
+func fetchLatestStatement(mirror pool.Mirror, federation [32]byte) (*pool.Verified, error) {
+	id, err := pool.FetchLatest(mirror)
+	if err != nil {
+		return nil, err
+	}
+	return pool.FetchStatement(mirror, federation, id)
+}
+
+// checkDescent returns errOtherKey unless the statement's key chain includes known, or known is zero. Former members
+// can still certify a fake successor to a key they held, but such a chain can't include a key generated after they
+// left.
+func checkDescent(v *pool.Verified, known [32]byte) error {
+	if known != [32]byte{} && !v.Keys.Contains(known) {
+		return errOtherKey
+	}
+	return nil
+}
+
+// signerAddress returns the address of the key that signed a statement.
+func signerAddress(v *pool.Verified) string {
+	script := append([]byte(taprootPrefix), v.Statement.Signer[:]...)
+	return pool.ScriptAccount(script).Text(v.Network)
 }
 
 // mirrorFailure distinguishes invalid files from unreadable ones.

@@ -2,7 +2,6 @@ package pool
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
@@ -10,7 +9,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/pool"
 )
 
 // Cmd returns the 'frostfed pool' command.
@@ -104,77 +102,6 @@ func nextPaydayText(p *pb.NextPayday) string {
 
 func minCreditText(sat int64) string {
 	return cli.Amount(sat) + " from one block to open an account; smaller amounts go to the other miners"
-}
-
-type addressResult struct {
-	Address string `json:"address"`
-	Warning string `json:"addressWarning,omitempty"`
-}
-
-func poolAddressCmd(a *cli.App) *cobra.Command {
-	var files poolFiles
-	cmd := &cobra.Command{
-		Use:   "address",
-		Short: "Print the address that the pool's blocks should pay",
-		Long: `Print the address that the pool's coinbase transactions should pay. It changes with every
-membership change. Old addresses keep working, but former members may hold their keys.
-The command therefore fails if your node has left the federation, or if the latest block in its
-log is two days old (except on regtest).
-
-With --mirror, you don't need a running node: the address is read from the pool's public files
-and verified against the federation ID. Mirrors can be out of date, so pass the address you got
-last time as --known-address. The command will then reject older addresses. Members who left
-before the known address was created also won't be able to forge a newer one.`,
-		Example: `  frostfed pool address
-  frostfed pool address --mirror https://pool.example --federation 9d26fa79... --known-address bc1p...`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			address, warning, err := poolAddress(cmd.Context(), a, files)
-			a.Warn(warning)
-			if err != nil {
-				return err
-			}
-			return a.Show(addressResult{Address: address, Warning: warning}, func(w io.Writer) {
-				fmt.Fprintln(w, cli.Clean(address))
-			})
-		},
-	}
-	files.register(cmd)
-	cmd.MarkFlagsRequiredTogether("mirror", "federation")
-	return cmd
-}
-
-// poolAddress gets the pool's address from a mirror or a node. Only a node can warn that the key may be compromised,
-// and it can do so even if it withholds the address.
-func poolAddress(ctx context.Context, a *cli.App, files poolFiles) (address, warning string, err error) {
-	if files != (poolFiles{}) {
-		ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
-		defer cancel()
-		_, verified, _, err := files.open(ctx)
-		if err != nil {
-			return "", "", err
-		}
-		return signerAddress(verified), "", nil
-	}
-
-	c, err := a.Client()
-	if err != nil {
-		return "", "", err
-	}
-	p, err := c.GetPool(ctx, &pb.GetPoolRequest{})
-	if err != nil {
-		return "", "", err
-	}
-	if why := p.NoAddress; why != nil {
-		return "", p.AddressWarning, cli.FailAs(cli.Reason(why.Reason.String()), errors.New(why.Description),
-			"%s", why.Hint)
-	}
-	return p.Address, p.AddressWarning, nil
-}
-
-// signerAddress returns the pool's address at the time of a statement.
-func signerAddress(v *pool.Verified) string {
-	script := append([]byte(taprootPrefix), v.Statement.Signer[:]...)
-	return pool.ScriptAccount(script).Text(v.Network)
 }
 
 func printUTXOs(w io.Writer, utxos []*pb.PoolUtxo) {

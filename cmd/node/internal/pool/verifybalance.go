@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
@@ -92,13 +93,13 @@ the members suspect that their keys were stolen, which doesn't affect the exit c
 
 // A balanceView is the output of 'verify balance'. Amounts are in satoshis.
 type balanceView struct {
-	Miner       string    `json:"miner"`
-	PoolAddress string    `json:"poolAddress"`
-	Height      uint32    `json:"height"`
-	Block       string    `json:"block"`
-	BlockTime   time.Time `json:"blockTime"`
-	BlockCheck  string    `json:"blockCheck"`
-	NodeHeight  uint32    `json:"nodeHeight"` // 0 without a Bitcoin node
+	Miner      string    `json:"miner"`
+	Signer     string    `json:"signerAddress"` // only as current as this one mirror
+	Height     uint32    `json:"height"`
+	Block      string    `json:"block"`
+	BlockTime  time.Time `json:"blockTime"`
+	BlockCheck string    `json:"blockCheck"`
+	NodeHeight uint32    `json:"nodeHeight"` // 0 without a Bitcoin node
 
 	TheftWarning bool `json:"theftWarning"`
 
@@ -150,7 +151,7 @@ func newBalanceView(r *pool.Report, position *watchtower.Position) balanceView {
 	s := r.Statement
 	v := balanceView{
 		Miner:        r.Account.Text(r.Network),
-		PoolAddress:  signerAddress(&r.Verified),
+		Signer:       signerAddress(&r.Verified),
 		Height:       uint32(s.Height),
 		Block:        s.Block.String(),
 		BlockTime:    time.Unix(s.Time, 0).UTC(),
@@ -176,6 +177,7 @@ func newBalanceView(r *pool.Report, position *watchtower.Position) balanceView {
 	}
 	v.NotChecked = append(v.NotChecked,
 		"that this is the latest statement",
+		"that the signer is still the pool's address (ask several mirrors with 'frostfed pool address')",
 		"that the pool counted your shares correctly, or what it paid you in the past",
 		"that the members won't steal the funds, or that anyone will broadcast a fallback payout")
 	v.Threshold, _ = pool.Threshold(r.Account, v.FeeRate) // 0 for a login without an address
@@ -238,7 +240,7 @@ func showBalance(a *cli.App, r *pool.Report, position *watchtower.Position) erro
 
 func (v balanceView) print(w io.Writer) {
 	age := "dated in the future according to your clock"
-	if since := time.Since(v.BlockTime); since >= 48*time.Hour {
+	if since := time.Since(v.BlockTime); since >= funds.MaxAddressAge {
 		age = fmt.Sprintf("%d days old, although the members sign a statement every day", since/(24*time.Hour))
 	} else if since >= 0 {
 		age = fmt.Sprintf("%d h %d min old", since/time.Hour, since/time.Minute%60)
@@ -251,7 +253,7 @@ func (v balanceView) print(w io.Writer) {
 		{"your node", cli.UnlessZero(v.NodeHeight, func(tip uint32) string {
 			return fmt.Sprintf("at block %d; lookup of the statement's block: %s", tip, v.BlockCheck)
 		})},
-		{"pool address", v.PoolAddress},
+		{"signer", v.Signer},
 	}
 	if v.TheftWarning {
 		statement = append(statement, [2]string{"WARNING", wallet.TheftWarning})
