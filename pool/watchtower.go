@@ -152,8 +152,12 @@ func (wt *Watchtower) Missing() (int, error) {
 // ErrStale indicates that a statement is authentic but older than the one the watchtower has adopted.
 var ErrStale = errors.New("stale statement")
 
+// ErrFork indicates that neither a statement's key chain nor the watchtower's extends the other. The files alone don't
+// show which one is real.
+var ErrFork = errors.New("key chain conflicts with the watchtower's, so one of them is forged")
+
 // Refusal explains why the watchtower won't adopt a statement. It returns nil if the statement is newer or already
-// adopted. The error wraps [ErrStale] for an older statement and [ErrInvalid] for a conflicting one.
+// adopted. The error wraps [ErrStale] for an older statement, and [ErrInvalid] and [ErrFork] for a conflicting one.
 //
 // A statement is newer if its key descends from the adopted statement's key, or if it has the same key and a higher
 // number or height. This stops stale mirrors and former members from rolling the watchtower back to an older statement.
@@ -183,7 +187,7 @@ func (wt *Watchtower) Refusal(v *Verified) error {
 	if keys.Contains(s.Signer) {
 		return fmt.Errorf("%w: signed by an earlier federation key", ErrStale)
 	}
-	return invalidf("key chain conflicts with the watchtower's, so former members forged one of them")
+	return invalidf("%w", ErrFork)
 }
 
 // Adopt makes v the watchtower's latest statement if it's newer, storing the statement, its key chain and the

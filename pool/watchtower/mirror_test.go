@@ -170,6 +170,65 @@ func TestStaleAndForkedMirrorsAreNamedAndChangeNothing(t *testing.T) {
 	}
 }
 
+// The watchtower can't tell which fork it saw first, so its advice has to work for both.
+func TestForkFailsTheHealthCheckUntilItsAdviceIsFollowed(t *testing.T) {
+	const passAddress, emptyDirectory = "as --known-address", "move the contents of its directory"
+	f := pooltest.New(t)
+	beforeFork := f.Key.Public()
+	forged := snapshot(t, f)
+	forged.Rotate("thief")
+	forged.Publish(addCarry(forged))
+	f.Rotate("second")
+	f.Publish(addCarry(f))
+
+	for name, first := range map[string]*pooltest.Federation{"real first": f, "forged first": forged} {
+		t.Run(name, func(t *testing.T) {
+			wt, config := newWatchtower(t, f, first.Dir)
+			mustSync(t, wt)
+			want := func(when, advice string) {
+				t.Helper()
+				// The status has the errors of these two calls.
+				_ = wt.Sync(t.Context())
+				_ = wt.Send(t.Context())
+				response := httptest.NewRecorder()
+				wt.ServeHealth(response, nil)
+
+				isHealthy := response.Code == http.StatusOK
+				if body := response.Body.String(); isHealthy != (advice == "") || !strings.Contains(body, advice) {
+					t.Fatalf("%s, /health returned %d %s, want the advice %q", when, response.Code, body, advice)
+				}
+			}
+			restart := func(known [32]byte) {
+				config.KnownKey = known
+				wt = must.Get(watchtower.New(config))
+			}
+
+			other := map[*pooltest.Federation]*pooltest.Federation{f: forged, forged: f}[first]
+			flaky := httptest.NewServer(other.Dir)
+			config.Mirrors = append(config.Mirrors, flaky.URL)
+			restart([32]byte{})
+			want("with both forks", passAddress)
+			flaky.Close()
+			want("after the other fork went offline", passAddress)
+
+			config.Mirrors[1] = serve(t, other.Dir)
+			restart(beforeFork)
+			want("with an address that both forks have", passAddress)
+
+			restart(f.Key.Public())
+			if first == forged {
+				want("with the current address", emptyDirectory)
+				config.Dir = watchtower.Dir(t.TempDir())
+				restart(f.Key.Public())
+			}
+			want("after following the advice", "")
+			if got, want := wt.Status().Statement, must.Get(pool.FetchLatest(f.Dir)); got != want {
+				t.Errorf("the watchtower has statement %v, want the real one, %v", got, want)
+			}
+		})
+	}
+}
+
 // A faulty member hands out the newest statement, and withholds the fallback payout that it names.
 func TestLateWatchtowerGetsAWithheldFallbackFromAWatchtowerWithAnOlderStatement(t *testing.T) {
 	f := pooltest.New(t)

@@ -28,6 +28,11 @@ type Status struct {
 	// TheftWarning is that statement's [pool.Statement.TheftWarning].
 	TheftWarning bool
 
+	// Fork is non-nil once a mirror has served a key chain that conflicts with the watchtower's, unless
+	// [Config.KnownKey] rules that chain out. It says what to do. It stays set until the watchtower restarts, because a
+	// mirror going offline doesn't show that its chain was the forged one.
+	Fork error
+
 	// Mirrors holds the error from each mirror's last poll, in the order of [Config.Mirrors]. Nil means that the mirror
 	// reported the latest statement and the watchtower had every file after that poll.
 	Mirrors []error
@@ -44,10 +49,37 @@ type Status struct {
 // ErrNotPolled is the status of a mirror or the node until its first poll finishes.
 var ErrNotPolled = errors.New("not polled yet")
 
+// Values of [Status.Fork].
+var (
+	errUndecidedFork = errors.New("found two conflicting key chains, so this watchtower may be on a forged one; " +
+		"get the pool's current address from its operators, and restart with it as --known-address")
+
+	// The watchtower can't just switch chains. File names don't cover signatures, so the forger may have stored
+	// worthless files under the names of real fallback payouts.
+	errWrongFork = errors.New("this watchtower has been following a key chain that conflicts with the known address; " +
+		"stop it, move the contents of its directory elsewhere, and start it again")
+)
+
+// noteFork records that a mirror served a key chain that conflicts with the adopted one, and that has the known key if
+// there is one. The caller must hold wt.mu.
+func (wt *Watchtower) noteFork() {
+	fork := errUndecidedFork
+	if known := wt.config.KnownKey; known != [32]byte{} && !wt.adopted.Keys.Contains(known) {
+		fork = errWrongFork
+	}
+
+	wt.statusMu.Lock()
+	defer wt.statusMu.Unlock()
+	wt.status.Fork = fork
+}
+
 // Problems lists the reasons why miners can't currently rely on this watchtower. It's empty if the watchtower is
 // healthy. The messages are safe to publish, since they don't include host names or error text.
 func (s Status) Problems() []string {
 	var problems []string
+	if s.Fork != nil {
+		problems = append(problems, s.Fork.Error())
+	}
 	if s.Statement == (pool.Hash{}) {
 		problems = append(problems, "no statement received yet")
 	} else if s.NodeHeight > s.Height+maxStatementAge {

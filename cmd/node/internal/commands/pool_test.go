@@ -277,6 +277,20 @@ func TestAWatchtowerServesItsCopyWhileItsNodeIsDown(t *testing.T) {
 		"verify", "balance", annTheMiner, "--mirror", "http://"+listen, "--federation", f.ID.String())
 }
 
+func TestAWatchtowerThatRunsOnceFailsOnAFork(t *testing.T) {
+	t.Parallel()
+	f := pooltest.New(t)
+	args := []string{
+		"pool", "watchtower", t.TempDir(), "--once", "--federation", f.ID.String(), "--network", "regtest",
+		"--chain-url", "http://127.0.0.1:1",
+	}
+	for _, key := range []pooltest.Key{"second", "forged"} {
+		args = append(args, "--mirror", newMirror(t, *f, func(f *pooltest.Federation) { f.Rotate(key) }))
+	}
+
+	execute(t, "", "", args...).want(t, cli.ExitError, "two conflicting key chains.*--known-address")
+}
+
 func TestPoolCommandsExplainAWithheldAddress(t *testing.T) {
 	tests := []struct {
 		reason pb.ErrorInfo_Reason

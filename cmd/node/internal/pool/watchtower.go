@@ -129,6 +129,9 @@ func runWatchtowerOnce(ctx context.Context, config watchtower.Config) error {
 	// Broadcast even if no mirror responds. Fallback payouts exist for when the federation has disappeared.
 	syncErr := wt.Sync(ctx)
 	sendErr := wt.Send(ctx)
+	if fork := wt.Status().Fork; fork != nil {
+		return cli.FailAs(cli.ReasonCheckFailed, errors.Join(fork, sendErr), "see docs/operations/watchtower.md")
+	}
 	if err := errors.Join(syncErr, sendErr, wt.Status().Relay); err != nil {
 		return cli.NotReady(err, "check the mirrors, the Bitcoin node and --network")
 	}
