@@ -67,7 +67,7 @@ func (p page) lookUp(link, miner string, texts ...string) {
 			if strings.Contains(got, text) {
 				continue
 			}
-			if strings.Contains(got, "Payments") && !strings.Contains(got, "Loading") {
+			if strings.Contains(got, "Reported by the server") && !strings.Contains(got, "Loading") {
 				p.Click("Check") // the page doesn't refresh itself
 			}
 			return fmt.Errorf("%q is missing from: %s", text, got)
@@ -86,15 +86,16 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 
 	p.cluster.Regtest().SetTime(time.Now()) // or miners would be warned of an old statement and history
 	p.mineReward()
-	p.AwaitText("Owed to miners 50.00000000 BTC Provisional 50.00000000", "At least 99 blocks from now", "Up to date")
+	p.AwaitText("Owed to miners 50.00000000 BTC Provisional 50.00000000", "Block 201 or later", "Up to date")
 	p.CheckLayout("pool-before")
-	p.lookUp(link, miner, "25.00000000 BTC Verified in this browser", "No recent payments")
+	p.lookUp(link, miner, "25.00000000 BTC Verified in this browser", "Next payday Block",
+		"Block reward +25.00000000 BTC", "provisional")
 	p.CheckLayout("miner-before")
 
 	p.cluster.Mine(coinbaseMaturity - 2)
 	p.cluster.MineReward(map[string]uint64{address(t, 1): 9, "typo.rig1": 1}) // 25 BTC, after a halving
 	p.cluster.AwaitBroadcast()
-	p.lookUp(link, miner, "not verified As of block", "In flight 25.00000000 BTC Approved")
+	p.lookUp(link, miner, "not verified Next payday", "In flight 25.00000000 BTC Approved")
 	p.WantNoText("waiting for a payday", "meets the payout threshold")
 	p.CheckLayout("miner-during")
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_READ)
@@ -109,10 +110,11 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	txid := p.cluster.AwaitBroadcast()[0].TxHash().String()
 	p.lookUp(link, miner, "In flight 24.99", "Approved, but not confirmed")
 	p.cluster.Mine(1)
-	p.lookUp(link, miner, "This address has no unpaid balance", "As of block 203", "Paid 24.99", txid)
-	p.WantNoText("aren’t listed", "no balance or recent payments", "In flight")
+	p.lookUp(link, miner, "This address has no unpaid balance", "As of block 203", "Paid, after fees 24.99", txid,
+		"Block reward +25.00000000 BTC")
+	p.WantNoText("may be missing", "no record of", "In flight", "provisional")
 	p.CheckLayout("miner-after")
-	p.lookUp(link, address(t, 9), "This server has no balance or recent payments for this address")
+	p.lookUp(link, address(t, 9), "This server has no record of a credit or payment for this address")
 	p.CheckLayout("miner-unknown")
 
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)

@@ -64,6 +64,9 @@ type Federation struct {
 	ID  pool.Hash
 	Dir watchtower.Dir
 
+	// MinCredit is the charter's minimum credit, which each statement repeats.
+	MinCredit bitcoin.Sat
+
 	// Key signs the statements and owns new UTXOs. Chain ends with it.
 	Key   Key
 	Chain pool.KeyChain
@@ -175,6 +178,7 @@ func (f *Federation) Publish(entries ...pool.Entry) {
 		Height:       f.Height,
 		Block:        f.Block,
 		Time:         f.Time.Unix(),
+		MinCredit:    f.MinCredit,
 		TheftWarning: f.TheftWarning,
 		Entries: slices.SortedFunc(slices.Values(entries), func(a, b pool.Entry) int {
 			return bitcoin.CompareOutPoints(a.OutPoint, b.OutPoint)

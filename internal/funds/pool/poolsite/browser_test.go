@@ -111,28 +111,40 @@ func newSite(t *testing.T) *site {
 
 func (s *site) visit(miner string) { s.Open(s.link + "&miner=" + url.QueryEscape(miner)) }
 
+// openProofs expands the proofs and caveats. Until then, their text doesn't count as shown.
+func openProofs(b *browser.Browser) {
+	browser.Eval[bool](b, `document.querySelector('.proofs').open = true`)
+}
+
 func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
+	const unknownFederation = "except for the federation’s identity"
 	s := newSite(t)
 	s.Open(strings.Split(s.link, "#")[0])
-	s.AwaitText("northpool", "Statement at block 1,234, 3 hours old", "but by whom?", "Undecided", "1.18118677 BTC")
+	s.AwaitText("northpool", "Statement 3 hours old", "at block 1,234", unknownFederation,
+		"Undecided", "1.18118677 BTC")
+	openProofs(s.Browser)
+	s.AwaitText("but by whom?")
 	s.CheckLayout("miner-start")
 	browser.Eval[bool](s.Browser, fmt.Sprintf(`(miner.value = %q, miner.focus(), true)`, cay+".rig1"))
 	s.Press(browser.Enter)
-	s.AwaitText("0.00020000 BTC", "while fees are at most 6 sat/vB", "but by whom?")
+	s.AwaitText("0.00020000 BTC", "while fees are at most 6 sat/vB", unknownFederation)
 	if hash := browser.Eval[string](s.Browser, "location.hash"); !strings.Contains(hash, s.ID.String()) ||
 		!strings.Contains(hash, s.Key.Address()) {
 		t.Errorf("the link after a check is %s, want the federation's ID and the pool's address in it", hash)
 	}
 
 	s.visit(ann)
-	s.AwaitText("Your balance at block 1,234 0.01761000 BTC", "1.18118677 BTC in rewards is undecided",
-		"Fallback payouts cover your balance", "valid from block 1,200", "That the UTXOs exist")
-	browser.Eval[bool](s.Browser, `document.querySelector('details').open = true`)
+	s.AwaitText(annsBalance, "1.18118677 BTC in rewards is undecided")
+	s.WantNoText("Fallback payouts cover", "That the UTXOs exist")
+	openProofs(s.Browser)
+	s.AwaitText("Fallback payouts cover your balance", "valid from block 1,200", "That the UTXOs exist")
+	s.WantNoText("Final", "final")
 	s.CheckLayout("miner-balance")
 
 	s.visit(ben)
-	s.AwaitText("below the payout threshold, which is 0.00003100 BTC",
-		"0.00000420 BTC has no verified fallback payout")
+	s.AwaitText("below the payout threshold, which is 0.00003100 BTC")
+	openProofs(s.Browser)
+	s.AwaitText("0.00000420 BTC has no verified fallback payout")
 	s.WantNoText("meets the payout threshold", "in about")
 	s.CheckLayout("miner-small")
 	s.visit("typo")
@@ -150,7 +162,10 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 	forger.Key = "forger"
 	s.Publish(forger.Add(s.UTXO(map[string]bitcoin.Sat{ann: 777_000}), pool.Carry))
 	s.visit(ann)
-	s.AwaitText("A check failed", "invalid signature", "0.00777000 BTC has no valid fallback payout")
+	s.AwaitText("A check failed", "invalid signature")
+	s.WantNoText("Verified in this browser")
+	openProofs(s.Browser)
+	s.AwaitText("0.00777000 BTC has no valid fallback payout")
 	s.CheckLayout("miner-forged")
 
 	noFallback := s.Add(s.UTXO(map[string]bitcoin.Sat{ann: 55_000}), pool.Carry)
@@ -160,7 +175,9 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 	s.Publish(noFallback, noTable)
 	s.visit(ann)
 	s.AwaitText("The verified part of your balance at block 1,234 0.00055000 BTC",
-		"Couldn’t fetch a fallback payout", "Fallback payout not checked")
+		"Couldn’t verify who owns 0.00066000 BTC", "Couldn’t check the fallback payout for 0.00055000 BTC")
+	openProofs(s.Browser)
+	s.AwaitText("Couldn’t fetch a fallback payout", "Fallback payout not checked")
 	s.WantNoText("A check failed")
 	s.CheckLayout("miner-missing")
 
@@ -289,4 +306,23 @@ func TestTheBrowserAndPackagePoolReachTheSameVerdicts(t *testing.T) {
 			t.Errorf("%d endorsements of one founder passed the check", count)
 		}
 	}
+}
+
+func TestThePageShowsTheTheftWarning(t *testing.T) {
+	const warning = "The pool’s keys may be stolen"
+	s := newSite(t)
+	s.visit(ann)
+	s.AwaitText(annsBalance)
+	s.WantNoText(warning)
+
+	s.TheftWarning = true
+	s.Publish(s.entries...)
+
+	for _, miner := range []string{"", "typo", ann} {
+		s.visit(miner)
+		s.AwaitText(warning)
+	}
+	s.AwaitText("0.01761000 BTC Signed, but see the warning above")
+	s.WantNoText("Verified in this browser")
+	s.CheckLayout("miner-theft")
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/noanswer"
 )
 
-// recheck runs the page's check again without the browser's cache, and returns the text once it has finished.
-// Requests for the path that's about to hang time out right away.
+// recheck runs the page's check again without the browser's cache, and returns the text once it has finished,
+// before and after expanding the proofs. Requests for the path that's about to hang time out right away.
 const recheck = `(async hanging => {
 	const plain = window.plainFetch ??= fetch;
 	window.fetch = (name, options) => plain(name, { ...options, cache: 'no-store',
@@ -28,18 +28,21 @@ const recheck = `(async hanging => {
 		await new Promise(changed => new MutationObserver(changed)
 			.observe(document.body, { subtree: true, childList: true, characterData: true }));
 	}
-	return text();
+	const collapsed = text();
+	document.querySelector('.proofs')?.setAttribute('open', '');
+	return { collapsed, expanded: text() };
 })(%q)`
 
 // TestThePageDrawsNoVerdictFromAFailedDownload fails each of the page's downloads in each way. The page must say that
-// it couldn't check, and show the usual result when it checks again.
+// it couldn't check, even with the proofs collapsed, and show the usual result when it checks again.
 func TestThePageDrawsNoVerdictFromAFailedDownload(t *testing.T) {
 	s := newSite(t)
 	s.Publish(s.entries[1])
 	s.respond(http.StatusOK, historyJSON(paymentJSON(1200)))
 	s.visit(ann)
-	s.AwaitText("Verified in this browser", "Paid 0.00052000 BTC")
-	check := func(hanging string) string { return browser.Eval[string](s.Browser, fmt.Sprintf(recheck, hanging)) }
+	s.AwaitText("Verified in this browser", "Paid, after fees 0.00052000 BTC")
+	type texts struct{ Collapsed, Expanded string }
+	check := func(hanging string) texts { return browser.Eval[texts](s.Browser, fmt.Sprintf(recheck, hanging)) }
 
 	// Downloads overlap, so they're identified by their paths instead of their order.
 	var mu sync.Mutex
@@ -62,7 +65,7 @@ func TestThePageDrawsNoVerdictFromAFailedDownload(t *testing.T) {
 	}
 
 	verdict := regexp.MustCompile(`Don’t trust|check failed|invalid|is missing|doesn’t keep|no unpaid balance|` +
-		`No recent payments|disappear 0\.0*[1-9]\d* BTC`)
+		`No activity|no record|disappear 0\.0*[1-9]\d* BTC`)
 	for _, path := range downloads {
 		for _, fault := range noanswer.Names() {
 			// Browsers resend a request if its connection is closed, so the fault lasts for the whole check.
@@ -79,14 +82,17 @@ func TestThePageDrawsNoVerdictFromAFailedDownload(t *testing.T) {
 
 			got := check(hanging)
 
-			if claim := verdict.FindString(got); claim != "" || !strings.Contains(got, "Couldn’t") {
-				t.Errorf("%s for %s: the page claims %q, want that it couldn't check: %s", fault, path, claim, got)
+			if claim := verdict.FindString(got.Expanded); claim != "" {
+				t.Errorf("%s for %s: the page claims %q, want no verdict: %s", fault, path, claim, got.Expanded)
+			}
+			if !strings.Contains(got.Collapsed, "Couldn’t") {
+				t.Errorf("%s for %s: the page doesn't say that it couldn't check: %s", fault, path, got.Collapsed)
 			}
 		}
 
 		s.intercept.Store(interceptor(nil))
 		if got := check(""); got != want {
-			t.Errorf("after the faults for %s: the page shows\n%s\nwant\n%s", path, got, want)
+			t.Errorf("after the faults for %s: the page shows\n%s\nwant\n%s", path, got.Expanded, want.Expanded)
 		}
 	}
 }

@@ -232,7 +232,9 @@ func TestPhoneLoadsLittleForEachUTXOOf100000Miners(t *testing.T) {
 	for _, miner := range []pool.AccountID{p.miners[0], waiting.ID} {
 		site := serveMetered(t, poolsite.Handler(dir)) // another origin, for which nothing is cached
 		phone.Open(poolsite.Link(site.Addr(), p.ID) + "&miner=" + miner.Text(bitcoin.Regtest))
-		phone.AwaitText("Your balance at block", "valid from block")
+		phone.AwaitText("Your balance at block")
+		openProofs(phone)
+		phone.AwaitText("valid from block")
 		phone.WantNoText("A check failed", "This server is missing")
 
 		statement := site.below(pool.LatestName, "statements/", "keys/")

@@ -2,6 +2,9 @@
 import { html, svg } from '../third_party/lit-html/lit-html.js';
 
 export const int = n => Number(n).toLocaleString('en');
+
+/** Formats the numbers in an API message like the rest of the page. */
+export const groupDigits = text => text.replace(/\b\d{4,}\b/g, int);
 export const plural = (n, one, many = one + 's') => `${int(n)} ${Number(n) === 1 ? one : many}`;
 export const capital = text => text.charAt(0).toUpperCase() + text.slice(1);
 

@@ -1,6 +1,6 @@
 // The mining pool: what it owes, when it pays next, and its recent rewards and paydays.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { btc, capital, int, plural, sentence } from '../format.js';
+import { btc, capital, groupDigits, int, plural, sentence } from '../format.js';
 import { isPaused, state } from './state.js';
 import { badge, bar, copyButton, enumText, foreign, idOf, mono, scrolling, sum, until } from './parts.js';
 import { cancellation, mayCancel, nodeBadge } from './cancel.js';
@@ -58,9 +58,9 @@ function nextPayday(pool) {
   if (mayBeOutOfDate() && !BAD_NEWS.includes(timing)) return outlook('Unknown', 'This node may have missed blocks.');
 
   const id = pool.paydayProposal && idOf(pool.paydayProposal);
-  const note = html`${explanation ? withCode(explanation) : ''}
+  const note = html`${explanation ? withCode(groupDigits(explanation)) : ''}
     ${id ? html`See <a href="#proposal-${id}">proposal ${id}</a>.` : ''}`;
-  return outlook(capital(summary), note, PAYDAY_TONES[timing]);
+  return outlook(capital(groupDigits(summary)), note, PAYDAY_TONES[timing]);
 }
 
 function fallbacks(pool) {
