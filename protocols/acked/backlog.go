@@ -13,14 +13,21 @@ func (m *Machine) Backlog(id protocols.NodeID) protocols.Time {
 	}
 
 	for _, s := range p.streams {
-		for i := range s.flight {
-			if fl := &s.flight[i]; !fl.quiet {
-				oldest = min(oldest, fl.queued)
-			}
+		oldest = min(oldest, s.backlog())
+	}
+	return oldest
+}
+
+// backlog is like Machine.Backlog, for a single stream.
+func (s *stream) backlog() protocols.Time {
+	oldest := protocols.Never
+	for i := range s.flight {
+		if fl := &s.flight[i]; !fl.quiet {
+			oldest = min(oldest, fl.queued)
 		}
-		if len(s.queue) > 0 {
-			oldest = min(oldest, s.queue[0].queued)
-		}
+	}
+	if len(s.queue) > 0 {
+		oldest = min(oldest, s.queue[0].queued)
 	}
 	return oldest
 }

@@ -245,11 +245,9 @@ func TestRandomForwarderBlocksNoChannel(t *testing.T) {
 // newFloodsOnly links all nodes except alice and bob, and drops every routed frame, as if a faulty node were on each
 // route. Only the frames that the overlay floods can get from alice to bob.
 func newFloodsOnly(t *testing.T, nodes int, hopDelay protocols.Time) *network {
-	const kindOffset, kindRouted = 1, 0 // in the encoding of an overlay frame
-
 	w := newNetwork(t, nodes, upTo(nodes))
 	w.tamper = func(f frame) []frame {
-		if f.protocol == protocols.Overlay && f.body[kindOffset] == kindRouted {
+		if f.isRouted() {
 			return nil
 		}
 		f.at += hopDelay

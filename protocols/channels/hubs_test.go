@@ -15,8 +15,23 @@ func (f frame) isForwarded() bool {
 	return f.protocol == protocols.Overlay && f.body[kindOffset] != kindLinkState
 }
 
-// newHubs returns the topology recommended in docs/multi-hop.md: nodes 0 to f are public, and the others connect only
-// to them.
+// isRouted reports whether a frame belongs to the overlay, and follows a route.
+func (f frame) isRouted() bool {
+	const kindOffset, kindRouted, kindRoutedSalvage = 1, 0, 6
+	if f.protocol != protocols.Overlay {
+		return false
+	}
+	return f.body[kindOffset] == kindRouted || f.body[kindOffset] == kindRoutedSalvage
+}
+
+// isFloodedSalvage reports whether a frame is of the one kind that the proof of delivery relies on.
+func (f frame) isFloodedSalvage() bool {
+	const kindOffset, kindFloodSalvage = 1, 7
+	return f.protocol == protocols.Overlay && f.body[kindOffset] == kindFloodSalvage
+}
+
+// newHubs returns the smallest topology that docs/multi-hop.md allows: nodes 0 to f are public, and the others connect
+// only to them.
 func newHubs(t *testing.T, nodes int, tamper func(frame) []frame) *network {
 	w := newNetwork(t, nodes, upTo(nodes))
 	w.tamper = tamper

@@ -271,6 +271,7 @@ func (m *Machine) Tick(now protocols.Time) Effects {
 		if via != nil {
 			m.handleOverlay(now, via, via.overlay.Tick(now), &e)
 			m.handleSealed(now, via, via.sealed.Tick(now), &e)
+			m.tickSalvages(now, via, &e)
 		}
 	}
 
@@ -285,6 +286,9 @@ func (m *Machine) tickPeer(now protocols.Time, p *peer, e *Effects) {
 	if now >= m.pathDeadline(p) {
 		m.changePath(now, p, e)
 	}
+	if now >= m.salvageDeadline(p) {
+		m.startSalvage(now, p)
+	}
 
 	if now >= p.remindAt {
 		p.remindAt = protocols.Never
@@ -292,15 +296,23 @@ func (m *Machine) tickPeer(now protocols.Time, p *peer, e *Effects) {
 		m.update(now, p, e)
 	}
 
-	// Announcements double as probes.
 	if now >= p.remeasureAt {
 		p.remeasureAt = protocols.Never
 		if m.isSlow(p) {
-			m.announce(now, p)
+			m.probe(now, p)
 		}
 	}
 	if now >= p.probeAt {
 		p.probeAt = protocols.Never // package acked retransmits the probe until the peer responds
+		m.probe(now, p)
+	}
+}
+
+// probe sends p an announcement to acknowledge, unless we're salvaging older messages. A forwarder can provoke probes
+// faster than we can salvage them, and later messages would have to wait for them all.
+func (m *Machine) probe(now protocols.Time, p *peer) {
+	isSalvaging := p.path == Forwarded && m.acked.Backlog(p.id) <= now-salvageAfter
+	if !isSalvaging {
 		m.announce(now, p)
 	}
 }
@@ -309,14 +321,14 @@ func (m *Machine) tickPeer(now protocols.Time, p *peer, e *Effects) {
 func (m *Machine) Deadline() protocols.Time {
 	deadline := m.acked.Deadline()
 	if m.mesh != nil {
-		deadline = min(deadline, m.mesh.overlay.Deadline(), m.mesh.sealed.Deadline())
+		deadline = min(deadline, m.mesh.overlay.Deadline(), m.mesh.sealed.Deadline(), m.mesh.salvagesDeadline())
 	}
 	for _, via := range m.previous {
-		deadline = min(deadline, via.overlay.Deadline(), via.sealed.Deadline(), via.endsAt)
+		deadline = min(deadline, via.overlay.Deadline(), via.sealed.Deadline(), via.salvagesDeadline(), via.endsAt)
 	}
 
 	for _, p := range m.peers {
-		deadline = min(deadline, p.probeAt, p.remeasureAt, p.remindAt, m.pathDeadline(p))
+		deadline = min(deadline, p.probeAt, p.remeasureAt, p.remindAt, m.pathDeadline(p), m.salvageDeadline(p))
 		if m.canForward(p) && !p.inOverlay {
 			deadline = min(deadline, max(p.joinAt, m.startup.endsAt))
 		}

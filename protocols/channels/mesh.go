@@ -45,6 +45,11 @@ type mesh struct {
 	overlay *overlay.Machine
 	sealed  *sealed.Machine
 
+	// State for salvages; see salvage.go. Few meshes ever need floodSealed, so sealedFor creates it from sealedConfig.
+	floodSealed    *sealed.Machine
+	sealedConfig   sealed.Config
+	salvagePackets []salvagePacket
+
 	roster [32]byte                  // hash of the roster
 	size   int                       // number of nodes in the roster
 	routed map[protocols.NodeID]bool // nodes that the overlay has a route to; updated by handleReach
@@ -109,6 +114,8 @@ func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
 		roster:  m.announcement.roster,
 		size:    len(roster),
 		routed:  make(map[protocols.NodeID]bool),
+
+		sealedConfig: sealedConfig,
 	}
 
 	// A frame identifies its mesh only by roster, so two meshes for the same roster can't coexist.
@@ -210,6 +217,12 @@ func (f *forwardedFrame) layout(c *codec.Codec) {
 	c.Rest(&f.frame)
 }
 
+// plaintextOf encodes a frame from package acked as a forwardedFrame.
+func plaintextOf(frame protocols.Envelope) []byte {
+	plaintext := forwardedFrame{frame.Protocol, frame.Body}
+	return codec.Write(plaintext.layout)
+}
+
 // transmit sends frames from package acked over each recipient's current path. There always is one, since acked doesn't
 // send to unreachable peers.
 func (m *Machine) transmit(now protocols.Time, frames []protocols.Envelope, e *Effects) {
@@ -232,9 +245,8 @@ func (m *Machine) sendForwarded(now protocols.Time, p *peer, frame protocols.Env
 		via.overlay.Unanswered(now, p.id)
 	}
 
-	plaintext := forwardedFrame{frame.Protocol, frame.Body}
 	before := len(e.Send)
-	m.handleSealed(now, via, via.sealed.Send(now, p.id, codec.Write(plaintext.layout), attempts), e)
+	m.handleSealed(now, via, via.sealed.Send(now, p.id, plaintextOf(frame), attempts), e)
 
 	// If a forwarded peer has a link, it's a bypassed circuit. Filter out any large copies headed for it. They would
 	// clog the circuit, and we'll need it if the bypass fails.
@@ -253,23 +265,32 @@ func (m *Machine) handleSealed(now protocols.Time, via *mesh, effects sealed.Eff
 		case sealed.Packet:
 			// Retries are flooded, so drop them if the peer is unreachable. Otherwise every node would spend a minute
 			// flooding handshakes for a dead node.
-			if p := m.peer(event.To); p == nil || (p.path == Unreachable && event.Try > 1) {
+			p := m.peer(event.To)
+			if p == nil || (p.path == Unreachable && event.Try > 1) {
 				continue
 			}
-			via.overlay.SetUncongested(m.isUncongested(now))
+			via.overlay.SetUncongested(m.isUncongested(now) && !m.salvagesMostOthers(now, p))
 			m.handleOverlay(now, via, via.overlay.Originate(now, event.To, event.Body, event.Try), e)
 		case sealed.Opened:
-			var plaintext forwardedFrame
-			if !codec.Read(event.Body, plaintext.layout) {
-				e.Blame(event.From, FaultMalformed, "decrypted message does not contain a frame")
-				continue
-			}
-			if plaintext.protocol != protocols.Overlay { // reserved protocol name
-				m.followPeerPath(now, m.peer(event.From), true /* forwarded */, e)
-				m.receiveFrame(now, m.peer(event.From), plaintext.protocol, plaintext.frame, e)
-			}
+			m.receivePlaintext(now, event, e)
 		}
 	}
+}
+
+// receivePlaintext passes a decrypted frame to package acked and returns it, or returns false if there isn't one.
+func (m *Machine) receivePlaintext(now protocols.Time, opened sealed.Opened, e *Effects) (forwardedFrame, bool) {
+	var plaintext forwardedFrame
+	if !codec.Read(opened.Body, plaintext.layout) {
+		e.Blame(opened.From, FaultMalformed, "decrypted message does not contain a frame")
+		return forwardedFrame{}, false
+	}
+	if plaintext.protocol == protocols.Overlay { // reserved protocol name
+		return forwardedFrame{}, false
+	}
+
+	m.followPeerPath(now, m.peer(opened.From), true /* forwarded */, e)
+	m.receiveFrame(now, m.peer(opened.From), plaintext.protocol, plaintext.frame, e)
+	return plaintext, true
 }
 
 // handleOverlay adds the effects of a mesh's overlay to e, and passes delivered packets to its sealed machine.
@@ -297,10 +318,17 @@ func (m *Machine) handleOverlay(now protocols.Time, via *mesh, effects overlay.E
 			if p := m.peer(event.From); p != nil && p.inRoster {
 				m.handleSealed(now, via, via.sealed.Step(now, event.From, event.Body), e)
 			}
+		case overlay.Salvaged:
+			if p := m.peer(event.From); p != nil && p.inRoster {
+				m.receiveSalvage(now, via, event, e)
+			}
 		case overlay.Reach:
 			m.handleReach(now, via, event, e)
 		case overlay.IncarnationRaised:
 			m.mesh.sealed.SetIncarnation(event.Incarnation)
+			if m.mesh.floodSealed != nil {
+				m.mesh.floodSealed.SetIncarnation(event.Incarnation)
+			}
 		}
 	}
 }

@@ -143,6 +143,79 @@ func TestTrafficSettlesAfterAPause(t *testing.T) {
 	}
 }
 
+// All nodes are honest, and a burst overloads the hubs. Their own frames go first, as they do in package p2p, so every
+// link looks healthy while forwarding is overloaded. Retries and salvages must not sustain the overload.
+func TestTrafficSettlesBehindThinHubs(t *testing.T) {
+	level.Need(t, level.CI)
+	const step, minutes = 50, 5
+	tests := []struct{ nodes, hubs, hubRate, otherRate, size int }{ // the rates are in kB/s
+		{nodes: 10, hubs: 4, hubRate: 12, otherRate: 125, size: 30_000},
+		{nodes: 10, hubs: 4, hubRate: 8, otherRate: 32, size: 10_000},
+		{nodes: 13, hubs: 5, hubRate: 16, otherRate: 125, size: 30_000},
+		{nodes: 13, hubs: 7, hubRate: 16, otherRate: 125, size: 30_000},
+		{nodes: 16, hubs: 6, hubRate: 32, otherRate: 125, size: 30_000},
+	}
+
+	for _, test := range tests[:level.Pick(1, 1, len(tests))] {
+		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
+			all := upTo(test.nodes)
+			w := newNetwork(t, test.nodes, all)
+			eachPair(all, func(i, j int) {
+				if i < j && i < test.hubs {
+					w.link(i, j)
+				}
+			})
+			w.run(2 * minute)
+
+			own, forwarded := make([]uplink, test.nodes), make([]uplink, test.nodes)
+			w.tamper = func(f frame) []frame {
+				if f.isForwarded() {
+					forwarded[f.from].push(f)
+				} else {
+					own[f.from].push(f)
+				}
+				return nil
+			}
+			carry := func(i, rate int) (bytes int) {
+				isOpen := func(int) bool { return true }
+				frames := own[i].pop(rate*step, isOpen)
+				if own[i].credit > 0 {
+					frames = append(frames, forwarded[i].pop(own[i].credit, isOpen)...)
+				}
+				for _, f := range frames {
+					f.at = w.now + latency
+					w.inFlight = append(w.inFlight, f)
+					bytes += len(f.body)
+				}
+				return bytes
+			}
+
+			var sent [minutes]int // by the hubs
+			burst := strings.Repeat(".", test.size)
+			for at := protocols.Time(0); at < minutes*minute; at += step {
+				if at%(10*second) == 0 {
+					eachPair(all, func(i, j int) { w.send(i, j, protocols.Sign, "vote") })
+				}
+				if at == 20*second {
+					eachPair(all, func(i, j int) { w.send(i, j, protocols.Module, burst) })
+				}
+				for _, i := range all[:test.hubs] {
+					sent[at/minute] += carry(i, test.hubRate)
+				}
+				for _, i := range all[test.hubs:] {
+					carry(i, test.otherRate)
+				}
+				w.run(step)
+			}
+
+			t.Logf("the hubs sent %v bytes per minute", sent)
+			if capacity := test.hubs * test.hubRate * int(minute); sent[minutes-1] > capacity/8 {
+				t.Errorf("want it to settle at an eighth of %d", capacity)
+			}
+		})
+	}
+}
+
 // If messages are lost for any reason while a peer is down, the next Up event isn't Intact. Losing a link doesn't lose
 // messages.
 func TestUpTellsWhetherMessagesWereLost(t *testing.T) {

@@ -49,6 +49,8 @@ type peer struct {
 	// switches, which doubles as long as switching doesn't help. See circuit.go.
 	moveAt, stay protocols.Time
 
+	salvage salvage // see salvage.go
+
 	// probeAt is when to probe a forwarded or relayed peer, or Never.
 	probeAt protocols.Time
 

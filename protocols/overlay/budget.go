@@ -8,10 +8,13 @@ import "github.com/frostfed/frostfed/protocols"
 const (
 	sourceRate  = 128 << 10
 	sourceBurst = 4 << 20
+	// Flooded salvages may overdraw a source's budget by this much. A forwarder can empty the budget by keeping the
+	// source's other frames and releasing them all at once.
+	salvageOverdraft = 1 << 20
 	// A neighbor's budget is large enough to cover the full budgets of all sources. If it were any smaller, an honest
 	// neighbor would have to drop some sources' frames in favor of others.
-	neighborRate  = sourceRate  // multiplied by the number of members
-	neighborBurst = sourceBurst // multiplied by the number of members
+	neighborRate  = sourceRate                     // multiplied by the number of members
+	neighborBurst = sourceBurst + salvageOverdraft // multiplied by the number of members
 
 	// Link states are rate-limited per source, because each one makes every member recompute its routes. The limit is
 	// one every two seconds, with a burst of four. An honest source sends at most one every five seconds.
@@ -33,9 +36,13 @@ const (
 //
 // After a restart, we don't know which frames we've already seen, so an attacker could replay old ones to drain the
 // source's budget. To prevent that, a frame that arrives after a higher-numbered one can only draw on the top half of
-// the bucket.
+// the bucket. Flooded salvages are exempt, or a forwarder could block one by getting a later frame here first. They're
+// too rare to drain the bucket for long.
 func (s *source) canAfford(now protocols.Time, f *frame, size int) bool {
 	bucket := s.bucket // work on a copy, since an unverified frame must not change any state
+	if f.kind == kindFloodSalvage {
+		return bucket.Left(now)+salvageOverdraft >= int64(size)
+	}
 	if late := f.incarnation == s.incarnation && f.seq < s.window.Next(); late {
 		size = sourceBurst / 2
 	}

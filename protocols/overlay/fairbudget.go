@@ -15,7 +15,7 @@ const keepSavingsFor = 120_000
 //
 // Each destination has a private account, and there's also a shared pool. Refills are split equally among the accounts
 // that aren't full, and the rest goes to the pool. When a frame is refused, its account gets a savings goal, which lets
-// it grow beyond its normal size until it can pay. Only take and distribute modify the balances.
+// it grow beyond its normal size until it can pay. Only take, overdraw and distribute modify the balances.
 type fairBudget struct {
 	rate           int64          // refill rate in bytes per second
 	at             protocols.Time // time of the last refill
@@ -56,6 +56,21 @@ func (b *fairBudget) take(now protocols.Time, to uint16, cost, goal int64) bool 
 	a.goal = 0
 	b.pool -= cost - fromSavings
 	return true
+}
+
+// takeAlone is like take, for an account that only saves up for one thing at a time. cost replaces any earlier goal.
+func (b *fairBudget) takeAlone(now protocols.Time, to uint16, cost int64) bool {
+	a := &b.accounts[to]
+	a.goal = min(a.goal, cost)
+	return b.take(now, to, cost, cost)
+}
+
+// overdraw charges cost to a destination, even if that leaves its account in debt.
+func (b *fairBudget) overdraw(now protocols.Time, to uint16, cost int64) {
+	b.distribute(now)
+	fromPool := min(b.pool, cost)
+	b.pool -= fromPool
+	b.accounts[to].saved -= cost - fromPool
 }
 
 // distribute hands out the tokens accrued since it was last called.

@@ -47,7 +47,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		m.handleOwnFrame(now, at, f, raw, &e)
 		return e
 	}
-	if f.kind == kindRouted {
+	if f.isRouted() {
 		// The neighbor must be the previous hop. Otherwise a member that isn't on the route could get the frame to us
 		// first, and the copy following the route would be dropped as a replay.
 		i := slices.Index(f.route, m.self)
@@ -87,6 +87,8 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	switch {
 	case f.kind == kindLinkState:
 		m.handleLinkState(now, receivedLinkState{frame: f, raw: raw, from: at}, &e)
+	case f.dst == m.self && (f.kind == kindRoutedSalvage || f.kind == kindFloodSalvage):
+		m.deliverSalvage(now, &f, &e)
 	case f.dst == m.self:
 		m.deliver(now, &f, &e)
 	default:
@@ -137,7 +139,7 @@ func (m *Machine) forward(from uint16, f *frame, raw []byte, e *Effects) {
 
 	isShort := f.kind == kindShortFlood || f.kind == kindShortReply
 	switch {
-	case f.kind == kindRouted:
+	case f.isRouted():
 		// Step checked that we're on the route. Routes end at their destination, so there must be a next hop.
 		next := slices.Index(f.route, m.self) + 1
 		m.send(e, raw, f.route[next])

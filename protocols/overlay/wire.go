@@ -21,6 +21,7 @@ import (
 //	      2 link state; hops is 0, and dst is allMembers (0xffff)
 //	      3 short flood; hops is 0
 //	      4 and 5 are like 1 and 3, but are sent in reply to a flood
+//	      6 and 7 are like 0 and 1, but are part of a salvage
 //
 // Members are identified by their roster index. The roster field is the first eight bytes of Config.Context. Together,
 // src, incarnation and seq identify the frame. signature is an Ed25519 signature over signTag and all preceding bytes,
@@ -39,6 +40,9 @@ const (
 	kindReply      = 4
 	kindShortReply = 5
 
+	kindRoutedSalvage = 6
+	kindFloodSalvage  = 7
+
 	allMembers = 0xffff
 
 	signTag    = "frostfed/overlay-frame/1"
@@ -53,6 +57,9 @@ const (
 
 	// MaxFrame is the maximum frame size in bytes.
 	MaxFrame = headSize + 2*maxRoute + 2 + MaxBody + ed25519.SignatureSize
+
+	// maxHeader is the most that a frame adds to its body. Budgets assume it for every frame.
+	maxHeader = MaxFrame - MaxBody
 )
 
 var errFrame = errors.New("malformed frame")
@@ -66,6 +73,9 @@ type frame struct {
 	body             []byte
 	signature        []byte
 }
+
+// isRouted reports whether the frame follows a route chosen by its source.
+func (f *frame) isRouted() bool { return f.kind == kindRouted || f.kind == kindRoutedSalvage }
 
 // decode parses a frame. Body and signature alias b.
 func decode(b []byte) (frame, error) {
@@ -102,8 +112,8 @@ func (f *frame) layout(c *codec.Codec) {
 	c.Check(len(f.body) > 0 && len(f.body) <= MaxBody)
 
 	hops := len(f.route)
-	if f.kind != kindRouted {
-		c.Check(f.kind <= kindShortReply && hops == 0)
+	if !f.isRouted() {
+		c.Check(f.kind <= kindFloodSalvage && hops == 0)
 		return
 	}
 

@@ -211,6 +211,18 @@ func (m *Machine) SetIncarnation(incarnation uint64) {
 	}
 }
 
+// Renew makes the next [Machine.Send] to a peer start a new handshake and wait for it. It drops any messages that are
+// waiting for an earlier handshake. Existing sessions can still receive. The peer must be known.
+func (m *Machine) Renew(id protocols.NodeID) {
+	p := m.peers[id]
+	if p.initiation != nil {
+		p.dropInitiation(p.initiation)
+	}
+	p.initiateAt = 0
+	p.current = nil
+	p.waiting, p.bytes = nil, 0
+}
+
 // Send encrypts a message of 1 to MaxMessage bytes for a peer. If there's no session, it starts a handshake and keeps
 // the message in a bounded queue. try is the number of previous attempts to send the message. Send panics if the size
 // is out of range or the peer is unknown.

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // A packet is one of three kinds. All integers are big-endian.
@@ -121,10 +123,15 @@ func (p piece) isValid() bool {
 	return isLast || len(p.data) == maxPiece // only the last piece may be short
 }
 
-// encode encodes the piece, padded to the next size in paddedSizes.
-func (p piece) encode() []byte {
+// paddedSize returns the length of the piece's plaintext, which is padded to the next size in paddedSizes.
+func (p piece) paddedSize() int {
 	next, _ := slices.BinarySearch(paddedSizes, pieceHeader+len(p.data))
-	b := make([]byte, paddedSizes[next])
+	return paddedSizes[next]
+}
+
+// encode encodes and pads the piece.
+func (p piece) encode() []byte {
+	b := make([]byte, p.paddedSize())
 	b[0], b[1] = p.position, p.count
 	binary.BigEndian.PutUint16(b[2:], uint16(len(p.data)))
 	copy(b[pieceHeader:], p.data)
@@ -149,6 +156,11 @@ func decodePiece(b []byte) (piece, error) {
 		return p, fmt.Errorf("%w: invalid padding", errPacket)
 	}
 	return p, nil
+}
+
+// PacketSizes returns the sizes of the packets that carry a message of 1 to MaxMessage bytes.
+func PacketSizes(message []byte) []int {
+	return xslices.Map(splitMessage(message), func(p piece) int { return dataHeader + p.paddedSize() + tagSize })
 }
 
 // splitMessage splits a message of 1 to MaxMessage bytes into pieces, which alias it.

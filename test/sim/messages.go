@@ -348,8 +348,9 @@ const (
 	frameReport = 6
 )
 
-// floodKinds lists the second-byte values that mark an overlay frame as a flood: full, short, and their replies.
-var floodKinds = []byte{1, 3, 4, 5}
+// floodKinds lists the second-byte values that mark an overlay frame as a flood: full, short, their replies, and a
+// salvage.
+var floodKinds = []byte{1, 3, 4, 5, 7}
 
 // isLinkState reports whether an overlay frame lists its source's links.
 func isLinkState(frame []byte) bool { return frame[1] == 2 }
