@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/connmgr"
@@ -67,6 +68,7 @@ type ownHost struct {
 	*basichost.BasicHost
 	seen     func() []ma.Multiaddr // returns this node's public addresses, announced or observed by peers
 	circuits *reach.CircuitUpgrader
+	pinned   atomic.Value   // the []ma.Multiaddr from reach.Config.Pin
 	closers  []func() error // called after the host is closed
 }
 
@@ -127,10 +129,8 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *ownHost, err error) {
 		// Members exchange their private addresses by gossip instead; see gossip.go.
 		DisableNonPublicAddrPublishing: !cfg.AllowLoopback && !cfg.LAN,
 		AddrsFactory: func(listened []ma.Multiaddr) []ma.Multiaddr {
-			if cfg.PublicNetwork {
-				listened = trimCircuits(listened)
-			}
-			return ma.Unique(slices.Concat(listened, addrs.announce))
+			pinned, _ := own.pinned.Load().([]ma.Multiaddr) // empty until there's a reservation
+			return ma.Unique(slices.Concat(listened, pinned, addrs.announce))
 		},
 	}
 	if cfg.PortMapping {

@@ -161,7 +161,7 @@ func checkIdentity(cfg Config) error {
 }
 
 // Reachability specifies whether peers can dial this node without a relay. A public node serves the DHT and acts as a
-// relay. A private node keeps reservations on relays.
+// relay. A node keeps reservations on relays unless it's configured as public.
 type Reachability string
 
 // The zero value means ReachAuto. With Config.AllowLoopback, ReachAuto is treated as ReachPublic, since there's no NAT

@@ -80,8 +80,8 @@ func newMetrics(h *Host) *metrics {
 				"verified) or limited (over the sender's rate limit).", "outcome"),
 		relays: counters("bad_relays_total",
 			"Relay failures: silent (a dial or heartbeat timed out), slow (round trip over 1 s with another "+
-				"relay available), garbled (the handshake failed) or broken (a circuit closed, including when a "+
-				"member restarts).", "reason"),
+				"relay available), garbled (the handshake failed), broken (a circuit closed, including when a "+
+				"member restarts) or unusable (a reservation failed its test).", "reason"),
 		lookups: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "frostfed",
 			Subsystem: "p2p",
@@ -145,7 +145,7 @@ var (
 	relayedDesc = prometheus.NewDesc("frostfed_p2p_member_relayed",
 		"1 if the connection to the member goes through a relay.", []string{"member"}, nil)
 	slotsDesc = prometheus.NewDesc("frostfed_p2p_relay_slots",
-		"Number of relay reservations. A private node can't be dialed while this is 0.", nil, nil)
+		"Number of relay reservations that passed their last test. A private node needs at least one.", nil, nil)
 	publicDesc = prometheus.NewDesc("frostfed_p2p_public",
 		"1 if other nodes can dial this node.", nil, nil)
 	membersDesc = prometheus.NewDesc("frostfed_p2p_members_up",
@@ -181,7 +181,8 @@ func (c linkCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 
 	ch <- prometheus.MustNewConstMetric(membersDesc, prometheus.GaugeValue, members)
-	ch <- prometheus.MustNewConstMetric(slotsDesc, prometheus.GaugeValue, float64(len(c.h.paths.Reservations())))
+	working, _ := c.h.paths.Reservations()
+	ch <- prometheus.MustNewConstMetric(slotsDesc, prometheus.GaugeValue, float64(len(working)))
 	ch <- prometheus.MustNewConstMetric(publicDesc, prometheus.GaugeValue, boolToFloat(c.h.paths.Public()))
 }
 

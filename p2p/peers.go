@@ -82,7 +82,8 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 
 		relays := h.finder.Relays(l.id)
 		// Two private nodes that dial each other at the same moment can punch a hole by chance.
-		bothPrivate := !h.paths.Public() && len(relays) > 0 && manet.IsPublicAddr(c.RemoteMultiaddr())
+		isPrivate := len(relays) > 0 && !h.paths.OffersRelay(l.id) // a public member may announce relays too
+		bothPrivate := !h.paths.Public() && isPrivate && manet.IsPublicAddr(c.RemoteMultiaddr())
 		info.NeedsRelay = info.Path != PathDirect || bothPrivate
 		if relay != "" && !slices.Contains(relays, relay) {
 			relays = append(relays, relay)
@@ -105,20 +106,31 @@ func (h *Host) Seeds() []SeedInfo {
 
 // ReachInfo describes how peers can reach this node.
 type ReachInfo struct {
-	Public bool
-	Relays []protocols.NodeID // relays on which this node has a reservation
+	Public bool // as configured, or as other nodes report
+
+	// The node tests each of its reservations by opening a circuit to itself.
+	Relays       []protocols.NodeID // relays whose reservation passed the last test
+	FailedRelays []protocols.NodeID // relays that granted a reservation, but failed the last test
 
 	PublicNetwork bool // as configured
 	DHTServers    int  // number of servers in the routing table
 }
 
+// LacksRelay reports whether missing relays may be what keeps members from reaching this node: it has no reservation
+// that works, and either depends on public relays or has reservations that failed.
+func (r ReachInfo) LacksRelay() bool {
+	return len(r.Relays) == 0 && (len(r.FailedRelays) > 0 || (r.PublicNetwork && !r.Public))
+}
+
 // Reach returns this node's current reachability.
 func (h *Host) Reach() ReachInfo {
 	nodeID := func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) }
+	passed, failed := h.paths.Reservations()
 	return ReachInfo{
 		Public:        h.paths.Public(),
 		PublicNetwork: h.finder.IsPublic(),
 		DHTServers:    h.finder.Servers(),
-		Relays:        xslices.Map(h.paths.Reservations(), nodeID),
+		Relays:        xslices.Map(passed, nodeID),
+		FailedRelays:  xslices.Map(failed, nodeID),
 	}
 }

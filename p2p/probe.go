@@ -74,6 +74,9 @@ type Reached struct {
 	supported []protocol.ID // all libp2p protocols that it supports
 }
 
+// ErrPrivateDHT is the error from [Reached.CheckDHT] for a frostfed node when the public network is selected.
+var ErrPrivateDHT = discovery.ErrPrivateDHT
+
 // CheckDHT returns an error unless the peer serves the DHT selected by publicNetwork (see Config.PublicNetwork).
 func (r Reached) CheckDHT(publicNetwork bool) error {
 	return discovery.CheckDHT(r.supported, publicNetwork)

@@ -11,13 +11,11 @@ import (
 	"testing"
 
 	dht "github.com/libp2p/go-libp2p-kad-dht"
-	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/transport"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
 // NoDefaultSeeds is the name of an environment variable that, if non-empty, prevents any use of the IPFS bootstrap
@@ -87,35 +85,4 @@ func canDial(network any, a ma.Multiaddr) bool {
 	})
 	a, _ = ma.SplitFunc(a, func(c ma.Component) bool { return c.Code() == ma.P_P2P })
 	return !ok || transports.TransportForDialing(a) != nil
-}
-
-// addrsPerRelay is how many of a public relay's addresses this node announces. IPFS nodes have ten or more, so without
-// a limit the first relay would fill an address record and the member would depend on that one relay.
-const addrsPerRelay = 2
-
-// trimCircuits keeps up to addrsPerRelay circuit addresses per relay, and all non-circuit addresses. It prefers plain
-// TCP, which every member can dial, and keeps at most one address per relay for each IP version.
-func trimCircuits(addrs []ma.Multiaddr) []ma.Multiaddr {
-	rank := func(a ma.Multiaddr) int {
-		isPlainTCP := len(a) >= 3 && a[1].Code() == ma.P_TCP && a[2].Code() == ma.P_P2P
-		if isPlainTCP {
-			return 0
-		}
-		return 1
-	}
-	addrs = slices.Clone(addrs)
-	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return rank(a) - rank(b) })
-
-	var kept []ma.Multiaddr
-	families := make(map[peer.ID][]int) // by relay: the first protocol of each kept address, such as ip4
-	for _, a := range addrs {
-		if relay, isCircuit := peers.RelayOf(a); isCircuit {
-			if len(families[relay]) == addrsPerRelay || slices.Contains(families[relay], a[0].Code()) {
-				continue
-			}
-			families[relay] = append(families[relay], a[0].Code())
-		}
-		kept = append(kept, a)
-	}
-	return kept
 }

@@ -27,13 +27,17 @@ import (
 type behavior int32
 
 const (
-	carries  behavior = iota // relays correctly
-	ignores                  // ignores requests for circuits, and drops the traffic of existing circuits
-	drops                    // accepts circuits, and drops all their traffic
-	delays                   // delays all traffic by more than half a second in each direction
-	trickles                 // passes 4 KiB every 4 s, which is too often for a timeout
-	garbles                  // changes bytes
-	babbles                  // answers requests with garbage
+	carries       behavior = iota // relays correctly
+	ignores                       // ignores requests for circuits, and drops the traffic of existing circuits
+	drops                         // accepts circuits, and drops all their traffic
+	delays                        // delays all traffic by more than half a second in each direction
+	trickles                      // passes 4 KiB every 4 s, which is too often for a timeout
+	garbles                       // changes bytes
+	babbles                       // answers requests with garbage
+	refuses                       // refuses every circuit
+	passesProbes                  // refuses every circuit, except from a peer to itself
+	ignoresOthers                 // like ignores, except for a circuit from a peer to itself
+	dropsOthers                   // like drops, except for a circuit from a peer to itself
 )
 
 // hostileRelay is a relay that grants reservations to every peer and can change its behavior.
@@ -48,6 +52,11 @@ type hostileRelay struct {
 }
 
 func newHostileRelay(t *testing.T, i int) *hostileRelay {
+	t.Helper()
+	return newHostileRelayAt(t, i, fmt.Sprint("51.15.1.", i))
+}
+
+func newHostileRelayAt(t *testing.T, i int, ip string) *hostileRelay {
 	t.Helper()
 	m := &hostileRelay{Host: nonMember(t, fmt.Sprint("mallory-", i))}
 	t.Cleanup(func() {
@@ -77,7 +86,7 @@ func newHostileRelay(t *testing.T, i int) *hostileRelay {
 		m.connect(s, peer.ID(request.GetPeer().GetId()))
 	})
 
-	must.Do(t, m.Network().Listen(ma.StringCast(fmt.Sprintf("/ip4/51.15.1.%d/tcp/7000", i))))
+	must.Do(t, m.Network().Listen(ma.StringCast("/ip4/"+ip+"/tcp/7000")))
 	full := must.Get(peer.AddrInfoToP2pAddrs(host.InfoFromHost(m)))
 	m.addr = full[0].String()
 	return m
@@ -92,15 +101,21 @@ func (m *hostileRelay) connect(s network.Stream, to peer.ID) {
 	defer s.Reset()
 
 	ok := &pbv2.HopMessage{Type: pbv2.HopMessage_STATUS.Enum(), Status: pbv2.Status_OK.Enum()}
+	isProbe := to == s.Conn().RemotePeer()
 	switch {
-	case m.is(ignores):
+	case m.is(refuses), m.is(passesProbes) && !isProbe:
+		no := &pbv2.HopMessage{Type: pbv2.HopMessage_STATUS.Enum(), Status: pbv2.Status_NO_RESERVATION.Enum()}
+		util.NewDelimitedWriter(s).WriteMsg(no)
+		io.Copy(io.Discard, s)
+		return
+	case m.is(ignores), m.is(ignoresOthers) && !isProbe:
 		io.Copy(io.Discard, s)
 		return
 	case m.is(babbles):
 		s.Write([]byte("\x05xxxxx"))
 		io.Copy(io.Discard, s)
 		return
-	case m.is(drops):
+	case m.is(drops), m.is(dropsOthers) && !isProbe:
 		util.NewDelimitedWriter(s).WriteMsg(ok)
 		io.Copy(io.Discard, s)
 		return

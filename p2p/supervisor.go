@@ -123,6 +123,9 @@ func (s *supervisor) noteFailedDial(err error, failures int) {
 	if failures == warnAfter {
 		s.log.Warn("member is unreachable", "member", s.link.id, "err", peers.Reason(err))
 	}
+	if !s.roster.Load().hasQuorum() { // members that each reach a quorum have an honest forwarder in common
+		s.paths.NoteIsolation(time.Since(s.away.since))
+	}
 }
 
 // pause waits until d has elapsed, or until the link changes and done returns true, publishing changes as they happen.

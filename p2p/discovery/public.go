@@ -2,6 +2,7 @@ package discovery
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"slices"
@@ -52,6 +53,38 @@ func (f *Finder) lookupMemberKey(ctx context.Context, member peer.ID) []ma.Multi
 	return nil
 }
 
+// ConnectedSeeds returns the indexes in [Finder.Seeds] of the seeds that are connected.
+func (f *Finder) ConnectedSeeds() []int {
+	var indexes []int
+	for i, s := range f.seeds {
+		if _, ok := f.connectedNode(s); ok {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
+// Neighbors returns the seed node at an index in [Finder.Seeds], and the DHT servers that it knows near a random key.
+// It only asks that node. In a full lookup, any server along the way could steer the result.
+func (f *Finder) Neighbors(ctx context.Context, seed int) []peer.AddrInfo {
+	node, ok := f.connectedNode(f.seeds[seed])
+	if !ok {
+		return nil
+	}
+
+	found := []peer.AddrInfo{{ID: node}}
+	// A seed node that fails or doesn't serve this DHT has no neighbors, but may be a relay itself.
+	neighbors, _ := f.messenger.GetClosestPeers(ctx, node, peer.ID(hashKey(rand.Text()).Hash()))
+	for _, info := range neighbors {
+		found = append(found, *info)
+	}
+	return found
+}
+
+// ErrPrivateDHT is CheckDHT's error for a frostfed node, such as the operator's own relay, when this node uses the
+// public network.
+var ErrPrivateDHT = errors.New("it serves only frostfed's private DHT, but this node has the public network enabled")
+
 // CheckDHT returns an error unless a peer's supported protocols include the expected DHT: the public one if public is
 // true, or the private one otherwise. The error describes what the peer serves instead.
 func CheckDHT(supported []protocol.ID, public bool) error {
@@ -63,7 +96,7 @@ func CheckDHT(supported []protocol.ID, public bool) error {
 	case servesPublic:
 		return errors.New("it serves only the public IPFS DHT, but this node has the public network disabled")
 	case servesPrivate:
-		return errors.New("it serves only frostfed's private DHT, but this node has the public network enabled")
+		return ErrPrivateDHT
 	}
 	return errors.New("it does not serve a DHT, possibly because it has not confirmed a public address")
 }

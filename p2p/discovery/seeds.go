@@ -147,6 +147,10 @@ type SeedInfo struct {
 	Addrs     []string         // as configured
 	Connected bool
 	LastError string // why it is not connected, or why it cannot be used to join the DHT
+
+	// IsRelayOnly is true for a frostfed node that's listed beside seeds of the public network. LastError says that it
+	// doesn't serve the public DHT, but that isn't a problem.
+	IsRelayOnly bool
 }
 
 // Seeds returns the state of every configured seed node other than this one, in the order they were configured.
@@ -162,6 +166,7 @@ func (f *Finder) Seeds() []SeedInfo {
 			out[i].Connected = true
 			if err := f.checkSeed(node); err != nil {
 				out[i].LastError = err.Error()
+				out[i].IsRelayOnly = f.isRelayOnly(err)
 			}
 		}
 	}
@@ -175,6 +180,16 @@ func (f *Finder) checkSeed(id peer.ID) error {
 		return nil
 	}
 	return CheckDHT(supported, f.cfg.Public)
+}
+
+// isRelayOnly reports whether err, from checkSeed, only means that a seed node is a relay and leaves the DHT to another
+// seed.
+func (f *Finder) isRelayOnly(err error) bool {
+	mayServeDHT := func(s *seed) bool {
+		node, isConnected := f.connectedNode(s)
+		return !f.cfg.IsMember(s.id) && (!isConnected || f.checkSeed(node) == nil)
+	}
+	return errors.Is(err, ErrPrivateDHT) && slices.ContainsFunc(f.seeds, mayServeDHT)
 }
 
 // Observer returns the first seed node, from which this node learns its public address. The result is empty if there is
@@ -238,7 +253,7 @@ func (f *Finder) keepConnected(ctx context.Context, s *seed) {
 		if node, ok := f.connectedNode(s); ok {
 			failures = 0
 			s.clearFailure()
-			if err := f.checkSeed(node); err != nil && !warned {
+			if err := f.checkSeed(node); err != nil && !warned && !f.isRelayOnly(err) {
 				warned = true
 				f.cfg.Log.Warn("seed node does not serve the DHT that this node uses", "seed", s.text[0], "err", err)
 			}

@@ -41,6 +41,9 @@ type inboundListener struct {
 // Accept implements manet.Listener.
 func (l inboundListener) Accept() (manet.Conn, error) {
 	socket, err := l.Listener.Accept()
+	for err == nil && l.upgrader.probes.deliver(socket) {
+		socket, err = l.Listener.Accept()
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,9 @@ const (
 	broken  = "broken"  // a circuit closed, possibly for a harmless reason
 )
 
+// unusable means that a relay granted a reservation, but the probe through it failed.
+const unusable = "unusable"
+
 // faultThreshold is the number of broken circuits or slow heartbeats after which a relay is avoided. Circuits also
 // close for harmless reasons, such as a member restarting.
 const faultThreshold = 3
@@ -56,6 +59,7 @@ func (m *Manager) blame(c circuit, reason string) {
 	m.faults[c] = f
 
 	if f.count >= faultThreshold && !wasAvoided {
+		m.changed.send()
 		m.cfg.Log.Warn("relay failed; preferring other relays",
 			"relay", c.relay, "member", c.member, "reason", reason, "for", m.cfg.Timing.Avoid)
 	}
@@ -70,6 +74,15 @@ func (m *Manager) avoided() map[circuit]bool {
 		if f.count >= faultThreshold && time.Since(f.last) < m.cfg.Timing.Avoid {
 			out[c] = true
 		}
+	}
+	return out
+}
+
+// failedRelays returns the relays that are avoided for any member.
+func (m *Manager) failedRelays() map[peer.ID]bool {
+	out := make(map[peer.ID]bool)
+	for c := range m.avoided() {
+		out[c.relay] = true
 	}
 	return out
 }
@@ -154,14 +167,12 @@ func (m *Manager) GiveUp(member peer.ID) {
 // handleDisconnect is called when a connection closes. The loss counts against the relay if the connection was a
 // circuit, it was our last connection to a member, and the relay is still connected.
 func (m *Manager) handleDisconnect(c network.Conn) {
+	m.changed.send() // a reservation may have ended
 	id := c.RemotePeer()
 	if m.Connected(id) {
 		return
 	}
 
-	if m.cfg.Own != nil {
-		m.cfg.Host.ConnManager().Unprotect(id, slotTag) // libp2p doesn't untag a relay after losing it
-	}
 	m.mu.Lock()
 	delete(m.punched, id)
 	m.mu.Unlock()
@@ -175,8 +186,8 @@ func (m *Manager) handleDisconnect(c network.Conn) {
 // returns false.
 func (m *Manager) leaveSlow(c circuit) bool {
 	bad := m.avoided()
-	isAlternative := func(r peer.AddrInfo) bool {
-		return r.ID != c.relay && r.ID != c.member && !bad[circuit{r.ID, c.member}]
+	isAlternative := func(relay peer.ID) bool {
+		return relay != c.relay && relay != c.member && !bad[circuit{relay, c.member}]
 	}
 	if !slices.ContainsFunc(m.candidates(), isAlternative) {
 		return false

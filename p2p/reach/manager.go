@@ -1,14 +1,15 @@
 // Package reach establishes and maintains connections to peers with known addresses, whether directly, by hole punching
-// or through circuit relays. A circuit is a single connection through a relay. In this package, a slot is a relay
-// reservation, which lets other peers open circuits to this node.
+// or through circuit relays. A circuit is a single connection through a relay. A reservation on a relay lets other
+// peers open circuits to this node, and a slot holds one of the reservations that this node announces.
 //
 //   - manager.go dials peers and reports how they're connected.
 //   - punch.go upgrades relayed connections to direct ones when possible.
 //   - avoid.go tracks failing relays and avoids them.
 //   - admit.go limits inbound circuits, separately for each member and for non-members.
 //   - renew.go replaces a circuit before its relay closes it, using the libp2p adapters in meter.go and direction.go.
-//   - slots.go maintains relay reservations while this node can't be dialed.
-//   - reserve.go renews them regardless of the relay's clock, and adds one on each seed node.
+//   - reserve.go makes and renews reservations, and probe.go tests whether they work.
+//   - slots.go decides when to replace a relay, and sources.go where to look for the next one.
+//   - addrs.go turns relays into circuit addresses, and announces them.
 //   - public.go uses AutoNAT to find out whether this node can be dialed.
 //   - relay.go runs the relay service, with high limits for members and low limits for other peers.
 //
@@ -31,7 +32,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/sec"
-	"github.com/libp2p/go-libp2p/p2p/host/autorelay"
 	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
@@ -55,8 +55,9 @@ type Config struct {
 	Go     func(func()) // starts a goroutine, which exits when Start's context is canceled
 	Timing Timing
 
-	Public   bool                  // the node starts as publicly reachable
-	Learn    bool                  // AutoNAT's results override Public
+	Public   bool                  // the operator has declared the node publicly reachable
+	Learn    bool                  // AutoNAT decides whether the node is public
+	Pin      func([]ma.Multiaddr)  // sets the circuit addresses that Own announces whatever AutoNAT reports
 	Seen     func() []ma.Multiaddr // returns this node's public addresses, for hole punching
 	NoPunch  bool                  // disables hole punching, which would reveal Seen to the peer
 	Observer peer.ID               // peer that reports our address, so TCP is preferred for it; may be empty
@@ -70,6 +71,11 @@ type Config struct {
 	// PublicRelays lets this node also use relays run by third parties. The operator must opt in, because a relay sees
 	// which peers communicate.
 	PublicRelays bool
+
+	// These are only used with PublicRelays. Seeds returns the indexes of the configured seeds that are connected, in
+	// order. Neighbors asks one of them for possible relays, and includes the seed node itself.
+	Seeds     func() []int
+	Neighbors func(ctx context.Context, seed int) []peer.AddrInfo
 
 	NonMemberSlots int // total reservations the relay grants to non-members; 0 means 128
 
@@ -110,32 +116,30 @@ var DefaultTiming = Timing{
 
 // A Manager establishes and maintains this node's connections. Its methods are safe for concurrent use.
 type Manager struct {
-	cfg               Config
-	started           time.Time
-	service           service
-	holePuncher       *holepunch.Service
-	autoRelay         *autorelay.AutoRelay
-	candidatesChanged chan struct{} // signals that a new relay candidate may exist
+	cfg         Config
+	started     time.Time
+	service     service
+	holePuncher *holepunch.Service
+	slots       []*slot // fixed by New
+	changed     signal  // something changed that may affect the reservations
 
 	mu      sync.Mutex
 	public  bool                      // whether peers can dial this node; updated by startPublic
-	relays  []peer.ID                 // relays with a reservation and a public address
 	punched map[peer.ID]time.Time     // when a hole was punched to each connected peer
 	faults  map[circuit]faults        // recent failures, by relay and member
 	quotas  map[circuit]*circuitQuota // by relay and member; the member is empty for non-members
 
-	// renewals is written by updateRenewals. It's keyed by the connection to the relay, because a relay drops a
-	// reservation when the connection closes.
-	renewals map[network.Conn]*renewal
+	reservations map[peer.ID]*reservation // on seed nodes, and on the relays that slots hold or are trying
 }
 
 // New returns a Manager, which does nothing until Start is called.
 func New(cfg Config) *Manager {
 	return &Manager{
-		cfg:               cfg,
-		started:           time.Now(),
-		public:            cfg.Public,
-		candidatesChanged: make(chan struct{}, 1),
+		cfg:     cfg,
+		started: time.Now(),
+		public:  cfg.Public,
+		slots:   newSlots(cfg),
+		changed: make(signal, 1),
 		service: service{
 			host:     cfg.Host,
 			members:  cfg.Members,
@@ -144,10 +148,10 @@ func New(cfg Config) *Manager {
 			slots:    cfg.NonMemberSlots,
 			metrics:  relayMetrics(cfg.Registerer),
 		},
-		punched:  make(map[peer.ID]time.Time),
-		faults:   make(map[circuit]faults),
-		quotas:   make(map[circuit]*circuitQuota),
-		renewals: make(map[network.Conn]*renewal),
+		punched:      make(map[peer.ID]time.Time),
+		faults:       make(map[circuit]faults),
+		quotas:       make(map[circuit]*circuitQuota),
+		reservations: make(map[peer.ID]*reservation),
 	}
 }
 
@@ -165,7 +169,7 @@ func (m *Manager) Start(ctx context.Context) error {
 	if err := m.startPunching(ctx); err != nil {
 		return fmt.Errorf("start hole punching: %w", err)
 	}
-	if err := m.startSlots(ctx); err != nil {
+	if err := m.startReserving(ctx); err != nil {
 		return fmt.Errorf("start relay search: %w", err)
 	}
 	if err := m.startPublic(ctx); err != nil {
@@ -180,10 +184,6 @@ func (m *Manager) Close() error {
 	err := m.service.close()
 	if m.holePuncher != nil {
 		err = errors.Join(err, m.holePuncher.Close())
-	}
-	if m.autoRelay != nil {
-		// Close AutoRelay twice, because a reachability event during the first Close restarts its search for relays.
-		err = errors.Join(err, m.autoRelay.Close(), m.autoRelay.Close())
 	}
 	return err
 }
@@ -240,8 +240,6 @@ func (m *Manager) Delay(failures int) time.Duration {
 // Connect dials a member at addrs, trying relays one at a time. It returns nil once the member is connected, or else
 // the error from the first round of dials.
 func (m *Manager) Connect(ctx context.Context, member peer.ID, addrs []ma.Multiaddr) error {
-	m.leaveBadSlots()
-
 	var first error
 	for i, round := range m.dialRounds(member, addrs) {
 		if m.cfg.Own != nil && !m.Connected(member) {

@@ -146,6 +146,7 @@ type CircuitUpgrader struct {
 	transport.Upgrader
 	serial   atomic.Uint64
 	listener *circuitListener // set when the transport is added to the host
+	probes   probeEnds
 }
 
 // Upgrade implements transport.Upgrader. The transport calls it for outbound circuits.

@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 )
 
-// Public reports whether peers can dial this node directly.
+// Public reports whether peers can dial this node directly, according to the operator or to AutoNAT.
 func (m *Manager) Public() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -17,7 +17,7 @@ func (m *Manager) Public() bool {
 }
 
 // startPublic translates AutoNAT v2's per-address results into the AutoNAT v1 reachability event, which is the only one
-// that libp2p's AutoRelay and the DHT subscribe to.
+// that libp2p's address manager and the DHT subscribe to.
 func (m *Manager) startPublic(ctx context.Context) error {
 	sub, err := m.cfg.Host.EventBus().Subscribe(new(event.EvtHostReachableAddrsChanged), eventbus.BufSize(16))
 	if err != nil {

@@ -2,303 +2,274 @@ package reach
 
 import (
 	"context"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/event"
-	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/peerstore"
-	"github.com/libp2p/go-libp2p/p2p/host/autorelay"
-	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
-	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
-	ma "github.com/multiformats/go-multiaddr"
-	manet "github.com/multiformats/go-multiaddr/net"
-
-	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// The number of slots (relay reservations) that a private node maintains. Public relays come and go without notice, so
-// nodes on the public network keep an extra one.
+// The number of slots that a node keeps filled. Public relays come and go without notice, so nodes on the public
+// network have an extra one.
 const (
 	wantedSlots       = 2
 	wantedPublicSlots = 3
 )
 
-// slotTag is the tag libp2p uses to protect connections to relays where this node has a reservation.
-const slotTag = "autorelay"
+// slotTag protects the connections to relays where this node has a reservation.
+const slotTag = "frostfed/relay"
 
-// startSlots starts libp2p's AutoRelay, which maintains reservations while this node is private. It shortens the
-// default delays of 30 s between relay searches and an hour after a refusal.
-func (m *Manager) startSlots(ctx context.Context) error {
-	sub, err := m.cfg.Host.EventBus().Subscribe([]any{
-		new(event.EvtPeerIdentificationCompleted),
-		new(event.EvtPeerProtocolsUpdated),
-		new(event.EvtAutoRelayAddrsUpdated),
-	}, eventbus.BufSize(64))
-	if err != nil {
-		return err
-	}
-	m.cfg.Go(func() {
-		defer sub.Close()
-		m.watchRelays(ctx, sub)
-	})
+// A slot holds one of the reservations that this node announces. Each slot has its own goroutine, and on the public
+// network its own sources of relays, so that one source can neither fill nor delay the others.
+//
+// A slot only gives up a reservation once it has a better one. Otherwise, anyone who could make a probe fail, or make
+// members unreachable for a while, could leave this node without relays.
+type slot struct {
+	index int
+	wake  signal // something changed that may affect the slot's need
 
-	own := stoppingHost{m.cfg.Own, ctx}
-	var node host.Host = own
-	wanted := wantedSlots
-	if m.cfg.PublicRelays {
-		node = slotHost{own}
-		wanted = wantedPublicSlots
-	}
+	// These are guarded by Manager.mu, and only written by the slot's goroutine.
+	held     *reservation // may be nil
+	source   source       // where held's relay came from
+	trying   peer.ID      // the candidate that's being tried; empty between attempts
+	subnet   netip.Prefix // the subnet of that candidate, or else of held's relay
+	searched time.Time    // when the last search ended
 
-	opts := []autorelay.Option{
-		autorelay.WithPeerSource(m.peerSource),
-		autorelay.WithMinInterval(5 * time.Second),
-		autorelay.WithBackoff(30 * time.Second),
-		autorelay.WithMinCandidates(1),
-		autorelay.WithNumRelays(wanted),
-	}
-	if reg := m.cfg.Registerer; reg != nil {
-		opts = append(opts, autorelay.WithMetricsTracer(autorelay.NewMetricsTracer(autorelay.WithRegisterer(reg))))
-	}
-
-	m.autoRelay, err = autorelay.NewAutoRelay(node, opts...)
-	if err != nil {
-		return err
-	}
-	m.autoRelay.Start()
-	return nil
+	isSuspect bool // guarded by Manager.mu; set by NoteIsolation, and cleared by the next search
 }
 
-// watchRelays processes relay and reservation events until ctx is canceled.
-func (m *Manager) watchRelays(ctx context.Context, sub event.Subscription) {
+// newSlots returns the slots for a node. Only the operator can declare that it doesn't need any. AutoNAT's result
+// doesn't count, because the peers that report it can lie.
+func newSlots(cfg Config) []*slot {
+	count := wantedSlots
+	switch {
+	case cfg.Public:
+		count = 0
+	case cfg.PublicRelays:
+		count = wantedPublicSlots
+	}
+
+	slots := make([]*slot, count)
+	for i := range slots {
+		slots[i] = &slot{index: i, wake: make(signal, 1), source: anyPeer}
+	}
+	return slots
+}
+
+// A need is a reason to look for another relay.
+type need int
+
+const (
+	satisfied    need = iota
+	needsOwn          // the relay works, but no slot has one from this slot's sources
+	needsAnother      // the relay passes its probes, but may not be letting members through
+	needsAny          // there's no relay that works
+)
+
+// needOf returns why a slot should look for another relay. own lists the slot's sources.
+func (m *Manager) needOf(s *slot, own []source) need {
+	avoided := m.failedRelays()
+	isSeedDown := s.source >= 0 && !slices.Contains(m.cfg.Seeds(), int(s.source))
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if s.held.state() != working {
+		return needsAny
+	}
+
+	// Keep one relay from a seed node that's down. The remaining sources may all be lying, and would get every slot.
+	hasSameSource := func(o *slot) bool { return o.held.state() == working && o.source == s.source }
+	if isSeedDown && slices.IndexFunc(m.slots, hasSameSource) == s.index {
+		return satisfied
+	}
+
+	isFaultless := func(o *slot) bool { return o.held.state() == working && !avoided[o.held.relay] }
+	if s.isSuspect || !slices.ContainsFunc(m.slots, isFaultless) {
+		return needsAnother
+	}
+
+	// The relay may stay if another slot has one from these sources. That way, it isn't given up just because a
+	// source has come or gone, which changes how they're dealt out.
+	isFromOwn := func(o *slot) bool { return o.held.state() == working && slices.Contains(own, o.source) }
+	if len(own) > 0 && !slices.ContainsFunc(m.slots, isFromOwn) {
+		return needsOwn
+	}
+	return satisfied
+}
+
+// keepFilled looks for a relay whenever a slot needs one, until ctx is canceled. The pause between searches is half as
+// long as the need has lasted, within limits.
+func (m *Manager) keepFilled(ctx context.Context, s *slot) {
+	var (
+		need  need
+		own   []source
+		began time.Time // when need or own last changed
+	)
 	for {
-		select {
-		case e := <-sub.Out():
-			m.noteRelayEvent(e)
-			m.updateRenewals(ctx)
-		case <-ctx.Done():
+		newOwn := m.sourcesOf(s)
+		newNeed := m.needOf(s, newOwn)
+		if newNeed != need || !slices.Equal(newOwn, own) {
+			need = newNeed
+			own = newOwn
+			began = time.Now()
+		}
+
+		longest := m.cfg.Timing.Avoid
+		if need == needsAny {
+			longest = m.cfg.Timing.MaxRedial
+		}
+		next := s.searched.Add(min(max(s.searched.Sub(began)/2, m.cfg.Timing.Dial/2), longest))
+		if need != satisfied && !time.Now().Before(next) && m.search(ctx, s, need, own) {
+			m.mu.Lock()
+			s.searched = time.Now()
+			s.isSuspect = false
+			m.mu.Unlock()
+			s.wake.send() // the need may have changed
+		}
+
+		if !time.Now().Before(next) || need == satisfied {
+			next = time.Now().Add(longest)
+		}
+		if !s.wake.await(ctx, next) {
 			return
 		}
 	}
 }
 
-// noteRelayEvent records AutoRelay's reservations, or prompts its peer source to recheck the peers.
-func (m *Manager) noteRelayEvent(e any) {
-	if e, ok := e.(event.EvtAutoRelayAddrsUpdated); ok {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.relays = relaysOf(e.RelayAddrs)
+// search tries relays until one works, and puts it in the slot. It returns false if there was nothing to try.
+func (m *Manager) search(ctx context.Context, s *slot, need need, own []source) (hasTried bool) {
+	// Sources that share a slot take turns, or the first would always supply its own replacement.
+	next := slices.Index(own, s.source) + 1
+	sources := slices.Concat(own[next:], own[:next])
+
+	// A working relay from the slot's own sources is never exchanged for an arbitrary peer, which any source could have
+	// introduced.
+	if need == needsAny || (need == needsAnother && !slices.Contains(own, s.source)) {
+		sources = append(sources, anyPeer)
+	}
+
+	for _, from := range sources {
+		for _, relay := range m.shortlist(s, m.candidatesFrom(ctx, from), need) {
+			hasTried = true
+			isFilled := m.try(ctx, s, relay, from)
+			if isFilled || !slices.Equal(m.sourcesOf(s), own) { // don't let slow relays keep a new source waiting
+				return true
+			}
+		}
+	}
+	return hasTried || len(own) > 0
+}
+
+// try makes a reservation on a relay, and puts it in the slot if it's better than what the slot holds. It reports
+// whether the reservation works.
+//
+// A reservation that fails its probe is better than none, since some relays may only refuse a peer's circuit to itself.
+func (m *Manager) try(ctx context.Context, s *slot, relay peer.AddrInfo, from source) bool {
+	if ctx.Err() != nil || !m.claim(s, relay) {
+		return false
+	}
+	r := m.awaitVerdict(ctx, relay)
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer m.changed.send()
+	state := r.state()
+	if state == working || (state == failing && s.held.state() == refused) {
+		s.held = r
+		s.source = from
+	}
+	s.trying = ""
+	s.subnet = netip.Prefix{}
+	if s.held.state() != refused {
+		s.subnet = m.subnetOf(peer.AddrInfo{ID: s.held.relay})
+	}
+	return state == working
+}
+
+// claim notes that a slot is trying a relay. It returns false if a slot has already claimed that relay.
+func (m *Manager) claim(s *slot, relay peer.AddrInfo) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.isClaimed(relay.ID) {
+		return false
+	}
+	s.trying = relay.ID
+	s.subnet = m.subnetOf(relay)
+	return true
+}
+
+// isClaimed reports whether a slot holds a reservation on a relay or is trying it. The caller must hold m.mu.
+func (m *Manager) isClaimed(relay peer.ID) bool {
+	r := m.reservations[relay]
+	return slices.ContainsFunc(m.slots, func(s *slot) bool { return s.trying == relay || (r != nil && s.held == r) })
+}
+
+// awaitVerdict connects to a relay and returns its reservation once that has been probed. The result may be nil.
+func (m *Manager) awaitVerdict(ctx context.Context, relay peer.AddrInfo) *reservation {
+	if m.Dial(ctx, relay) != nil || !m.OffersRelay(relay.ID) {
+		return nil
+	}
+
+	m.mu.Lock()
+	r := m.reserve(ctx, relay.ID)
+	m.mu.Unlock()
+	if r != nil {
+		<-r.decided
+	}
+	return r
+}
+
+// NoteIsolation tells the Manager that this node lacks a quorum, and has just failed to dial a member that's been
+// absent for the given time. The Manager then probes its reservations again. On the public network, it also replaces
+// the ones that no member is using, because a relay can pass every probe and still turn members away. This happens less
+// often as the absence grows, since the members may simply be down.
+func (m *Manager) NoteIsolation(absent time.Duration) {
+	maxAge := min(max(absent/4, m.cfg.Timing.MaxRedial), m.cfg.Timing.Avoid)
+	if absent < maxAge {
 		return
 	}
+	inUse := m.relaysInUse()
 
-	select { // a peer was identified, and may be a relay
-	case m.candidatesChanged <- struct{}{}:
-	default:
-	}
-}
-
-// A slotHost only exposes a few of each relay's addresses to libp2p. libp2p announces at most 100 circuit addresses, so
-// a public relay that claims more could otherwise crowd out our other relays.
-type slotHost struct{ stoppingHost }
-
-// Peerstore implements host.Host.
-func (h slotHost) Peerstore() peerstore.Peerstore {
-	return slotStore{h.BasicHost.Peerstore(), h.Network()}
-}
-
-type slotStore struct {
-	peerstore.Peerstore
-	network network.Network
-}
-
-// Addrs returns one address per protocol stack, preferring addresses that this node has dialed.
-func (s slotStore) Addrs(relay peer.ID) []ma.Multiaddr {
-	const maxAddrs = 24
-	var dialed []ma.Multiaddr
-	for _, c := range s.network.ConnsToPeer(relay) {
-		if isDialed(c) {
-			dialed = append(dialed, c.RemoteMultiaddr())
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, r := range m.reservations {
+		if r.state() == working && time.Since(r.probed) >= maxAge {
+			r.probed = time.Now()
+			r.wake.send()
 		}
 	}
-
-	var kept []ma.Multiaddr
-	for _, a := range append(dialed, s.Peerstore.Addrs(relay)...) {
-		hasSameStack := func(b ma.Multiaddr) bool {
-			return slices.EqualFunc(a, b, func(x, y ma.Component) bool { return x.Code() == y.Code() })
-		}
-		if len(kept) < maxAddrs && manet.IsPublicAddr(a) && !slices.ContainsFunc(kept, hasSameStack) {
-			kept = append(kept, a)
+	for _, s := range m.slots {
+		isIdle := s.held.state() == working && !inUse[s.held.relay]
+		if m.cfg.PublicRelays && isIdle && time.Since(s.searched) >= maxAge {
+			s.isSuspect = true
+			s.wake.send()
 		}
 	}
-	return kept
 }
 
-// peerSource is AutoRelay's peer source. It returns up to num relays, skipping failed ones unless they've all failed.
-// It waits until there's a candidate, because AutoRelay sleeps for a whole interval after an empty result.
-func (m *Manager) peerSource(ctx context.Context, num int) <-chan peer.AddrInfo {
-	out := make(chan peer.AddrInfo, num)
-	go func() {
-		defer close(out)
-		for {
-			found := m.candidates()
-			if good := m.goodRelays(); len(good) > 0 {
-				found = good
-			}
-			if m.cfg.PublicRelays {
-				found = m.onePerSubnet(found)
-			}
-
-			for _, c := range found[:min(num, len(found))] {
-				out <- c
-			}
-			if len(found) > 0 {
-				return
-			}
-
-			select {
-			case <-m.candidatesChanged:
-			case <-ctx.Done():
-				return
-			}
-		}
-	}()
-	return out
-}
-
-// candidates returns the directly connected peers that offer the relay service and that this node may use.
-func (m *Manager) candidates() []peer.AddrInfo {
-	ids := m.cfg.Relays()
-	if m.cfg.PublicRelays {
-		for _, c := range m.cfg.Host.Network().Conns() {
-			// Only use outbound connections, so that an attacker can't become a candidate by connecting to us.
-			if c.Stat().Direction == network.DirOutbound {
-				ids = append(ids, c.RemotePeer())
-			}
+// relaysInUse returns the relays of the current connections to members.
+func (m *Manager) relaysInUse() map[peer.ID]bool {
+	inUse := make(map[peer.ID]bool)
+	for _, id := range m.cfg.Relays() {
+		if _, relay, _ := m.Path(id); relay != "" && m.cfg.IsMember(id) {
+			inUse[relay] = true
 		}
 	}
-	return m.relaysAmong(ids)
+	return inUse
 }
 
-// onePerSubnet shuffles relays and keeps one from each subnet (IPv4 /16, IPv6 /32) where this node doesn't have a
-// reservation yet. This makes it unlikely that one operator or outage affects every reservation. If too few relays
-// would be left, it keeps them all.
-func (m *Manager) onePerSubnet(relays []peer.AddrInfo) []peer.AddrInfo {
-	rand.Shuffle(len(relays), func(i, j int) { relays[i], relays[j] = relays[j], relays[i] })
-
-	taken := make(map[netip.Prefix]bool)
-	take := func(id peer.ID) (wasFree bool) {
-		c := m.Direct(id)
-		if c == nil {
-			return false
-		}
-		subnet := peers.Subnet(c.RemoteMultiaddr(), 16, 32)
-		wasFree = !taken[subnet]
-		taken[subnet] = true
-		return wasFree
-	}
-	for _, id := range m.Slots() {
-		take(id)
-	}
-
-	var diverse []peer.AddrInfo
-	for _, relay := range relays {
-		if take(relay.ID) {
-			diverse = append(diverse, relay)
-		}
-	}
-	if len(diverse) < wantedPublicSlots {
-		return relays
-	}
-	return diverse
-}
-
-// relaysAmong returns the peers in ids that are directly connected and offer relaying, without duplicates.
-func (m *Manager) relaysAmong(ids []peer.ID) []peer.AddrInfo {
-	var out []peer.AddrInfo
-	for _, id := range ids {
-		if m.Direct(id) == nil || slices.ContainsFunc(out, func(i peer.AddrInfo) bool { return i.ID == id }) {
-			continue
-		}
-		protos, err := m.cfg.Host.Peerstore().SupportsProtocols(id, proto.ProtoIDv2Hop)
-		if err == nil && len(protos) > 0 {
-			out = append(out, peer.AddrInfo{ID: id, Addrs: m.cfg.Host.Peerstore().Addrs(id)})
-		}
-	}
-	return out
-}
-
-// goodRelays returns the candidates that are not avoided for any member.
-func (m *Manager) goodRelays() []peer.AddrInfo {
-	bad := m.failedRelays()
-	return slices.DeleteFunc(m.candidates(), func(r peer.AddrInfo) bool { return bad[r.ID] })
-}
-
-// failedRelays returns the relays that are avoided for any member.
-func (m *Manager) failedRelays() map[peer.ID]bool {
-	out := make(map[peer.ID]bool)
-	for c := range m.avoided() {
-		out[c.relay] = true
-	}
-	return out
-}
-
-// leaveBadSlots gives up one reservation if they're all on failed relays and a good relay is available. Otherwise peers
-// couldn't reach this node. It closes the connection to the relay, which is the only way to make libp2p look for
-// another reservation.
-func (m *Manager) leaveBadSlots() {
-	ours := m.Slots()
-	bad := m.failedRelays()
-	hasGoodSlot := slices.ContainsFunc(ours, func(id peer.ID) bool { return !bad[id] })
-	if len(ours) == 0 || hasGoodSlot || len(m.goodRelays()) == 0 {
-		return
-	}
-
-	m.cfg.Log.Info("leaving a failed relay", "relay", ours[0])
-	m.cfg.Host.Network().ClosePeer(ours[0])
-}
-
-// Slots returns the relays where AutoRelay has a reservation. They appear in this node's addresses.
+// Slots returns the relays in this node's slots, including any that failed their last probe.
 func (m *Manager) Slots() []peer.ID {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.public {
-		return nil // AutoRelay has stopped, and no longer reports the loss of its relays
+	var relays []peer.ID
+	for _, s := range m.slots {
+		if s.held.state() != refused {
+			relays = append(relays, s.held.relay)
+		}
 	}
-	return slices.Clone(m.relays)
+	return relays
 }
 
 // HasSlot reports whether a relay is among [Manager.Slots].
 func (m *Manager) HasSlot(relay peer.ID) bool { return slices.Contains(m.Slots(), relay) }
-
-// relaysOf returns the distinct relays in a list of circuit addresses.
-func relaysOf(addrs []ma.Multiaddr) []peer.ID {
-	var out []peer.ID
-	for _, a := range addrs {
-		if id, ok := peers.RelayOf(a); ok && !slices.Contains(out, id) {
-			out = append(out, id)
-		}
-	}
-	return out
-}
-
-// Circuits returns a circuit address for the given member through each connected relay. Members share relays, so one of
-// these guesses usually works and saves a DHT lookup. It returns nothing for a short time after startup, while hole
-// punching isn't available yet.
-func (m *Manager) Circuits(to peer.ID) []ma.Multiaddr {
-	if !m.cfg.NoPunch && !m.canPunch() && time.Since(m.started) <= m.cfg.Timing.PunchReady {
-		return nil
-	}
-
-	var out []ma.Multiaddr
-	for _, r := range m.relaysAmong(m.cfg.Relays()) { // don't guess at public relays
-		if r.ID != to {
-			out = append(out, ma.StringCast("/p2p/"+r.ID.String()+"/p2p-circuit"))
-		}
-	}
-	return out
-}

@@ -9,8 +9,8 @@ import (
 	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
 )
 
-// A stoppingHost resets the streams it opened when the node stops. libp2p's AutoRelay and hole-punching service wait
-// for outstanding requests when closed, so an unresponsive peer could otherwise delay shutdown by a minute.
+// A stoppingHost resets the streams it opened when runCtx is done. libp2p's relay client and hole-punching service
+// ignore their context once a stream is open, so an unresponsive peer could otherwise delay shutdown by a minute.
 type stoppingHost struct {
 	*basichost.BasicHost
 	runCtx context.Context
@@ -31,7 +31,7 @@ type stoppingStream struct {
 	release func() bool // cancels the reset scheduled by NewStream
 }
 
-// Close implements network.Stream. Both services eventually call it, even after a reset.
+// Close implements network.Stream. Every user eventually calls it, even after a reset.
 func (s stoppingStream) Close() error {
 	defer s.release()
 	return s.Stream.Close()

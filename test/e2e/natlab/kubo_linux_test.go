@@ -44,6 +44,12 @@ func needKubo(t *testing.T) {
 // startKubo starts a node with an rsa or ed25519 key. The node joins the DHT through the bootstrap nodes.
 func (f *federation) startKubo(site, keyType string, bootstrap ...*kubo) *kubo {
 	f.T.Helper()
+	return f.startKuboWith(nil, site, keyType, bootstrap...)
+}
+
+// startKuboWith is like startKubo, but also changes some settings to the given JSON values.
+func (f *federation) startKuboWith(settings map[string]string, site, keyType string, bootstrap ...*kubo) *kubo {
+	f.T.Helper()
 	dir := filepath.Join(f.scratch, site)
 	host := f.lab.Host(site)
 	command := func(args ...string) *exec.Cmd {
@@ -54,6 +60,9 @@ func (f *federation) startKubo(site, keyType string, bootstrap ...*kubo) *kubo {
 	must.Do(f.T, host.run(command("init", "--empty-repo", "--algorithm", keyType)))
 	id, err := configureKubo(filepath.Join(dir, "config"), bootstrap)
 	must.Do(f.T, err)
+	for name, value := range settings {
+		must.Do(f.T, host.run(command("config", "--json", name, value)))
+	}
 	k := &kubo{
 		id:      id,
 		tcp:     fmt.Sprintf("/ip4/%s/tcp/4001/p2p/%s", host.V4, id),
