@@ -138,6 +138,47 @@ func TestMemberKnowsWhetherItsReservationWorks(t *testing.T) {
 	}
 }
 
+// Otherwise other members would dial the failed relay, and their 'frostfed doctor' would count it as a second route.
+func TestFailedRelayIsNotAnnouncedBesideOneThatWorks(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		liar := newClique(t, 0, 1, refuses)[0]
+		honest := newClique(t, 100, 1, carries)[0]
+		alice := start(t, atHome(t, 0, 1, liar.addr, honest.addr))
+		pass(time.Minute)
+		if got := alice.announcedRelays(); !slices.Equal(got, []peer.ID{honest.ID()}) {
+			t.Errorf("alice announces %v, want only %s", got, honest.ID())
+		}
+
+		liar.behavior.Store(int32(carries))
+
+		afterAtMost(t, 80*time.Second, "alice announces both", func() bool { return len(alice.announcedRelays()) == 2 })
+	})
+}
+
+func TestMemberLacksARelayIfItsOwnIsDown(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		_, ids := roster(t, 3)
+		relay := newHostileRelay(t, 1)
+		absentMember := "/ip4/51.9.0.1/tcp/1/p2p/" + ids[2].String()
+		alice := start(t, private(t, "alice", ids, relay.addr))
+		bob := start(t, private(t, "bob", ids, absentMember))
+		pass(10 * time.Second)
+		if alice.Reach().LacksRelay() {
+			t.Error("alice lacks a relay while hers is running")
+		}
+
+		relay.Close()
+		pass(10 * time.Second)
+
+		if !alice.Reach().LacksRelay() {
+			t.Error("alice doesn't lack a relay, although her only one is down")
+		}
+		if bob.Reach().LacksRelay() {
+			t.Error("bob lacks a relay, but his only seed node is a member, whose absence is the problem")
+		}
+	})
+}
+
 // The member isn't missing anyone, so only its own probes can tell it to move.
 func TestReservationsThatStopWorkingAreReplaced(t *testing.T) {
 	for _, isPublicNetwork := range []bool{false, true} {

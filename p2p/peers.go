@@ -114,22 +114,27 @@ type ReachInfo struct {
 
 	PublicNetwork bool // as configured
 	DHTServers    int  // number of servers in the routing table
+	IsSeedDown    bool // a seed node that isn't a member can't be dialed
 }
 
 // LacksRelay reports whether missing relays may be what keeps members from reaching this node: it has no reservation
-// that works, and either depends on public relays or has reservations that failed.
+// that works, although it should have one. That's the case if a reservation failed, or if this node is private and
+// either uses public relays or has lost a seed node.
 func (r ReachInfo) LacksRelay() bool {
-	return len(r.Relays) == 0 && (len(r.FailedRelays) > 0 || (r.PublicNetwork && !r.Public))
+	expectsRelay := !r.Public && (r.PublicNetwork || r.IsSeedDown)
+	return len(r.Relays) == 0 && (len(r.FailedRelays) > 0 || expectsRelay)
 }
 
 // Reach returns this node's current reachability.
 func (h *Host) Reach() ReachInfo {
 	nodeID := func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) }
+	isDown := func(s SeedInfo) bool { return !s.Connected && s.LastError != "" && h.link(peer.ID(s.ID)) == nil }
 	passed, failed := h.paths.Reservations()
 	return ReachInfo{
 		Public:        h.paths.Public(),
 		PublicNetwork: h.finder.IsPublic(),
 		DHTServers:    h.finder.Servers(),
+		IsSeedDown:    slices.ContainsFunc(h.finder.Seeds(), isDown),
 		Relays:        xslices.Map(passed, nodeID),
 		FailedRelays:  xslices.Map(failed, nodeID),
 	}

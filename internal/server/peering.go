@@ -18,13 +18,20 @@ func (s *service) peering() *pb.Peering {
 		Dialable:       reach.Public,
 		DhtServerCount: int32(reach.DHTServers),
 		Relays:         xslices.Map(reach.Relays, peerText),
-		Seeds: xslices.Map(s.member.Host.Seeds(), func(seed p2p.SeedInfo) *pb.Seed {
-			return &pb.Seed{
-				Address:   seed.Addrs[0],
-				PeerId:    peerText(seed.ID),
-				Connected: seed.Connected,
-				Problem:   seed.LastError,
-			}
-		}),
+		FailedRelays:   xslices.Map(reach.FailedRelays, peerText),
+		Seeds:          xslices.Map(s.member.Host.Seeds(), seedMessage),
 	}
+}
+
+func seedMessage(seed p2p.SeedInfo) *pb.Seed {
+	out := &pb.Seed{
+		Address:   seed.Addrs[0],
+		PeerId:    peerText(seed.ID),
+		Connected: seed.Connected,
+		RelayOnly: seed.IsRelayOnly,
+	}
+	if !seed.IsRelayOnly {
+		out.Problem = seed.LastError
+	}
+	return out
 }

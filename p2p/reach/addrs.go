@@ -55,7 +55,7 @@ func (m *Manager) keepAnnouncing(ctx context.Context, updated signal, emitter ev
 // address for each non-member relay, and is announced regardless. Members' relays don't need to be, because other
 // members try them anyway.
 func (m *Manager) circuitAddrs() (all, pinned []ma.Multiaddr) {
-	for _, relay := range m.Slots() {
+	for _, relay := range m.relaysToAnnounce() {
 		for i, a := range m.relayAddrs(relay) {
 			a = a.Encapsulate(circuitThrough(relay))
 			all = append(all, a)
@@ -65,6 +65,18 @@ func (m *Manager) circuitAddrs() (all, pinned []ma.Multiaddr) {
 		}
 	}
 	return all, pinned
+}
+
+// relaysToAnnounce returns the slots' relays that passed their last probe, or all of them if none did. Other members
+// take each announced relay for a route to this node.
+func (m *Manager) relaysToAnnounce() []peer.ID {
+	all := m.Slots()
+	_, failed := m.Reservations()
+	passed := slices.DeleteFunc(slices.Clone(all), func(relay peer.ID) bool { return slices.Contains(failed, relay) })
+	if len(passed) == 0 {
+		return all
+	}
+	return passed
 }
 
 // relayAddrs returns a few of a relay's public addresses, best first. It prefers plain TCP, which every member can

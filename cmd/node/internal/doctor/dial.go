@@ -145,7 +145,8 @@ func rateDials(targets []*target, hasRun bool) []Check {
 	const name = "members"
 	const action = "check that outgoing connections are allowed, then ask the other operators"
 
-	checks := xslices.Map(targets, (*target).check)
+	hasDHTSeed := slices.ContainsFunc(targets, func(t *target) bool { return t.isSeedOnly() && t.dhtErr == nil })
+	checks := xslices.Map(targets, func(t *target) Check { return t.check(hasDHTSeed) })
 	answered := xslices.Count(targets, func(t *target) bool { return t.err == nil })
 	tried := slices.ContainsFunc(targets, func(t *target) bool { return !errors.Is(t.err, errNoAddress) })
 	switch {
@@ -159,7 +160,8 @@ func rateDials(targets []*target, hasRun bool) []Check {
 	return append(checks, problem(name, "no peers are responding", action))
 }
 
-func (t *target) check() Check {
+// check rates a target. hasDHTSeed is false if every seed node is known not to serve this member's DHT.
+func (t *target) check(hasDHTSeed bool) Check {
 	name := "member"
 	subject := t.name
 	action := "ask its operator if it's running; members behind NAT can't be dialed"
@@ -171,6 +173,8 @@ func (t *target) check() Check {
 
 	var wrong *p2p.WrongPeerError
 	switch {
+	case hasDHTSeed && errors.Is(t.dhtErr, p2p.ErrPrivateDHT):
+		return ok(name, "responded at %s, and can only be used as a relay", t.reached.Addr).about(subject)
 	case t.dhtErr != nil:
 		return warning(name, "responding, but "+t.dhtErr.Error(), otherSeeds).about(subject)
 	case t.err == nil:

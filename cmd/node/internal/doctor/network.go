@@ -13,37 +13,68 @@ import (
 const (
 	seedNode   = "seed node" // check name
 	otherSeeds = "ask its operator, or change seeds or public_network in config.toml"
+	askSeed    = "if this lasts more than a few minutes, ask its operator, or change seeds in config.toml"
 )
 
-// ratePeering reports on each seed node, and on the public network if this member uses it.
+// ratePeering reports on each seed node, on the public network if this member uses it, and on its relay reservations.
 func ratePeering(p *pb.Peering) []Check {
 	var checks []Check
 	for _, seed := range p.GetSeeds() {
-		check := ok(seedNode, "connected")
-		switch {
-		case seed.Connected && seed.Problem != "":
-			check = warning(seedNode, "connected, but "+seed.Problem, otherSeeds)
-		case seed.Problem != "":
-			check = warning(seedNode, "not responding: "+seed.Problem, otherSeeds)
-		case !seed.Connected:
-			check = skipped(seedNode, "the first dial is still in progress")
-		}
-		checks = append(checks, check.about(seed.Address))
+		checks = append(checks, rateSeed(p, seed).about(seed.Address))
 	}
 
-	if !p.GetPublicNetwork() {
-		return checks
+	if p.GetPublicNetwork() {
+		const name = "public network"
+		seen := fmt.Sprintf("this member knows %d DHT servers", p.DhtServerCount)
+		if p.DhtServerCount == 0 {
+			checks = append(checks, warning(name, seen, "check the seed nodes, and that outgoing connections work"))
+		} else {
+			checks = append(checks, ok(name, "%s", seen))
+		}
 	}
-	const name = "public network"
-	seen := fmt.Sprintf("this member knows %d DHT servers and has reservations at %d relays",
-		p.GetDhtServerCount(), len(p.GetRelays()))
+	return append(checks, rateRelays(p)...)
+}
+
+func rateSeed(p *pb.Peering, seed *pb.Seed) Check {
 	switch {
-	case p.DhtServerCount == 0:
-		return append(checks, warning(name, seen, "check the seed nodes, and that outgoing connections work"))
-	case !p.Dialable && len(p.Relays) < 2:
-		return append(checks, warning(name, seen, "wait a minute, then add seed nodes or forward the port"))
+	case seed.Connected && seed.Problem != "":
+		return warning(seedNode, "connected, but "+seed.Problem, otherSeeds)
+	case seed.Problem != "":
+		return warning(seedNode, "not responding: "+seed.Problem, otherSeeds)
+	case !seed.Connected:
+		return skipped(seedNode, "the first dial is still in progress")
+	case slices.Contains(p.FailedRelays, seed.PeerId):
+		return warning(seedNode, "connected, but a test connection through its relay failed", askSeed)
+	case seed.RelayOnly && !slices.Contains(p.Relays, seed.PeerId):
+		const seen = "connected, but it doesn't serve the public DHT and hasn't granted a relay reservation"
+		return warning(seedNode, seen, askSeed)
+	case seed.RelayOnly:
+		return ok(seedNode, "connected, and only used as a relay")
 	}
-	return append(checks, ok(name, "%s", seen))
+	return ok(seedNode, "connected")
+}
+
+// rateRelays reports whether this member's reservations work. Outside the public network, a member may not need any, so
+// it's left to rateDependence to say whether there are enough.
+func rateRelays(p *pb.Peering) []Check {
+	const name = "relays"
+	passed, failed := len(p.GetRelays()), len(p.GetFailedRelays())
+	needsRelays := p.GetPublicNetwork() && !p.GetDialable()
+	if passed+failed == 0 && !needsRelays {
+		return nil
+	}
+
+	seen := fmt.Sprintf("%d of %d reservations passed a test connection", passed, passed+failed)
+	if passed+failed == 0 {
+		seen = "this member has no reservations"
+	}
+	if needsRelays && passed == 1 {
+		seen += ", but this member should have at least two that work"
+	}
+	if passed == 0 || (needsRelays && passed < 2) {
+		return []Check{warning(name, seen, "if this lasts more than a few minutes, "+moreRelays(p))}
+	}
+	return []Check{ok(name, "%s", seen)}
 }
 
 // A quorumView describes this member's current routes to the rest of the committee. Machines are identified the same
@@ -126,14 +157,14 @@ func (v quorumView) rateDependence() []Check {
 	margin -= len(stranded)
 	if margin < 0 {
 		seen := "no relays are left, so after a restart this node won't be able to reach " + summarizeNames(stranded)
-		return []Check{warning(name, seen, v.moreRelays())}
+		return []Check{warning(name, seen, moreRelays(v.status.Peering))}
 	}
 
 	var checks []Check
 	for _, machine := range slices.Sorted(maps.Keys(dependents)) {
 		subject, isMember := v.describe(machine)
 		lost := len(dependents[machine])
-		action := v.moreRelays()
+		action := moreRelays(v.status.Peering)
 		if isMember {
 			lost++ // the machine's own vote
 			action = "have one more member open its port and set announce, or " + action
@@ -151,8 +182,8 @@ func (v quorumView) rateDependence() []Check {
 }
 
 // moreRelays returns advice on how to add relays.
-func (v quorumView) moreRelays() string {
-	if v.status.Peering.GetPublicNetwork() {
+func moreRelays(p *pb.Peering) string {
+	if p.GetPublicNetwork() {
 		return "give all members another seed node that is an IPFS node or runs 'frostfed relay'"
 	}
 	return "give all members another seed node running 'frostfed relay', or set public_network in config.toml"

@@ -8,6 +8,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/p2p"
 )
 
 func TestDoctorNamesEachMachineOnWhichTheQuorumDepends(t *testing.T) {
@@ -97,6 +98,55 @@ func TestDoctorWarnsOfASeedNodeThatAnswersWithoutOurDHT(t *testing.T) {
 	if !strings.Contains(checks[0].Seen, "it does not serve a DHT") {
 		t.Errorf("finding %q, want the cause in it", checks[0].Seen)
 	}
+}
+
+func TestDoctorOnlyCountsReservationsThatWork(t *testing.T) {
+	one, two := []string{"A"}, []string{"B", "C"}
+	tests := map[string]struct {
+		peering *pb.Peering
+		want    []Verdict
+	}{
+		"none needed":           {&pb.Peering{}, nil},
+		"none needed, dialable": {&pb.Peering{PublicNetwork: true, Dialable: true}, nil},
+		"one of our own":        {&pb.Peering{Relays: one}, []Verdict{OK}},
+		"ours all failed":       {&pb.Peering{FailedRelays: two}, []Verdict{Warning}},
+		"no public relay":       {&pb.Peering{PublicNetwork: true}, []Verdict{Warning}},
+		"only one works":        {&pb.Peering{PublicNetwork: true, Relays: one, FailedRelays: two}, []Verdict{Warning}},
+		"two work":              {&pb.Peering{PublicNetwork: true, Relays: two, FailedRelays: one}, []Verdict{OK}},
+		"said to be dialable": {
+			&pb.Peering{PublicNetwork: true, Dialable: true, FailedRelays: two}, []Verdict{Warning},
+		},
+	}
+
+	for name, test := range tests {
+		wantVerdicts(t, name, rateRelays(test.peering), test.want...)
+	}
+}
+
+func TestDoctorRatesASeedNodeByItsRelay(t *testing.T) {
+	id := []string{"S"}
+	tests := map[string]struct {
+		peering     *pb.Peering
+		isRelayOnly bool
+		want        Verdict
+	}{
+		"doesn't relay":              {peering: &pb.Peering{}, want: OK},
+		"relay fails":                {peering: &pb.Peering{FailedRelays: id}, want: Warning},
+		"relay only":                 {peering: &pb.Peering{Relays: id}, isRelayOnly: true, want: OK},
+		"relay only, and fails":      {peering: &pb.Peering{FailedRelays: id}, isRelayOnly: true, want: Warning},
+		"relay only, no reservation": {peering: &pb.Peering{}, isRelayOnly: true, want: Warning},
+	}
+
+	for name, test := range tests {
+		check := rateSeed(test.peering, &pb.Seed{PeerId: "S", Connected: true, RelayOnly: test.isRelayOnly})
+		wantVerdicts(t, name, []Check{check}, test.want)
+	}
+}
+
+func TestDoctorAcceptsOwnRelayBesideAPublicSeedWithoutTheDaemon(t *testing.T) {
+	own := &target{dhtErr: p2p.ErrPrivateDHT}
+	wantVerdicts(t, "alone", rateDials([]*target{own}, true), Warning, OK)
+	wantVerdicts(t, "beside a public seed", rateDials([]*target{own, {}}, true), OK, OK, OK)
 }
 
 func TestDoctorSaysWhyAMemberIsUnreachable(t *testing.T) {
