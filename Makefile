@@ -1,8 +1,7 @@
 # Development commands. Run `make help` to list them. CI runs .ci/run.
-SEEDS ?= 200
-START ?= 1
-TIME  ?= 30s
-SIZES ?= 4,16,31,100
+MINUTES ?= 30
+TIME    ?= 30s
+SIZES   ?= 4,16,31,100
 
 .PHONY: help check long sim model timing fuzz performance wan bench cover gen release
 
@@ -13,11 +12,11 @@ check: ## run golangci-lint on every module: formatting, vet, staticcheck, unuse
 	.ci/lint
 	go vet -tags=release ./cmd/node/...
 
-long: ## run the long tests: many seeds, large committees, mutants, the soak test and fuzzing
+long: ## run the long tests: fresh seeds, large committees, mutants, the soak test and fuzzing
 	.ci/run long
 
-sim: ## simulate federations: make sim SEEDS=500 START=1
-	FROSTFED_TEST=ci go test -tags exponents ./test/sim -run Random -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
+sim: ## simulate federations with fresh seeds: make sim MINUTES=30
+	.ci/seeds $(MINUTES)
 
 model: ## check the broadcast and consensus models; needs spin, a C compiler and Z3 for Python
 	FROSTFED_TEST=long go test ./test/model -count=1 -timeout=60m -v

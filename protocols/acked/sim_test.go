@@ -231,8 +231,7 @@ func run(t *testing.T, seed uint64) []byte {
 }
 
 func TestSimulation(t *testing.T) {
-	seeds := level.Pick[uint64](5, 50, 200)
-	for seed := range seeds {
+	for seed := range level.Seeds(level.Pick(5, 50, 200)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			first := run(t, seed)
 			if seed%10 == 0 && !bytes.Equal(first, run(t, seed)) {
@@ -245,7 +244,7 @@ func TestSimulation(t *testing.T) {
 // The network replays frames of any age while both nodes keep restarting. No message may arrive twice or after a later
 // one, even across restarts.
 func TestReplayAcrossRestarts(t *testing.T) {
-	for seed := range level.Pick[uint64](5, 50, 200) {
+	for seed := range level.Seeds(level.Pick(5, 50, 200)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var machines [2]*Machine
 		var sentTo [2][]protocols.Envelope

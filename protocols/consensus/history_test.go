@@ -15,10 +15,10 @@ import (
 // vote twice, decide differently or be blamed. Once the network recovers, every command must be decided even though the
 // attack continues. To repeat a run:
 //
-//	FROSTFED_TEST=long go test ./protocols/consensus -run 'TestHistories/^SEED$'
+//	FROSTFED_TEST_SEED=7 go test ./protocols/consensus -run 'TestHistories/^7$'
 func TestHistories(t *testing.T) {
 	var total tally
-	for seed := uint64(1); seed <= level.Pick[uint64](10, 100, 1000); seed++ {
+	for seed := range level.Seeds(level.Pick(10, 100, 1000)) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { newHistory(t, seed).runHistory(&total) })
 	}
 	t.Logf("%+v", total)

@@ -44,7 +44,7 @@ func wantRunsOfTheModel(t *testing.T, prepare func(seed uint64) (w *world, run f
 			t.Error(err)
 		}
 	}()
-	for seed := uint64(1); seed <= level.Pick[uint64](0, 30, 300); seed++ {
+	for seed := range level.Seeds(level.Pick(0, 30, 300)) {
 		w, run := prepare(seed)
 		traces = append(traces, w.trace(seed))
 		run()

@@ -16,7 +16,7 @@ import (
 func TestSplitLocks(t *testing.T) {
 	const few = 10
 	var runs, splits, unlocks int
-	for seed := uint64(1); seed <= level.Pick[uint64](few, 50, 1000); seed++ {
+	for seed := range level.Seeds(level.Pick(few, 50, 1000)) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			s := newSplitter(t, seed)
 			s.run()

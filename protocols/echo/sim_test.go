@@ -358,7 +358,7 @@ func (a *adversary) act() {
 }
 
 func TestSimulation(t *testing.T) {
-	seeds := level.Pick[uint64](4, 60, 600)
+	seeds := level.Seeds(level.Pick(4, 60, 600))
 	tests := []struct {
 		n, honest int
 		guests    []protocols.NodeID

@@ -85,7 +85,7 @@ func (s *siege) attackPendingMember(n, seat *Node) {
 // admit a member after every history.
 func TestNoNextCommitteeHasMoreThanFAttackers(t *testing.T) {
 	var chosen, seatedSpares int
-	for seed := range uint64(level.Pick(40, 300, 3000)) {
+	for seed := range level.Seeds(level.Pick(40, 300, 3000)) {
 		size := 4 + int(seed%7)
 		s := &siege{
 			bench: newBench(t, size),

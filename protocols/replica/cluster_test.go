@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"testing"
 
@@ -16,13 +17,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// seeds returns the number of runs of a randomized test.
-func seeds(short uint64) uint64 {
-	if level.AtLeast(level.Long) {
-		return 25 * short
-	}
-	return short
-}
+// seeds returns the seeds of a random test. Level long has 25 times as many.
+func seeds(short int) iter.Seq[uint64] { return level.Seeds(level.Pick(short, short, 25*short)) }
 
 // sizes returns the committee sizes for an expensive test.
 func sizes() []int {

@@ -365,7 +365,7 @@ func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
 			}
 			attack{command: churn}.begin(c)
 
-			for round := range min(3, seeds(1)) {
+			for round := range level.Pick(1, 1, 3) {
 				c.Run(second)
 				start := c.Now
 				reference := fmt.Sprint("rent ", round)

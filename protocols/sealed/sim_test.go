@@ -16,8 +16,7 @@ import (
 // reorders, modifies and misdirects packets. Every delivered message must have been sent by its claimed sender, and is
 // delivered at most once per session. Once the faults stop, all messages arrive. No member is blamed.
 func TestHistories(t *testing.T) {
-	seeds := level.Pick[uint64](1, 3, 12)
-	for seed := range seeds {
+	for seed := range level.Seeds(level.Pick(1, 3, 12)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			if a, b := history(t, seed), history(t, seed); a != b {
 				t.Fatal("the same seed produced a different history")

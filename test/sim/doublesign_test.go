@@ -18,7 +18,7 @@ import (
 // successor key doesn't.
 func TestEachReferenceIsSignedOnce(t *testing.T) {
 	level.Need(t, level.CI)
-	seeds := level.Pick[uint64](4, 4, 30)
+	seeds := level.Seeds(level.Pick(4, 4, 30))
 	tuning := eagerPruning
 	tuning.KeepBindings = 3
 

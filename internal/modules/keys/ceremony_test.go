@@ -240,8 +240,7 @@ func TestRequestsToResendAreLimited(t *testing.T) {
 // node contradicts itself, and the reactors leave nothing on disk afterward.
 func TestCeremoniesSurviveCrashes(t *testing.T) {
 	level.Need(t, level.CI)
-	seeds := level.Pick[uint64](2, 2, 50)
-	for seed := range seeds {
+	for seed := range level.Seeds(level.Pick(2, 2, 50)) {
 		c := newCluster(t, 4, seed)
 		crashes := 0
 		isDown := false

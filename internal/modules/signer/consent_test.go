@@ -260,8 +260,8 @@ func TestAMemberSignsAndListsExactlyWhatHasConsent(t *testing.T) {
 	n := newCluster(t, 4, 4).nodes[0]
 	walks := level.Pick(200, 1000, 10_000)
 	tasks := 0
-	for seed := range walks {
-		w := newWalk(n, uint64(seed))
+	for seed := range level.Seeds(walks) {
+		w := newWalk(n, seed)
 		isBehind := false
 		for range 60 {
 			recent := w.known[max(0, len(w.known)-3):]

@@ -279,7 +279,7 @@ func TestAnswerBeforeSignIsIgnored(t *testing.T) {
 // A coordinator opens at most n-t+1 sessions, even without delays between sessions, with Byzantine members, and with
 // some honest members that are much slower than the rest.
 func TestSessionBound(t *testing.T) {
-	for seed := range level.Pick[uint64](18, 40, 40) {
+	for seed := range level.Seeds(level.Pick(18, 40, 40)) {
 		n := 3 + int(seed%6)
 		threshold := 1 + int(seed/6)%n
 		w := newWorld(t, seed, threshold, n, impatient)

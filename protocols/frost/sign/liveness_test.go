@@ -225,7 +225,7 @@ func TestTooFew(t *testing.T) {
 
 // Signers and coordinators crash repeatedly during signing and lose their nonces. No member is blamed.
 func TestRestarts(t *testing.T) {
-	for seed := range level.Pick[uint64](4, 16, 16) {
+	for seed := range level.Seeds(level.Pick(4, 16, 16)) {
 		keys := dealBitcoin(seed, 3, 4, all(4))
 		if seed%4 == 0 {
 			keys = dealSuite(t, rfc9591.Ristretto255, 3, 4)
@@ -246,7 +246,7 @@ func TestRestarts(t *testing.T) {
 // Signing completes despite all of these together: a Byzantine member, a member that restarts at random times, a
 // disconnected member, several requests, and slow jobs.
 func TestChaos(t *testing.T) {
-	for seed := range level.Pick[uint64](3, 12, 12) {
+	for seed := range level.Seeds(level.Pick(3, 12, 12)) {
 		w := newWorld(t, 100+seed, 3, 5, func(m *Machine) { m.inlineLimit = 0 })
 		w.nodes[4].tamper = w.byzantine(4, func(to int, m *message) bool {
 			flip(to, m)

@@ -153,11 +153,12 @@ func patch(source, file string, mutants ...Mutant) string {
 }
 
 // Command returns a command that runs a binary from Build in dir, with the named mutant on. If name is empty, all
-// mutants are off. The binary runs at level ci, since the tests that gate a merge should notice the bug.
+// mutants are off. The binary runs at level ci with fixed seeds, since the tests that gate a merge should notice the
+// bug.
 func Command(binary, dir, name string, args ...string) *exec.Cmd {
 	run := exec.Command(binary, args...)
 	run.Dir = dir
-	run.Env = append(os.Environ(), "MUTANT="+name, level.CI.Env())
+	run.Env = append(os.Environ(), "MUTANT="+name, level.CI.Env(), level.FixedSeedsEnv)
 	return run
 }
 

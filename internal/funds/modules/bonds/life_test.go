@@ -17,7 +17,7 @@ import (
 // Whatever happens before or during closing, each node gets back what it paid, minus fees.
 func TestRandomLivesReturnEverything(t *testing.T) {
 	level.Need(t, level.CI)
-	for seed := range uint64(level.Pick(0, 1, 40)) {
+	for seed := range level.Seeds(level.Pick(0, 1, 40)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { liveAndClose(t, rand.New(rand.NewPCG(seed, 7))) })
 	}
 }

@@ -18,7 +18,7 @@ import (
 // Batches, cancellations, pauses, spikes, thefts from retired keys and reorganizations that mine any old attempt never
 // pay anyone twice or leave anything stuck. While all members are paused, nothing is signed for a new payee.
 func TestRandomEmergenciesPayAtMostOnce(t *testing.T) {
-	for seed := range uint64(level.Pick(1, 4, 60)) {
+	for seed := range level.Seeds(level.Pick(1, 4, 60)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := &life{
 				world:  newWorld(t, options{founders: 2}),

@@ -19,7 +19,7 @@ import (
 // The accounts must stay exact under any mix of cancellations, corrections, limits, retirements and reorgs.
 func TestRandomCancellationsKeepExactAccounts(t *testing.T) {
 	level.Need(t, level.CI)
-	for seed := range uint64(level.Pick(0, 1, 16)) {
+	for seed := range level.Seeds(level.Pick(0, 1, 16)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { cancelAtRandom(t, rand.New(rand.NewPCG(seed, 9))) })
 	}
 }
