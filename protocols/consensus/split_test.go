@@ -34,7 +34,7 @@ func TestSplitLocks(t *testing.T) {
 	}
 }
 
-// A splitter controls the network and the first f members, which have no machines. It keeps a slot open for many
+// A splitter controls the network and f members, which have no machines. It keeps a slot open for many
 // rounds, shows each round's prevotes to only some members, and hides their locks from later leaders.
 type splitter struct {
 	*world
@@ -57,16 +57,20 @@ func newSplitter(t *testing.T, seed uint64) *splitter {
 	s := &splitter{world: newWorld(t, seed, n), voters: make(map[vote][]int)}
 	s.maxDelay = 1
 	s.onFault = s.wantGuilty
-	for i := range protocols.MaxFaulty(n) {
-		s.faulty = append(s.faulty, i)
+	s.faulty = s.Rand.Perm(n)[:protocols.MaxFaulty(n)]
+	for _, i := range s.faulty {
 		s.nodes[i].byzantine = func(int, []byte) {}
 	}
 	return s
 }
 
+func (s *splitter) isFaulty(i int) bool { return slices.Contains(s.faulty, i) }
+
 func (s *splitter) run() {
-	for _, n := range s.nodes[len(s.faulty):] {
-		s.restart(n)
+	for _, n := range s.nodes {
+		if !s.isFaulty(n.i) {
+			s.restart(n)
+		}
 	}
 
 	for slot := range uint64(4) {
@@ -112,7 +116,7 @@ func (s *splitter) intercept(from, to int, msg *message) bool {
 		}
 	}
 
-	if to >= len(s.faulty) && (msg.kind == kindPrevote || msg.kind == kindRoundChange) {
+	if !s.isFaulty(to) && (msg.kind == kindPrevote || msg.kind == kindRoundChange) {
 		s.delayed = append(s.delayed, delayedMessage{from: from, to: to, message: msg})
 	}
 	return msg.kind == kindStatus
@@ -141,7 +145,7 @@ func (s *splitter) playRound() {
 
 	for range 2 { // A faulty leader proposes twice, in case a restart has made a member forget its vote.
 		x := s.chooseEntry(round)
-		if leader < len(s.faulty) {
+		if s.isFaulty(leader) {
 			for _, n := range honest {
 				msg := proposal(leader, s.slot, round, x)
 				s.delayed = append(s.delayed, delayedMessage{from: leader, to: n.i, message: msg})

@@ -12,12 +12,12 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// A world simulates n members, of which the last few are Byzantine. Links reorder and duplicate messages. They also
-// break and lose messages, and Resync then follows, as with package acked. Processes crash at any point of a step, and
-// restart from their disks. The random seed determines the whole run.
+// A world simulates n members, of which some are Byzantine. Links reorder and duplicate messages. They also break and
+// lose messages, and Resync then follows, as with package acked. Processes crash at any point of a step, and restart
+// from their disks. The random seed determines the whole run.
 type world struct {
 	*cluster
-	honest int
+	honest, byzantine []int
 
 	plan      []planned          // the honest broadcasts
 	began     map[planned]bool   // those that have begun
@@ -38,20 +38,35 @@ type planned struct {
 	topic  string
 }
 
-func newWorld(t *testing.T, seed uint64, n, honest int, guests ...protocols.NodeID) *world {
-	w := &world{
-		cluster: newCluster(t, n, guests...),
-		honest:  honest,
-		began:   map[planned]bool{},
-		votes:   map[string]Hash{},
-		result:  map[key][]delivery{},
+// A cast is the number of nodes in each role. The guests are included in the other numbers.
+type cast struct{ honest, byzantine, honestGuests, byzantineGuests int }
+
+// newWorld gives the nodes their roles in random order.
+func newWorld(t *testing.T, seed uint64, c cast) *world {
+	random := rand.New(rand.NewPCG(seed, 1))
+	order := random.Perm(c.honest + c.byzantine)
+	honest, byzantine := order[:c.honest], order[c.honest:]
+
+	var guests []protocols.NodeID
+	for _, i := range slices.Concat(honest[:c.honestGuests], byzantine[:c.byzantineGuests]) {
+		guests = append(guests, names[i])
 	}
-	w.Rand = rand.New(rand.NewPCG(seed, 1))
+	slices.Sort(guests)
+
+	w := &world{
+		cluster:   newCluster(t, len(order), guests...),
+		honest:    honest,
+		byzantine: byzantine,
+		began:     map[planned]bool{},
+		votes:     map[string]Hash{},
+		result:    map[key][]delivery{},
+	}
+	w.Rand = random
 	w.adversary = &adversary{w: w, known: map[key][]signed{}}
-	for i := range w.honest {
+	for _, i := range w.honest {
 		w.plan = append(w.plan, planned{i, "topic"})
 	}
-	w.plan = append(w.plan, planned{alice, "second"})
+	w.plan = append(w.plan, planned{honest[0], "second"})
 
 	w.Delay = func(int, int) protocols.Time { return protocols.Time(1 + w.Rand.IntN(200)) }
 	w.Swap = true
@@ -69,7 +84,7 @@ func newWorld(t *testing.T, seed uint64, n, honest int, guests ...protocols.Node
 		w.result[k] = append(w.result[k], delivery{names[i], string(d.Payload)})
 	}
 	w.Fault = func(i int, f protocols.Fault) {
-		if slices.Index(names, f.Culprit) < w.honest {
+		if slices.Contains(w.honest, slices.Index(names, f.Culprit)) {
 			w.Fatalf("%s blames %s: %+v", names[i], f.Culprit, f)
 		}
 		if f.Kind == FaultEquivocation {
@@ -80,6 +95,8 @@ func newWorld(t *testing.T, seed uint64, n, honest int, guests ...protocols.Node
 	}
 	return w
 }
+
+func (w *world) pick(nodes []int) int { return nodes[w.Rand.IntN(len(nodes))] }
 
 // transmit sends a message. It checks that an honest member's vote is on its disk and matches its earlier votes.
 func (w *world) transmit(i, to int, e protocols.Envelope) {
@@ -110,7 +127,7 @@ func (w *world) transmit(i, to int, e protocols.Envelope) {
 		w.votes[vote] = m.hash
 	}
 
-	if to >= w.honest {
+	if slices.Contains(w.byzantine, to) {
 		w.adversary.learn(e.Body)
 	} else {
 		w.Carry(i, to, e.Body)
@@ -142,9 +159,9 @@ func (w *world) checkVotesArrived() {
 		return in.values[in.votes(kind)[of]].hash
 	}
 
-	for i := range w.honest {
+	for _, i := range w.honest {
 		for k := range w.machines[i].instances {
-			for j := range w.honest {
+			for _, j := range w.honest {
 				for _, kind := range voteKinds {
 					if got, want := vote(j, i, k, kind), vote(i, i, k, kind); got != want {
 						w.Fatalf("%s has %x as vote %d of %s on %v, want %x", names[j], got, kind, names[i], k, want)
@@ -161,7 +178,7 @@ func (w *world) restart(i int) {
 		w.Lose(func(from, _ int) bool { return from == i })
 	}
 	w.Start(i)
-	for j := range w.honest {
+	for _, j := range w.honest {
 		if j != i && w.Up(j) {
 			w.Do(j, w.machines[j].Resync(w.Now, names[i]))
 		}
@@ -185,7 +202,7 @@ func (w *world) begin(b planned) {
 // step lets some time pass, and then causes one random event.
 func (w *world) step() {
 	w.Run(protocols.Time(w.Rand.IntN(100)))
-	i, j := w.Rand.IntN(w.honest), w.Rand.IntN(w.honest)
+	i, j := w.pick(w.honest), w.pick(w.honest)
 	r := w.Rand.IntN(20)
 
 	switch {
@@ -207,7 +224,7 @@ func (w *world) step() {
 // settle ends the crashes, lets all broadcasts finish, and checks the outcome.
 func (w *world) settle() {
 	w.Crash = nil
-	for i := range w.honest {
+	for _, i := range w.honest {
 		if !w.Up(i) {
 			w.restart(i)
 		}
@@ -242,12 +259,12 @@ func (w *world) checkDeliveries() {
 				w.Fatalf("agreement: %s: %q", k, got)
 			}
 		}
-		if len(who) != w.honest {
+		if len(who) != len(w.honest) {
 			w.Fatalf("totality: %s: %q", k, got)
 		}
 	}
 
-	for i := range w.honest {
+	for _, i := range w.honest {
 		checkValues(w.TB.(*testing.T), w.machines[i])
 		w.compareRestored(i)
 	}
@@ -314,8 +331,8 @@ func (a *adversary) add(k key, s signed) {
 func (a *adversary) act() {
 	w := a.w
 	rng := a.w.Rand
-	from := w.honest + rng.IntN(len(w.Nodes)-w.honest)
-	to := rng.IntN(w.honest)
+	from := w.pick(w.byzantine)
+	to := w.pick(w.honest)
 	me := names[from]
 
 	forged := forgeries[rng.IntN(len(forgeries))]
@@ -344,7 +361,7 @@ func (a *adversary) act() {
 	case 8, 9:
 		// A bundle for what some honest member has seen, which the receiver may or may not know.
 		payloads := make([]string, len(w.machines))
-		source := w.machines[rng.IntN(w.honest)]
+		source := w.machines[w.pick(w.honest)]
 		for i := range payloads {
 			if in := source.instances[key{names[i], "topic"}]; in != nil && rng.IntN(4) > 0 {
 				payloads[i] = string(in.payload)
@@ -359,20 +376,18 @@ func (a *adversary) act() {
 
 func TestSimulation(t *testing.T) {
 	seeds := level.Seeds(level.Pick(4, 60, 600))
-	tests := []struct {
-		n, honest int
-		guests    []protocols.NodeID
-	}{
-		{4, 3, nil},
-		{5, 4, nil},
-		{7, 5, nil},
-		{7, 4, []protocols.NodeID{names[0], names[5], names[6]}}, // Byzantine: one member and two guests
+	casts := []cast{
+		{honest: 3, byzantine: 1},
+		{honest: 4, byzantine: 1},
+		{honest: 5, byzantine: 2},
+		{honest: 4, byzantine: 3, honestGuests: 1, byzantineGuests: 2},
 	}
 
-	for _, row := range tests {
+	for _, c := range casts {
 		for seed := range seeds {
-			t.Run(fmt.Sprintf("n=%d,guests=%d/%d", row.n, len(row.guests), seed), func(t *testing.T) {
-				w := newWorld(t, seed, row.n, row.honest, row.guests...)
+			name := fmt.Sprintf("n=%d,guests=%d/%d", c.honest+c.byzantine, c.honestGuests+c.byzantineGuests, seed)
+			t.Run(name, func(t *testing.T) {
+				w := newWorld(t, seed, c)
 				if seed%2 == 1 {
 					w.reconfigure(bundled)
 				}

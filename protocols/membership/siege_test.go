@@ -94,8 +94,9 @@ func TestNoNextCommitteeHasMoreThanFAttackers(t *testing.T) {
 			isBad: make(map[module.MemberID]bool),
 		}
 		s.m.SetGate(s.gate)
+		badFounders := s.Perm(size)[:(size-1)/3]
 		for node := range siegeNodes {
-			s.isBad[idOf(node)] = node < (size-1)/3 || (node >= size && node%2 == 0)
+			s.isBad[idOf(node)] = slices.Contains(badFounders, node) || (node >= size && s.IntN(2) == 0)
 		}
 
 		for range 100 {

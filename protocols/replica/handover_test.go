@@ -248,7 +248,7 @@ func TestHandoverUnderAttack(t *testing.T) {
 			c := newCluster(t, 7, 1)
 			c.ackTimeout = 10 * second
 			c.startAll()
-			attack.begin(c)
+			attack.begin(c, indexes(5, 7))
 			joiner := c.addPendingMember(0)
 			c.change(admitProposal(idOf(joiner), idOf(0)), indexes(0, 5)...)
 			c.waitCommittee(1, 2, 3, 4, joiner)

@@ -260,11 +260,9 @@ var attacks = []attack{
 	},
 }
 
-// begin turns the last f founders into faulty members. They still take part in consensus, so the log runs at full
-// speed.
-func (a attack) begin(c *cluster) {
+// begin turns some founders into faulty members. They still take part in consensus, so the log runs at full speed.
+func (a attack) begin(c *cluster, faulty []int) {
 	n := len(c.founders.Members)
-	faulty := indexes(n-c.founders.MaxFaulty(), n)
 	for _, bad := range faulty {
 		c.faulty[bad] = true
 	}
@@ -305,18 +303,20 @@ func TestProgressUnderAttack(t *testing.T) {
 				for seed := range seeds(1) {
 					c := newCluster(t, n, seed)
 					c.startAll()
-					attack.begin(c)
+					order := c.Rand.Perm(n)
+					faulty, honest := order[:c.founders.MaxFaulty()], order[c.founders.MaxFaulty():]
+					attack.begin(c, faulty)
 					for round := range 2 {
 						c.Run(protocols.Time(c.Rand.IntN(2000)))
 						before := len(c.states)
-						for _, i := range indexes(0, n-len(c.faulty)) {
+						for _, i := range honest {
 							c.showBlocks(i, "main", 1)
 						}
 						worstTime = max(worstTime, c.waitHeight(2+round))
 						worstEntries = max(worstEntries, len(c.states)-before)
 
 						reference := fmt.Sprint("payout ", round)
-						c.pay(0, reference, 100)
+						c.pay(honest[0], reference, 100)
 						c.waitPaid(reference)
 					}
 				}
@@ -363,7 +363,7 @@ func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
 				}
 				return c.forge(bad, nil, opens...)
 			}
-			attack{command: churn}.begin(c)
+			attack{command: churn}.begin(c, indexes(n-c.founders.MaxFaulty(), n))
 
 			for round := range level.Pick(1, 1, 3) {
 				c.Run(second)

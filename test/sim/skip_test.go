@@ -318,36 +318,41 @@ var withholdVotesAfterSkip = Tactic{Name: "withhold votes", withholdsObservation
 }}
 
 // attackAfterSkip creates a key in a federation of four. An honest member is skipped and returns at once, which leaves
-// room on the list for a faulty one. The honest member's share must work without the faulty member.
-func attackAfterSkip(t *testing.T, tactic Tactic) (w *World, faulty *Node) {
-	w = createFederation(t, Config{Founders: 4, IgnoreAlerts: true, Jobs: Range{Second, Second}})
-	w.checkOnlySafety()
-	wantNoConvictions(t, w)
-	faulty = w.Nodes[0]
-	away := w.Nodes[1]
-	w.Corrupt(faulty, tactic)
+// room on the list for a faulty one. The honest member's share must work without the faulty member. A skip renumbers
+// the members after it, so the faulty member gets a turn on each side. check inspects the end of each run.
+func attackAfterSkip(t *testing.T, tactic Tactic, check func(t *testing.T, w *World, faulty *Node)) {
+	for _, seat := range []int{0, 2} {
+		t.Run(fmt.Sprint("faulty=", seat), func(t *testing.T) {
+			w := createFederation(t, Config{Founders: 4, IgnoreAlerts: true, Jobs: Range{Second, Second}})
+			w.checkOnlySafety()
+			wantNoConvictions(t, w)
+			faulty := w.Nodes[seat]
+			away := w.Nodes[1]
+			w.Corrupt(faulty, tactic)
 
-	requestKey(w)
-	away.Stop()
-	waitForSkip(w)
-	away.Start()
-	wantKey(t, w, 2)
+			requestKey(w)
+			away.Stop()
+			waitForSkip(w)
+			away.Start()
+			wantKey(t, w, 2)
 
-	faulty.SwitchOff()
-	wantSignature(t, away, "new")
-	return w, faulty
+			faulty.SwitchOff()
+			wantSignature(t, away, "new")
+			check(t, w, faulty)
+		})
+	}
 }
 
 // TestDealerWithABadProofIsSkipped checks rule keys-13: the dealer is skipped, but not convicted.
 func TestDealerWithABadProofIsSkipped(t *testing.T) {
-	w, faulty := attackAfterSkip(t, SpoilEncryption)
-
-	if skipped := w.nodes(w.ledger.ceremony.Skipped); !slices.Equal(skipped, []*Node{faulty}) {
-		t.Errorf("skipped = %v, want the dealer of the bad proof, %v", skipped, faulty)
-	}
-	if len(w.Evidence()) > 0 {
-		t.Errorf("evidence = %v, want none", w.Evidence())
-	}
+	attackAfterSkip(t, SpoilEncryption, func(t *testing.T, w *World, faulty *Node) {
+		if skipped := w.nodes(w.ledger.ceremony.Skipped); !slices.Equal(skipped, []*Node{faulty}) {
+			t.Errorf("skipped = %v, want the dealer of the bad proof, %v", skipped, faulty)
+		}
+		if len(w.Evidence()) > 0 {
+			t.Errorf("evidence = %v, want none", w.Evidence())
+		}
+	})
 }
 
 // TestFaultyMemberCannotBlockAKeyAfterASkip checks rules keys-12 and keys-13 with each step withheld or spoiled in
@@ -375,14 +380,14 @@ func TestFaultyMemberCannotBlockAKeyAfterASkip(t *testing.T) {
 	}
 	for name, attack := range attacks {
 		t.Run(name, func(t *testing.T) {
-			w, faulty := attackAfterSkip(t, attack.tactic)
-
-			if skipped := w.nodes(w.ledger.ceremony.Skipped); skipped[0] != faulty && !attack.isHarmless {
-				t.Errorf("skipped = %v, want %v", skipped, faulty)
-			}
-			if attack.leavesEvidence && len(w.Evidence()) == 0 {
-				t.Error("there is no evidence of the bad share")
-			}
+			attackAfterSkip(t, attack.tactic, func(t *testing.T, w *World, faulty *Node) {
+				if skipped := w.nodes(w.ledger.ceremony.Skipped); skipped[0] != faulty && !attack.isHarmless {
+					t.Errorf("skipped = %v, want %v", skipped, faulty)
+				}
+				if attack.leavesEvidence && len(w.Evidence()) == 0 {
+					t.Error("there is no evidence of the bad share")
+				}
+			})
 		})
 	}
 }
@@ -745,10 +750,10 @@ func TestRandomWorldsWithSkips(t *testing.T) {
 				blocking = append(blocking, CheatInResharing, afterSkip(CheatInKeyGeneration))
 			}
 			delaying := filter(DelayingTactics(), func(tactic Tactic) bool { return !tactic.isCostly })
-			honest := w.Nodes[protocols.MaxFaulty(founders):]
-			for _, n := range w.Nodes[:protocols.MaxFaulty(founders)] {
-				w.Corrupt(n, pick(w, blocking), pick(w, blocking), pick(w, delaying))
+			for _, i := range w.random.Perm(founders)[:protocols.MaxFaulty(founders)] {
+				w.Corrupt(w.Nodes[i], pick(w, blocking), pick(w, blocking), pick(w, delaying))
 			}
+			honest := filter(w.Nodes, (*Node).IsHonest)
 
 			requestKey(w)
 			for range 8 {

@@ -2,6 +2,7 @@ package sign
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -284,23 +285,34 @@ func TestSessionBound(t *testing.T) {
 		threshold := 1 + int(seed/6)%n
 		w := newWorld(t, seed, threshold, n, impatient)
 		slow := w.Delay
-		culprits := int(w.rng.Uint64() % uint64(n-threshold+1))
+		random := rand.New(w.rng)
+		culprits := random.Perm(n)[:random.IntN(n-threshold+1)]
 		w.Delay = func(from, to int) protocols.Time {
-			if from < culprits {
+			if slices.Contains(culprits, from) {
 				return 1
 			}
 			d := slow(from, to)
 			return d * d
 		}
 
-		for i := range culprits {
-			w.nodes[i].tamper = w.byzantine(i, func(to int, m *message) bool {
+		for _, i := range culprits {
+			isSilentTo := make(map[int]bool)
+			tamper := w.byzantine(i, func(to int, m *message) bool {
 				if w.rng.Uint64()%2 == 0 {
 					return true // an honest answer
 				}
 				flip(to, m)
-				return w.rng.Uint64()%4 != 0 // a quarter of the wrong answers are dropped
+				isSilentTo[to] = w.rng.Uint64()%4 == 0 // a quarter of the wrong answers are dropped
+				return !isSilentTo[to]
 			})
+
+			// New nonces in place of an answer would look like a restart, which may cost another session.
+			w.nodes[i].tamper = func(to int, m *message) []*message {
+				if isSilentTo[to] {
+					return nil
+				}
+				return tamper(to, m)
+			}
 		}
 
 		id := reqID(byte(seed))
@@ -310,11 +322,11 @@ func TestSessionBound(t *testing.T) {
 
 		for i, nd := range w.nodes {
 			if nd.sessions[id] > n-threshold+1 {
-				t.Errorf("seed %d, %d of %d, %d culprits: member %d started %d sessions",
+				t.Errorf("seed %d, %d of %d, culprits %v: member %d started %d sessions",
 					seed, threshold, n, culprits, i, nd.sessions[id])
 			}
 			for _, f := range nd.faults {
-				if index(f.Culprit) >= culprits {
+				if !slices.Contains(culprits, index(f.Culprit)) {
 					t.Errorf("seed %d: honest member blamed: %s", seed, f.Kind)
 				}
 			}

@@ -2,6 +2,7 @@ package sign
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -248,7 +249,9 @@ func TestRestarts(t *testing.T) {
 func TestChaos(t *testing.T) {
 	for seed := range level.Seeds(level.Pick(3, 12, 12)) {
 		w := newWorld(t, 100+seed, 3, 5, func(m *Machine) { m.inlineLimit = 0 })
-		w.nodes[4].tamper = w.byzantine(4, func(to int, m *message) bool {
+		roles := rand.New(w.rng).Perm(5)
+		byzantine, restarting, disconnected := roles[0], roles[1], roles[2]
+		w.nodes[byzantine].tamper = w.byzantine(byzantine, func(to int, m *message) bool {
 			flip(to, m)
 			return w.rng.Uint64()%2 == 0 // half of the answers are dropped
 		})
@@ -259,18 +262,18 @@ func TestChaos(t *testing.T) {
 
 		for range 4 {
 			w.Run(protocols.Time(w.rng.Uint64() % 200))
-			w.restart(0, ids...)
-			w.cutOff(1)
+			w.restart(restarting, ids...)
+			w.cutOff(disconnected)
 		}
 
 		w.Run(60_000)
 		for _, id := range ids {
 			w.mustSign(id)
 		}
-		for _, nd := range w.nodes[:4] {
-			for _, f := range nd.faults {
-				if f.Culprit != name(4) {
-					t.Errorf("seed %d: member %d blames %q: %s", seed, nd.id, f.Culprit, f.Kind)
+		for _, i := range roles[1:] {
+			for _, f := range w.nodes[i].faults {
+				if f.Culprit != name(byzantine) {
+					t.Errorf("seed %d: member %d blames %q: %s", seed, i, f.Culprit, f.Kind)
 				}
 			}
 		}
