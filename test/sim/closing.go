@@ -53,7 +53,14 @@ func (w *World) Close() {
 		}
 	}
 
+	// A rest payout may leave a thousandth of the funds behind (spec treasury-3). If that delays closing, the members
+	// ask the operators to pay it out.
 	w.Settle()
+	hasLeftovers := anyMember(func(b *wiring.Bitcoin) bool { return b.Treasury.Remaining() >= bond.MinAmount })
+	if hasLeftovers() {
+		w.PayRest()
+	}
+
 	if !isClosed() {
 		w.Mine(chainstate.FinalDepth)
 		e.require("the federation is closed", paydayEvery+paymentLimit, isClosed)

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -463,5 +465,22 @@ func TestThreeVotesCloseAFederation(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Funds{Bonds: true, Pool: true})
 	w.PayRest()
+	w.Close()
+}
+
+// TestClosingWaitsForWhatARestPayoutLeaves checks rules treasury-3 and bonds-14 with more small UTXOs than fit in one
+// payment. They're under a thousandth of the funds, but together enough to keep the federation from closing.
+func TestClosingWaitsForWhatARestPayoutLeaves(t *testing.T) {
+	needMockCrypto(t)
+	w := funded(t, Config{Founders: 4}, Funds{Bonds: true})
+	for range 190 {
+		w.Deposit(w.Address(), 5000)
+	}
+	w.Mine(chainstate.FinalDepth)
+
+	w.PayRest()
+	if left := wiring.Of(w.Nodes[0].Core).Treasury.Remaining(); left < bond.MinAmount {
+		t.Fatalf("the rest payout left %v, want at least %v", left, bond.MinAmount)
+	}
 	w.Close()
 }
