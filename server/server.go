@@ -142,11 +142,12 @@ func (s *Server) start(m *member.Member, cfg Config) error {
 	}
 
 	listeners := access.Config{
-		Settings:   cfg.settings(),
-		Dir:        string(m.Dir),
-		Stopped:    member.ErrClosed,
-		Log:        m.Log,
-		SetProblem: m.SetProblem,
+		Settings:       cfg.settings(),
+		Dir:            string(m.Dir),
+		Stopped:        member.ErrClosed,
+		Log:            m.Log,
+		SetProblem:     m.SetProblem,
+		SocketListener: m.APISocket,
 	}
 	if err := listeners.Check(); err != nil {
 		return err

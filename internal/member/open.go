@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -34,6 +35,8 @@ type resources struct {
 	Recovery *recoveryfile.Writer
 	Log      *slog.Logger
 	Metrics  *prometheus.Registry // nil unless Config.Metrics is set
+
+	APISocket net.Listener // see [Overrides]
 
 	server serverSlot
 	db     *store.Store
@@ -68,7 +71,7 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &resources{Dir: cfg.Dir, Log: cfg.Log, names: new(nameBook)}
+	r := &resources{Dir: cfg.Dir, Log: cfg.Log, APISocket: cfg.APISocket, names: new(nameBook)}
 	if r.Charter, err = cfg.Dir.Charter(); err != nil {
 		return nil, err
 	}

@@ -58,6 +58,9 @@ type Config struct {
 
 	// SetProblem, if non-nil, reports a failure in the member's status, or clears it if err is nil.
 	SetProblem func(remedy string, err error)
+
+	// SocketListener, if non-nil, replaces the Unix socket. It's only for tests.
+	SocketListener net.Listener
 }
 
 // Check returns any problems with the configuration or file permissions, combined with hint.Join.
@@ -200,6 +203,10 @@ func (s *Server) Start(h Handlers) error {
 		Trusted: true,
 		Stopped: s.cfg.Stopped,
 		Log:     s.cfg.Log,
+	}
+	if listener := s.cfg.SocketListener; listener != nil {
+		s.wg.Go(func() { s.serve(s.ctx, socket, listener) })
+		return nil
 	}
 	return s.serveSocket(socket, s.cfg.path(client.SocketName))
 }
