@@ -247,7 +247,8 @@ func (m *Module) updateStates(env module.Env) {
 			continue
 		}
 
-		if state == Pending || state == Broken {
+		// The conflict input may have returned and been spent in the same block, so the state doesn't tell.
+		if _, exists := m.chain.Output(p.Conflict); exists {
 			p.ancestry = nil
 		}
 		p.State = state
