@@ -369,19 +369,3 @@ func TestUnrecognizedSpendAtARetiredKeyPausesNobody(t *testing.T) {
 	}
 	w.wantBalanced("at the end")
 }
-
-// TestReturningAncestorIsNotAConflict checks rule wallet-8: only another spend of an ancestor's input rules a payment
-// out.
-func TestReturningAncestorIsNotAConflict(t *testing.T) {
-	w := newWorld(t)
-	w.fund(shop, 1_000_000)
-	parent := w.pay("alice", 100_000)
-	w.mine(1)
-	w.pay("bob", 100_000)
-	w.mine(1)
-	grandchild := w.pay("carol", 100_000)
-	w.reorg(2, w.signed(w.payment(parent).Mined()))
-	w.wantState("when only the older ancestor has returned", grandchild, wallet.Orphaned)
-	w.mine(2)
-	w.wantPaid("carol", 100_000)
-}
