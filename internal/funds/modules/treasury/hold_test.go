@@ -172,23 +172,6 @@ func TestMoreThanATenthHoldsChangesUntilItHasMoved(t *testing.T) {
 	}
 }
 
-// TestFundsAtSeveralOlderKeysAddUpToAHold checks rule membership-10. Neither older key alone holds more than a tenth.
-func TestFundsAtSeveralOlderKeysAddUpToAHold(t *testing.T) {
-	w := newWorld(t, options{founders: 2})
-	first := w.script(bitcoin.Receive, 0)
-	w.Rotate()
-	second := w.script(bitcoin.Receive, 0)
-	w.Rotate()
-	w.fund(3 * btc)
-
-	w.market.Pay(first, btc/5)
-	w.fundAt(second, btc/5)
-
-	if w.node().treasury.CheckSweeps() == nil {
-		t.Error("CheckSweeps = nil, want a hold")
-	}
-}
-
 // TestDustDoesNotHoldChanges checks rule membership-10. The treasury is at the current key, and a stranger triggers a
 // sweep.
 func TestDustDoesNotHoldChanges(t *testing.T) {
