@@ -14,12 +14,12 @@ import (
 // A filter costs two bytes per row. With two distinct terms per row, the false positive rate is about 3%, rising to
 // about 8% if every row also has a unique label.
 const (
-	segmentRows  = 256
-	filterBits   = 4096
-	filterHashes = 5
+	defaultSegmentRows = 256
+	filterBits         = 4096
+	filterHashes       = 5
 )
 
-// A segment is the in-memory summary of segmentRows consecutive rows.
+// A segment is the in-memory summary of Journal.segmentRows consecutive rows.
 type segment struct {
 	// end is the head as of the segment's newest row.
 	end wallet.Head
@@ -33,7 +33,7 @@ type segment struct {
 }
 
 // segmentOf returns the index of the segment containing the given row number.
-func segmentOf(number uint64) int { return int((number - 1) / segmentRows) }
+func (j *Journal) segmentOf(number uint64) int { return int((number - 1) / uint64(j.segmentRows)) }
 
 // A term is the hash of a searchable value. The hash is randomly seeded so that payers can't pick values that saturate
 // the filters.
@@ -70,7 +70,7 @@ func (s *segment) mayReverse(rows []Row) bool {
 // index adds the rows of r to their segments. It's idempotent. The caller must hold mu.
 func (j *Journal) index(r run) {
 	for _, row := range r.rows {
-		s := &j.segments[segmentOf(row.Number)]
+		s := &j.segments[j.segmentOf(row.Number)]
 		if row.Number > s.end.Rows {
 			s.end = row.head
 		}

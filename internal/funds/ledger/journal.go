@@ -29,6 +29,9 @@ type Journal struct {
 	// same bytes.
 	file File
 
+	// pageRows and segmentRows are MaxPage and defaultSegmentRows, except in tests.
+	pageRows, segmentRows int
+
 	// mu guards the fields below. It's never held during I/O, so readers can't stall the event loop.
 	mu sync.Mutex
 
@@ -45,7 +48,12 @@ type Journal struct {
 }
 
 // NewJournal returns a Journal stored in file. It's empty until the first call to Append.
-func NewJournal(file File) *Journal { return &Journal{file: file} }
+func NewJournal(file File) *Journal {
+	return &Journal{file: file, pageRows: MaxPage, segmentRows: defaultSegmentRows}
+}
+
+// NewSmallJournal is like NewJournal, but its pages and segments only have a few rows, so that short tests cross them.
+func NewSmallJournal(file File) *Journal { return &Journal{file: file, pageRows: 2, segmentRows: 3} }
 
 // Append writes the rows in events and returns once they're on disk. head must come from the trusted state that those
 // events produced. Rows that can't be verified against it are ignored.
@@ -76,7 +84,7 @@ func (j *Journal) Append(head wallet.Head, events []module.Event) (hasSkipped bo
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.head = head
-	j.segments = append(j.segments, make([]segment, segmentOf(head.Rows)+1-len(j.segments))...)
+	j.segments = append(j.segments, make([]segment, j.segmentOf(head.Rows)+1-len(j.segments))...)
 	j.index(r)
 
 	hasSkipped = r.start.Rows > known

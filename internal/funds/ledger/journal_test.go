@@ -139,16 +139,21 @@ func all(Row) bool { return true }
 // earlier process's file.
 func TestQueriesAgreeWithTheHistory(t *testing.T) {
 	level.Need(t, level.CI)
-	h := newHistory(1500, 1)
+	t.Run("normal sizes", func(t *testing.T) { checkQueries(t, NewJournal, 1500) })
+	t.Run("small sizes", func(t *testing.T) { checkQueries(t, NewSmallJournal, 470) })
+}
+
+func checkQueries(t *testing.T, newJournal func(File) *Journal, rows int) {
+	h := newHistory(rows, 1)
 	file := new(memory)
-	h.apply(t, NewJournal(file), 0, 800)
-	j := NewJournal(file)
-	h.apply(t, j, 700, 1500)
+	h.apply(t, newJournal(file), 0, rows/2+50)
+	j := newJournal(file)
+	h.apply(t, j, rows/2-50, rows)
 	j.scan()
 
 	queries := map[*Query]func(Row) bool{
 		{}:                              all,
-		{Limit: segmentRows}:            all,
+		{Limit: j.segmentRows}:          all,
 		{Account: "hub", Kind: "kind1"}: func(r Row) bool { return r.Account == "hub" && r.Kind == "kind1" },
 		{Reference: "149", Limit: 1}:    func(r Row) bool { return r.Reference == "149" },
 		{TxID: txidOf(448)}:             func(r Row) bool { return r.ID == "448" },

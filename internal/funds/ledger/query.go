@@ -96,8 +96,8 @@ func (q Query) mayMatch(s segment) bool {
 //
 // Rows reads from disk, so it must not be called on the event loop.
 func (j *Journal) Rows(ctx context.Context, q Query) (page []Row, more bool, err error) {
-	if q.Limit <= 0 || q.Limit > MaxPage {
-		q.Limit = MaxPage
+	if q.Limit <= 0 || q.Limit > j.pageRows {
+		q.Limit = j.pageRows
 	}
 
 	r := reader{Journal: j}
@@ -115,10 +115,10 @@ func (j *Journal) Rows(ctx context.Context, q Query) (page []Row, more bool, err
 	}
 
 	isUnwanted := func(row Row) bool { return row.Number <= after || row.Number > last || !q.matches(row) }
-	for n := 0; after < last && n <= segmentOf(last)-segmentOf(after+1); n++ {
-		i := segmentOf(after+1) + n
+	for n := 0; after < last && n <= j.segmentOf(last)-j.segmentOf(after+1); n++ {
+		i := j.segmentOf(after+1) + n
 		if q.NewestFirst {
-			i = segmentOf(last) - n
+			i = j.segmentOf(last) - n
 		}
 		if !q.mayMatch(j.segment(i)) {
 			continue
@@ -165,7 +165,7 @@ func (r *reader) load(ctx context.Context, i int) (rows []Row) {
 		return nil
 	}
 
-	after := max(r.after, uint64(i)*segmentRows)
+	after := max(r.after, uint64(i)*uint64(r.segmentRows))
 	for end := r.segment(i).end; end.Rows > after; {
 		found := r.read(end)
 		if len(found.rows) == 0 {
@@ -184,7 +184,7 @@ func (r *reader) load(ctx context.Context, i int) (rows []Row) {
 // findReversals sets ReversedBy in rows, which belong to segment i. A row is undone by the next reversal with the same
 // ID.
 func (r *reader) findReversals(ctx context.Context, i int, rows []Row) {
-	for ; len(rows) > 0 && i <= segmentOf(r.last); i++ {
+	for ; len(rows) > 0 && i <= r.segmentOf(r.last); i++ {
 		if s := r.segment(i); !s.mayReverse(rows) {
 			continue
 		}
@@ -201,7 +201,7 @@ func (r *reader) findReversals(ctx context.Context, i int, rows []Row) {
 // findOriginals sets Reverses in rows, which belong to segment i. Reorgs are shallow, so it won't have to search far.
 func (r *reader) findOriginals(ctx context.Context, i int, rows []Row) {
 	left := xslices.Count(rows, func(row Row) bool { return row.IsReversal })
-	for ; left > 0 && i >= segmentOf(r.after+1); i-- {
+	for ; left > 0 && i >= r.segmentOf(r.after+1); i-- {
 		for _, earlier := range r.load(ctx, i) {
 			for k := range rows {
 				if row := &rows[k]; row.Reverses == 0 && row.canReverse(&earlier) {

@@ -63,7 +63,7 @@ func newFixture(t testing.TB) *fixture {
 	f.History = New(Config{
 		Dir:     filepath.Join(dir, "history"),
 		Network: bitcoin.Regtest,
-		Ledger:  ledger.NewJournal(unsyncedFile{file}),
+		Ledger:  ledger.NewSmallJournal(unsyncedFile{file}),
 		Node:    f,
 		Log:     slog.New(slog.DiscardHandler),
 	})

@@ -41,7 +41,7 @@ func (w *world) view() *history.View {
 		dir := w.t.TempDir()
 		file := must.Get(os.Create(filepath.Join(dir, "ledger")))
 		w.t.Cleanup(func() { file.Close() })
-		journal := ledger.NewJournal(unsyncedFile{file})
+		journal := ledger.NewSmallJournal(unsyncedFile{file})
 		w.history = &historian{journal: journal, History: history.New(history.Config{
 			Dir:     dir,
 			Network: bitcoin.Regtest,
