@@ -26,6 +26,14 @@ type app struct {
 // for each member. One member's Bitcoin node lags, is down, or invents payments.
 func TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers(t *testing.T) {
 	level.Need(t, level.CI)
+	t.Run("normal sizes", func(t *testing.T) { followAtRandom(t, rand.New(rand.NewPCG(1, 2))) })
+	t.Run("small sizes", func(t *testing.T) {
+		chainstate.ShrinkObservations(t)
+		followAtRandom(t, rand.New(rand.NewPCG(2, 2)))
+	})
+}
+
+func followAtRandom(t *testing.T, random *rand.Rand) {
 	bitcoins := market.New(market.Config{})
 	var params chainstate.Params
 	params.Birthday, params.BirthdayHash = bitcoins.Tip()
@@ -47,9 +55,9 @@ func TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers(t *testing.T) {
 	}
 	addAddress()
 
-	random := rand.New(rand.NewPCG(1, 2))
+	victim := random.IntN(len(c.Members))
 	for step := range 40 {
-		faulty := c.Members[0].App.node
+		faulty := c.Members[victim].App.node
 		faulty.Lag = random.IntN(2)
 		faulty.Down = random.IntN(4) == 0
 		faulty.Tamper = nil
@@ -88,7 +96,7 @@ func TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers(t *testing.T) {
 			if !maps.Equal(got, want) {
 				t.Fatalf("step %d: member %d has the UTXOs %v, want %v", step, i, got, want)
 			}
-			if i > 0 && !m.App.reactor.AtTip() {
+			if i != victim && !m.App.reactor.AtTip() {
 				t.Fatalf("step %d: honest member %d is not at its node's tip", step, i)
 			}
 		}

@@ -9,18 +9,19 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-const (
+// Only tests change these limits.
+var (
 	// maxBatch is the maximum number of blocks per observation.
 	maxBatch = 64
 
 	// maxPayload is the number of bytes available for filtered blocks in an observation, leaving room for the other
 	// fields.
 	maxPayload = module.MaxBlobSize - 1<<10
-
-	// maxParts is the maximum number of parts a filtered block can be split into. A block has at most 32,258 outputs
-	// that pay an address, and each takes less than 400 bytes in a filtered block, even if it needs its own Watch.
-	maxParts = 32
 )
+
+// maxParts is the maximum number of parts a filtered block can be split into. A block has at most 32,258 outputs that
+// pay an address, and each takes less than 400 bytes in a filtered block, even if it needs its own Watch.
+const maxParts = 32
 
 type observationKind uint8
 

@@ -269,7 +269,7 @@ func (r *Reactor) startScan() module.Effects {
 	node := r.cfg.Node
 	f := l.filter
 	last := l.last()
-	until := min(r.node.Height, tip.height+maxBatch)
+	until := min(r.node.Height, tip.height+bitcoin.Height(maxBatch))
 	return r.startJob("scan", func() jobResult {
 		blocks, err := scan(node, f, last, until)
 		return func(protocols.Time) {

@@ -1,0 +1,15 @@
+package chainstate
+
+import "testing"
+
+// ShrinkObservations limits an observation to two blocks without transactions, and splits any other block into parts.
+// It changes globals, so the test must not be parallel.
+func ShrinkObservations(t testing.TB) {
+	normalBatch, normalPayload := maxBatch, maxPayload
+	maxBatch = 2
+	maxPayload = 130
+	t.Cleanup(func() {
+		maxBatch = normalBatch
+		maxPayload = normalPayload
+	})
+}
