@@ -6,13 +6,12 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/btcsuite/btcd/wire/v2"
-
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/hoard"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -112,11 +111,11 @@ func TestRandomHistoriesVerify(t *testing.T) {
 		})
 		w.Unchecked = seed > 0 || !level.AtLeast(level.Long)
 
-		var kept []*wire.MsgTx
+		miner := hoard.New(w.market, random, w.node)
 		base := w.market.Height()
 		for range moves {
-			kept = append(kept, w.market.Mempool()...)
-			w.act(random, kept, int(w.market.Height()-base))
+			miner.Keep(w.market.Mempool()...) // for the deposits
+			w.act(random, miner, int(w.market.Height()-base))
 		}
 
 		for range 6 { // deposits can be reserved by a bond transaction on a lost branch for 100 blocks
@@ -143,7 +142,7 @@ func TestRandomHistoriesVerify(t *testing.T) {
 }
 
 // act makes one random move. A reorganization is at most maxDepth blocks deep.
-func (w *world) act(random *rand.Rand, kept []*wire.MsgTx, maxDepth int) {
+func (w *world) act(random *rand.Rand, miner *hoard.Hoard, maxDepth int) {
 	w.t.Helper()
 	m := w.Members[random.IntN(len(w.Members))]
 	switch random.IntN(8) {
@@ -161,13 +160,7 @@ func (w *world) act(random *rand.Rand, kept []*wire.MsgTx, maxDepth int) {
 		w.market.SetFeeRate(bitcoin.PerVByte(2 + random.Int64N(8)))
 		w.idle(2)
 	case 4, 5:
-		depth := random.IntN(1 + min(maxDepth, 12))
-		for _, i := range random.Perm(len(kept)) {
-			if w.market.Reorg(depth, kept[i]) == nil {
-				break
-			}
-		}
-		w.sync()
+		w.mineAnyAttempt(miner, random.IntN(1+min(maxDepth, 12)))
 	default:
 		w.mine(1 + random.IntN(8))
 	}

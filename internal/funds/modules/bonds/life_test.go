@@ -9,8 +9,10 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/hoard"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -22,6 +24,13 @@ func TestRandomLivesReturnEverything(t *testing.T) {
 	}
 }
 
+// mineAnyAttempt waits for fee bumps, and then lets the miner replace up to depth blocks.
+func (w *world) mineAnyAttempt(miner *hoard.Hoard, depth int) {
+	w.idle(wallet.BumpAge)
+	miner.Mine(depth)
+	w.sync()
+}
+
 func liveAndClose(t *testing.T, r *rand.Rand) {
 	w := newWorld(t, 3, func(p *bonds.Params) {
 		p.EntryFee = 500_000
@@ -29,6 +38,7 @@ func liveAndClose(t *testing.T, r *rand.Rand) {
 		p.Delay = 2000
 	})
 	w.Unchecked = true
+	miner := hoard.New(w.market, r, w.node)
 	offered := make(map[*member][][]byte)
 	deposits := make(map[wire.OutPoint]*member)
 	pay := func(m *member, value bitcoin.Sat) {
@@ -45,10 +55,9 @@ func liveAndClose(t *testing.T, r *rand.Rand) {
 	}
 	w.mine(6)
 
-	var kept []*wire.MsgTx
 	closeAt := r.IntN(45)
 	for move := range 45 {
-		kept = append(kept, w.market.Mempool()...)
+		miner.Keep(w.market.Mempool()...) // for the deposits
 		if move == closeAt {
 			w.MustDecide(bonds.Name, w.closeProposal("heir"))
 		}
@@ -68,13 +77,7 @@ func liveAndClose(t *testing.T, r *rand.Rand) {
 			w.market.SetFeeRate(bitcoin.PerVByte([]int64{1, 2, 2, 9, 60, 900}[r.IntN(6)]))
 			w.idle(2)
 		case 5, 6:
-			depth := r.IntN(min(int(w.market.Height())-1, 12))
-			for _, i := range r.Perm(len(kept)) {
-				if w.market.Reorg(depth, kept[i]) == nil {
-					break
-				}
-			}
-			w.sync()
+			w.mineAnyAttempt(miner, r.IntN(min(int(w.market.Height())-1, 12)))
 		case 7:
 			if all := w.Voters()[0].Keys.Keys(); len(all) < 3 {
 				w.Rotate()

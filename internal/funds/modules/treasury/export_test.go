@@ -14,3 +14,11 @@ func RejectNewPayments(t testing.TB) (undo func()) {
 	t.Cleanup(undo)
 	return undo
 }
+
+// ShrinkVolumes makes the treasury archive its ended payouts a few at a time. It changes a global, so the test must not
+// be parallel.
+func ShrinkVolumes(t testing.TB) {
+	normal := volumeSize
+	volumeSize = 300
+	t.Cleanup(func() { volumeSize = normal })
+}

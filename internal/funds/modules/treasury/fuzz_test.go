@@ -101,6 +101,7 @@ func TestNoRowIsPaidTwiceInRandomHistories(t *testing.T) {
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			treasury.ShrinkVolumes(t)
 			h := history{world: newWorld(t, options{founders: 2}), random: rand.New(rand.NewPCG(uint64(seed), 0))}
 			h.fund(btc/2, btc/4, 300_000)
 			h.mine(10)
@@ -143,13 +144,9 @@ func (h *history) act() {
 			h.t.Fatal(err)
 		}
 		h.sync()
-	case 6:
-		for _, p := range h.node().wallet.Unconfirmed(treasury.Name) {
-			// The reorganization fails, and changes nothing, if the attempt has no available inputs at that height.
-			_ = h.market.Reorg(r.IntN(2), h.market.Trust(p.Attempts[r.IntN(len(p.Attempts))].Tx))
-		}
-		h.sync()
-	case 7:
+	case 6, 7:
+		h.mineAnyAttempt(r, r.IntN(6))
+	case 8:
 		h.Rotate()
 	default:
 		h.mine(1)

@@ -5,11 +5,11 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/btcsuite/btcd/wire/v2"
-
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/hoard"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
@@ -20,18 +20,18 @@ import (
 func TestRandomEmergenciesPayAtMostOnce(t *testing.T) {
 	for seed := range level.Seeds(level.Pick(1, 4, 60)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			treasury.ShrinkVolumes(t)
 			w := &life{
 				world:  newWorld(t, options{founders: 2}),
 				random: rand.New(rand.NewPCG(seed, 6)),
 				signed: make(map[string]bool),
 			}
-			w.Unchecked = true
 			w.addresses = [][]byte{w.script(bitcoin.Receive, 0)}
 			w.payThree()
 			w.deposit()
 
 			for range 50 {
-				w.noteAttempts()
+				w.checkSigned()
 				w.act()
 			}
 
@@ -49,7 +49,6 @@ type life struct {
 	isPaused  bool
 	addresses [][]byte // the first script of each key
 	lists     []bitcoin.PayoutList
-	attempts  []*wire.MsgTx   // what a reorganization may mine
 	signed    map[string]bool // scripts of the payees in signed attempts
 }
 
@@ -76,10 +75,9 @@ func (w *life) setPause(isPaused bool) {
 	w.Settle()
 }
 
-// noteAttempts records the newest attempts, and checks that no new payee gets through during a pause.
-func (w *life) noteAttempts() {
+// checkSigned checks that no new payee gets through during a pause.
+func (w *life) checkSigned() {
 	for _, p := range w.node().wallet.Unconfirmed(treasury.Name) {
-		w.attempts = append(w.attempts, p.Newest().Tx)
 		tx, isSigned := w.node().walletReactor.Transaction(p.ID)
 		if !isSigned {
 			continue
@@ -99,7 +97,7 @@ func (w *life) noteAttempts() {
 
 // act takes one random step. A cancellation may be refused, for example because it comes too late.
 func (w *life) act() {
-	switch r := w.random; r.IntN(14) {
+	switch r := w.random; r.IntN(15) {
 	case 0:
 		w.payThree()
 	case 1:
@@ -116,22 +114,26 @@ func (w *life) act() {
 		w.market.SetFeeRate(perVByte([]float64{0.1, 2, 30, 400, 800}[r.IntN(5)]))
 		w.market.MineEmpty(2)
 		w.sync()
-	case 10:
-		w.mineOldAttempt()
-	case 11:
+	case 10, 11:
+		w.mineAnyAttempt(r, r.IntN(8))
+	case 12:
 		w.retireOrSteal()
 	default:
 		w.mine([]int{1, 1, 1, 40}[r.IntN(4)])
 	}
 }
 
-func (w *life) mineOldAttempt() {
-	depth := w.random.IntN(6)
-	for _, i := range w.random.Perm(len(w.attempts)) {
-		if w.market.Reorg(depth, w.market.Trust(w.attempts[i])) == nil {
-			break
-		}
+// mineAnyAttempt waits for fee bumps. It then replaces up to depth blocks, and mines one of the attempts that were ever
+// added, even if no member has seen its signatures (wallet-1).
+func (w *world) mineAnyAttempt(random *rand.Rand, depth int) {
+	w.market.MineEmpty(wallet.BumpAge)
+	w.sync()
+
+	miner := hoard.New(w.market, random)
+	for _, added := range moduletest.Only[wallet.AttemptAdded](w.Events) {
+		miner.Keep(w.market.Trust(added.Payment.Newest().Tx))
 	}
+	miner.Mine(depth)
 	w.sync()
 }
 

@@ -12,8 +12,8 @@ import (
 )
 
 // volumeSize is the number of bytes of ended payout records that triggers moving them into an archive blob, called a
-// volume.
-const volumeSize = 448 << 10
+// volume. Only tests change it.
+var volumeSize = 448 << 10
 
 // A payoutStore contains every payout ever accepted (spec treasury-6).
 //

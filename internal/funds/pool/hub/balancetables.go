@@ -13,12 +13,13 @@ import (
 const (
 	tagChunk = "frostfed/v1/hub/chunk"
 
-	// maxChunkSize is the maximum size of an encoded chunk in bytes, enough for about 10,000 accounts.
-	maxChunkSize = 384 << 10
-
 	// rowOverhead is the encoded size of an account in bytes, excluding its ID.
 	rowOverhead = 1 + 8 + 4
 )
+
+// maxChunkSize is the maximum size of an encoded chunk in bytes, enough for about 10,000 accounts. Only tests change
+// it.
+var maxChunkSize = 384 << 10
 
 // noTable is the ID of the empty balance table.
 var noTable module.Hash

@@ -3,6 +3,7 @@ package hub
 import (
 	"bytes"
 	"slices"
+	"testing"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -11,6 +12,14 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
+
+// ShrinkChunks limits the chunks of balance tables to one or two accounts. It changes a global, so the test must not be
+// parallel.
+func ShrinkChunks(t testing.TB) {
+	normal := maxChunkSize
+	maxChunkSize = 120
+	t.Cleanup(func() { maxChunkSize = normal })
+}
 
 // Credits returns the observations of a table in order.
 func Credits(reward wire.OutPoint, revision int, table pool.BalanceTable) (observations [][]byte) {

@@ -13,6 +13,8 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/hoard"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -24,8 +26,25 @@ func TestRandomCancellationsKeepExactAccounts(t *testing.T) {
 	}
 }
 
+// newHoard returns a miner that keeps whatever the members broadcast.
+func (w *world) newHoard(r *rand.Rand) *hoard.Hoard {
+	var nodes []*market.Node
+	for _, site := range w.sites {
+		nodes = append(nodes, site.node)
+	}
+	return hoard.New(w.market, r, nodes...)
+}
+
+// stall adds enough empty blocks for the pending payments to be bumped.
+func (w *world) stall() {
+	w.market.MineEmpty(wallet.BumpAge)
+	w.sync()
+}
+
 func cancelAtRandom(t *testing.T, r *rand.Rand) {
+	hub.ShrinkChunks(t)
 	w := newWorld(t, setup{unchecked: true, limits: policy.Limits{Spend: btc}})
+	miner := w.newHoard(r)
 	var rewards []wire.OutPoint
 	for range 4 {
 		rewards = append(rewards, w.reward(btc, weights{"alice": 1 + r.Uint64N(9), "bob": 1}))
@@ -33,13 +52,11 @@ func cancelAtRandom(t *testing.T, r *rand.Rand) {
 	}
 	w.skip(75)
 
-	var kept []*wire.MsgTx
 	wasCanceled := make(map[wire.OutPoint]bool)
 	for range 40 {
 		for _, reward := range rewards {
 			wasCanceled[reward] = wasCanceled[reward] || len(w.hub().CanceledBalanceTable(reward)) > 0
 		}
-		kept = append(kept, w.market.Mempool()...)
 
 		switch r.IntN(12) {
 		case 0, 1, 2:
@@ -48,12 +65,8 @@ func cancelAtRandom(t *testing.T, r *rand.Rand) {
 			}
 			w.sync()
 		case 3, 4:
-			depth := r.IntN(25)
-			for _, i := range r.Perm(len(kept)) {
-				if w.market.Reorg(depth, kept[i]) == nil {
-					break
-				}
-			}
+			w.stall()
+			miner.Mine(r.IntN(25))
 			w.sync()
 		case 5:
 			w.market.SetFeeRate(bitcoin.PerVByte([]int64{1, 2, 30, 900}[r.IntN(4)]))

@@ -335,8 +335,9 @@ func TestOlderFanOutWinsAfterAReorganization(t *testing.T) {
 }
 
 // TestRandomHistoriesKeepExactAccounts checks rules hub-6, hub-8, hub-11 and hub-17 together: under rewards, fee
-// spikes, pauses, restarts, new keys and reorganizations, each table adds up to its UTXO, each satoshi is held, paid or
-// a fee, no account pays much in fees, paydays are a day apart, and no fallback payout opens.
+// spikes, pauses, restarts, new keys, reorganizations and replaced attempts that confirm, each table adds up to its
+// UTXO, each satoshi is held, paid or a fee, no account pays much in fees, paydays are a day apart, and no fallback
+// payout opens.
 func TestRandomHistoriesKeepExactAccounts(t *testing.T) {
 	level.Need(t, level.CI)
 	seeds := uint64(1)
@@ -349,8 +350,10 @@ func TestRandomHistoriesKeepExactAccounts(t *testing.T) {
 }
 
 func runHistory(t *testing.T, seed uint64) {
+	hub.ShrinkChunks(t)
 	w := newWorld(t, setup{unchecked: !level.AtLeast(level.Long)})
 	random := rand.New(rand.NewPCG(seed, 1))
+	miner := w.newHoard(random)
 	wt := w.newWatchtower()
 	var paydays []bitcoin.Height
 	w.OnEvent = func(m *member, event module.Event) {
@@ -389,6 +392,10 @@ func runHistory(t *testing.T, seed uint64) {
 			w.skip(1 + random.IntN(15))
 		}
 
+		if len(w.payments()) > 0 && random.IntN(2) == 0 {
+			w.stall()
+			miner.Mine(0)
+		}
 		w.mine(1)
 		wt.poll()
 		wt.send(w.market)
