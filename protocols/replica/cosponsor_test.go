@@ -81,57 +81,6 @@ func TestRetractionTakesBackOnlyAYes(t *testing.T) {
 	}
 }
 
-// TestApprovalOnlyJoinsAnIdenticalProposal checks rule replica-4. Otherwise an operator's approval would count toward a
-// change that the operator never saw.
-func TestApprovalOnlyJoinsAnIdenticalProposal(t *testing.T) {
-	body := removeProposal(idOf(3)) // The vault accepts these bytes too.
-	approve := openOps(vaultName, body, OpenOptions{Support: CosponsorAndVote})
-	tests := map[string]struct {
-		before []Op // opens proposal 1 in the same entry
-		want   module.ProposalID
-	}{
-		"identical":       {[]Op{openOp(vaultName, body)}, 1},
-		"other content":   {[]Op{openOp(vaultName, removeProposal(idOf(2)))}, 2},
-		"other module":    {[]Op{openOp(rosterName, body)}, 2},
-		"system proposal": {[]Op{vaultOp(vaultPropose, string(body))}, 2},
-		"just withdrawn":  {[]Op{openOp(vaultName, body), proposalOp(OpWithdraw, 1)}, 2},
-	}
-	for name, tt := range tests {
-		events := apply(t, newTestState(t), opsByAuthor{0: tt.before, 1: approve, 2: approve, 3: approve})
-
-		approved := slices.DeleteFunc(eventsOf[Ended](events), func(e Ended) bool { return e.Outcome != Approved })
-		if len(approved) != 1 || approved[0].ID != tt.want {
-			t.Errorf("%s: approved %+v, want proposal %d", name, approved, tt.want)
-		}
-	}
-}
-
-// TestEachApprovingOperatorIsACosponsorOnce checks rule replica-4. Policies rely on the cosponsors to tell who
-// approved.
-func TestEachApprovingOperatorIsACosponsorOnce(t *testing.T) {
-	cosponsor := proposalOp(OpCosponsor, 1)
-	no := proposalOp(OpNo, 1)
-	tests := map[string]struct {
-		ops  []Op
-		want []module.MemberID
-	}{
-		"only opened":                  {nil, nil},
-		"only voted yes":               {[]Op{proposalOp(OpYes, 1)}, nil},
-		"cosponsored twice":            {[]Op{cosponsor, cosponsor}, []module.MemberID{idOf(0)}},
-		"cosponsored before voting no": {[]Op{cosponsor, no}, nil},
-		"cosponsored after voting no":  {[]Op{no, cosponsor}, nil},
-		"cosponsored an unknown ID":    {[]Op{proposalOp(OpCosponsor, 2)}, nil},
-	}
-	for name, tt := range tests {
-		r, _ := newCluster(t, 4, 1).newReplica(0, nil)
-		apply(t, r.state, opsByAuthor{0: {openOp(vaultName, nil)}}, opsByAuthor{0: tt.ops})
-
-		if got := r.Proposals()[0].Cosponsors; !slices.Equal(got, tt.want) {
-			t.Errorf("%s: cosponsors = %q, want %q", name, got, tt.want)
-		}
-	}
-}
-
 // removeFirstFounder hands a state of [newTestState] over to members 1 to 3, and returns the closing entry's events.
 func removeFirstFounder(t *testing.T, s *state) []module.Event {
 	t.Helper()

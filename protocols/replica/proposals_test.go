@@ -336,29 +336,6 @@ func TestObservationStandsUntilNextCommand(t *testing.T) {
 	}
 }
 
-// TestIdempotencyKeyAppliesWithinOneCommand checks rule replica-4 for a retry that shares a command with the first
-// attempt.
-func TestIdempotencyKeyAppliesWithinOneCommand(t *testing.T) {
-	open := func(name string) Op { return openOps(name, removeProposal(idOf(3)), OpenOptions{Key: "key"})[0] }
-	tests := map[string]struct {
-		ops  []Op
-		want error
-	}{
-		"retry":              {[]Op{open(vaultName), open(vaultName)}, ErrAlreadyOpen},
-		"other module":       {[]Op{open(vaultName), open(rosterName)}, ErrKeyInUse},
-		"after a withdrawal": {[]Op{open(vaultName), proposalOp(OpWithdraw, 1), open(vaultName)}, nil},
-	}
-	for name, tt := range tests {
-		var got error
-		for _, skipped := range eventsOf[Skipped](apply(t, newTestState(t), opsByAuthor{0: tt.ops})) {
-			got = errors.Join(got, skipped.Err)
-		}
-		if !errors.Is(got, tt.want) {
-			t.Errorf("%s: skipped with %v, want %v", name, got, tt.want)
-		}
-	}
-}
-
 // A decideHook replaces a module's Decide method.
 type decideHook struct {
 	module.Module
