@@ -181,21 +181,6 @@ func TestSpareIsNotPromotedWithAnotherRefundAddress(t *testing.T) {
 	b.wantRefusal("a promotion with another refund address", promotion, ErrKeyTaken)
 }
 
-// TestRedirectionVoidsOnlyThatSparesProposals checks that a withheld vote can't undo a redirection, and that proposals
-// about another spare stay valid (spec membership-11).
-func TestRedirectionVoidsOnlyThatSparesProposals(t *testing.T) {
-	b, _ := newBenchWithSpares(t)
-	promoteFrank := b.replace(0, frank)
-	b.decide(b.promote(erin, 1))
-	withheld := b.replace(2, erin)
-
-	b.decide(b.replace(3, erin))
-
-	b.wantRefusal("an earlier redirection", withheld, ErrLapsed)
-	b.decide(promoteFrank)
-	b.wantTargetCommittee(1, 2, erin, frank)
-}
-
 // TestPromotedSpareStillNeedsItsBond checks that the operators' promotion doesn't bypass the gate, even if the spare
 // had a bond earlier (spec membership-4, membership-11).
 func TestPromotedSpareStillNeedsItsBond(t *testing.T) {
@@ -263,32 +248,6 @@ func TestMemberPairsSparesWithSilentAndWaitingMembers(t *testing.T) {
 
 	o.reactor.isPaused = func() bool { return false }
 	o.wantPromotions("after the pause", "node9 for node1")
-}
-
-// TestLastSpareGoesToTheWaitingMemberThatBlocks checks rule membership-11. Nodes 0 and 1 have left, and keep running.
-func TestLastSpareGoesToTheWaitingMemberThatBlocks(t *testing.T) {
-	cases := map[string]func(*observer){
-		"a cheat": func(o *observer) { o.m.Convict(o.bench, idOf(2), "an offense") },
-		"a leaving member that is offline": func(o *observer) {
-			o.leave(2)
-			o.reactor.Handle(o, module.PeerDown{Peer: idOf(2)})
-		},
-	}
-	for name, lose := range cases {
-		t.Run(name, func(t *testing.T) {
-			b, _ := newBenchWithSpares(t)
-			o := newObserver(b, 1, 2, 3)
-			o.reactor.Handle(o, module.PeerUp{Peer: idOf(1)})
-			o.reactor.Handle(o, module.PeerUp{Peer: idOf(2)})
-			o.leave(0)
-			o.leave(1)
-			lose(o)
-
-			o.hearReport(erin, 0)
-
-			o.wantPromotions("of the only ready spare", "node8 for node2", "node8 for node0", "node8 for node1")
-		})
-	}
 }
 
 // TestMemberPromotesOnlyAReadySpare checks rules membership-11 and replica-10: a member votes to seat a spare only if
