@@ -90,7 +90,7 @@ type Part struct {
 }
 
 // PayoutChanged is emitted at the end of any entry that accepts a payout or changes its status, including through a fee
-// bump or a reorg.
+// bump or a reorg. The exception is a conflict that only changes Payout.Cancellation.
 type PayoutChanged struct{ Payout Payout }
 
 // A Balance breaks down the value of the treasury's UTXOs. Spendable, Immature and Reserved add up to the total.
