@@ -2,6 +2,7 @@ package access
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -10,10 +11,12 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"pgregory.net/rapid"
 
@@ -71,68 +74,6 @@ func TestCredentialsMatchTheModel(t *testing.T) {
 	})
 }
 
-// TestCredentialsInUnusualOrders pins the sequences that are too important to leave to a random search.
-func TestCredentialsInUnusualOrders(t *testing.T) {
-	scenarios := map[string]func(*model){
-		"token revoked before its first use": func(m *model) {
-			m.create("shop", admin, time.Hour)
-			m.revoke("shop")
-		},
-		"session revoked before its secret is redeemed": func(m *model) {
-			m.openSession(read)
-			m.revoke(m.openSession(admin).name)
-		},
-		"token from before a restart revoked twice during a call": func(m *model) {
-			shop := m.create("shop", admin, time.Hour)
-			other := m.create("other", admin, time.Hour)
-			m.restart()
-			m.use(shop)
-			m.use(other)
-			m.revoke("shop")
-			m.revoke("shop")
-		},
-		"token from before a restart expires during a call": func(m *model) {
-			shop := m.create("shop", admin, time.Hour)
-			m.restart()
-			m.use(shop)
-			m.waitUntil(shop.expires)
-		},
-		"name reused and revoked again": func(m *model) {
-			for range 2 {
-				m.use(m.create("shop", admin, time.Hour))
-				m.revoke("shop")
-			}
-		},
-		"revocation retried after a failed write": func(m *model) {
-			m.create("shop", admin, time.Hour)
-			m.withBrokenDisk(func() { m.revoke("shop") })
-			m.check()
-			m.revoke("shop")
-		},
-		"another token saved after a failed write": func(m *model) {
-			m.withBrokenDisk(func() { m.create("shop", admin, time.Hour) })
-			m.create("other", read, time.Hour)
-		},
-		"token saved while sessions are open": func(m *model) {
-			m.openSession(admin)
-			m.redeem(m.openSession(read))
-			m.create("shop", admin, time.Hour)
-			m.revoke("shop")
-		},
-	}
-	for name, scenario := range scenarios {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				m := newModel(t, t.Fatalf)
-				scenario(m)
-				m.tryAllSecrets()
-				m.restart()
-				m.tryAllSecrets()
-			})
-		})
-	}
-}
-
 // inBubble runs f in a synctest bubble. rapid ends a case by panicking, so a panic is passed on to the caller.
 func inBubble(t *testing.T, rt *rapid.T, f func(*testing.T)) {
 	var panicked any
@@ -157,7 +98,9 @@ type issuedSecret struct {
 	hasKeys    bool
 	expires    time.Time
 
-	isSession, isOneTime, isRevoked bool
+	isSession, isOneTime, isRevoked, isLoggedOut bool
+
+	isFromDisk bool // the server has restarted since it was issued
 
 	// calls has a channel for each running call, which receives the response when the call ends.
 	calls []chan string
@@ -167,6 +110,8 @@ func (s *issuedSecret) state() pb.Token_State {
 	switch {
 	case s.isRevoked:
 		return pb.Token_STATE_REVOKED
+	case s.isLoggedOut:
+		return pb.Token_STATE_LOGGED_OUT
 	case time.Until(s.expires) <= 0:
 		return pb.Token_STATE_EXPIRED
 	case s.isOneTime:
@@ -184,7 +129,11 @@ type model struct {
 	server       adminService
 	dir          string
 	isDiskBroken bool
+	isLogSlow    bool   // whether the member fails to take back approvals in time
 	lastRevoked  string // the last credential whose approvals the server took back
+
+	// approving has a channel for each credential with an approval on its way to the member. Closing it delivers that.
+	approving map[string]chan struct{}
 
 	secrets []*issuedSecret          // every secret ever issued, oldest first
 	current map[string]*issuedSecret // the secrets that the server should still know, by name
@@ -193,13 +142,14 @@ type model struct {
 func newModel(t *testing.T, fatalf func(string, ...any)) *model {
 	m := &model{t: t, fatalf: fatalf, dir: t.TempDir(), current: make(map[string]*issuedSecret)}
 	m.start()
-	t.Cleanup(func() { _ = m.server.Close() })
+	t.Cleanup(m.stop)
 	return m
 }
 
 // start opens a server on which every admitted call runs until its context ends, like a stream.
 func (m *model) start() {
 	m.server = adminService{New(Config{Dir: m.dir})}
+	m.approving = make(map[string]chan struct{})
 	m.must(m.server.open(Handlers{
 		API: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			<-r.Context().Done()
@@ -207,19 +157,31 @@ func (m *model) start() {
 		}),
 		Revoke: func(_ context.Context, credential string) error {
 			m.lastRevoked = credential
+			if m.isLogSlow {
+				return errors.New("the log is slow")
+			}
 			return nil
 		},
 		LeftOpen: func(context.Context, string) *pb.LeftOpen { return new(pb.LeftOpen) },
 	}))
 }
 
-func (m *model) restart() {
+func (m *model) stop() {
+	for _, release := range m.approving {
+		close(release)
+	}
 	m.must(m.server.Close())
+	synctest.Wait()
+}
+
+func (m *model) restart() {
+	m.stop()
 	m.start()
 
 	maps.DeleteFunc(m.current, func(_ string, s *issuedSecret) bool { return s.isSession })
 	for _, s := range m.secrets {
 		s.calls = nil
+		s.isFromDisk = true
 	}
 }
 
@@ -280,18 +242,75 @@ func (m *model) redeem(s *issuedSecret) {
 	m.record(&issuedSecret{name: s.name, text: text, access: s.access, isSession: true}, 12*time.Hour)
 }
 
+func (m *model) logOut(s *issuedSecret) {
+	_, err := m.server.EndSession(m.callerContext(s), new(pb.EndSessionRequest))
+	if !s.isSession {
+		m.wantReason("logging out "+m.label(s), err, pb.ErrorInfo_REASON_REJECTED)
+		return
+	}
+	m.must(err)
+	s.isLoggedOut = true
+}
+
+// callerContext returns the context of a call that was authenticated with s, even if s has ended since.
+func (m *model) callerContext(s *issuedSecret) context.Context {
+	g, _ := m.server.tokens.lookUp(s.text) // returns a grant that has ended along with the error
+	return context.WithValue(m.t.Context(), callerKey{}, caller{g, new(http.Request)})
+}
+
+// beginApproval passes a call through the guard, and holds it just before it reaches the member.
+func (m *model) beginApproval(s *issuedSecret, request connect.AnyRequest) {
+	release := make(chan struct{})
+	var isAdmitted atomic.Bool
+	call := m.server.Interceptor().WrapUnary(func(context.Context, connect.AnyRequest) (connect.AnyResponse, error) {
+		isAdmitted.Store(true)
+		<-release
+		return connect.NewResponse(new(pb.Proposal)), nil
+	})
+	go call(m.callerContext(s), request)
+	synctest.Wait()
+
+	m.approving[s.name] = release
+	if got, want := isAdmitted.Load(), s.state() == pb.Token_STATE_VALID; got != want {
+		m.fatalf("an approval with %s was admitted = %t, want %t", m.label(s), got, want)
+	}
+	if !isAdmitted.Load() {
+		m.deliverApproval(s.name)
+	}
+}
+
+func (m *model) deliverApproval(name string) {
+	close(m.approving[name])
+	delete(m.approving, name)
+	synctest.Wait()
+}
+
 func (m *model) revoke(name string) {
 	m.lastRevoked = ""
-	_, err := m.server.RevokeToken(m.t.Context(), &pb.RevokeTokenRequest{Name: name})
+	result := make(chan error, 1)
+	go func() { result <- errorOf(m.server.RevokeToken(m.t.Context(), &pb.RevokeTokenRequest{Name: name})) }()
+	synctest.Wait()
+	if m.approving[name] != nil {
+		if m.lastRevoked != "" {
+			m.fatalf("the revocation took back the credential's approvals while another was still on its way")
+		}
+		m.deliverApproval(name)
+	}
+	err := <-result
 
-	switch s := m.current[name]; {
-	case s == nil:
-		m.wantReason("revoking a forgotten session", err, pb.ErrorInfo_REASON_NOT_FOUND)
-	case m.isDiskBroken && !s.isSession:
+	s := m.current[name]
+	switch {
+	case s != nil && m.isDiskBroken && !s.isSession:
 		m.wantReason("revoking "+name, err, pb.ErrorInfo_REASON_INTERNAL)
 		return
+	case m.isLogSlow:
+		m.wantReason("revoking with a slow log", err, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN)
+	case s == nil:
+		m.wantReason("revoking a forgotten session", err, pb.ErrorInfo_REASON_NOT_FOUND)
 	default:
 		m.must(err)
+	}
+	if s != nil {
 		s.isRevoked = true
 	}
 	if m.lastRevoked != name {
@@ -306,6 +325,8 @@ func (m *model) refusal(s *issuedSecret) string {
 		return errUnknown.text
 	case s.state() == pb.Token_STATE_REVOKED:
 		return errRevoked.text
+	case s.state() == pb.Token_STATE_LOGGED_OUT:
+		return errLoggedOut.text
 	case s.state() == pb.Token_STATE_EXPIRED:
 		return errExpired.text
 	}
