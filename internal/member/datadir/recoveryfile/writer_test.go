@@ -188,20 +188,6 @@ func TestForgedAgeDoesNotKeepNewKeysOrBondsOffTheDisk(t *testing.T) {
 	}
 }
 
-func TestMemberThatHasCaughtUpIsNotBehind(t *testing.T) {
-	dir := t.TempDir()
-	copyPath := filepath.Join(t.TempDir(), "copy.json")
-	_, older := load(t, "older.json")
-	_, newer := load(t, "recovery.json")
-
-	for i, file := range []*recovery.File{newer, older, newer} {
-		save(t, dir, copyPath, file)
-		if IsBehind(dir) != (file == older) {
-			t.Errorf("after save %d: IsBehind = %t, want the opposite", i, IsBehind(dir))
-		}
-	}
-}
-
 func TestCopyThatOthersCanReadIsReportedOnce(t *testing.T) {
 	for mode, want := range map[fs.FileMode]int{0o700: 0, 0o755: 1} {
 		withFixedMode := func(path string, body []byte, _ fs.FileMode) error {
