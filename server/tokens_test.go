@@ -103,3 +103,26 @@ func TestStatusWarnsOfATokenUntilItIsRevoked(t *testing.T) {
 		t.Error("the status still warns after the revocation")
 	}
 }
+
+// A call that's cut short by a revocation must blame the token, and not report an internal error.
+func TestRevokedCallGetsBadToken(t *testing.T) {
+	t.Parallel()
+	c, operator, secret := startWithToken(t, time.Hour)
+	reader, err := client.New(client.Target{Dir: c.Config("member1").Dir, Token: secret})
+	must.Do(t, err)
+	events, err := reader.StreamEvents(t.Context(), new(pb.StreamEventsRequest))
+	must.Do(t, err)
+	defer events.Close()
+	if !events.Receive() {
+		t.Fatalf("the stream didn't start: %v", events.Err())
+	}
+
+	must.Get(operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: "reader"}))
+	for events.Receive() {
+		t.Logf("event before the revocation: %v", events.Msg())
+	}
+
+	if got := client.ErrorInfo(events.Err()).GetReason(); got != pb.ErrorInfo_REASON_BAD_TOKEN {
+		t.Errorf("the stream ended with %v (%v), want REASON_BAD_TOKEN", got, events.Err())
+	}
+}

@@ -32,9 +32,14 @@ func (cs Classes) ToStatus(ctx context.Context, err error) error {
 	if status := new(connect.Error); errors.As(err, &status) {
 		return err
 	}
-	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
-		err = context.Cause(ctx) // distinguishes a disconnected caller from a closing socket
+
+	// The cause distinguishes a disconnected caller from a closing socket. A cause without a class, such as a revoked
+	// token, isn't an internal error. Whoever canceled the call explains it.
+	cause := context.Cause(ctx)
+	if errors.Is(err, context.Canceled) && cause != nil && cs.Of(cause).Reason != unexpected.Reason {
+		err = cause
 	}
+
 	c := cs.Of(err)
 	return newStatus(c.Code, err, &pb.ErrorInfo{Reason: c.Reason, Hint: c.Hint})
 }
