@@ -32,7 +32,8 @@ const (
 	Cancellation_CANCELLATION_UNSPECIFIED Cancellation = 0
 	// The original transaction can still confirm.
 	Cancellation_CANCELLATION_PENDING Cancellation = 1
-	// The replacement transaction is in a block, or none was needed.
+	// A block rules out the original transaction, or there wasn't one. The block usually has the replacement, but for a
+	// payout it may have an unrecognized spend instead, so check Payout.outcome.
 	Cancellation_CANCELLATION_SUCCEEDED Cancellation = 2
 	// An original transaction or a pool's fallback payout confirmed first.
 	Cancellation_CANCELLATION_FAILED Cancellation = 3

@@ -61,7 +61,7 @@ func TestOperatorCancelsASweep(t *testing.T) {
 	p.CheckLayout("canceling")
 	p.cluster.AwaitBroadcast()
 	p.cluster.Mine(1)
-	p.AwaitText("Replaced Cancellation confirmed")
+	p.AwaitText("Replaced Original ruled out")
 	p.WantNoText("A sweep is moving funds")
 }
 

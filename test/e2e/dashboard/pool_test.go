@@ -142,7 +142,7 @@ func TestOperatorCancelsAPayday(t *testing.T) {
 	p.CheckLayout("pool-canceling")
 	p.cluster.AwaitBroadcast()
 	p.cluster.Mine(1)
-	p.AwaitText("3 miners Canceled Cancellation confirmed")
+	p.AwaitText("3 miners Canceled Original ruled out")
 }
 
 func TestPoolSectionShowsWhatNeedsAttention(t *testing.T) {

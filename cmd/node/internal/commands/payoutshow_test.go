@@ -29,7 +29,7 @@ func TestAPayoutIsPayingOnlyUntilItsCancellationConfirms(t *testing.T) {
 	states := map[pb.Cancellation]string{
 		pb.Cancellation_CANCELLATION_UNSPECIFIED: "paying",
 		pb.Cancellation_CANCELLATION_PENDING:     "paying, being canceled",
-		pb.Cancellation_CANCELLATION_SUCCEEDED:   "replaced, cancellation confirmed",
+		pb.Cancellation_CANCELLATION_SUCCEEDED:   "replaced, original ruled out",
 		pb.Cancellation_CANCELLATION_FAILED:      "paying, canceled TOO LATE",
 		pb.Cancellation_CANCELLATION_PARTIAL:     "paying, canceled in time for ONLY SOME ROWS",
 	}

@@ -38,7 +38,7 @@ type Cancellation string
 const (
 	NotCanceled           Cancellation = ""
 	CancellationPending   Cancellation = "pending"   // the original transaction can still confirm
-	CancellationSucceeded Cancellation = "succeeded" // the replacement confirmed, or none was needed
+	CancellationSucceeded Cancellation = "succeeded" // a block rules out the original, or there wasn't one
 	CancellationFailed    Cancellation = "failed"    // the original or another spend confirmed first
 	CancellationPartial   Cancellation = "partial"   // some of a payout's rows confirmed, and the rest didn't
 )

@@ -7,7 +7,7 @@ import { confirm } from './dialog.js';
 
 const CANCELLATIONS = {
   CANCELLATION_PENDING: ['being canceled, but may still be paid', 'warn'],
-  CANCELLATION_SUCCEEDED: ['cancellation confirmed, final after 100 blocks', 'good'],
+  CANCELLATION_SUCCEEDED: ['original ruled out, final after 100 blocks', 'good'],
   CANCELLATION_FAILED: ['canceled too late', 'bad'],
   CANCELLATION_PARTIAL: ['canceled in time for only some rows', 'warn'],
 };
