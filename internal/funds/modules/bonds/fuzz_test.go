@@ -101,7 +101,7 @@ func TestParamsMustLeaveTimeForRenewal(t *testing.T) {
 // twice.
 func TestRandomHistoriesVerify(t *testing.T) {
 	level.Need(t, level.CI)
-	seeds := level.Pick[uint64](1, 1, 8)
+	seeds := level.Seeds(level.Pick(1, 1, 8))
 	moves := level.Pick(12, 12, 30)
 	for seed := range seeds {
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -109,7 +109,7 @@ func TestRandomHistoriesVerify(t *testing.T) {
 			p.EntryFee = 500_000
 			p.DepositDelay = 2000
 		})
-		w.Unchecked = seed > 0 || !level.AtLeast(level.Long)
+		w.Unchecked = seed%8 > 0 || !level.AtLeast(level.Long)
 
 		miner := hoard.New(w.market, random, w.node)
 		base := w.market.Height()

@@ -95,14 +95,10 @@ func TestMutatedOperationsAreHarmless(t *testing.T) {
 // TestNoRowIsPaidTwiceInRandomHistories checks rules treasury-5 and treasury-12 against the market: payouts,
 // cancellations, fee changes, reorganizations, key changes, and old attempts that are mined at random moments.
 func TestNoRowIsPaidTwiceInRandomHistories(t *testing.T) {
-	seeds := 1
-	if level.AtLeast(level.Long) {
-		seeds = 10
-	}
-	for seed := range seeds {
+	for seed := range level.Seeds(level.Pick(1, 1, 10)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			treasury.ShrinkVolumes(t)
-			h := history{world: newWorld(t, options{founders: 2}), random: rand.New(rand.NewPCG(uint64(seed), 0))}
+			h := history{world: newWorld(t, options{founders: 2}), random: rand.New(rand.NewPCG(seed, 0))}
 			h.fund(btc/2, btc/4, 300_000)
 			h.mine(10)
 			for range 50 {

@@ -340,11 +340,7 @@ func TestOlderFanOutWinsAfterAReorganization(t *testing.T) {
 // payout opens.
 func TestRandomHistoriesKeepExactAccounts(t *testing.T) {
 	level.Need(t, level.CI)
-	seeds := uint64(1)
-	if level.AtLeast(level.Long) {
-		seeds = 4
-	}
-	for seed := range seeds {
+	for seed := range level.Seeds(level.Pick(1, 1, 4)) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { runHistory(t, seed) })
 	}
 }
