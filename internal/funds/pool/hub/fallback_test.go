@@ -50,7 +50,7 @@ func (w *world) wantNoUnrecognizedSpend() {
 func (wt *watchtower) rootTxOf(op wire.OutPoint) *wire.MsgTx {
 	wt.w.t.Helper()
 	future := wt.w.market.Fork()
-	future.MineEmpty(int(testParams.Terms.FallbackDelay))
+	future.MineEmpty(int(wt.w.hub().Params().Terms.FallbackDelay))
 	for _, tx := range must.Get(wt.Due(utxoSet{future}, future.Height(), 0)) {
 		if tx.TxIn[0].PreviousOutPoint == op {
 			return tx

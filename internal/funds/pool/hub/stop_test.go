@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The stages a fan-out can be in when the operators try to stop it.
@@ -22,6 +23,7 @@ const (
 	notProposed = iota
 	unsigned
 	inMempool
+	rebuilt // in the mempool, without a reward that a fallback payout has taken; a reorg will return it
 	inBlock
 )
 
@@ -31,9 +33,12 @@ func TestEveryStopHoldsAPayday(t *testing.T) {
 	kinds := []string{"one reward", "two rewards", "a carry"}
 	for b, stops := range moduletest.Stops() {
 		for k, kind := range kinds {
-			for stage, name := range []string{"not proposed", "unsigned", "in the mempool", "in a block"} {
+			for stage, name := range []string{"not proposed", "unsigned", "in the mempool", "rebuilt", "in a block"} {
+				if stage == rebuilt && (kind != "two rewards" || !slices.Contains(stops, moduletest.Cancel)) {
+					continue // Unless it's canceled, the rebuilt fan-out simply confirms.
+				}
 				isEmergency := slices.Equal(stops, []moduletest.Stop{moduletest.Pause, moduletest.Cancel}) &&
-					(stage == unsigned || stage == inMempool)
+					stage != notProposed && stage != inBlock
 				if !isEmergency && !level.Pick(false, (b+k+stage)%len(kinds) == 0, true) {
 					continue
 				}
@@ -45,12 +50,18 @@ func TestEveryStopHoldsAPayday(t *testing.T) {
 	}
 }
 
+// fallbackDelay is long enough that no fallback payout becomes valid unless a test waits for it, in blocks.
+const fallbackDelay = 2000
+
 // An incident is a world in which a payday for a thief has reached a stage.
 type incident struct {
 	*world
 	stage   int
 	rewards []wire.OutPoint // empty if the payday spends a carry
 	fanOut  wallet.PaymentID
+	rootTx  *wire.MsgTx // the fallback payout's transaction that takes a reward in stage rebuilt
+
+	withWrongFallbacks []hub.UTXO // the UTXOs whose fallback payouts pay the thief
 
 	isPaused, isRejected bool
 }
@@ -58,7 +69,7 @@ type incident struct {
 func newIncident(t *testing.T, kind string, stage int) *incident {
 	params := testParams
 	params.RenewAfter = 1000
-	params.Terms.FallbackDelay = 2000
+	params.Terms.FallbackDelay = fallbackDelay
 	w := &incident{world: newWorld(t, setup{params: params, founders: 2, unchecked: true}), stage: stage}
 	w.rewards = append(w.rewards, w.reward(btc, weights{"thief": 1}))
 	due := w.market.Height() + 99
@@ -80,6 +91,11 @@ func newIncident(t *testing.T, kind string, stage int) *incident {
 	}
 
 	w.skipTo(due - 1)
+	if stage == rebuilt {
+		tower := w.newWatchtower()
+		tower.poll()
+		w.rootTx = tower.rootTxOf(w.rewards[1])
+	}
 	if stage >= unsigned {
 		w.market.Mine(1)
 		w.read()
@@ -88,10 +104,25 @@ func newIncident(t *testing.T, kind string, stage int) *incident {
 	if stage >= inMempool {
 		w.sync()
 	}
+	w.withWrongFallbacks = w.hub().UTXOs()
+	if stage == rebuilt {
+		w.takeReward()
+	}
 	if stage == inBlock {
 		w.mine(1)
 	}
 	return w
+}
+
+// takeReward keeps the fan-out from confirming until a fallback payout has spent its second input.
+func (w *incident) takeReward() {
+	w.market.MineEmpty(fallbackDelay)
+	must.Get(w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{w.rootTx}, IgnoreMempool: true}))
+	w.sync()
+
+	if p, _ := w.Members[0].App.wallet.Payment(w.fanOut); len(p.Newest().Inputs) != 1 {
+		w.t.Fatalf("the fan-out has %d inputs, want it rebuilt with one", len(p.Newest().Inputs))
+	}
 }
 
 func (w *world) setLimits(limits policy.Limits) {
@@ -175,15 +206,18 @@ func (w *incident) check(stops []moduletest.Stop) {
 			w.t.Fatalf("the payday is paid: %t, want %t; waits: %v", got, want, w.Members[0].Waits())
 		}
 	}
-	withWrongFallbacks := w.hub().UTXOs()
 
 	for _, stop := range stops {
 		w.apply(stop)
 	}
+	if w.stage == rebuilt {
+		must.Do(w.t, w.market.Reorg(1))
+		w.market.Evict(w.rootTx.TxHash())
+	}
 	has := func(b moduletest.Stop, lastStage int) bool {
 		return slices.Contains(stops, b) && w.stage <= lastStage
 	}
-	isCanceled := has(moduletest.Cancel, inMempool) && w.stage != notProposed
+	isCanceled := has(moduletest.Cancel, rebuilt) && w.stage != notProposed
 	isStopped := isCanceled || w.isRejected || has(moduletest.Limit, notProposed)
 
 	w.passDay()
@@ -193,7 +227,7 @@ func (w *incident) check(stops []moduletest.Stop) {
 		w.skip(wallet.FinalDepth - 2*int(testParams.PaydayEvery))
 	}
 	w.passDay()
-	wantPaid(!isStopped && !has(moduletest.Pause, inMempool))
+	wantPaid(!isStopped && !has(moduletest.Pause, rebuilt))
 
 	w.unpause()
 	w.passDay()
@@ -220,7 +254,7 @@ func (w *incident) check(stops []moduletest.Stop) {
 	}
 
 	w.wantWait(0, hub.WaitUndecided)
-	for _, u := range withWrongFallbacks {
+	for _, u := range w.withWrongFallbacks {
 		if utxo, _ := w.market.TXO(u.OutPoint); utxo.SpentAt == 0 {
 			w.t.Errorf("the fallback payout of %v can still pay the wrong table", u.OutPoint)
 		}
