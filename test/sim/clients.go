@@ -202,14 +202,37 @@ func (p *Payout) list() bitcoin.PayoutList {
 // requirePayout proposes a payout and sets its deadline (L2).
 func (c *clients) requirePayout(p *Payout) *Payout {
 	c.world.logf("a client wants %q with %d rows", p.ID, len(p.payees))
-	c.require(fmt.Sprintf("%q is paid (L2)", p.ID), paymentLimit, func() bool {
+	r := c.require(fmt.Sprintf("%q is paid (L2)", p.ID), paymentLimit, func() bool {
 		return p.IsPaid() || p.isCanceled
 	})
+	r.isExcused = p.awaitsReservedFunds
+
 	for _, n := range filter(c.world.Nodes, func(n *Node) bool { return !n.IsHonest() }) {
 		n.agent.chances = 0
 	}
 	p.submit()
 	return p
+}
+
+// awaitsReservedFunds reports whether a queued payout needs a UTXO that a fee bump added to another payment. If the
+// earlier attempt confirms, that UTXO stays reserved until the payment is final (spec treasury-4).
+func (p *Payout) awaitsReservedFunds() bool {
+	if p.State != treasury.Queued {
+		return false
+	}
+
+	var reserved, missing bitcoin.Sat
+	for _, payee := range p.payees {
+		missing += payee.Amount
+	}
+	for _, utxo := range p.clients.audit.unspent(treasury.Name) {
+		if p.clients.audit.isLeftReserved(utxo.OutPoint) {
+			reserved += utxo.Value
+		} else {
+			missing -= utxo.Value
+		}
+	}
+	return reserved > 0 && missing > 0
 }
 
 // submit asks a member for the payout, unless the log has already accepted it or a recent proposal is still open.
