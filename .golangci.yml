@@ -78,10 +78,10 @@ linters:
       # Tests ignore errors on purpose, compare errors by identity, and switch on only the cases they set up.
       - path: _test\.go
         linters: [errcheck, errorlint]
-      - path: (_test\.go$|^test/|/chaintest/)
+      - path: (_test\.go$|^test/|^internal/(sim|testutil)/|/chaintest/)
         linters: [exhaustive]
       # Tests are easier to read as a single function, even a long one.
-      - path: (_test\.go$|^test/|/chaintest/)
+      - path: (_test\.go$|^test/|^internal/(sim|testutil)/|/chaintest/)
         linters: [gocognit]
       # These tests sleep on testing/synctest's virtual clock, which takes no real time.
       - path: ^p2p/(hostile|lobby|seed)_test\.go

@@ -30,9 +30,9 @@ fuzz: ## run each fuzz target: make fuzz TIME=30s
 performance: ## regenerate the plot and tables in docs/performance.md; needs Linux, cargo and an idle machine
 	cd test/bench && go run ./cmd/compare -ops 'sign|coordinator|dkg-member|ed25519-sign' -sizes 3/5,67/100 -rounds 5 \
 		> ../../docs/performance/peers.txt
-	GOGC=400 GOMEMLIMIT=8GiB go test ./test/sim -run '^$$' -bench Scale -benchtime 1x -timeout 0 -members $(SIZES) \
+	GOGC=400 GOMEMLIMIT=8GiB go test ./internal/sim -run '^$$' -bench Scale -benchtime 1x -timeout 0 -members $(SIZES) \
 		| tee docs/performance/scale.txt
-	GOGC=400 go test ./test/sim -run '^$$' -bench 'Kinds/././n=4|Kinds/(bitcoin|ed25519)/false' -benchtime 1x \
+	GOGC=400 go test ./internal/sim -run '^$$' -bench 'Kinds/././n=4|Kinds/(bitcoin|ed25519)/false' -benchtime 1x \
 		-timeout 0 -members 4,16 | tee docs/performance/kinds.txt
 	GOGC=400 GOMEMLIMIT=4500MiB go test ./test/library -run '^TestScale$$' -count 1 -v -timeout 0 -members $(SIZES) \
 		| tee docs/performance/members.txt
@@ -42,7 +42,7 @@ wan: ## measure real daemons with 100 ms round trips: make wan WAN='-cases life 
 	cd test/e2e/wan && go test -run TestMeasure -timeout=0 -measure $(WAN)
 
 bench: ## benchmark the cryptography and protocols
-	go test -run='^$$' -bench=. -benchmem ./crypto/... ./protocols/...
+	go test -run='^$$' -bench=. -benchmem ./crypto/... ./protocols/... ./internal/protocols/...
 
 cover: ## write per-package coverage of the default tests to docs/development/coverage.md
 	.ci/cover

@@ -4,8 +4,8 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/kit"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 // Dropping a field wouldn't cause an error, but it could be harmful. Without Proxy, for example, the node would reveal

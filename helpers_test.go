@@ -11,9 +11,9 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/libtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func wantEqual[T comparable](t *testing.T, what string, got, want T) {

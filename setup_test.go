@@ -20,10 +20,10 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/internal/base/errno"
-	"github.com/frostfed/frostfed/protocols/membership/setupcode"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/libtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/protocols/setupcode"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // createByCode runs a setup session started by the first member. It returns each founder's summary and error.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/frostfed/frostfed"
 
-	"github.com/frostfed/frostfed/test/testutil/libtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestSuiteIsItsNameInJSON(t *testing.T) {

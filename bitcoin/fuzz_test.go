@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/alloc"
+	"github.com/frostfed/frostfed/internal/testutil/alloc"
 )
 
 func FuzzParseList(f *testing.F) {

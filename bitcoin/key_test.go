@@ -11,7 +11,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"pgregory.net/rapid"
 
-	_ "github.com/frostfed/frostfed/test/testutil/fixed"
+	_ "github.com/frostfed/frostfed/internal/testutil/fixed"
 )
 
 // btcd derives the same outputs from our xpub, and the tweaks turn the root's secret key into the secret key of each

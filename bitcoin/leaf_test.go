@@ -8,7 +8,7 @@ import (
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/txscript/v2"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // TestWithLeaf compares the result with btcd's Taproot construction, for output keys of both parities.

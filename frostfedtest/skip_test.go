@@ -12,7 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestQuickSkipCreatesAKeyWithoutAStoppedMember(t *testing.T) {

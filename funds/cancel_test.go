@@ -6,7 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // TestCancelSaysWhetherItWorked checks rule wallet-16 for a payout, while all members are paused.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // waitTimeout is the timeout for calls that are expected to succeed.

@@ -37,8 +37,8 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/quic-go/quic-go"
 
-	"github.com/frostfed/frostfed/p2p/discovery"
-	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/p2p/internal/discovery"
+	"github.com/frostfed/frostfed/p2p/internal/reach"
 )
 
 // This file assembles the host from libp2p's components. docs/development/adr/0015-libp2p-host-and-dht.md explains why

@@ -12,9 +12,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/frostfed/frostfed/internal/testutil/cputime"
+	"github.com/frostfed/frostfed/internal/testutil/rawpeer"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/cputime"
-	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
 var benchSizes = []int{66, 4 << 10, 64 << 10}

@@ -13,7 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/p2p/discovery"
+	"github.com/frostfed/frostfed/p2p/internal/discovery"
 )
 
 // ErrHost is returned if Config.Host can't be used. It's wrapped with the reason.

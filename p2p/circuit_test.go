@@ -21,12 +21,13 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/util"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/p2p/internal/reach"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// These tests cover circuits through a single relay. Package protocols/overlay covers routes with several hops.
+// These tests cover circuits through a single relay. Package internal/protocols/overlay covers routes with several
+// hops.
 
 // through returns a peer with its circuit address via a relay to which the dialer is connected.
 func through(relay, to peer.ID) peer.AddrInfo {

@@ -20,9 +20,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/p2p/discovery"
+	"github.com/frostfed/frostfed/p2p/internal/discovery"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
-	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/p2p/internal/reach"
 )
 
 // Errors returned, possibly wrapped, by New.
@@ -57,7 +57,7 @@ type Config struct {
 	Neighbors   []peer.ID             // if not nil, connections to all other peers are refused
 	MemberAddrs map[peer.ID][]string  // multiaddrs from the members' cards
 	Capacity    int                   // maximum number of members for SetMembers; 0 means len(Members)
-	AddrBook    discovery.Store       // persists peer addresses; may be nil
+	AddrBook    AddrStore             // persists peer addresses; may be nil
 	Logger      *slog.Logger          // nil disables logging
 	Registerer  prometheus.Registerer // nil disables metrics
 
@@ -65,8 +65,8 @@ type Config struct {
 	// single machine. Anywhere else, those addresses just make members dial themselves.
 	AllowLoopback bool
 
-	Federation  [32]byte              // ID to announce this node under in the DHT; zero disables this
-	AddrRecords discovery.AddrRecords // signs and verifies address records; nil disables their exchange
+	Federation  [32]byte    // ID to announce this node under in the DHT; zero disables this
+	AddrRecords AddrRecords // signs and verifies address records; nil disables their exchange
 
 	// Findable announces this node in the DHT under its peer ID's fingerprint instead of Federation, so that
 	// Host.Locate can find it.

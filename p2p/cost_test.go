@@ -16,13 +16,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-msgio/pbio"
 
-	"github.com/frostfed/frostfed/p2p/discovery"
+	"github.com/frostfed/frostfed/internal/testutil/bounds"
+	"github.com/frostfed/frostfed/internal/testutil/cputime"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/rawpeer"
+	"github.com/frostfed/frostfed/p2p/internal/discovery"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/bounds"
-	"github.com/frostfed/frostfed/test/testutil/cputime"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
 // TestWorkOfNonMembers measures the CPU time of each action that non-members can perform, including the client's CPU

@@ -24,10 +24,10 @@
 //   - A single dispatcher delivers the members' events round-robin, so a member that floods this node only delays
 //     its own events (events.go).
 //
-// Package discovery finds members' addresses, starting from a single seed node. Addresses are only hints: the Noise
-// handshake authenticates the peer ID, and the member list determines what the peer is allowed to do. Package reach
-// establishes the connection, whether directly, through a relay or by hole punching. With Config.PublicNetwork, the
-// node uses the IPFS DHT and relays (public.go).
+// The node finds members' addresses starting from a single seed node (internal/discovery). Addresses are only hints:
+// the Noise handshake authenticates the peer ID, and the member list determines what the peer is allowed to do. It then
+// connects directly, through a relay or by hole punching (internal/reach). With Config.PublicNetwork, the node uses the
+// IPFS DHT and relays (public.go).
 //
 // # Wire format
 //

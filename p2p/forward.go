@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/internal/protocols/overlay"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/overlay"
 )
 
 // now returns the milliseconds since the host was created. It's the clock for the overlay's queues and pacers.

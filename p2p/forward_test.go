@@ -13,8 +13,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	attacks "github.com/frostfed/frostfed/internal/testutil/flood"
 	"github.com/frostfed/frostfed/protocols"
-	attacks "github.com/frostfed/frostfed/test/testutil/flood"
 )
 
 // newSources returns three sources of overlay frames that share a roster.

@@ -14,10 +14,10 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"github.com/frostfed/frostfed/p2p/discovery"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/p2p/internal/discovery"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // testRecords implements a test-only address record format: "record ID ISSUED ADDR...".

@@ -14,7 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/frostfed/frostfed/p2p/internal/peers"
-	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/p2p/internal/reach"
 	"github.com/frostfed/frostfed/protocols"
 )
 

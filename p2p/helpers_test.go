@@ -17,10 +17,10 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/frostfed/frostfed/internal/base/barehost"
-	"github.com/frostfed/frostfed/p2p/discovery"
-	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/p2p/internal/discovery"
+	"github.com/frostfed/frostfed/p2p/internal/reach"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -23,8 +23,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // open connects mallory to n and opens a stream, on which she writes b.

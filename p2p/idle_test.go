@@ -12,10 +12,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/frostfed/frostfed/internal/testutil/bounds"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/bounds"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A wideArea is a federation with the default timing, public addresses and round trips of 100 ms, in virtual time.
@@ -103,8 +103,8 @@ func (w *wideArea) lookups() int {
 	return count
 }
 
-// TestIdleTrafficOfSixteenMembers counts everything that libp2p and this package send. Package test/sim/speed counts
-// the frames of the core.
+// TestIdleTrafficOfSixteenMembers counts everything that libp2p and this package send. Package internal/sim/speed
+// counts the frames of the core.
 func TestIdleTrafficOfSixteenMembers(t *testing.T) {
 	level.Need(t, level.Long)
 	const span = time.Hour

@@ -10,10 +10,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/time/rate"
 
+	"github.com/frostfed/frostfed/internal/protocols/overlay"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
-	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/p2p/internal/reach"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/overlay"
 )
 
 // notReported is the value of link.reported while the member isn't reported as up. Epochs start at 1.

@@ -16,7 +16,7 @@ import (
 	xrate "golang.org/x/time/rate"
 
 	"github.com/frostfed/frostfed/p2p/internal/peers"
-	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/p2p/internal/reach"
 	"github.com/frostfed/frostfed/protocols"
 )
 

@@ -19,13 +19,13 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/p2p/discovery"
-	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/rawpeer"
+	"github.com/frostfed/frostfed/internal/testutil/virtualnet"
+	"github.com/frostfed/frostfed/p2p/internal/discovery"
+	"github.com/frostfed/frostfed/p2p/internal/reach"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/rawpeer"
-	"github.com/frostfed/frostfed/test/testutil/virtualnet"
 )
 
 const password = "the code"

@@ -9,7 +9,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/p2p/discovery"
+	"github.com/frostfed/frostfed/p2p/internal/discovery"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -24,7 +24,35 @@ const (
 )
 
 // SeedInfo is the state of the connection to one seed node.
-type SeedInfo = discovery.SeedInfo
+type SeedInfo struct {
+	ID        protocols.NodeID // for a DNS name, the connected node, or empty if none is connected
+	Addrs     []string         // as configured
+	Connected bool
+	LastError string // why it is not connected, or why it cannot be used to join the DHT
+
+	// IsRelayOnly is true for a frostfed node that's listed beside seeds of the public network. LastError says that it
+	// doesn't serve the public DHT, but that isn't a problem.
+	IsRelayOnly bool
+}
+
+// An AddrStore persists peers' addresses between runs. Save is only called when a peer's lines change, and never
+// concurrently. Saving an empty list deletes the peer.
+type AddrStore interface {
+	Load() (map[protocols.NodeID][]string, error)
+	Save(id protocols.NodeID, lines []string) error
+}
+
+// AddrRecords signs and verifies the address records that members exchange.
+type AddrRecords interface {
+	// Own signs an address record for this node containing addrs. issued is the record's timestamp in Unix seconds. It
+	// must be greater than after, even if the clock has been set back.
+	Own(addrs []string, after uint64) (text string, issued uint64, err error)
+	// Read verifies any peer's address record and returns its contents.
+	Read(text string) (id protocols.NodeID, issued uint64, addrs []string, err error)
+}
+
+// DHTProtocol is the protocol ID of the DHT that members use to find each other.
+const DHTProtocol = discovery.Protocol
 
 // PeerInfo is the state of the connection to one member.
 type PeerInfo struct {
@@ -95,7 +123,7 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 
 // Seeds returns the state of every configured seed node other than this one, in the order they were configured.
 func (h *Host) Seeds() []SeedInfo {
-	out := h.finder.Seeds()
+	out := xslices.Map(h.finder.Seeds(), func(s discovery.SeedInfo) SeedInfo { return SeedInfo(s) })
 	for i := range out {
 		if l := h.link(peer.ID(out[i].ID)); l != nil {
 			out[i].LastError = h.peerInfo(l).LastError
@@ -128,7 +156,9 @@ func (r ReachInfo) LacksRelay() bool {
 // Reach returns this node's current reachability.
 func (h *Host) Reach() ReachInfo {
 	nodeID := func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) }
-	isDown := func(s SeedInfo) bool { return !s.Connected && s.LastError != "" && h.link(peer.ID(s.ID)) == nil }
+	isDown := func(s discovery.SeedInfo) bool {
+		return !s.Connected && s.LastError != "" && h.link(peer.ID(s.ID)) == nil
+	}
 	passed, failed := h.paths.Reservations()
 	return ReachInfo{
 		Public:        h.paths.Public(),

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func prober(t *testing.T) *Prober {

@@ -3,8 +3,8 @@ package p2p
 import (
 	"sync"
 
+	"github.com/frostfed/frostfed/internal/protocols/overlay"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/overlay"
 )
 
 // batchSize is the size at which a writer stops coalescing queued frames into one write. Larger batches barely improve

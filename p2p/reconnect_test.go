@@ -14,8 +14,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // memBook is an AddrBook that outlives hosts, but not the test.

@@ -17,10 +17,10 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/util"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/p2p/internal/reach"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // behavior is the behavior of a hostileRelay.

@@ -19,8 +19,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // These are a relay's limits for one circuit, in bytes per direction.

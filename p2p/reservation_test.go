@@ -7,8 +7,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/host"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // Two members are public, but cannot dial each other, as if one had only IPv4 and the other only IPv6.

@@ -23,10 +23,10 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/p2p/discovery"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/p2p/internal/discovery"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // dhtServers returns the number of servers in a hostile DHT. A fifth of them are malicious.

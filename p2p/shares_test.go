@@ -15,9 +15,9 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/util"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/frostfed/frostfed/p2p/discovery"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/p2p/internal/discovery"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // In these tests an attacker uses up a limit, and a member must still be served at its first attempt.

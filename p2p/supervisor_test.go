@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // A dial that hangs, at a dead address or in the DHT, is canceled when the member dials this node. A supervisor that

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/frostfed/frostfed/test/testutil/virtualnet"
+	"github.com/frostfed/frostfed/internal/testutil/virtualnet"
 )
 
 var internets sync.Map // maps the testing.TB of each virtual-time test to its *virtualnet.Internet

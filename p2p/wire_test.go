@@ -8,8 +8,8 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/protocol"
 
+	"github.com/frostfed/frostfed/internal/testutil/wireformat"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 func channel(id protocol.ID) protocols.Protocol {

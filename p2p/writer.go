@@ -17,7 +17,7 @@ import (
 	"github.com/multiformats/go-multistream"
 
 	"github.com/frostfed/frostfed/p2p/internal/peers"
-	"github.com/frostfed/frostfed/p2p/reach"
+	"github.com/frostfed/frostfed/p2p/internal/reach"
 	"github.com/frostfed/frostfed/protocols"
 )
 

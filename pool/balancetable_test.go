@@ -8,7 +8,7 @@ import (
 	"github.com/btcsuite/btcd/address/v2/bech32"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // TestLoginIsReadByOneRule checks rule hub-2.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func checkMiner(t *testing.T, f *federation, id AccountID, node Node) *Report {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // FuzzFiles feeds arbitrary bytes to every decoder. Anything a decoder accepts must re-encode to the same bytes.

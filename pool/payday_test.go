@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // audit checks one transaction: it is standard, its tables add up, and each account's funds end up in the right place.

@@ -5,7 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	_ "github.com/frostfed/frostfed/test/testutil/fixed"
+	_ "github.com/frostfed/frostfed/internal/testutil/fixed"
 )
 
 // A bucket never grants more than its rate allows, and loses no tokens to rounding.

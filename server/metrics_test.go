@@ -27,12 +27,12 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/internal/server/metrics"
+	"github.com/frostfed/frostfed/internal/testutil/docblock"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/server"
-	"github.com/frostfed/frostfed/test/testutil/docblock"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var update = flag.Bool("update", false, "write the table in docs/operations/reference.md")

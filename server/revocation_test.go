@@ -14,8 +14,8 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/server"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestRevocationTakesBackEachKindOfApproval checks rule signer-18 end to end, from the listener to the signer.

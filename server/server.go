@@ -5,7 +5,7 @@
 //	proposals, err := s.Client().ListProposals(ctx, &pb.ListProposalsRequest{})
 //
 // If the member has funds, you must also set [Config.Funds], because this package doesn't link the wallet, bond or pool
-// modules. It does link the scripts in bitcoin/bond, which every member uses through package recovery.
+// modules. It does link the scripts in bitcoin/bond, which every member uses for its recovery file.
 //
 // See docs/library/api.md for the API's conventions, tokens and access levels.
 //

@@ -18,9 +18,9 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/server"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // startWithToken returns a federation, a client for member1's operator, and the secret of member1's "reader" token.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestOutcomeIsUnknownUnlessTheMemberRefused(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // TestOnlyTheOwnerExitsAndOnlyAfterTheDelay checks rule bonds-10 for a bond and a deposit.

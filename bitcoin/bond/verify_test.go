@@ -12,8 +12,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // TestOutsiderFollowsTheHistory checks rules bonds-2 and bonds-7: headers and proofs show who joined, exited and was

@@ -11,7 +11,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 	"pgregory.net/rapid"
 
-	_ "github.com/frostfed/frostfed/test/testutil/fixed"
+	_ "github.com/frostfed/frostfed/internal/testutil/fixed"
 )
 
 // blockOf returns a block with n distinct transactions, a valid Merkle root and proof of work.

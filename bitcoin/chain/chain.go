@@ -6,7 +6,7 @@
 //   - rpc connects to Bitcoin Core or btcd.
 //   - regtest runs a complete in-process chain, for tests and the demo.
 //
-// Package chaintest contains the conformance tests that every backend must pass.
+// Both must pass the conformance tests in internal/funds/chaintest.
 //
 // This package is experimental: its API may change until it has been audited.
 //

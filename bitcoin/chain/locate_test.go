@@ -10,9 +10,9 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/funds/chaintest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // noScan is a backend that has only the blocks of the outputs in TestLocate, at heights 1 and 103.

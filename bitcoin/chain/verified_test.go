@@ -16,7 +16,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 	"pgregory.net/rapid"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // A headerNode is a fake node that has only headers. It serves them without validation.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	"github.com/frostfed/frostfed/test/testutil/vectortest"
+	"github.com/frostfed/frostfed/internal/testutil/vectortest"
 )
 
 // The BIP's DeterministicSign is only safe for the last signer to contribute a nonce, so the package doesn't offer it.

@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	_ "github.com/frostfed/frostfed/test/testutil/fixed"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	_ "github.com/frostfed/frostfed/internal/testutil/fixed"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // drawIDs draws a set of at least t signers in any order.

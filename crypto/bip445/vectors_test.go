@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	"github.com/frostfed/frostfed/test/testutil/vectortest"
+	"github.com/frostfed/frostfed/internal/testutil/vectortest"
 )
 
 type hexBytes []byte

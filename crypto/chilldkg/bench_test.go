@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // The participant with the highest id does the most work.

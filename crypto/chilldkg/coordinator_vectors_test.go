@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/vectortest"
+	"github.com/frostfed/frostfed/internal/testutil/vectortest"
 )
 
 func TestCoordinatorStep1Vectors(t *testing.T) {

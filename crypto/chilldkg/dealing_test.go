@@ -10,7 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/internal/complaint"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // TestOpenDealingConvicts corrupts every part of a dealing that can be checked without secrets.

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 	"github.com/frostfed/frostfed/crypto/internal/shamir"
-	"github.com/frostfed/frostfed/test/testutil/dealtest"
+	"github.com/frostfed/frostfed/internal/testutil/dealtest"
 )
 
 // In the toy group, key generation can be run with every polynomial, every bad share and every false complaint. The

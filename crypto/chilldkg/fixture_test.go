@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	"github.com/frostfed/frostfed/test/testutil/dealtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/dealtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // fixture is a session among participants with keys derived from a seed.

@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/alloc"
+	"github.com/frostfed/frostfed/internal/testutil/alloc"
 )
 
 // FuzzPmsg1 checks that every pmsg1 that decodes also encodes to the same bytes.

@@ -11,9 +11,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/frostfed/frostfed/crypto/bip445"
-	_ "github.com/frostfed/frostfed/test/testutil/fixed"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	_ "github.com/frostfed/frostfed/internal/testutil/fixed"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // generate runs one attempt of one ceremony among the participants of f.

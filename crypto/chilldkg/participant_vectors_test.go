@@ -6,7 +6,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/vectortest"
+	"github.com/frostfed/frostfed/internal/testutil/vectortest"
 )
 
 func TestParticipantStep1Vectors(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/vectortest"
+	"github.com/frostfed/frostfed/internal/testutil/vectortest"
 )
 
 // TestSessionVectors runs whole sessions and compares every message.

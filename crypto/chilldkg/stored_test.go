@@ -12,8 +12,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/vectortest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/vectortest"
 )
 
 // This file generates the stored answers in testdata. They have the same schema as the draft's official vectors, but

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/vectortest"
+	"github.com/frostfed/frostfed/internal/testutil/vectortest"
 )
 
 // hexBytes decodes a JSON string of hex digits; null gives nil.

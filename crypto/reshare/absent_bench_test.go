@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/cputime"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/cputime"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // BenchmarkProofs measures the CPU time that each member spends verifying one session's proofs for absent receivers.

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // withAbsent returns a session that moves one key from 3 of 4 to t of n, without the given receivers.

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // The vectors come from a separate implementation in Python, which was written from the text of rule resharing-12.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // BenchmarkResharing measures each of a member's steps for one 11-of-16 key. The cost is linear in the number of keys.

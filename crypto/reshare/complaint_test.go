@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/internal/complaint"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // TestBadShareConvictsItsDealer checks rules resharing-6 and resharing-7: the victim does not acknowledge, its

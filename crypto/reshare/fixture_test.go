@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/test/testutil/dealtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/dealtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 var allSuites = append([]Suite{Bitcoin}, rfc9591.Suites()...)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func handovers() (list []*handover) {

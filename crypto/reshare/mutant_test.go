@@ -5,8 +5,8 @@ package reshare
 import (
 	"testing"
 
-	"github.com/frostfed/frostfed/test/sim/mutant"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/sim/mutant"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // Each mutant breaks a part of rule resharing-12, and the named test must fail with the given text. All of those tests

@@ -12,8 +12,8 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 var errSignature = errors.New("the signature is invalid under the original key")

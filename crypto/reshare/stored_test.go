@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // TestStoredAnswerVectors pins the encodings and hash tags of the RFC 9591 suites, which the independent vectors do not

@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // The vectors come from an independent implementation in Python.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/bytemare/ecc"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func random(seed string) *rand.ChaCha8 { return rand.NewChaCha8([32]byte(bytes32("%s", seed))) }

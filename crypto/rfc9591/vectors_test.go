@@ -13,8 +13,8 @@ import (
 
 	"github.com/bytemare/ecc"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/vectortest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/vectortest"
 )
 
 type hexBytes []byte

@@ -17,10 +17,10 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/libtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // TestMain lets the test binary serve as the command.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
 	"github.com/frostfed/frostfed/server"
-	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 func TestBooksCountEachEntryOnceAcrossRestarts(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"sync"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
-	dkgcheat "github.com/frostfed/frostfed/crypto/chilldkg/cheat"
+	"github.com/frostfed/frostfed/crypto/cryptotest"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
@@ -111,7 +111,7 @@ func (m *Member) DealBadShare(own *memberkey.Keys, ceremony evidence.Ceremony, v
 		session := sessionOf(topic)
 		secret := own.Host.Secret()
 		isVictim := func(i int) bool { return ceremony.Participants[i].ID == victim }
-		if bad, err := dkgcheat.Deal(secret[:], params, session, session[:], isVictim); err == nil {
+		if bad, err := cryptotest.Deal(secret[:], params, session, session[:], isVictim); err == nil {
 			copy(dealing, bad)
 		}
 	})

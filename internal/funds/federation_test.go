@@ -16,11 +16,11 @@ import (
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/testutil/membertest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/membertest"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A federation is a set of members on an in-memory network, running on synctest's virtual clock.

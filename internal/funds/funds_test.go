@@ -29,13 +29,13 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A bank is a federation that holds bitcoin. It also acts as every member's Bitcoin node and public directory.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // ErrPayoutPossible is returned by [Payouts.Find] if this member has no payout with the ID, but can't rule one out.

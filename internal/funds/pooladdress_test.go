@@ -11,11 +11,11 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func poolModules() []membership.ModuleSpec {

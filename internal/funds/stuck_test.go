@@ -21,9 +21,9 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // wantDiagnoses matches a node's diagnoses, formatted as "LEVEL cause: action" lines, against a pattern with the same

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // ownVoteTimeout limits how long [Proposals.Approve] waits for the policy to vote on a spend, since a validator can

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // An Opening describes a call that opens at most one proposal, no matter how often it's retried.

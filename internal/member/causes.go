@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // haltReasons lists the wait reasons that explain most others, with causes before effects. For example, a member that

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 )
 
 // Errors returned by member operations.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/pause"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A logBuffer collects log output. It's safe for concurrent use.

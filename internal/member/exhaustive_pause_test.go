@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/signer"
-	"github.com/frostfed/frostfed/test/testutil/exhaust"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/exhaust"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // pauseModel restates rules signer-17 and consensus-11 for a member whose clock is right.

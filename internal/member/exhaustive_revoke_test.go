@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/modules/signer/answers"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/testutil/exhaust"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/testutil/exhaust"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // The callers that approve things. One token's name is a prefix of the other's.

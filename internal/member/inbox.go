@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/protocols/overlay"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/overlay"
 )
 
 // WaitOverBudget is the wait reason for peers that recently used up their budget of event loop time.

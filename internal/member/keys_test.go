@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/modules/keys"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // TestEnsureFindsAnExistingKeyWheneverGetDoes checks rule keys-11 on a member that restarts without a quorum.

@@ -12,12 +12,12 @@ import (
 	"github.com/frostfed/frostfed/internal/base/logging"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/recovery"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/recovery"
 )
 
 // syncInterval is how often an idle member checks its store for a disk failure.

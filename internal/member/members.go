@@ -7,10 +7,10 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/archive"
-	"github.com/frostfed/frostfed/protocols/channels"
+	"github.com/frostfed/frostfed/internal/protocols/channels"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // Members groups the operations that list or change the federation's membership.

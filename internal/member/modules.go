@@ -8,8 +8,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // ErrFundsConfig means that Config.Funds is set in a signing-only federation, or missing in one that holds bitcoin.

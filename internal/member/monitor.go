@@ -2,10 +2,10 @@ package member
 
 import (
 	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // A Monitor produces member reports for a core that's run by another driver, such as the simulator. It doesn't know

@@ -3,7 +3,7 @@ package member
 import (
 	"testing"
 
-	"github.com/frostfed/frostfed/protocols/consensus"
+	"github.com/frostfed/frostfed/internal/protocols/consensus"
 )
 
 // A "problem" event fires a critical alert, which a correct restore must not trigger.

@@ -11,12 +11,12 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/testutil/exhaust"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/exhaust"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A pair is a federation of two members that an exhaustive test can rewind. The test is about Alice. Bob keeps the log

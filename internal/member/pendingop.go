@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // SubmitUntil submits a direct operation and returns the result of the module's Apply once it's committed. The loop

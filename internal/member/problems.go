@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // problems tracks failures outside the core that need the operator's attention but don't stop the member. It's safe for

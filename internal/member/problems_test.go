@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/evidence"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A rigidNetwork fails whenever its member list is updated.

@@ -8,9 +8,9 @@ import (
 	"strconv"
 
 	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // ErrUnknownProposal means that a proposal doesn't exist or is no longer retained.

@@ -7,9 +7,9 @@ import (
 
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // A restricted caller is an API client without full admin access. It can't open a proposal that takes the member past

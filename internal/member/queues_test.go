@@ -10,11 +10,11 @@ import (
 
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // ensureKey has the founders generate a Bitcoin key with default options.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/signer"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func (n *testNode) saveApprovals(lines []byte) error {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/modules/signer"
-	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 )
 
 // A RefusedError reports that too many members refused a signing request or voted against a proposal. It wraps

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestRefusedErrorListsWhoRefusedAndWhy(t *testing.T) {

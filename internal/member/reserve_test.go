@@ -13,8 +13,8 @@ import (
 
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/modules/signer"
-	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // A quotaCall opens something that takes size bytes of one of n's quotas.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestRevocationWaitsForBindingVotes checks rule signer-18. Alice has a validator, and the other members have

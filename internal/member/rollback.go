@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/protocols/consensus"
+	"github.com/frostfed/frostfed/internal/protocols/consensus"
 )
 
 var errRolledBack = fmt.Errorf("%w: %w", ErrHalted, datadir.ErrRolledBack)

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/signer/answers"
+	"github.com/frostfed/frostfed/internal/protocols/consensus"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/consensus"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestForgottenVoteEndsOldConsent checks rule consensus-10 for each reason that a vote could be missing from the

@@ -5,9 +5,9 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // maxSubmissions is the maximum number of submissions in a report.

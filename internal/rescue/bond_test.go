@@ -14,9 +14,9 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/recovery"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 const bondValue bitcoin.Sat = 1_000_000

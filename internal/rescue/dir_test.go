@@ -11,7 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // The positions of the signers in smallRescue.

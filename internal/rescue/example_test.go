@@ -5,13 +5,13 @@ import (
 	"log"
 	"os"
 
+	"github.com/frostfed/frostfed/internal/recovery"
 	"github.com/frostfed/frostfed/internal/rescue"
-	"github.com/frostfed/frostfed/recovery"
 )
 
 // A rescue starts from the recovery file, which shows the operators who can sign with each Bitcoin key.
 func ExampleOpen() {
-	text, err := os.ReadFile("../../recovery/testdata/recovery.json")
+	text, err := os.ReadFile("../recovery/testdata/recovery.json")
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/internal/recovery"
 )
 
 // A Federation is a recovery file and the keys it describes.

@@ -21,9 +21,9 @@ import (
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/reshare"
-	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/testutil/dealtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/recovery"
+	"github.com/frostfed/frostfed/internal/testutil/dealtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // The test federation has had two 3-of-4 committees. The first generated treasury/1 and the application key "app". The

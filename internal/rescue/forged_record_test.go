@@ -16,9 +16,9 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
-	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/recovery"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // These describe a dealer's bundle for one absent receiver (spec resharing-12): a public share, and then the closed
@@ -192,7 +192,7 @@ func wantScriptError(t *testing.T, file *recovery.File, members []string, key st
 
 func TestScriptListsKeysOfOtherSuites(t *testing.T) {
 	level.Need(t, level.CI)
-	file := must.Get(recovery.Parse(must.Get(os.ReadFile("../../recovery/testdata/recovery.json"))))
+	file := must.Get(recovery.Parse(must.Get(os.ReadFile("../recovery/testdata/recovery.json"))))
 
 	_, report, _ := runScript(t, file, trio) // fails because these seeds belong to another federation
 

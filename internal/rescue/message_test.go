@@ -13,9 +13,9 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/testutil/dealtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/recovery"
+	"github.com/frostfed/frostfed/internal/testutil/dealtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 var five = []string{"alice", "bob", "carol", "dave", "erin"}

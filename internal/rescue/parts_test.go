@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/recovery"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func lineOf(part Part) []byte { return append(must.Get(json.Marshal(part)), '\n') }

@@ -16,9 +16,9 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
-	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/recovery"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // A skippedKey is an application key that was created without some of its holders.

@@ -24,11 +24,11 @@ import (
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/protocols/channels"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
 	"github.com/frostfed/frostfed/internal/server/rpc"
-	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // constants returns the string constants under dirs for which wanted returns true.
@@ -75,8 +75,8 @@ func ofType(name string) func(*ast.ValueSpec) bool {
 func TestEveryWaitReasonHasAnEnumValue(t *testing.T) {
 	isReason := func(spec *ast.ValueSpec) bool { return strings.HasPrefix(spec.Names[0].Name, "Wait") }
 	used := map[pb.Wait_Reason]bool{pb.Wait_REASON_UNSPECIFIED: true}
-	reasons := constants(t, isReason, "protocols", "internal/modules", "internal/funds", "internal/member")
-	for _, reason := range reasons {
+	dirs := []string{"protocols", "internal/protocols", "internal/modules", "internal/funds", "internal/member"}
+	for _, reason := range constants(t, isReason, dirs...) {
 		value := diagnosis.WaitReason(reason)
 		if value == pb.Wait_REASON_UNSPECIFIED {
 			t.Errorf("the wait reason %q has no value REASON_%s in wait.proto", reason, strings.ToUpper(reason))
@@ -147,7 +147,8 @@ func TestEveryStateHasAnEnumValue(t *testing.T) {
 			t.Errorf("the role %q has no enum value", role)
 		}
 	}
-	for _, outcome := range append(constants(t, ofType("Outcome"), "protocols/replica"), string(archive.Unknown)) {
+	outcomes := constants(t, ofType("Outcome"), "internal/protocols/replica")
+	for _, outcome := range append(outcomes, string(archive.Unknown)) {
 		if proposalState(replica.Outcome(outcome), false) == 0 {
 			t.Errorf("the outcome %q has no enum value", outcome)
 		}

@@ -13,12 +13,12 @@ import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/protocols/consensus"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/rpctest"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/rpctest"
 )
 
 // doubleVotes returns an evidence file proving that a node double-voted in two of a federation's slots.

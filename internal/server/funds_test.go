@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/testutil/rpctest"
 	"github.com/frostfed/frostfed/server"
-	"github.com/frostfed/frostfed/test/testutil/rpctest"
 )
 
 func TestEveryFundsCallSaysThatTheFederationOnlySigns(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/protocols/channels"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )

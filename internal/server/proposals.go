@@ -13,10 +13,10 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // proposalLifetime is how long a proposal stays open before members vote no on it (spec replica-4).

@@ -13,7 +13,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/test/testutil/rpctest"
+	"github.com/frostfed/frostfed/internal/testutil/rpctest"
 )
 
 func testVotes(t *testing.T, f federation) {

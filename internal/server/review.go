@@ -16,9 +16,9 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // describe writes the review of p and, unless p has ended, its preview. Clients only display them, so they must show

@@ -12,8 +12,8 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/service"
 	"github.com/frostfed/frostfed/internal/member"
 	inner "github.com/frostfed/frostfed/internal/server"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/server"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestCheckThatCannotRunBecomesAWarning(t *testing.T) {

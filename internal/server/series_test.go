@@ -19,10 +19,10 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/server"
+	"github.com/frostfed/frostfed/internal/testutil/membertest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/rpctest"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/test/testutil/membertest"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/rpctest"
 )
 
 // startSeries returns a member with the key "ed", which has double-sign protection and keeps one binding. The public

@@ -18,10 +18,10 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 const (

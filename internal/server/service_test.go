@@ -23,8 +23,8 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/rpctest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/rpctest"
 )
 
 // TestService runs all tests that need a federation on a shared cluster. All but the last leave four members running.

@@ -23,11 +23,11 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/noanswer"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/noanswer"
 )
 
 // inMemory passes requests straight to a handler, so that timeouts can use synctest's clock.

@@ -20,14 +20,14 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/funds/chaintest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var terms = pool.Terms{FallbackDelay: 105, FeeTierDelay: 2, IdleAfter: 1000}

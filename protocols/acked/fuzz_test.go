@@ -9,10 +9,10 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/frostfed/frostfed/internal/testutil/alloc"
+	_ "github.com/frostfed/frostfed/internal/testutil/fixed"
+	"github.com/frostfed/frostfed/internal/testutil/wireformat"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/alloc"
-	_ "github.com/frostfed/frostfed/test/testutil/fixed"
-	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 // seeds are one valid frame of each shape, and near misses.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestAddErrors(t *testing.T) {

@@ -3,9 +3,9 @@ package acked
 import (
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/sim/drivetest"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const carolDown = 60_000 // longer than any backoff

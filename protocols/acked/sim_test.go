@@ -10,9 +10,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/sim/drivetest"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A world has three nodes and a network that loses, duplicates, delays and reorders frames, including the frames of

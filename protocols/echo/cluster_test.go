@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/sim/drivetest"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var ceremony = [32]byte{1, 2, 3}

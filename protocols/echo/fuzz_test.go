@@ -7,11 +7,11 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/frostfed/frostfed/internal/testutil/alloc"
+	_ "github.com/frostfed/frostfed/internal/testutil/fixed"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/wireformat"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/alloc"
-	_ "github.com/frostfed/frostfed/test/testutil/fixed"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 // samples are one valid message of each kind, signed by alice for "topic".

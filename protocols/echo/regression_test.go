@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/sim/drivetest"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // Each test in this file covers a known mistake in reliable broadcast implementations, or a threat from the threat

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A world simulates n members, of which some are Byzantine. Links reorder and duplicate messages. They also break and

@@ -6,7 +6,7 @@
 //   - two different broadcasts on the same topic (package echo)
 //   - a bad dealing or false complaint during key generation (package dkg)
 //   - an invalid partial signature (package sign)
-//   - conflicting votes in two log slots (package consensus)
+//   - conflicting votes in two log slots (internal/protocols/consensus)
 //   - a bad share during resharing (package reshare)
 //
 // There's no way to prove that a member failed to respond, or that it sent an invalid message it didn't sign.

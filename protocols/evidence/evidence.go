@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/frost/sign"

@@ -9,14 +9,14 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/protocols/consensus"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var kinds = []string{

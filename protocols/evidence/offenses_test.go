@@ -7,16 +7,15 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
-	dkgcheat "github.com/frostfed/frostfed/crypto/chilldkg/cheat"
+	"github.com/frostfed/frostfed/crypto/cryptotest"
 	"github.com/frostfed/frostfed/crypto/reshare"
-	"github.com/frostfed/frostfed/crypto/reshare/cheat"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/protocols/consensus"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // This file makes the culprit commit every kind of offense. Where possible, the proof comes from an honest machine.
@@ -117,7 +116,7 @@ func keyGenerationFaults() []protocols.Fault {
 	badShare := replace(0, func(b dkg.Broadcast) []dkg.Broadcast {
 		hostKeys := xslices.Map(members, func(m member) []byte { return m.HostKey[:] })
 		hosts := must.Get(chilldkg.NewSessionParams(hostKeys, threshold))
-		b.Payload = must.Get(dkgcheat.Deal(members[culprit].hostSecret, hosts, hosts.SessionID(ceremony.ID(), 0),
+		b.Payload = must.Get(cryptotest.Deal(members[culprit].hostSecret, hosts, hosts.SessionID(ceremony.ID(), 0),
 			bytes32("random"), func(id int) bool { return id == victim }))
 		return []dkg.Broadcast{b}
 	})
@@ -259,7 +258,7 @@ func newResharing(honest bool) *resharing {
 	r.session = must.Get(reshare.NewSession(r.params))
 	r.dealing = must.Get(r.session.Deal(culprit, dealer.hostSecret, [][]byte{dealer.share()}, [32]byte{}))
 	if !honest {
-		r.dealing = must.Get(cheat.Spoil(r.session, culprit, dealer.hostSecret, r.dealing, victim))
+		r.dealing = must.Get(cryptotest.Spoil(r.session, culprit, dealer.hostSecret, r.dealing, victim))
 	}
 	r.sig = must.Get(dealer.sign(DealingPreimage(federation, r.session.ID(), r.dealing)))
 	return r

@@ -7,10 +7,10 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // All tests use one federation of four members with real keys.

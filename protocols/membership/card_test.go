@@ -13,8 +13,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/test/testutil/alloc"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/alloc"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // keysOf returns the keys of test node i.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/alloc"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/alloc"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 var testModules = []ModuleSpec{{Name: "membership", Version: 1}, {Name: "keys", Version: 2, Params: []byte{0xab, 0xcd}}}

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // testInvitation describes a committee with a founder, a founder that returned with a new card, and a new member.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestPreviewShowsTheCommitteeThatFollows checks rule membership-8 by carrying out each change after its preview.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A siege is a random history in which every vote by the operators respects the fault bound. The attacker chooses

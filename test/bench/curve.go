@@ -5,7 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/chilldkg"
-	"github.com/frostfed/frostfed/crypto/curvebench"
+	"github.com/frostfed/frostfed/crypto/cryptotest"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 
 	"github.com/btcsuite/btcd/btcec/v2"
@@ -47,7 +47,7 @@ func curveCases() []Case {
 			}, nil
 		}),
 		one(OpBaseMul, Ours, func() (func() error, error) {
-			do, err := curvebench.BaseMul(secret)
+			do, err := cryptotest.BaseMul(secret)
 			return func() error { do(); return nil }, err
 		}),
 		one(OpBaseMul, Btcec, func() (func() error, error) {
@@ -55,7 +55,7 @@ func curveCases() []Case {
 			return func() error { btcec.ScalarBaseMultNonConst(k, &r); return nil }, nil
 		}),
 		one(OpMul, Ours, func() (func() error, error) {
-			do, err := curvebench.Mul(secret, compressed(scalar("p")))
+			do, err := cryptotest.Mul(secret, compressed(scalar("p")))
 			return func() error { do(); return nil }, err
 		}),
 		one(OpMul, Btcec, func() (func() error, error) {
@@ -75,7 +75,7 @@ func curveCases() []Case {
 			return func() error { return valid(sig.Verify(message, public)) }, err
 		}),
 		one(OpBatch, Ours, func() (func() error, error) {
-			verify, err := curvebench.VerifyBatch(100)
+			verify, err := cryptotest.VerifyBatch(100)
 			return func() error { return valid(verify()) }, err
 		}),
 		one(OpDecode, Ours, func() (func() error, error) {

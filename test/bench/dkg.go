@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
-	"github.com/frostfed/frostfed/test/testutil/dealtest"
+	"github.com/frostfed/frostfed/internal/testutil/dealtest"
 )
 
 // Key generation operations, as performed by the member with the highest ID.

@@ -26,9 +26,9 @@ import (
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/internal/recovery"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The members start from a release's data directories. They must keep their ledger and keys, finish the open payout and

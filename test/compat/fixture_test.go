@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/release"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 const (
@@ -75,9 +75,7 @@ func ledger(ctx context.Context, t *testing.T, m *frostfed.Member) (rows []row) 
 // setup messages, because founders may be required to run the same release.
 func wireEncodings(t *testing.T) map[string]string {
 	encodings := make(map[string]string)
-	for _, top := range []string{
-		"internal/modules", "internal/funds/modules", "internal/funds/pool/hub", "p2p", "protocols",
-	} {
+	for _, top := range []string{"internal", "p2p", "protocols"} {
 		err := fs.WalkDir(os.DirFS("../.."), top, func(path string, _ fs.DirEntry, err error) error {
 			if strings.Contains(path, "/testdata/wire") && !strings.Contains(path, "/setupcode/") {
 				name := strings.NewReplacer("internal/", "", "/testdata/wire", "", "/", "-").Replace(path)

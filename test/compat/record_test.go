@@ -21,7 +21,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 var record = flag.Bool("record", false, "record the directory of this version in testdata")

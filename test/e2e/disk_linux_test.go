@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // inNamespaces reruns the calling test as the first process in new mount and PID namespaces, and calls body there. No

@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/test/testutil/rpctest"
+	"github.com/frostfed/frostfed/internal/testutil/rpctest"
 )
 
 // TestEarningsMatchTheChain follows two miners through an orphaned block, a correction, a canceled payday, a fee bump

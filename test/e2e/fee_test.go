@@ -12,8 +12,8 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func orderFor(payoutID, address string, amount bitcoin.Sat) funds.PayoutOrder {

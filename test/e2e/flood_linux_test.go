@@ -16,12 +16,12 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/acked"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // BenchmarkPayoutUnderFlood measures rule timing-7 with real daemons. One of four members withholds its votes and

@@ -17,8 +17,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // Third parties keep their funds in an anyone-can-spend P2WSH script, like the frostfedtest faucet.

@@ -19,12 +19,11 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/rawpeer"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
 // The members listen on addresses that aren't on their cards, so they can only meet through the seed node.
@@ -100,7 +99,7 @@ func visit(ctx context.Context, to peer.AddrInfo, from netip.Addr, n int, connec
 	}
 	findNode := append([]byte{38, 0x08, 0x04, 0x12, 34, 0x12, 32}, make([]byte, 32)...)
 	rand.Read(findNode[7:])
-	send(discovery.Protocol, findNode)
+	send(p2p.DHTProtocol, findNode)
 	channels := protocols.Acknowledged()
 	frame := append(binary.BigEndian.AppendUint32(nil, uint32(len(findNode))), findNode...)
 	send(protocol.ID(p2p.Prefix+string(channels[n%len(channels)])), frame)

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/pooltest"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/pooltest"
 )
 
 // TestGuidesPoolAddress runs the pool guide's command for asking the mirrors, and the ckpool guide's scheduled check.

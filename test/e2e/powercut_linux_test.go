@@ -13,10 +13,10 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // Unlike SIGKILL, a power cut loses data that was written but not synced. It hits all members simultaneously, so they

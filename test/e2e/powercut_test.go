@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // testPowerCut checks that the guide's validators exit when their connection dies silently, so that a service manager

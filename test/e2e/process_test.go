@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
 )
 
 // The tests in package e2e_test use these helpers too.

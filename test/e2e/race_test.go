@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 var bumpAdvice = regexp.MustCompile(`bump payment (\d+) to (\d+) sat/vB`)

@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/internal/cheat"
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // History returns a member's ledger, without the rows that reorgs reversed exactly.

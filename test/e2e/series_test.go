@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
 )
 
 // raceThroughKillsAndASuccessor checks rule signer-14 with a protected Bitcoin key and four members whose validators

@@ -25,10 +25,10 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // Regtest is exempt from rules that apply on the other networks: setup needs a birthday, headers need real work, and

@@ -4,7 +4,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // Three operators meet through a relay, and create a key that any two of them can sign with.

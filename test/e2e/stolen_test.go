@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // TestOperatorsSaveTheRestFromAThief checks rule wallet-10. A thief with t backups spends from the current key. The

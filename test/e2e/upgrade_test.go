@@ -20,10 +20,10 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 var previousRelease = flag.String("previous", "",

@@ -23,13 +23,13 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/test/e2e"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // publishDelay is how long regtest daemons give watchtowers to copy a fallback payout.

@@ -221,7 +221,7 @@ func sealedPattern(untrustedKeys bool) Pattern {
 			return p
 		}
 	}
-	panic("lab: no column for protocols/sealed")
+	panic("lab: no column for internal/protocols/sealed")
 }
 
 // floodShare floods a frame on random graphs of 16 members, b of them faulty, with a mean of four links each.

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // Removing any element of the design lets an attack succeed, so every element is needed.

@@ -452,8 +452,9 @@ func stolenKey(t *trial) {
 	}
 }
 
-// forgeFirstMessage sends bob the first handshake message of protocols/sealed in alice's name. A thief gets no further
-// in KK, because bob's answer mixes his ephemeral key with alice's static key, and the thief has neither secret.
+// forgeFirstMessage sends bob the first handshake message of internal/protocols/sealed in alice's name. A thief gets no
+// further in KK, because bob's answer mixes his ephemeral key with alice's static key, and the thief has neither
+// secret.
 func (t *trial) forgeFirstMessage(suite noise.CipherSuite) {
 	alice, bob := t.people["alice"], t.people["bob"]
 	hs, err := noise.NewHandshakeState(noise.Config{

@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 
+	"github.com/frostfed/frostfed/internal/protocols/overlay"
+	"github.com/frostfed/frostfed/internal/protocols/sealed"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/acked"
 	"github.com/frostfed/frostfed/protocols/echo"
-	"github.com/frostfed/frostfed/protocols/overlay"
-	"github.com/frostfed/frostfed/protocols/sealed"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // linkDelay is the latency of a link in a fleet, in milliseconds.

@@ -24,7 +24,7 @@ type FalseLinksRow struct {
 	Pairs  int     `json:"pairs"`
 	// OneSided is the result for one shortest path, if a link counted when only one end claims it.
 	OneSided float64 `json:"one_sided"`
-	// These are the results of the first, second and third attempt of protocols/overlay.
+	// These are the results of the first, second and third attempt of internal/protocols/overlay.
 	Path  float64 `json:"path"`
 	Paths float64 `json:"paths"`
 	Flood float64 `json:"flood"`
@@ -70,7 +70,7 @@ func (r FalseLinksResult) Table() Table {
 }
 
 // FalseLinks simulates Byzantine members that attract routes with false link states, and then drop the frames. It uses
-// the link states and routes of protocols/overlay.
+// the link states and routes of internal/protocols/overlay.
 func FalseLinks(o GraphOptions, progress Progress) FalseLinksResult {
 	r := FalseLinksResult{Seed: o.Seed, Members: o.Members, Runs: o.Runs}
 	for _, degree := range o.Degrees {
@@ -111,7 +111,7 @@ func falseLinksRow(o GraphOptions, degree float64, b, claims int) FalseLinksRow 
 	return row
 }
 
-// The attempts of protocols/overlay, in order.
+// The attempts of internal/protocols/overlay, in order.
 const (
 	tryPath = iota
 	tryPaths

@@ -89,7 +89,7 @@ func (l *labApp) multihopCmd() *cobra.Command {
 		Short: "Run each attack by a forwarding member against each handshake",
 		Long: `Each cell of the table is one experiment, in which alice sends 8 messages and bob sends 4
 through mallory, a malicious member. The last column shows the handshake that frostfed
-uses (protocols/sealed).
+uses (internal/protocols/sealed).
 
   ok          all messages arrived once, unchanged and unread
   none, 1/12  no messages, or only this fraction, arrived
@@ -137,7 +137,7 @@ forward. The table gives the fraction of frames between honest members that arri
 
 The "one path, one-sided links" column uses one shortest path, and accepts a link even if
 only one of its ends advertises it. The next three columns show the first, second and
-third attempt of frostfed's routing (protocols/overlay): one path, b+1 disjoint paths,
+third attempt of frostfed's routing (internal/protocols/overlay): one path, b+1 disjoint paths,
 and flooding. The "connected" column is the fraction of pairs that have a path of honest
 members between them, which is an upper bound for every method.
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 func TestLabPrintsTheSameResultForTheSameSeed(t *testing.T) {

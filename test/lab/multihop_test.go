@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/docblock"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/docblock"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 var update = flag.Bool("update", false, "update the table in docs/multi-hop.md instead of checking it")

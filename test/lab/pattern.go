@@ -8,8 +8,8 @@ import (
 
 	"github.com/flynn/noise"
 
+	"github.com/frostfed/frostfed/internal/protocols/sealed"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/sealed"
 )
 
 // Pattern is a column of the matrix. It defines how two members protect the messages that other members forward.
@@ -20,7 +20,7 @@ type Pattern struct {
 	make func(self person, directory map[string]card, incarnation uint64, rng *rand.ChaCha8) node
 	// recipe is empty for patterns that this package does not build from Noise.
 	recipe recipe
-	real   bool // protocols/sealed
+	real   bool // internal/protocols/sealed
 	plain  bool // no protection at all
 	// claimed is true if the application reads the author out of the message.
 	claimed bool
@@ -72,21 +72,21 @@ func Patterns() []Pattern {
 		noiseOf("KK, 0-RTT", "KK with data in the first message", recipe{pattern: noise.HandshakeKK, early: true}),
 		{
 			Name:          "KK, untrusted keys",
-			Description:   "protocols/sealed with keys that the forwarder supplied",
+			Description:   "internal/protocols/sealed with keys that the forwarder supplied",
 			real:          true,
 			make:          sealedEnd,
 			untrustedKeys: true,
 		},
 		{
 			Name:        "KK",
-			Description: "protocols/sealed with keys from the roster",
+			Description: "internal/protocols/sealed with keys from the roster",
 			real:        true,
 			make:        sealedEnd,
 		},
 	}
 }
 
-// A packet of protocols/sealed begins with its kind.
+// A packet of internal/protocols/sealed begins with its kind.
 const (
 	sealedFirst  = 1 // the first handshake message
 	sealedSecond = 2 // its answer

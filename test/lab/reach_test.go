@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // Signed flooding reaches exactly the members that are connected through honest members. The stricter methods never
@@ -76,7 +76,7 @@ func TestReach(t *testing.T) {
 	}
 }
 
-// Flooding in protocols/overlay reaches exactly the members that are connected through honest members. If the
+// Flooding in internal/protocols/overlay reaches exactly the members that are connected through honest members. If the
 // sender's view has b+1 disjoint routes, the frame arrives despite any false link states.
 func TestFalseLinks(t *testing.T) {
 	level.Need(t, level.CI)

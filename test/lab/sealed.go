@@ -7,12 +7,12 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/protocols/sealed"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/sealed"
 )
 
-// sealedNode runs protocols/sealed. Its packets travel without the signed frames of package overlay, so the forwarder
-// can forge their source.
+// sealedNode runs internal/protocols/sealed. Its packets travel without the signed frames of package overlay, so the
+// forwarder can forge their source.
 type sealedNode struct {
 	machine *sealed.Machine
 	self    string

@@ -11,11 +11,11 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/testutil/cputime"
+	"github.com/frostfed/frostfed/internal/testutil/cputime"
 )
 
 // BenchmarkSign measures Key.Sign in real time, with four in-process members that use TCP and separate databases. For
-// round trip counts, see test/sim/speed.
+// round trip counts, see internal/sim/speed.
 func BenchmarkSign(b *testing.B) {
 	key := frostfedtest.NewCluster(b, 4).EnsureKey("benchmark")
 	message := make([]byte, 32) // Each call is a new request, and gets a new signature.

@@ -15,9 +15,9 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/internal/base/barehost"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/libtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestKeyGenerationBroadcastsOnTheEchoStream(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/docblock"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/docblock"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 var updateGuide = flag.Bool("update", false, "write the examples into README.md and the guides in docs/library")

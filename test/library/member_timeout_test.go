@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed"
-	"github.com/frostfed/frostfed/test/testutil/libtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestMemberTimeoutCannotBeDisabled(t *testing.T) {

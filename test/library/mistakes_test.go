@@ -12,9 +12,9 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/test/testutil/libtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // Cards and charters can't be changed once the other members have them, so any call that stores something must reject a

@@ -19,9 +19,9 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/libtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 const (

@@ -21,10 +21,10 @@ import (
 	"github.com/frostfed/frostfed/internal/base/opaque"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/peering"
-	"github.com/frostfed/frostfed/test/testutil/cputime"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/virtualnet"
+	"github.com/frostfed/frostfed/internal/testutil/cputime"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/virtualnet"
 )
 
 var sizes = flag.String("members", "", "sizes of the federations in TestScale, in rising order, such as 4,16")
@@ -42,7 +42,7 @@ const (
 // virtual. Computation takes no virtual time, so one machine can run any number of members without timeouts. It's a
 // test because package synctest doesn't accept a testing.B.
 //
-// With -v, it prints each step's result using the same format and names as BenchmarkScale in test/sim.
+// With -v, it prints each step's result using the same format and names as BenchmarkScale in internal/sim.
 func TestScale(t *testing.T) {
 	if *sizes == "" {
 		level.Need(t, level.CI)

@@ -20,7 +20,7 @@ var update = flag.Bool("update", false, "rewrite "+erasureList)
 // secretHolders are the directories where a plain call to clear counts as an erasure. Elsewhere it empties a map.
 var secretHolders = []string{
 	"cmd/node/internal/cli", "cmd/node/internal/daemon", "crypto", "internal/member/datadir", "internal/modules/keys",
-	"internal/rescue", "protocols/frost", "protocols/sealed", "recovery",
+	"internal/rescue", "protocols/frost", "internal/protocols/sealed", "internal/recovery",
 }
 
 var wipeFunction = regexp.MustCompile(`(^|\.)(wipe|Wipe|Zero)$`)
@@ -31,7 +31,7 @@ func TestNoErasureIsLost(t *testing.T) {
 	var got []string
 	sources(t, func(dir string, _ *token.FileSet, file *ast.File) {
 		for _, decl := range file.Decls {
-			if function, ok := decl.(*ast.FuncDecl); ok && !isBelow(dir, []string{"test"}) {
+			if function, ok := decl.(*ast.FuncDecl); ok && !isBelow(dir, testDirs) {
 				got = append(got, erasuresIn(dir, function)...)
 			}
 		}

@@ -21,18 +21,19 @@ const (
 // halves classifies every package. The longest directory that matches a package applies. Don't add a row for all of
 // "internal", or new packages there would be classified without anyone deciding.
 var halves = map[string]half{
-	".":                signingHalf,
-	"bitcoin":          signingHalf,
-	"crypto":           signingHalf,
-	"internal/base":    signingHalf,
-	"internal/cheat":   signingHalf,
-	"internal/member":  signingHalf,
-	"internal/modules": signingHalf,
-	"internal/server":  signingHalf,
-	"p2p":              signingHalf,
-	"protocols":        signingHalf,
-	"recovery":         signingHalf,
-	"server":           signingHalf,
+	".":                  signingHalf,
+	"bitcoin":            signingHalf,
+	"crypto":             signingHalf,
+	"internal/base":      signingHalf,
+	"internal/cheat":     signingHalf,
+	"internal/member":    signingHalf,
+	"internal/modules":   signingHalf,
+	"internal/server":    signingHalf,
+	"p2p":                signingHalf,
+	"protocols":          signingHalf,
+	"internal/protocols": signingHalf,
+	"internal/recovery":  signingHalf,
+	"server":             signingHalf,
 
 	"bitcoin/chain":  fundsHalf,
 	"funds":          fundsHalf,
@@ -46,6 +47,8 @@ var halves = map[string]half{
 	"frostfedtest":        bothHalves,
 	"internal/rescue":     bothHalves,
 	"internal/server/web": bothHalves, // embeds the wallet's views and the miners' page
+	"internal/sim":        bothHalves,
+	"internal/testutil":   bothHalves,
 	"test":                bothHalves,
 	"verify":              bothHalves,
 }

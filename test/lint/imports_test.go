@@ -36,15 +36,17 @@ var (
 	machine     = "protocols crypto/... "
 	application = machine + "protocols/module "
 
-	signingCore = signingModules("keys pause signer signer/answers") + "protocols/... crypto/... bitcoin recovery "
-	member      = signingCore + "bitcoin/bond p2p/... internal/member/... "
-	server      = member + "api/... internal/server/... "
+	signingCore = signingModules("keys pause signer signer/answers") +
+		"protocols/... internal/protocols/... crypto/... bitcoin internal/recovery "
+	member = signingCore + "bitcoin/bond p2p/... internal/member/... "
+	server = member + "api/... internal/server/... "
 
 	fundsCore = signingCore + "internal/funds/modules/... internal/funds/pool/hub bitcoin/bond pool "
 	funds     = fundsCore + member + "bitcoin/chain pool/... internal/funds/... "
 
 	everything = server + funds + ". funds/... server/... bitcoin/... internal/modules/... frostfedtest " +
 		"internal/cheat internal/rescue verify "
+	tests = everything + "internal/sim/... internal/testutil/... "
 )
 
 // layers is the single table of allowed imports. The longest directory that matches a package applies.
@@ -56,14 +58,19 @@ var layers = map[string]layer{
 	"bitcoin":                  {pure: true, imports: "crypto/... bitcoin bitcoin/internal/txscan"},
 
 	// The basic protocols do not import each other. A protocol that composes other protocols lists them.
+	"internal/protocols": {pure: true, imports: machine},
 	"protocols":          {pure: true, imports: machine},
-	"protocols/channels": {pure: true, imports: machine + "protocols/acked protocols/overlay protocols/sealed"},
+	"internal/protocols/channels": {
+		pure:    true,
+		imports: machine + "protocols/acked internal/protocols/overlay internal/protocols/sealed",
+	},
 	"protocols/evidence": {
 		pure:    true,
-		imports: application + "protocols/consensus protocols/echo protocols/frost/...",
+		imports: application + "internal/protocols/consensus protocols/echo protocols/frost/...",
 	},
-	"protocols/replica":    {pure: true, imports: application + "protocols/consensus"},
-	"protocols/membership": {pure: true, imports: application + "protocols/evidence protocols/membership"},
+	"internal/protocols/replica":   {pure: true, imports: application + "internal/protocols/consensus"},
+	"internal/protocols/setupcode": {pure: true, imports: machine + "protocols/membership"},
+	"protocols/membership":         {pure: true, imports: application + "protocols/evidence"},
 
 	"internal/modules/blobmap":        {pure: true, imports: application},
 	"internal/modules/signer/answers": {pure: true, imports: application},
@@ -79,7 +86,7 @@ var layers = map[string]layer{
 
 	"internal/member/core":    {pure: true, imports: signingCore},
 	"internal/member/archive": {pure: true, imports: signingCore},
-	"p2p":                     {imports: "p2p/... protocols protocols/overlay"},
+	"p2p":                     {imports: "p2p/... protocols internal/protocols/overlay"},
 	"internal/member":         {imports: member},
 	".":                       {imports: signingCore + "p2p internal/member/..."},
 	"internal/server":         {imports: server},
@@ -87,9 +94,10 @@ var layers = map[string]layer{
 	"internal/cheat":          {imports: signingCore + "p2p"},
 
 	// The funds half, from the bottom up.
-	"pool":            {pure: true, imports: "crypto/... bitcoin"},
-	"bitcoin/chain":   {imports: "bitcoin/..."},
-	"pool/watchtower": {imports: "bitcoin bitcoin/chain pool"},
+	"pool":                     {pure: true, imports: "crypto/... bitcoin"},
+	"bitcoin/chain":            {imports: "bitcoin/..."},
+	"internal/funds/chaintest": {imports: "bitcoin bitcoin/chain"},
+	"pool/watchtower":          {imports: "bitcoin bitcoin/chain pool"},
 
 	"internal/funds/modules": {pure: true}, // so that a new module needs its own row
 	"internal/funds/pool":    {pure: true}, // likewise for a new pool package
@@ -129,10 +137,10 @@ var layers = map[string]layer{
 	"funds/service":                {imports: "server internal/server internal/funds/service internal/member"},
 
 	// A rescue must work despite bugs in the log and the modules, so these packages import neither.
-	"recovery":        {pure: true, imports: "crypto/... bitcoin bitcoin/bond"},
-	"internal/rescue": {imports: "crypto/... bitcoin bitcoin/bond recovery"},
+	"internal/recovery": {pure: true, imports: "crypto/... bitcoin bitcoin/bond"},
+	"internal/rescue":   {imports: "crypto/... bitcoin bitcoin/bond internal/recovery"},
 	"internal/member/datadir/backup": {
-		imports: "crypto/... protocols/membership recovery internal/member/datadir/keystore " +
+		imports: "crypto/... protocols/membership internal/recovery internal/member/datadir/keystore " +
 			"internal/member/datadir/recoveryfile",
 	},
 
@@ -146,10 +154,12 @@ var layers = map[string]layer{
 		imports: ". funds/... server bitcoin/... p2p pool internal/member internal/member/datadir/keystore " +
 			"internal/modules/keys protocols protocols/membership protocols/module",
 	},
-	"cmd":             {imports: everything + "cmd/..."},
-	"examples":        {imports: ". api/... bitcoin funds/... p2p pool server frostfedtest"},
-	"examples/blocks": {imports: machine + "p2p protocols/acked protocols/echo protocols/frost/..."},
-	"test":            {imports: everything + "test/..."},
+	"cmd":               {imports: everything + "cmd/..."},
+	"examples":          {imports: ". api/... bitcoin funds/... p2p pool server frostfedtest"},
+	"examples/blocks":   {imports: machine + "p2p protocols/acked protocols/echo protocols/frost/..."},
+	"internal/sim":      {imports: tests},
+	"internal/testutil": {imports: tests},
+	"test":              {imports: tests + "test/..."},
 }
 
 // layerOf returns the layer of a directory. A directory outside the table may import only internal/base.
@@ -181,9 +191,10 @@ func (l layer) mayImport(target string) bool {
 // A rescue must work despite bugs in the core, so it doesn't use any core code, even indirectly. The command also needs
 // the code that reads data directories and backups.
 func TestRescueSharesNoCodeWithTheCore(t *testing.T) {
+	core := []string{"internal/modules", "internal/funds", "internal/protocols/replica", "internal/member/core"}
 	reached := reach(t, "internal/rescue", "internal/member/datadir", "internal/member/datadir/backup")
 	for dir, chain := range reached {
-		if isBelow(dir, []string{"internal/modules", "internal/funds", "protocols/replica", "internal/member/core"}) {
+		if isBelow(dir, core) {
 			t.Errorf("a rescue depends on the core: %s", chain)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 const module = "github.com/frostfed/frostfed/"
@@ -30,6 +30,9 @@ var (
 // A lock around a library that shares state between calls doesn't affect results, and neither does a value computed
 // once.
 var impureButNeeded = map[string]string{"crypto/rfc9591": "sync", "bitcoin": "sync"}
+
+// testDirs contains the tests, the simulator and their helpers.
+var testDirs = []string{"test", "internal/sim", "internal/testutil"}
 
 func isBelow(path string, prefixes []string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return path == p || strings.HasPrefix(path, p+"/") })
@@ -119,7 +122,7 @@ func TestCoreIsPure(t *testing.T) {
 
 // Only the demos, the simulator and tests may contain Byzantine behavior. Code that a real signer runs must not.
 func TestOnlyDemonstrationsImportCheats(t *testing.T) {
-	cheats := []string{"internal/cheat", "crypto/chilldkg/cheat", "crypto/reshare/cheat"}
+	cheats := []string{"internal/cheat", "crypto/cryptotest"}
 	found := 0
 	sources(t, func(dir string, set *token.FileSet, file *ast.File) {
 		for _, path := range imports(file) {
@@ -128,7 +131,7 @@ func TestOnlyDemonstrationsImportCheats(t *testing.T) {
 			switch {
 			case slices.Contains(cheats, target):
 				found++
-				allowed = isBelow(dir, []string{"cmd/node/internal/demo", "test"}) ||
+				allowed = isBelow(dir, []string{"cmd/node/internal/demo"}) || isBelow(dir, testDirs) ||
 					isBelow(dir, cheats) || dir == "crypto/internal/memcheck/cases"
 			case target == "cmd/node/internal/demo":
 				allowed = dir == "cmd/node/internal/commands" || dir == "cmd/node/internal/local"
@@ -155,7 +158,7 @@ func TestReleasesHaveNoAttacks(t *testing.T) {
 	}
 	all, release := packages(""), packages("release")
 	for _, name := range []string{"cmd/node/internal/demo", "internal/cheat", "frostfedtest",
-		"cmd/node/internal/local", "crypto/chilldkg/cheat", "bitcoin/chain/regtest"} {
+		"cmd/node/internal/local", "crypto/cryptotest", "bitcoin/chain/regtest"} {
 		if !slices.Contains(all, module+name) {
 			t.Errorf("the demos do not use %s, so the test is looking for the wrong packages", name)
 		}

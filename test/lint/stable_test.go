@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // promisePage is the only place that lists the stability tiers, and the types that stable packages take from others.

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // maxDeposits keeps the faucet's chain of unconfirmed transactions within the mempool's limit.

@@ -15,9 +15,9 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/virtualnet"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/virtualnet"
 )
 
 const (

@@ -1,5 +1,5 @@
 /*
- * A model of protocols/consensus with one Byzantine member out of four. It covers rounds and locks, restored disks,
+ * A model of internal/protocols/consensus with one Byzantine member out of four. It covers rounds and locks, restored disks,
  * and the handover from one committee to the next. The consensus rules are in docs/spec/consensus.md, and membership-6
  * and membership-7 are in docs/spec/membership.md.
  *
@@ -18,7 +18,7 @@
  *   - There are no leaders, timers or ROUND-CHANGE messages. A member may be shown any proposal with any certificate
  *     that exists, and may go to the next round at any time. This covers timeouts and the skipping of dead leaders.
  *   - As a result, the model says NOTHING about whether rounds terminate. "progress" only counts who is still running,
- *     and treats an abstaining member as present. Timing is tested on the real code, in protocols/consensus.
+ *     and treats an abstaining member as present. Timing is tested on the real code, in internal/protocols/consensus.
  *   - Casting and storing a vote are one step, so a crash with an intact disk has no effect and isn't modeled.
  *   - Only Alice's disk is restored, once, to the start of any slot that she has reached. Two processes with the same
  *     identity, ForceVoting, and the exchange of status messages aren't modeled.

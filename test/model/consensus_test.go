@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // Search bounds for consensus.pml. A single search with all of them would be too large, so rounds and committees are

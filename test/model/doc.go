@@ -11,6 +11,6 @@
 //
 // The package also contains the safety proof of the consensus voting rules, which needs Z3 for Python (Debian:
 // python3-z3). Read voting_rules.py for the model, voting_proof.py for the proof, and voting_checks.py for its mutants.
-// The tests in protocols/consensus use voting_replay.py to compare the code with that model. log_rules.py and
+// The tests in internal/protocols/consensus use voting_replay.py to compare the code with that model. log_rules.py and
 // log_proof.py extend the proof from one slot to the whole log.
 package model

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 var heavy = flag.Bool("heavy", false, "at level long, also run the search that needs 4.5 GB and 15 minutes")

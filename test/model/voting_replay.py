@@ -1,6 +1,6 @@
-"""Checks that recorded histories of protocols/consensus are runs of voting_rules.py. Exits with 1 if one is not.
+"""Checks that recorded histories of internal/protocols/consensus are runs of voting_rules.py. Exits with 1 if one is not.
 
-Each line of standard input is one history: a trace from protocols/consensus/replay_test.go, in JSON. The unchanged
+Each line of standard input is one history: a trace from internal/protocols/consensus/replay_test.go, in JSON. The unchanged
 model is evaluated on concrete values, so no solver is needed. One input to the code may take several model steps.
 """
 import json

@@ -1,4 +1,4 @@
-"""The voting rules of protocols/consensus, as a model of one slot of one committee. voting_proof.py proves it safe.
+"""The voting rules of internal/protocols/consensus, as a model of one slot of one committee. voting_proof.py proves it safe.
 
 The model was written by hand from the Go code, so keep the two in sync. The section "The proof" in
 docs/spec/consensus.md maps each step to the code, and lists what is assumed and what is left out.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // TestVotingRulesAreProvedSafe checks rules consensus-1 to consensus-4 and consensus-9 in the model, for any number of
@@ -44,7 +44,7 @@ const spec = "../../docs/spec/consensus.md"
 // agree, but it forces anyone who changes a quoted condition to compare them again.
 func TestModelsAreMappedToTheCode(t *testing.T) {
 	ofSlot, ofLog, _ := strings.Cut(readFile(t, spec), "### The proof of the log")
-	wantMapped(t, "voting_rules.py", ofSlot, "../../protocols/consensus/")
+	wantMapped(t, "voting_rules.py", ofSlot, "../../internal/protocols/consensus/")
 	wantMapped(t, "log_rules.py", ofLog, "../../")
 }
 

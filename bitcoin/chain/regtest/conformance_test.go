@@ -6,8 +6,8 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/internal/funds/chaintest"
 )
 
 func TestConformance(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/test/testutil/alloc"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/alloc"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // anyone is a script that needs no signature.

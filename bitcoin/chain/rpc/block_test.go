@@ -13,7 +13,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/internal/funds/chaintest"
 )
 
 // FuzzDecodeBlock checks that decodeBlock accepts exactly the blocks that btcd decodes without trailing bytes.

@@ -19,8 +19,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func write(t *testing.T, path, content string) {

@@ -21,19 +21,19 @@ import (
 // function, declassifies a value, or takes the product of a secret as a Point. Each entry has the functions, sorted,
 // and the reason why the values are public. A new use needs a new review.
 var crossings = map[string]struct{ functions, reason string }{
-	"bip445/nonce.go":          {"SecretBaseMul", "public nonces"},
-	"bip445/session.go":        {"DoubleMulVartime MulVartime", "public nonces, public shares and partial signatures"},
-	"bip445/set.go":            {"MultiMulVartime", "public shares and Lagrange coefficients"},
-	"bip445/sign.go":           {"Declassify SecretBaseMul", "the partial signature; the public share"},
-	"bip445/threshold.go":      {"MultiMulVartime", "public shares, weights from a public hash"},
-	"bip445/tweak.go":          {"BaseMulVartime", "tweaks of a public derivation path"},
-	"chilldkg/aggregate.go":    {"BaseMulVartime", "the public Taproot tweak"},
-	"chilldkg/params.go":       {"SecretBaseMul", "host public keys"},
-	"chilldkg/poly.go":         {"MulSmallVartime", "public commitments at participant ids"},
-	"curvebench/curvebench.go": {"InverseVartime SecretBaseMul", "keys of a benchmark"},
-	"memberkey/memberkey.go":   {"Declassify SecretBaseMul", "whether a seed is all zeros; public keys"},
-	"rfc9591/deal.go":          {"SecretBaseMul", "the public encryption nonce"},
-	"reshare/dealing.go":       {"SecretBaseMul", "the public encryption nonce"},
+	"bip445/nonce.go":        {"SecretBaseMul", "public nonces"},
+	"bip445/session.go":      {"DoubleMulVartime MulVartime", "public nonces, public shares and partial signatures"},
+	"bip445/set.go":          {"MultiMulVartime", "public shares and Lagrange coefficients"},
+	"bip445/sign.go":         {"Declassify SecretBaseMul", "the partial signature; the public share"},
+	"bip445/threshold.go":    {"MultiMulVartime", "public shares, weights from a public hash"},
+	"bip445/tweak.go":        {"BaseMulVartime", "tweaks of a public derivation path"},
+	"chilldkg/aggregate.go":  {"BaseMulVartime", "the public Taproot tweak"},
+	"chilldkg/params.go":     {"SecretBaseMul", "host public keys"},
+	"chilldkg/poly.go":       {"MulSmallVartime", "public commitments at participant ids"},
+	"cryptotest/bench.go":    {"InverseVartime SecretBaseMul", "keys of a benchmark"},
+	"memberkey/memberkey.go": {"Declassify SecretBaseMul", "whether a seed is all zeros; public keys"},
+	"rfc9591/deal.go":        {"SecretBaseMul", "the public encryption nonce"},
+	"reshare/dealing.go":     {"SecretBaseMul", "the public encryption nonce"},
 	"reshare/absent.go": {
 		"Declassify SecretBaseMul",
 		"the secret nonces of opened copies, whose pads encrypt nothing; public nonces, which a proof reveals or lists",
@@ -228,6 +228,8 @@ func TestNoSecretKeyIsGivenToBtcec(t *testing.T) {
 		case err != nil:
 			return err
 		case d.IsDir() && path != "." && (strings.HasPrefix(d.Name(), ".") || isTestHelper(d.Name())):
+			return fs.SkipDir
+		case path == "internal/sim" || path == "internal/testutil":
 			return fs.SkipDir
 		case path == "examples": // Their keys belong to the users of an application, not to a member.
 			return fs.SkipDir

@@ -10,8 +10,8 @@ import (
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"pgregory.net/rapid"
 
-	_ "github.com/frostfed/frostfed/test/testutil/fixed"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	_ "github.com/frostfed/frostfed/internal/testutil/fixed"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // btcec is the reference for everything that both libraries implement.

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // TestMultiMulMatchesSum covers points at infinity, zero and extreme scalars, and terms that repeat, cancel or have

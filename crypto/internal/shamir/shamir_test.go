@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
-	_ "github.com/frostfed/frostfed/test/testutil/fixed"
+	_ "github.com/frostfed/frostfed/internal/testutil/fixed"
 )
 
 func drawIDs(t *rapid.T, least int) []int {

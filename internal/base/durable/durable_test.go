@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/filemode"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestCreateNeverReplacesAndReplaceLeavesNoTemporaryFile(t *testing.T) {

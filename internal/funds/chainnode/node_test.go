@@ -11,10 +11,10 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/internal/funds/chaintest"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // openChain returns an embedded chain with three blocks, and their hashes.

@@ -15,9 +15,9 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/rpctest"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/rpctest"
 )
 
 // A shop is a bank with neither bonds nor a pool, whose Bitcoin nodes can be made to refuse all transactions.

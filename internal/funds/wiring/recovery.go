@@ -5,7 +5,7 @@ import (
 	"math/bits"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/internal/recovery"
 )
 
 // RecoveryRevision implements [core.Extension].

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // TestNothingOfAnUntrustedHistoryIsKept checks rule replica-11, including a restart that replays the forged events.

@@ -11,15 +11,15 @@ import (
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/sim/drivetest"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// Whole federations are tested in test/sim. This file only checks that the parts are wired together.
+// Whole federations are tested in internal/sim. This file only checks that the parts are wired together.
 
 // A member adapts a Core to package drivetest. Its messages don't carry a protocol, so the first byte selects one.
 type member struct{ *core.Core }

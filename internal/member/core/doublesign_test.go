@@ -7,8 +7,8 @@ import (
 
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestProtectedKeyObeysPauses checks rules signer-14 and signer-17, with a payload that enters the log in several

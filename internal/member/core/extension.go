@@ -4,9 +4,9 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/pause"
+	"github.com/frostfed/frostfed/internal/recovery"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/recovery"
 )
 
 // An Extension adds the funds modules. The only implementation is in package wiring.

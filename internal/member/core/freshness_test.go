@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestMajorityKeyWithoutAQuorum checks rules keys-10 and keys-11 with a 3-of-5 key. The log needs four members.

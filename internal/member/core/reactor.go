@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/frostfed/frostfed/internal/protocols/channels"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // A reactor connects the local, non-replicated part of a module to the network, the database, the workers and the

@@ -6,9 +6,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/recovery"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/recovery"
 )
 
 // unwatchedBranches is what the recovery file lists for a Bitcoin key whose addresses the federation doesn't track,

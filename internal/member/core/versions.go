@@ -2,9 +2,9 @@ package core
 
 import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // StoredVersions returns the module versions that were active when a member last wrote its records.

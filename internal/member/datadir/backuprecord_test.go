@@ -8,8 +8,8 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/peering"
-	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/recovery"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestBackupRecordRoundTrip(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/member/store"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // A tree maps the paths of files to their contents. The paths of directories end with a slash.

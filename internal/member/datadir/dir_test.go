@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestCardWithAnOutdatedRefundAddressIsNoticed checks rule bonds-13.

@@ -11,10 +11,10 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/internal/testutil/exhaust"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/testutil/exhaust"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/peering"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestOnlyANewPassphraseNeedsEightCharacters(t *testing.T) {

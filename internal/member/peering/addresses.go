@@ -17,11 +17,11 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// AddrBook implements discovery.Store by saving peer addresses in the database. A peer's lines are joined with spaces,
+// AddrBook implements p2p.AddrStore by saving peer addresses in the database. A peer's lines are joined with spaces,
 // which the lines themselves never contain.
 type AddrBook struct{ DB *store.Store }
 
-// Load implements discovery.Store.
+// Load implements p2p.AddrStore.
 func (b AddrBook) Load() (map[protocols.NodeID][]string, error) {
 	stored, err := b.DB.LoadPeers()
 	lines := make(map[protocols.NodeID][]string, len(stored))
@@ -31,12 +31,12 @@ func (b AddrBook) Load() (map[protocols.NodeID][]string, error) {
 	return lines, err
 }
 
-// Save implements discovery.Store.
+// Save implements p2p.AddrStore.
 func (b AddrBook) Save(id protocols.NodeID, lines []string) error {
 	return b.DB.SavePeer(id, []byte(strings.Join(lines, " ")))
 }
 
-// AddrRecords implements discovery.AddrRecords using libp2p's signed peer records. Members forward these records to
+// AddrRecords implements p2p.AddrRecords using libp2p's signed peer records. Members forward these records to
 // each other, so a member can change its address without putting a new card in the log.
 type AddrRecords struct{ Identity crypto.PrivKey }
 
@@ -50,7 +50,7 @@ type addrRecord struct{ peer.PeerRecord }
 // Domain implements record.Record.
 func (*addrRecord) Domain() string { return "frostfed/v1/address record" }
 
-// Own implements discovery.AddrRecords.
+// Own implements p2p.AddrRecords.
 func (a AddrRecords) Own(addrs []string, after uint64) (text string, issued uint64, err error) {
 	self, err := peer.IDFromPrivateKey(a.Identity)
 	if err != nil {
@@ -75,7 +75,7 @@ func (a AddrRecords) Own(addrs []string, after uint64) (text string, issued uint
 	return base64.RawURLEncoding.EncodeToString(raw), r.Seq, nil
 }
 
-// Read implements discovery.AddrRecords.
+// Read implements p2p.AddrRecords.
 func (AddrRecords) Read(text string) (id protocols.NodeID, issued uint64, addrs []string, err error) {
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {

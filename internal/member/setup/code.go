@@ -13,8 +13,8 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/internal/protocols/setupcode"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/protocols/membership/setupcode"
 )
 
 // A setupCode is a setup code plus the address of its setup session.

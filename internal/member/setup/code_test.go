@@ -8,8 +8,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/internal/protocols/setupcode"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/protocols/membership/setupcode"
 )
 
 func TestSetupCodeIncludesItsAddress(t *testing.T) {

@@ -22,11 +22,11 @@ import (
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/protocols/setupcode"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/membership/setupcode"
-	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 const (

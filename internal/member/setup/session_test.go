@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/internal/protocols/setupcode"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/membership/setupcode"
 )
 
 func TestFounderLearnsThatTheSessionHasAnotherRelease(t *testing.T) {

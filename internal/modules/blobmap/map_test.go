@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/blobmap"
+	"github.com/frostfed/frostfed/internal/testutil/refusal"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 // A blobStore is the part of a module.Env that a map uses.

@@ -3,10 +3,10 @@ package keys
 import (
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestKeyGenerationEndsWithOneRestoredMember checks rule keys-2, and its exemption for small committees.

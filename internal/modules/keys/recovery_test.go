@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // wantRecoverable checks that a member can recover its share of a key from the recovery data and its host key alone.

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/internal/testutil/refusal"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
-	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 func TestRefusalsGiveTheirReason(t *testing.T) {

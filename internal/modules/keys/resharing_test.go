@@ -12,12 +12,12 @@ import (
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestSessionsContainUpTo32KeysOfOneSuite checks rules keys-3 and keys-10. With four members both thresholds are 3, but

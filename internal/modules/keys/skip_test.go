@@ -9,10 +9,10 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
 var theSkipScript *script

@@ -15,10 +15,10 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
 // A stage runs a single module without a log, so that a test can choose each operation. It stands in for the module's

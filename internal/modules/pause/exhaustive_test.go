@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/pause"
+	"github.com/frostfed/frostfed/internal/testutil/exhaust"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/exhaust"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // An instruction is numbered in the order that the operator gave it. The zero value means that there wasn't one.

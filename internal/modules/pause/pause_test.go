@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/pause"
+	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
 func newCluster(t testing.TB) *moduletest.Cluster[struct{}] {

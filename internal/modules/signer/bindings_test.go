@@ -13,8 +13,8 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A blobEnv stores blobs the way the log does.

@@ -12,10 +12,10 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
 const (

@@ -9,10 +9,10 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/testutil/consent"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/consent"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A walk is a random sequence of actions by one member's operator, validator and clock, and by a faulty proposer.

@@ -16,12 +16,12 @@ import (
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// These tests stand in for the log themselves. Package test/sim uses the real one.
+// These tests stand in for the log themselves. Package internal/sim uses the real one.
 
 // newProtectedCluster returns members whose key "app" has double-sign protection.
 func newProtectedCluster(tb testing.TB, members int) *cluster {

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/signer/answers"
+	"github.com/frostfed/frostfed/internal/testutil/refusal"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 // An emptyView has no blobs.

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestFinishedRequestsUseNoMemoryAndNoQuota checks rule signer-10: finished requests are only kept on disk, without

@@ -5,9 +5,9 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/testutil/wireformat"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 func TestWireFormatChangesOnlyWithItsChannel(t *testing.T) {

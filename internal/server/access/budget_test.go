@@ -24,9 +24,9 @@ import (
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 	"github.com/frostfed/frostfed/internal/server/httpd/httpdtest"
-	"github.com/frostfed/frostfed/test/testutil/bounds"
-	"github.com/frostfed/frostfed/test/testutil/cputime"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/bounds"
+	"github.com/frostfed/frostfed/internal/testutil/cputime"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // font is a large web asset that is never compressed.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
 )
 
 func selfSignedFor(t *testing.T, hosts ...string) *x509.Certificate {

@@ -23,7 +23,7 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // TestCredentialsMatchTheModel runs random sequences of token and session operations, restarts and disk failures.

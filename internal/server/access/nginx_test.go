@@ -18,9 +18,9 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/modules/signer"
-	"github.com/frostfed/frostfed/test/testutil/docblock"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/docblock"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // startNginx runs nginx in front of a server, using the configuration from the guide. It returns the address where

@@ -20,7 +20,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/server/httpd"
-	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
 )
 
 func TestDeletedSocketComesBackWithItsMode(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 )
 
 // Kinds of diagnosis that get special treatment in this file.

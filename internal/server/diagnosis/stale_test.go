@@ -7,8 +7,8 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/protocols/consensus"
-	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/internal/protocols/consensus"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 )
 
 // TestStaleWarningQuotesTheStatus checks rule replica-10. Each case's want is part of the warning, or empty for none.

@@ -16,8 +16,8 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestErrorsThatNeedDifferentReactionsHaveDifferentReasons(t *testing.T) {

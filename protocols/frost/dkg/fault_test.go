@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // dealBadShare returns a well-formed dealing whose share for the victim is encrypted to another host key.

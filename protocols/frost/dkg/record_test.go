@@ -11,8 +11,8 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestEveryParticipantRecoversItsShareFromTheRecord(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // trip is the round-trip time in a timed world.

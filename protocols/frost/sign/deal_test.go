@@ -14,8 +14,8 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/test/testutil/dealtest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/dealtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // dealBitcoin shares a random key with a trusted dealer. Of the n members, only the participants get shares.

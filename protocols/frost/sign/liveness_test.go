@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // If the first coordinator has crashed, the next one takes over after the coordinator timeout, or immediately if the

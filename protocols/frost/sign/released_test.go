@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // A coordinator can keep an honest member's attestation forever, and present it as a proof after an upgrade. A release

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The machine answers messages about a finished request with its signatures, and does not sign it again.

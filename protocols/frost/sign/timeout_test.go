@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // queueJobs makes each member run its jobs one at a time, each taking the given time.

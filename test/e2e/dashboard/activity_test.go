@@ -7,7 +7,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/e2e/browser"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
 )
 
 // awaitNewestActivity waits until the first row of recent activity contains all of the texts.

@@ -22,10 +22,10 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/server/web"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/server"
-	"github.com/frostfed/frostfed/test/e2e/browser"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A page is a browser and the federation it connects to.

@@ -9,7 +9,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
 )
 
 func TestApproverSeesTheFeeAndMissingFunds(t *testing.T) {

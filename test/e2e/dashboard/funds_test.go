@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/funds/ledgercsv"
-	"github.com/frostfed/frostfed/test/e2e/browser"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
 )
 
 // TestOperatorReceivesAndPays takes one treasury through a series of steps, each building on the previous one.

@@ -7,8 +7,8 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/e2e/browser"
-	"github.com/frostfed/frostfed/test/testutil/payoutcases"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
+	"github.com/frostfed/frostfed/internal/testutil/payoutcases"
 )
 
 func TestPayoutFormChecksInputLikeTheCLI(t *testing.T) {

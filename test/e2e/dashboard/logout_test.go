@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/test/e2e/browser"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
 )
 
 // statusWithToken returns the HTTP status of the node's response to a call.

@@ -13,8 +13,8 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/test/e2e/browser"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 const outOfDate = "May be out of date"

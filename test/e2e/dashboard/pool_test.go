@@ -18,9 +18,9 @@ import (
 	"github.com/frostfed/frostfed/internal/base/opaque"
 	internalfunds "github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolsite"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
 	"github.com/frostfed/frostfed/pool/watchtower"
-	"github.com/frostfed/frostfed/test/e2e/browser"
-	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 // coinbaseMaturity is how many confirmations a reward needs before a payday can spend it.

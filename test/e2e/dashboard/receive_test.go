@@ -5,7 +5,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/e2e/browser"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
 )
 
 // reserveAddress reserves an address on the page, leaves its dialog open, and returns the address that it shows.

@@ -13,7 +13,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
 )
 
 // TestOperatorAnswersSigningRequests checks rules signer-17 and signer-18 without a treasury. Dave is paused, so Alice

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/e2e/browser"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
 )
 
 func TestLinkWorksOnceAndLeavesNoSecretBehind(t *testing.T) {

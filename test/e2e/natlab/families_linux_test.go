@@ -5,25 +5,27 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
 )
 
 // All four members are public servers. Two have only IPv4 and two have only IPv6, so every quorum needs the relay,
 // which has both.
 func TestServersWithDifferentAddressFamiliesMeetThroughTheirRelay(t *testing.T) {
 	t.Parallel()
-	f := newFederationAt(t, "families", false, []Site{
-		{Name: "alice", V4: Public},
-		{Name: "bob", V4: Public},
-		{Name: "carol", V6: Public},
-		{Name: "dave", V6: Public},
-		{Name: relaySite, V4: Public, V6: Public},
+	f := newFederationAt(t, "families", false, []natlab.Site{
+		{Name: "alice", V4: natlab.Public},
+		{Name: "bob", V4: natlab.Public},
+		{Name: "carol", V6: natlab.Public},
+		{Name: "dave", V6: natlab.Public},
+		{Name: relaySite, V4: natlab.Public, V6: natlab.Public},
 	})
-	hasV6 := func(member string) bool { return f.lab.site(member).V6 == Public }
+	hasV6 := func(member string) bool { return f.lab.Access(member, true) == natlab.Public }
 	rpcV6 := netip.AddrPortFrom(f.lab.Backbone.V6, rpcPort).String()
 	f.lab.Backbone.Forward(t, rpcV6, f.lab.Backbone, f.Node.Addr)
 
 	relayV4, _ := f.addresses(relaySite)
-	relayV6 := fmt.Sprintf("/ip6/%s/tcp/%d", f.lab.Host(relaySite).V6, Port)
+	relayV6 := fmt.Sprintf("/ip6/%s/tcp/%d", f.lab.Host(relaySite).V6, natlab.Port)
 	seed := f.startRelay("--listen", relayV6)
 	relayID := seed[strings.Index(seed, "/p2p/"):]
 

@@ -14,10 +14,11 @@ import (
 	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
 )
 
 const (
@@ -29,7 +30,7 @@ const (
 // A federation is a set of daemons at the sites of one lab. Their Bitcoin node is on the backbone.
 type federation struct {
 	*daemons.Federation
-	lab     *Lab
+	lab     *natlab.Lab
 	v6      bool
 	rpc     string          // where members reach the Bitcoin node
 	scratch string          // the directory for all data and logs
@@ -37,14 +38,14 @@ type federation struct {
 }
 
 // newFederation creates a member at each site in access. The servers are extra sites with public IPv4 addresses.
-func newFederation(t *testing.T, name string, v6 bool, access map[string]Access, servers ...string) *federation {
+func newFederation(t *testing.T, name string, v6 bool, access map[string]natlab.Access, servers ...string) *federation {
 	t.Helper()
-	var sites []Site
+	var sites []natlab.Site
 	for _, name := range slices.Sorted(maps.Keys(access)) {
 		if v6 {
-			sites = append(sites, Site{Name: name, V6: access[name]})
+			sites = append(sites, natlab.Site{Name: name, V6: access[name]})
 		} else {
-			sites = append(sites, Site{Name: name, V4: access[name]})
+			sites = append(sites, natlab.Site{Name: name, V4: access[name]})
 		}
 	}
 	return newFederationAt(t, name, v6, sites, servers...)
@@ -52,7 +53,7 @@ func newFederation(t *testing.T, name string, v6 bool, access map[string]Access,
 
 // newFederationAt is like newFederation, for sites with different address families. v6 selects the family that the
 // members use to reach their Bitcoin node.
-func newFederationAt(t *testing.T, name string, v6 bool, sites []Site, servers ...string) *federation {
+func newFederationAt(t *testing.T, name string, v6 bool, sites []natlab.Site, servers ...string) *federation {
 	t.Helper()
 	level.Need(t, level.CI)
 	var names []string
@@ -60,7 +61,7 @@ func newFederationAt(t *testing.T, name string, v6 bool, sites []Site, servers .
 		names = append(names, site.Name)
 	}
 	for _, name := range servers {
-		sites = append(sites, Site{Name: name, V4: Public})
+		sites = append(sites, natlab.Site{Name: name, V4: natlab.Public})
 	}
 
 	f := &federation{Federation: &daemons.Federation{T: t}, lab: newLab(t, name, oneWay, sites...), v6: v6}
@@ -74,7 +75,7 @@ func newFederationAt(t *testing.T, name string, v6 bool, sites []Site, servers .
 	}
 	f.Node.Prepare(t)
 	f.StartNode()
-	f.rpc = netip.AddrPortFrom(backbone.addr(v6), 18443).String()
+	f.rpc = netip.AddrPortFrom(backbone.Addr(v6), 18443).String()
 	backbone.Forward(t, f.rpc, backbone, f.Node.Addr)
 	for _, name := range names {
 		m := daemons.NewMember(t, frostfed(t), name, filepath.Join(scratch, name))
@@ -94,11 +95,11 @@ func (f *federation) member(name string) *daemons.Member {
 
 // addresses returns the TCP and QUIC multiaddrs of a site's host.
 func (f *federation) addresses(site string) (tcp, quic string) {
-	at := fmt.Sprintf("/ip4/%s", f.lab.Host(site).addr(false))
+	at := fmt.Sprintf("/ip4/%s", f.lab.Host(site).Addr(false))
 	if f.v6 {
-		at = fmt.Sprintf("/ip6/%s", f.lab.Host(site).addr(true))
+		at = fmt.Sprintf("/ip6/%s", f.lab.Host(site).Addr(true))
 	}
-	return fmt.Sprintf("%s/tcp/%d", at, Port), fmt.Sprintf("%s/udp/%d/quic-v1", at, Port)
+	return fmt.Sprintf("%s/tcp/%d", at, natlab.Port), fmt.Sprintf("%s/udp/%d/quic-v1", at, natlab.Port)
 }
 
 // startRelay starts the relay and returns its address.
@@ -111,11 +112,11 @@ func (f *federation) startRelay(args ...string) string {
 func (f *federation) init(seeds ...string) {
 	f.T.Helper()
 	for _, m := range f.Members {
-		listen := fmt.Sprintf("/ip4/0.0.0.0/tcp/%d", Port)
+		listen := fmt.Sprintf("/ip4/0.0.0.0/tcp/%d", natlab.Port)
 		if f.v6 {
-			listen = fmt.Sprintf("/ip6/::/tcp/%d", Port)
+			listen = fmt.Sprintf("/ip6/::/tcp/%d", natlab.Port)
 		}
-		isPublic := f.lab.site(m.Name).access(f.v6) == Public
+		isPublic := f.lab.Access(m.Name, f.v6) == natlab.Public
 		if isPublic {
 			listen, _ = f.addresses(m.Name)
 		}
@@ -204,8 +205,8 @@ func (f *federation) awaitWithin(timeout time.Duration, what string, wanted func
 
 // isBest reports whether a link is up, and is direct unless the two NATs make that impossible.
 func (f *federation) isBest(l link) bool {
-	behavior := func(member string) Behavior {
-		access := f.lab.site(member).access(f.v6)
+	behavior := func(member string) natlab.Behavior {
+		access := f.lab.Access(member, f.v6)
 		return claims[slices.IndexFunc(claims, func(c claim) bool { return c.access == access })].is
 	}
 	return l.isUp() && (!l.isRelayed() || !punchable(behavior(l.from), behavior(l.to)))

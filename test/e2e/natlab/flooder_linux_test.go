@@ -13,12 +13,12 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/protocols/channels"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/flood"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/channels"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/flood"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // flooderEnv specifies a member's data directory. It makes the test binary run a flooder instead of the tests.

@@ -20,11 +20,12 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/p2p/discovery"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/rawpeer"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
+	"github.com/frostfed/frostfed/internal/testutil/rawpeer"
+	"github.com/frostfed/frostfed/p2p"
 )
 
 // strangers attack one member until the test ends.
@@ -37,7 +38,7 @@ type strangers struct {
 
 // openStreams keeps more connections open from a node than one address is allowed. On each, it periodically opens a
 // stream, writes body and leaves the stream open.
-func (s *strangers) openStreams(from *Node, every time.Duration, id protocol.ID, body []byte) {
+func (s *strangers) openStreams(from *natlab.Node, every time.Duration, id protocol.ID, body []byte) {
 	const connections = 17
 	for i := range time.Duration(connections) {
 		s.running.Go(func() {
@@ -61,7 +62,7 @@ func (s *strangers) openStreams(from *Node, every time.Duration, id protocol.ID,
 }
 
 // holdRequests keeps 400 HTTP connections open, with requests that inflate to 6 MiB, are complete, or never end.
-func (s *strangers) holdRequests(from *Node, address string, useTLS bool) {
+func (s *strangers) holdRequests(from *natlab.Node, address string, useTLS bool) {
 	const size = 6<<20 - 16
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
@@ -123,7 +124,7 @@ func TestDaemonPaysUnderFloodsOfStrangers(t *testing.T) {
 	hugeRequest := append(binary.AppendUvarint(nil, 4<<20-1), make([]byte, 100<<10)...)
 	s.openStreams(f.lab.Host("s1"), 200*time.Millisecond, "/x", nil)
 	s.openStreams(f.lab.Host("s2"), 200*time.Millisecond, proto.ProtoIDv2Hop, nil)
-	s.openStreams(f.lab.Host("s3"), 2*time.Second, discovery.Protocol, hugeRequest)
+	s.openStreams(f.lab.Host("s3"), 2*time.Second, p2p.DHTProtocol, hugeRequest)
 	s.openStreams(f.lab.Host("s4"), 260*time.Millisecond, "/frostfed/history/1", []byte{0, 0, 0, 1, 0})
 	for key, address := range ports {
 		s.holdRequests(f.lab.Host("alice"), address, key != "metrics")

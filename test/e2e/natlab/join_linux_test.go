@@ -6,8 +6,9 @@ import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
 )
 
 // None of the cards has a reachable address, so the joining node and the members can only meet through a relay.
@@ -15,8 +16,9 @@ func TestNodeBehindANATJoinsMembersBehindNATs(t *testing.T) {
 	t.Parallel()
 	t.Run("our relay", func(t *testing.T) {
 		t.Parallel()
-		f := newFederation(t, "join", false, map[string]Access{
-			"alice": Symmetric, "bob": Remapping, "carol": Symmetric, "dave": Symmetric, relaySite: Public,
+		f := newFederation(t, "join", false, map[string]natlab.Access{
+			"alice": natlab.Symmetric, "bob": natlab.Remapping, "carol": natlab.Symmetric,
+			"dave": natlab.Symmetric, relaySite: natlab.Public,
 		})
 		f.init(f.startRelay())
 		f.admitLast()
@@ -25,8 +27,8 @@ func TestNodeBehindANATJoinsMembersBehindNATs(t *testing.T) {
 		t.Parallel()
 		level.Need(t, level.Long)
 		needKubo(t)
-		f := newFederation(t, "joink", false, map[string]Access{
-			"alice": Symmetric, "bob": Remapping, "carol": Symmetric, "dave": Symmetric,
+		f := newFederation(t, "joink", false, map[string]natlab.Access{
+			"alice": natlab.Symmetric, "bob": natlab.Remapping, "carol": natlab.Symmetric, "dave": natlab.Symmetric,
 		}, "kubo1")
 		seed := f.startKubo("kubo1", "ed25519")
 		for _, m := range f.Members {

@@ -17,10 +17,11 @@ import (
 	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
 )
 
 // circuitLifetime is how long a stock relay keeps a circuit open. It also closes a circuit after 128 KiB.
@@ -57,11 +58,11 @@ func (f *federation) startKuboWith(settings map[string]string, site, keyType str
 		cmd.Env = []string{"IPFS_PATH=" + dir, "IPFS_TELEMETRY=off"}
 		return cmd
 	}
-	must.Do(f.T, host.run(command("init", "--empty-repo", "--algorithm", keyType)))
+	must.Do(f.T, host.Run(command("init", "--empty-repo", "--algorithm", keyType)))
 	id, err := configureKubo(filepath.Join(dir, "config"), bootstrap)
 	must.Do(f.T, err)
 	for name, value := range settings {
-		must.Do(f.T, host.run(command("config", "--json", name, value)))
+		must.Do(f.T, host.Run(command("config", "--json", name, value)))
 	}
 	k := &kubo{
 		id:      id,
@@ -159,8 +160,9 @@ func (f *federation) payMany(payoutID string) {
 func TestFiveMembersAtHomeNeedOnlyStockKubo(t *testing.T) {
 	t.Parallel()
 	needKubo(t)
-	f := newFederation(t, "home", false, map[string]Access{
-		"alice": Preserving, "bob": Remapping, "carol": Symmetric, "dave": Symmetric, "erin": Preserving,
+	f := newFederation(t, "home", false, map[string]natlab.Access{
+		"alice": natlab.Preserving, "bob": natlab.Remapping, "carol": natlab.Symmetric,
+		"dave": natlab.Symmetric, "erin": natlab.Preserving,
 	}, "kubo1", "kubo2", "kubo3", "kubo4")
 	must.Do(f.T, f.lab.AllowOnly("erin", 443, rpcPort))
 	first := f.startKubo("kubo1", "rsa")
@@ -210,15 +212,15 @@ func TestFiveMembersAtHomeNeedOnlyStockKubo(t *testing.T) {
 
 func TestMembersPunchAHoleThroughAStockRelay(t *testing.T) {
 	t.Parallel()
-	f := startPair(t, "hole", Preserving, Remapping)
+	f := startPair(t, "hole", natlab.Preserving, natlab.Remapping)
 	f.awaitPunching("both are connected directly", f.isBest)
 }
 
 // startPair starts a federation of two members behind NATs, whose only seed node is a kubo node.
-func startPair(t *testing.T, name string, alice, bob Access) *federation {
+func startPair(t *testing.T, name string, alice, bob natlab.Access) *federation {
 	t.Helper()
 	needKubo(t)
-	f := newFederation(t, name, false, map[string]Access{"alice": alice, "bob": bob}, "kubo1")
+	f := newFederation(t, name, false, map[string]natlab.Access{"alice": alice, "bob": bob}, "kubo1")
 	relay := f.startKubo("kubo1", "ed25519")
 	for _, m := range f.Members {
 		f.initAtHome(m, relay.tcp)
@@ -232,7 +234,7 @@ func startPair(t *testing.T, name string, alice, bob Access) *federation {
 func TestMembersStayConnectedBeyondTheLifetimeOfAStockCircuit(t *testing.T) {
 	level.Need(t, level.Long)
 	t.Parallel()
-	f := startPair(t, "circuit", Symmetric, Symmetric)
+	f := startPair(t, "circuit", natlab.Symmetric, natlab.Symmetric)
 	f.await("both are connected through the relay", func(l link) bool { return l.isUp() && l.isRelayed() })
 	expired := time.Now().Add(circuitLifetime)
 	f.AwaitHealth()

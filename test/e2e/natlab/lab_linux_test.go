@@ -8,26 +8,34 @@ import (
 	"testing"
 	"time"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
+)
+
+const (
+	independent = natlab.EndpointIndependent
+	dependent   = natlab.AddressAndPortDependent
 )
 
 // claim is the expected behavior of a kind of access.
 type claim struct {
-	access Access
-	is     Behavior
+	access natlab.Access
+	is     natlab.Behavior
 }
 
 var claims = []claim{
-	{Public, Behavior{Mapping: EndpointIndependent, Filtering: EndpointIndependent, KeepsPort: true}},
-	{Firewall, Behavior{Mapping: EndpointIndependent, Filtering: AddressAndPortDependent, KeepsPort: true}},
-	{Preserving, Behavior{Mapping: EndpointIndependent, Filtering: AddressAndPortDependent, KeepsPort: true}},
-	{Remapping, Behavior{Mapping: EndpointIndependent, Filtering: AddressAndPortDependent}},
-	{FullCone, Behavior{Mapping: EndpointIndependent, Filtering: EndpointIndependent}},
-	{Symmetric, Behavior{Mapping: AddressAndPortDependent, Filtering: AddressAndPortDependent}},
+	{natlab.Public, natlab.Behavior{Mapping: independent, Filtering: independent, KeepsPort: true}},
+	{natlab.Firewall, natlab.Behavior{Mapping: independent, Filtering: dependent, KeepsPort: true}},
+	{natlab.Preserving, natlab.Behavior{Mapping: independent, Filtering: dependent, KeepsPort: true}},
+	{natlab.Remapping, natlab.Behavior{Mapping: independent, Filtering: dependent}},
+	{natlab.FullCone, natlab.Behavior{Mapping: independent, Filtering: independent}},
+	{natlab.Symmetric, natlab.Behavior{Mapping: dependent, Filtering: dependent}},
 }
 
 // dualStack returns a site that has the same access over IPv4 and IPv6.
-func dualStack(name string, access Access) Site { return Site{Name: name, V4: access, V6: access} }
+func dualStack(name string, access natlab.Access) natlab.Site {
+	return natlab.Site{Name: name, V4: access, V6: access}
+}
 
 var families = []struct {
 	name string
@@ -37,14 +45,14 @@ var families = []struct {
 // TestAccess checks that each kind of access behaves as expected.
 func TestAccess(t *testing.T) {
 	t.Parallel()
-	sites := []Site{dualStack("one", Public), dualStack("two", Public)}
+	sites := []natlab.Site{dualStack("one", natlab.Public), dualStack("two", natlab.Public)}
 	for _, c := range claims {
 		sites = append(sites, dualStack("at-"+string(c.access), c.access))
 	}
 	l := newLab(t, "access", time.Millisecond, sites...)
 	probes := []struct {
 		name string
-		run  func(site, first, second string, v6 bool) (Behavior, error)
+		run  func(site, first, second string, v6 bool) (natlab.Behavior, error)
 	}{
 		{"UDP", l.ProbeUDP},
 		{"TCP", l.ProbeTCP},
@@ -75,9 +83,9 @@ func TestAccess(t *testing.T) {
 
 // punchable reports whether hole punching can connect two hosts. It can't if one NAT uses a different port for each
 // destination and the other only accepts packets from addresses that its host has dialed.
-func punchable(a, b Behavior) bool {
-	met := func(a, b Behavior) bool {
-		return a.Mapping == EndpointIndependent || b.Filtering == EndpointIndependent
+func punchable(a, b natlab.Behavior) bool {
+	met := func(a, b natlab.Behavior) bool {
+		return a.Mapping == independent || b.Filtering == independent
 	}
 	return met(a, b) && met(b, a)
 }
@@ -85,7 +93,7 @@ func punchable(a, b Behavior) bool {
 // TestPunch uses plain sockets to check which pairs can connect over TCP. That's the best that libp2p can achieve.
 func TestPunch(t *testing.T) {
 	t.Parallel()
-	sites := []Site{dualStack("witness", Public)}
+	sites := []natlab.Site{dualStack("witness", natlab.Public)}
 	for _, c := range claims {
 		for _, side := range []string{"a-", "b-"} {
 			sites = append(sites, dualStack(side+string(c.access), c.access))
@@ -96,7 +104,7 @@ func TestPunch(t *testing.T) {
 	for _, family := range families {
 		// All pairs share one listener on each host. A pair that closed its own would reset the others' connections.
 		for _, site := range sites[1:] {
-			listener, err := l.Host(site.Name).listen(family.v6, Port)
+			listener, err := l.Host(site.Name).Listen(family.v6, natlab.Port)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -152,16 +160,16 @@ func logPunches(t *testing.T, met [][]bool) {
 func TestDelay(t *testing.T) {
 	t.Parallel()
 	const oneWay = 20 * time.Millisecond
-	l := newLab(t, "delay", oneWay, dualStack("a", Symmetric), dualStack("b", Public))
+	l := newLab(t, "delay", oneWay, dualStack("a", natlab.Symmetric), dualStack("b", natlab.Public))
 	for _, family := range families {
-		listener, err := l.Host("b").listen(family.v6, 1001)
+		listener, err := l.Host("b").Listen(family.v6, 1001)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer listener.Close()
 
 		begin := time.Now()
-		c, err := l.Host("a").dial(family.v6, Port, listener.Addr().String(), probeTimeout)
+		c, err := l.Host("a").Dial(family.v6, natlab.Port, listener.Addr().String(), 5*time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -179,16 +187,16 @@ func TestDelay(t *testing.T) {
 func TestCuts(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, "cuts", time.Millisecond,
-		dualStack("a", Public), dualStack("b", Preserving), dualStack("c", Public))
+		dualStack("a", natlab.Public), dualStack("b", natlab.Preserving), dualStack("c", natlab.Public))
 	reach := func(from, to string) bool {
 		t.Helper()
 		for _, family := range families {
-			listener, err := l.Host(to).listen(family.v6, 0)
+			listener, err := l.Host(to).Listen(family.v6, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer listener.Close()
-			c, err := l.Host(from).dial(family.v6, 0, listener.Addr().String(), filteredAfter)
+			c, err := l.Host(from).Dial(family.v6, 0, listener.Addr().String(), time.Second)
 			if err != nil {
 				return false
 			}
@@ -227,7 +235,7 @@ func TestCuts(t *testing.T) {
 
 // TestSandbox checks that the sandbox has no network other than the lab's.
 func TestSandbox(t *testing.T) {
-	l := newLab(t, "sandbox", time.Millisecond, dualStack("a", Public))
+	l := newLab(t, "sandbox", time.Millisecond, dualStack("a", natlab.Public))
 	names, err := os.ReadDir("/run/netns")
 	if err != nil {
 		t.Fatal(err)
@@ -237,7 +245,7 @@ func TestSandbox(t *testing.T) {
 			t.Errorf("network namespace %s is left over", n.Name())
 		}
 	}
-	if _, err := l.Host("a").dial(false, 0, "1.1.1.1:53", filteredAfter); err == nil {
+	if _, err := l.Host("a").Dial(false, 0, "1.1.1.1:53", time.Second); err == nil {
 		t.Error("the lab can reach the internet")
 	}
 	if os.Getpid() != 1 {

@@ -12,17 +12,18 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
 )
 
 // This file puts a federation under load and measures the cost.
 
 // onServers returns members with public addresses.
-func onServers(names ...string) map[string]Access {
-	access := make(map[string]Access)
+func onServers(names ...string) map[string]natlab.Access {
+	access := make(map[string]natlab.Access)
 	for _, name := range names {
-		access[name] = Public
+		access[name] = natlab.Public
 	}
 	return access
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p-kad-dht/amino"
 	kadpb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -17,10 +18,10 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/barehost"
-	"github.com/frostfed/frostfed/p2p/discovery"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
 )
 
 // A lyingFilter makes a relay grant every reservation, but refuse every circuit between two peers.
@@ -54,7 +55,7 @@ func (f *federation) startLiars(site string, filter lyingFilter) string {
 	}
 
 	for _, h := range hosts {
-		h.SetStreamHandler(discovery.PublicProtocol, func(s network.Stream) {
+		h.SetStreamHandler(amino.ProtocolID, func(s network.Stream) {
 			defer s.Close()
 			var m kadpb.Message
 			if pbio.NewDelimitedReader(s, 1<<16).ReadMsg(&m) == nil && m.Type != kadpb.Message_ADD_PROVIDER {
@@ -106,9 +107,9 @@ func TestLyingSeedDoesNotKeepMembersApart(t *testing.T) {
 
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			access := make(map[string]Access)
+			access := make(map[string]natlab.Access)
 			for _, member := range slices.Concat(test.free, test.captured) {
-				access[member] = Symmetric
+				access[member] = natlab.Symmetric
 			}
 			f := newFederation(t, "liar", false, access, "kubo1", "kubo2", "liars")
 			honest := f.startKuboWith(map[string]string{"Swarm.RelayService.Enabled": "false"}, "kubo1", "ed25519")

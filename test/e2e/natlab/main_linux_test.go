@@ -11,8 +11,9 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
 )
 
 // missing says why the lab can't be built here.
@@ -33,8 +34,8 @@ func TestMain(m *testing.M) {
 		return
 	}
 
-	if Inside() {
-		if err := Prepare(); err != nil {
+	if natlab.Inside() {
+		if err := natlab.Prepare(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}
@@ -46,7 +47,7 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run()) // each test skips itself
 	}
 	code, err := outside()
-	if errors.Is(err, ErrUnsupported) {
+	if errors.Is(err, natlab.ErrUnsupported) {
 		missing = err
 		os.Exit(m.Run()) // each test says why it is skipped
 	}
@@ -59,7 +60,7 @@ func TestMain(m *testing.M) {
 
 // outside builds the binaries that the federations need, then runs the tests in the sandbox.
 func outside() (code int, err error) {
-	if err := Supported(); err != nil {
+	if err := natlab.Supported(); err != nil {
 		return 0, err
 	}
 
@@ -88,9 +89,9 @@ func outside() (code int, err error) {
 		bitcoin, err = kit.FindBtcd()
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w", ErrUnsupported, err)
+		return 0, fmt.Errorf("%w: %w", natlab.ErrUnsupported, err)
 	}
-	return Sandbox(scratchEnv+"="+scratch, bitcoinEnv+"="+bitcoin)
+	return natlab.Sandbox(scratchEnv+"="+scratch, bitcoinEnv+"="+bitcoin)
 }
 
 // frostfed returns the path of the binary that was built outside the sandbox.
@@ -108,13 +109,13 @@ func frostfed(t *testing.T) string {
 }
 
 // newLab builds a lab that is torn down when the test ends.
-func newLab(t *testing.T, name string, oneWay time.Duration, sites ...Site) *Lab {
+func newLab(t *testing.T, name string, oneWay time.Duration, sites ...natlab.Site) *natlab.Lab {
 	t.Helper()
 	level.Need(t, level.CI)
 	if missing != nil {
 		t.Skip(missing)
 	}
-	l, err := New(name, oneWay, sites...)
+	l, err := natlab.New(name, oneWay, sites...)
 	if err != nil {
 		t.Fatal(err)
 	}

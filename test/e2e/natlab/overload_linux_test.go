@@ -11,10 +11,11 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
 )
 
 const (
@@ -52,9 +53,9 @@ func TestOverloadEndsWithItsCause(t *testing.T) {
 }
 
 func newCrowd(t *testing.T, name string) *federation {
-	access := map[string]Access{relaySite: Public}
+	access := map[string]natlab.Access{relaySite: natlab.Public}
 	for i := range crowdSize {
-		access[fmt.Sprint("m", i)] = Symmetric
+		access[fmt.Sprint("m", i)] = natlab.Symmetric
 	}
 	return newFederation(t, name, false, access)
 }
@@ -118,7 +119,7 @@ func (f *federation) shape(site, rate string) {
 	if rate == "" {
 		args = "qdisc del dev wan0 root"
 	}
-	must.Do(f.T, f.lab.site(site).router.run(exec.Command("tc", strings.Fields(args)...)))
+	must.Do(f.T, f.lab.Router(site).Run(exec.Command("tc", strings.Fields(args)...)))
 }
 
 func (f *federation) throttleRelay() {

@@ -23,9 +23,10 @@ import (
 
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/socks"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
+	"github.com/frostfed/frostfed/internal/testutil/socks"
 )
 
 const (
@@ -40,8 +41,9 @@ func TestMembersBehindAProxyLeakNoPacketAndNoAddress(t *testing.T) {
 	if _, err := exec.LookPath("nginx"); err != nil {
 		t.Skip("needs nginx on PATH")
 	}
-	f := newFederation(t, "proxy", false, map[string]Access{
-		"alice": Preserving, "bob": Firewall, "carol": Preserving, "dave": Public, relaySite: Public,
+	f := newFederation(t, "proxy", false, map[string]natlab.Access{
+		"alice": natlab.Preserving, "bob": natlab.Firewall, "carol": natlab.Preserving,
+		"dave": natlab.Public, relaySite: natlab.Public,
 	}, "socks")
 	hidden, others := f.Members[:2], f.Members[2:]
 	relayIP := f.lab.Host(relaySite).V4
@@ -55,10 +57,10 @@ func TestMembersBehindAProxyLeakNoPacketAndNoAddress(t *testing.T) {
 	must.Do(f.T, os.WriteFile(password, []byte(proxyPassword+"\n"), 0o600))
 
 	seeds := map[string]string{
-		"alice": fmt.Sprintf("/dns4/%s/tcp/%d", relayName, Port),
+		"alice": fmt.Sprintf("/dns4/%s/tcp/%d", relayName, natlab.Port),
 		"bob":   fmt.Sprintf("/dns4/%s/tcp/443/tls/ws", relayName),
 		"carol": wss,
-		"dave":  fmt.Sprintf("/ip4/%s/tcp/%d", relayIP, Port),
+		"dave":  fmt.Sprintf("/ip4/%s/tcp/%d", relayIP, natlab.Port),
 	}
 	for _, m := range f.Members {
 		m.StartBy = func(cmd *exec.Cmd) error {

@@ -7,14 +7,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
 )
 
 // Four of five members are behind four kinds of NAT. The fifth is public, but doesn't act as a relay.
 func TestFederationBehindNATsSurvivesCutsAndTheLossOfItsRelay(t *testing.T) {
 	t.Parallel()
-	f := newFederation(t, "v4", false, map[string]Access{
-		"alice": Public, "bob": Preserving, "carol": Remapping, "dave": Symmetric, "erin": FullCone, relaySite: Public,
+	f := newFederation(t, "v4", false, map[string]natlab.Access{
+		"alice": natlab.Public, "bob": natlab.Preserving, "carol": natlab.Remapping,
+		"dave": natlab.Symmetric, "erin": natlab.FullCone, relaySite: natlab.Public,
 	})
 	alice, dave := f.member("alice"), f.member("dave")
 	seed := f.startRelay()
@@ -70,8 +72,9 @@ func TestFederationBehindNATsSurvivesCutsAndTheLossOfItsRelay(t *testing.T) {
 // QUIC is allowed, but UDP is blocked at carol, and TCP is blocked between alice and bob.
 func TestFederationOverIPv6AndQUICSurvivesBadLinks(t *testing.T) {
 	t.Parallel()
-	f := newFederation(t, "v6", true, map[string]Access{
-		"alice": Public, "bob": Public, "carol": Preserving, "dave": Symmetric, "erin": Firewall,
+	f := newFederation(t, "v6", true, map[string]natlab.Access{
+		"alice": natlab.Public, "bob": natlab.Public, "carol": natlab.Preserving,
+		"dave": natlab.Symmetric, "erin": natlab.Firewall,
 	})
 	f.init()
 	for _, m := range f.Members {
@@ -113,8 +116,8 @@ func TestFederationOverIPv6AndQUICSurvivesBadLinks(t *testing.T) {
 
 func TestFoundersThatNobodyCanDialMeetThroughARelay(t *testing.T) {
 	t.Parallel()
-	f := newFederation(t, "create", false, map[string]Access{
-		"alice": Remapping, "bob": Symmetric, "carol": Preserving, relaySite: Public,
+	f := newFederation(t, "create", false, map[string]natlab.Access{
+		"alice": natlab.Remapping, "bob": natlab.Symmetric, "carol": natlab.Preserving, relaySite: natlab.Public,
 	})
 	f.init(f.startRelay())
 	if code := f.CreateByCode(); strings.Contains(code, "@") {

@@ -4,7 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
 )
 
 // TestSpareBehindANATTakesTheSeatOfADeadMember checks rule membership-11. Hole punching can't get through the spare's
@@ -12,9 +13,10 @@ import (
 func TestSpareBehindANATTakesTheSeatOfADeadMember(t *testing.T) {
 	t.Parallel()
 	level.Need(t, level.Long)
-	f := newFederation(t, "spare", false, map[string]Access{
-		"alice": Symmetric, "bob": Remapping, "carol": Symmetric, "dave": Symmetric, "erin": Symmetric,
-		relaySite: Public,
+	f := newFederation(t, "spare", false, map[string]natlab.Access{
+		"alice": natlab.Symmetric, "bob": natlab.Remapping, "carol": natlab.Symmetric,
+		"dave": natlab.Symmetric, "erin": natlab.Symmetric,
+		relaySite: natlab.Public,
 	})
 	f.init(f.startRelay())
 	all := f.Members

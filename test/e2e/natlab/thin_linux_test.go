@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // sentUntilQuiet waits until the members' traffic is low, and returns how many bytes they've sent since starting.
@@ -74,7 +74,7 @@ func thinToFastRatio(t *testing.T) float64 {
 	}
 	fast := pay("fast")
 	for _, m := range f.Members {
-		must.Do(f.T, f.lab.site(m.Name).router.run(exec.Command("tc", "qdisc", "add", "dev", "wan0", "root",
+		must.Do(f.T, f.lab.Router(m.Name).Run(exec.Command("tc", "qdisc", "add", "dev", "wan0", "root",
 			"tbf", "rate", "1mbit", "burst", "8k", "latency", "300ms")))
 	}
 	return float64(pay("thin")) / float64(fast)

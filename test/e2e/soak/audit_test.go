@@ -8,7 +8,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
 )
 
 // A chainView is the federation's funds according to the blocks alone. Every Taproot output is the federation's,

@@ -14,7 +14,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
 )
 
 // A disturbance starts and ends within one call to happen. All members are running before and after the call.

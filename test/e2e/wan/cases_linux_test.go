@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // unnoticed is the maximum number of payouts made before every member has noticed the dead ones.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/test/e2e/daemons"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/daemons"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // measureLife takes a newly created federation through a signature, a payout and a replacement, printing a table row

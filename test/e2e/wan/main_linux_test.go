@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/frostfed/frostfed/test/e2e/natlab"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"github.com/frostfed/frostfed/test/e2e/natlab"
+	"github.com/frostfed/frostfed/internal/testutil/natlab"
 )
 
 // raisePriority gives this process priority over the daemons. It carries all packets, and busy daemons must not slow

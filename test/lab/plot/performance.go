@@ -24,9 +24,9 @@ import (
 const (
 	performancePage = "performance.md"
 	scaleFigure     = "performance/scale.svg"
-	scaleOutput     = "performance/scale.txt"   // from BenchmarkScale in test/sim
+	scaleOutput     = "performance/scale.txt"   // from BenchmarkScale in internal/sim
 	membersOutput   = "performance/members.txt" // from TestScale in test/library
-	kindsOutput     = "performance/kinds.txt"   // from BenchmarkKinds in test/sim
+	kindsOutput     = "performance/kinds.txt"   // from BenchmarkKinds in internal/sim
 	peersOutput     = "performance/peers.txt"   // from test/bench/cmd/compare
 )
 

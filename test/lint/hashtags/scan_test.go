@@ -98,12 +98,13 @@ func scan(files fs.FS) ([]string, error) {
 	return slices.Sorted(maps.Keys(s.found)), err
 }
 
-// isProduct excludes test support (test, testdata, chaintest), hidden directories, and programs that aren't shipped.
+// isProduct excludes test support (such as testdata and chaintest), hidden directories, and unshipped programs.
 func isProduct(dir string) bool {
 	base := path.Base(dir)
 	hidden := strings.HasPrefix(base, ".") && dir != "."
 	support := base == "testdata" || (strings.HasSuffix(base, "test") && base != "regtest")
-	return !hidden && !support && !slices.Contains([]string{"deploy", "docs", "examples", "vendor"}, dir)
+	unshipped := []string{"deploy", "docs", "examples", "internal/sim", "internal/testutil", "vendor"}
+	return !hidden && !support && !slices.Contains(unshipped, dir)
 }
 
 func (s *scanner) declare(dir string, file *ast.File) {

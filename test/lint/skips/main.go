@@ -17,7 +17,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 func main() {
@@ -59,7 +59,7 @@ func check(events io.Reader, excuses string) error {
 }
 
 // neverRan returns the tests below level long that every run skipped, each with the last line it logged before its
-// first skip. Test names look like "test/sim:TestRandomWorlds/7".
+// first skip. Test names look like "internal/sim:TestRandomWorlds/7".
 func neverRan(events io.Reader) (map[string]string, error) {
 	logged, skipped, ran := make(map[string]string), make(map[string]string), make(map[string]bool)
 	for lines := json.NewDecoder(events); lines.More(); {

@@ -1,4 +1,4 @@
-// Command browserdriver runs a headless Chromium for package test/e2e/browser:
+// Command browserdriver runs a headless Chromium for package internal/testutil/browser:
 //
 //	browserdriver CHROMIUM PROFILE-DIR
 //

@@ -26,10 +26,10 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/internal/protocols/setupcode"
+	"github.com/frostfed/frostfed/internal/recovery"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/membership/setupcode"
-	"github.com/frostfed/frostfed/recovery"
 )
 
 // An Explanation is an error in the form shown to the operator.

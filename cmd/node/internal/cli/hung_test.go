@@ -11,7 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestCallGivesUpOnAHungDaemon(t *testing.T) {

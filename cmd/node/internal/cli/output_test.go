@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // TestHostileTextDoesNotReachTheTerminal prints strings that a malicious peer might use as a name or reason.

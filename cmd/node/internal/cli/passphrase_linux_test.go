@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestInterruptEndsThePassphrasePromptAndRestoresTheEcho(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 var quotedCommand = regexp.MustCompile(`'frostfed ([^']+)'`)

@@ -15,8 +15,8 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/test/testutil/consent"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/consent"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // A consentWalk takes random steps as Bob, using only CLI commands and the IDs they print. Signing needs both him and

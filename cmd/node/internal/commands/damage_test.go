@@ -16,13 +16,13 @@ import (
 
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/funds/chaintest"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // damages are ways to corrupt a file's contents. A nil result means that the file is missing.

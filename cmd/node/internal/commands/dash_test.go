@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestDashIsRefusedIfTheOutputNeedsAPath(t *testing.T) {

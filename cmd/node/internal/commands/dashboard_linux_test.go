@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/server/dashboard"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestDashboardShowsFingerprintAndPrintsLinkOnlyToATerminal(t *testing.T) {

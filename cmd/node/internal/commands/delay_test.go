@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 const slowNote = "frostfed: still waiting for the other members to respond"

@@ -14,11 +14,11 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/pooltest"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 // readDeployed returns a file's contents, given its path relative to the repository root.

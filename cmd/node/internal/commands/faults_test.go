@@ -33,13 +33,13 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/funds/chaintest"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // apiChanges has a command line for each way to change something through the API. Each must succeed against a

@@ -12,8 +12,8 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // Each subtest makes a mistake and then follows the hint. Cases that need a daemon are in testdata/hints.txt.

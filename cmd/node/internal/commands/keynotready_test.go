@@ -6,8 +6,8 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/libtest"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
 )
 
 func TestKeyThatIsStillBeingCreatedIsNotReady(t *testing.T) {

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/funds/chaintest"
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestLocalnetCreatesAFederationOnceAndLeavesNothingAfterAnError(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 func TestCommandsRecognizeAMemberWithoutAnAPI(t *testing.T) {

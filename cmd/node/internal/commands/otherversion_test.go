@@ -16,8 +16,8 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // These files use charter version 6.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // Only the first line is used, so a PEM key would make its public header the passphrase.

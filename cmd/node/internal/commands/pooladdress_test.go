@@ -10,8 +10,8 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/testutil/pooltest"
 	"github.com/frostfed/frostfed/pool/watchtower"
-	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 // newMirror serves a statement from a copy of f. change, if not nil, is applied to the copy first.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
 	"github.com/frostfed/frostfed/server"
-	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 func TestEnvironmentSelectsTheMemberAndToken(t *testing.T) {

@@ -20,10 +20,10 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
-	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/recovery"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 const (

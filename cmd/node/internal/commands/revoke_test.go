@@ -15,8 +15,8 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestRevokeListsWhatATokenLeftOpenWithCommandsThatWork(t *testing.T) {

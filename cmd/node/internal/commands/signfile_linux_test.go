@@ -13,8 +13,8 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/server"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // BenchmarkSignFile runs the command on a sparse 4 GB file and compares that with just hashing the file.

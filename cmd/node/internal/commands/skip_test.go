@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 func TestKeyShowNamesSkippedMembers(t *testing.T) {

@@ -36,12 +36,12 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/release"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolnode"
+	"github.com/frostfed/frostfed/internal/recovery"
 	"github.com/frostfed/frostfed/internal/server/access"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/refusal"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 func TestUnknownInputIsRefused(t *testing.T) {

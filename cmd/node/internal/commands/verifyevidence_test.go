@@ -15,12 +15,12 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/protocols/consensus"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // doubleVotes returns a file proving that a key's owner double-voted in two slots of a federation.

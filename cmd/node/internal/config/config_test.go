@@ -15,10 +15,10 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/testutil/docblock"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/test/testutil/docblock"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var update = flag.Bool("update", false, "write the table in docs/operations/reference.md")

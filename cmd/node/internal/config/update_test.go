@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestUpdateOnlyChangesOneLine(t *testing.T) {

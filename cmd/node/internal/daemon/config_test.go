@@ -7,9 +7,9 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A limit that gets dropped wouldn't cause an error, because the zero value allows everything.

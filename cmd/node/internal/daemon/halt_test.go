@@ -10,7 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestHaltFileKeepsTheCauseAndItsHint(t *testing.T) {

@@ -25,11 +25,11 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 	"github.com/frostfed/frostfed/internal/server/httpd/httpdtest"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/pooltest"
 	"github.com/frostfed/frostfed/pool/watchtower"
-	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 // removeMember1 votes member1 out, but keeps it running.

@@ -15,7 +15,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/cheat"
-	"github.com/frostfed/frostfed/p2p/discovery"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -85,7 +85,7 @@ func (l *layers) discover() error {
 	}
 
 	n := len(l.names)
-	queries := l.seed.received(discovery.Protocol)
+	queries := l.seed.received(p2p.DHTProtocol)
 	if queries == 0 {
 		return errors.New("the seed node did not receive any DHT queries")
 	}

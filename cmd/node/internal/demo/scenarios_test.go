@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/demo"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // The demos check their own claims, so a test only checks that a demo succeeds.

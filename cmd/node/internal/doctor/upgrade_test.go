@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 )
 
 func TestUpgradeCheckWarnsWhenActiveVersionsCanChange(t *testing.T) {

@@ -15,11 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/demo"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/funds/chaintest"
 )
 
 const (

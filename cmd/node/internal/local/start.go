@@ -12,10 +12,10 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/funds/chaintest"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 )

@@ -11,13 +11,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/recovery"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func storedRecovery(name string) []byte {
-	return must.Get(os.ReadFile("../../../../recovery/testdata/" + name))
+	return must.Get(os.ReadFile("../../../../internal/recovery/testdata/" + name))
 }
 
 // withChecksum repairs the checksum of an edited recovery file, as any forger can.

@@ -15,8 +15,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
+	"github.com/frostfed/frostfed/internal/recovery"
 	"github.com/frostfed/frostfed/internal/rescue"
-	"github.com/frostfed/frostfed/recovery"
 )
 
 // A rescuer runs a 'frostfed rescue' subcommand. It doesn't read a data directory or open any connections.

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/rescue"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 const (
@@ -20,7 +20,8 @@ const (
 )
 
 func testFederation() *rescue.Federation {
-	return must.Get(rescue.Open(must.Get(parseRecoveryFile("../../../../recovery/testdata/recovery.json"))))
+	file := must.Get(parseRecoveryFile("../../../../internal/recovery/testdata/recovery.json"))
+	return must.Get(rescue.Open(file))
 }
 
 func paymentJob(address string) *rescue.Job {

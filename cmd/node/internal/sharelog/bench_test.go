@@ -9,7 +9,7 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 var shareCount = flag.Int("shares", 1_000_000, "shares that BenchmarkFollow logs; each takes 570 bytes of disk")

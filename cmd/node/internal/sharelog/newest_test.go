@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // An old file is damaged, so a poll fails if and only if it visits the old files.

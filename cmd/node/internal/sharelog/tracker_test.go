@@ -28,8 +28,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolnode"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/crypto/cryptotest"
 	"github.com/frostfed/frostfed/crypto/reshare"
-	"github.com/frostfed/frostfed/crypto/reshare/cheat"
 )
 
 // dealShares has two holders of a 2-of-3 key deal to three receivers. If spoil is set, dealer 1 cheats receiver 0.
@@ -31,7 +31,7 @@ func dealShares(spoil bool, absent ...int) (session *reshare.Session, dealings [
 		encoded, err := session.Deal(dealer, hostKey, [][]byte{share}, [32]byte(secret()))
 		check(err)
 		if spoil && dealer == 1 {
-			encoded, err = cheat.Spoil(session, dealer, hostKey, encoded, 0)
+			encoded, err = cryptotest.Spoil(session, dealer, hostKey, encoded, 0)
 			check(err)
 		}
 		dealing, err := session.CheckDealing(dealer, encoded)

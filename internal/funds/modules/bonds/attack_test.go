@@ -11,11 +11,11 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/sim/moduletest"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/sim/moduletest"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // dust returns count minimum-value outputs to a node's deposit address.

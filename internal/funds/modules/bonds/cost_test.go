@@ -7,7 +7,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/internal/sim/market"
 )
 
 // TestDustDoesNotMakeBlocksCostMore checks rule chain-8 for a deposit address. Allocations stand in for time.

@@ -5,8 +5,8 @@ import (
 
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/modules/keys"
-	"github.com/frostfed/frostfed/test/sim/spiketest"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/sim/spiketest"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // TestShortSpikeCostsLittle checks rules wallet-13, bonds-9 and bonds-13, with a fee reserve that could pay for the

@@ -9,10 +9,10 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
+	"github.com/frostfed/frostfed/internal/sim/moduletest"
+	"github.com/frostfed/frostfed/internal/testutil/hoard"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/sim/moduletest"
-	"github.com/frostfed/frostfed/test/testutil/hoard"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // newDue returns a federation whose second bond transaction is due but hasn't started, because the nodes are syncing.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // addSpare admits a spare and locks its bond.

@@ -12,9 +12,9 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/modules/keys"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/sim/moduletest"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/sim/moduletest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // steal mines a transaction that spends UTXOs without the members' approval, and returns its txid.

@@ -15,11 +15,11 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/sim/moduletest"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/sim/moduletest"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestRenewalNeedsNoOperatorAndNoCeremony checks rule bonds-3: paused members renew the bonds under the same key, but

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/wireformat"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/wireformat"
 )
 
 // TestOutageIsAboutTheMembersOwnNode checks rule chain-13 for each way that a node can differ from the state.

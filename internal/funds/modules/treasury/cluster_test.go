@@ -16,11 +16,11 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/sim/moduletest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/sim/moduletest"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const btc bitcoin.Sat = 100_000_000

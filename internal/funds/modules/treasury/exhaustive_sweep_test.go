@@ -14,10 +14,10 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/testutil/exhaust"
+	"github.com/frostfed/frostfed/internal/testutil/fundslog"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/exhaust"
-	"github.com/frostfed/frostfed/test/testutil/fundslog"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // sweepModel restates rules membership-10, treasury-11, wallet-10 and wallet-21. It takes the payments from the wallet,

@@ -7,8 +7,8 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/test/sim/spiketest"
-	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/internal/sim/spiketest"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // TestSweepPaysAtMostAQuarter checks rule treasury-11 while high fees last.

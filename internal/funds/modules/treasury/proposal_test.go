@@ -8,8 +8,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestProposalsAreDescribedInOneLine(t *testing.T) {

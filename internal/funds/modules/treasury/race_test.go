@@ -14,8 +14,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // spendOnwards lets the first payee of a payout spend its unconfirmed output.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/refusal"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 // oneBlob is a view in which every hash refers to the same blob.

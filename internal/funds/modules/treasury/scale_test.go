@@ -10,9 +10,9 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/test/testutil/cputime"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/cputime"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // payMany lets the members accept single-row payouts in one entry. Their payout IDs are "name 0", "name 1" and so on.

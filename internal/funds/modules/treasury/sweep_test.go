@@ -11,11 +11,11 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func (w *world) wantAllAtCurrentKey(count int) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestDustTheftsDoNotHideTheNewestKey checks rule wallet-10. Operators who only saw old keys in the status would blame

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/test/sim/moduletest"
-	"github.com/frostfed/frostfed/test/testutil/cputime"
+	"github.com/frostfed/frostfed/internal/sim/moduletest"
+	"github.com/frostfed/frostfed/internal/testutil/cputime"
 )
 
 // BenchmarkPayment reports one member's CPU time for a payment, from its decision to its block. It includes the modules

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
 // newBusyWorld returns a world in which every kind of operation can succeed. Payment 1 is confirmed, payment 2 is due

@@ -24,9 +24,9 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // Package hub's tests check the history against real paydays. These tests cover its files, its bound and its endpoint.

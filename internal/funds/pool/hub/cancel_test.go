@@ -12,8 +12,8 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func (w *world) wantCancellation(id wallet.PaymentID, want wallet.Cancellation) {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/testutil/cputime"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/cputime"
 )
 
 // A stopwatch finds the longest call on the event loop.

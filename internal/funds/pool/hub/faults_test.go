@@ -10,11 +10,11 @@ import (
 
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolnode"
+	"github.com/frostfed/frostfed/internal/sim/moduletest"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/noanswer"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/sim/moduletest"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/noanswer"
 )
 
 // TestFailedPoolNodeQueryIsNeverAVerdict checks rule hub-5. Both members are needed for a table, and one of them gets

@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/sim/moduletest"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/sim/moduletest"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // newBusyWorld returns a world with an open proposal, a provisional reward and an undecided reward, and operations that

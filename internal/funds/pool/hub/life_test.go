@@ -12,10 +12,10 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/testutil/hoard"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/test/sim/market"
-	"github.com/frostfed/frostfed/test/testutil/hoard"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // The accounts must stay exact under any mix of cancellations, corrections, limits, retirements and reorgs.

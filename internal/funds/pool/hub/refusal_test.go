@@ -7,8 +7,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/testutil/refusal"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 func TestParamsAreRefusedWithTheReason(t *testing.T) {

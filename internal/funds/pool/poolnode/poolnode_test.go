@@ -16,10 +16,10 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/testutil/alloc"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/noanswer"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/test/testutil/alloc"
-	"github.com/frostfed/frostfed/test/testutil/must"
-	"github.com/frostfed/frostfed/test/testutil/noanswer"
 )
 
 const answer = `{"version": 1, "fees": [{"address": "bc1qfee", "sat": 3146000}],

@@ -17,10 +17,10 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolsite"
 	"github.com/frostfed/frostfed/internal/server/httpd"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/pooltest"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/test/e2e/browser"
-	"github.com/frostfed/frostfed/test/testutil/level"
-	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 var ann, ben, cay = pooltest.Miner("ann"), pooltest.Miner("ben"), pooltest.Miner("cay")

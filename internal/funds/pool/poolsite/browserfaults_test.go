@@ -9,9 +9,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/browser"
+	"github.com/frostfed/frostfed/internal/testutil/noanswer"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/test/e2e/browser"
-	"github.com/frostfed/frostfed/test/testutil/noanswer"
 )
 
 // recheck runs the page's check again without the browser's cache, and returns the text once it has finished,

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/testutil/browser"
+	"github.com/frostfed/frostfed/internal/testutil/pooltest"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/test/e2e/browser"
-	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 const (

@@ -3,7 +3,7 @@ package poolsite_test
 import (
 	"testing"
 
-	"github.com/frostfed/frostfed/test/e2e/browser"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
 )
 
 func TestTheBrowserReadsTheTheftWarning(t *testing.T) {

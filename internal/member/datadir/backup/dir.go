@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
-	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/internal/recovery"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/frostfed/frostfed/internal/base/durable"
-	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/internal/recovery"
 )
 
 // ErrOlder means that the copy is an older version of the recovery file.

@@ -20,7 +20,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/filemode"
-	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/internal/recovery"
 )
 
 // Name is the name of the recovery file in a data directory.

@@ -12,13 +12,13 @@ import (
 	"testing/synctest"
 
 	"github.com/frostfed/frostfed/internal/base/durable"
-	"github.com/frostfed/frostfed/recovery"
-	"github.com/frostfed/frostfed/test/testutil/must"
+	"github.com/frostfed/frostfed/internal/recovery"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func load(t *testing.T, name string) ([]byte, *recovery.File) {
 	t.Helper()
-	text, err := os.ReadFile("../../../../recovery/testdata/" + name)
+	text, err := os.ReadFile("../../../recovery/testdata/" + name)
 	must.Do(t, err)
 	file, err := recovery.Parse(text)
 	must.Do(t, err)

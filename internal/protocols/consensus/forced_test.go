@@ -1,0 +1,274 @@
+package consensus
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// An ambush is a committee whose first f members are Byzantine and hold a decision for slot 0 that no honest member
+// knows about. They join every round change, propose a rival entry in each round they lead, and vote for nothing else.
+type ambush struct {
+	*world
+	victim *node   // precommitted the hidden entry and was then restored
+	locked []*node // the other honest members that precommitted it
+	other  *node   // an honest member that has not seen it
+}
+
+func newAmbush(t *testing.T, n int) *ambush {
+	w := newWorld(t, 1, n)
+	f := protocols.MaxFaulty(n)
+	quorum := protocols.Threshold(n)
+	a := &ambush{world: w, victim: w.nodes[f], locked: w.nodes[f+1 : quorum], other: w.nodes[n-1]}
+	for _, x := range w.nodes[f:] {
+		a.startBesideFaulty(x, false)
+	}
+	w.decide(1, 50)
+
+	hidden := new(state).largeEntry(98, 1)
+	rival := new(state).entry(99, 1)
+	a.say(w.nodes[f:quorum], func(i int) *message { return a.prevote(i, 0, hidden) })
+	w.Run(50)
+	w.require(a.victim.M.own().precommit.exists() && a.other.M.prepared == nil, "a hidden decision")
+	w.decided[0] = hidden.data // The world fails the test if a member decides anything else.
+
+	var latest uint32
+	w.filter = func(_, _ int, msg *message) bool {
+		if round := msg.round; msg.kind == kindRoundChange && msg.slot == 0 && round > latest {
+			latest = round
+			a.say(w.honest(), func(int) *message { return roundChange(0, round, nil) })
+			a.say(w.honest(), func(i int) *message { return a.prevote(i, round, rival) })
+			a.say(w.honest(), func(i int) *message { return voteMessage(i, kindPrecommit, 0, round, rival) })
+		}
+		return true
+	}
+	a.restore(a.victim)
+	return a
+}
+
+// say sends a message from each Byzantine member to the given nodes.
+func (a *ambush) say(to []*node, messageOf func(i int) *message) {
+	for i := range a.victim.i {
+		body := messageOf(i).encode()
+		for _, n := range to {
+			a.carry(i, n.i, body)
+		}
+	}
+}
+
+func (a *ambush) prevote(i int, round uint32, x *entry) *message {
+	if int(round)%len(a.nodes) == i {
+		return proposal(i, 0, round, x)
+	}
+	return voteMessage(i, kindPrevote, 0, round, x)
+}
+
+func (a *ambush) startBesideFaulty(n *node, restored bool) {
+	n.startAs(restored)
+	for i := range a.victim.i {
+		n.M.PeerUp(a.Now, name(i))
+	}
+	a.say([]*node{n}, func(int) *message { return statusMessage(0, hash{}, vote{}) })
+}
+
+func (a *ambush) restore(n *node) {
+	n.rollBack(map[string][]byte{})
+	a.startBesideFaulty(n, true)
+}
+
+// pass runs the world for some rounds, or until slot 0 is decided.
+func (a *ambush) pass(rounds int) {
+	m := a.other.M
+	end := m.round + uint32(rounds)
+	a.Until(protocols.Time(rounds+1)*maxTimeout, func() bool { return m.round >= end || m.slot > 0 })
+}
+
+func (n *node) forceVoting() { n.do(n.M.ForceVoting(n.w.Now)) }
+
+// forcedStories are scenarios that lead from the restore to ForceVoting, with a delay of some rounds. After each one,
+// messages between honest members arrive on time.
+var forcedStories = map[string]func(a *ambush, delay int){
+	"force voting": func(a *ambush, delay int) {
+		a.pass(delay)
+		a.victim.forceVoting()
+	},
+	"restart after ForceVoting": func(a *ambush, delay int) {
+		a.victim.forceVoting()
+		a.pass(delay)
+		a.victim.kill()
+		a.Run(maxTimeout)
+		a.startBesideFaulty(a.victim, false)
+	},
+	"the locked members return just before": func(a *ambush, delay int) {
+		for _, n := range a.locked {
+			a.cutLink(n, a.victim)
+		}
+		a.pass(delay)
+		for _, n := range a.locked {
+			a.healLink(n, a.victim)
+		}
+		a.victim.forceVoting()
+	},
+	"the locked members were off": func(a *ambush, delay int) {
+		for _, n := range a.locked {
+			n.kill()
+		}
+		a.Run(protocols.Time(delay) * maxTimeout)
+		for _, n := range a.locked {
+			a.startBesideFaulty(n, false)
+		}
+		a.victim.forceVoting()
+	},
+	"two restores": func(a *ambush, delay int) {
+		a.restore(a.other)
+		a.other.forceVoting()
+		a.pass(delay)
+		a.victim.forceVoting()
+	},
+}
+
+// TestForceVotingKeepsAHiddenDecision checks rule consensus-11. The honest members must decide the hidden entry, and
+// then another one.
+func TestForceVotingKeepsAHiddenDecision(t *testing.T) {
+	for story, play := range forcedStories {
+		for n := 4; n <= level.Pick(4, 7, 10); n++ {
+			for delay := range 3 * n {
+				t.Run(fmt.Sprintf("%s/n=%d/delay=%d", story, n, delay), func(t *testing.T) {
+					a := newAmbush(t, n)
+					play(a, delay)
+					a.pass(3 * n)
+					a.decide(1, 5*maxTimeout)
+					a.wantAllApplied()
+				})
+			}
+		}
+	}
+}
+
+// TestFiveMembersSurviveOneForcedMember checks the bound of rule consensus-11. One member is Byzantine, one is forced
+// to vote, and one is locked on the hidden entry but offline.
+func TestFiveMembersSurviveOneForcedMember(t *testing.T) {
+	for members, wantFork := range map[int]bool{4: true, 5: false} {
+		a := newAmbush(t, members)
+		hidden := a.decided[0]
+		delete(a.decided, 0) // so that the world tolerates a fork
+
+		a.locked[0].kill()
+		a.victim.forceVoting()
+		a.pass(5 * members)
+		wantAbstains(t, a.victim, "after the rounds that it skips", nil)
+
+		decided := a.decided[0]
+		if hasForked := decided != nil && !bytes.Equal(decided, hidden); hasForked != wantFork {
+			t.Errorf("%d members: forked = %t, want %t", members, hasForked, wantFork)
+		}
+	}
+}
+
+// TestRoundsThatAForcedMemberSkips checks rule consensus-11 for member 1 of four, which leads rounds 1, 5, 9 and so on.
+func TestRoundsThatAForcedMemberSkips(t *testing.T) {
+	ask := func(n *node, round uint32, peers ...int) {
+		for _, i := range peers {
+			n.receive(i, roundChange(n.M.slot, round, nil))
+		}
+	}
+	decide := func(n *node) { n.learn(n.M.slot) }
+
+	stories := map[string]struct {
+		play func(*node)
+		want uint32 // first round it prevotes in, if members 0 and 3 then ask for every round
+	}{
+		"all peers report":  {func(n *node) { ask(n, 1, 0, 2, 3) }, 2},
+		"a peer is silent":  {func(*node) {}, 6},
+		"a peer skips it":   {func(n *node) { ask(n, 2, 2) }, 6},
+		"all peers skip it": {func(n *node) { ask(n, 2, 0, 2, 3) }, 10},
+		"forced a second time": {func(n *node) {
+			ask(n, 1, 0, 2, 3)
+			n.forceVoting()
+		}, 2},
+		"a faulty peer leads it through past rounds": {func(n *node) {
+			ask(n, 10, 3)
+			for round := range uint32(10) {
+				ask(n, round+1, 0)
+			}
+		}, 18},
+		"the entry of a lock is on its way": {func(n *node) {
+			lock := withCertificate(n.state.largeEntry(0, 7), kindPrevote, 0, 0, 0, 2, 3)
+			n.receive(2, n.M.withCompactEntry(roundChange(0, 1, lock)))
+		}, 6},
+		"the next slot": {decide, 1},
+		"the slot after that": {func(n *node) {
+			decide(n)
+			decide(n)
+		}, 0},
+		"a late retry": {func(n *node) {
+			decide(n)
+			decide(n)
+			n.forceVoting()
+		}, 0},
+		"forced for two slots": {func(n *node) {
+			n.receive(2, statusMessage(0, hash{}, signed(1, kindPrevote, 1, 0, entryA.hash)))
+			n.forceVoting()
+			ask(n, 1, 0, 2, 3)
+			n.receive(2, roundChange(1, 4, nil)) // A certificate would be dropped, because the slot is not open.
+			decide(n)
+		}, 9},
+	}
+	for story, test := range stories {
+		n := alone(t)
+		n.M.guard.restored = true
+		n.forceVoting()
+		test.play(n)
+
+		m := n.M
+		for m.round < 20 {
+			leader := m.leader(m.slot, m.round)
+			n.receive(leader, proposal(leader, m.slot, m.round, entryB))
+			if m.own().prevote.exists() {
+				break
+			}
+			ask(n, m.round+1, 0, 3)
+		}
+
+		if m.round != test.want {
+			t.Errorf("%s: first prevote in round %d, want %d", story, m.round, test.want)
+		}
+	}
+}
+
+// TestForceVotingDoesNotCoverALaterVote checks rule consensus-10 for a member that was behind when its operator forced
+// it.
+func TestForceVotingDoesNotCoverALaterVote(t *testing.T) {
+	n := newWorld(t, 1, 4).nodes[1]
+	n.startAs(true)
+	n.forceVoting()
+	n.receive(0, statusMessage(0, hash{}, vote{}))
+	n.receive(2, statusMessage(4, hash{}, signed(1, kindPrecommit, 3, 0, entryA.hash)))
+	wantAbstains(t, n, "after a peer has shown its vote in slot 3", ErrMissingVote)
+}
+
+// TestForcedMemberInheritsTheLatestLock checks rule consensus-11 when two peers report different locks, in either
+// order.
+func TestForcedMemberInheritsTheLatestLock(t *testing.T) {
+	older := withCertificate(entryA, kindPrevote, 0, 2, 0, 2, 3)
+	latest := withCertificate(entryB, kindPrevote, 0, 3, 0, 2, 3)
+	for title, locks := range map[string][]*entry{"older first": {older, latest}, "latest first": {latest, older}} {
+		n := newWorld(t, 1, 4).nodes[1]
+		n.startAs(true)
+		n.connectAlone()
+		n.forceVoting()
+		n.receive(0, roundChange(0, 5, locks[0]))
+		n.receive(2, roundChange(0, 5, locks[1]))
+		n.receive(3, roundChange(0, 5, nil))
+
+		if n.prevotes(6, older) {
+			t.Errorf("%s: the member prevoted the entry with the older certificate", title)
+		}
+		if !n.prevotes(7, latest) {
+			t.Errorf("%s: the member didn't prevote the entry with the latest certificate", title)
+		}
+	}
+}

@@ -1,0 +1,257 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/internal/protocols/channels"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// An adviceCase is a failure scenario, along with the advice that the operators should get.
+type adviceCase struct {
+	cfg       Config   // 4 founders by default
+	wantSteps []string // expected adviceFollowers.steps; empty if the federation recovers on its own
+	cause     func(*adviceFollowers)
+}
+
+// loseDatabase restarts n with an empty disk, as a declared restore with an invitation from issuer.
+func loseDatabase(n, issuer *Node) {
+	n.Restore(drive.Disk{}, Declared)
+	n.invitation = issuer.invite()
+	n.Start()
+}
+
+// admitLate admits a node whose operator starts it later.
+func admitLate(a *adviceFollowers) *Node {
+	n := a.Join(nil)
+	n.Stop()
+	a.Run(2 * decisionTime)
+	return n
+}
+
+var adviceCases = map[string]adviceCase{
+	"two members are off": {
+		wantSteps: []string{"quorum"},
+		cause: func(a *adviceFollowers) {
+			a.Nodes[0].Crash()
+			a.Nodes[1].Crash()
+		},
+	},
+	"two members are lost": {
+		wantSteps: []string{"rescue", "quorum"},
+		cause: func(a *adviceFollowers) {
+			a.Nodes[0].SwitchOff()
+			a.Nodes[1].SwitchOff()
+		},
+	},
+	"all databases are lost": {
+		wantSteps: []string{"rescue", "issuer"},
+		cause: func(a *adviceFollowers) {
+			for _, n := range a.Nodes {
+				loseDatabase(n, n.nextIssuer())
+			}
+		},
+	},
+	"two restores during an admission": {
+		wantSteps: []string{"deadlock", "echoes"},
+		cause: func(a *adviceFollowers) {
+			joiner := admitLate(a)
+			loseDatabase(a.Nodes[0], a.Nodes[2])
+			loseDatabase(a.Nodes[1], a.Nodes[2])
+			joiner.Start()
+		},
+	},
+	"two restores in turn during an admission": {
+		wantSteps: []string{"pending_member_away", "echoes"},
+		cause: func(a *adviceFollowers) {
+			admitLate(a)
+			for _, n := range a.Nodes[:2] {
+				loseDatabase(n, a.Nodes[2])
+				a.Until("the restore ends", Minute, func() bool { return !n.Core.Replica.IsRestored() })
+			}
+		},
+	},
+	"a restore while one of three is replaced": {
+		cfg:       Config{Founders: 3},
+		wantSteps: []string{"deadlock", "echoes"},
+		cause: func(a *adviceFollowers) {
+			lost := a.Nodes[1]
+			a.ledger.hasCause[lost] = true // so that another member proposes
+			lost.SwitchOff()
+			joiner := a.Join(lost)
+			joiner.Stop()
+			a.Run(2 * decisionTime)
+			loseDatabase(a.Nodes[0], a.Nodes[2])
+			joiner.Start()
+		},
+	},
+	"a restore while echoes are withheld": {
+		wantSteps: []string{"member_away", "echoes"},
+		cause: func(a *adviceFollowers) {
+			a.Corrupt(a.Nodes[3], WithholdEchoes)
+			a.Nodes[0].Restore(drive.Disk{}, Declared)
+			order := a.Rotate() // An application key would restart on its own (spec keys-12).
+			a.Run(2 * decisionTime)
+			a.addFaultyVotes(order)
+		},
+	},
+	"a forged entry": {
+		cfg:       Config{Founders: 3, Tuning: eagerPruning},
+		wantSteps: []string{"deadlock"},
+		cause: func(a *adviceFollowers) {
+			a.Join(a.Nodes[1])
+			issuer := a.Join(nil)
+			a.Settle()
+			a.Corrupt(a.Nodes[0], sendFalseFirstEntry(a.World))
+			loseDatabase(a.Nodes[2], issuer)
+		},
+	},
+	"the issuer withholds the log": {
+		wantSteps: []string{"issuer"},
+		cause: func(a *adviceFollowers) {
+			a.Corrupt(a.Nodes[0], Tactic{Name: "withhold entries", send: func(_ *agent, m *message) {
+				if _, ok := parseLog(m.protocol, m.body, logEntries); ok {
+					m.body = nil
+				}
+			}})
+			loseDatabase(a.Nodes[3], a.Nodes[0])
+		},
+	},
+	"the issuer stops at the closing entry": {
+		cause: func(a *adviceFollowers) {
+			a.Corrupt(a.Nodes[0], Tactic{Name: "withhold the recent entries", send: func(_ *agent, m *message) {
+				if l, ok := parseLog(m.protocol, m.body, logEntries); ok && l.number > a.ledger.handoverSlot {
+					m.body = nil
+				}
+			}})
+			loseDatabase(a.Nodes[3], a.Nodes[0])
+		},
+	},
+	"a joining node's issuer is lost": {
+		cause: func(a *adviceFollowers) {
+			issuer := a.Nodes[0]
+			a.ledger.hasCause[issuer] = true // so that another member proposes
+			a.Join(issuer)
+			issuer.SwitchOff()
+		},
+	},
+	"a restored member was replaced": {
+		cfg: Config{Tuning: eagerPruning},
+		cause: func(a *adviceFollowers) {
+			n := a.Nodes[3]
+			n.Sleep(Minute)
+			n.Restore(drive.Disk{}, Declared)
+			a.Join(n)
+			for range 6 {
+				a.Run(decisionTime)
+				a.Post(a.Nodes[0], 10)
+			}
+			a.Until("its release", logLimit, n.IsGone)
+		},
+	},
+	"two members must be removed": {
+		cfg:       Config{Founders: 6, Tuning: shortTimeouts},
+		wantSteps: []string{"member_overdue", "member_overdue"},
+		cause: func(a *adviceFollowers) {
+			a.removes = true
+			a.Nodes[4].SwitchOff()
+			a.Nodes[5].SwitchOff()
+		},
+	},
+}
+
+// TestFollowingTheAdviceEndsTheWait checks rule replica-10: the status explains every delay and says who needs to do
+// what. Operators who do only that must get their federation back, or be directed to the rescue procedure if it's lost.
+// Recommended votes must succeed, and a running honest node must not be blamed for a stuck ceremony once it has the
+// log.
+func TestFollowingTheAdviceEndsTheWait(t *testing.T) {
+	needMockCrypto(t)
+	for name, m := range adviceCases {
+		t.Run(name, func(t *testing.T) {
+			m.cfg.Founders = cmp.Or(m.cfg.Founders, 4)
+			m.cfg.IgnoreAlerts = true
+			a := advise(createFederation(t, m.cfg))
+			a.checkOnlySafety()
+
+			m.cause(a)
+			a.Run(decisionTime)
+			if a.recoverFederation() {
+				wantSignature(t, a.Members()[len(a.Members())-1], "k")
+			}
+
+			if !slices.Equal(a.steps, m.wantSteps) {
+				t.Errorf("the operators followed %q, want %q", a.steps, m.wantSteps)
+			}
+			for _, r := range a.proposals {
+				if r.Outcome != replica.Approved || r.Err != nil {
+					t.Errorf("proposal %s is %q (%v), want it approved", r.key, r.Outcome, r.Err)
+				}
+			}
+			if len(a.wronglyBlamed) > 0 {
+				t.Errorf("a status blamed %v for a stuck ceremony", a.wronglyBlamed)
+			}
+		})
+	}
+
+	t.Run("a founder has another charter", func(t *testing.T) {
+		t.Parallel()
+		a := advise(New(t, Config{Founders: 4, IgnoreAlerts: true, Trace: *trace}))
+		a.checkOnlySafety()
+		n := a.Nodes[3]
+		c := a.Charter
+		n.Restore(drive.Disk{}, Undeclared)
+		n.charter = must.Get(membership.NewCharter("another", c.Network, c.Founders, c.Modules))
+		n.Start()
+
+		a.look()
+		if !a.screens[n].shows("charter") {
+			t.Errorf("the founder sees %v, want a charter diagnosis", a.screens[n].diagnoses)
+		}
+		if hasRecovered := a.recoverFederation(); !hasRecovered {
+			t.Error("the status recommended a rescue, want the federation to recover")
+		}
+		if !slices.Equal(a.steps, []string{"charter"}) {
+			t.Errorf("the operators followed %q, want the advice about the charter", a.steps)
+		}
+	})
+}
+
+// sendFalseFirstEntry answers a node's log extent with an entry for slot 0 that the first two of three founders
+// have certified. The faulty member doesn't vote in consensus.
+func sendFalseFirstEntry(w *World) Tactic {
+	forged := entry{prevState: module.Hash{1}}.encode()
+	proof := certificateHeader(0, 1)
+	v := vote{kind: precommit}.proposing(forged)
+	for _, n := range w.Nodes[:2] {
+		signature := (&agent{node: n}).sign(v.preimage(w.Charter.Committee().ID, n.ID))
+		proof = append(proof, signature[:]...)
+	}
+	proof = append(proof, forged...)
+	body := codec.Write(func(c *codec.Codec) {
+		codec.Int(c, 2, new(1)) // the number of entries
+		codec.Bytes(c, 3, &proof)
+	})
+
+	return Tactic{
+		Name: "send a false first entry",
+		receive: func(a *agent, m channels.Received) {
+			if _, ok := parseLog(m.Protocol, m.Body, logExtent); ok {
+				entries := logMessage{kind: logEntries, body: body}
+				a.transmit(message{to: w.byID[m.From], protocol: protocols.Log, body: entries.encode()})
+			}
+		},
+		send: func(_ *agent, m *message) {
+			if _, ok := parseLog(m.protocol, m.body, logConsensus); ok {
+				m.body = nil
+			}
+		},
+	}
+}

@@ -1,0 +1,46 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
+	"github.com/frostfed/frostfed/internal/funds/modules/policy"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+)
+
+// TestSpikeAboveFeeMaxCostsNothing checks rule wallet-13: a payout that has waited out a spike pays the calm market's
+// fee.
+func TestSpikeAboveFeeMaxCostsNothing(t *testing.T) {
+	level.Need(t, level.CI)
+	w := funded(t, Config{Founders: 4}, Funds{})
+	payout := w.Pay(1, BTC)
+	p := untilAttempts(w, 1)
+
+	w.Jam(6, bitcoin.PerVByte(600))
+	wantPaid(t, w, payout)
+
+	if p.mined().fee > 2*p.attempts[0].fee {
+		t.Errorf("the payout paid %v after the spike, and bid %v before it", p.mined().fee, p.attempts[0].fee)
+	}
+}
+
+// TestLimitsAndACancellationOnlyDelayMiners checks rules hub-9 and hub-21: a miner is still paid if the members have a
+// spending limit and cancel the first payday.
+func TestLimitsAndACancellationOnlyDelayMiners(t *testing.T) {
+	level.Need(t, level.CI)
+	w := funded(t, Config{Founders: 4}, Funds{Pool: true, Limits: policy.Limits{Spend: BTC}})
+
+	w.CancelNextSystemPayment()
+	miner := w.MineReward()
+	w.Settle()
+	w.Mine(chainstate.FinalDepth)
+	w.Settle()
+
+	if first := w.economy.audit.payments[0]; !first.mined().cancels {
+		t.Error("the first payday is in a block, want its cancellation")
+	}
+	if w.economy.received(miner) == 0 {
+		t.Error("the miner has nothing, want it paid after the cancellation")
+	}
+}

@@ -1,0 +1,366 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
+	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	paydayEvery = 12 // blocks
+
+	// publishDelay is how long fallback payouts must be public before members sign. The watchtower copies them halfway
+	// through.
+	publishDelay = 4 * Second
+
+	// smallestPayout is a balance below which paydays don't pay an active miner.
+	smallestPayout = 3000
+
+	// largeUTXO is a value at or above which a pool UTXO has a fallback payout and is worth renewing in any market.
+	largeUTXO = BTC / 10
+)
+
+func poolParams() hub.Params {
+	terms := pool.Terms{FallbackDelay: lockTime, FeeTierDelay: 5, IdleAfter: 10 * lockTime}
+	return hub.Params{PaydayEvery: paydayEvery, RenewAfter: renewalAge, Terms: terms}
+}
+
+// A miningPool models a pool, its miners and one watchtower, and does its own accounting. A nil miningPool does
+// nothing.
+type miningPool struct {
+	*economy
+
+	rewards []*reward
+	miners  []string // names of everyone who has been credited
+
+	watchtower *pool.Watchtower // nil until a member has published something
+	store      memDir
+
+	// renewals is the set of UTXOs whose renewal has started.
+	renewals []wire.OutPoint
+
+	// height is the greatest height the state has reached. lastPayday is its value at the last payday.
+	lastPayday, height bitcoin.Height
+
+	// mayOpen is true once all members have been offline long enough for fallback payouts to unlock.
+	mayOpen bool
+}
+
+// A reward is a coinbase that pays only the federation. Its weights are in satoshis, so they equal the credits.
+type reward struct {
+	outpoint wire.OutPoint
+	block    chainhash.Hash
+	weights  map[string]uint64
+	hasTable bool
+}
+
+// MineReward mines a block whose coinbase pays one of the federation's pool addresses, possibly an older key's. The
+// reward is shared by two regular miners, a tiny miner, and a one-time miner. It returns the one-time miner's script.
+func (w *World) MineReward() []byte {
+	p := w.economy.pool
+	own := fmt.Sprint("miner of reward ", len(p.rewards))
+	r := &reward{weights: map[string]uint64{
+		market.Address(own):              uint64(BTC),
+		market.Address("alice") + ".rig": uint64(BTC) + w.random.Uint64N(1000),
+		market.Address("bob"):            uint64(BTC) / 2,
+		market.Address("tiny"):           700,
+	}}
+	var value bitcoin.Sat
+	for _, name := range slices.Sorted(maps.Keys(r.weights)) {
+		value += bitcoin.Sat(r.weights[name])
+		if !slices.Contains(p.miners, name) {
+			p.miners = append(p.miners, name)
+		}
+	}
+
+	key := max(0, len(p.audit.keys)-1)
+	if w.random.IntN(4) == 3 { // One reward in four pays the previous key.
+		key = max(0, key-1)
+	}
+	output := market.Output(p.audit.derive(key, bitcoin.Path{Branch: bitcoin.Pool}), value)
+	block := p.mine(market.Template{Coinbase: []*wire.TxOut{output}})
+	r.outpoint = outPoint(block.Transactions[0].TxHash(), 0)
+	r.block = block.BlockHash()
+	p.rewards = append(p.rewards, r)
+
+	if len(p.rewards) == 1 {
+		fallbacks := p.require("the watchtower has a fallback payout for each large pool UTXO",
+			confirmationLimit, p.hasAllFallbacks)
+		fallbacks.isStanding = true
+		fallbacks.ignoresPauses = true
+	}
+	p.announce(1)
+	w.logf("block %d pays %v to the pool", p.market.Height(), value)
+
+	paid := p.require(fmt.Sprintf("the %s is paid", own), paydayEvery+paymentLimit, func() bool {
+		return p.market.Depth(r.outpoint.Hash) < chainstate.FinalDepth || p.received(market.Script(own)) > 0
+	})
+	paid.isStanding = true // It's met while the reward is immature, but mustn't end then.
+	return market.Script(own)
+}
+
+// scriptOf returns the script of a miner.
+func scriptOf(miner string) []byte {
+	address, _, _ := strings.Cut(miner, ".")
+	script, _ := bitcoin.ParseAddress(bitcoin.Regtest, address) // MineReward uses only valid addresses.
+	return script
+}
+
+func (p *miningPool) isMiner(script []byte) bool {
+	return slices.ContainsFunc(p.miners, func(name string) bool { return slices.Equal(scriptOf(name), script) })
+}
+
+// isRenewal reports whether an attempt moves a single UTXO as part of a decided renewal.
+func (p *miningPool) isRenewal(t *attempt) bool {
+	return len(t.payees) == 0 && len(t.tx.TxOut) == 1 && slices.Contains(p.renewals, t.payment.conflict)
+}
+
+// credit returns a miner's earnings from the best-chain rewards that have a balance table.
+func (p *miningPool) credit(miner string) bitcoin.Sat {
+	var sum bitcoin.Sat
+	for _, r := range p.rewards {
+		if r.hasTable && p.market.Depth(r.outpoint.Hash) > 0 {
+			sum += bitcoin.Sat(r.weights[miner])
+		}
+	}
+	return sum
+}
+
+// A poolNode is a member's pool node. A faulty member's pool node credits most of each reward to the adversary.
+type poolNode struct{ node *Node }
+
+func (s poolNode) Shares(block chainhash.Hash) (pool.Shares, error) {
+	r := xslices.Find(s.node.world.economy.pool.rewards, func(r *reward) bool { return r.block == block })
+	if r == nil {
+		return pool.Shares{}, errors.New("the pool has not found this block")
+	}
+
+	weights := maps.Clone(r.weights)
+	if !s.node.IsHonest() {
+		weights[market.Address("adversary")] = uint64(10 * BTC)
+	}
+	return pool.Shares{Weights: weights}, nil
+}
+
+// record processes an event from the latest entry, and checks that paydays are a day apart (I8).
+func (p *miningPool) record(event module.Event) {
+	if p == nil {
+		return
+	}
+
+	switch event := event.(type) {
+	case chainstate.Extended:
+		p.height = max(p.height, event.Height)
+	case hub.BalanceTableDecided:
+		r := xslices.Find(p.rewards, func(r *reward) bool { return r.outpoint == event.Reward })
+		wasCanceled := slices.ContainsFunc(p.audit.payments, (*payment).isCanceledSystemPayment)
+		if r == nil || (event.Revision > 0 && !wasCanceled) {
+			p.world.failf("I7: %v got balance table %d, which no honest member supports", event.Reward, event.Revision)
+		}
+		r.hasTable = true
+	case hub.RenewalBegun:
+		p.renewals = append(p.renewals, event.UTXO)
+	case hub.PaydayDecided:
+		if p.lastPayday > 0 && p.height < p.lastPayday+paydayEvery {
+			p.world.failf("I8: paydays were decided at the heights %d and %d", p.lastPayday, p.height)
+		}
+		p.lastPayday = p.height
+	}
+}
+
+// checkAccounts checks that each balance table adds up to its UTXO (I6) and that no funds have changed owner (I7): what
+// a miner has been paid plus what it still owns is at most its credit. Any shortfall therefore went to fees, which may
+// cost a miner at most 30%. The carry only pays fees for renewals and fallback payouts.
+func (p *miningPool) checkAccounts(n *Node) {
+	if p == nil {
+		return
+	}
+
+	w := p.world
+	owned := make(map[pool.AccountID]bitcoin.Sat)
+	for _, utxo := range p.audit.unspent(hub.Name) {
+		table := wiring.Of(n.Core).Hub.BalanceTable(utxo.OutPoint)
+		if len(table) > 0 && table.Sum() != utxo.Value {
+			w.failf("I6: the balance table of %v adds up to %v, want %v", utxo.OutPoint, table.Sum(), utxo.Value)
+		}
+		for _, account := range table {
+			owned[account.ID] += account.Amount
+		}
+	}
+	for _, r := range wiring.Of(n.Core).Hub.Rewards() {
+		for _, account := range wiring.Of(n.Core).Hub.CanceledBalanceTable(r.OutPoint) {
+			owned[account.ID] += account.Amount // The operators will give it back.
+		}
+	}
+
+	for _, miner := range p.miners {
+		id := pool.ParseAccount(bitcoin.Regtest, miner)
+		credit := p.credit(miner)
+		has := owned[id] + p.received(scriptOf(miner))
+		least := credit * 7 / 10
+		switch {
+		case p.mayOpen && credit < largeUTXO:
+			least = 0 // A fallback payout adds a carry below the dust limit to its fee.
+		case p.received(scriptOf(miner)) == 0 && credit < smallestPayout && len(p.renewals) == 0:
+			least = credit
+		}
+		if has > credit || has < least {
+			w.failf("I6: miner %q earned %v, but received or owns %v", miner, credit, has)
+		}
+		delete(owned, id)
+	}
+
+	if len(owned) > 0 {
+		w.failf("I7: %d accounts own funds that they didn't earn", len(owned))
+	}
+}
+
+// A memDir stores public files in memory. It serves as a member's hub.Publisher and the watchtower's pool.Store.
+type memDir map[string][]byte
+
+func (f memDir) Publish(files []pool.File) error {
+	for _, file := range files {
+		f[file.Name] = file.Data
+	}
+	return nil
+}
+
+func (f memDir) Retain([]string)               {}
+func (f memDir) Put(file pool.File) error      { return f.Publish([]pool.File{file}) }
+func (f memDir) Has(name string) (bool, error) { return f[name] != nil, nil }
+
+func (f memDir) Fetch(name string, limit int) ([]byte, error) {
+	if data, ok := f[name]; ok && len(data) <= limit {
+		return data, nil
+	}
+	return nil, fs.ErrNotExist
+}
+
+func (f memDir) Remove(name string) error {
+	maps.DeleteFunc(f, func(file string, _ []byte) bool { return file == name || strings.HasPrefix(file, name+"/") })
+	return nil
+}
+
+// mirror has the watchtower copy what an honest member has published, unless the member is offline by then.
+func (p *miningPool) mirror(n *Node) {
+	w := p.world
+	n.after(publishDelay/2, func() {
+		federation := pool.Hash(w.Charter.ID())
+		if p.watchtower == nil {
+			p.store = make(memDir)
+			p.watchtower = must.Get(pool.NewWatchtower(federation, p.store))
+		}
+
+		id := must.Get(pool.FetchLatest(n.publicDir))
+		if latest, _ := p.watchtower.Latest(); id == latest {
+			return
+		}
+
+		statement, err := pool.FetchStatement(n.publicDir, federation, id)
+		isNewer := false
+		if err == nil {
+			isNewer, err = p.watchtower.Adopt(statement)
+		}
+		if isNewer {
+			err = pool.Copy(n.publicDir, p.store, statement.Statement.Entries)
+		}
+		if err != nil {
+			w.failf("the watchtower failed to copy the files published by %v: %v", n, err)
+		}
+	})
+}
+
+func (p *miningPool) hasAllFallbacks() bool {
+	var entries []pool.Entry
+	if p.watchtower != nil {
+		entries = p.watchtower.Entries()
+	}
+	return !slices.ContainsFunc(p.audit.unspent(hub.Name), func(utxo market.TXO) bool {
+		hasFallback := func(e pool.Entry) bool { return e.OutPoint == utxo.OutPoint && e.Fallback != pool.Hash{} }
+		return utxo.Value >= largeUTXO && !p.mayOpen && !slices.ContainsFunc(entries, hasFallback)
+	})
+}
+
+// Output implements pool.Node for the watchtower.
+func (p *miningPool) Output(outpoint wire.OutPoint) (*pool.Unspent, error) {
+	utxo, ok := p.market.TXO(outpoint)
+	if !ok || utxo.SpentAt != 0 {
+		return nil, nil
+	}
+	depth := uint32(p.market.Depth(outpoint.Hash))
+	return &pool.Unspent{Value: utxo.Value, Script: utxo.Script, Confirmations: depth}, nil
+}
+
+// sendFallbacks has the watchtower broadcast whatever is due. While the members are running, a large UTXO's fallback
+// payout must never unlock (I9).
+func (p *miningPool) sendFallbacks() {
+	if p == nil || p.watchtower == nil {
+		return
+	}
+
+	txs, err := p.watchtower.Due(p, p.market.Height(), p.market.Fees().Estimate)
+	pruneErr := p.watchtower.Prune(p, p.market.Height())
+	if err := errors.Join(err, pruneErr); err != nil {
+		p.world.failf("the watchtower failed: %v", err)
+	}
+
+	for _, tx := range txs {
+		if utxo, _ := p.market.TXO(tx.TxIn[0].PreviousOutPoint); utxo.Value >= largeUTXO && !p.mayOpen {
+			p.world.failf("I9: the fallback payout for %v unlocked while the members were running", utxo.OutPoint)
+		}
+		_ = p.market.Submit(tx) // The watchtower sends it again after the next block.
+	}
+}
+
+// checkFallbacks checks that, once the federation is gone, the watchtower has paid every large miner on its own (I10).
+func (p *miningPool) checkFallbacks() {
+	if p == nil {
+		return
+	}
+	for _, miner := range p.miners {
+		credit := p.credit(miner)
+		paid := p.received(scriptOf(miner))
+		if paid > credit || (credit >= largeUTXO && paid < credit*7/10) {
+			p.world.failf("I10: miner %q earned %v, but received %v", miner, credit, paid)
+		}
+	}
+}
+
+// StopForever stops all nodes permanently, and mines until all time locks have expired. It checks that the watchtower
+// pays the miners, and that each member can withdraw its bond.
+func (w *World) StopForever() {
+	e := w.economy
+	w.isStopped = true
+	for _, n := range w.Nodes {
+		n.SwitchOff()
+	}
+
+	w.SetFeeRate(bitcoin.MinFeeRate) // so that everything the members broadcast confirms
+	w.minePastTimeLocks()
+	e.pool.checkFallbacks()
+	e.escrow.checkExits()
+}
+
+// minePastTimeLocks mines until all bonds and fallback payouts have unlocked. All nodes must be offline.
+func (w *World) minePastTimeLocks() {
+	if p := w.economy.pool; p != nil {
+		p.mayOpen = true
+	}
+	w.Mine(lockTime + 40)
+}

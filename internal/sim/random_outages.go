@@ -1,0 +1,314 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+const (
+	// maxSeats is the maximum committee size in a world with outages.
+	maxSeats = 13
+
+	// shortTimeout stands in for the three days after which a member is overdue.
+	shortTimeout = 2 * Minute
+
+	// decisionTime is long enough for the log to decide a proposal if a quorum is online.
+	decisionTime = 5 * Second
+)
+
+// shortTimeouts makes timeouts cheap to simulate.
+var shortTimeouts = core.Tuning{
+	Timeouts: membership.Timeouts{
+		Silence:            shortTimeout,
+		MemberSteps:        shortTimeout,
+		PendingMemberSteps: shortTimeout / 2,
+	},
+	Heartbeat: shortTimeout / 4,
+}
+
+// RandomOutageConfig returns the configuration of a world with outages for a seed. Any ten consecutive seeds cover 4 to
+// 13 founders.
+func RandomOutageConfig(seed uint64) Config {
+	random := rand.New(rand.NewPCG(seed, 3))
+	cfg := Config{
+		Seed:         seed,
+		Founders:     4 + int(seed%(maxSeats-3)),
+		Detection:    Range{0, Time(random.IntN(2)) * 10 * Second},
+		Jobs:         Range{0, Time(random.IntN(2)) * Second},
+		IgnoreAlerts: true,
+		Tuning:       shortTimeouts,
+	}
+	cfg.Tuning.KeepEntries = 8 << random.IntN(4)
+	cfg.Tuning.KeepTime = 1
+	return cfg
+}
+
+// PlayOutages runs a random scenario in which f nodes collude and any number of honest nodes also fail. No protocol can
+// guarantee progress under those conditions, so the world only checks safety.
+//
+// The operators make no effort to repair anything, and they remove or replace healthy members. Their only precaution is
+// never to vote for a membership that contains more colluders than its f.
+func PlayOutages(t testing.TB, cfg Config) *World {
+	s := &outageScenario{
+		scenario: &scenario{World: New(t, cfg)},
+		plan:     rand.New(rand.NewPCG(cfg.Seed, 4)),
+		backups:  make(map[*Node][]drive.Disk),
+	}
+	s.logf("%+v", cfg)
+
+	s.Settle()
+	s.NewKey("k", keys.Bitcoin, keys.Options{})
+	s.Settle()
+
+	s.checkOnlySafety()
+	s.collude()
+	episodes := s.episodes()
+	for i := 0; i < scenarioLength && len(s.authors()) > 0; i++ {
+		s.play(pickWith(s.plan, episodes))
+	}
+
+	s.releaseVotes()
+	s.Run(max(0, s.healedAt-s.Now()) + recoveryTime)
+	return s.World
+}
+
+// An outageScenario is a scenario in which honest node failures don't count toward f.
+type outageScenario struct {
+	*scenario
+
+	// plan chooses the episodes and their sizes. It's separate from the world's random source, which also draws
+	// latencies. Otherwise any protocol change would alter a seed's scenario, and mutants couldn't specify the seeds
+	// that catch them.
+	plan *rand.Rand
+
+	tactics []Tactic // used by every colluder
+
+	// outsiders is the number of colluders that have yet to apply for admission.
+	outsiders int
+
+	// heldBack lists the removals that the colluders don't vote on until releaseVotes.
+	heldBack []*Proposal
+
+	// backups contains a copy of each honest member's disk from before each episode.
+	backups map[*Node][]drive.Disk
+
+	// healedAt is when the last outage ends.
+	healedAt Time
+}
+
+// collude hands f nodes to the adversary. Sometimes one of them isn't a founder.
+func (s *outageScenario) collude() {
+	tactics := []Tactic{Censor, SendSelectively, WithholdEchoes, WithholdBlobs, AddRandomOps, Replay, SeekFewApprovals}
+	s.tactics = append(filter(tactics, func(Tactic) bool { return s.plan.IntN(4) == 0 }), SpareColluders)
+	if s.plan.IntN(6) == 0 {
+		s.outsiders = 1
+	}
+	for _, n := range s.sample(s.Nodes, s.Committee().MaxFaulty()-s.outsiders) {
+		s.Corrupt(n, s.tactics...)
+	}
+}
+
+// episodes returns the possible episodes for this world. One kind is weighted more heavily, because a takeover involves
+// repeating the same step.
+func (s *outageScenario) episodes() []func() {
+	attacks := []func(){s.isolate, s.powerOff, s.delayOneWay, s.restoreSome, s.leaveSome, s.removeSome, s.admitOne}
+	others := []func(){s.misleadClocks, s.disturb, s.unseatColluder, s.releaseVotes, s.rotate, s.newKey, s.sign}
+	i := s.plan.IntN(len(attacks))
+	return slices.Concat(attacks, others, slices.Repeat(attacks[i:i+1], 4))
+}
+
+// play runs an episode. Sometimes operators ignore its proposals, and sometimes its outages last into the next episode.
+func (s *outageScenario) play(episode func()) {
+	for _, n := range s.authors() {
+		s.backups[n] = append(s.backups[n], n.Backup())
+	}
+
+	known := len(s.proposals)
+	episode()
+	idle := s.victims()
+	if s.plan.IntN(4) == 0 {
+		for _, r := range s.proposals[known:] {
+			r.ignoredBy = slices.Concat(r.ignoredBy, idle)
+		}
+	}
+
+	s.Run(Time(s.plan.Int64N(int64(decisionTime))))
+	s.addFaultyVotes(filter(s.proposals, func(r *Proposal) bool { return !slices.Contains(s.heldBack, r) })...)
+	if s.plan.IntN(3) > 0 {
+		s.Run(max(0, s.healedAt-s.Now()) + decisionTime)
+	}
+}
+
+// addFaultyVotes has the faulty members vote for any of the given proposals that are open.
+func (w *World) addFaultyVotes(proposals ...*Proposal) {
+	for _, n := range colluders(w.Members()) {
+		for _, r := range proposals {
+			n.try(func() (replica.Ticket, error) { return n.Core.Replica.Vote(n.Now(), r.ID, true) })
+		}
+	}
+}
+
+// sample returns count random nodes, or all of them if there are fewer. It always draws from plan exactly once.
+func (s *outageScenario) sample(nodes []*Node, count int) []*Node {
+	order := rand.New(rand.NewPCG(s.plan.Uint64(), 0)).Perm(len(nodes))
+	return xslices.Map(order[:min(count, len(nodes))], func(i int) *Node { return nodes[i] })
+}
+
+// victims returns some running honest nodes. It often returns n-t of them, because then the log and timers keep running
+// but nothing is decided without the colluders.
+func (s *outageScenario) victims() []*Node {
+	n := len(s.Members())
+	dispensable := n - protocols.Threshold(n)
+	count := pickWith(s.plan, []int{1, 1, dispensable, dispensable, dispensable, 1 + s.plan.IntN(n)})
+	return s.sample(s.running(), count)
+}
+
+// longOutage returns the length of an outage that begins now. Most outlast the timeouts.
+func (s *outageScenario) longOutage() Time {
+	d := pickWith(s.plan, []Time{shortTimeout / 8, shortTimeout * 3 / 2, shortTimeout * 3 / 2})
+	s.healedAt = max(s.healedAt, s.Now()+d)
+	return d
+}
+
+// isolate cuts some nodes off from everyone, or only from honest nodes so that all their traffic goes through
+// colluders.
+func (s *outageScenario) isolate() {
+	victims := s.victims()
+	d := s.longOutage()
+	if s.plan.IntN(3) > 0 {
+		s.Partition(victims, d)
+		return
+	}
+
+	for _, other := range filter(s.Nodes, func(n *Node) bool { return n.IsHonest() && !slices.Contains(victims, n) }) {
+		for _, n := range victims {
+			s.Cut(n, other, d)
+		}
+	}
+}
+
+func (s *outageScenario) powerOff() {
+	d := s.longOutage()
+	for _, n := range s.victims() {
+		n.Crash()
+		s.After(d, n.Start)
+	}
+}
+
+// delayOneWay delays either all outgoing or all incoming traffic for some nodes.
+func (s *outageScenario) delayOneWay() {
+	d := s.longOutage()
+	isInbound := s.plan.IntN(2) == 0
+	for _, n := range s.victims() {
+		for _, other := range filter(s.Nodes, func(other *Node) bool { return other != n }) {
+			if isInbound {
+				s.Stall(other, n, d)
+			} else {
+				s.Stall(n, other, d)
+			}
+		}
+	}
+}
+
+// restoreSome performs a declared restore of some members from an old or empty disk.
+func (s *outageScenario) restoreSome() {
+	for _, n := range filter(s.victims(), (*Node).IsMember) {
+		n.Restore(pick(s.World, append(s.backups[n], drive.Disk{})), Declared)
+		n.hadOldDisk = false // A declared restore doesn't excuse a double vote (spec consensus-11).
+		d := s.outage()
+		s.healedAt = max(s.healedAt, s.Now()+d)
+		s.After(d, n.Start)
+	}
+}
+
+// misleadClocks skews some nodes' wall clocks and jumps their timers ahead, as if they had been suspended.
+func (s *outageScenario) misleadClocks() {
+	for _, n := range s.victims() {
+		limit := pick(s.World, []Time{Minute, Hour, 30 * Day})
+		n.clockError = s.draw(Range{-limit, limit})
+		s.logf("the clock of %v is wrong by %v", n, duration(n.clockError))
+		n.process.started -= s.draw(Range{0, 2 * shortTimeout})
+		n.tickAt = s.Now()
+	}
+}
+
+// leaveSome has honest nodes leave, no matter how few remain. Some shut down without waiting to be released.
+func (s *outageScenario) leaveSome() {
+	switchesOff := s.plan.IntN(8) == 0
+	for _, n := range s.victims() {
+		s.Leave(n)
+		if switchesOff {
+			n.after(Minute, n.SwitchOff)
+		}
+	}
+}
+
+// unseatColluder has a colluder give up its seat, either by leaving or by provably cheating.
+func (s *outageScenario) unseatColluder() {
+	for _, n := range s.sample(colluders(s.Members()), 1) {
+		if s.chance(4) {
+			s.Leave(n)
+			return
+		}
+		cheat := pick(s.World, []Tactic{CheatInResharing, CheatInKeyGeneration, BroadcastTwice, VoteTwice})
+		s.Corrupt(n, append(slices.Clone(s.tactics), cheat)...)
+		s.Rotate()
+	}
+}
+
+// removeSome proposes several removals, each harmless on its own. Usually enough operators stay idle to leave each
+// removal one vote short, and the colluders hold that vote back.
+func (s *outageScenario) removeSome() {
+	honest := filter(s.Members(), (*Node).IsHonest)
+	idle := s.sample(honest, max(0, len(honest)-s.Committee().Threshold()+1))
+	isHeldBack := s.plan.IntN(4) > 0
+
+	candidates := pickWith(s.plan, [][]*Node{honest, honest, s.Members()})
+	for _, n := range filter(s.sample(candidates, 1+s.plan.IntN(len(honest))), s.isHarmlessToRemove) {
+		r := s.Remove(n)
+		if isHeldBack {
+			r.ignoredBy = idle
+			s.heldBack = append(s.heldBack, r)
+		}
+	}
+}
+
+// isHarmlessToRemove reports whether the members left after removing n can tolerate every colluder that has or may get
+// a seat. Honest pending members don't count, because they may time out.
+func (s *outageScenario) isHarmlessToRemove(n *Node) bool {
+	stays := func(c *Node) bool { return c != n && !s.ledger.isDeparting[c] && !s.ledger.hasLeft(c) }
+	return s.outsiders+xslices.Count(colluders(s.Nodes), stays) <= protocols.MaxFaulty(s.remaining(n))
+}
+
+// releaseVotes has the colluders vote for all the removals at the same time.
+func (s *outageScenario) releaseVotes() {
+	s.Run(decisionTime)
+	s.logf("the colluders vote on %d removals", len(s.heldBack))
+	s.addFaultyVotes(s.heldBack...)
+	s.heldBack = nil
+}
+
+// admitOne proposes admitting a node, either as an extra member or as a replacement for any member.
+func (s *outageScenario) admitOne() {
+	replaces := s.sample(s.Members(), 1)[0]
+	seats := xslices.Count(s.Nodes, func(n *Node) bool { return !s.ledger.hasLeft(n) })
+	if s.plan.IntN(2) == 0 && seats < maxSeats {
+		replaces = nil
+	}
+
+	if s.outsiders == 0 {
+		s.Join(replaces)
+		return
+	}
+	s.outsiders--
+	s.JoinFaulty(replaces, s.tactics...)
+}

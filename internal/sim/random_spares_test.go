@@ -1,0 +1,182 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+)
+
+// TestRandomWorldsWithSpares checks rules membership-11, bonds-4 and bonds-5. The world checks that every next
+// committee swaps members one for one, and that a promotion never takes the seat of an honest member that stayed
+// online.
+func TestRandomWorldsWithSpares(t *testing.T) {
+	needMockCrypto(t)
+	for _, founders := range []int{4, 7} {
+		t.Run(fmt.Sprint("n=", founders), func(t *testing.T) {
+			if founders > 4 {
+				level.Need(t, level.Long)
+			}
+			forCostlySeeds(t, func(t *testing.T, seed uint64) {
+				cfg := randomBondedConfig(seed)
+				cfg.Founders = founders
+				cfg.OnlySpares = true
+				cfg.Funds.Limits.Spend = 0 // A sweep above a limit would put promotions on hold.
+				cfg.Funds.Limits.Daily = 0
+				cfg.Tuning.Timeouts.Silence = 8 * Minute
+
+				s := &spareScenario{fundsScenario: newFundsScenario(t, cfg)}
+				s.play()
+				t.Logf("%d committees, %d faulty spares, losses %q", s.Committee().Number, s.faultySpares, s.losses)
+			})
+		})
+	}
+}
+
+// A spareScenario is a scenario in which the operators admit only spares.
+type spareScenario struct {
+	*fundsScenario
+	lost []*Node // the members that must lose their seats
+
+	// These record what has happened, for the test's log.
+	losses       []string
+	faultySpares int
+}
+
+// play first loses members within the fault model, with all deadlines, and then lays siege to the federation.
+func (s *spareScenario) play() {
+	if !s.chance(3) {
+		s.cast()
+	}
+	s.OnEvent = s.disturbAtEvent
+	s.Settle()
+	s.Fund()
+
+	episodes := []func(){s.pay, s.jam, s.reorganize, s.pause, s.failNode, s.rotate, s.disturb, s.disturb, s.restore}
+	for range 3 {
+		s.restock()
+		pick(s.World, []func(){s.loseByFault, s.loseByFault, s.loseByVote})()
+		if s.chance(2) {
+			s.loseByLeave()
+		}
+		for range 3 {
+			s.Run(s.draw(Range{0, 8 * blockInterval}))
+			pick(s.World, episodes)()
+		}
+		s.Run(2 * blockInterval)
+		s.Mine(chainstate.SafeDepth) // A reorganization may have made the bonds shallow again.
+		s.Until(fmt.Sprint(s.lost, " have gone"), Time(unfairLimit)*blockInterval, func() bool {
+			return !slices.ContainsFunc(s.lost, (*Node).IsMember)
+		})
+		s.Settle()
+	}
+
+	s.restock()
+	s.pay()
+	s.Settle()
+	s.Run(s.cfg.Tuning.Timeouts.Silence * 5 / 4) // Everyone is idle, which mustn't cost anyone a seat.
+	s.besiege()
+	s.finish()
+}
+
+// restock admits spares until two are waiting. The adversary gets as many as the guarantee allows.
+func (s *spareScenario) restock() {
+	for len(s.stock()) < 2 {
+		spare := s.Spare()
+		if s.faults()+len(colluders(s.stock())) < s.Committee().MaxFaulty() && s.chance(2) {
+			s.Corrupt(spare, s.delayingTactics()...)
+			s.faultySpares++
+		}
+		s.Settle()
+	}
+	s.Mine(chainstate.SafeDepth) // The world mines only while something is owed, and the spares need deep bonds.
+}
+
+func (s *spareScenario) noteLoss(n *Node, how string) {
+	s.lost = append(s.lost, n)
+	s.losses = append(s.losses, how)
+}
+
+// loseByFault lets a member die if the federation tolerates another fault, and otherwise lets a faulty member attack.
+func (s *spareScenario) loseByFault() {
+	if s.faults() < s.Committee().MaxFaulty() {
+		n := pick(s.World, filter(s.authors(), func(n *Node) bool { return n != s.fragile }))
+		n.SwitchOff()
+		s.noteLoss(n, "death")
+		return
+	}
+	n := xslices.Find(s.Members(), func(n *Node) bool { return !n.IsHonest() })
+	if n == nil {
+		s.loseByLeave()
+		return
+	}
+
+	tactic := pick(s.World, []Tactic{NeverAcknowledge, BroadcastToFew, CheatInKeyGeneration, CheatInKeyGeneration})
+	s.Corrupt(n, append(s.delayingTactics(), tactic)...)
+	s.Rotate()
+	s.noteLoss(n, tactic.Name)
+	if tactic.Name != CheatInKeyGeneration.Name { // A member that stalls but answers needs a vote.
+		s.insistOnPromotion(n)
+	}
+}
+
+func (s *spareScenario) loseByVote() {
+	n := pick(s.World, s.Members())
+	s.noteLoss(n, "vote")
+	s.insistOnPromotion(n)
+}
+
+// insistOnPromotion repeats a manual promotion until the member has a successor, because votes lapse with their
+// committee.
+func (s *spareScenario) insistOnPromotion(n *Node) {
+	if !n.IsMember() {
+		return
+	}
+	isGoing := s.ledger.targetCommittee != nil && !slices.Contains(s.ledger.targetCommittee, n)
+	if stock := s.stock(); len(stock) > 0 && !isGoing {
+		s.PromoteManually(pick(s.World, stock), n)
+	}
+	s.After(logLimit, func() { s.insistOnPromotion(n) })
+}
+
+func (s *spareScenario) loseByLeave() {
+	n := s.Author()
+	s.Leave(n)
+	s.noteLoss(n, "leave")
+}
+
+// besiege cuts off one honest member after another for longer than the timeout, and more often than there are spares.
+func (s *spareScenario) besiege() {
+	s.checkOnlySafety()
+
+	// The attacker wants the promotions, so its nodes drop their tactics and resume.
+	for _, n := range colluders(slices.Concat(s.Members(), s.stock())) {
+		s.Corrupt(n)
+		s.Pause(n, 0)
+	}
+
+	untouched := s.Members()
+	outage := s.cfg.Tuning.Timeouts.Silence * 5 / 4
+	for range 3 {
+		victim := s.Author()
+		untouched = filter(untouched, func(n *Node) bool { return n != victim })
+		s.Partition([]*Node{victim}, outage)
+		s.Run(outage + recoveryTime)
+		if !victim.IsMember() {
+			s.noteLoss(victim, "siege")
+		}
+	}
+
+	if !slices.Contains(s.losses, "siege") {
+		s.failf("the siege didn't take any seats, so it tested nothing")
+	}
+	if wronged := filter(untouched, isOutsider); len(wronged) > 0 {
+		s.t.Errorf("%v stayed online but lost their seats", wronged)
+	}
+	if len(s.Members()) != s.cfg.Founders {
+		s.t.Errorf("the members are %v, want %d as at setup", s.Members(), s.cfg.Founders)
+	}
+}

@@ -1,0 +1,89 @@
+package sim
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/testutil/level"
+)
+
+var (
+	seeds = flag.Uint64("seeds", 1, "number of random worlds")
+	start = flag.Uint64("start", 1, "seed of the first random world")
+)
+
+func TestRandomWorlds(t *testing.T) {
+	for seed := *start; seed < *start+*seeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			cfg := RandomConfig(seed)
+			cfg.Trace = *trace
+			w := Play(t, cfg)
+			t.Logf("%d founders, line: %v, %d Mbit/s, %d committees, %d entries, %d frames, %v",
+				cfg.Founders, cfg.Line, cfg.Uplink/Mbit, w.Committee().Number, w.Entries(), w.Frames, duration(w.Now()))
+		})
+	}
+}
+
+func TestRandomWorldsWithOutages(t *testing.T) {
+	needMockCrypto(t)
+	for seed := *start; seed < *start+*seeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			cfg := RandomOutageConfig(seed)
+			cfg.Trace = *trace
+			w := PlayOutages(t, cfg)
+			t.Logf("%d founders, %d committees, the last with %d colluders of %d, %d entries, %d frames, %v",
+				cfg.Founders, w.Committee().Number, len(colluders(w.Members())), len(w.Members()),
+				w.Entries(), w.Frames, duration(w.Now()))
+
+			for _, n := range w.Nodes {
+				n.clockError = 0 // The simulator does not compare clocks, so it corrects them without advice.
+			}
+			// The advice must be safe while the attack continues, and must work once it's over.
+			a := advise(w)
+			a.followAdvice(maxLooks / 3)
+			t.Logf("advice during the attack: %v", a.steps)
+
+			for _, n := range colluders(w.Nodes) {
+				w.Corrupt(n)
+			}
+			hasRecovered := a.recoverFederation()
+			if hasRecovered {
+				wantSignature(t, w.Author(), "k")
+			}
+			t.Logf("recovered: %t, after the advice %v", hasRecovered, a.steps)
+		})
+	}
+}
+
+func TestRandomWorldsWithFunds(t *testing.T) {
+	level.Need(t, level.CI)
+	for seed := *start; seed < *start+*seeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			cfg := RandomFundsConfig(seed)
+			cfg.Trace = *trace
+			episodes := 2 * scenarioLength
+			if seed == 1 { // the world of every test run
+				episodes = 4
+			}
+
+			w := PlayFunds(t, cfg, episodes)
+			t.Logf("%d founders, %+v, %d committees, %d entries, %d blocks, %d payments with %d attempts, %v",
+				cfg.Founders, *cfg.Funds, w.Committee().Number, w.Entries(), w.Market().Height(),
+				len(w.economy.audit.payments), len(w.economy.audit.attempts), duration(w.Now()))
+		})
+	}
+}
+
+// needMockCrypto marks a ci-level test that only runs at that level with the exponents tag. Repeating it on the real
+// curve would cost several times as much.
+func needMockCrypto(t *testing.T) {
+	t.Helper()
+	level.Need(t, level.CI)
+	if hasRealCurve && !level.AtLeast(level.Long) {
+		level.Skip(t, "-tags exponents, or "+level.Long.Env())
+	}
+}

@@ -1,0 +1,312 @@
+//go:build linux || darwin
+
+package sim
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/sim/wiretap"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+var (
+	sizes     = flag.String("members", "4", "sizes of the federations in benchmarks, such as 4,16")
+	bandwidth = flag.Int("uplink", 100, "each member's uplink in benchmarks, in Mbit/s")
+	overload  = flag.Int("overload", 32, "how many times slower the CPUs are in the bursts of BenchmarkKinds")
+)
+
+// BenchmarkScale reports the cost of each step in the life of a federation whose round trips take 100 ms.
+func BenchmarkScale(b *testing.B) {
+	forSizes(b, func(m *measured) {
+		m.step("setup", func() { m.awaitKey("treasury/1") })
+		m.step("key", func() {
+			m.NewKey("k", keys.Bitcoin, keys.Options{})
+			m.awaitKey("k")
+		})
+		m.step("replacement", m.replace)
+		m.sign() // Members open their new shares when they first need them.
+		m.Run(aftermath)
+		m.step("signature", m.sign)
+
+		faulty := m.Members()[1:][:m.Committee().MaxFaulty()]
+		m.disrupt("signature-disrupted", func(n *Node, _ string) bool { return slices.Contains(faulty, n) })
+
+		// The worst case for ROAST: each of the first f sessions has exactly one faulty signer.
+		spoiled := make(map[string]bool)
+		m.disrupt("signature-adaptive", func(n *Node, session string) bool {
+			if spoiled[session] || len(spoiled) == len(faulty) || n.ID == m.Committee().Members[0] {
+				return false
+			}
+			spoiled[session] = true
+			return true
+		})
+
+		for _, n := range faulty { // They freeze with open links, and nobody has noticed yet.
+			n.process.processor.loopBusyUntil = duration(m.Now() + Day)
+			n.tickAt = protocols.Never
+		}
+		m.step("signature-silent", m.sign)
+	})
+}
+
+// BenchmarkOfflineKey reports the cost of creating a key while f members are offline (spec keys-12).
+func BenchmarkOfflineKey(b *testing.B) {
+	forSizes(b, func(m *measured) {
+		m.awaitKey("treasury/1")
+		offline := m.Committee().MaxFaulty()
+		for _, n := range m.Members()[:offline] {
+			n.SwitchOff()
+		}
+
+		m.step("key", func() {
+			m.NewKey("k", keys.Bitcoin, keys.Options{})
+			m.Until("the key is usable", Hour, func() bool { return m.usable["k"] == len(m.Members())-offline })
+		})
+	})
+}
+
+// BenchmarkKinds reports what a signature by each kind of key costs all members together: for one caller, and in a
+// burst that overloads them.
+func BenchmarkKinds(b *testing.B) {
+	for _, suite := range append([]keys.Suite{keys.Bitcoin}, rfc9591.Suites()...) {
+		name := "bitcoin"
+		if suite != keys.Bitcoin {
+			name = suite.String()
+		}
+		for _, isProtected := range []bool{false, true} {
+			b.Run(fmt.Sprintf("suite=%s/protected=%t", name, isProtected), func(b *testing.B) {
+				forSizes(b, func(m *measured) { m.measureKind(suite, isProtected) })
+			})
+		}
+	}
+}
+
+func (m *measured) measureKind(suite keys.Suite, isProtected bool) {
+	m.awaitKey("treasury/1")
+	m.NewKey("k", suite, keys.Options{DoubleSignProtection: isProtected})
+	m.awaitKey("k")
+	m.signTogether(1, 1) // Members open their shares when they first need them.
+
+	seconds, frames, millis := m.signTogether(16, 1)
+	m.slowdown = time.Duration(*overload)
+	_, _, burstMillis := m.signTogether(1, 64)
+
+	m.b.ReportMetric(0, "ns/op")
+	m.b.ReportMetric(seconds, "virtual-s")
+	m.b.ReportMetric(frames, "frames")
+	m.b.ReportMetric(millis, "cpu-ms")
+	m.b.ReportMetric(burstMillis, "burst-cpu-ms")
+}
+
+// signTogether has several callers on one member request signatures concurrently, for several rounds. It returns the
+// mean round length, and the frames and CPU time per signature across all members.
+func (m *measured) signTogether(rounds, callers int) (seconds, frames, millis float64) {
+	for _, n := range m.Members() {
+		n.uplink.frames = 0
+		n.process.processor.used = 0
+	}
+
+	key, _ := m.Key("k")
+	for range rounds {
+		start := m.Now()
+		for range callers {
+			s := &Signing{Key: key, State: signer.Open, proposer: m.Members()[0]}
+			s.Message = append([]byte{everybody}, m.randomBytes(31)...)
+			m.signings = append(m.signings, s)
+			if key.DoubleSignProtection {
+				s.order = m.newOrder()
+			}
+			s.submit()
+		}
+
+		m.Until("all messages are signed", Hour, func() bool {
+			return !slices.ContainsFunc(m.signings, func(s *Signing) bool { return s.State != signer.Signed })
+		})
+		seconds += duration(m.Now()-start).Seconds() / float64(rounds)
+		m.Run(Second / 2 * Time(m.slowdown))
+	}
+
+	count := float64(rounds * callers)
+	for _, n := range m.Members() {
+		frames += float64(n.uplink.frames) / count
+		millis += 1000 * (n.process.processor.used / m.slowdown).Seconds() / count
+	}
+	return seconds, frames, millis
+}
+
+// BenchmarkInheritance reports the cost of replacing a member of a federation that has 100 keys.
+func BenchmarkInheritance(b *testing.B) {
+	const inherited = 100
+	forSizes(b, func(m *measured) {
+		m.Settle()
+		for len(m.ledger.keys) < inherited {
+			if count := len(m.ledger.keys); count < inherited-keys.MaxKeys {
+				m.Rotate() // adds a treasury key
+			} else {
+				m.NewKey(fmt.Sprint("k", count), keys.Bitcoin, keys.Options{})
+			}
+			m.Settle()
+		}
+
+		m.Run(10 * Minute) // The members' budgets in the log recover (replica-8).
+		m.step("replacement", m.replace)
+	})
+}
+
+// A spoiler is a process that offers nonces, but may stop responding to signing messages when asked for a partial
+// signature. It still acknowledges all frames. Unlike a Tactic, it doesn't need a restart, which is expensive in a
+// large world.
+type spoiler struct {
+	machine
+	spoils func(session string) bool // the session is given by its signers and their nonces
+	isDeaf bool
+}
+
+func (s *spoiler) Step(now Time, from module.MemberID, p protocols.Protocol, frame []byte) core.Effects {
+	for _, message := range acked.Messages(frame) {
+		if m, ok := parseSigning(p, message); ok {
+			s.isDeaf = s.isDeaf || (m.kind == wiretap.Sign && s.spoils(string(m.rest[sha256.Size:])))
+			if s.isDeaf && m.kind != wiretap.Done {
+				frame[bytes.Index(frame, message)+committeeSize+1]++ // It now refers to an unknown request.
+			}
+		}
+	}
+	return s.machine.Step(now, from, p, frame)
+}
+
+// disrupt measures a signature while the members for which spoils returns true withhold their partial signatures.
+func (m *measured) disrupt(name string, spoils func(n *Node, session string) bool) {
+	for _, n := range m.Members() {
+		honest := n.process.machine
+		n.process.machine = &spoiler{machine: honest, spoils: func(session string) bool { return spoils(n, session) }}
+		defer func() { n.process.machine = honest }()
+	}
+	m.step(name, m.sign)
+}
+
+// aftermath is how long after a step bytes and CPU time are still attributed to it.
+const aftermath = 2 * Second
+
+// A measured world charges for bandwidth and CPU time.
+type measured struct {
+	*World
+	b *testing.B
+
+	// usable counts for each key the members that can use it.
+	usable map[string]int
+
+	// slowdown multiplies the time that all computations take.
+	slowdown time.Duration
+}
+
+// forSizes calls run with a new world of each size.
+func forSizes(b *testing.B, run func(*measured)) {
+	for size := range strings.SplitSeq(*sizes, ",") {
+		b.Run("n="+size, func(b *testing.B) {
+			runtime.LockOSThread()
+			defer runtime.UnlockOSThread()
+			m := &measured{b: b, usable: make(map[string]int), slowdown: 1}
+			m.World = New(b, Config{
+				Founders: must.Get(strconv.Atoi(size)),
+				Latency:  Range{50, 50},
+				Uplink:   *bandwidth * Mbit,
+				CPUTime:  func() time.Duration { return m.slowdown * threadTime() },
+				Trace:    *trace,
+			})
+
+			m.OnEvent = func(n *Node, event module.Event) {
+				if event, ok := event.(replica.Opened); ok {
+					n.review(event.Proposal) // The first attempt to vote has failed unless this node was the fastest.
+				}
+				if event, ok := event.(keys.KeyUsable); ok && n.IsMember() {
+					m.usable[event.Key.Name]++
+				}
+			}
+			run(m)
+		})
+	}
+}
+
+func threadTime() time.Duration {
+	var t unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t); err != nil {
+		panic(err)
+	}
+	return time.Duration(t.Nano())
+}
+
+// step calls do only once, because each step builds on the previous ones. It reports the virtual time, the bytes sent
+// by the average and the busiest member, the average member's CPU time, and the simulation's own CPU time.
+func (m *measured) step(name string, do func()) {
+	isMeasured := func(n *Node) bool {
+		return n.isCorrect() && m.until(n.process.processor.loopBusyUntil) < Hour // not frozen
+	}
+	for _, n := range filter(m.Members(), isMeasured) {
+		n.uplink.sent = 0
+		n.process.processor.used = 0
+		n.uplink.sentOnOverlay = 0
+	}
+
+	start := m.Now()
+	hostStart := threadTime()
+	do()
+	took := duration(m.Now() - start)
+	m.Run(aftermath)
+
+	host := threadTime() - hostStart
+	members := filter(m.Members(), isMeasured)
+	var sent, most, overlay int
+	var used time.Duration
+	for _, n := range members {
+		sent += n.uplink.sent
+		most = max(most, n.uplink.sent)
+		used += n.process.processor.used
+		overlay += n.uplink.sentOnOverlay
+	}
+
+	m.b.Run("step="+name, func(b *testing.B) {
+		b.ReportMetric(0, "ns/op")
+		b.ReportMetric(took.Seconds(), "virtual-s")
+		b.ReportMetric(float64(sent/len(members)), "sent-B")
+		b.ReportMetric(float64(overlay/len(members)), "overlay-B") // a part of sent-B, mostly periodic link states
+		b.ReportMetric(float64(most), "busiest-B")
+		b.ReportMetric(used.Seconds()/float64(len(members)), "cpu-s")
+		b.ReportMetric(host.Seconds(), "host-s")
+	})
+}
+
+// awaitKey waits until every member can use a key.
+func (m *measured) awaitKey(name string) {
+	m.Until("all members can use "+name, Hour, func() bool { return m.usable[name] == m.cfg.Founders })
+}
+
+// replace runs from starting and proposing the new member, which operators approve immediately, until the new treasury
+// key is usable.
+func (m *measured) replace() {
+	m.Join(m.Members()[0])
+	m.awaitKey(fmt.Sprint("treasury/", m.Committee().Number+1))
+}
+
+func (m *measured) sign() {
+	s := m.Sign(m.Members()[0], "k")
+	m.Until("the message is signed", Hour, func() bool { return s.State == signer.Signed })
+}
