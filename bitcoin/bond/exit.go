@@ -97,7 +97,7 @@ func (x *Exit) Sign(owner Signer, aux [32]byte) (*wire.MsgTx, error) {
 }
 
 // EncodeUTXOs encodes a list of outputs. The result doesn't contain any secrets. Together with the bond key, it lets an
-// owner exit without the federation's log.
+// owner exit without the federation's log. It panics if a derivation branch is above 255.
 func EncodeUTXOs(list []UTXO) []byte { return codec.Write(utxosLayout(&list)) }
 
 // DecodeUTXOs is the inverse of [EncodeUTXOs].

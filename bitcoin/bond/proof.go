@@ -60,7 +60,7 @@ func (e *Endorsement) Layout(c *codec.Codec) {
 	c.Fixed(e.Signature[:])
 }
 
-// Bytes returns the proof's encoding, which [DecodeProof] reads.
+// Bytes returns the proof's encoding, which [DecodeProof] reads. It panics if a founder's index doesn't fit in a byte.
 func (p *Proof) Bytes() []byte { return codec.Write(p.layout) }
 
 // DecodeProof decodes a proof without verifying it. Errors wrap [ErrProof].

@@ -106,10 +106,15 @@ type Integer interface {
 	~int | ~int64 | ~uint8 | ~uint16 | ~uint32 | ~uint64
 }
 
-// Int reads or writes big-endian integers, each of the given size in bytes.
+// Int reads or writes big-endian integers, each of the given size in bytes. It never truncates: reading fails if a
+// number doesn't fit in T, and writing panics if a value doesn't fit in size bytes. Any value that was read with the
+// same size fits, but callers must check other untrusted values first. Negative values need all eight bytes.
 func Int[T Integer](c *Codec, size int, values ...*T) {
 	for _, v := range values {
 		if !c.reading {
+			if uint64(*v)>>(8*size) != 0 {
+				panic(fmt.Sprintf("codec: %d does not fit in %d bytes", *v, size))
+			}
 			for i := size - 1; i >= 0; i-- {
 				c.data = append(c.data, byte(uint64(*v)>>(8*i)))
 			}
@@ -119,6 +124,10 @@ func Int[T Integer](c *Codec, size int, values ...*T) {
 		var n uint64
 		for _, b := range c.take(size) {
 			n = n<<8 | uint64(b)
+		}
+		if uint64(T(n)) != n {
+			c.fail(ErrValue)
+			n = 0
 		}
 		*v = T(n)
 	}
@@ -244,9 +253,6 @@ func New[T any](c *Codec, item **T) *T {
 
 // count reads or writes a length prefix of size bytes, and returns the length. n is the length to write.
 func (c *Codec) count(size, n int) int {
-	if !c.reading && n>>(8*size) != 0 {
-		panic(fmt.Sprintf("codec: %d does not fit in %d bytes", n, size)) // callers check untrusted lengths
-	}
 	Int(c, size, &n)
 	return n
 }

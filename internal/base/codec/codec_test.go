@@ -2,7 +2,9 @@ package codec_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
+	"math"
 	"reflect"
 	"strings"
 	"testing"
@@ -152,6 +154,50 @@ func TestPartsAfterAnErrorAreZero(t *testing.T) {
 		if fixed != [2]byte{} || text != "" || len(rest) > 0 {
 			t.Errorf("%s: read %v %q %v after the error, want zero values", name, fixed, text, rest)
 		}
+	}
+}
+
+func TestIntNeverTruncates(t *testing.T) {
+	for size := 1; size <= 8; size++ {
+		for bits := range 64 {
+			for _, n := range []uint64{1<<bits - 1, 1 << bits, math.MaxUint64 << bits} {
+				checkInt[uint8](t, size, n)
+				checkInt[uint16](t, size, n)
+				checkInt[uint32](t, size, n)
+				checkInt[uint64](t, size, n)
+				checkInt[int64](t, size, n)
+				checkInt[int](t, size, n)
+			}
+		}
+	}
+}
+
+// checkInt writes n converted to T, and reads the low bytes of n into a T. Each must be exact or fail.
+func checkInt[T codec.Integer](t *testing.T, size int, n uint64) {
+	t.Helper()
+	value := T(n)
+	layout := func(c *codec.Codec) { codec.Int(c, size, &value) }
+	write := func() (data []byte) {
+		defer func() { _ = recover() }() // A panic leaves data nil.
+		return codec.Write(layout)
+	}
+
+	var want []byte
+	full := binary.BigEndian.AppendUint64(nil, uint64(value))
+	if len(bytes.TrimLeft(full, "\x00")) <= size {
+		want = full[8-size:]
+	}
+	if got := write(); !bytes.Equal(got, want) {
+		t.Errorf("writing %T(%d) in %d bytes = %x, want %x", value, value, size, got, want)
+	}
+
+	input := binary.BigEndian.AppendUint64(nil, n)[8-size:]
+	fits := len(bytes.TrimLeft(input, "\x00")) <= int(reflect.TypeFor[T]().Size())
+	if ok := codec.Read(input, layout); ok != fits {
+		t.Errorf("reading %x into %T succeeded = %v, want %v", input, value, ok, fits)
+	}
+	if got := write(); fits && !bytes.Equal(got, input) {
+		t.Errorf("%x read into %T was written as %x", input, value, got)
 	}
 }
 
