@@ -175,12 +175,12 @@ func (l Ledger) Await(ctx context.Context, n uint64) error {
 // include a checkpoint, after which a restart won't regenerate the rows. If the order were reversed, a power failure on
 // every member could lose the rows forever.
 func (h *hooks) saveLedger(lc member.LoopContext, events []module.Event) error {
-	if !lc.IsTrusted() {
+	if !lc.Core.IsTrusted() {
 		return nil
 	}
 	hasSkipped, err := h.journal.Append(h.b.Wallet.Head(), events)
 	if hasSkipped {
-		lc.Wake() // let the fetcher look for the skipped rows
+		lc.Core.Wake() // let the fetcher look for the skipped rows
 	}
 	return err
 }

@@ -38,7 +38,7 @@ func (lc loopContext) payoutFor(order treasury.Proposal, body []byte) Payout {
 
 	// A different order counts too, because it can pay the same people: it might only differ by one satoshi.
 	p := UnapprovedPayout(order.PayoutID)
-	p.OpenProposal = cmp.Or(lc.Replica.Find(treasury.Name, body), lc.openProposal(order.PayoutID))
+	p.OpenProposal = cmp.Or(lc.Core.Replica.Find(treasury.Name, body), lc.openProposal(order.PayoutID))
 	if p.OpenProposal != 0 {
 		p.OutcomeDescription = fmt.Sprintf("the members can still pay this payout ID through proposal %d",
 			p.OpenProposal)
@@ -48,7 +48,7 @@ func (lc loopContext) payoutFor(order treasury.Proposal, body []byte) Payout {
 
 // openProposal returns the oldest open proposal that would pay the payout ID, or 0.
 func (lc loopContext) openProposal(id string) module.ProposalID {
-	for _, p := range lc.Replica.Proposals() {
+	for _, p := range lc.Core.Replica.Proposals() {
 		if p.Module == treasury.Name && lc.Bitcoin.Treasury.Orders(p.ID, p.Body, id) {
 			return p.ID
 		}
@@ -150,7 +150,7 @@ func (lc loopContext) findPayout(id string) (Payout, error) {
 		return Payout{}, fmt.Errorf("payout %q is waiting for votes on proposal %d, so %w", id, open, ErrPayoutPossible)
 	}
 
-	for _, call := range lc.Replica.Pending() {
+	for _, call := range lc.Core.Replica.Pending() {
 		if call.Kind == replica.OpOpen && ordersPayout(member.Change{Module: call.Module, Body: call.Body}, id) {
 			return Payout{}, fmt.Errorf("payout %q was submitted on this node, but isn't in the log yet (%s); %w",
 				id, lc.DescribeCall(call).Description, errSubmitted)

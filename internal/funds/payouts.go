@@ -170,7 +170,7 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 
 		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: lc.Self})
 		err = cmp.Or(err, b.Policy.Check(out.Spend))
-		if !lc.Replica.Committee().Has(lc.Self) {
+		if !lc.Core.Replica.Committee().Has(lc.Self) {
 			err = member.ErrNotMember
 		}
 		out.Refusal = out.Payout.orderError(err)

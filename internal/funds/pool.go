@@ -145,7 +145,7 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Bal
 
 	// The first run of step casts the vote. Later runs wait for the outcome.
 	step := func(lc loopContext) (bool, error) {
-		if hasVoted && lc.Bitcoin.HubReactor.AwaitsOperators(reward, lc.Self, lc.Replica.Committee().Threshold()) {
+		if hasVoted && lc.Bitcoin.HubReactor.AwaitsOperators(reward, lc.Self, lc.Core.Replica.Committee().Threshold()) {
 			return true, nil
 		}
 		if hasVoted && len(lc.Events) == 0 {

@@ -39,7 +39,7 @@ func (lc loopContext) poolAddress() (string, error) {
 		return "", hint.Add(fmt.Errorf("%w: %s", errNoAddressYet, reason),
 			"run 'frostfed status' to see who needs to act")
 	}
-	if !lc.IsTrusted() {
+	if !lc.Core.IsTrusted() {
 		return notYet("this node hasn't verified the federation's history")
 	}
 	address, ok := lc.Bitcoin.Hub.Address()

@@ -84,7 +84,7 @@ func (f *Funds) followPool(ctx context.Context) {
 			f.history.SetLocal(lc.poolConditions())
 
 			isCurrent := view.IsAvailable && view.Revision == lc.Bitcoin.HubReactor.Revision()
-			if isCurrent || !lc.IsTrusted() {
+			if isCurrent || !lc.Core.IsTrusted() {
 				return false, nil
 			}
 			overview = lc.Bitcoin.HubReactor.Overview()

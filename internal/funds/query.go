@@ -24,7 +24,7 @@ func (lc loopContext) checkFunds() error {
 	if lc.Bitcoin == nil {
 		return ErrNoFunds
 	}
-	if !lc.IsTrusted() {
+	if !lc.Core.IsTrusted() {
 		return member.ErrUnverified
 	}
 	return nil
@@ -60,11 +60,11 @@ func (f *Funds) readyForFunds(ctx context.Context) error {
 // callReactor runs input on behalf of a module's reactor, then refreshes the replica so that all reactors can act on
 // the change.
 func (lc loopContext) callReactor(moduleName string, input func() error) error {
-	effects, err := lc.Call(lc.Now, moduleName, func(module.Local) (module.Effects, error) {
+	effects, err := lc.Core.Call(lc.Now, moduleName, func(module.Local) (module.Effects, error) {
 		return module.Effects{}, input()
 	})
 	lc.Effects.Append(effects)
-	lc.Replica.Refresh(lc.Now)
+	lc.Core.Replica.Refresh(lc.Now)
 	return err
 }
 
@@ -78,7 +78,7 @@ func (f *Funds) followTips() {
 		}
 
 		_ = f.await(context.Background(), func(lc loopContext) (bool, error) { // fails only if the member has stopped
-			effects, err := lc.Call(lc.Now, chainstate.Name, func(module.Local) (module.Effects, error) {
+			effects, err := lc.Core.Call(lc.Now, chainstate.Name, func(module.Local) (module.Effects, error) {
 				lc.Bitcoin.ChainReactor.Wake()
 				return module.Effects{}, nil
 			})

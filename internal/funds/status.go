@@ -25,7 +25,7 @@ func (h *hooks) PendingSteps(lc member.LoopContext, waits []member.Wait) []membe
 		members := w.Members
 		switch w.Reason {
 		case chainstate.WaitBehind, chainstate.WaitImport:
-			members = lc.Replica.MissingVoters(chainstate.Name)
+			members = lc.Core.Replica.MissingVoters(chainstate.Name)
 			step.Height, _ = h.b.Chain.Tip()
 		case chainstate.WaitNodeBehind, chainstate.WaitFork:
 			members = []module.MemberID{lc.Self}
@@ -50,7 +50,7 @@ func (h *hooks) pendingPaymentSteps(lc member.LoopContext) []member.PendingStep 
 	tooFew := tooFewUnpaused(lc)
 	steps := lc.PendingSigningSteps(wallet.WaitSignature, wallet.Name)
 	return slices.DeleteFunc(steps, func(step member.PendingStep) bool {
-		_, isPaused := lc.Pauses.Of(step.Member)
+		_, isPaused := lc.Core.Pauses.Of(step.Member)
 		return (tooFew || isPaused) && !h.b.IsExempt(h.b.WalletReactor, module.SigningTask{ID: step.Task})
 	})
 }
@@ -58,10 +58,10 @@ func (h *hooks) pendingPaymentSteps(lc member.LoopContext) []member.PendingStep 
 // tooFewUnpaused reports whether so many members are paused that the rest can't sign.
 func tooFewUnpaused(lc member.LoopContext) bool {
 	isPaused := func(id module.MemberID) bool {
-		_, ok := lc.Pauses.Of(id)
+		_, ok := lc.Core.Pauses.Of(id)
 		return ok
 	}
-	c := lc.Replica.Committee()
+	c := lc.Core.Replica.Committee()
 	return len(c.Members)-xslices.Count(c.Members, isPaused) < c.Threshold()
 }
 
@@ -76,7 +76,7 @@ func (h *hooks) Outage(lc member.LoopContext, id module.MemberID) member.Outage 
 }
 
 func (h *hooks) Usage(lc member.LoopContext) []member.Usage {
-	if !lc.IsTrusted() {
+	if !lc.Core.IsTrusted() {
 		return nil
 	}
 
@@ -95,7 +95,7 @@ func (h *hooks) Usage(lc member.LoopContext) []member.Usage {
 	}
 	add("unconfirmed_payments", most, wallet.MaxUnconfirmed)
 	add("unpaid_addresses", int(unpaid), int(b.Treasury.Quota().Unpaid))
-	add("addresses_per_block", int(inBlock), int(b.Treasury.Quota().PerBlock(lc.Replica.Committee())))
+	add("addresses_per_block", int(inBlock), int(b.Treasury.Quota().PerBlock(lc.Core.Replica.Committee())))
 	if daily := b.Policy.Limits().Daily; daily > 0 {
 		usage = append(usage, member.Usage{Bound: "daily_sat", Used: int64(b.Policy.Used()), Limit: int64(daily)})
 	}

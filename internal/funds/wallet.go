@@ -319,7 +319,7 @@ func (w Wallet) AwaitBlock(ctx context.Context, condition func(bitcoin.Height, c
 		last := block
 		err := w.f.await(ctx, func(lc loopContext) (bool, error) {
 			height, block = lc.Bitcoin.Chain.Tip()
-			return lc.IsTrusted() && block != last, nil
+			return lc.Core.IsTrusted() && block != last, nil
 		})
 		if err != nil || condition(height, block) {
 			return err

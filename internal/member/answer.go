@@ -13,7 +13,7 @@ func (s Signing) Answer(ctx context.Context, id module.Hash, p signer.AnswerPara
 	var isAnswered bool
 	err := s.m.do(ctx, func(lc LoopContext) error {
 		return lc.callSigner(func(local module.Local) (effects module.Effects, err error) {
-			effects, err = lc.Signer.Answer(local, id, p)
+			effects, err = lc.Core.Signer.Answer(local, id, p)
 			isAnswered = err == nil
 			return effects, err
 		})
@@ -28,9 +28,9 @@ func (s Signing) Answer(ctx context.Context, id module.Hash, p signer.AnswerPara
 func (s Signing) NextQuestion(ctx context.Context, after uint64) (status signer.Status, next uint64, err error) {
 	err = s.m.Await(ctx, func(lc LoopContext) (done bool, err error) {
 		var id module.Hash
-		id, next, err = lc.Signer.NextQuestion(after)
+		id, next, err = lc.Core.Signer.NextQuestion(after)
 		if next != 0 {
-			status, err = lc.Signer.Get(lc.Local(signer.Name), id)
+			status, err = lc.Core.Signer.Get(lc.Local(signer.Name), id)
 		}
 		return next != 0, err
 	})

@@ -31,7 +31,7 @@ func (c Change) hasContent(p replica.Proposal) bool {
 
 // isDecided reports whether c is already reflected in the state.
 func (lc LoopContext) isDecided(c Change) bool {
-	return lc.IsTrusted() && errors.Is(lc.Replica.Check(c.Module, c.Body), module.ErrDecided)
+	return lc.Core.IsTrusted() && errors.Is(lc.Core.Replica.Check(c.Module, c.Body), module.ErrDecided)
 }
 
 // An Approval is an operator's consent to a change, given either by content or by proposal number.
@@ -190,7 +190,7 @@ func (a *approvalTask) step(lc LoopContext) (done bool, err error) {
 
 // isRepeat reports whether this member has already approved an open proposal for the same change.
 func (a *approvalTask) isRepeat(lc LoopContext) bool {
-	for _, p := range lc.Replica.Proposals() {
+	for _, p := range lc.Core.Replica.Proposals() {
 		if a.hasContent(p) && slices.Contains(p.Cosponsors, lc.Self) {
 			return true
 		}
@@ -215,13 +215,13 @@ func (a *approvalTask) send(lc LoopContext) (done bool, err error) {
 	}
 
 	err = lc.withClockWaits(err)
-	if err == nil || lc.Replica.Check(a.Module, a.Body) != nil {
+	if err == nil || lc.Core.Replica.Check(a.Module, a.Body) != nil {
 		return done, err
 	}
 
 	// Sending failed, but the change is valid and may still pass, because this could be a retry of an earlier call
 	// whose approval still counts. Even an expired proposal stays open until votes end it.
-	for _, p := range lc.Replica.Proposals() {
+	for _, p := range lc.Core.Replica.Proposals() {
 		if a.hasContent(p) && (slices.Contains(p.Cosponsors, lc.Self) || errors.Is(err, replica.ErrExpired)) {
 			return true, unknownOutcome(p.ID, err)
 		}
@@ -251,7 +251,7 @@ func (a *approvalTask) sendByNumber(lc LoopContext) (done bool, err error) {
 		return true, err
 	}
 	a.ticket, err = lc.startOp(&lc.queues.ops, func() (replica.Ticket, error) {
-		return lc.Replica.Cosponsor(lc.Now, p.ID, a.support(lc.review(p).IsSpend))
+		return lc.Core.Replica.Cosponsor(lc.Now, p.ID, a.support(lc.review(p).IsSpend))
 	})
 	return false, err
 }
@@ -265,7 +265,7 @@ func (a *approvalTask) sendChange(lc LoopContext) error {
 	options := replica.OpenOptions{Support: a.support(lc.ext.IsSpend(a.Change))}
 	if options.Support == replica.Cosponsor {
 		// If the module also refuses the change, prefer the module's error.
-		if err := lc.ext.CheckLimits(a.Change); err != nil && lc.Replica.Check(a.Module, a.Body) == nil {
+		if err := lc.ext.CheckLimits(a.Change); err != nil && lc.Core.Replica.Check(a.Module, a.Body) == nil {
 			return err
 		}
 	}
@@ -302,7 +302,7 @@ func (a *approvalTask) outcome(lc LoopContext, ended replica.Ended) error {
 		return nil
 	}
 
-	open := lc.Replica.Proposals()
+	open := lc.Core.Replica.Proposals()
 	if i := slices.IndexFunc(open, a.hasContent); i >= 0 {
 		return unknownOutcome(open[i].ID, fmt.Errorf("it is identical to proposal %d, which failed", ended.ID))
 	}
@@ -333,7 +333,7 @@ func (a *approvalTask) giveUp(ctx context.Context, p Proposal) error {
 
 	// If the query fails, isCertain is false and the outcome is reported as unknown.
 	isCertain, _ := query(ctx, a.m, func(lc LoopContext) (bool, error) {
-		return !lc.isDecided(a.Change) && !slices.ContainsFunc(lc.Replica.Proposals(), a.hasContent), nil
+		return !lc.isDecided(a.Change) && !slices.ContainsFunc(lc.Core.Replica.Proposals(), a.hasContent), nil
 	})
 	if !isCertain {
 		return unknownOutcome(p.ID, fmt.Errorf(

@@ -70,7 +70,7 @@ func (lc LoopContext) advanceOpening(o Opening, awaited replica.Ticket) (archive
 		return receipt, nil
 	}
 
-	if id := lc.Replica.Find(o.Module, o.Body); id != 0 && o.ReuseOpen {
+	if id := lc.Core.Replica.Find(o.Module, o.Body); id != 0 && o.ReuseOpen {
 		return archive.Receipt{Proposal: id}, nil
 	}
 	if o.IsRestricted && !receipt.WasSent() && lc.loop.archive.Receipts() >= maxRestrictedReceipts {

@@ -120,8 +120,8 @@ func (w *pauseWorld) check() {
 	w.spread()
 
 	var atAlice, atBob bool
-	w.inspect(w.alice, func(lc LoopContext) { _, atAlice = lc.Pauses.Of(w.alice.self) })
-	w.inspect(w.bob, func(lc LoopContext) { _, atBob = lc.Pauses.Of(w.alice.self) })
+	w.inspect(w.alice, func(lc LoopContext) { _, atAlice = lc.Core.Pauses.Of(w.alice.self) })
+	w.inspect(w.bob, func(lc LoopContext) { _, atBob = lc.Core.Pauses.Of(w.alice.self) })
 	if atAlice != w.isPaused {
 		w.fatalf("paused = %t, want %t", atAlice, w.isPaused)
 	}

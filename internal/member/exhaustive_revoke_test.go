@@ -154,8 +154,8 @@ func (w *revocationWorld) compare() {
 	var approvals []answers.Answer
 	var open []replica.Proposal
 	w.inspect(w.alice, func(lc LoopContext) {
-		approvals = lc.Signer.Approvals()
-		open = lc.Replica.Proposals()
+		approvals = lc.Core.Signer.Approvals()
+		open = lc.Core.Replica.Proposals()
 	})
 
 	for i, m := range w.matters {

@@ -53,18 +53,19 @@ func (h history) wanted(ctx context.Context) (committee uint32, wanted bool, err
 // also returns nil if the asker was never admitted, because the entries reveal the full member list.
 func (h history) entries(ctx context.Context, asker module.MemberID, from uint32, maxSize int) ([]byte, error) {
 	return query(ctx, h.m, func(lc LoopContext) ([]byte, error) {
-		wasMember := slices.ContainsFunc(lc.Replica.Committees(), func(c module.Committee) bool { return c.Has(asker) })
-		if !wasMember && lc.Membership.Card(asker) == nil {
+		hasAsker := func(c module.Committee) bool { return c.Has(asker) }
+		wasMember := slices.ContainsFunc(lc.Core.Replica.Committees(), hasAsker)
+		if !wasMember && lc.Core.Membership.Card(asker) == nil {
 			return nil, nil
 		}
-		return lc.Replica.Successions(asker, from, maxSize), nil
+		return lc.Core.Replica.Successions(asker, from, maxSize), nil
 	})
 }
 
 // learn processes the result of a peer's call to entries. Entries without a valid certificate are ignored.
 func (h history) learn(ctx context.Context, entries []byte) error {
 	return h.m.do(ctx, func(lc LoopContext) error {
-		lc.Effects.Append(lc.LearnSuccessions(lc.Now, entries))
+		lc.Effects.Append(lc.Core.LearnSuccessions(lc.Now, entries))
 		return nil
 	})
 }

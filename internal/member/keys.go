@@ -28,10 +28,10 @@ func (ks Keys) List(ctx context.Context) ([]keys.Key, error) {
 		return nil, err
 	}
 	return query(ctx, ks.m, func(lc LoopContext) ([]keys.Key, error) {
-		if !lc.IsTrusted() {
+		if !lc.Core.IsTrusted() {
 			return nil, ErrUnverified
 		}
-		return lc.Keys.Keys(), nil
+		return lc.Core.Keys.Keys(), nil
 	})
 }
 
@@ -49,15 +49,15 @@ func (ks Keys) ListDecided(ctx context.Context) ([]keys.Key, error) {
 	}
 
 	return query(ctx, ks.m, func(lc LoopContext) ([]keys.Key, error) {
-		if !lc.IsTrusted() {
+		if !lc.Core.IsTrusted() {
 			return nil, ErrUnverified
 		}
 		if lc.role() == RoleOutsider {
 			return nil, ErrNotMember
 		}
 
-		all := lc.Keys.Keys()
-		for _, request := range lc.Keys.Queued() {
+		all := lc.Core.Keys.Keys()
+		for _, request := range lc.Core.Keys.Queued() {
 			all = append(all, keys.Key{
 				Name:    request.Name,
 				Kind:    keys.Application,
@@ -73,8 +73,8 @@ func (ks Keys) ListDecided(ctx context.Context) ([]keys.Key, error) {
 func (ks Keys) LowWatermarks(ctx context.Context) (map[string]string, error) {
 	return query(ctx, ks.m, func(lc LoopContext) (map[string]string, error) {
 		watermarks := make(map[string]string)
-		for _, key := range lc.Keys.Keys() {
-			watermarks[key.Name] = lc.Signer.LowWatermark(key.Name)
+		for _, key := range lc.Core.Keys.Keys() {
+			watermarks[key.Name] = lc.Core.Signer.LowWatermark(key.Name)
 		}
 		return watermarks, nil
 	})
@@ -83,7 +83,7 @@ func (ks Keys) LowWatermarks(ctx context.Context) (map[string]string, error) {
 // Skipped returns the names of a key's [keys.SkippedMembers], or nothing if the key isn't live.
 func (ks Keys) Skipped(ctx context.Context, name string) ([]string, error) {
 	return query(ctx, ks.m, func(lc LoopContext) ([]string, error) {
-		key, isLive := lc.Keys.Key(name)
+		key, isLive := lc.Core.Keys.Key(name)
 		if !isLive {
 			return nil, nil
 		}
@@ -94,7 +94,7 @@ func (ks Keys) Skipped(ctx context.Context, name string) ([]string, error) {
 
 		var names []string
 		for _, id := range skipped {
-			names = append(names, lc.Membership.Card(id).Name)
+			names = append(names, lc.Core.Membership.Card(id).Name)
 		}
 		return names, nil
 	})
@@ -108,7 +108,7 @@ func (ks Keys) Get(ctx context.Context, name string) (keys.Key, error) {
 		return keys.Key{}, err
 	}
 	return query(ctx, ks.m, func(lc LoopContext) (keys.Key, error) {
-		if key, _ := lc.Keys.Key(name); key.Usable && key.Kind == keys.Application {
+		if key, _ := lc.Core.Keys.Key(name); key.Usable && key.Kind == keys.Application {
 			return key, nil
 		}
 		return keys.Key{}, lc.missingKeyError(name)
@@ -117,7 +117,7 @@ func (ks Keys) Get(ctx context.Context, name string) (keys.Key, error) {
 
 // missingKeyError explains why there's no usable application key with the given name.
 func (v view) missingKeyError(name string) error {
-	_, isDecided := v.Keys.Decided(name)
+	_, isDecided := v.Core.Keys.Decided(name)
 	if isDecided && !strings.HasPrefix(name, keys.TreasuryPrefix) {
 		return fmt.Errorf("%w: %q", keys.ErrNotReady, name)
 	}
@@ -152,7 +152,7 @@ func (ks Keys) Ensure(ctx context.Context, name string, wanted KeySpec) (keys.Ke
 	if errors.Is(err, keys.ErrExists) || errors.Is(err, ErrRefused) { // the name may belong to a different key
 		approveErr := err
 		err = ks.m.do(ctx, func(lc LoopContext) error {
-			request, ok := lc.Keys.Decided(name)
+			request, ok := lc.Core.Keys.Decided(name)
 			if !ok {
 				return approveErr
 			}
@@ -174,7 +174,7 @@ func (ks Keys) Ensure(ctx context.Context, name string, wanted KeySpec) (keys.Ke
 // checkKeySplit returns an error if a proposal for a new key can't pass until a member that asked for a different
 // [KeySpec] changes its mind. That takes more than n-t members, so faulty members can't cause it on their own.
 func (lc LoopContext) checkKeySplit(id module.ProposalID, change Change) error {
-	committee := lc.Replica.Committee()
+	committee := lc.Core.Replica.Committee()
 	dissenters, text := lc.keyDissent(change)
 	if dissenters <= len(committee.Members)-committee.Threshold() {
 		return nil
@@ -192,7 +192,7 @@ func (lc LoopContext) keyDissent(change Change) (dissenters int, text string) {
 	}
 
 	voters := make(map[string][]string) // member names, by description of the key
-	for _, open := range lc.Replica.Proposals() {
+	for _, open := range lc.Core.Replica.Proposals() {
 		p, err := keys.ParseProposal(open.Body)
 		if open.Module == keys.Name && err == nil && p.Action == keys.NewKey && p.Name == wanted.Name {
 			key := KeySpec{Suite: p.Suite, Options: p.Options}.describe(p.Name)
@@ -220,9 +220,9 @@ func (ks Keys) awaitUsable(ctx context.Context, name string, proposal module.Pro
 	var key keys.Key
 	var isRetired bool
 	err := ks.m.Await(ctx, func(lc LoopContext) (bool, error) {
-		request, isDecided := lc.Keys.Decided(name)
+		request, isDecided := lc.Core.Keys.Decided(name)
 		proposal = cmp.Or(request.Proposal, proposal)
-		key, _ = lc.Keys.Key(name)
+		key, _ = lc.Core.Keys.Key(name)
 		isRetired = !isDecided
 		return key.Usable || isRetired, nil
 	})
@@ -239,7 +239,7 @@ func (ks Keys) awaitUsable(ctx context.Context, name string, proposal module.Pro
 // CheckLive returns an error if a previously usable key is no longer live. It doesn't wait for other members.
 func (ks Keys) CheckLive(name string) error {
 	return ks.m.do(context.Background(), func(lc LoopContext) error {
-		if _, ok := lc.Keys.Decided(name); !ok {
+		if _, ok := lc.Core.Keys.Decided(name); !ok {
 			return fmt.Errorf("%w: %q was retired", signer.ErrUnknownKey, name)
 		}
 		return nil
@@ -263,10 +263,10 @@ func (ks Keys) RetireTreasury(ctx context.Context, committee uint32) error {
 
 	name := fmt.Sprint(keys.TreasuryPrefix, committee)
 	err := ks.m.Await(ctx, func(lc LoopContext) (bool, error) {
-		if committee == 0 || committee >= lc.Replica.Committee().Number {
+		if committee == 0 || committee >= lc.Core.Replica.Committee().Number {
 			return true, fmt.Errorf("%w: %q is not a past committee's key", signer.ErrUnknownKey, name)
 		}
-		current, _ := lc.Keys.Treasury()
+		current, _ := lc.Core.Keys.Treasury()
 		return current.Committee > committee, nil
 	})
 	if err != nil {

@@ -197,7 +197,7 @@ func (m *Member) runJob(job protocols.Job, workers chan struct{}) {
 		<-workers
 
 		_ = m.do(m.ctx, func(lc LoopContext) error { // fails only if the member has stopped
-			lc.Effects.Append(lc.Done(lc.Now, job.ID, result))
+			lc.Effects.Append(lc.Core.Done(lc.Now, job.ID, result))
 			return nil
 		})
 	})

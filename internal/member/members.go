@@ -23,7 +23,7 @@ func (m *Member) Members() Members { return Members{m} }
 // will replace the member with that name.
 func (ms Members) Admit(ctx context.Context, committee uint32, card *membership.Card, replaces string) error {
 	proposal, err := query(ctx, ms.m, func(lc LoopContext) ([]byte, error) {
-		serial := lc.Membership.SpareSerial(card.NodeID())
+		serial := lc.Core.Membership.SpareSerial(card.NodeID())
 		if replaces == "" {
 			return membership.AdmitProposal(committee, card, "", serial), nil
 		}
@@ -48,9 +48,9 @@ func (ms Members) Remove(ctx context.Context, committee uint32, name string, sla
 			return nil, err
 		}
 		if slash {
-			return membership.RemoveAndSlashProposal(committee, n.ID, lc.Membership.Remaining(n.ID)), nil
+			return membership.RemoveAndSlashProposal(committee, n.ID, lc.Core.Membership.Remaining(n.ID)), nil
 		}
-		return membership.RemoveProposal(committee, n.ID, lc.Membership.Remaining(n.ID)), nil
+		return membership.RemoveProposal(committee, n.ID, lc.Core.Membership.Remaining(n.ID)), nil
 	})
 	if err != nil {
 		return err
@@ -66,11 +66,11 @@ func (ms Members) Rotate(ctx context.Context, committee uint32) error {
 // Leave announces that this member or pending member is leaving. It returns once the announcement is committed.
 func (ms Members) Leave(ctx context.Context) error {
 	op := &pendingOp{start: func(lc LoopContext) (replica.Ticket, error) {
-		directOp, err := lc.Membership.LeaveOp(ms.m.self)
+		directOp, err := lc.Core.Membership.LeaveOp(ms.m.self)
 		if err != nil {
 			return 0, ErrNotMember
 		}
-		return lc.Replica.Submit(lc.Now, membership.Name, directOp)
+		return lc.Core.Replica.Submit(lc.Now, membership.Name, directOp)
 	}}
 	return ms.m.perform(ctx, op, op.step)
 }
@@ -88,15 +88,15 @@ type Nodes struct {
 func (ms Members) Nodes(ctx context.Context) (Nodes, error) {
 	return query(ctx, ms.m, func(lc LoopContext) (Nodes, error) {
 		outages := make(map[module.MemberID]Outage)
-		for _, id := range lc.Replica.Committee().Members {
+		for _, id := range lc.Core.Replica.Committee().Members {
 			outages[id] = lc.ext.Outage(lc, id)
 		}
 		return Nodes{
 			Directory:      lc.directory(),
-			Members:        lc.Membership.Members(),
-			PendingMembers: lc.Membership.PendingMembers(),
-			Former:         lc.Membership.Former(),
-			Links:          lc.Peers.Status(),
+			Members:        lc.Core.Membership.Members(),
+			PendingMembers: lc.Core.Membership.PendingMembers(),
+			Former:         lc.Core.Membership.Former(),
+			Links:          lc.Core.Peers.Status(),
 			UnreadySpares:  lc.unreadySpares(),
 			Outages:        outages,
 		}, nil
@@ -112,7 +112,7 @@ type PastCommittee struct {
 // Committees returns every committee up to the state's current one, oldest first.
 func (ms Members) Committees(ctx context.Context) ([]PastCommittee, error) {
 	return query(ctx, ms.m, func(lc LoopContext) ([]PastCommittee, error) {
-		if !lc.IsTrusted() {
+		if !lc.Core.IsTrusted() {
 			return nil, ErrUnverified
 		}
 
@@ -122,8 +122,8 @@ func (ms Members) Committees(ctx context.Context) ([]PastCommittee, error) {
 			names[card.NodeID()] = card.Name
 		}
 
-		current := lc.Replica.Committee().Number
-		committees := slices.Clone(lc.Replica.Committees())
+		current := lc.Core.Replica.Committee().Number
+		committees := slices.Clone(lc.Core.Replica.Committees())
 		committees = slices.DeleteFunc(committees, func(c module.Committee) bool { return c.Number > current })
 		return xslices.Map(committees, func(c module.Committee) PastCommittee {
 			seen, _ := lc.loop.archive.Committee(c.Number)

@@ -78,8 +78,8 @@ type signingRecorder struct {
 // sample counts the open requests, and adds or deletes series to match the live keys.
 func (s *signingRecorder) sample(v view) {
 	isLive := make(map[string]bool)
-	open := v.Signer.OpenByKey()
-	for _, key := range v.Keys.Keys() {
+	open := v.Core.Signer.OpenByKey()
+	for _, key := range v.Core.Keys.Keys() {
 		if key.Kind != keys.Application {
 			continue
 		}

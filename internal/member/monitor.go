@@ -49,7 +49,7 @@ func (m *Monitor) Probe() {
 	}
 
 	// Ignore the error: Report will show that no command was committed.
-	m.prober.pending, _ = lc.Replica.Submit(lc.Now, membership.Name, membership.ProbeOp())
+	m.prober.pending, _ = lc.Core.Replica.Submit(lc.Now, membership.Name, membership.ProbeOp())
 	m.prober.submitted = lc.Now
 }
 

@@ -15,21 +15,21 @@ import (
 // this member's disk. It accepts any reason; see [pause.Reactor.Pause].
 func (m *Member) Pause(ctx context.Context, reason string) error {
 	return m.changePause(ctx, func(lc LoopContext, local module.Local) module.Effects {
-		return lc.Pauses.Pause(local, reason)
+		return lc.Core.Pauses.Pause(local, reason)
 	})
 }
 
 // Resume unpauses this member and returns once the change is on disk.
 func (m *Member) Resume(ctx context.Context) error {
 	return m.changePause(ctx, func(lc LoopContext, local module.Local) module.Effects {
-		return lc.Pauses.Resume(local)
+		return lc.Core.Pauses.Resume(local)
 	})
 }
 
 func (m *Member) changePause(ctx context.Context, change func(LoopContext, module.Local) module.Effects) error {
 	var isChanged bool
 	err := m.do(ctx, func(lc LoopContext) error {
-		effects, err := lc.Call(lc.Now, pause.Name, func(l module.Local) (module.Effects, error) {
+		effects, err := lc.Core.Call(lc.Now, pause.Name, func(l module.Local) (module.Effects, error) {
 			return change(lc, l), nil
 		})
 		lc.Effects.Append(effects)
@@ -86,14 +86,14 @@ func (m *Member) MissingPauses(ctx context.Context) (int, error) {
 }
 
 func (v view) missingPauses() int {
-	members := v.Replica.Committee().Members
+	members := v.Core.Replica.Committee().Members
 	signing := xslices.Count(members, func(id module.MemberID) bool {
-		_, isPaused := v.Pauses.Of(id)
+		_, isPaused := v.Core.Pauses.Of(id)
 		return !isPaused
 	})
 
 	isMajority := func(k keys.Key) bool { return k.Majority }
-	mayHaveMajorityKey := !v.IsCurrent() || slices.ContainsFunc(v.Keys.Keys(), isMajority)
+	mayHaveMajorityKey := !v.Core.IsCurrent() || slices.ContainsFunc(v.Core.Keys.Keys(), isMajority)
 	return pausesToStop(len(members), signing, mayHaveMajorityKey)
 }
 
@@ -106,7 +106,7 @@ func pausesToStop(members, signing int, mayHaveMajorityKey bool) int {
 // withPauses extends the text of a wait reason to mention any of its members that are paused.
 func (v view) withPauses(wait module.Wait) module.Wait {
 	for _, id := range wait.Members {
-		if reason, isPaused := v.Pauses.Of(id); isPaused {
+		if reason, isPaused := v.Core.Pauses.Of(id); isPaused {
 			wait.Until += "; " + pause.Describe(v.Name(id), reason)
 		}
 	}

@@ -199,11 +199,11 @@ func (m *Member) ForceVoting(ctx context.Context) error {
 	err := m.do(ctx, func(lc LoopContext) error {
 		// Forcing can lose log entries, so the member must not sign or approve spends until its operator has checked
 		// what was lost (spec consensus-11).
-		if !lc.Pauses.IsPausedLocally() {
+		if !lc.Core.Pauses.IsPausedLocally() {
 			return ErrNotPaused
 		}
 
-		effects, err := lc.ForceVoting(lc.Now)
+		effects, err := lc.Core.ForceVoting(lc.Now)
 		lc.Effects.Append(effects)
 		hasForced = err == nil
 		return err

@@ -14,7 +14,9 @@ import (
 func (m *Member) SubmitUntil(
 	ctx context.Context, moduleName string, directOp []byte, isDone func(lc LoopContext, isSent bool) (bool, error),
 ) error {
-	submit := func(lc LoopContext) (replica.Ticket, error) { return lc.Replica.Submit(lc.Now, moduleName, directOp) }
+	submit := func(lc LoopContext) (replica.Ticket, error) {
+		return lc.Core.Replica.Submit(lc.Now, moduleName, directOp)
+	}
 	op := &pendingOp{start: submit}
 	return m.perform(ctx, op, func(lc LoopContext) (bool, error) {
 		if done, err := isDone(lc, op.ticket != 0); done {

@@ -42,10 +42,10 @@ func (p *Preview) Weakens() bool {
 // Check, so it matches [module.ErrDecided] if there's nothing left to approve.
 func (m *Member) Preview(ctx context.Context, c Change) (*Preview, error) {
 	return query(ctx, m, func(lc LoopContext) (*Preview, error) {
-		if !lc.Replica.Committee().Has(lc.Self) && !lc.isDecided(c) {
+		if !lc.Core.Replica.Committee().Has(lc.Self) && !lc.isDecided(c) {
 			return nil, ErrNotMember
 		}
-		if err := lc.Replica.Check(c.Module, c.Body); err != nil {
+		if err := lc.Core.Replica.Check(c.Module, c.Body); err != nil {
 			return nil, err
 		}
 
@@ -63,7 +63,7 @@ func (ms Members) PreviewLeave(ctx context.Context) (*Preview, error) {
 		if _, ok := lc.activeNode(lc.Self); !ok {
 			return nil, ErrNotMember
 		}
-		return lc.newPreview(lc.Membership.PreviewLeave(lc.Self)), nil
+		return lc.newPreview(lc.Core.Membership.PreviewLeave(lc.Self)), nil
 	})
 }
 
@@ -74,20 +74,20 @@ func (lc LoopContext) preview(moduleName string, id module.ProposalID, proposal 
 		return nil
 	}
 
-	change, err := lc.Membership.Preview(module.Motion{Kind: module.Proposal, ID: id, Body: proposal})
+	change, err := lc.Core.Membership.Preview(module.Motion{Kind: module.Proposal, ID: id, Body: proposal})
 	if err != nil {
 		return &Preview{Err: err}
 	}
 
 	p := lc.newPreview(change)
-	p.Silence = time.Duration(lc.MembershipReactor.Silence(change.Remove)) * time.Millisecond
+	p.Silence = time.Duration(lc.Core.MembershipReactor.Silence(change.Remove)) * time.Millisecond
 	p.UnreadySpares = lc.unreadySpares()
 	return p
 }
 
 func (v view) newPreview(change membership.Preview) *Preview {
 	p := &Preview{Preview: change, Absent: v.absent()}
-	p.HasMajorityKeys = slices.ContainsFunc(v.Keys.Keys(), func(key keys.Key) bool { return key.Majority })
+	p.HasMajorityKeys = slices.ContainsFunc(v.Core.Keys.Keys(), func(key keys.Key) bool { return key.Majority })
 	p.Exposed = v.exposedKeys(xslices.Map(change.After, (*membership.Card).NodeID))
 	return p
 }
@@ -95,8 +95,8 @@ func (v view) newPreview(change membership.Preview) *Preview {
 // exposedKeys computes Preview.Exposed for a committee with the given members.
 func (v view) exposedKeys(members []module.MemberID) []string {
 	var names []string
-	for _, key := range v.Keys.Keys() {
-		if isExposed(key, v.Replica.Committees(), members) {
+	for _, key := range v.Core.Keys.Keys() {
+		if isExposed(key, v.Core.Replica.Committees(), members) {
 			names = append(names, key.Name)
 		}
 	}

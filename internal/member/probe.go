@@ -87,8 +87,8 @@ func (p *prober) healthWait(lc LoopContext, waits []Wait) module.Wait {
 	case !lc.isSeated():
 		return module.Wait{Reason: WaitAdmission, Until: "this node is in a committee that has its key"}
 	case !p.hasSeenProgress(lc) || (p.pending != 0 && lc.Now-p.submitted >= probeTimeout):
-		const format = "%d members vote to commit this member's command"
-		return module.Wait{Reason: replica.WaitCommand, Until: fmt.Sprintf(format, lc.Replica.Committee().Threshold())}
+		until := fmt.Sprintf("%d members vote to commit this member's command", lc.Core.Replica.Committee().Threshold())
+		return module.Wait{Reason: replica.WaitCommand, Until: until}
 	}
 	return module.Wait{}
 }
@@ -97,9 +97,9 @@ func (p *prober) healthWait(lc LoopContext, waits []Wait) module.Wait {
 // abstain until they've heard from the new committee (spec consensus-10).
 func (p *prober) findStall(lc LoopContext, waits []Wait) (Wait, bool) {
 	wait, isStalled := findWait(waits, stallReasons...)
-	hasJustAdvanced := lc.IsCurrent() && lc.Now-p.applied < probeTimeout
+	hasJustAdvanced := lc.Core.IsCurrent() && lc.Now-p.applied < probeTimeout
 	if wait.Reason == replica.WaitVoting && hasJustAdvanced {
-		return wait, !errors.Is(lc.Replica.Status(lc.Now).NotVoting, consensus.ErrAwaitingPeers)
+		return wait, !errors.Is(lc.Core.Replica.Status(lc.Now).NotVoting, consensus.ErrAwaitingPeers)
 	}
 	return wait, isStalled
 }
@@ -116,7 +116,7 @@ func (p *prober) hasSeenProgress(lc LoopContext) bool {
 const maxLag = 8
 
 // isLagging reports whether an honest member is known to be more than maxLag entries ahead of this node.
-func (v view) isLagging() bool { return v.Replica.Lag() > maxLag }
+func (v view) isLagging() bool { return v.Core.Replica.Lag() > maxLag }
 
 // refreshHealth probes the log if the only reason this member is unhealthy is that none of its commands were committed
 // recently. Without a probe, an idle log looks the same as a stalled one. Probing only on demand means that an idle,
@@ -235,7 +235,7 @@ func (m *Member) probe(ctx context.Context, awaitsQuorum bool) error {
 			return true, nil
 		}
 
-		committee := lc.Replica.Committee()
+		committee := lc.Core.Replica.Committee()
 		if !committee.Has(lc.Self) {
 			return true, ErrNotMember
 		}
@@ -246,7 +246,7 @@ func (m *Member) probe(ctx context.Context, awaitsQuorum bool) error {
 
 		if p.pending == 0 {
 			p.pending, err = lc.startOp(&lc.queues.ops, func() (replica.Ticket, error) {
-				return lc.Replica.Submit(lc.Now, membership.Name, membership.ProbeOp())
+				return lc.Core.Replica.Submit(lc.Now, membership.Name, membership.ProbeOp())
 			})
 			p.submitted = lc.Now
 		}

@@ -37,7 +37,7 @@ func (ps Proposals) Get(ctx context.Context, id module.ProposalID) (Proposal, er
 // List returns a page of open and archived proposals. The page is empty until the state is trusted (spec replica-11).
 func (ps Proposals) List(ctx context.Context, q archive.ProposalQuery, limit int) (Page[Proposal], error) {
 	return query(ctx, ps.m, func(lc LoopContext) (Page[Proposal], error) {
-		if !lc.IsTrusted() {
+		if !lc.Core.IsTrusted() {
 			return Page[Proposal]{}, nil
 		}
 		return PageOf(lc.loop.archive.Proposals(q), limit, lc.review), nil
@@ -48,7 +48,7 @@ func (ps Proposals) List(ctx context.Context, q archive.ProposalQuery, limit int
 // fails with ErrUnverified until the state is trusted.
 func (ps Proposals) ListOpen(ctx context.Context) ([]archive.Proposal, error) {
 	return query(ctx, ps.m, func(lc LoopContext) ([]archive.Proposal, error) {
-		if !lc.IsTrusted() {
+		if !lc.Core.IsTrusted() {
 			return nil, ErrUnverified
 		}
 		return slices.Collect(lc.loop.archive.Proposals(archive.ProposalQuery{OpenOnly: true})), nil
@@ -61,7 +61,7 @@ func (ps Proposals) Await(ctx context.Context, id module.ProposalID) error {
 }
 
 func (lc LoopContext) proposal(id module.ProposalID) (archive.Proposal, error) {
-	if !lc.IsTrusted() {
+	if !lc.Core.IsTrusted() {
 		return archive.Proposal{}, ErrUnverified
 	}
 	p, ok := lc.loop.archive.Get(id)
@@ -73,7 +73,7 @@ func (lc LoopContext) proposal(id module.ProposalID) (archive.Proposal, error) {
 
 // Reject votes against a proposal, retracting any earlier approval. It returns once the vote is committed.
 func (ps Proposals) Reject(ctx context.Context, id module.ProposalID) error {
-	vote := func(lc LoopContext) (replica.Ticket, error) { return lc.Replica.Vote(lc.Now, id, false) } // no
+	vote := func(lc LoopContext) (replica.Ticket, error) { return lc.Core.Replica.Vote(lc.Now, id, false) } // no
 	op := &pendingOp{proposal: id, start: vote}
 	return ps.m.perform(ctx, op, op.step)
 }
@@ -81,7 +81,7 @@ func (ps Proposals) Reject(ctx context.Context, id module.ProposalID) error {
 // Withdraw ends one of this member's proposals, provided no other member has approved it. It returns once the
 // withdrawal is committed.
 func (ps Proposals) Withdraw(ctx context.Context, id module.ProposalID) error {
-	withdraw := func(lc LoopContext) (replica.Ticket, error) { return lc.Replica.Withdraw(lc.Now, id) }
+	withdraw := func(lc LoopContext) (replica.Ticket, error) { return lc.Core.Replica.Withdraw(lc.Now, id) }
 	op := &pendingOp{proposal: id, start: withdraw}
 	return ps.m.perform(ctx, op, op.step)
 }

@@ -169,14 +169,14 @@ func (lc LoopContext) openFor(isRestricted bool, c Change, options replica.OpenO
 
 // open calls [replica.Replica.Open] through [LoopContext.startOp].
 func (lc LoopContext) open(moduleName string, body []byte, options replica.OpenOptions) (replica.Ticket, error) {
-	open := func() (replica.Ticket, error) { return lc.Replica.Open(lc.Now, moduleName, body, options) }
-	joinsOpenProposal := options.Support != 0 && lc.Replica.Find(moduleName, body) != 0
+	open := func() (replica.Ticket, error) { return lc.Core.Replica.Open(lc.Now, moduleName, body, options) }
+	joinsOpenProposal := options.Support != 0 && lc.Core.Replica.Find(moduleName, body) != 0
 	if joinsOpenProposal || len(body) > replica.MaxOpenBytes { // It doesn't need quota, or will be refused.
 		return lc.startOp(&lc.queues.ops, open)
 	}
 
 	return lc.startOp(&lc.queues.proposals, func() (replica.Ticket, error) {
-		if !lc.Replica.HasQuota(len(body)) {
+		if !lc.Core.Replica.HasQuota(len(body)) {
 			return 0, replica.ErrBusy
 		}
 		return open()
@@ -186,10 +186,10 @@ func (lc LoopContext) open(moduleName string, body []byte, options replica.OpenO
 // openRestricted is like [LoopContext.open], but for a restricted caller. If only the operator's part of the quota is
 // left, it fails instead of waiting, because proposals can stay open for days.
 func (lc LoopContext) openRestricted(c Change, options replica.OpenOptions) (replica.Ticket, error) {
-	count, size := lc.Replica.QuotaUsed()
+	count, size := lc.Core.Replica.QuotaUsed()
 	hasRoom := count < maxRestrictedProposals && size+len(c.Body) <= maxRestrictedBytes
 	if hasRoom && !lc.mayHaveUnseenOps() {
-		if !lc.isNext(&lc.queues.backlog) || lc.Replica.PendingBytes() >= maxRestrictedBacklog {
+		if !lc.isNext(&lc.queues.backlog) || lc.Core.Replica.PendingBytes() >= maxRestrictedBacklog {
 			lc.waitIn(&lc.queues.backlog)
 			return 0, nil
 		}
@@ -199,14 +199,14 @@ func (lc LoopContext) openRestricted(c Change, options replica.OpenOptions) (rep
 	if len(c.Body) > maxRestrictedBytes {
 		return 0, replica.ErrTooLarge
 	}
-	if err := lc.Replica.Check(c.Module, c.Body); err != nil {
+	if err := lc.Core.Replica.Check(c.Module, c.Body); err != nil {
 		return 0, err
 	}
 
 	// Joining a proposal doesn't need quota. Do it by number, because an approval by content opens a new proposal if
 	// the old one ends first, and the caller can arrange that.
-	if id := lc.Replica.Find(c.Module, c.Body); id != 0 && options.Support != 0 {
-		cosponsor := func() (replica.Ticket, error) { return lc.Replica.Cosponsor(lc.Now, id, options.Support) }
+	if id := lc.Core.Replica.Find(c.Module, c.Body); id != 0 && options.Support != 0 {
+		cosponsor := func() (replica.Ticket, error) { return lc.Core.Replica.Cosponsor(lc.Now, id, options.Support) }
 		return lc.startOp(&lc.queues.ops, cosponsor)
 	}
 
@@ -219,7 +219,7 @@ func (lc LoopContext) openRestricted(c Change, options replica.OpenOptions) (rep
 // mayHaveUnseenOps reports whether this member can submit operations, but can't tell yet whether an earlier process
 // left some on their way into the log. A command from this process rules that out (spec replica-6).
 func (lc LoopContext) mayHaveUnseenOps() bool {
-	canSubmit := lc.IsTrusted() && lc.newestCommittee().Has(lc.Self)
+	canSubmit := lc.Core.IsTrusted() && lc.newestCommittee().Has(lc.Self)
 	return canSubmit && lc.Local(replica.Name).LastCommand() == protocols.Never
 }
 

@@ -72,7 +72,7 @@ func (lc LoopContext) review(stored archive.Proposal) Proposal {
 // votesWait lists the members that haven't voted on an open proposal. For a spend, it also reports which of them are
 // paused.
 func (lc LoopContext) votesWait(p Proposal) module.Wait {
-	committee := lc.Replica.Committee()
+	committee := lc.Core.Replica.Committee()
 	threshold := committee.Threshold()
 	wait := module.Wait{
 		Reason: replica.WaitVotes,

@@ -44,9 +44,9 @@ func (m *Member) Revoke(ctx context.Context, credential string) error {
 	hasApprovedChanges, err := query(ctx, m, func(lc LoopContext) (bool, error) {
 		first, seekErr := protocols.LazyRecords(lc.loop.seek).First(approverPrefix, "")
 		revokeErr := lc.callSigner(func(module.Local) (module.Effects, error) {
-			return lc.Signer.Revoke(credential), nil
+			return lc.Core.Signer.Revoke(credential), nil
 		})
-		staleVotes = lc.Signer.StaleVotes(lc.Local(signer.Name))
+		staleVotes = lc.Core.Signer.StaleVotes(lc.Local(signer.Name))
 		return first.Value != nil, errors.Join(seekErr, revokeErr)
 	})
 	if err != nil || (!hasApprovedChanges && len(staleVotes) == 0) {
@@ -77,7 +77,7 @@ func (m *Member) Revoke(ctx context.Context, credential string) error {
 func (s Signing) awaitRetractions(proposals []module.ProposalID) error {
 	isAwaited := func(id module.ProposalID) bool { return slices.Contains(proposals, id) }
 	return s.m.Await(s.m.ctx, func(lc LoopContext) (bool, error) {
-		return !slices.ContainsFunc(lc.Signer.StaleVotes(lc.Local(signer.Name)), isAwaited), nil
+		return !slices.ContainsFunc(lc.Core.Signer.StaleVotes(lc.Local(signer.Name)), isAwaited), nil
 	})
 }
 
@@ -100,7 +100,7 @@ func (ps Proposals) rejectApprovedBy(credential string) error {
 			return !lc.newestCommittee().Has(ps.m.self), nil
 		}
 
-		for _, p := range lc.Replica.Proposals() {
+		for _, p := range lc.Core.Replica.Proposals() {
 			if !slices.Contains(p.Cosponsors, lc.Self) {
 				continue
 			}
@@ -155,8 +155,8 @@ func (m *Member) LeftOpen(ctx context.Context, credential string) (Leftovers, er
 	_ = m.Await(brief, func(lc LoopContext) (bool, error) { return !lc.mayStillOpen(credential), nil })
 
 	return query(ctx, m, func(lc LoopContext) (Leftovers, error) {
-		left := Leftovers{Requests: lc.Signer.OpenedBy(lc.Local(signer.Name), credential)}
-		if !lc.IsTrusted() {
+		left := Leftovers{Requests: lc.Core.Signer.OpenedBy(lc.Local(signer.Name), credential)}
+		if !lc.Core.IsTrusted() {
 			return left, nil
 		}
 
@@ -164,7 +164,7 @@ func (m *Member) LeftOpen(ctx context.Context, credential string) (Leftovers, er
 		for _, receipt := range lc.loop.archive.ReceiptsOf(credential) {
 			isCreated[receipt.Proposal] = true
 		}
-		for _, p := range lc.Replica.Proposals() {
+		for _, p := range lc.Core.Replica.Proposals() {
 			if p.Author != lc.Self {
 				continue
 			}

@@ -62,7 +62,7 @@ func TestRevocationWaitsForBindingVotes(t *testing.T) {
 		wantState := func(id module.Hash, want signer.State) {
 			t.Helper()
 			status, err := query(f.context(), alice.Member, func(lc LoopContext) (signer.Status, error) {
-				return lc.Signer.Get(lc.Local(signer.Name), id)
+				return lc.Core.Signer.Get(lc.Local(signer.Name), id)
 			})
 			if err != nil || status.State != want {
 				t.Fatalf("request is %v (error %v), want %v", status.State, err, want)

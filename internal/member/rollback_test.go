@@ -47,7 +47,7 @@ func TestForgottenVoteEndsOldConsent(t *testing.T) {
 			})
 
 			approvals, err := query(f.context(), n.Member, func(lc LoopContext) ([]answers.Answer, error) {
-				return lc.Signer.Approvals(), nil
+				return lc.Core.Signer.Approvals(), nil
 			})
 			if !errors.Is(err, test.wantErr) {
 				t.Errorf("%+v: error = %v, want %v", test.event, err, test.wantErr)

@@ -17,12 +17,12 @@ func (r Report) AsSpare() (Peer, bool) {
 
 // SpareSerial calls [membership.Module.SpareSerial].
 func (ms Members) SpareSerial(ctx context.Context, id module.MemberID) (uint64, error) {
-	return query(ctx, ms.m, func(lc LoopContext) (uint64, error) { return lc.Membership.SpareSerial(id), nil })
+	return query(ctx, ms.m, func(lc LoopContext) (uint64, error) { return lc.Core.Membership.SpareSerial(id), nil })
 }
 
 // unreadySpares returns the spares that wouldn't be promoted because they aren't ready (spec membership-11).
 func (lc LoopContext) unreadySpares() []module.MemberID {
-	return lc.MembershipReactor.UnreadySpares(lc.Local(membership.Name))
+	return lc.Core.MembershipReactor.UnreadySpares(lc.Local(membership.Name))
 }
 
 func (v view) isSpare() bool {
@@ -34,12 +34,12 @@ func (v view) isSpare() bool {
 // the time.
 func (v view) isRestoredSpare() bool {
 	self, _ := v.activeNode(v.Self)
-	return v.Replica.IsRestored() && self.SpareSerial != 0 && !v.invited.Has(v.Self)
+	return v.Core.Replica.IsRestored() && self.SpareSerial != 0 && !v.invited.Has(v.Self)
 }
 
 // IsUnusableSpare reports whether this node is a spare that will never be promoted because it was restored
 // (spec membership-11).
-func (lc LoopContext) IsUnusableSpare() bool { return lc.isSpare() && lc.Replica.IsRestored() }
+func (lc LoopContext) IsUnusableSpare() bool { return lc.isSpare() && lc.Core.Replica.IsRestored() }
 
 // spareHealthWait returns the reason this spare wouldn't be promoted, or the zero value.
 func (lc LoopContext) spareHealthWait(waits []Wait) module.Wait {
@@ -55,10 +55,10 @@ func (lc LoopContext) spareHealthWait(waits []Wait) module.Wait {
 // exposedBySpares computes Report.Exposed.
 func (v view) exposedBySpares() []string {
 	wasSpare := func(n membership.Node) bool { return n.SpareSerial != 0 }
-	if !slices.ContainsFunc(v.Membership.Members(), wasSpare) {
+	if !slices.ContainsFunc(v.Core.Membership.Members(), wasSpare) {
 		return nil
 	}
-	return v.exposedKeys(v.Replica.Committee().Members)
+	return v.exposedKeys(v.Core.Replica.Committee().Members)
 }
 
 // A spareGone event reports that a spare was seated or dropped. A spare can be seated without any operator voting, so
@@ -74,7 +74,7 @@ type spareGone struct {
 func (v view) spareGoneFrom(event module.Event) (spareGone, bool) {
 	var gone spareGone
 	if joined, ok := event.(membership.Joined); ok && joined.WasSpare {
-		members := v.Replica.Committee().Members
+		members := v.Core.Replica.Committee().Members
 		exposure := ExposureWarning(v.exposedKeys(members), len(members))
 		gone = spareGone{card: joined.Card, isSeated: true, exposure: exposure}
 	} else if dropped, ok := event.(membership.Dropped); ok && dropped.WasSpare {
@@ -83,6 +83,6 @@ func (v view) spareGoneFrom(event module.Event) (spareGone, bool) {
 		return spareGone{}, false
 	}
 
-	gone.left = xslices.Count(v.Membership.PendingMembers(), func(n membership.Node) bool { return n.Spare })
+	gone.left = xslices.Count(v.Core.Membership.PendingMembers(), func(n membership.Node) bool { return n.Spare })
 	return gone, true
 }

@@ -30,7 +30,7 @@ type Submission struct {
 func (lc LoopContext) submissions(isStalled bool) (listed []Submission, omitted int) {
 	// Describing a large payout list means decoding it, so keep the results for the next report.
 	described := make(map[replica.Ticket]Submission)
-	for _, call := range lc.Replica.Pending() {
+	for _, call := range lc.Core.Replica.Pending() {
 		age := lc.Now - call.Time
 		isProbe := call.Module == membership.Name && bytes.Equal(call.Body, membership.ProbeOp())
 		if isProbe || (age < probeTimeout && !isStalled) {
@@ -76,7 +76,7 @@ func (lc LoopContext) DescribeCall(call replica.Call) Submission {
 	var proposal replica.Proposal
 	proposal.Module = call.Module
 	proposal.Body = call.Body
-	content := cmp.Or(lc.Replica.Describe(proposal), "a change to module "+call.Module)
+	content := cmp.Or(lc.Core.Replica.Describe(proposal), "a change to module "+call.Module)
 
 	s := Submission{PayoutID: lc.ext.PayoutID(change)}
 	switch {

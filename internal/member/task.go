@@ -28,7 +28,7 @@ type LoopContext struct {
 
 // Local returns the view of the member that a module's reactor sees.
 func (lc LoopContext) Local(moduleName string) module.Local {
-	return lc.Replica.Local(lc.Now, moduleName)
+	return lc.Core.Replica.Local(lc.Now, moduleName)
 }
 
 // A loopTask is a function that the event loop runs on behalf of another goroutine.

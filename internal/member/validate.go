@@ -134,7 +134,7 @@ func (lc LoopContext) RunValidator(
 				if isConclusive {
 					lc.loop.noteValidation(target, hasFailed)
 				}
-				effects, err := lc.Call(lc.Now, ticket.Module, deliver)
+				effects, err := lc.Core.Call(lc.Now, ticket.Module, deliver)
 				lc.Effects.Append(effects)
 				return err
 			})
