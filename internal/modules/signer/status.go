@@ -322,22 +322,22 @@ func (r *Reactor) wait(local module.Local, req *trackedRequest) module.Wait {
 		return obstacle
 	}
 
-	v := req.review
-	switch {
-	case v.isDecided():
+	switch r.stage(local.Now(), req) {
+	case stageApproved, stageSigned, stageRefused, stageLost:
 		return module.Wait{
 			Reason:  WaitProposer,
 			Until:   "the proposer ends the request",
 			Members: []module.MemberID{req.Proposer},
 		}
-	case r.awaitsOperator(req):
+	case stageAsked:
 		return waitForOperator
-	case v.ticket != 0:
+	case stageValidating:
 		return module.Wait{Reason: WaitValidator, Until: "this member's validator answers"}
-	case v.retryAt > local.Now():
+	case stageRetrying:
 		return module.Wait{Reason: WaitRetry, Until: "this member's validator is called again"}
+	default: // stageDecoding or stageQueued
+		return module.Wait{Reason: WaitQueue, Until: "the proposer's requests are decoded and a validator slot is free"}
 	}
-	return module.Wait{Reason: WaitQueue, Until: "the proposer's requests are decoded and a validator slot is free"}
 }
 
 // wait returns what the request is waiting for, given a threshold of t.
