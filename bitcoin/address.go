@@ -25,7 +25,7 @@ var (
 const maxAddress = 90
 
 // ParseAddress returns the scriptPubKey for an address on the given network. It only accepts addresses that are safe to
-// pay, as defined by [TypeOf].
+// pay, as defined by [PayableType].
 //
 // Errors wrap [ErrAddress], [ErrNetwork] or [ErrNoNetwork]. The message quotes s unless it looks like a secret. If s is
 // something commonly mistaken for an address, such as a URI or Lightning invoice, the message says what it is.
@@ -42,7 +42,7 @@ func ParseAddress(network Network, s string) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %s is for %s, but this federation is on %v",
 			ErrNetwork, quote(s), joinNetworks(networks), network)
 	}
-	if _, err := TypeOf(script); err != nil {
+	if _, err := PayableType(script); err != nil {
 		return nil, fmt.Errorf("%w (%s)", err, quote(s))
 	}
 	return script, nil
@@ -55,7 +55,7 @@ func TryParseAddress(network Network, s string) (script []byte, ok bool) {
 	if err != nil || !slices.Contains(networks, network) {
 		return nil, false
 	}
-	if _, err := TypeOf(script); err != nil {
+	if _, err := PayableType(script); err != nil {
 		return nil, false
 	}
 	return script, true

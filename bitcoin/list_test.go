@@ -193,8 +193,8 @@ func TestDustLimits(t *testing.T) {
 		}
 	}
 	for n := range 5 {
-		if kind, err := TypeOf(testScript(n)); err != nil || kind != ScriptType(n+1) {
-			t.Errorf("TypeOf(script %d) = %v, %v; want the types in order", n, kind, err)
+		if kind, err := PayableType(testScript(n)); err != nil || kind != ScriptType(n+1) {
+			t.Errorf("PayableType(script %d) = %v, %v; want the types in order", n, kind, err)
 		}
 	}
 }

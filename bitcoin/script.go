@@ -47,9 +47,9 @@ func (t ScriptType) Dust() Sat {
 	return limits[t]
 }
 
-// DustLimit returns the smallest amount that nodes will relay to a scriptPubKey. Errors come from [TypeOf].
+// DustLimit returns the smallest amount that nodes will relay to a scriptPubKey. Errors come from [PayableType].
 func DustLimit(script []byte) (Sat, error) {
-	t, err := TypeOf(script)
+	t, err := PayableType(script)
 	return t.Dust(), err
 }
 
@@ -66,10 +66,10 @@ func isFutureWitness(script []byte) bool {
 	return !defined
 }
 
-// TypeOf returns the type of a scriptPubKey. It returns an error wrapping [ErrAddress] for any script where funds could
-// be lost: non-standard scripts, OP_RETURN, pay-to-anchor, future witness versions, and Taproot keys that aren't on the
-// curve. Accepted scripts are 22 to 34 bytes long.
-func TypeOf(script []byte) (ScriptType, error) {
+// PayableType checks that a scriptPubKey is safe to pay, and returns its type. It returns an error wrapping
+// [ErrAddress] for any script where funds could be lost: non-standard scripts, OP_RETURN, pay-to-anchor, future witness
+// versions, and Taproot keys that aren't on the curve. Accepted scripts are 22 to 34 bytes long.
+func PayableType(script []byte) (ScriptType, error) {
 	t, ok := ScriptTypeOf(script)
 	switch {
 	case t == P2TR && !onCurve(script[2:]):
@@ -88,7 +88,7 @@ func TypeOf(script []byte) (ScriptType, error) {
 }
 
 // ScriptTypeOf returns the type of a scriptPubKey, and whether it's one of the five types. It's much faster than
-// [TypeOf] because it doesn't check that a Taproot key is on the curve.
+// [PayableType] because it doesn't check that a Taproot key is on the curve.
 func ScriptTypeOf(script []byte) (ScriptType, bool) {
 	t, ok := scriptTypes[txscript.GetScriptClass(script)]
 	return t, ok

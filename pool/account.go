@@ -35,7 +35,7 @@ func isSeparator(r rune) bool {
 	return !isDigit && !isUpper && !isLower
 }
 
-// ScriptAccount returns the account for an output script, which must be one that [bitcoin.TypeOf] accepts.
+// ScriptAccount returns the account for an output script, which must be one that [bitcoin.PayableType] accepts.
 func ScriptAccount(script []byte) AccountID { return AccountID(script) }
 
 // Script returns the account's output script.

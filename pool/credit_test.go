@@ -303,7 +303,7 @@ func manyMiners(taproot int) Shares {
 			x := sha256.Sum256(fmt.Append(nil, i))
 			script = append([]byte{0x51, 32}, x[:]...)
 		}
-		if _, err := bitcoin.TypeOf(script); err == nil {
+		if _, err := bitcoin.PayableType(script); err == nil {
 			weights[address(ScriptAccount(script))+".rig"] = 1_000_000_000 / uint64(100+len(weights))
 		}
 	}

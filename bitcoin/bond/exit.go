@@ -40,7 +40,7 @@ func NewExit(from UTXO, to []byte, rate bitcoin.SatPerKWU) (*Exit, error) {
 		return nil, fmt.Errorf("%w: %v is not between %v and %v",
 			bitcoin.ErrFeeRate, rate, bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
 	}
-	kind, err := bitcoin.TypeOf(to)
+	kind, err := bitcoin.PayableType(to)
 	if err != nil {
 		return nil, err
 	}

@@ -135,7 +135,7 @@ func (j *Job) checkAmounts(network bitcoin.Network) error {
 	}
 	j.Fee = j.Total
 	for i, out := range p.Outputs {
-		kind, err := bitcoin.TypeOf(out.Script)
+		kind, err := bitcoin.PayableType(out.Script)
 		if err != nil {
 			return fmt.Errorf("output %d: %w", i, err)
 		}

@@ -27,7 +27,7 @@ func CloseProposal(network bitcoin.Network, reserveTo string) ([]byte, error) {
 
 // ParseProposal returns the address in a [CloseProposal], or [ErrMalformed].
 func ParseProposal(network bitcoin.Network, body []byte) (reserveTo string, err error) {
-	if _, err := bitcoin.TypeOf(body); err != nil {
+	if _, err := bitcoin.PayableType(body); err != nil {
 		return "", ErrMalformed
 	}
 	return bitcoin.EncodeAddress(network, body)

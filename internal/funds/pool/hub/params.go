@@ -51,7 +51,7 @@ func (p Params) Validate() error {
 		return errors.New("hub: federation fee exceeds 100%")
 	}
 	if p.FederationFee.BasisPoints > 0 || len(p.FederationFee.Script) > 0 {
-		if _, err := bitcoin.TypeOf(p.FederationFee.Script); err != nil {
+		if _, err := bitcoin.PayableType(p.FederationFee.Script); err != nil {
 			return fmt.Errorf("hub: federation fee address: %w", err)
 		}
 	}
