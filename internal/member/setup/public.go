@@ -13,9 +13,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-// ErrNoWay means that a setup code doesn't include an address and this member has no DHT in which to look up the
-// session.
-var ErrNoWay = errors.New(
+// ErrNoAddressOrDHT means that a setup code doesn't include an address and this member has no DHT in which to look up
+// the session.
+var ErrNoAddressOrDHT = errors.New(
 	"the code has no address, and this node is not using seed nodes or the public network")
 
 // AllBehindRouters reports whether the cards suggest that none of their owners can be dialed from the internet. Public

@@ -217,7 +217,7 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 		return err
 	}
 	if code.address == "" && len(f.Network.Seeds) == 0 && !f.Network.PublicNetwork {
-		return fmt.Errorf("%w: %w", ErrSessionUnreachable, ErrNoWay)
+		return fmt.Errorf("%w: %w", ErrSessionUnreachable, ErrNoAddressOrDHT)
 	}
 	keys, card, err := f.prepare()
 	if err != nil {

@@ -151,7 +151,7 @@ var knownErrors = []struct {
 	{config.ErrInvalid, reasonInvalidConfig, "fix the configuration, then run 'frostfed doctor --preflight'"},
 	{datadir.ErrNotFounder, ReasonFailed,
 		"send the output of 'frostfed admin card' to the founder who is creating the charter"},
-	{setup.ErrNoWay, ReasonNotReady,
+	{setup.ErrNoAddressOrDHT, ReasonNotReady,
 		"check with the first founder, then run 'frostfed create --public-network' or pass --seed"},
 	{p2p.ErrNoDHT, ReasonNotReady, "check your network connection, and that the seed nodes are running"},
 	{p2p.ErrNoRelay, ReasonNotReady, "on a private network, set lan = true in config.toml; " +
