@@ -65,7 +65,7 @@ const (
 	EntryBondTransaction   EntryKind = "bond_transaction"   // fee for locking, renewing or releasing bonds
 	EntryBondRefund        EntryKind = "bond_refund"        // refund of a bond, a deposit or the fee reserve
 	EntryBondExit          EntryKind = "bond_exit"          // owner's unilateral withdrawal of a bond or deposit
-	EntryPaydayFanOut      EntryKind = "payday_fan_out"     // fee for creating one output per batch of miners
+	EntryPaydayPreparation EntryKind = "payday_preparation" // fee for creating one output per batch of miners
 	EntryPayday            EntryKind = "payday"             // payment to one batch of miners
 	EntryRenewal           EntryKind = "renewal"            // fee for renewing a pool UTXO
 	EntryFallbackPayout    EntryKind = "fallback_payout"    // transaction in a fallback payout

@@ -51,8 +51,9 @@ const (
 	LedgerEntry_KIND_BOND_REFUND LedgerEntry_Kind = 12
 	// An owner's unilateral withdrawal of a bond or deposit.
 	LedgerEntry_KIND_BOND_EXIT LedgerEntry_Kind = 13
-	// The first transaction of a payday (the daily payment to miners), which creates one output per batch of miners.
-	LedgerEntry_KIND_PAYDAY_FAN_OUT LedgerEntry_Kind = 14
+	// The fee for the first transaction of a payday (the daily payment to miners), which creates one output per batch
+	// of miners.
+	LedgerEntry_KIND_PAYDAY_PREPARATION LedgerEntry_Kind = 14
 	// A payday transaction that pays one batch of miners.
 	LedgerEntry_KIND_PAYDAY LedgerEntry_Kind = 15
 	// The fee for renewing a pool UTXO.
@@ -77,7 +78,7 @@ var (
 		11: "KIND_BOND_TRANSACTION",
 		12: "KIND_BOND_REFUND",
 		13: "KIND_BOND_EXIT",
-		14: "KIND_PAYDAY_FAN_OUT",
+		14: "KIND_PAYDAY_PREPARATION",
 		15: "KIND_PAYDAY",
 		16: "KIND_RENEWAL",
 		17: "KIND_FALLBACK_PAYOUT",
@@ -95,7 +96,7 @@ var (
 		"KIND_BOND_TRANSACTION":   11,
 		"KIND_BOND_REFUND":        12,
 		"KIND_BOND_EXIT":          13,
-		"KIND_PAYDAY_FAN_OUT":     14,
+		"KIND_PAYDAY_PREPARATION": 14,
 		"KIND_PAYDAY":             15,
 		"KIND_RENEWAL":            16,
 		"KIND_FALLBACK_PAYOUT":    17,
@@ -586,7 +587,7 @@ var File_frostfed_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb4\a\n" +
+	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb8\a\n" +
 	"\vLedgerEntry\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x121\n" +
@@ -609,7 +610,7 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\breverses\x18\x12 \x01(\x03R\breverses\x12\x1f\n" +
 	"\vreversed_by\x18\x13 \x01(\x03R\n" +
 	"reversedBy\x12\x18\n" +
-	"\aretired\x18\x14 \x01(\bR\aretired\"\xe2\x02\n" +
+	"\aretired\x18\x14 \x01(\bR\aretired\"\xe6\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_DEPOSIT\x10\x03\x12\x16\n" +
@@ -622,8 +623,8 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\x17KIND_UNRECOGNIZED_SPEND\x10\t\x12\x19\n" +
 	"\x15KIND_BOND_TRANSACTION\x10\v\x12\x14\n" +
 	"\x10KIND_BOND_REFUND\x10\f\x12\x12\n" +
-	"\x0eKIND_BOND_EXIT\x10\r\x12\x17\n" +
-	"\x13KIND_PAYDAY_FAN_OUT\x10\x0e\x12\x0f\n" +
+	"\x0eKIND_BOND_EXIT\x10\r\x12\x1b\n" +
+	"\x17KIND_PAYDAY_PREPARATION\x10\x0e\x12\x0f\n" +
 	"\vKIND_PAYDAY\x10\x0f\x12\x10\n" +
 	"\fKIND_RENEWAL\x10\x10\x12\x18\n" +
 	"\x14KIND_FALLBACK_PAYOUT\x10\x11\x12\x18\n" +

@@ -63,7 +63,7 @@ func TestEarningsMatchTheChain(t *testing.T) {
 
 	next := rpctest.Call(t, api.Client("member1").GetPool, new(pb.GetPoolRequest)).NextPayday
 	w.Mine(int(next.Height) - int(w.height()))
-	w.confirmNext(funds.EntryPaydayFanOut, 2)
+	w.confirmNext(funds.EntryPaydayPreparation, 2)
 	first := w.awaitPayments(1)[0]
 	w.price = 1000
 	w.Mine(wallet.BumpAge)

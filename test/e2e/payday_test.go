@@ -184,7 +184,7 @@ func TestFeeSpikesDuringPaydayDropNoMiner(t *testing.T) {
 
 	floor := w.evict(20, w.awaitPayments(1)...)
 	w.outlast()
-	w.wantRate("the fan-out", w.confirmNext(funds.EntryPaydayFanOut, wallet.BumpAge+1), floor, floor+1)
+	w.wantRate("the fan-out", w.confirmNext(funds.EntryPaydayPreparation, wallet.BumpAge+1), floor, floor+1)
 
 	most := 8 * floor // The batch bids five times this rate while it waits, and its last bump adds half.
 	floor = w.evict(150, w.awaitPayments(1)...)

@@ -261,7 +261,7 @@ func (h *History) apply(row wallet.Row) {
 		h.rewards = append(h.rewards, e)
 		h.rewards = keepNewest(h.rewards, maxRewardEntries, &h.droppedReward)
 
-	case hub.KindFanOut, hub.KindBatch, hub.KindRenewal, hub.KindFallbackPayout, wallet.KindCancellation,
+	case hub.KindPreparation, hub.KindBatch, hub.KindRenewal, hub.KindFallbackPayout, wallet.KindCancellation,
 		wallet.KindUnrecognizedSpend:
 		if row.IsReversal {
 			h.spends = slices.DeleteFunc(h.spends, isSame)

@@ -103,7 +103,7 @@ func (v *View) follow(op wire.OutPoint, spentBy map[wire.OutPoint]entry) (Reward
 func (v *View) markPartlyPaid(rewards []Reward, spends []entry) {
 	valueAt := make(map[bitcoin.Height]bitcoin.Sat) // of the rewards that each block's paydays spent
 	for i, spend := range spends {
-		if spend.Entry != nil && spend.Kind == hub.KindFanOut {
+		if spend.Entry != nil && spend.Kind == hub.KindPreparation {
 			valueAt[spend.Height] += rewards[i].Value
 		}
 	}
@@ -117,7 +117,7 @@ func (v *View) markPartlyPaid(rewards []Reward, spends []entry) {
 	}
 
 	for i, spend := range spends {
-		if rewards[i].State == Paid && spend.Kind == hub.KindFanOut && isHeldAt[spend.Height] {
+		if rewards[i].State == Paid && spend.Kind == hub.KindPreparation && isHeldAt[spend.Height] {
 			rewards[i].State = PartlyPaid
 		}
 	}

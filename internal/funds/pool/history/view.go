@@ -100,7 +100,7 @@ func (v *View) confirmedPaydays() map[module.ProposalID]hub.RecentPayday {
 		parent, spendsFanOut := fanOuts[e.tx.inputs[0].Hash]
 		p := paydays[parent]
 		switch {
-		case e.Kind == hub.KindFanOut:
+		case e.Kind == hub.KindPreparation:
 			p = hub.RecentPayday{Proposal: e.Proposal, State: hub.StatePaid, Height: e.Height}
 			fanOuts[e.TxID] = e.Proposal
 		case spendsFanOut && e.Kind == hub.KindBatch:

@@ -71,7 +71,7 @@ func TestShortSpikeCostsLittle(t *testing.T) {
 	}
 
 	payments := []spiketest.Payment[*world]{
-		{Kind: hub.KindFanOut, Size: 111, Prepare: twoBlocks},
+		{Kind: hub.KindPreparation, Size: 111, Prepare: twoBlocks},
 		{Kind: hub.KindBatch, Size: 160, Prepare: func(w *world) func() {
 			w.skip(2)
 			fanOut := w.market.Mempool()

@@ -18,7 +18,7 @@ import (
 // Ledger entry kinds used by this module. A fan-out and its batch outputs have the reference "payday/N", where N is the
 // proposal number.
 const (
-	KindFanOut         = "payday_fan_out"
+	KindPreparation    = "payday_preparation" // the fan-out, which only costs a fee
 	KindBatch          = "payday"
 	KindRenewal        = "renewal"
 	KindFallbackPayout = "fallback_payout"
@@ -233,7 +233,7 @@ func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 	var memo wallet.Memo
 	switch n.kind {
 	case fanOut:
-		memo.Kind = KindFanOut
+		memo.Kind = KindPreparation
 	case batch:
 		memo.Kind = KindBatch
 	case renew:
