@@ -56,7 +56,7 @@ func TestMemberRunsOnTheApplicationsHostAndLeavesItOpen(t *testing.T) {
 	})
 }
 
-func TestRemovedMemberIsDownAlthoughTheApplicationKeepsTheConnection(t *testing.T) {
+func TestRemovedMemberIsDownOnSharedConnection(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))

@@ -177,7 +177,7 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 	}
 }
 
-func TestSmallestPayeeSurvivesTheHighestFeesAndLosesAtMost30Percent(t *testing.T) {
+func TestSmallestPayeeLosesAtMost30Percent(t *testing.T) {
 	// Miners 0 to 3 have the smallest payable balance for their address type, and miner 4 has most of the funds.
 	table := tableOf(5, func(i int) bitcoin.Sat { return []bitcoin.Sat{441, 495, 819, 810, 93_7500_0000}[i] })
 	p := must.Get(RebuildPayday([]UTXO{utxoOf(1, table)}, table))
@@ -239,7 +239,7 @@ func TestDonationToManyAddressesTakesNothingFromCreditedMiners(t *testing.T) {
 	}
 }
 
-func TestPaydayToTheLargestOutputsTakesUnderHalfAPercentOfADaysBlocks(t *testing.T) {
+func TestLargestPaydayUsesLittleBlockSpace(t *testing.T) {
 	accounts := make([]Account, MaxPaydayPayees)
 	for i := range accounts {
 		accounts[i] = Account{ID: miner(4*i + 1), Amount: 9000, Credited: 1} // P2WSH

@@ -47,7 +47,7 @@ func due(t *testing.T, wt *Watchtower, l *ledger, satPerVByte int64) []*wire.Msg
 	return txs
 }
 
-func TestOneWatchtowerPaysEveryPayableAccountAfterAllMembersAreGone(t *testing.T) {
+func TestOneWatchtowerPaysEveryPayableAccount(t *testing.T) {
 	f := newFederation()
 	store := dir{}
 	reward := utxoOf(1, Join(tableOf(450, each(50_000)), BalanceTable{{tiny, 400, 1}}))
@@ -97,7 +97,7 @@ func advance(t *testing.T, wt *Watchtower, l *ledger, blocks int, e Entry) (kept
 	return must.Get(wt.store.Has(rootName(e.Fallback))) && must.Get(wt.store.Has(indexName(e.Index)))
 }
 
-func TestWatchtowerSendsTheCheapestOpenFeeTierThatMeetsTheEstimate(t *testing.T) {
+func TestWatchtowerSendsCheapestSufficientTier(t *testing.T) {
 	batch := utxoOf(1, tableOf(3, each(1e6)))
 	_, wt, l, _ := keeping(t, batch, Batch)
 	fallback := must.Get(NewBatchFallbackPayout(batch, testTerms))
@@ -178,7 +178,7 @@ func TestWatchtowerPaysABatchThatConfirmsAfterTheMembersAreGone(t *testing.T) {
 	}
 }
 
-func TestWatchtowerBeginsOnlyTheCorrectedFallbackButFinishesEither(t *testing.T) {
+func TestWatchtowerPrefersCorrectedFallback(t *testing.T) {
 	wrong := utxoOf(1, BalanceTable{{miner(0), 99_600, 1}, {tiny, 400, 1}})
 	right := utxoOf(1, tableOf(2, each(50_000)))
 	f, wt, l, _ := keeping(t, wrong, Provisional)
@@ -198,7 +198,7 @@ func TestWatchtowerBeginsOnlyTheCorrectedFallbackButFinishesEither(t *testing.T)
 	}
 }
 
-func TestWatchtowerSendsOnlyTheCorrectedFeeTierIfBothFallbacksHaveTheSameRootTx(t *testing.T) {
+func TestWatchtowerSendsCorrectedTierForSameRoot(t *testing.T) {
 	wrong, right := utxoOf(1, tableOf(1, each(100_000))), utxoOf(1, tableOf(2, each(50_000)))
 	f, wt, l, _ := keeping(t, wrong, Provisional)
 	f.state(11, f.add(t, right, Provisional, 10))

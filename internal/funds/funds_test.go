@@ -494,8 +494,8 @@ func TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss(t *testing.T) {
 		})
 }
 
-// TestOnlyTheOwnerOfTheRegisteredRefundAddressIsAskedForADeposit checks rule bonds-13.
-func TestOnlyTheOwnerOfTheRegisteredRefundAddressIsAskedForADeposit(t *testing.T) {
+// TestOnlyRefundAddressOwnerIsAskedToDeposit checks rule bonds-13.
+func TestOnlyRefundAddressOwnerIsAskedToDeposit(t *testing.T) {
 	modules := []membership.ModuleSpec{{Name: bonds.Name, Version: 1, Params: bonds.DefaultParams(1_000_000).Encode()}}
 	var first sync.Once
 	correct := func(cfg *nodeConfig) { first.Do(func() { cfg.refund = "corrected" }) }

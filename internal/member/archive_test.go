@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
-func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.T) {
+func TestRepeatedOpenFindsEndedProposal(t *testing.T) {
 	level.Need(t, level.CI)
 	inFederation(t, func(t *testing.T, f *federation) {
 		f.pass()

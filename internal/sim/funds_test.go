@@ -94,9 +94,9 @@ func TestBankedSignaturesHoldUpNoBondTxAndPayNothingTwice(t *testing.T) {
 	}
 }
 
-// TestOlderAttemptInADeepReorganizationVoidsAChildWithoutPayingTwice checks that a payout whose change input vanishes
+// TestDeepReorgVoidsChildWithoutPayingTwice checks that a payout whose change input vanishes
 // is paid again, but only once its first payment can never confirm.
-func TestOlderAttemptInADeepReorganizationVoidsAChildWithoutPayingTwice(t *testing.T) {
+func TestDeepReorgVoidsChildWithoutPayingTwice(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Funds{})
 	w.Jam(3, bitcoin.PerVByte(30))

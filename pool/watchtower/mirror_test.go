@@ -84,7 +84,7 @@ func publicFiles(t *testing.T, dir watchtower.Dir) (names []string) {
 	return names
 }
 
-func TestBadFallbacksAndStatementsAreRefusedWithTheReasonAndNotStored(t *testing.T) {
+func TestBadFallbacksAndStatementsAreRefused(t *testing.T) {
 	f := pooltest.New(t)
 	entry := addCarry(f)
 	f.Publish(entry)
@@ -230,7 +230,7 @@ func TestForkFailsTheHealthCheckUntilItsAdviceIsFollowed(t *testing.T) {
 }
 
 // A faulty member hands out the newest statement, and withholds the fallback payout that it names.
-func TestLateWatchtowerGetsAWithheldFallbackFromAWatchtowerWithAnOlderStatement(t *testing.T) {
+func TestLateWatchtowerGetsWithheldFallback(t *testing.T) {
 	f := pooltest.New(t)
 	entry := addCarry(f)
 	f.Publish(entry)

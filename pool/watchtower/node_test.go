@@ -126,7 +126,7 @@ func TestFallbackOnBitcoind(t *testing.T) {
 	}
 }
 
-func TestWatchtowerNoticesANodeThatDoesNotRelayFallbacksBeforeAnyFallbackOpens(t *testing.T) {
+func TestWatchtowerChecksRelayPolicyEarly(t *testing.T) {
 	for _, name := range []string{"pruned bitcoind", "mempooltruc=reject", "btcd"} {
 		t.Run(name, func(t *testing.T) {
 			var node *kit.Bitcoin

@@ -170,7 +170,7 @@ func setUp(t *testing.T) (watchtower.Config, *fakeNode, *pool.FallbackPayout) {
 	return watchtower.Config{Federation: id, Mirrors: mirrors, Dir: dir, Backend: node}, node, fallback
 }
 
-func TestRunningWatchtowerSendsTheFallbackWhileOtherMirrorsHangOrFlood(t *testing.T) {
+func TestWatchtowerSendsDespiteBadMirrors(t *testing.T) {
 	config, node, fallback := setUp(t)
 	hanging := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	flooding := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -227,7 +227,7 @@ func TestMinerChecksItsBalanceAtAWatchtowerOfAWatchtower(t *testing.T) {
 	}
 }
 
-func TestWatchtowerSendsNothingThroughANodeThatIsSyncingOrOnAnotherNetwork(t *testing.T) {
+func TestWatchtowerAvoidsSyncingOrWrongNode(t *testing.T) {
 	config, node, _ := setUp(t)
 	if err := must.Get(watchtower.New(config)).Sync(t.Context()); err != nil {
 		t.Fatal(err)

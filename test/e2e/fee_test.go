@@ -79,10 +79,10 @@ func TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor(t *testing.T) {
 	w.audit(nil)
 }
 
-// TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds checks rules wallet-15 and wallet-20 on a real node.
+// TestEvictedPayoutWaitsOutFeeSpike checks rules wallet-15 and wallet-20 on a real node.
 // The members don't bump the fee, and report that. When the mempool has room again, they rebroadcast the payout without
 // paying more.
-func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds(t *testing.T) {
+func TestEvictedPayoutWaitsOutFeeSpike(t *testing.T) {
 	const feeMax = 10
 	w := newWorld(newMarket(t), 4, frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
 		cfg.FeeMax = bitcoin.PerVByte(feeMax)
@@ -152,10 +152,10 @@ func TestFeeBumpsOutbidPayeesPin(t *testing.T) {
 	w.audit(nil)
 }
 
-// TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest checks rules treasury-3 and treasury-11 on a real node.
+// TestConsolidationFeeLetsSmallUTXOsPay checks rules treasury-3 and treasury-11 on a real node.
 // An amount that needs more inputs than fit in a transaction is paid after sweeps, and "the rest" leaves nothing
 // behind.
-func TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest(t *testing.T) {
+func TestConsolidationFeeLetsSmallUTXOsPay(t *testing.T) {
 	const small = 10_000
 	count := level.Pick(200, 200, 600)
 	w := newWorld(newMarket(t), 4)

@@ -66,9 +66,9 @@ type watchtowerDrill struct {
 	rewards   int
 }
 
-// TestOneWatchtowerPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold checks invariant I10 with real processes and
+// TestWatchtowerPaysMinersOnceAfterFeeSpike checks invariant I10 with real processes and
 // a pruned bitcoind without a wallet. The seed picks a step of the pool's work, and a moment within that step.
-func TestOneWatchtowerPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *testing.T) {
+func TestWatchtowerPaysMinersOnceAfterFeeSpike(t *testing.T) {
 	level.Need(t, level.CI)
 	d := newWatchtowerDrill(t)
 	seed := *watchtowerSeed

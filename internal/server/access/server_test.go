@@ -83,7 +83,7 @@ func TestCheckFindsEachMistake(t *testing.T) {
 	}
 }
 
-func TestCheckRefusesTokensThatOthersCanChangeAndAKeyThatOthersCanRead(t *testing.T) {
+func TestCheckRefusesLoosePermissions(t *testing.T) {
 	for _, c := range []struct {
 		file string
 		mode fs.FileMode

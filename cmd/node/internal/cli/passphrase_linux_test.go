@@ -45,7 +45,7 @@ func TestInterruptEndsThePassphrasePromptAndRestoresTheEcho(t *testing.T) {
 	}
 }
 
-func TestPromptAcceptsAnInvitationLongerThanTheTerminalsLineBuffer(t *testing.T) {
+func TestPromptAcceptsLongInvitations(t *testing.T) {
 	typist, terminal := kit.OpenTerminal(t)
 	prompt, shown := io.Pipe()
 	want := strings.Repeat("invitation", 2000)

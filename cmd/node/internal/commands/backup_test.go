@@ -171,7 +171,7 @@ func TestBackupOpensItsSharesAfterEveryDataDirIsGone(t *testing.T) {
 
 // Given a current recovery file, the master seed in a backup also decrypts all later shares. The first backup therefore
 // stays usable, but rotating shares doesn't help once a backup has been stolen.
-func TestFirstBackupOpensTheSharesOfLaterCommitteesAndOfRetiredKeys(t *testing.T) {
+func TestFirstBackupOpensLaterAndRetiredShares(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := newCluster(t, 2, frostfedtest.WithBitcoin())

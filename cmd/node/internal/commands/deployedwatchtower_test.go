@@ -30,7 +30,7 @@ func readDeployed(t *testing.T, name string) string {
 }
 
 // The unit's command runs with the guide's flags, without a home directory or a Bitcoin node.
-func TestWatchtowersUnitKeepsItsFallbacksAcrossACrashWhenNoMirrorIsLeft(t *testing.T) {
+func TestWatchtowerUnitKeepsFallbacksAfterCrash(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	f := pooltest.New(t)

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
-func TestLocalnetCreatesAFederationOnceAndLeavesNothingAfterAnError(t *testing.T) {
+func TestLocalnetCreatesOnceAndCleansUp(t *testing.T) {
 	chain, err := regtest.Open("")
 	must.Do(t, err)
 	t.Cleanup(func() { _ = chain.Close() })

@@ -283,7 +283,7 @@ func (m fullMempool) Submit(ctx context.Context, tx *wire.MsgTx) error {
 	return m.Backend.Submit(ctx, tx)
 }
 
-func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T) {
+func TestWaitReportsRefusalsAndFeeBumps(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	refused := new(sync.Map)

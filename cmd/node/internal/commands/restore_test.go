@@ -200,7 +200,7 @@ func TestRestoreDoesNotReplaceAGoodRecoveryFileWithABadOne(t *testing.T) {
 	good.run(t.TempDir(), "check", "--recovery", saveRecovery(t, crowded)).want(t, cli.ExitOK, `why it omits key "k"`)
 }
 
-func TestRestoredRecoveryFileVouchesForNothingUntilTheLogConfirmsIt(t *testing.T) {
+func TestRestoredRecoveryFileNeedsConfirmation(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := newCluster(t, 2)
