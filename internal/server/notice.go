@@ -13,8 +13,14 @@ import (
 )
 
 func (conv converter) notices(report member.Report) []*pb.Notice {
+	lacksDealers := diagnosis.LacksDealers(report)
 	return xslices.Map(report.Notices, func(n membership.Notice) *pb.Notice {
 		out := conv.notice(n, report.PendingMembers)
+		if lacksDealers {
+			out.Text += " Replacing or removing it won't help while too few members can reshare the keys."
+			out.Steps = nil
+			return out
+		}
 
 		// Any member can propose a replacement, so don't recommend approving it.
 		if id, isOpen := report.Replacements[n.Member.NodeID()]; isOpen {

@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -40,6 +41,26 @@ func TestNoticeOmitsRemovalThatAnotherWouldVoid(t *testing.T) {
 	n := conv.notice(membership.Notice{Member: new(membership.Card), RemoveAfter: &membership.Card{Name: "dave"}}, nil)
 	if strings.Contains(n.String(), "member remove") || !strings.Contains(n.Text, "decide about dave first") {
 		t.Errorf("notice = %v, want the removal postponed", n)
+	}
+}
+
+// TestNoticeOmitsStepsWithoutEnoughDealers checks rule membership-9: a notice doesn't contradict the diagnosis.
+func TestNoticeOmitsStepsWithoutEnoughDealers(t *testing.T) {
+	dave := new(membership.Card)
+	conv := converter{Roster: rpc.Roster{Names: map[module.MemberID]string{dave.NodeID(): "dave"}}, funds: noFunds{}}
+	var report member.Report
+	report.Role = member.RoleMember
+	report.Notices = []membership.Notice{{Member: dave}}
+	report.Waits = []member.Wait{{Wait: module.Wait{Reason: membership.WaitReconfiguration}}}
+
+	report.MissingDealings = keys.MissingDealings{Count: 1, Dealers: []module.MemberID{"erin"}}
+	if n := conv.notices(report)[0]; len(n.Steps) == 0 {
+		t.Errorf("with enough dealers, notice = %v, want steps", n)
+	}
+
+	report.MissingDealings.Dealers = nil
+	if n := conv.notices(report)[0]; len(n.Steps) > 0 || !strings.Contains(n.Text, "too few members can reshare") {
+		t.Errorf("without enough dealers, notice = %v, want an explanation instead of steps", n)
 	}
 }
 

@@ -37,6 +37,18 @@ func admitLate(a *adviceFollowers) *Node {
 	return n
 }
 
+// convictDealer has the first member deal a bad share while the operators replace an absent member. Of four members,
+// that leaves only two that can deal (spec keys-4).
+func convictDealer(a *adviceFollowers, absent *Node) {
+	cheat := a.Nodes[0]
+	a.Corrupt(cheat, CheatInResharing)
+	a.ledger.hasCause[absent] = true // so that another member proposes
+	a.Join(absent)
+	a.Run(2 * decisionTime)
+	a.addFaultyVotes(a.proposals...)
+	a.Until("the conviction", Minute, func() bool { return a.ledger.hasCause[cheat] })
+}
+
 var adviceCases = map[string]adviceCase{
 	"two members are off": {
 		wantSteps: []string{"quorum"},
@@ -101,6 +113,20 @@ var adviceCases = map[string]adviceCase{
 			order := a.Rotate() // An application key would restart on its own (spec keys-12).
 			a.Run(2 * decisionTime)
 			a.addFaultyVotes(order)
+		},
+	},
+	"a dealer cheats while a lost member is replaced": {
+		wantSteps: []string{"too_few_members", "rescue", "dealings"},
+		cause: func(a *adviceFollowers) {
+			a.Nodes[3].SwitchOff()
+			convictDealer(a, a.Nodes[3])
+		},
+	},
+	"a dealer cheats before a replaced member is restored": {
+		wantSteps: []string{"too_few_members", "member_away"},
+		cause: func(a *adviceFollowers) {
+			a.Nodes[3].Restore(drive.Disk{}, Declared)
+			convictDealer(a, a.Nodes[3])
 		},
 	},
 	"a forged entry": {

@@ -108,6 +108,9 @@ func (a *adviceFollowers) followAdvice(looks int) bool {
 		if slices.Contains(a.steps, "rescue") {
 			hasLog := func(n *Node) bool { return n.isCaughtUp() && !n.Core.Replica.IsRestored() }
 			left := filter(a.Members(), func(n *Node) bool { return !n.isGone })
+			if a.steps[len(a.steps)-1] == keys.WaitDealings {
+				left = filter(left, func(n *Node) bool { return !slices.Contains(a.ledger.barredDealers, n) })
+			}
 			if len(left) >= a.Committee().Threshold() && slices.ContainsFunc(left, hasLog) {
 				a.failf("the status recommended a rescue, but t members and the log survived")
 			}
@@ -211,6 +214,16 @@ func (a *adviceFollowers) follow(n *Node, kind string, named []*Node) bool {
 		return startAll(named) || a.forceVoting(n)
 	case "issuer":
 		return !a.ledger.hasLeft(n) && (startAll(named) || a.rejoin(n))
+	case "dealings":
+		if hasStarted := startAll(named); hasStarted {
+			return true
+		}
+
+		left := filter(named, func(m *Node) bool { return !m.isGone })
+		if len(left) < a.screens[n].MissingDealings.Count {
+			return a.rescue()
+		}
+		return false
 	case "echoes":
 		a.Rotate()
 		return true

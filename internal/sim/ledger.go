@@ -53,6 +53,9 @@ type ledger struct {
 	ceremonySince Time
 	dealings      []dealing
 
+	// barredDealers lists the members that can't deal again before the handover (spec keys-4).
+	barredDealers []*Node
+
 	// checkedRecords is the set of key records whose shares have been checked.
 	checkedRecords map[module.Hash]bool
 
@@ -227,6 +230,7 @@ func (l *ledger) record(event module.Event) {
 		l.committees = append(l.committees, event.Committee)
 		l.handoverSlot = uint64(w.Entries() - 1)
 		l.targetCommittee = nil
+		l.barredDealers = nil
 		clear(l.lastCommands)
 		w.logf("slot %d: committee %d is %v", w.Entries()-1, l.committee.Number, w.Members())
 	case membership.TargetCommitteeChosen:
@@ -252,6 +256,10 @@ func (l *ledger) record(event module.Event) {
 		l.ceremony = event
 		l.ceremonySince = w.Now()
 		l.dealings = nil
+	case keys.DealerConvicted:
+		if l.targetCommittee != nil {
+			l.barredDealers = append(l.barredDealers, w.byID[event.Dealer])
+		}
 	case keys.KeyUsable:
 		w.logf("slot %d: the key %q is usable", w.Entries()-1, event.Key.Name)
 		l.keys = append(l.keys, event.Key)

@@ -321,6 +321,81 @@ func TestTwoDealersAreConvictedAcrossRestarts(t *testing.T) {
 	}
 }
 
+// TestMissingDealingsLeaveOutConvictedDealers checks rule keys-4 for the status: of four members, the reconfiguration
+// can do without one convicted dealer, but not without two.
+func TestMissingDealingsLeaveOutConvictedDealers(t *testing.T) {
+	s := newStage(t)
+	s.deal(1, 0, 1, 2)
+	s.acknowledge(1, 0, 1, 2, 3, 4)
+	s.deal(0, 0, 1)
+	cheatAndGetCaught := func(dealer int) MissingDealings {
+		s.want("a bad dealing", s.apply(dealer, s.badDealing(0, dealer, 4).encode()), nil)
+		s.want("a true complaint", s.apply(4, s.respond(0, 4).complaint), nil)
+		return s.state.MissingDealings(s.Committee())
+	}
+
+	last := []module.MemberID{s.members[3].id}
+	if got := cheatAndGetCaught(2); got.Count != 1 || !slices.Equal(got.Dealers, last) {
+		t.Errorf("after one conviction, the missing dealings are %+v, want one from %v", got, last)
+	}
+	if got := cheatAndGetCaught(3); !got.IsImpossible() {
+		t.Errorf("after two convictions, the missing dealings are %+v, want too few dealers", got)
+	}
+}
+
+// TestMissingDealingsAcrossThresholds checks rule keys-10 for the status: a majority key's session must not hide that
+// the treasury key can't be reshared, even if it lacks more dealings.
+func TestMissingDealingsAcrossThresholds(t *testing.T) {
+	committee := module.Committee{Members: []module.MemberID{"a", "b", "c", "d", "e", "f", "g"}}
+	dealings := []*dealing{{dealer: 0}, {dealer: 1}, {dealer: 2}, {dealer: 3}}
+	treasury := &session{threshold: 5, dealings: dealings}
+	majority := &session{threshold: 4, dealings: dealings[:2]}
+
+	for _, sessions := range [][]*session{{treasury, majority}, {majority, treasury}} {
+		var m Module
+		m.running = &ceremony{reconfiguration: 1, sessions: sessions}
+		m.convicted = committee.Members[4:]
+
+		if got := m.MissingDealings(committee); !got.IsImpossible() {
+			t.Errorf("with three of seven convicted, the missing dealings are %+v, want too few dealers", got)
+		}
+	}
+}
+
+// TestConvictionsOutlastRestarts checks rule keys-4 for the status, which says that a ceremony can never finish. None
+// of the ways to restart it may prove that wrong, not even retiring the only key that's left to reshare.
+func TestConvictionsOutlastRestarts(t *testing.T) {
+	restarts := map[string]func(*stage){
+		"a rotation": func(s *stage) { s.change.Number++ },
+		"an upgrade": func(s *stage) { s.state.Upgrade(s) },
+		"a snapshot": (*stage).restart,
+		"retirement": func(s *stage) { s.want("Retire", s.proposal(9, RetireProposal("ssh")), nil) },
+		"a new target committee": func(s *stage) {
+			s.change.Number++
+			s.change.TargetCommittee = s.committee.Members[:2]
+		},
+	}
+	for name, restart := range restarts {
+		t.Run(name, func(t *testing.T) {
+			s := newStage(t)
+			s.deal(0, 0, 1, 2)
+			s.acknowledge(0, 0, 1, 2, 3, 4)
+			s.deal(1, 0, 1)
+			for _, dealer := range []int{2, 3} {
+				s.want("a bad dealing", s.apply(dealer, s.badDealing(1, dealer, 4).encode()), nil)
+				s.want("a true complaint", s.apply(4, s.respond(1, 4).complaint), nil)
+			}
+
+			restart(s)
+			s.state.EndEntry(s)
+
+			if got := s.state.MissingDealings(s.Committee()); !got.IsImpossible() {
+				t.Errorf("the missing dealings are %+v, want too few dealers", got)
+			}
+		})
+	}
+}
+
 // TestCompleteSessionSurvivesAConviction checks rule keys-4: all shares of a complete session have been verified.
 func TestCompleteSessionSurvivesAConviction(t *testing.T) {
 	s := newStage(t)

@@ -151,15 +151,52 @@ func (r *Reactor) unprovenDealers(committee module.Committee, session int) []mod
 	return xslices.Map(response.unproven, func(i int) module.MemberID { return r.state.dealers(committee)[i] })
 }
 
+// MissingDealings describes the dealings that a reconfiguration still needs. It's only used in the status.
+type MissingDealings struct {
+	Count   int
+	Dealers []module.MemberID // members that haven't dealt yet and are allowed to (spec keys-4)
+}
+
+// IsImpossible reports whether so many dealers were convicted that the reconfiguration can never finish.
+func (d MissingDealings) IsImpossible() bool { return len(d.Dealers) < d.Count }
+
+// IsPossibleWithout reports whether the dealings could all come from dealers other than the given members.
+func (d MissingDealings) IsPossibleWithout(members []module.MemberID) bool {
+	isOther := func(id module.MemberID) bool { return !slices.Contains(members, id) }
+	return xslices.Count(d.Dealers, isOther) >= d.Count
+}
+
+// MissingDealings describes the session that's hardest to supply with dealings. Count is 0 if there's no
+// reconfiguration, or if every session has enough.
+func (m *Module) MissingDealings(committee module.Committee) MissingDealings {
+	if m.running == nil || !m.running.isReconfiguration() {
+		return MissingDealings{}
+	}
+	waiting := slices.DeleteFunc(slices.Clone(m.running.sessions), func(s *session) bool { return !s.needsDealings() })
+	if len(waiting) == 0 {
+		return MissingDealings{}
+	}
+
+	// The threshold comes first, because it determines how many dealers a session can do without.
+	s := slices.MaxFunc(waiting, func(a, b *session) int {
+		return cmp.Or(cmp.Compare(a.threshold, b.threshold), cmp.Compare(len(b.dealings), len(a.dealings)))
+	})
+	return MissingDealings{Count: s.threshold - len(s.dealings), Dealers: m.awaitedDealers(committee, s)}
+}
+
+// awaitedDealers returns the members that owe a session a dealing.
+func (m *Module) awaitedDealers(committee module.Committee, s *session) []module.MemberID {
+	return slices.DeleteFunc(m.dealers(committee), func(id module.MemberID) bool {
+		return !m.owesDealing(committee, s, id)
+	})
+}
+
 // sessionWait returns what an incomplete session is waiting for.
 func (m *Module) sessionWait(committee module.Committee, s *session) module.Wait {
 	switch {
 	case s.needsDealings():
-		dealers := slices.DeleteFunc(m.dealers(committee), func(id module.MemberID) bool {
-			return !m.owesDealing(committee, s, id)
-		})
 		until := fmt.Sprintf("%d members deal their shares", s.threshold)
-		return module.Wait{Reason: WaitDealings, Until: until, Members: dealers}
+		return module.Wait{Reason: WaitDealings, Until: until, Members: m.awaitedDealers(committee, s)}
 	case s.transcript == noBlob:
 		until := fmt.Sprintf("%d members vote for the transcript", committee.Threshold())
 		return module.Wait{Reason: WaitTranscript, Until: until}

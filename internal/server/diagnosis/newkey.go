@@ -78,11 +78,13 @@ func (r report) diagnoseBlockedKey(p keys.Progress) Diagnosis {
 		cause = fmt.Sprintf("key %q is missing {members}, but can only skip %d of them", p.Name, p.MaxSkipped)
 	}
 
-	// Replacing members takes a quorum of the others, and can't finish while any member that stays is missing.
+	// Replacing members takes a quorum of the others and enough dealings from them. It can't finish while any member
+	// that stays is missing.
 	action := r.reconnectAdvice(p.Missing)
 	seated := r.membersWhere(func(m member.Peer) bool { return slices.Contains(p.Missing, m.ID) })
 	lost := r.membersWhere(func(m member.Peer) bool { return isAbsent(m) || slices.Contains(seated, m.ID) })
-	if len(seated) > 0 && len(r.Members)-len(lost) >= r.Committee.Threshold() {
+	hasQuorum := len(r.Members)-len(lost) >= r.Committee.Threshold()
+	if len(seated) > 0 && hasQuorum && r.MissingDealings.IsPossibleWithout(lost) {
 		action = steps(action, r.orReview("if a member is gone for good, the operators must run {replace}", seated))
 	}
 	return r.render(levelWarning, KindNewKey, cause, action, p.Missing...)

@@ -32,7 +32,7 @@ func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID
 			continue
 		}
 
-		f = r.adapt(f)
+		f = r.adapt(f, stuck)
 		slices.Sort(f.members)
 		d := r.render(f.level, f.kind(), f.cause, f.action, slices.Compact(f.members)...)
 		d.Detail = strings.Join(f.details, "; ")
@@ -67,6 +67,10 @@ func (r report) isSuperseded(f finding, stuck map[string][]module.MemberID) bool
 			return WaitReason(w.Reason) == pb.Wait_REASON_REFUND_ADDRESS || w.Reason == membership.WaitSpareRestored
 		})
 
+	case (f.kind() == membership.WaitTooFew || f.kind() == membership.WaitOverdue) && r.lacksDealers(stuck):
+		// These would recommend a replacement, which can't finish until enough members deal.
+		return true
+
 	case f.kind() == membership.WaitOverdue:
 		// Replacing a member takes a quorum, and the advice for the quorum already asks for these members to start.
 		// If the halt is only a warning, this stays, because alerts depend on there being a problem.
@@ -76,7 +80,7 @@ func (r report) isSuperseded(f finding, stuck map[string][]module.MemberID) bool
 
 	case f.kind() == membership.WaitReconfiguration:
 		// This remedy would say that no action is needed, but a ceremony with stuck echoes has to be restarted.
-		return len(f.stuckOn) == 0 && len(stuck[keys.WaitEchoes]) > 0
+		return len(f.stuckOn) == 0 && len(stuck[keys.WaitEchoes]) > 0 && !r.lacksDealers(stuck)
 
 	case f.kind() == membership.WaitSpare:
 		// If this node is the spare, diagnoseSpare says what to do.
@@ -92,8 +96,13 @@ func (r report) isSuperseded(f finding, stuck map[string][]module.MemberID) bool
 }
 
 // adapt tailors a finding's generic advice to the rest of the report.
-func (r report) adapt(f finding) finding {
+func (r report) adapt(f finding, stuck map[string][]module.MemberID) finding {
+	forDealers, needsDealers := r.dealerRemedy(stuck)
 	switch {
+	case f.kind() == membership.WaitReconfiguration && needsDealers:
+		f.remedy = forDealers
+		f.members = slices.Clone(r.MissingDealings.Dealers)
+
 	case f.isStuck():
 		f.remedy = *f.stuck
 		f.members = f.stuckOn
