@@ -40,6 +40,7 @@ func (f *fixture) startNginx(dashboardURL string) (address string) {
 		"```nginx", "", "```", "", "/etc/ssl/example.org.crt", cert.certFile, "/etc/ssl/example.org.key", cert.keyFile,
 		"example.org", "localhost", "443", address, "/etc/ssl/frostfed.crt", f.cfg.path(CertFile),
 		"https://127.0.0.1:9472", f.apiURL, "https://127.0.0.1:9473", strings.TrimSuffix(dashboardURL, "/"),
+		"/var/cache/frostfed-pool", filepath.Join(dir, "cache"),
 	).Replace(docblock.Read(t, "../../../docs/operations/service.md", "nginx"))
 
 	// The rest of the configuration just confines nginx to one process and one directory.
