@@ -27,15 +27,11 @@ timing: ## test that multiplication by a secret runs in constant time; needs an 
 fuzz: ## run each fuzz target: make fuzz TIME=30s
 	.ci/fuzz $(TIME)
 
-performance: ## regenerate the plot and tables in docs/performance.md; needs Linux, cargo and an idle machine
+performance: ## regenerate the plot and comparison in docs/performance.md; needs Linux, cargo and an idle machine
 	cd test/bench && go run ./cmd/compare -ops 'sign|coordinator|dkg-member|ed25519-sign' -sizes 3/5,67/100 -rounds 5 \
 		> ../../docs/performance/peers.txt
 	GOGC=400 GOMEMLIMIT=8GiB go test ./internal/sim -run '^$$' -bench Scale -benchtime 1x -timeout 0 -members $(SIZES) \
 		| tee docs/performance/scale.txt
-	GOGC=400 go test ./internal/sim -run '^$$' -bench 'Kinds/././n=4|Kinds/(bitcoin|ed25519)/false' -benchtime 1x \
-		-timeout 0 -members 4,16 | tee docs/performance/kinds.txt
-	GOGC=400 GOMEMLIMIT=4500MiB go test ./test/library -run '^TestScale$$' -count 1 -v -timeout 0 -members $(SIZES) \
-		| tee docs/performance/members.txt
 	cd test/lab/plot && go run . ../../../docs
 
 wan: ## measure real daemons with 100 ms round trips: make wan WAN='-cases life -sizes 31'; needs Linux

@@ -16,7 +16,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
@@ -31,7 +30,6 @@ import (
 var (
 	sizes     = flag.String("members", "4", "sizes of the federations in benchmarks, such as 4,16")
 	bandwidth = flag.Int("uplink", 100, "each member's uplink in benchmarks, in Mbit/s")
-	overload  = flag.Int("overload", 32, "how many times slower the CPUs are in the bursts of BenchmarkKinds")
 )
 
 // BenchmarkScale reports the cost of each step in the life of a federation whose round trips take 100 ms.
@@ -82,75 +80,6 @@ func BenchmarkOfflineKey(b *testing.B) {
 			m.Until("the key is usable", Hour, func() bool { return m.usable["k"] == len(m.Members())-offline })
 		})
 	})
-}
-
-// BenchmarkKinds reports what a signature by each kind of key costs all members together: for one caller, and in a
-// burst that overloads them.
-func BenchmarkKinds(b *testing.B) {
-	for _, suite := range append([]keys.Suite{keys.Bitcoin}, rfc9591.Suites()...) {
-		name := "bitcoin"
-		if suite != keys.Bitcoin {
-			name = suite.String()
-		}
-		for _, isProtected := range []bool{false, true} {
-			b.Run(fmt.Sprintf("suite=%s/protected=%t", name, isProtected), func(b *testing.B) {
-				forSizes(b, func(m *measured) { m.measureKind(suite, isProtected) })
-			})
-		}
-	}
-}
-
-func (m *measured) measureKind(suite keys.Suite, isProtected bool) {
-	m.awaitKey("treasury/1")
-	m.NewKey("k", suite, keys.Options{DoubleSignProtection: isProtected})
-	m.awaitKey("k")
-	m.signTogether(1, 1) // Members open their shares when they first need them.
-
-	seconds, frames, millis := m.signTogether(16, 1)
-	m.slowdown = time.Duration(*overload)
-	_, _, burstMillis := m.signTogether(1, 64)
-
-	m.b.ReportMetric(0, "ns/op")
-	m.b.ReportMetric(seconds, "virtual-s")
-	m.b.ReportMetric(frames, "frames")
-	m.b.ReportMetric(millis, "cpu-ms")
-	m.b.ReportMetric(burstMillis, "burst-cpu-ms")
-}
-
-// signTogether has several callers on one member request signatures concurrently, for several rounds. It returns the
-// mean round length, and the frames and CPU time per signature across all members.
-func (m *measured) signTogether(rounds, callers int) (seconds, frames, millis float64) {
-	for _, n := range m.Members() {
-		n.uplink.frames = 0
-		n.process.processor.used = 0
-	}
-
-	key, _ := m.Key("k")
-	for range rounds {
-		start := m.Now()
-		for range callers {
-			s := &Signing{Key: key, State: signer.Open, proposer: m.Members()[0]}
-			s.Message = append([]byte{everybody}, m.randomBytes(31)...)
-			m.signings = append(m.signings, s)
-			if key.DoubleSignProtection {
-				s.order = m.newOrder()
-			}
-			s.submit()
-		}
-
-		m.Until("all messages are signed", Hour, func() bool {
-			return !slices.ContainsFunc(m.signings, func(s *Signing) bool { return s.State != signer.Signed })
-		})
-		seconds += duration(m.Now()-start).Seconds() / float64(rounds)
-		m.Run(Second / 2 * Time(m.slowdown))
-	}
-
-	count := float64(rounds * callers)
-	for _, n := range m.Members() {
-		frames += float64(n.uplink.frames) / count
-		millis += 1000 * (n.process.processor.used / m.slowdown).Seconds() / count
-	}
-	return seconds, frames, millis
 }
 
 // BenchmarkInheritance reports the cost of replacing a member of a federation that has 100 keys.
@@ -213,9 +142,6 @@ type measured struct {
 
 	// usable counts for each key the members that can use it.
 	usable map[string]int
-
-	// slowdown multiplies the time that all computations take.
-	slowdown time.Duration
 }
 
 // forSizes calls run with a new world of each size.
@@ -224,12 +150,12 @@ func forSizes(b *testing.B, run func(*measured)) {
 		b.Run("n="+size, func(b *testing.B) {
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
-			m := &measured{b: b, usable: make(map[string]int), slowdown: 1}
+			m := &measured{b: b, usable: make(map[string]int)}
 			m.World = New(b, Config{
 				Founders: must.Get(strconv.Atoi(size)),
 				Latency:  Range{50, 50},
 				Uplink:   *bandwidth * Mbit,
-				CPUTime:  func() time.Duration { return m.slowdown * threadTime() },
+				CPUTime:  threadTime,
 				Trace:    *trace,
 			})
 

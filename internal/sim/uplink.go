@@ -36,9 +36,6 @@ type uplink struct {
 
 	// written counts the bytes in all queued frames, excluding headers.
 	written int64
-
-	// frames counts the queued frames, excluding overlay frames.
-	frames int
 }
 
 // A flow is the queue of unsent frames for one connection, oldest first. They're lost if the connection closes.
@@ -63,9 +60,6 @@ func (n *Node) transmit(l *link, frame protocols.Envelope, depart func()) {
 
 	u := &n.uplink
 	u.written += int64(len(frame.Body))
-	if frame.Protocol != protocols.Overlay {
-		u.frames++
-	}
 	f := xslices.Find(u.flows, func(f *flow) bool { return f.connection == l.connection })
 	if f == nil {
 		f = &flow{link: l, connection: l.connection}

@@ -1,4 +1,4 @@
-// Command plot generates the figure and tables in docs/performance.md from the recorded measurements in
+// Command plot generates the figure and table in docs/performance.md from the recorded measurements in
 // docs/performance. It's a separate module to keep the plotting library out of frostfed's dependency graph.
 //
 //	go run . ../../../docs

@@ -24,10 +24,8 @@ import (
 const (
 	performancePage = "performance.md"
 	scaleFigure     = "performance/scale.svg"
-	scaleOutput     = "performance/scale.txt"   // from BenchmarkScale in internal/sim
-	membersOutput   = "performance/members.txt" // from TestScale in test/library
-	kindsOutput     = "performance/kinds.txt"   // from BenchmarkKinds in internal/sim
-	peersOutput     = "performance/peers.txt"   // from test/bench/cmd/compare
+	scaleOutput     = "performance/scale.txt" // from BenchmarkScale in internal/sim
+	peersOutput     = "performance/peers.txt" // from test/bench/cmd/compare
 )
 
 // results holds a benchmark's metrics, keyed by member count and then by step and unit, as in "key sent-B".
@@ -63,10 +61,10 @@ func parseResults(output string) (results, error) {
 
 func (r results) sizes() []int { return slices.Sorted(maps.Keys(r)) }
 
-// renderPerformance returns the figure and the page with updated tables, keyed by path relative to docs.
+// renderPerformance returns the figure and the page with an updated table, keyed by path relative to docs.
 func renderPerformance(docs string) (map[string][]byte, error) {
 	texts := make(map[string]string)
-	for _, name := range []string{performancePage, scaleOutput, membersOutput, kindsOutput, peersOutput} {
+	for _, name := range []string{performancePage, scaleOutput, peersOutput} {
 		text, err := os.ReadFile(filepath.Join(docs, name))
 		if err != nil {
 			return nil, err
@@ -82,20 +80,9 @@ func renderPerformance(docs string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	kinds, err := kindsTable(texts[kindsOutput])
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", kindsOutput, err)
-	}
-	members, err := r.membersTable(texts[membersOutput])
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", membersOutput, err)
-	}
 
-	page := texts[performancePage]
-	for name, content := range map[string]string{"peers": table, "kinds": kinds, "members": members} {
-		block := regexp.MustCompile(`(?s)(<!-- begin ` + name + ` -->\n).*?(<!-- end )`)
-		page = block.ReplaceAllString(page, "${1}"+content+"${2}")
-	}
+	block := regexp.MustCompile(`(?s)(<!-- begin peers -->\n).*?(<!-- end )`)
+	page := block.ReplaceAllString(texts[performancePage], "${1}"+table+"${2}")
 
 	figure, err := r.figure()
 	return map[string][]byte{performancePage: []byte(page), scaleFigure: figure}, err
@@ -103,66 +90,6 @@ func renderPerformance(docs string) (map[string][]byte, error) {
 
 // roundTrip is the round-trip time in the simulator's benchmarks, in seconds.
 const roundTrip = 0.1
-
-// kindsTable returns a table with a row for each result of BenchmarkKinds.
-func kindsTable(output string) (string, error) {
-	lines := regexp.MustCompile(`/suite=(\w+)/protected=(\w+)/n=(\d+)\S*\s+\d+(.*)`).FindAllStringSubmatch(output, -1)
-	if len(lines) == 0 || !strings.Contains(output, "\nPASS\n") {
-		return "", errors.New("the benchmark did not pass")
-	}
-
-	var b strings.Builder
-	b.WriteString("| key | members | round trips | frames | CPU time | in a burst |\n|---|--:|--:|--:|--:|--:|\n")
-	for _, line := range lines {
-		var burst, alone, frames, seconds float64
-		const metrics = " %f burst-cpu-ms %f cpu-ms %f frames %f virtual-s"
-		if _, err := fmt.Sscanf(line[4], metrics, &burst, &alone, &frames, &seconds); err != nil {
-			return "", err
-		}
-		key := "`" + line[1] + "`"
-		if line[2] == "true" {
-			key += ", double-sign protection"
-		}
-		fmt.Fprintf(&b, "| %s | %s | %.1f | %.0f | %.1f ms | %.1f ms |\n",
-			key, line[3], seconds/roundTrip, frames, alone, burst)
-	}
-	return b.String(), nil
-}
-
-// membersTable returns a table with a row for each size and step of TestScale. The simulator's CPU time comes from r.
-func (r results) membersTable(output string) (string, error) {
-	complete, err := parseResults(output)
-	if err != nil {
-		return "", err
-	}
-	steps := []struct{ name, label string }{
-		{"setup", "create the federation"},
-		{"key", "generate a key"},
-		{"replacement", "replace a member"},
-		{"signature", "sign"},
-	}
-
-	var b strings.Builder
-	b.WriteString("| members | step | virtual time | CPU time | in the simulator | sent | with TCP/IP | heap |\n")
-	b.WriteString("|--:|---|--:|--:|--:|--:|--:|--:|\n")
-	for _, n := range complete.sizes() {
-		for _, step := range steps {
-			metric := func(unit string) float64 { return complete[n][step.name+" "+unit] }
-			simulated := r[n][step.name+" cpu-s"]
-			if metric("cpu-s") == 0 || simulated == 0 {
-				return "", fmt.Errorf("this file or %s has no %s step for %d members", scaleOutput, step.name, n)
-			}
-			fmt.Fprintf(&b, "| %d | %s | %.1f s | %.0f ms | %.0f ms | %.0f kB | %.0f kB | %.1f MB |\n",
-				n, step.label, metric("virtual-s"), 1000*metric("cpu-s"), 1000*simulated,
-				metric("payload-B")/1e3, metric("sent-B")/1e3, metric("heap-B")/1e6)
-		}
-	}
-
-	largest := slices.Max(complete.sizes())
-	fmt.Fprintf(&b, "\nWith all %d members in one process, resident memory peaked at %.1f GB.\n",
-		largest, complete[largest]["signature peak-B"]/1e9)
-	return b.String(), nil
-}
 
 // table compares the largest simulated federation with ROAST's prototype, and the cryptography with the Rust library.
 func (r results) table(peers string) (string, error) {
