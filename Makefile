@@ -32,6 +32,8 @@ performance: ## regenerate the plot and comparison in docs/performance.md; needs
 		> ../../docs/performance/peers.txt
 	GOGC=400 GOMEMLIMIT=8GiB go test ./internal/sim -run '^$$' -bench Scale -benchtime 1x -timeout 0 -members $(SIZES) \
 		| tee docs/performance/scale.txt
+	GOGC=400 GOMEMLIMIT=8GiB go test ./internal/sim -run '^$$' -bench SpoiledSessions -benchtime 1x -timeout 0 \
+		-members $(SIZES) | tee docs/performance/spoiled.txt
 	cd test/lab/plot && go run . ../../../docs
 
 wan: ## measure real daemons with 100 ms round trips: make wan WAN='-cases life -sizes 31'; needs Linux

@@ -48,21 +48,30 @@ func BenchmarkScale(b *testing.B) {
 		faulty := m.Members()[1:][:m.Committee().MaxFaulty()]
 		m.disrupt("signature-disrupted", func(n *Node, _ string) bool { return slices.Contains(faulty, n) })
 
-		// The worst case for ROAST: each of the first f sessions has exactly one faulty signer.
-		spoiled := make(map[string]bool)
-		m.disrupt("signature-adaptive", func(n *Node, session string) bool {
-			if spoiled[session] || len(spoiled) == len(faulty) || n.ID == m.Committee().Members[0] {
-				return false
-			}
-			spoiled[session] = true
-			return true
-		})
+		m.disrupt("signature-adaptive", m.spoilOneSessionEach())
 
 		for _, n := range faulty { // They freeze with open links, and nobody has noticed yet.
 			n.process.processor.loopBusyUntil = duration(m.Now() + Day)
 			n.tickAt = protocols.Never
 		}
 		m.step("signature-silent", m.sign)
+	})
+}
+
+// BenchmarkSpoiledSessions repeats the signature-adaptive step of BenchmarkScale, whose time varies too much for one
+// sample to be representative.
+func BenchmarkSpoiledSessions(b *testing.B) {
+	const signatures = 30
+	forSizes(b, func(m *measured) {
+		m.awaitKey("treasury/1")
+		m.NewKey("k", keys.Bitcoin, keys.Options{})
+		m.awaitKey("k")
+		m.sign() // Members open their shares when they first need them.
+		m.Run(aftermath)
+
+		for range signatures {
+			m.disrupt("signature-adaptive", m.spoilOneSessionEach())
+		}
 	})
 }
 
@@ -130,6 +139,19 @@ func (m *measured) disrupt(name string, spoils func(n *Node, session string) boo
 		defer func() { n.process.machine = honest }()
 	}
 	m.step(name, m.sign)
+}
+
+// spoilOneSessionEach returns the worst case for ROAST: each of the first f sessions has exactly one faulty signer.
+func (m *measured) spoilOneSessionEach() func(n *Node, session string) bool {
+	spoiled := make(map[string]bool)
+	return func(n *Node, session string) bool {
+		committee := m.Committee()
+		if spoiled[session] || len(spoiled) == committee.MaxFaulty() || n.ID == committee.Members[0] {
+			return false
+		}
+		spoiled[session] = true
+		return true
+	}
 }
 
 // aftermath is how long after a step bytes and CPU time are still attributed to it.

@@ -24,8 +24,9 @@ import (
 const (
 	performancePage = "performance.md"
 	scaleFigure     = "performance/scale.svg"
-	scaleOutput     = "performance/scale.txt" // from BenchmarkScale in internal/sim
-	peersOutput     = "performance/peers.txt" // from test/bench/cmd/compare
+	scaleOutput     = "performance/scale.txt"   // from BenchmarkScale in internal/sim
+	spoiledOutput   = "performance/spoiled.txt" // from BenchmarkSpoiledSessions in internal/sim
+	peersOutput     = "performance/peers.txt"   // from test/bench/cmd/compare
 )
 
 // results holds a benchmark's metrics, keyed by member count and then by step and unit, as in "key sent-B".
@@ -64,7 +65,7 @@ func (r results) sizes() []int { return slices.Sorted(maps.Keys(r)) }
 // renderPerformance returns the figure and the page with an updated table, keyed by path relative to docs.
 func renderPerformance(docs string) (map[string][]byte, error) {
 	texts := make(map[string]string)
-	for _, name := range []string{performancePage, scaleOutput, peersOutput} {
+	for _, name := range []string{performancePage, scaleOutput, spoiledOutput, peersOutput} {
 		text, err := os.ReadFile(filepath.Join(docs, name))
 		if err != nil {
 			return nil, err
@@ -76,7 +77,7 @@ func renderPerformance(docs string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", scaleOutput, err)
 	}
-	table, err := r.table(texts[peersOutput])
+	table, err := r.table(texts[spoiledOutput], texts[peersOutput])
 	if err != nil {
 		return nil, err
 	}
@@ -91,8 +92,28 @@ func renderPerformance(docs string) (map[string][]byte, error) {
 // roundTrip is the round-trip time in the simulator's benchmarks, in seconds.
 const roundTrip = 0.1
 
+// meanAndRange summarizes the round trips of all the signatures that a benchmark measured with n members.
+func meanAndRange(output string, n int) (string, error) {
+	lines := regexp.MustCompile(fmt.Sprintf(`/n=%d/.*\s([\d.]+) virtual-s`, n)).FindAllStringSubmatch(output, -1)
+	if len(lines) == 0 || !strings.Contains(output, "\nPASS\n") {
+		return "", fmt.Errorf("the benchmark did not pass with %d members", n)
+	}
+
+	var trips []float64
+	var mean float64
+	for _, line := range lines {
+		seconds, err := strconv.ParseFloat(line[1], 64)
+		if err != nil {
+			return "", err
+		}
+		trips = append(trips, seconds/roundTrip)
+		mean += seconds / roundTrip / float64(len(lines))
+	}
+	return fmt.Sprintf("%.1f (%.1f to %.1f)", mean, slices.Min(trips), slices.Max(trips)), nil
+}
+
 // table compares the largest simulated federation with ROAST's prototype, and the cryptography with the Rust library.
-func (r results) table(peers string) (string, error) {
+func (r results) table(spoiled, peers string) (string, error) {
 	const roastRoundTrip = 0.153 // seconds
 	n := slices.Max(r.sizes())
 	var b strings.Builder
@@ -106,7 +127,6 @@ func (r results) table(peers string) (string, error) {
 		{"all members respond", "signature", 0.372},
 		{"a third are silent", "signature-silent", 0},
 		{"a third send nonces but don't sign", "signature-disrupted", 0.711},
-		{"a third spoil one session each", "signature-adaptive", 6.428},
 	}
 	for _, row := range signatures {
 		roast := "–"
@@ -115,6 +135,13 @@ func (r results) table(peers string) (string, error) {
 		}
 		fmt.Fprintf(&b, "| %s | %.1f | %s |\n", row.label, r[n][row.step+" virtual-s"]/roundTrip, roast)
 	}
+
+	trips, err := meanAndRange(spoiled, n)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", spoiledOutput, err)
+	}
+	const roastSpoiled = 6.428 // seconds
+	fmt.Fprintf(&b, "| a third spoil one session each | %s | %.1f |\n", trips, roastSpoiled/roastRoundTrip)
 
 	b.WriteString("| **CPU time (ms)** | **measured** | **Rust library** |\n")
 	operations := []struct{ label, name, size string }{
