@@ -23,6 +23,7 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	_ "github.com/frostfed/frostfed/internal/testutil/fixed"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
