@@ -39,7 +39,7 @@ const Version = "0.12.1"
 
 // Limits and sizes in bytes.
 const (
-	MaxParticipants = 128 // maximum n; the adaptive security proof only holds up to 131
+	MaxParticipants = 128 // maximum n; the assumption behind adaptive security is only proven up to 131
 	PubShareSize    = 33
 	ThreshPKSize    = 33
 	PubNonceSize    = 66 // two compressed points
