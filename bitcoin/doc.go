@@ -32,6 +32,6 @@
 // # Limitations
 //
 // This package doesn't have access to the blockchain, so it can't check that an output exists, is unspent or is
-// confirmed. See bitcoin/chain for reading the blockchain, and internal/funds/modules/wallet for selecting UTXOs and
-// building payments.
+// confirmed. See bitcoin/chain for reading the blockchain, and package funds for a wallet that selects UTXOs and builds
+// payments.
 package bitcoin

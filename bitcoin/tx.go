@@ -34,7 +34,8 @@ func CompareOutPoints(a, b wire.OutPoint) int {
 	return cmp.Or(bytes.Compare(a.Hash[:], b.Hash[:]), cmp.Compare(a.Index, b.Index))
 }
 
-// LayoutOutPoint reads or writes an outpoint in a record or message: the transaction hash and a 4-byte index.
+// LayoutOutPoint reads or writes an outpoint in a record or message: the transaction hash and a 4-byte index. It's for
+// packages in this module that embed outpoints in their own encodings.
 func LayoutOutPoint(c *codec.Codec, op *wire.OutPoint) {
 	c.Fixed(op.Hash[:])
 	codec.Int(c, 4, &op.Index)

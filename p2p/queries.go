@@ -31,7 +31,7 @@ import (
 //
 // after which both sides close it. This package doesn't interpret the bodies.
 const (
-	// SetupProtocol is used by founders to create a federation; see package setupcode. Its version is bumped whenever a
+	// SetupProtocol is used by founders to create a federation with a setup code. Its version is bumped whenever a
 	// release changes how charters are built, so that founders running incompatible releases can't start a session.
 	SetupProtocol protocols.Protocol = "found/2"
 

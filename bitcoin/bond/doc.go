@@ -1,7 +1,7 @@
 // Package bond records a federation's membership on Bitcoin. It builds the scripts and transactions for members' bonds,
 // lets an owner withdraw a bond without the federation, and lets anyone verify the federation's history from block
-// headers. It's deterministic and does no I/O. The admission rules are implemented in internal/funds/modules/bonds. See
-// docs/spec/funds/bonds.md for the specification.
+// headers. It's deterministic and does no I/O. To run a federation with bonds, use package funds. See
+// docs/spec/funds/bonds.md for the specification, which includes the admission rules.
 //
 // This package is experimental: its API may change until it has been audited.
 //

@@ -32,7 +32,7 @@ type Verdict struct {
 
 	Culprit module.MemberID
 
-	// Kind is [KindBadDealing] or the fault kind reported by package echo, dkg, sign or consensus.
+	// Kind is [KindBadDealing], [KindDoubleVotes] or the fault kind reported by package echo, dkg or sign.
 	Kind string
 
 	// Summary is a printable ASCII phrase meant to follow the culprit's name.
