@@ -25,6 +25,9 @@
 //		return err
 //	}
 //
+// Most programs only need this package, and [github.com/frostfed/frostfed/frostfedtest] for their tests. See
+// docs/library/README.md for a guide with a complete service.
+//
 // This package is stable, except for the names that are marked as experimental.
 //
 // # Getting started
@@ -40,6 +43,9 @@
 //
 //   - [github.com/frostfed/frostfed/funds] lets the federation hold and spend bitcoin.
 //   - [github.com/frostfed/frostfed/server] adds an RPC API for the frostfed command and other clients.
+//
+// You don't need the packages under crypto, p2p and protocols to run a member. They're its building blocks, for
+// programs that assemble their own protocol.
 //
 // # Approvals
 //
