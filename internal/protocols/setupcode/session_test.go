@@ -2,6 +2,7 @@ package setupcode
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -336,6 +337,27 @@ func TestManInTheMiddleCausesDifferentVerificationCodes(t *testing.T) {
 	bob.runUntil(Adopted)
 	if verificationCode := alice.commonVerificationCode(); verificationCode == bob.commonVerificationCode() {
 		t.Errorf("founders with different charters both saw verification code %s", verificationCode)
+	}
+}
+
+// Changing a nonce also changes the roster, so comparing two sessions can't show that an input is missing. Without the
+// nonces, an attacker would know the verification code before it had to commit to a roster.
+func TestVerificationCodeCoversEveryInput(t *testing.T) {
+	p := newParty(t, 3, 1)
+	p.runUntil(Adopted)
+
+	charterID := p.founders[0].charter.ID()
+	rosterHash := p.founders[0].roster.hash()
+	inputs := slices.Concat(charterID[:], rosterHash[:])
+	for _, card := range p.founders[0].charter.Founders {
+		i := slices.IndexFunc(p.founders, func(f *Founder) bool { return f.self == card.NodeID() })
+		inputs = append(inputs, p.founders[i].nonce[:]...)
+	}
+	hash := memberkey.Hash("frostfed/v1/founding/check", inputs)
+	want := fmt.Sprintf("%08d", binary.BigEndian.Uint64(hash[:])%1e8)
+
+	if got := p.commonVerificationCode(); got != want[:4]+" "+want[4:] {
+		t.Errorf("verification code = %q, want the digits %s", got, want)
 	}
 }
 
