@@ -29,6 +29,9 @@ type adviceFollowers struct {
 	// removes makes the operators choose the removal wherever a notice offers one.
 	removes bool
 
+	// ignoresLostEntries makes the operators force voting without asking each other what's missing from the log.
+	ignoresLostEntries bool
+
 	monitors      map[*process]*member.Monitor
 	screens, last map[*Node]screen // running nodes' screens at this check and the previous one
 
@@ -275,6 +278,15 @@ func (a *adviceFollowers) forceVoting(n *Node) bool {
 		if s := a.screens[m]; s.Log.Slot != own.Log.Slot || s.HealthWait.Reason == "" {
 			return false
 		}
+	}
+
+	// If the other members make up a quorum, they may have decided entries that no honest witness knows about, and
+	// forced voting would fork the log (spec consensus-11). The guide has the operators ask each other what's missing.
+	// These operators can't tell whether it's harmless, so the guide tells them to rescue the funds.
+	others := len(own.Committee.Members) - len(filter(witnesses, (*Node).IsHonest))
+	hasLostEntries := others >= own.Committee.Threshold() && int(own.Log.Slot) < a.Entries()
+	if hasLostEntries && !a.ignoresLostEntries {
+		return a.rescue()
 	}
 
 	n.hadOldDisk = true // consensus-11 accepts one double vote, but no fork and no conviction.

@@ -31,7 +31,8 @@ func (v violations) Fatalf(format string, args ...any) {
 }
 
 // TestForcedVotingForksTheLogOfHonestMembers demonstrates the limitation of rule consensus-11 that the warnings
-// describe. All members are honest, but the operators skip the step that makes their validators refuse old orders.
+// describe. All members are honest, but the operators neither check what was lost nor make their validators refuse
+// old orders.
 func TestForcedVotingForksTheLogOfHonestMembers(t *testing.T) {
 	needMockCrypto(t)
 	for _, members := range []int{3, 4} {
@@ -45,6 +46,7 @@ func forkHonestMembers(t *testing.T, members int) {
 	w.Settle()
 	key, _ := w.Key("once")
 	operators := advise(w)
+	operators.ignoresLostEntries = true
 	w.checkOnlySafety()
 	behind, lost, restored := w.Nodes[0], w.Nodes[1], w.Nodes[2:]
 
