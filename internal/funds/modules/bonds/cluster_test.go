@@ -57,6 +57,9 @@ type world struct {
 	market *market.Market
 	node   *market.Node // shared by all members
 	params bonds.Params
+
+	// maxReturnFee returns the highest acceptable fee for a return of the given size, in vB.
+	maxReturnFee func(size int64) bitcoin.Sat
 }
 
 // newWorld returns a federation that has its first key, but whose founders haven't paid yet.
@@ -66,6 +69,7 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 	for _, f := range change {
 		f(&w.params)
 	}
+	w.maxReturnFee = func(size int64) bitcoin.Sat { return bitcoin.Sat(30 * size) }
 	w.node = w.market.NewNode()
 	_, genesis := w.market.Tip()
 	cfg := moduletest.Config{
@@ -299,7 +303,7 @@ func (w *world) returnedTo(payee string) (sum bitcoin.Sat) {
 				continue
 			}
 			spent, _ := w.market.TXO(tx.TxIn[0].PreviousOutPoint)
-			if fee := spent.Value - bitcoin.Sat(tx.TxOut[0].Value); fee > bitcoin.Sat(30*market.Size(tx)) {
+			if fee := spent.Value - bitcoin.Sat(tx.TxOut[0].Value); fee > w.maxReturnFee(market.Size(tx)) {
 				w.t.Errorf("the return of %v to the %s pays a fee of %v", spent.Value, payee, fee)
 			}
 			sum += spent.Value

@@ -111,6 +111,9 @@ func TestRandomHistoriesVerify(t *testing.T) {
 		})
 		w.Unchecked = seed%8 > 0 || !level.AtLeast(level.Long)
 
+		// A return that miners keep ignoring is bumped up to the ceiling of wallet-13.
+		w.maxReturnFee = func(size int64) bitcoin.Sat { return bitcoin.Sat(highestRate * (2*size + 1000)) }
+
 		miner := hoard.New(w.market, random, w.node)
 		base := w.market.Height()
 		for range moves {
@@ -141,6 +144,9 @@ func TestRandomHistoriesVerify(t *testing.T) {
 	}
 }
 
+// highestRate is the highest market rate that act sets, in sat/vB.
+const highestRate = 9
+
 // act makes one random move. A reorganization is at most maxDepth blocks deep.
 func (w *world) act(random *rand.Rand, miner *hoard.Hoard, maxDepth int) {
 	w.t.Helper()
@@ -157,7 +163,7 @@ func (w *world) act(random *rand.Rand, miner *hoard.Hoard, maxDepth int) {
 	case 2:
 		m.Restart()
 	case 3:
-		w.market.SetFeeRate(bitcoin.PerVByte(2 + random.Int64N(8)))
+		w.market.SetFeeRate(bitcoin.PerVByte(2 + random.Int64N(highestRate-1)))
 		w.idle(2)
 	case 4, 5:
 		w.mineAnyAttempt(miner, random.IntN(1+min(maxDepth, 12)))
