@@ -109,6 +109,7 @@ func TestNoRowIsPaidTwiceInRandomHistories(t *testing.T) {
 			h.fund(10 * btc)
 			for range 3 {
 				h.step(8)
+				h.bumpPinnedParents()
 				h.mine(wallet.FinalDepth)
 			}
 			h.checkPayees()
@@ -156,6 +157,23 @@ func (h *history) checkWaits() {
 		lacksReason := slices.ContainsFunc(waits, func(wait module.Wait) bool { return wait.Reason == "" })
 		if isWaiting != (len(waits) > 0) || lacksReason {
 			h.t.Fatalf("payout %q is %v and waits for %v", p.ID, p.State, waits)
+		}
+	}
+}
+
+// bumpPinnedParents has the operators outbid the payments that a reorganization returned to the mempool along with
+// their parent, if automatic bumps can't (wallet-13). The market's mempool never expires, so waiting wouldn't help.
+func (h *history) bumpPinnedParents() {
+	payments := slices.Collect(h.node().wallet.Payments())
+	for _, parent := range payments {
+		isChild := func(p wallet.Payment) bool {
+			isSpent := func(a wallet.Attempt) bool { return a.TxID == p.Conflict.Hash }
+			return p.State == wallet.Orphaned && slices.ContainsFunc(parent.Attempts, isSpent)
+		}
+		status, _ := h.node().walletReactor.Status(h.Voters()[0].Local(wallet.Name), parent.ID)
+		if status.Wait.Reason == wallet.WaitAtLimit && slices.ContainsFunc(payments, isChild) {
+			h.MustDecide(wallet.Name, wallet.BumpProposal(parent.ID, h.node().chain.FeeMax()))
+			h.step(8)
 		}
 	}
 }

@@ -89,6 +89,30 @@ func TestRefusedCancellationAdvisesABumpThatWins(t *testing.T) {
 	}
 }
 
+// TestOperatorsCanBumpAPaymentPinnedByItsOwnChild checks the limit of the ceiling in rule wallet-13. A reorganization
+// returns a payment to the mempool together with the large payment that spends its change, and neither pays enough.
+func TestOperatorsCanBumpAPaymentPinnedByItsOwnChild(t *testing.T) {
+	w := steadyAt(t, perVByte(1), options{}, btc)
+	parent := w.pay(list("parent", 100_000))
+	w.mine(1)
+	child := w.pay(list("child", repeat(10_000, 200)...))
+
+	w.market.SetFeeRate(perVByte(2))
+	must.Do(t, w.market.Reorg(1))
+	w.step(30)
+	w.wantWait("parent", wallet.WaitAtLimit, "insufficient fee")
+	w.wantWait("child", wallet.WaitReorganized, "")
+
+	w.MustDecide(wallet.Name, wallet.BumpProposal(w.payment("parent").ID, perVByte(100)))
+	w.step(1)
+	w.wantPaid(parent)
+
+	w.mine(wallet.FinalDepth - 2)
+	w.wantWait("child", wallet.WaitReorganized, "finalizes the conflict")
+	w.step(2)
+	w.wantPaid(child)
+}
+
 // TestCancellationDropsInputsOnlyIfFeesHaveRisen checks rule treasury-4, after a pause longer than SpikeBlocks.
 func TestCancellationDropsInputsOnlyIfFeesHaveRisen(t *testing.T) {
 	for rate, want := range map[int64]int{30: 6, 400: 1} {
