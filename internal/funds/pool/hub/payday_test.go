@@ -359,7 +359,8 @@ func runHistory(t *testing.T, seed uint64) {
 	}
 
 	lastReward := bitcoin.Height(0)
-	for w.market.Height() < 400 {
+	// A history with few early rewards needs longer to reach enough paydays.
+	for w.market.Height() < 400 || (len(paydays) < 5 && w.market.Height() < 600) {
 		switch random.IntN(12) {
 		case 0, 1, 2:
 			ws := weights{"Typo": 1 << 14}
