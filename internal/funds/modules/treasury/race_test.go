@@ -89,6 +89,28 @@ func TestRefusedCancellationAdvisesABumpThatWins(t *testing.T) {
 	}
 }
 
+// TestPartlyCanceledPayoutWaitsForItsLastBlock checks rule treasury-12 for a payout that is still paying although it
+// has nothing left to confirm: its first rows won the race, and the cancellation removed the others from the queue.
+func TestPartlyCanceledPayoutWaitsForItsLastBlock(t *testing.T) {
+	w := steadyAt(t, perVByte(2), options{}, btc)
+	w.pay(list("wrong", repeat(10_000, 300)...))
+	original := w.payment("wrong").Newest()
+	w.cancel("wrong")
+	w.mineTx(original.Tx)
+
+	last := w.market.Height() + wallet.FinalDepth - 1
+	w.wantState("wrong", treasury.Paying)
+	w.wantWait("wrong", treasury.WaitReplaced, fmt.Sprintf("block %d finalizes %v", last, original.TxID))
+
+	w.mine(wallet.FinalDepth - 2)
+	w.wantState("wrong", treasury.Paying)
+	w.mine(1)
+	w.wantState("wrong", treasury.PartlyPaid)
+	if waits := w.waits("wrong"); len(waits) > 0 {
+		t.Errorf("the final payout waits for %v", waits)
+	}
+}
+
 // TestOperatorsCanBumpAPaymentPinnedByItsOwnChild checks the limit of the ceiling in rule wallet-13. A reorganization
 // returns a payment to the mempool together with the large payment that spends its change, and neither pays enough.
 func TestOperatorsCanBumpAPaymentPinnedByItsOwnChild(t *testing.T) {

@@ -1,6 +1,7 @@
 package treasury
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -78,7 +79,8 @@ func (r *Reactor) ProposalWait(local module.Local, proposal module.OpenProposal)
 }
 
 // PayoutWaits explains why a payout hasn't confirmed yet. It returns one wait reason for the queued rows and one for
-// each unconfirmed part. The result is empty if the payout is unknown, Confirmed or final.
+// each unconfirmed part. If the only unconfirmed rows are canceled ones, it says when the others will be final. The
+// result is empty if the payout is unknown, Confirmed or final.
 func (r *Reactor) PayoutWaits(local module.Local, id string) []module.Wait {
 	p := r.m.payouts.find(id)
 	if p == nil {
@@ -89,10 +91,17 @@ func (r *Reactor) PayoutWaits(local module.Local, id string) []module.Wait {
 	if len(p.queued) > 0 {
 		waits = append(waits, r.queueWait(p))
 	}
-	for _, part := range r.m.status(p).Parts {
+	status := r.m.status(p)
+	for _, part := range status.Parts {
 		if part.State == Paying {
 			waits = append(waits, r.partWait(local, p, part))
 		}
+	}
+
+	if status.State == Paying && len(waits) == 0 {
+		last := slices.MaxFunc(status.Parts, func(a, b Part) int { return cmp.Compare(a.Height, b.Height) })
+		waits = append(waits, waitUntil(WaitReplaced, "block %d finalizes %v, which doesn't pay the canceled rows",
+			last.Height+wallet.FinalDepth-1, last.TxID))
 	}
 	return waits
 }
