@@ -390,12 +390,13 @@ func (w *World) checkCause(n *Node, reason membership.Reason) {
 		return // Colluders can censor a member here, making it look absent while it's running.
 	}
 
-	// minAbsence is the absence needed to justify each reason. The other reasons don't require one.
+	// minAbsence is the absence needed to justify each reason. The other reasons don't require one. Silence is
+	// measured from the last message, which can precede the absence by a heartbeat.
 	timeouts := w.cfg.Tuning.Timeouts
 	minAbsence := map[membership.Reason]Time{
 		membership.Cheated:  protocols.Never,
 		membership.Unbonded: timeouts.PendingMemberDeposit,
-		membership.Silent:   timeouts.Silence,
+		membership.Silent:   timeouts.Silence - w.cfg.Tuning.Heartbeat,
 		membership.Stalled:  timeouts.MemberSteps,
 	}
 	if !n.IsMember() {
