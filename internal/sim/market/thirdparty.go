@@ -85,7 +85,9 @@ func (m *Market) Trust(tx *wire.MsgTx) *wire.MsgTx {
 // best chain.
 func (m *Market) DoubleSpend(txid chainhash.Hash) *wire.MsgTx {
 	input := m.Tx(txid).TxIn[0].PreviousOutPoint
-	return m.Spend([]wire.OutPoint{input}, Output(Script("double spender"), m.txos[input].Value))
+	tx := m.Spend([]wire.OutPoint{input}, Output(Script("double spender"), m.txos[input].Value))
+	m.prioritized[tx.TxHash()] = true // so that it confirms again after another reorganization
+	return tx
 }
 
 // Tx returns a transaction from the mempool or the best chain, or nil. The caller must not modify it.
