@@ -230,8 +230,8 @@ const (
 	Payment_STATE_PENDING Payment_State = 1
 	// A reorg removed an input of the latest attempt, so the wallet will build another one.
 	Payment_STATE_BROKEN Payment_State = 2
-	// A reorg removed the input that all attempts share. Either wait for that input to confirm again or abandon the
-	// payment.
+	// A reorg removed the input that all attempts share. It usually confirms again by itself. If it can't, see
+	// Proposal.AbandonPayment.
 	Payment_STATE_ORPHANED Payment_State = 3
 	// An attempt is in a block.
 	Payment_STATE_CONFIRMED Payment_State = 4

@@ -32,8 +32,9 @@ func (*Service) Describe(r rpc.Reviewer) {
 	case *pb.Proposal_AbandonPayment_:
 		r.Literal("payment", strings.TrimPrefix(change.AbandonPayment.Payment, rpc.PaymentCollection))
 		r.Detail("reason", "a reorg removed its input")
-		r.Warn("The payees will be paid again, unless their payout was canceled. If the lost input ever confirms " +
-			"again, this payment can too, so they could be paid twice.")
+		r.Warn("Any payouts in it will be paid again, unless they were canceled. If the lost input ever confirms " +
+			"again, this payment can too, so they could be paid twice. Only approve if the lost input's transaction, " +
+			"or one that it depends on, was double-spent by a transaction that now has 100 confirmations.")
 	case *pb.Proposal_ResumeSpending_:
 		r.Literal("transaction", change.ResumeSpending.Txid)
 		r.Warn("Only resume if the operators signed every unrecognized transaction, or former members could have. " +
@@ -159,6 +160,8 @@ func (s *Service) AddDetails(ctx context.Context, r rpc.Roster, proposals ...*pb
 		case !reviewer.IsUndecided():
 		case p.GetBumpFee() != nil:
 			err = s.addBumpedPayment(ctx, reviewer, readUnfinished)
+		case p.GetAbandonPayment() != nil:
+			err = s.addAbandonedPayment(ctx, reviewer, readUnfinished)
 		case p.GetRaiseAddressQuota() != nil:
 			err = s.addCurrentQuota(ctx, reviewer)
 		case p.GetCloseFederation() != nil:
@@ -231,7 +234,22 @@ func (s *Service) addBumpedPayment(
 	r.Detail("Bitcoin node", "%s", nodeConfirmation(payment.Confirmation).GetDescription())
 	r.Detail("current fee", "%s, %s", btc(fee), rateText(fee*1000/size))
 	r.Detail("new fee", "about %s, or more if fee rates have risen", btc(bumpedFee(fee, size, bump.FeeRateSatPerKvb)))
+	return addPaidPayouts(r, payment, readUnfinished)
+}
 
+// addAbandonedPayment describes the input that must never return, and the payouts that would then be paid twice.
+func (s *Service) addAbandonedPayment(
+	ctx context.Context, r rpc.Reviewer, readUnfinished func() ([]funds.Payout, error),
+) error {
+	payment, err := s.namedPayment(ctx, r.GetAbandonPayment().Payment)
+	if err != nil {
+		return err
+	}
+	r.Detail("lost input", "%v", payment.Conflict)
+	return addPaidPayouts(r, payment, readUnfinished)
+}
+
+func addPaidPayouts(r rpc.Reviewer, payment funds.Payment, readUnfinished func() ([]funds.Payout, error)) error {
 	payouts, err := readUnfinished()
 	if err != nil {
 		return err

@@ -290,7 +290,13 @@ func (b *bank) testReorganization(t *testing.T) {
 	}
 
 	abandon := &pb.Proposal_AbandonPayment{Payment: payment.Name}
-	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}})
+	opened := b.approve(t, &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}})
+	review := opened.Review.String() + opened.Preview.String()
+	for _, want := range []string{utxo.String(), "swap", "100 confirmations"} {
+		if !strings.Contains(review, want) {
+			t.Errorf("the review = {%v}, want it to mention %s", review, want)
+		}
+	}
 	rpctest.RefuseNotFound(t, b.one.GetPayment, payment)
 	atBoth(t, b, (*client.Client).Approve, cancellation("payouts/swap"))
 	again := &pb.CheckPayoutRequest{PayoutId: "another way", Order: pay("ben", 5_900_000)}

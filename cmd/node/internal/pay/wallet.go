@@ -394,9 +394,13 @@ func walletAbandonCmd(a *cli.App) *cobra.Command {
 		Use:   "abandon PAYMENT",
 		Short: "Abandon an outgoing payment that lost an input in a chain reorganization",
 		Long: `Vote to abandon an outgoing payment that lost an input in a chain reorganization. Its payouts
-will be paid again from other UTXOs. 'frostfed doctor' shows the payment's number.
+will be paid again from other UTXOs, unless they were canceled. 'frostfed doctor' or
+'frostfed payout show' names the payment and its lost input.
 
-If the lost input ever confirms again, both payments can confirm, paying the payees twice.`,
+A lost input usually confirms again by itself. Both payments can then confirm, paying the payees
+twice. Only abandon a payment if that input's transaction, or one that it depends on, was
+double-spent by a transaction that now has 100 confirmations. A double spend of another of the
+payment's inputs isn't enough.`,
 		Example: "  frostfed wallet abandon 12",
 	}
 	cli.AddYesFlag(cmd, &c.Yes)

@@ -325,6 +325,14 @@ func (w *payoutWorld) stealDust() {
 	w.undoable = w.undoable[:len(w.undoable)-2] // They don't matter anymore, since a reorg doesn't end the pause.
 }
 
+// mayAbandon reports whether the oldest orphaned payment has no parent, so rule wallet-9 allows abandoning it.
+func (w *payoutWorld) mayAbandon() bool {
+	p := w.oldest(wallet.Orphaned)
+	createsInput := func(a wallet.Attempt) bool { return a.TxID == p.Conflict.Hash }
+	isParent := func(other wallet.Payment) bool { return slices.ContainsFunc(other.Attempts, createsInput) }
+	return p.ID != 0 && !slices.ContainsFunc(w.payments, isParent)
+}
+
 func (w *payoutWorld) abandon() {
 	p := w.oldest(wallet.Orphaned)
 	w.abandoned = append(slices.Clip(w.abandoned), p.Attempts[0])
@@ -603,7 +611,7 @@ func TestEverySequenceOfPayoutEvents(t *testing.T) {
 			},
 		}, {
 			Name: "abandon",
-			When: func(w world) bool { return w.oldest(wallet.Orphaned).ID != 0 },
+			When: world.mayAbandon,
 			Do:   world.abandon,
 		},
 	}

@@ -465,7 +465,28 @@ func (w *reorgWorld) checkMotions(b *bill) {
 	err = check(module.Proposal, wallet.CancelProposal(b.id))
 	w.wantAllowed(b.state.IsUnconfirmed() && !b.isCanceled, err, "canceling payment %d", b.id)
 	err = check(module.Proposal, wallet.AbandonProposal(b.id))
-	w.wantAllowed(b.state == wallet.Orphaned, err, "abandoning payment %d", b.id)
+	w.wantAllowed(w.mayAbandon(b), err, "abandoning payment %d", b.id)
+}
+
+// mayAbandon restates rule wallet-9. It considers every open payment, so it also checks that a child is never orphaned
+// while its parent is in a block, where one more reorg could bring the input back.
+func (w *reorgWorld) mayAbandon(b *bill) bool {
+	return b.state == wallet.Orphaned && !w.awaitsPayment(b.Conflict)
+}
+
+func (w *reorgWorld) awaitsPayment(output wire.OutPoint) bool {
+	isLost := func(input wire.OutPoint) bool {
+		_, isSpent := w.Spender(input)
+		return !isSpent && !w.AreUnspent(input)
+	}
+	for _, parent := range w.bills {
+		v := xslices.Find(parent.versions, func(v version) bool { return v.ID == output.Hash })
+		if v.Tx != nil && !parent.hasEnded() {
+			lost := slices.IndexFunc(v.Spends, isLost)
+			return !parent.isLive() || lost < 0 || w.awaitsPayment(v.Spends[lost])
+		}
+	}
+	return false
 }
 
 // checkInput checks who may spend an output (wallet-2, wallet-3, wallet-6, wallet-10 and wallet-12).
@@ -578,7 +599,7 @@ func billSteps(id int) []reorgStep {
 			func(_ *reorgWorld, b *bill) bool { return b.state.IsUnconfirmed() && !b.isCanceled },
 			func(w *reorgWorld, b *bill) { w.mustDecide(wallet.CancelProposal(b.id)) }),
 		billStep("abandon payment %d", id,
-			func(_ *reorgWorld, b *bill) bool { return b.state == wallet.Orphaned },
+			(*reorgWorld).mayAbandon,
 			func(w *reorgWorld, b *bill) {
 				b.fate = fate{state: wallet.Dead}
 				w.mustDecide(wallet.AbandonProposal(b.id))
@@ -729,6 +750,45 @@ func TestEverySequenceOfBumpsAndReorgs(t *testing.T) {
 		w.explore(t, depth+1, attemptSteps(1), attemptSteps(2), billSteps(3), []reorgStep{
 			mineStep("steal the bump's input", fundslog.Theft(second.Creates[0].OutPoint)),
 		})
+	})
+
+	t.Run("three orphaned generations", func(t *testing.T) {
+		w, deposit := newReorgWorld(t)
+		funding := deposit(shop, currentKey, 900_000)
+		w.mine(deposit(shop, currentKey, 800_000))
+		w.Skip(100)
+		w.mine(funding)
+		w.Skip(5)
+		w.begin(wallet.Terms{Owner: shop}, 50_000, funding.Creates[0])
+		w.bump(&w.bills[0])
+		for i, amount := range []bitcoin.Sat{60_000, 70_000} {
+			parent := w.bills[i].versions[0]
+			w.mine(parent.Tx)
+			w.begin(wallet.Terms{Owner: shop}, amount, parent.Creates[0])
+		}
+		w.Reorg(w.Removable()[2])
+
+		returns := mineStep("the deposit returns", funding)
+		w.explore(t, depth+1, billSteps(1), billSteps(2), billSteps(3), []reorgStep{returns})
+	})
+
+	t.Run("three generations that keep their conflict inputs", func(t *testing.T) {
+		w, deposit := newReorgWorld(t)
+		first, second := deposit(shop, currentKey, 100_000), deposit(shop, currentKey, 200_000)
+		funding := deposit(shop, currentKey, 900_000)
+		w.mine(first, second)
+		w.Skip(100)
+		w.mine(funding)
+		w.Skip(5)
+		w.begin(wallet.Terms{Owner: shop}, 50_000, first.Creates[0], funding.Creates[0])
+		w.mine(w.bills[0].newest().Tx)
+		w.begin(wallet.Terms{Owner: shop}, 60_000, second.Creates[0], w.bills[0].newest().Creates[0])
+		w.mine(w.bills[1].newest().Tx)
+		w.begin(wallet.Terms{Owner: shop}, 70_000, w.bills[1].newest().Creates[0])
+		w.Reorg(w.Removable()[2])
+
+		returns := mineStep("the deposit returns", funding)
+		w.explore(t, depth, billSteps(1), billSteps(2), billSteps(3), []reorgStep{returns})
 	})
 
 	t.Run("leftover inputs at an old key", func(t *testing.T) {

@@ -3,8 +3,10 @@ package wallet
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
@@ -183,7 +185,38 @@ func (m *Module) prepareAbandon(id PaymentID) (func(module.Env), error) {
 	if p.State != Orphaned {
 		return nil, fmt.Errorf("%w: payment %d is %v, not orphaned", ErrState, id, p.State)
 	}
+	if parent, ok := m.awaitedParent(p.Conflict); ok {
+		return nil, fmt.Errorf("%w: payment %d spends an output of payment %d, which must confirm or end first",
+			ErrState, id, parent)
+	}
 	return func(env module.Env) { m.end(env, p, Dead) }, nil
+}
+
+// awaitedParent returns the unconfirmed payment that decides whether a lost input returns. Replaced attempts count too,
+// because they can still confirm (spec wallet-1, wallet-9).
+//
+// There's no such payment if the attempt that creates the input has itself lost a deposit. What's left of the parent
+// may be too small to ever confirm, and only an orphaned parent can be abandoned.
+func (m *Module) awaitedParent(input wire.OutPoint) (PaymentID, bool) {
+	isLost := func(in Input) bool {
+		_, exists := m.chain.Output(in.OutPoint)
+		return !exists
+	}
+
+	for _, parent := range m.AllUnconfirmed() {
+		i := slices.IndexFunc(parent.Attempts, func(a Attempt) bool { return a.TxID == input.Hash })
+		if i < 0 {
+			continue
+		}
+		inputs := parent.Attempts[i].Inputs
+		lost := slices.IndexFunc(inputs, isLost)
+		if lost < 0 || parent.State == Orphaned {
+			return parent.ID, true
+		}
+		_, isOurs := m.awaitedParent(inputs[lost].OutPoint)
+		return parent.ID, isOurs
+	}
+	return 0, false
 }
 
 func (m *Module) prepareResume(txid chainhash.Hash) (func(module.Env), error) {

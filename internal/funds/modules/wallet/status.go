@@ -171,8 +171,11 @@ func (r *Reactor) wait(local module.Local, p Payment) module.Wait {
 			until += ": " + err.Error()
 		}
 	case Orphaned:
-		until = fmt.Sprintf("%v confirms again, a conflicting transaction confirms, or operators abandon the payment",
-			p.Conflict)
+		until = fmt.Sprintf("%v confirms again; operators should abandon payment %d only if a double spend with %d "+
+			"confirmations rules that out", p.Conflict, p.ID, FinalDepth)
+		if parent, ok := r.module.awaitedParent(p.Conflict); ok {
+			until = fmt.Sprintf("payment %d confirms or ends, because this one spends its output", parent)
+		}
 	case Conflicted:
 		until = fmt.Sprintf("block %d finalizes the conflict in block %d", p.Height+FinalDepth-1, p.Height)
 	case Confirmed, Settled, Dead:
