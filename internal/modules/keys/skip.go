@@ -74,14 +74,17 @@ func (m *Module) decideSkip(env module.Env, o skipObservation) error {
 	return nil
 }
 
-// skip restarts an application key's ceremony without the given members. If that makes too many, the ones that were
-// skipped first take part again. Otherwise, members that have since returned could leave no room for a faulty one.
+// skip restarts an application key's ceremony without the given members. If that makes too many, all but the last take
+// part again. Otherwise, members that have since returned could leave no room for a faulty one. Don't keep more: while
+// two honest members are skipped, faulty ones can make another one late, and repeat that forever (spec keys-12).
 func (m *Module) skip(env module.Env, members ...module.MemberID) {
 	c := m.running
 	skipped := slices.Concat(c.skipped, members)
-	excess := max(0, len(skipped)-maxSkipped(len(c.participants)))
+	if len(skipped) > maxSkipped(len(c.participants)) {
+		skipped = skipped[len(skipped)-1:]
+	}
 
-	next := &ceremony{request: c.request, skipped: skipped[excess:], restarts: c.restarts + 1}
+	next := &ceremony{request: c.request, skipped: skipped, restarts: c.restarts + 1}
 	m.start(env, next, c.participantIDs())
 }
 

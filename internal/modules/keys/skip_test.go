@@ -3,12 +3,15 @@ package keys
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
@@ -135,6 +138,36 @@ func TestFirstSkippedMemberTakesPartAgain(t *testing.T) {
 	if got := s.state.running.skipped; len(got) != 1 {
 		t.Errorf("skipped = %q after a vote to skip three of four members, want one", got)
 	}
+}
+
+// TestOverflowKeepsOneSkippedMember checks rule keys-12 in a committee of ten. If two members stayed on the list,
+// faulty dealers could keep honest members there forever by copying their public shares (ADR 8).
+func TestOverflowKeepsOneSkippedMember(t *testing.T) {
+	c := createFederation(t, 10)
+	order := xslices.Map(c.ids(0, 1, 2, 3, 4, 5, 6, 7, 8, 9), c.Index)
+	wantSkipped := func(seats ...int) {
+		t.Helper()
+		want := xslices.Map(seats, func(seat int) module.MemberID { return c.members[order[seat]].id })
+		c.waitFor(10*SkipAfter, fmt.Sprint("seats ", seats, " to be skipped"), func(n *node) bool {
+			return n.state.running != nil && slices.Equal(n.state.running.skipped, want)
+		})
+	}
+
+	var silent []int
+	for seat, i := range order {
+		c.members[i].intercept = func(n *node, input module.Input, _ *module.Effects) bool {
+			done, ok := input.(module.JobDone)
+			return ok && strings.HasSuffix(done.ID, "/deal") && slices.Contains(silent, seat)
+		}
+	}
+
+	silent = []int{0, 1, 2}
+	c.decide(Name, NewKeyProposal("bridge", Bitcoin, Options{}))
+	c.Run(SkipAfter / 2)
+	silent = []int{7, 8, 9}
+	wantSkipped(0, 1, 2)
+	wantSkipped(9)
+	wantSkipped(9, 7, 8) // Three absent members still can't block the key.
 }
 
 // TestInterruptionResetsTheSkips checks rules keys-12, keys-13 and upgrades-2. At each step of the resharing, the key
