@@ -168,7 +168,7 @@ func TestLedgerEntryKeepsEveryField(t *testing.T) {
 	row.IsReversal = true
 	row.Names = []string{"ann", "ben"}
 	row.Entry = wallet.Entry{
-		Account:   hub.AccountName,
+		Account:   hub.Name,
 		Kind:      hub.KindFallbackPayout,
 		In:        2,
 		Out:       3,

@@ -163,7 +163,7 @@ var testFounders, testCharter = func() ([]testKey, *membership.Charter) {
 		cards = append(cards, must.Get(membership.NewCard(key.keys, name, 1, []string{"/ip4/192.0.2.1/tcp/1"},
 			func() [32]byte { return [32]byte{1} })))
 	}
-	modules := []membership.ModuleSpec{{Name: "hub", Version: 1, Params: []byte("terms")}}
+	modules := []membership.ModuleSpec{{Name: "pool", Version: 1, Params: []byte("terms")}}
 	return founders, must.Get(membership.NewCharter("pool", "regtest", cards, modules))
 }()
 

@@ -54,11 +54,6 @@ func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow]
 		return member.Page[LedgerRow]{}, err
 	}
 
-	owner, ok := accountOwner(q.Account)
-	if !ok {
-		return member.Page[LedgerRow]{}, nil
-	}
-	q.Account = owner
 	if q.Address != "" {
 		q.Script, err = bitcoin.ParseAddress(network, q.Address)
 		if err != nil {
@@ -77,9 +72,8 @@ func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow]
 	})
 }
 
-// describe adds the address to a row and translates its account name. Unnamed approvers are shown by peer ID.
+// describe adds the address to a row. Unnamed approvers are shown by peer ID.
 func (l Ledger) describe(lc loopContext, row ledger.Row) LedgerRow {
-	row.Account = accountName(row.Account)
 	for i, id := range row.Approvers {
 		if row.Names[i] == "" {
 			row.Names[i] = peer.ID(id).String()

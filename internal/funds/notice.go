@@ -38,7 +38,7 @@ func paymentSubject(id wallet.PaymentID) member.Subject {
 
 // paymentLabel names a payment along with all of its payouts, so that searching the log for a payout ID finds it.
 func (h *hooks) paymentLabel(p wallet.Payment) string {
-	about := accountName(p.Owner)
+	about := p.Owner
 	if p.Owner == treasury.Name {
 		about = cmp.Or(h.b.Wallet.AllPayouts(p), about)
 	}
@@ -63,7 +63,7 @@ func (h *hooks) Describe(event module.Event) member.Notice {
 			"ignored %d small payments totaling %v in block %d during a flood", e.Count, e.Total, e.Height)
 	case wallet.LedgerPosted:
 		return detail("ledger_changed", noSubject,
-			"%s account: posted ledger entry %s", accountName(e.Entry.Account), e.Entry.ID)
+			"%s account: posted ledger entry %s", e.Entry.Account, e.Entry.ID)
 	case wallet.LedgerReverted:
 		if e.Entry.Account == hub.Name && e.Entry.Kind == wallet.KindMiningReward {
 			return warning("ledger_changed", member.Subject{Kind: member.SubjectReward, ID: e.Entry.ID},
@@ -71,7 +71,7 @@ func (h *hooks) Describe(event module.Event) member.Notice {
 				e.Entry.Height, e.Entry.In, e.Entry.ID)
 		}
 		return detail("ledger_changed", noSubject, "%s account: reverted ledger entry %s",
-			accountName(e.Entry.Account), e.Entry.ID)
+			e.Entry.Account, e.Entry.ID)
 	case wallet.AttemptAdded:
 		p := e.Payment
 		return info("payment_changed", paymentSubject(p.ID),
@@ -106,7 +106,7 @@ func (h *hooks) Describe(event module.Event) member.Notice {
 	case chainstate.RetiredKeyPaid:
 		return alarm("retired_key_used", noSubject,
 			"retired keys received %v, including %v for the %s account; give the payer a current address",
-			e.Total, e.Largest.OutPoint, accountName(e.Largest.Owner))
+			e.Total, e.Largest.OutPoint, e.Largest.Owner)
 	case wallet.RetiredKeySpent:
 		return alarm("retired_key_used", noSubject,
 			"unrecognized transaction %v spent from a retired key; the loss is recorded in the ledger", e.Spend.TxID)

@@ -17,7 +17,7 @@ import (
 
 // Errors returned by [Pool] methods.
 var (
-	// ErrNoPool is returned if the charter doesn't include the hub module.
+	// ErrNoPool is returned if the charter doesn't include the pool module.
 	ErrNoPool = errors.New("the federation does not run a pool")
 
 	// ErrUnknownUTXO is returned if the pool has no matching UTXO.
@@ -33,7 +33,7 @@ type Pool struct{ f *Funds }
 // Pool returns the pool operations. If the federation doesn't run a pool, they return [ErrNoPool].
 func (f *Funds) Pool() Pool { return Pool{f} }
 
-// queryPool is like queryFunds, but also requires the hub module.
+// queryPool is like queryFunds, but also requires the pool module.
 func queryPool[T any](ctx context.Context, f *Funds, call func(loopContext, *hub.Module) (T, error)) (T, error) {
 	if !f.hasPool {
 		var zero T

@@ -143,10 +143,7 @@ type Balance struct {
 // Balance returns the balances at the replicated chain tip.
 func (w Wallet) Balance(ctx context.Context) (Balance, error) {
 	return queryFunds(ctx, w.f, func(lc loopContext) (Balance, error) {
-		b := Balance{Balance: lc.Bitcoin.Treasury.Balance(), Accounts: make(map[string]bitcoin.Sat)}
-		for owner, value := range lc.Bitcoin.Wallet.Balances() {
-			b.Accounts[accountName(owner)] = value
-		}
+		b := Balance{Balance: lc.Bitcoin.Treasury.Balance(), Accounts: lc.Bitcoin.Wallet.Balances()}
 		b.Height, _ = lc.Bitcoin.Chain.Tip()
 		return b, nil
 	})
@@ -165,13 +162,8 @@ type UTXO struct {
 // outpoint for the first page.
 func (w Wallet) UTXOs(ctx context.Context, account string, after wire.OutPoint, limit int) (member.Page[UTXO], error) {
 	return queryFunds(ctx, w.f, func(lc loopContext) (member.Page[UTXO], error) {
-		owner, ok := accountOwner(account)
-		if !ok {
-			return member.Page[UTXO]{}, nil
-		}
-
 		later := func(yield func(chainstate.Output) bool) {
-			for output := range lc.Bitcoin.Chain.Unspent(owner) {
+			for output := range lc.Bitcoin.Chain.Unspent(account) {
 				if bitcoin.CompareOutPoints(output.OutPoint, after) > 0 && !yield(output) {
 					return
 				}
@@ -229,7 +221,7 @@ func (lc loopContext) payment(id wallet.PaymentID) Payment {
 	tx, _ := lc.Bitcoin.WalletReactor.Transaction(id)
 	return Payment{
 		Status:  status,
-		Account: accountName(status.Owner),
+		Account: status.Owner,
 		Tx:      tx,
 		Purpose: lc.Bitcoin.Wallet.Purpose(status.Payment),
 	}

@@ -96,7 +96,7 @@ func testRefusedProposals(t *testing.T, f federation) {
 	upgrade := &pb.Proposal_UpgradeModule_{UpgradeModule: &pb.Proposal_UpgradeModule{Module: "keys", Version: 2}}
 	rpctest.RefusePrecondition(t, c.CreateProposal, propose(&pb.Proposal{Change: upgrade}),
 		pb.ErrorInfo_REASON_REJECTED)
-	upgrade.UpgradeModule = &pb.Proposal_UpgradeModule{Module: "hub", Version: 1}
+	upgrade.UpgradeModule = &pb.Proposal_UpgradeModule{Module: "pool", Version: 1}
 	rpctest.RefuseNotFound(t, c.CreateProposal, propose(&pb.Proposal{Change: upgrade}))
 
 	f.CatchUp(t, "member1")

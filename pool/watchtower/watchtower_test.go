@@ -71,7 +71,7 @@ func publish(t *testing.T, dir watchtower.Dir, u pool.UTXO) (pool.Hash, *pool.Fa
 		random := func() [32]byte { return [32]byte{1} }
 		cards = append(cards, must.Get(membership.NewCard(keys, fmt.Sprint("founder", i), 1, nil, random)))
 	}
-	modules := []membership.ModuleSpec{{Name: "hub", Version: 1}}
+	modules := []membership.ModuleSpec{{Name: "pool", Version: 1}}
 	charter := must.Get(membership.NewCharter("pool", "regtest", cards, modules))
 	id := pool.Hash(charter.ID())
 

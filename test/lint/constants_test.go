@@ -30,12 +30,8 @@ func literals(t *testing.T, prefix, dirs string) (values []string) {
 
 // Package funds repeats the modules' strings so that they appear in its documentation.
 func TestFundsHasAConstantForEachStringOfTheModules(t *testing.T) {
-	// An account is named after its module, unless the module declares an AccountName.
-	accounts := slices.Concat(
-		literals(t, "Name", fundsModules("treasury bonds")),
-		literals(t, "AccountName", "internal/funds/pool/hub"),
-	)
-	slices.Sort(accounts)
+	// An account is named after its module.
+	accounts := literals(t, "Name", fundsModules("treasury bonds")+" internal/funds/pool/hub")
 
 	for prefix, want := range map[string][]string{
 		"Spend":        literals(t, "Kind", fundsModules("policy")),

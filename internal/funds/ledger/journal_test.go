@@ -76,7 +76,7 @@ func newHistory(n int, seed uint64) *history {
 				TxID:      txidOf(k),
 				Height:    bitcoin.Height(1 + i/10),
 				Script:    []byte{byte(k / 20)},
-				Account:   []string{"treasury", "hub"}[k%2],
+				Account:   []string{"treasury", "pool"}[k%2],
 				Kind:      fmt.Sprint("kind", k/300),
 				Reference: fmt.Sprint(k / 3),
 				In:        bitcoin.Sat(random.IntN(1000)),
@@ -154,7 +154,7 @@ func checkQueries(t *testing.T, newJournal func(File) *Journal, rows int) {
 	queries := map[*Query]func(Row) bool{
 		{}:                              all,
 		{Limit: j.segmentRows}:          all,
-		{Account: "hub", Kind: "kind1"}: func(r Row) bool { return r.Account == "hub" && r.Kind == "kind1" },
+		{Account: "pool", Kind: "kind1"}: func(r Row) bool { return r.Account == "pool" && r.Kind == "kind1" },
 		{Reference: "149", Limit: 1}:    func(r Row) bool { return r.Reference == "149" },
 		{TxID: txidOf(448)}:             func(r Row) bool { return r.ID == "448" },
 		{Script: []byte{30}}:            func(r Row) bool { return r.Script[0] == 30 },

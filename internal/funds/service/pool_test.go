@@ -144,8 +144,8 @@ func (b *bank) testPool(t *testing.T) {
 	rpctest.RefuseNotFound(t, b.one.CorrectReward, removal)
 }
 
-// wantPoolAccount checks that the API calls the hub module's account "pool", in both requests and responses. The pool
-// must have a UTXO and an unconfirmed payment.
+// wantPoolAccount checks that the API calls the pool's account "pool", in both requests and responses. The pool must
+// have a UTXO and an unconfirmed payment.
 func (b *bank) wantPoolAccount(t *testing.T) {
 	t.Helper()
 	var names []string
@@ -156,19 +156,16 @@ func (b *bank) wantPoolAccount(t *testing.T) {
 		t.Errorf("GetBalance has the accounts %q, want %q", names, want)
 	}
 
-	for account, wantResults := range map[string]bool{"pool": true, "hub": false} {
-		filter := "account = " + account
-		payments := rpctest.Call(t, b.one.ListPayments, &pb.ListPaymentsRequest{Filter: filter})
-		utxos := rpctest.Call(t, b.one.ListUtxos, &pb.ListUtxosRequest{Account: account})
-		counts := map[string]int{
-			"ListLedgerEntries": len(b.entries(t, filter)),
-			"ListPayments":      len(payments.Payments),
-			"ListUtxos":         len(utxos.Utxos),
-		}
-		for method, count := range counts {
-			if (count > 0) != wantResults {
-				t.Errorf("%s returned %d results for account %q, want results: %v", method, count, account, wantResults)
-			}
+	payments := rpctest.Call(t, b.one.ListPayments, &pb.ListPaymentsRequest{Filter: "account = pool"})
+	utxos := rpctest.Call(t, b.one.ListUtxos, &pb.ListUtxosRequest{Account: "pool"})
+	counts := map[string]int{
+		"ListLedgerEntries": len(b.entries(t, "account = pool")),
+		"ListPayments":      len(payments.Payments),
+		"ListUtxos":         len(utxos.Utxos),
+	}
+	for method, count := range counts {
+		if count == 0 {
+			t.Errorf("%s returned nothing for the pool's account", method)
 		}
 	}
 }

@@ -2,7 +2,7 @@
 // uses the same wiring as a real member.
 //
 // [New] returns a [Bitcoin] to use as core.Config.Extension. When the core starts, the extension creates the
-// chainstate, wallet, policy and treasury modules, followed by bonds and hub if the charter includes them. Each module
+// chainstate, wallet, policy and treasury modules, followed by bonds and pool if the charter includes them. Each module
 // depends only on earlier ones. The extension also tells the core what a paused member still signs, and what the
 // recovery file needs to locate the funds.
 package wiring
@@ -51,7 +51,7 @@ type BitcoinConfig struct {
 	// but uses separate messages and workers so that it doesn't delay payments. It may be nil.
 	Ledger module.Service
 
-	// Pool is only used if the charter includes the hub module.
+	// Pool is only used if the charter includes the pool module.
 	Pool PoolConfig
 }
 
@@ -89,13 +89,13 @@ type Bitcoin struct {
 	// BondKey is the compressed public key that can withdraw this member's bond. It's zero if Bonds is nil.
 	BondKey bitcoin.PublicKey
 
-	// Hub and HubReactor are nil unless the charter includes the hub module.
+	// Hub and HubReactor are nil unless the charter includes the pool module.
 	Hub        *hub.Module
 	HubReactor *hub.Reactor
 }
 
 // BitcoinModules returns the modules that follow [core.BuiltinModules] in the charter of a federation that holds
-// bitcoin. The bonds and hub modules may come next, in that order.
+// bitcoin. The bonds and pool modules may come next, in that order.
 func BitcoinModules(params chainstate.Params) []membership.ModuleSpec {
 	return []membership.ModuleSpec{
 		{Name: chainstate.Name, Version: 1, Params: params.Encode()},
@@ -193,7 +193,7 @@ func (b *Bitcoin) bondsModule(c core.Base) ([]module.Instance, error) {
 	return []module.Instance{{Module: b.Bonds, Reactor: b.BondsReactor}}, nil
 }
 
-// hubModule creates the hub module if the charter includes it.
+// hubModule creates the pool module if the charter includes it.
 func (b *Bitcoin) hubModule(c core.Base) ([]module.Instance, error) {
 	params, err := ParamsOf(c.Charter.Modules, hub.Name, hub.DecodeParams)
 	if params == nil {

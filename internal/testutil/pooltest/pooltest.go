@@ -94,7 +94,7 @@ func New(t testing.TB) *Federation {
 		}
 		cards = append(cards, card)
 	}
-	modules := []membership.ModuleSpec{{Name: "hub", Version: 1, Params: []byte("terms")}}
+	modules := []membership.ModuleSpec{{Name: "pool", Version: 1, Params: []byte("terms")}}
 	charter := must.Get(membership.NewCharter("northpool", "regtest", cards, modules))
 
 	f := &Federation{

@@ -63,7 +63,7 @@ func (m *Module) CheckTerms(terms Terms) error {
 	}
 	if m.unconfirmedOf[terms.Owner] >= MaxUnconfirmed {
 		return fmt.Errorf("%w: %s has %d; wait for one to confirm",
-			ErrTooManyPayments, m.accountName(terms.Owner), MaxUnconfirmed)
+			ErrTooManyPayments, terms.Owner, MaxUnconfirmed)
 	}
 	return nil
 }

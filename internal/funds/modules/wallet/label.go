@@ -13,7 +13,7 @@ func (m *Module) Label(p Payment) string {
 	payouts := m.payouts(p, p.Attempts[0])
 	switch {
 	case len(payouts) == 0:
-		return fmt.Sprintf("payment %d of %s", p.ID, m.accountName(p.Owner))
+		return fmt.Sprintf("payment %d of %s", p.ID, p.Owner)
 	case len(payouts) > maxLabelPayouts:
 		payouts = append(payouts[:maxLabelPayouts], fmt.Sprintf("%d more", len(payouts)-maxLabelPayouts))
 	}

@@ -50,12 +50,6 @@ type Owner interface {
 	Spent(env module.Env, block *chainstate.Block, tx chainstate.Tx) (Explanation, bool)
 }
 
-// An AccountNamer is an Owner whose account isn't named after its module.
-type AccountNamer interface {
-	// AccountName returns the name to use for the account in wait reasons and errors.
-	AccountName() string
-}
-
 // A PayoutNamer is an Owner whose payments are known to operators by what they pay, rather than by their numbers.
 type PayoutNamer interface {
 	// Payouts names each payout that an attempt pays, such as `payout "week-47"`. It must not change any state.
@@ -109,11 +103,3 @@ type Explanation struct {
 // AddOwner registers the owner of the UTXOs watched under name, which is its module name. All members must add the same
 // owners before the log starts.
 func (m *Module) AddOwner(name string, owner Owner) { m.owners[name] = owner }
-
-// accountName returns the name that users see for an owner's account.
-func (m *Module) accountName(owner string) string {
-	if namer, ok := m.owners[owner].(AccountNamer); ok {
-		return namer.AccountName()
-	}
-	return owner
-}

@@ -100,7 +100,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 
 	for _, owner := range r.module.accounts() {
 		if n := r.module.unconfirmedOf[owner]; n >= MaxUnconfirmed {
-			until := fmt.Sprintf("one of the %d unconfirmed %s payments confirms", n, r.module.accountName(owner))
+			until := fmt.Sprintf("one of the %d unconfirmed %s payments confirms", n, owner)
 			waits = append(waits, module.Wait{Reason: WaitPaymentLimit, Until: until})
 		}
 	}

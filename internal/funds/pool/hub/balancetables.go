@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	tagChunk = "frostfed/v1/hub/chunk"
+	tagChunk = "frostfed/v1/pool/chunk"
 
 	// rowOverhead is the encoded size of an account in bytes, excluding its ID.
 	rowOverhead = 1 + 8 + 4

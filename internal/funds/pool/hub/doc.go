@@ -32,8 +32,5 @@
 // This package is a building block of package frostfed, and its API may change.
 package hub
 
-// Name identifies the module in the log, and the pool's account in the replicated state and the stored ledger.
-const Name = "hub"
-
-// AccountName is the name that users see for the pool's account.
-const AccountName = "pool"
+// Name identifies the module in the log, and names the pool's account.
+const Name = "pool"

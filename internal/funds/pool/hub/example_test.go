@@ -17,5 +17,5 @@ func ExampleDefaultParams() {
 	}
 	spec := membership.ModuleSpec{Name: hub.Name, Version: 1, Params: params.Encode()}
 	fmt.Printf("the %s pays every %d blocks\n", spec.Name, params.PaydayEvery)
-	// Output: the hub pays every 288 blocks
+	// Output: the pool pays every 288 blocks
 }

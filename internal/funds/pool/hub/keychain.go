@@ -90,7 +90,7 @@ func (m *Module) applyEndorsement(env module.Env, from module.MemberID, s *endor
 	}
 	e := pool.Endorsement{Identity: [32]byte(identity), Signature: s.signature}
 	if !e.Valid(m.federation(), m.keys[0].output) {
-		return fmt.Errorf("hub: endorsement: %w", module.ErrForged)
+		return fmt.Errorf("pool: endorsement: %w", module.ErrForged)
 	}
 
 	m.endorsements = append(m.endorsements, e)
@@ -106,7 +106,7 @@ func (m *Module) applyCertificate(env module.Env, s *certificate) error {
 	key := &m.keys[s.generation]
 	c := pool.Certificate{Key: key.output, Signature: s.signature}
 	if !c.Valid(m.federation(), uint32(s.generation), m.keys[s.generation-1].output) {
-		return fmt.Errorf("hub: certificate: %w", module.ErrForged)
+		return fmt.Errorf("pool: certificate: %w", module.ErrForged)
 	}
 
 	key.signature = s.signature

@@ -132,7 +132,7 @@ func New(charter Charter, chain *chainstate.Module, wallet *wallet.Module, param
 	return m
 }
 
-// Name returns "hub".
+// Name returns "pool".
 func (m *Module) Name() string { return Name }
 
 // Params returns the settings from the charter.
@@ -296,7 +296,7 @@ func (m *Module) Snapshot() []byte {
 func (m *Module) Restore(raw []byte) error {
 	var s snapshot
 	if err := codec.Parse(raw, s.layout); err != nil {
-		return fmt.Errorf("hub: parse snapshot: %w", err)
+		return fmt.Errorf("pool: parse snapshot: %w", err)
 	}
 
 	m.state = s.state
@@ -311,7 +311,7 @@ func (m *Module) Restore(raw []byte) error {
 func (m *Module) Load(view module.View) error {
 	for _, b := range m.maps() {
 		if err := b.Load(view); err != nil {
-			return fmt.Errorf("hub: %w", err)
+			return fmt.Errorf("pool: %w", err)
 		}
 	}
 	return nil

@@ -38,21 +38,21 @@ func DefaultParams() Params {
 // FederationFee or MinCredit is invalid.
 func (p Params) Validate() error {
 	if p.PaydayEvery == 0 || p.RenewAfter == 0 {
-		return errors.New("hub: payday and renewal periods must be at least one block")
+		return errors.New("pool: payday and renewal periods must be at least one block")
 	}
 	if p.RenewAfter >= p.Terms.FallbackDelay {
-		return fmt.Errorf("hub: renewal must precede the fallback delay of %d blocks", p.Terms.FallbackDelay)
+		return fmt.Errorf("pool: renewal must precede the fallback delay of %d blocks", p.Terms.FallbackDelay)
 	}
 	if p.MinCredit < 0 || p.MinCredit > bitcoin.MaxMoney {
-		return fmt.Errorf("hub: minimum credit of %d sat is out of range", p.MinCredit)
+		return fmt.Errorf("pool: minimum credit of %d sat is out of range", p.MinCredit)
 	}
 
 	if p.FederationFee.BasisPoints > 10_000 {
-		return errors.New("hub: federation fee exceeds 100%")
+		return errors.New("pool: federation fee exceeds 100%")
 	}
 	if p.FederationFee.BasisPoints > 0 || len(p.FederationFee.Script) > 0 {
 		if _, err := bitcoin.PayableType(p.FederationFee.Script); err != nil {
-			return fmt.Errorf("hub: federation fee address: %w", err)
+			return fmt.Errorf("pool: federation fee address: %w", err)
 		}
 	}
 	return p.Terms.Validate()
@@ -65,7 +65,7 @@ func (p Params) Encode() []byte { return codec.Write(p.layout) }
 func DecodeParams(raw []byte) (Params, error) {
 	var p Params
 	if err := codec.Parse(raw, p.layout); err != nil {
-		return Params{}, fmt.Errorf("hub: parse parameters: %w", err)
+		return Params{}, fmt.Errorf("pool: parse parameters: %w", err)
 	}
 	return p, p.Validate()
 }

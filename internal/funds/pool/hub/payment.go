@@ -94,7 +94,7 @@ func (m *Module) plan(n note, inputs []wire.OutPoint, script []byte) (*pool.Paym
 // attempt builds the transaction that spends inputs at the quoted fee. It doesn't modify the state.
 func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wallet.Attempt, error) {
 	if len(m.keys) == 0 || len(inputs) == 0 {
-		return wallet.Attempt{}, errors.New("hub: the payment has no inputs or the pool has no address")
+		return wallet.Attempt{}, errors.New("pool: the payment has no inputs or the pool has no address")
 	}
 
 	current := m.keys[len(m.keys)-1]
@@ -198,17 +198,13 @@ func (m *Module) recordAttempt(p wallet.Payment) {
 // arguments. Ignoring a failure would leave an output without owners, which is worse than stopping every member.
 func must[T any](value T, err error) T {
 	if err != nil {
-		panic(fmt.Sprintf("hub: repeated computation failed: %v", err))
+		panic(fmt.Sprintf("pool: repeated computation failed: %v", err))
 	}
 	return value
 }
 
 // An owner adapts the module to wallet.Owner.
 type owner struct{ *Module }
-
-var _ wallet.AccountNamer = owner{}
-
-func (owner) AccountName() string { return AccountName }
 
 // Bump changes only the fee and, if the pool has a new key, the address (spec hub-11).
 func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	tagTask = "frostfed/v1/hub/signing task"
+	tagTask = "frostfed/v1/pool/signing task"
 
 	// maxTaskSize is the maximum number of signatures per signing task. Larger fallback payouts use several tasks.
 	maxTaskSize = 4096

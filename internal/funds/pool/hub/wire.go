@@ -12,11 +12,11 @@ import (
 
 // Errors for rejected direct operations and motions. An invalid table is rejected with pool.ErrBalanceTable.
 var (
-	ErrMalformed = errors.New("hub: malformed operation or motion")
-	ErrStale     = errors.New("hub: operation or motion is out of date")
-	ErrFinal     = errors.New("hub: reward not found, or its balance table can no longer change")
-	ErrNotDue    = errors.New("hub: UTXO is not due for renewal")
-	ErrLimit     = errors.New("hub: limit reached")
+	ErrMalformed = errors.New("pool: malformed operation or motion")
+	ErrStale     = errors.New("pool: operation or motion is out of date")
+	ErrFinal     = errors.New("pool: reward not found, or its balance table can no longer change")
+	ErrNotDue    = errors.New("pool: UTXO is not due for renewal")
+	ErrLimit     = errors.New("pool: limit reached")
 )
 
 // The first byte of each direct operation, observation and proposal.
