@@ -128,7 +128,7 @@ func (t BondTerms) params() bonds.Params {
 }
 
 // PoolTerms are the terms under which a federation holds a mining pool's rewards. All periods are measured in blocks
-// and must be at least 1. See docs/spec/funds/hub.md.
+// and must be at least 1. See docs/spec/funds/pool.md.
 type PoolTerms struct {
 	// PaydayEvery is the minimum interval between paydays, when the federation pays its miners.
 	PaydayEvery uint16

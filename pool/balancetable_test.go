@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
-// TestLoginIsReadByOneRule checks rule hub-2.
+// TestLoginIsReadByOneRule checks rule pool-2.
 func TestLoginIsReadByOneRule(t *testing.T) {
 	alice := address(miner(0))
 	mainnet := miner(0).Text(bitcoin.Mainnet)

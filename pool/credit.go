@@ -323,7 +323,7 @@ func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat, miners []
 		fee := fees[address]
 		if fee == AllPaid {
 			// The coinbase may also pay this address for its work. If that counted as a fee, the address would be
-			// credited for the same work again, at the other miners' expense (spec hub-2).
+			// credited for the same work again, at the other miners' expense (spec pool-2).
 			if slices.Contains(miners, id) {
 				return fmt.Errorf(`%w: the fee address %s also has weight, so the pool node must give its fee in "sat"`,
 					ErrShares, address)

@@ -106,7 +106,7 @@ func TestApportionIsExactAndBreaksTiesByOrder(t *testing.T) {
 	}
 }
 
-// TestLoginWithoutAnAddressCountsOnlyInTheCheck checks rules hub-2 and hub-3.
+// TestLoginWithoutAnAddressCountsOnlyInTheCheck checks rules pool-2 and pool-3.
 func TestLoginWithoutAnAddressCountsOnlyInTheCheck(t *testing.T) {
 	weights := map[string]uint64{
 		address(miner(2)) + " ": 4, "bcrt1qtypo.rig1": 1, "": 1,
@@ -118,7 +118,7 @@ func TestLoginWithoutAnAddressCountsOnlyInTheCheck(t *testing.T) {
 	}
 }
 
-// TestRedistributionIsReported checks rules hub-2 and hub-7.
+// TestRedistributionIsReported checks rules pool-2 and pool-7.
 func TestRedistributionIsReported(t *testing.T) {
 	a, b, c := address(miner(0)), address(miner(1)), address(miner(2))
 	type logins = map[string]uint64
@@ -194,7 +194,7 @@ func TestRedistributionIsReported(t *testing.T) {
 	}
 }
 
-// TestRewardBelowTheMinimumCreditHasAnOwner checks rule hub-7.
+// TestRewardBelowTheMinimumCreditHasAnOwner checks rule pool-7.
 func TestRewardBelowTheMinimumCreditHasAnOwner(t *testing.T) {
 	r := rewardOf(330)
 	r.MinCredit = 1000
@@ -224,7 +224,7 @@ func TestPoolFeeThatIsNotNamedIsNotTakenFromTheSmallMiners(t *testing.T) {
 	}
 }
 
-// TestFeeAddressThatMinesNeedsAnAmount checks rule hub-2.
+// TestFeeAddressThatMinesNeedsAnAmount checks rule pool-2.
 func TestFeeAddressThatMinesNeedsAnAmount(t *testing.T) {
 	operator, ann := miner(0), miner(1)
 	r := rewardOf(490_000, Account{ID: operator, Amount: 20_000}, Account{ID: operator, Amount: 490_000})

@@ -405,7 +405,7 @@ func TestLimitedPaydayKeepsTheRestAndCanBeRebuilt(t *testing.T) {
 	}
 }
 
-// TestLargeBalancesDoNotUseUpALimit checks rule hub-9, including for a limit that is too low to pay everyone.
+// TestLargeBalancesDoNotUseUpALimit checks rule pool-9, including for a limit that is too low to pay everyone.
 func TestLargeBalancesDoNotUseUpALimit(t *testing.T) {
 	table := tableOf(100, each(10_000))
 	table[0].Amount, table[1].Amount = 9_000_000, 5_000_000
@@ -424,7 +424,7 @@ func TestLargeBalancesDoNotUseUpALimit(t *testing.T) {
 	}
 }
 
-// TestLimitIsUsedAndNeverExceeded checks rule hub-9 for random balances, limits and fee rates.
+// TestLimitIsUsedAndNeverExceeded checks rule pool-9 for random balances, limits and fee rates.
 func TestLimitIsUsedAndNeverExceeded(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
 	upTo := func(bits int) bitcoin.Sat { return 1 + bitcoin.Sat(random.Int64N(1<<random.IntN(bits))) }

@@ -25,7 +25,7 @@ var ErrStaleAddress = errors.New("the pool's address may be out of date")
 var errNoAddressYet = errors.New("the pool's address isn't ready")
 
 // poolAddress returns the address that the pool's blocks should pay, or an error with a hint if this member must not
-// give one out (spec hub-19).
+// give one out (spec pool-19).
 //
 // A member that's cut off can't know whether the address has been replaced, and former members may hold the old key.
 // Mining can't wait for the log, though, so the member keeps serving the address for [MaxAddressAge].

@@ -56,7 +56,7 @@ func (b *bank) wantAddressWarning(when string, n *testNode, want bool) {
 	}
 }
 
-// TestCutOffMemberServesThePoolsAddressForTwoDays checks rule hub-19.
+// TestCutOffMemberServesThePoolsAddressForTwoDays checks rule pool-19.
 func TestCutOffMemberServesThePoolsAddressForTwoDays(t *testing.T) {
 	level.Need(t, level.CI)
 	tests := []struct {
@@ -102,7 +102,7 @@ func TestCutOffMemberServesThePoolsAddressForTwoDays(t *testing.T) {
 	}
 }
 
-// TestFormerMemberWithholdsThePoolsAddress checks rules hub-19 and wallet-10 after each frame that a member receives
+// TestFormerMemberWithholdsThePoolsAddress checks rules pool-19 and wallet-10 after each frame that a member receives
 // while it learns of its removal.
 func TestFormerMemberWithholdsThePoolsAddress(t *testing.T) {
 	level.Need(t, level.CI)

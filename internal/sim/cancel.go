@@ -42,7 +42,7 @@ func (t *attempt) onlyDropsPayees() bool {
 }
 
 // followUpCancellations has the operators decide that a refused or canceled system proposal was right after all. They
-// restore the rewards' balance tables and approve the system proposals that are waiting for them (spec hub-21,
+// restore the rewards' balance tables and approve the system proposals that are waiting for them (spec pool-21,
 // treasury-11).
 func (e *economy) followUpCancellations() {
 	if e.world.cfg.IgnoreAlerts {

@@ -25,7 +25,7 @@ func TestSpikeAboveFeeMaxCostsNothing(t *testing.T) {
 	}
 }
 
-// TestLimitsAndACancellationOnlyDelayMiners checks rules hub-9 and hub-21: a miner is still paid if the members have a
+// TestLimitsAndACancellationOnlyDelayMiners checks rules pool-9 and pool-21: a miner is still paid if the members have a
 // spending limit and cancel the first payday.
 func TestLimitsAndACancellationOnlyDelayMiners(t *testing.T) {
 	level.Need(t, level.CI)

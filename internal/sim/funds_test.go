@@ -459,7 +459,7 @@ func TestFaultyAndLaggingBitcoinNodesMoveNoFunds(t *testing.T) {
 	w.Settle()
 }
 
-// TestThreeVotesCloseAFederation checks rules bonds-14 and hub-8: a federation with bonds and a pool can pay out its
+// TestThreeVotesCloseAFederation checks rules bonds-14 and pool-8: a federation with bonds and a pool can pay out its
 // funds and close.
 func TestThreeVotesCloseAFederation(t *testing.T) {
 	level.Need(t, level.CI)

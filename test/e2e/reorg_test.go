@@ -65,7 +65,7 @@ func (w *world) reorganize(depth int, txs ...*wire.MsgTx) {
 	clear(w.firstSeen)
 }
 
-// TestReorganizationsPayEverybodyOnce checks rules wallet-2, wallet-18 and hub-17 on a real node. A bond renewal, a
+// TestReorganizationsPayEverybodyOnce checks rules wallet-2, wallet-18 and pool-17 on a real node. A bond renewal, a
 // payday and a payout are bumped and confirm. A reorg then confirms their first attempts instead, and removes a batch
 // payment, a reward and a payout that spent change. A second reorg is 99 blocks deep.
 func TestReorganizationsPayEverybodyOnce(t *testing.T) {

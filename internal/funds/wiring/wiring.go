@@ -253,7 +253,7 @@ func (b *Bitcoin) LacksBlocks() bool { return b.ChainReactor.LacksBlocks() }
 // IsExempt implements [core.Extension].
 func (b *Bitcoin) IsExempt(signer module.Signer, task module.SigningTask) bool {
 	switch signer {
-	case b.HubReactor: // fallback payouts, statements and key certificates (spec hub-14)
+	case b.HubReactor: // fallback payouts, statements and key certificates (spec pool-14)
 		return true
 	case b.WalletReactor:
 		p, ok := b.WalletReactor.PaymentOf(task.ID)

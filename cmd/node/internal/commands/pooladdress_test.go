@@ -33,7 +33,7 @@ func addressArgs(f *pooltest.Federation, mirrors ...string) []string {
 	return args
 }
 
-// TestPoolAddressNeedsMostOfTheMirrors checks rule hub-19 with signed files. TestMajorityOfEveryList has the rest.
+// TestPoolAddressNeedsMostOfTheMirrors checks rule pool-19 with signed files. TestMajorityOfEveryList has the rest.
 func TestPoolAddressNeedsMostOfTheMirrors(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)

@@ -88,7 +88,7 @@ func TestRecordingOfCkpoolLeadsToAConfirmedPayday(t *testing.T) {
 		paid[address] = out.Value
 	}
 
-	earnings := map[string]int64{ // 50 BTC as 7 : 3 : 5, rounded twice (hub-2)
+	earnings := map[string]int64{ // 50 BTC as 7 : 3 : 5, rounded twice (pool-2)
 		"bcrt1qz3gua0up8hwez6jgc9wqnjkrnke7faj4u3z3h6":                     2_333_333_333,
 		"bcrt1pvkampmu64lftvnnlwckhgvmdfhsxfdtkxxwsqcej0870pa45kjeqqgcmgy": 1_000_000_000,
 		"n16Luau52qhWrnr6KkxX1XggzZfiKoA8JA":                               1_666_666_667,

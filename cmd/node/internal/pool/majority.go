@@ -45,7 +45,7 @@ func (m mirrorAnswer) check(known [32]byte, now time.Time) error {
 	return nil
 }
 
-// majorityAddress returns the address and warning that more than half of the listed mirrors give (spec hub-19). answers
+// majorityAddress returns the address and warning that more than half of the listed mirrors give (spec pool-19). answers
 // has an element for every listed mirror: if those that failed didn't count toward the total, a liar could win by
 // keeping the others offline. It follows that no further answer can overturn a majority.
 //

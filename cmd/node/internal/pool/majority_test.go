@@ -57,7 +57,7 @@ func mirrorKinds() []mirrorKind {
 	}
 }
 
-// TestMajorityOfEveryList checks rule hub-19 for every list of up to four mirrors, in every order.
+// TestMajorityOfEveryList checks rule pool-19 for every list of up to four mirrors, in every order.
 func TestMajorityOfEveryList(t *testing.T) {
 	kinds := mirrorKinds()
 	known := pooltest.Key("second").Public()

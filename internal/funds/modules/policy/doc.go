@@ -24,5 +24,5 @@
 // simulator or a test.
 //
 // The reactor emits [Validate] and [ValidationCanceled] events. The policy is specified in docs/spec/funds/policy.md,
-// and paydays in docs/spec/funds/hub.md.
+// and paydays in docs/spec/funds/pool.md.
 package policy

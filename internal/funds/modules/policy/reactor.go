@@ -21,7 +21,7 @@ const (
 
 // WaitPaydayLimit means that a payday exceeds this member's limits. The member abstains and waits for the pool to
 // propose a smaller one. If it voted no, faulty members could add enough no votes to reject the payday, and later
-// paydays would then need operator approval (spec hub-9).
+// paydays would then need operator approval (spec pool-9).
 const WaitPaydayLimit = "payday_limit"
 
 // WaitSweepLimit means that a sweep's fee exceeds this member's limits. The member abstains, because the fee may fall

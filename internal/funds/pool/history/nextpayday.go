@@ -42,7 +42,7 @@ const (
 	ReasonUndecided  Reason = "undecided"
 )
 
-// A NextPayday is this member's verdict on when the pool will next pay its miners (spec hub-22).
+// A NextPayday is this member's verdict on when the pool will next pay its miners (spec pool-22).
 type NextPayday struct {
 	State  Timing `json:"state"`
 	Reason Reason `json:"reason,omitempty"`

@@ -41,7 +41,7 @@ func (b *Balance) add(state pool.State, amount bitcoin.Sat) {
 	}
 }
 
-// Balances is an immutable snapshot of every account's balance (spec hub-20).
+// Balances is an immutable snapshot of every account's balance (spec pool-20).
 type Balances struct {
 	// Total is the sum over all accounts, which equals the value of the pool's UTXOs.
 	Total Balance

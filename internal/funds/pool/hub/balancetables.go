@@ -26,7 +26,7 @@ var noTable module.Hash
 
 // A chunk contains consecutive rows of a balance table and the ID of the next chunk. A chunk's ID is the hash of both,
 // and a table's ID is that of its first chunk. The first chunk therefore commits to the entire table, and later chunks
-// can be verified as they arrive (spec hub-4).
+// can be verified as they arrive (spec pool-4).
 type chunk struct {
 	next module.Hash // noTable in the last chunk
 	rows pool.BalanceTable

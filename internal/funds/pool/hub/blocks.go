@@ -18,7 +18,7 @@ import (
 // pool's statement and make the members repeat that many queries after every block.
 const maxRewards = 4
 
-// claims selects the outputs of tx that belong to the miners, out of those that pay the pool's addresses (spec hub-1):
+// claims selects the outputs of tx that belong to the miners, out of those that pay the pool's addresses (spec pool-1):
 //   - the maxRewards largest, if tx is a coinbase
 //   - change from the pool's own transactions and fallback payouts, whose owners are already recorded
 //
@@ -85,7 +85,7 @@ func (m observer) Imported(_ module.Env, output chainstate.Output) {
 
 // Spent is called when a pool UTXO is spent by a transaction the wallet didn't build. It accepts transactions from a
 // fallback payout, which anyone can broadcast once the timelock expires. For anything else it returns false, and the
-// wallet treats the spend as a possible theft (spec hub-16, wallet-10).
+// wallet treats the spend as a possible theft (spec pool-16, wallet-10).
 func (m owner) Spent(env module.Env, _ *chainstate.Block, tx chainstate.Tx) (wallet.Explanation, bool) {
 	if len(tx.Spends) != 1 {
 		return wallet.Explanation{}, false

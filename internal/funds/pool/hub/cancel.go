@@ -28,13 +28,13 @@ func (m owner) Purpose(p wallet.Payment) string {
 
 // Cancel double-spends one input of a payday's fan-out back to the pool. Every version of the fan-out spends
 // p.Conflict, so none of them can confirm once the cancellation has. The other inputs are left alone, because merging
-// block rewards would mix their balance tables and make them impossible to correct (spec hub-21).
+// block rewards would mix their balance tables and make them impossible to correct (spec pool-21).
 func (m owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	n := note{kind: cancel, payday: noteOf(p.Newest()).payday, outbidFee: p.Newest().Fee()}
 	return m.attempt(n, []wire.OutPoint{p.Conflict}, quote)
 }
 
-// Canceled prevents the next payday from automatically repeating the canceled one (spec hub-21). Block rewards among
+// Canceled prevents the next payday from automatically repeating the canceled one (spec pool-21). Block rewards among
 // the inputs lose their balance tables, so the operators have to supply them again. If an input carries unpaid balances
 // over from an earlier payday, its table can't be changed, so later paydays require operator approval instead.
 //
@@ -54,7 +54,7 @@ func (m owner) Canceled(p wallet.Payment) {
 
 // omitsDisputedInput reports whether a proposed payday leaves out a UTXO that a refused or canceled payday might have
 // spent. If so, approving it says nothing about that UTXO's balance table, and later paydays still require operator
-// approval (spec hub-8).
+// approval (spec pool-8).
 func (m *Module) omitsDisputedInput(proposed payday) bool {
 	inputFee := bitcoin.InputFee(m.wallet.BaselineRate())
 	return slices.ContainsFunc(m.listing(), func(l listedOutput) bool {

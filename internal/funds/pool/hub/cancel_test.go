@@ -23,7 +23,7 @@ func (w *world) wantCancellation(id wallet.PaymentID, want wallet.Cancellation) 
 	}
 }
 
-// TestCancellationCanLoseToTheFanOut checks rule hub-21: the payday then runs its course, and its batch output can't be
+// TestCancellationCanLoseToTheFanOut checks rule pool-21: the payday then runs its course, and its batch output can't be
 // stopped.
 func TestCancellationCanLoseToTheFanOut(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -83,7 +83,7 @@ func TestOrphanedPaydayCanBeCanceled(t *testing.T) {
 	}
 }
 
-// TestCancellationFollowsARenewedReward checks rules hub-21 and wallet-2. A fallback payout defeats a fan-out, whose
+// TestCancellationFollowsARenewedReward checks rules pool-21 and wallet-2. A fallback payout defeats a fan-out, whose
 // other input leaves its retired key and may enter a second payday. A reorganization then revives the fan-out.
 func TestCancellationFollowsARenewedReward(t *testing.T) {
 	level.Need(t, level.CI)
@@ -139,7 +139,7 @@ func TestCancellationFollowsARenewedReward(t *testing.T) {
 	}
 }
 
-// TestCancellationOutbidsAFanOutOfManyInputs checks rule hub-21 when 5% of one input is less than the fan-out's fee.
+// TestCancellationOutbidsAFanOutOfManyInputs checks rule pool-21 when 5% of one input is less than the fan-out's fee.
 func TestCancellationOutbidsAFanOutOfManyInputs(t *testing.T) {
 	w := newWorld(t, setup{founders: 2, unchecked: true})
 	for range 3 {
@@ -162,7 +162,7 @@ func TestCancellationOutbidsAFanOutOfManyInputs(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestApprovedPaydayReleasesNoOtherCarry checks rule hub-21. The cancellation keeps the carry reserved, while the
+// TestApprovedPaydayReleasesNoOtherCarry checks rule pool-21. The cancellation keeps the carry reserved, while the
 // operators approve a payday of the reward alone.
 func TestApprovedPaydayReleasesNoOtherCarry(t *testing.T) {
 	level.Need(t, level.CI)

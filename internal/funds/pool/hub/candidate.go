@@ -104,7 +104,7 @@ func (r *Reactor) current(c *candidate) (reward, bool) {
 
 // updateCandidates drops outdated candidates and adds one for each coinbase output that has no table. The pool node is
 // queried again after each new block, in case it has caught up or been repaired. Old rewards are queried in rotation so
-// that they can't crowd out the jobs that compute and publish fallback payouts (spec hub-5).
+// that they can't crowd out the jobs that compute and publish fallback payouts (spec pool-5).
 func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 	r.candidates = slices.DeleteFunc(r.candidates, func(c *candidate) bool {
 		_, isCurrent := r.current(c)
@@ -191,7 +191,7 @@ func (r *Reactor) advanceCandidates(now protocols.Time, out *module.Effects) pro
 
 // scheduleSlowRetry keeps retrying failed queries once no others are running or scheduled, so that a pool node that
 // comes back doesn't have to wait for a block. The rewards take turns, because any miner can create rewards that the
-// pool node will never know about, and those must not cause a query each (spec hub-5).
+// pool node will never know about, and those must not cause a query each (spec pool-5).
 func (r *Reactor) scheduleSlowRetry() {
 	var failed []*candidate
 	for _, c := range r.candidates {
@@ -263,7 +263,7 @@ func (r *Reactor) newTableQuery(w reward) tableQuery {
 }
 
 // openAccounts returns a function that reports whether an account has a row in the table of any recorded output. Open
-// accounts are credited even for amounts below Params.MinCredit (spec hub-7). The function is safe to call from a job.
+// accounts are credited even for amounts below Params.MinCredit (spec pool-7). The function is safe to call from a job.
 //
 // The result depends on how much of the log this member has applied, so members can end up with different tables for
 // the same reward. If none of them reaches a quorum, every member recomputes its table after the next block.
@@ -279,7 +279,7 @@ func (m *Module) openAccounts() func(pool.AccountID) bool {
 	}
 }
 
-// ask computes the table from the pool node's weights and checks it against the block's coinbase (spec hub-2, hub-3).
+// ask computes the table from the pool node's weights and checks it against the block's coinbase (spec pool-2, pool-3).
 func (q tableQuery) ask() *answer {
 	if q.cfg.Source == nil {
 		return &answer{problem: ProblemNoSource}
@@ -322,7 +322,7 @@ func tooLargeError(table pool.BalanceTable, limit int) error {
 }
 
 // Correct makes this member vote for table, instead of any other, as the next revision of reward's balance table (spec
-// hub-6). It takes effect once a quorum of operators have supplied the same table. The amounts must add up to
+// pool-6). It takes effect once a quorum of operators have supplied the same table. The amounts must add up to
 // [Reward.Value], and the heights are ignored. An empty table removes the current one.
 //
 // The member discards the table when it restarts, or when any table is decided for the reward. Errors wrap ErrFinal,
@@ -406,7 +406,7 @@ func (r *Reactor) Problem(reward wire.OutPoint) error {
 
 // credits returns this member's votes (observations) for the next chunk of each of its tables. A vote includes the
 // chunk itself, up to 384 KiB, and is wasted if too few members have the same table. The member therefore doesn't vote
-// until a quorum has reported the table's hash (spec hub-5).
+// until a quorum has reported the table's hash (spec pool-5).
 func (r *Reactor) credits(threshold int) [][]byte {
 	var observations [][]byte
 	for _, c := range r.candidates {

@@ -8,7 +8,7 @@ import (
 )
 
 // A closeProposal declares that the pool has stopped mining. Normally, paydays defer a small balance until its fee is
-// at most 1% of it. Balances stop growing once the pool closes, so paydays then accept higher fees (spec hub-8).
+// at most 1% of it. Balances stop growing once the pool closes, so paydays then accept higher fees (spec pool-8).
 type closeProposal struct{}
 
 func (*closeProposal) layout(c *codec.Codec) { c.Const(opClose) }
@@ -72,7 +72,7 @@ func (m *Module) paydayTerms() pool.Terms {
 	return m.params.Terms
 }
 
-// isPayableAfterSpike reports whether a payday would be worth the fees at the baseline rate (spec hub-8).
+// isPayableAfterSpike reports whether a payday would be worth the fees at the baseline rate (spec pool-8).
 func (m *Module) isPayableAfterSpike(p payday) bool {
 	utxos := m.proposedUTXOs(p, p.inputs)
 	_, err := pool.PlanPayday(utxos, m.wallet.BaselineRate(), p.height, m.paydayTerms(), pool.Limit{})

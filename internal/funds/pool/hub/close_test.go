@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestClosingPaysTheSmallBalances checks rule hub-8: the vote empties a carry that no ordinary payday would pay.
+// TestClosingPaysTheSmallBalances checks rule pool-8: the vote empties a carry that no ordinary payday would pay.
 func TestClosingPaysTheSmallBalances(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 99_989, "bob": 5, "carol": 5, "tiny": 1})

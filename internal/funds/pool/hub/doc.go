@@ -26,7 +26,7 @@
 // A payday is a mining pool's daily payment to its miners. The driver is the code that feeds this package its inputs
 // and carries out its effects: a running member, the simulator or a test.
 //
-// The specification is in docs/spec/funds/hub.md. Comments also cite bonds.md, policy.md and wallet.md in the same
+// The specification is in docs/spec/funds/pool.md. Comments also cite bonds.md, policy.md and wallet.md in the same
 // directory.
 //
 // This package is a building block of package frostfed, and its API may change.

@@ -60,7 +60,7 @@ func (wt *watchtower) rootTxOf(op wire.OutPoint) *wire.MsgTx {
 	return nil
 }
 
-// TestFanOutIsRebuiltWhenAFallbackTakesAnInput checks rules hub-12 and hub-16: the miners of that input are paid from
+// TestFanOutIsRebuiltWhenAFallbackTakesAnInput checks rules pool-12 and pool-16: the miners of that input are paid from
 // the fallback payout's batch output, the others by the rebuilt fan-out, and nobody twice.
 func TestFanOutIsRebuiltWhenAFallbackTakesAnInput(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -86,7 +86,7 @@ func TestFanOutIsRebuiltWhenAFallbackTakesAnInput(t *testing.T) {
 	w.checkAccounts()
 }
 
-// TestOtherInputsArePaidWhenAFallbackTakesTheConflictInput checks rules hub-12 and hub-16: the fan-out dies, its other
+// TestOtherInputsArePaidWhenAFallbackTakesTheConflictInput checks rules pool-12 and pool-16: the fan-out dies, its other
 // input stays credited, and a later payday pays it.
 func TestOtherInputsArePaidWhenAFallbackTakesTheConflictInput(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -111,7 +111,7 @@ func TestOtherInputsArePaidWhenAFallbackTakesTheConflictInput(t *testing.T) {
 	w.checkAccounts()
 }
 
-// TestRenewalComesBeforeTheFallbackDespiteAPause checks rule hub-13: no fallback payout opens while members run, the
+// TestRenewalComesBeforeTheFallbackDespiteAPause checks rule pool-13: no fallback payout opens while members run, the
 // UTXO keeps its state, and its owners share the fee by amount.
 func TestRenewalComesBeforeTheFallbackDespiteAPause(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -139,7 +139,7 @@ func TestRenewalComesBeforeTheFallbackDespiteAPause(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestRenewalWaitsWhileItIsTooExpensive checks rules hub-13 and hub-20.
+// TestRenewalWaitsWhileItIsTooExpensive checks rules pool-13 and pool-20.
 func TestRenewalWaitsWhileItIsTooExpensive(t *testing.T) {
 	params := testParams
 	params.Terms.FallbackDelay = 400
@@ -159,7 +159,7 @@ func TestRenewalWaitsWhileItIsTooExpensive(t *testing.T) {
 	}
 }
 
-// TestUndecidedRewardOutlivesItsKey checks rules hub-13, hub-18 and hub-20: it is in the statement and in every
+// TestUndecidedRewardOutlivesItsKey checks rules pool-13, pool-18 and pool-20: it is in the statement and in every
 // balance, moves to the current key, and can still be credited after the old key is retired.
 func TestUndecidedRewardOutlivesItsKey(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -190,7 +190,7 @@ func TestUndecidedRewardOutlivesItsKey(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestFallbackIsSignedAndPublishedWithItsTable checks rule hub-14: paused members sign too, and restarted members don't
+// TestFallbackIsSignedAndPublishedWithItsTable checks rule pool-14: paused members sign too, and restarted members don't
 // need any stored records.
 func TestFallbackIsSignedAndPublishedWithItsTable(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -213,7 +213,7 @@ func TestFallbackIsSignedAndPublishedWithItsTable(t *testing.T) {
 	}
 }
 
-// TestFanOutIsSignedOnlyAfterItsFallbacksWerePublicForAMinute checks rule hub-15.
+// TestFanOutIsSignedOnlyAfterItsFallbacksWerePublicForAMinute checks rule pool-15.
 func TestFanOutIsSignedOnlyAfterItsFallbacksWerePublicForAMinute(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1})
@@ -249,7 +249,7 @@ func TestFanOutIsSignedOnlyAfterItsFallbacksWerePublicForAMinute(t *testing.T) {
 	}
 }
 
-// TestOneWatchtowerPaysEveryoneWhenMembersVanishAtAnyStep checks rules hub-14 and hub-15. At each step of a history
+// TestOneWatchtowerPaysEveryoneWhenMembersVanishAtAnyStep checks rules pool-14 and pool-15. At each step of a history
 // with a correction, renewals, fee bumps, paydays and a reorg, a copy of the market continues without the members. The
 // watchtower only has what it copied a step earlier, and the last signed transactions may or may not confirm.
 func TestOneWatchtowerPaysEveryoneWhenMembersVanishAtAnyStep(t *testing.T) {
@@ -316,7 +316,7 @@ func vanish(w *world, wt *watchtower, evicted bool, when string) {
 	}
 }
 
-// TestReturningMembersSendNoFallback checks rule hub-16: members that come back after all fee tiers have opened pay as
+// TestReturningMembersSendNoFallback checks rule pool-16: members that come back after all fee tiers have opened pay as
 // usual.
 func TestReturningMembersSendNoFallback(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -338,7 +338,7 @@ func TestReturningMembersSendNoFallback(t *testing.T) {
 	}
 }
 
-// TestMembersFinishAFallbackThatAWatchtowerHasBegun checks rule hub-16: the state posts the root transaction and a fee
+// TestMembersFinishAFallbackThatAWatchtowerHasBegun checks rule pool-16: the state posts the root transaction and a fee
 // tier, pays the other batch output itself, and keeps the carry.
 func TestMembersFinishAFallbackThatAWatchtowerHasBegun(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -372,7 +372,7 @@ func TestMembersFinishAFallbackThatAWatchtowerHasBegun(t *testing.T) {
 	w.checkAccounts()
 }
 
-// TestFallbackThatRanToItsEndIsPosted checks rule hub-16. At the long level, the fallback payout has two levels.
+// TestFallbackThatRanToItsEndIsPosted checks rule pool-16. At the long level, the fallback payout has two levels.
 func TestFallbackThatRanToItsEndIsPosted(t *testing.T) {
 	miners := 10
 	txs := 1 + 1 // the root transaction and one fee tier
@@ -405,7 +405,7 @@ func TestFallbackThatRanToItsEndIsPosted(t *testing.T) {
 	w.wantIdle()
 }
 
-// TestFallbackOfAReplacedTableIsRecognized checks rules hub-6 and hub-16: if members vanish between a correction and
+// TestFallbackOfAReplacedTableIsRecognized checks rules pool-6 and pool-16: if members vanish between a correction and
 // its renewal, the old fallback payout can confirm. Its root transaction may be that of the new fallback payout too,
 // since a root transaction doesn't identify the owners.
 func TestFallbackOfAReplacedTableIsRecognized(t *testing.T) {
@@ -442,7 +442,7 @@ func TestFallbackOfAReplacedTableIsRecognized(t *testing.T) {
 	}
 }
 
-// TestTheftIsNotTakenForAFallback checks rule hub-16: any other spend pauses the federation, and no payday is proposed
+// TestTheftIsNotTakenForAFallback checks rule pool-16: any other spend pauses the federation, and no payday is proposed
 // until it resumes.
 func TestTheftIsNotTakenForAFallback(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -462,7 +462,7 @@ func TestTheftIsNotTakenForAFallback(t *testing.T) {
 	w.wantPaid("bob", btc, 1)
 }
 
-// TestStatementWarnsOfATheftUntilTheOperatorsResume checks rule hub-18. When they resume, the warning is the only thing
+// TestStatementWarnsOfATheftUntilTheOperatorsResume checks rule pool-18. When they resume, the warning is the only thing
 // in the statement that changes.
 func TestStatementWarnsOfATheftUntilTheOperatorsResume(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -492,7 +492,7 @@ func TestStatementWarnsOfATheftUntilTheOperatorsResume(t *testing.T) {
 	wantWarning("after the vote to resume", false)
 }
 
-// TestStatementFollowsChangesAndIsAtMostADayOld checks rule hub-18.
+// TestStatementFollowsChangesAndIsAtMostADayOld checks rule pool-18.
 func TestStatementFollowsChangesAndIsAtMostADayOld(t *testing.T) {
 	w := newWorld(t, setup{})
 	wantHeight := func(when string, want bitcoin.Height) {
@@ -514,7 +514,7 @@ func TestStatementFollowsChangesAndIsAtMostADayOld(t *testing.T) {
 	}
 }
 
-// TestIdlePoolRenewsItsStatementDaily checks rule hub-18. Readers stop trusting a statement after two days, however
+// TestIdlePoolRenewsItsStatementDaily checks rule pool-18. Readers stop trusting a statement after two days, however
 // rare the paydays are and however slow the blocks.
 func TestIdlePoolRenewsItsStatementDaily(t *testing.T) {
 	tests := map[string]struct {
@@ -546,7 +546,7 @@ func TestIdlePoolRenewsItsStatementDaily(t *testing.T) {
 	}
 }
 
-// TestMiningToAReplacedAddressWarns checks rule hub-19.
+// TestMiningToAReplacedAddressWarns checks rule pool-19.
 func TestMiningToAReplacedAddressWarns(t *testing.T) {
 	w := newWorld(t, setup{})
 	old := w.script()
@@ -570,7 +570,7 @@ func TestMiningToAReplacedAddressWarns(t *testing.T) {
 	}
 }
 
-// TestOldAddressWorksAndCertifiesTheNext checks rule hub-19.
+// TestOldAddressWorksAndCertifiesTheNext checks rule pool-19.
 func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	w := newWorld(t, setup{})
 	old := w.script()
@@ -615,7 +615,7 @@ func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	}
 }
 
-// TestLateTableGetsNoFallbackThatIsAlreadyOpen checks rules hub-13 and hub-14: a reward that was undecided for longer
+// TestLateTableGetsNoFallbackThatIsAlreadyOpen checks rules pool-13 and pool-14: a reward that was undecided for longer
 // than a fallback payout's delay is renewed first, so a watchtower can neither bypass a pause nor prevent a correction.
 func TestLateTableGetsNoFallbackThatIsAlreadyOpen(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -639,7 +639,7 @@ func TestLateTableGetsNoFallbackThatIsAlreadyOpen(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestFanOutWithoutPayeesBecomesACarry checks rule hub-12: a fallback payout takes the input that held the only payee.
+// TestFanOutWithoutPayeesBecomesACarry checks rule pool-12: a fallback payout takes the input that held the only payee.
 func TestFanOutWithoutPayeesBecomesACarry(t *testing.T) {
 	w := newWorld(t, setup{})
 	const value = 500 * 400

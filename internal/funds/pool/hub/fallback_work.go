@@ -14,7 +14,7 @@ import (
 )
 
 // A fallbackWork tracks this member's progress on one output's fallback payout and balance table. The steps are as
-// follows (spec hub-14, hub-15):
+// follows (spec pool-14, pool-15):
 //
 //	a job computes --> members sign --> a job publishes --> a statement lists it --> PublishDelay passes
 type fallbackWork struct {
@@ -140,7 +140,7 @@ func (r *Reactor) publishJob(p fallbackFiles) func() error {
 }
 
 // checkFallbacksPublished stops this member from signing a payment's latest attempt until watchtowers have had time to
-// copy the fallback payouts for all of its outputs (spec hub-15). Confirming the attempt invalidates its inputs'
+// copy the fallback payouts for all of its outputs (spec pool-15). Confirming the attempt invalidates its inputs'
 // fallback payouts. Without the new ones, nobody could pay the miners if the members then disappeared.
 func (r *Reactor) checkFallbacksPublished(local module.Local, p wallet.Payment) error {
 	a := p.Newest()

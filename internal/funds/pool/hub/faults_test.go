@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// TestFailedPoolNodeQueryIsNeverAVerdict checks rule hub-5. Both members are needed for a table, and one of them gets
+// TestFailedPoolNodeQueryIsNeverAVerdict checks rule pool-5. Both members are needed for a table, and one of them gets
 // no answer to its first query.
 func TestFailedPoolNodeQueryIsNeverAVerdict(t *testing.T) {
 	gateway := &noanswer.Gateway{Upstream: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -49,7 +49,7 @@ func TestFailedPoolNodeQueryIsNeverAVerdict(t *testing.T) {
 	}
 }
 
-// TestPoolNodeIsRetriedUntilItAnswers checks rule hub-5, for a new reward and for one that's queried in rotation.
+// TestPoolNodeIsRetriedUntilItAnswers checks rule pool-5, for a new reward and for one that's queried in rotation.
 func TestPoolNodeIsRetriedUntilItAnswers(t *testing.T) {
 	const slowRetry protocols.Time = 64 * moduletest.Second
 	for _, depth := range []int{0, 100} {

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
-// TestBatchDoesNotBidItsBudgetInVain checks rules hub-11 and wallet-13: a batch output's payment only bids a budget
+// TestBatchDoesNotBidItsBudgetInVain checks rules pool-11 and wallet-13: a batch output's payment only bids a budget
 // below the market fee when its fallback payout is about to unlock.
 func TestBatchDoesNotBidItsBudgetInVain(t *testing.T) {
 	for _, isLong := range []bool{false, true} {
@@ -37,7 +37,7 @@ func TestBatchDoesNotBidItsBudgetInVain(t *testing.T) {
 	}
 }
 
-// TestShortSpikeCostsLittle checks rules wallet-13, hub-11 and hub-13. Each world has a reward that matures in two
+// TestShortSpikeCostsLittle checks rules wallet-13, pool-11 and pool-13. Each world has a reward that matures in two
 // blocks.
 func TestShortSpikeCostsLittle(t *testing.T) {
 	level.Need(t, level.CI)

@@ -15,7 +15,7 @@ import (
 
 // The pool's address changes with each treasury key, and miners need to verify the new one knowing only the federation
 // ID. To allow that, the founders sign the first address's key, and each key signs its successor. These signatures form
-// the key chain (spec hub-19).
+// the key chain (spec pool-19).
 
 // poolPath is the BIP 32 path from a treasury key to its pool address.
 var poolPath = bitcoin.Path{Branch: bitcoin.Pool}
@@ -38,7 +38,7 @@ func (k poolKey) script() []byte {
 	return append([]byte{txscript.OP_1, txscript.OP_DATA_32}, k.output[:]...)
 }
 
-// followKey adds a generation when the chain module has a new treasury key (spec hub-19).
+// followKey adds a generation when the chain module has a new treasury key (spec pool-19).
 func (m *Module) followKey() {
 	key, ok := m.chain.CurrentKey()
 	if !ok {

@@ -12,9 +12,9 @@ import (
 
 // Each member has its own spending limits and won't vote for a payday that exceeds them. Members therefore announce
 // their limits in the log, and the module proposes paydays that are small enough for a quorum. If proposals fail
-// anyway, it backs off by halving their size until one passes, then doubles it again (spec hub-9).
+// anyway, it backs off by halving their size until one passes, then doubles it again (spec pool-9).
 
-// A limitOp announces the largest payday that its author's limits allow (spec hub-9).
+// A limitOp announces the largest payday that its author's limits allow (spec pool-9).
 type limitOp pool.Limit
 
 func (s *limitOp) layout(c *codec.Codec) {

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
-// TestLimitSlowsPaydays checks rules hub-9 and hub-20: anything over a limit is paid the next day. A single member's
+// TestLimitSlowsPaydays checks rules pool-9 and pool-20: anything over a limit is paid the next day. A single member's
 // tiny limit doesn't slow anything down.
 func TestLimitSlowsPaydays(t *testing.T) {
 	level.Need(t, level.CI)
@@ -55,7 +55,7 @@ func TestLimitSlowsPaydays(t *testing.T) {
 	}
 }
 
-// TestRefusedPaydayIsReported checks rules policy-2, policy-4 and hub-20. The refusal counts even though the limits
+// TestRefusedPaydayIsReported checks rules policy-2, policy-4 and pool-20. The refusal counts even though the limits
 // ruled out the proposal too.
 func TestRefusedPaydayIsReported(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -76,7 +76,7 @@ func TestRefusedPaydayIsReported(t *testing.T) {
 	w.wantWait(0, policy.WaitRefused)
 }
 
-// TestUnequalLimitsDoNotStopPaydays checks rule hub-9. The last member never votes yes, whatever limits it states.
+// TestUnequalLimitsDoNotStopPaydays checks rule pool-9. The last member never votes yes, whatever limits it states.
 func TestUnequalLimitsDoNotStopPaydays(t *testing.T) {
 	level.Need(t, level.CI)
 	for name, limits := range map[string][4]policy.Limits{
@@ -111,7 +111,7 @@ func TestUnequalLimitsDoNotStopPaydays(t *testing.T) {
 	}
 }
 
-// TestPaydaysRecoverFromTheBackoff checks rule hub-9: a pause doesn't give one member's tiny limit any lasting effect.
+// TestPaydaysRecoverFromTheBackoff checks rule pool-9: a pause doesn't give one member's tiny limit any lasting effect.
 func TestPaydaysRecoverFromTheBackoff(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, setup{unchecked: true})

@@ -65,7 +65,7 @@ const (
 )
 
 // endProposal ends the current payday proposal if the members refused it, an input changed, or it's a day old (spec
-// hub-8).
+// pool-8).
 func (m *Module) endProposal(env module.Env, now bitcoin.Height) {
 	p, ok := m.payday(m.openProposal)
 	if !ok {
@@ -99,7 +99,7 @@ func (m *Module) endProposal(env module.Env, now bitcoin.Height) {
 }
 
 // proposePayday withdraws the open payday proposal if it's no longer valid or is a day old, and opens the next one when
-// it's due (spec hub-8).
+// it's due (spec pool-8).
 func (m *Module) proposePayday(env module.Env) {
 	now := m.chain.MaxHeight()
 	m.endProposal(env, now)
@@ -264,7 +264,7 @@ func (m *Module) checkPayday(motion module.Motion) (payday, wallet.Attempt, erro
 }
 
 // decidePayday hands an approved payday's fan-out transaction to the wallet, which gets it signed and confirmed. The
-// outputs are computed from the inputs' tables, so operators can no longer correct those tables (spec hub-6, hub-10).
+// outputs are computed from the inputs' tables, so operators can no longer correct those tables (spec pool-6, pool-10).
 func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 	p, first, err := m.checkPayday(motion)
 	if err != nil {
@@ -294,7 +294,7 @@ func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 }
 
 // payBatches runs the second stage of a payday. For each confirmed batch output, it starts the transaction that pays
-// the up to 200 miners in that batch (spec hub-10).
+// the up to 200 miners in that batch (spec pool-10).
 //
 // It also sets m.queued to the total of the approved amounts that haven't reached this stage. A fan-out only pays the
 // pool's own address, so the wallet doesn't consider those amounts spent yet, but members must count them toward their

@@ -23,7 +23,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestRewardIsPaidInTwoSteps checks rules hub-10 and hub-20: a balance is provisional, in flight and then paid. The
+// TestRewardIsPaidInTwoSteps checks rules pool-10 and pool-20: a balance is provisional, in flight and then paid. The
 // public files count it as credited until the fan-out confirms, and each wait has a reason.
 func TestRewardIsPaidInTwoSteps(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -60,7 +60,7 @@ func TestRewardIsPaidInTwoSteps(t *testing.T) {
 	w.wantWait(0, hub.WaitPayday)
 }
 
-// TestOnlyTheStateProposesPaydays checks rule hub-8: a member can't propose a payday, not even by copying the module's,
+// TestOnlyTheStateProposesPaydays checks rule pool-8: a member can't propose a payday, not even by copying the module's,
 // so nobody can choose its inputs.
 func TestOnlyTheStateProposesPaydays(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -84,7 +84,7 @@ func TestOnlyTheStateProposesPaydays(t *testing.T) {
 	refusal.Check(t, refusal.Table{{"a proposal at a retired key", check(proposal.ID), "only the module can propose"}})
 }
 
-// TestCorrectionOfAnyInputWithdrawsTheProposal checks rule hub-8.
+// TestCorrectionOfAnyInputWithdrawsTheProposal checks rule pool-8.
 func TestCorrectionOfAnyInputWithdrawsTheProposal(t *testing.T) {
 	w := newWorld(t, setup{founders: 2, unchecked: true})
 	var rewards []wire.OutPoint
@@ -105,7 +105,7 @@ func TestCorrectionOfAnyInputWithdrawsTheProposal(t *testing.T) {
 	}
 }
 
-// TestAtMostOnePaydayIsDecidedADay checks rule hub-8: later rewards wait for the next day, which counts from the
+// TestAtMostOnePaydayIsDecidedADay checks rule pool-8: later rewards wait for the next day, which counts from the
 // decision.
 func TestAtMostOnePaydayIsDecidedADay(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -124,7 +124,7 @@ func TestAtMostOnePaydayIsDecidedADay(t *testing.T) {
 	w.wantPaid("bob", btc, 1)
 }
 
-// TestPaydayProposalIsReplacedAfterACorrectionOrADay checks rule hub-8.
+// TestPaydayProposalIsReplacedAfterACorrectionOrADay checks rule pool-8.
 func TestPaydayProposalIsReplacedAfterACorrectionOrADay(t *testing.T) {
 	w := newWorld(t, setup{})
 	op := w.reward(btc, weights{"mallory": 1})
@@ -146,7 +146,7 @@ func TestPaydayProposalIsReplacedAfterACorrectionOrADay(t *testing.T) {
 	w.wantUnpaid("mallory")
 }
 
-// TestSmallBalancesWaitUntilFeesFall checks rules hub-8 and hub-20.
+// TestSmallBalancesWaitUntilFeesFall checks rules pool-8 and pool-20.
 func TestSmallBalancesWaitUntilFeesFall(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.market.SetFeeRate(bitcoin.PerVByte(50))
@@ -161,7 +161,7 @@ func TestSmallBalancesWaitUntilFeesFall(t *testing.T) {
 	w.wantIdle()
 }
 
-// TestPaydayPassesEachMembersLimits checks rule hub-9.
+// TestPaydayPassesEachMembersLimits checks rule pool-9.
 func TestPaydayPassesEachMembersLimits(t *testing.T) {
 	for name, limits := range map[string]policy.Limits{"daily": {Daily: 10_000}, "payee": {Payee: 1000}} {
 		t.Run(name, func(t *testing.T) {
@@ -196,7 +196,7 @@ func TestPaydayPassesEachMembersLimits(t *testing.T) {
 	}
 }
 
-// TestValidatorSeesThePaydaysRowsAndCanRefuse checks rule hub-9.
+// TestValidatorSeesThePaydaysRowsAndCanRefuse checks rule pool-9.
 func TestValidatorSeesThePaydaysRowsAndCanRefuse(t *testing.T) {
 	w := newWorld(t, setup{hasValidator: true})
 	var seen policy.Spend
@@ -234,7 +234,7 @@ func TestValidatorSeesThePaydaysRowsAndCanRefuse(t *testing.T) {
 	}
 }
 
-// TestPauseStopsPaydaysAndUnsignedBatches checks rule hub-9.
+// TestPauseStopsPaydaysAndUnsignedBatches checks rule pool-9.
 func TestPauseStopsPaydaysAndUnsignedBatches(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1})
@@ -254,7 +254,7 @@ func TestPauseStopsPaydaysAndUnsignedBatches(t *testing.T) {
 	w.wantPaid("alice", btc, 1)
 }
 
-// TestPinnedBatchHoldsUpNothingElse checks rule hub-10.
+// TestPinnedBatchHoldsUpNothingElse checks rule pool-10.
 func TestPinnedBatchHoldsUpNothingElse(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, equalMiners(250))
@@ -284,7 +284,7 @@ func TestPinnedBatchHoldsUpNothingElse(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestFeeBumpKeepsInputsAndSmallestPayee checks rule hub-11: when fees rise, the fan-out and the batch output are
+// TestFeeBumpKeepsInputsAndSmallestPayee checks rule pool-11: when fees rise, the fan-out and the batch output are
 // replaced with the same confirmed inputs and the same payees, including a payee that would no longer qualify.
 func TestFeeBumpKeepsInputsAndSmallestPayee(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -308,7 +308,7 @@ func TestFeeBumpKeepsInputsAndSmallestPayee(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestOlderFanOutWinsAfterAReorganization checks rules hub-11 and hub-17: the batch outputs of whichever attempt
+// TestOlderFanOutWinsAfterAReorganization checks rules pool-11 and pool-17: the batch outputs of whichever attempt
 // confirms are paid, each miner once, and the state forgets the rest.
 func TestOlderFanOutWinsAfterAReorganization(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -334,7 +334,7 @@ func TestOlderFanOutWinsAfterAReorganization(t *testing.T) {
 	}
 }
 
-// TestRandomHistoriesKeepExactAccounts checks rules hub-6, hub-8, hub-11 and hub-17 together: under rewards, fee
+// TestRandomHistoriesKeepExactAccounts checks rules pool-6, pool-8, pool-11 and pool-17 together: under rewards, fee
 // spikes, pauses, restarts, new keys, reorganizations and replaced attempts that confirm, each table adds up to its
 // UTXO, each satoshi is held, paid or a fee, no account pays much in fees, paydays are a day apart, and no fallback
 // payout opens.
@@ -418,7 +418,7 @@ func runHistory(t *testing.T, seed uint64) {
 	}
 }
 
-// TestSmallRewardsCannotStopPaydays checks rule hub-8: a miner that builds its own coinbases makes enough tiny rewards
+// TestSmallRewardsCannotStopPaydays checks rule pool-8: a miner that builds its own coinbases makes enough tiny rewards
 // to fill a payday, and nobody in them is worth paying.
 func TestSmallRewardsCannotStopPaydays(t *testing.T) {
 	level.Need(t, level.CI)
@@ -434,7 +434,7 @@ func TestSmallRewardsCannotStopPaydays(t *testing.T) {
 	w.wantPaid("alice", btc, 1)
 }
 
-// TestDustDoesNotHoldBackTheOnlyPayee checks rule hub-8.
+// TestDustDoesNotHoldBackTheOnlyPayee checks rule pool-8.
 func TestDustDoesNotHoldBackTheOnlyPayee(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1e8 - 1, "mallory": 1})

@@ -55,11 +55,11 @@ func noteOf(a wallet.Attempt) note {
 }
 
 // terms returns the wallet terms for the payment. A renewal keeps the funds in the pool, so members sign it even if
-// they've paused spending (spec hub-13).
+// they've paused spending (spec pool-13).
 //
 // Every RBF version of a payment must spend its conflict input, so that at most one can confirm. A cancellation
 // double-spends only that input, which has to cover a higher fee than the entire fan-out pays. That's why we use the
-// first input, which is the largest (spec hub-21).
+// first input, which is the largest (spec pool-21).
 func (n note) terms(inputs []wire.OutPoint) wallet.Terms {
 	return wallet.Terms{Owner: Name, Conflict: inputs[0], Exempt: n.kind == renew}
 }
@@ -177,7 +177,7 @@ func (m *Module) begin(env module.Env, first wallet.Attempt) (wallet.PaymentID, 
 }
 
 // recordAttempt creates records for the outputs of a payment's latest attempt. From then on, the pool's statement lists
-// those outputs and the members sign their fallback payouts (spec hub-15).
+// those outputs and the members sign their fallback payouts (spec pool-15).
 func (m *Module) recordAttempt(p wallet.Payment) {
 	a := p.Newest()
 	n := noteOf(a)
@@ -206,13 +206,13 @@ func must[T any](value T, err error) T {
 // An owner adapts the module to wallet.Owner.
 type owner struct{ *Module }
 
-// Bump changes only the fee and, if the pool has a new key, the address (spec hub-11).
+// Bump changes only the fee and, if the pool has a new key, the address (spec pool-11).
 func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	return m.attempt(noteOf(p.Newest()), outPointsOf(p.Newest().Inputs), quote)
 }
 
 // Rebuild is called when a fan-out input is removed by a reorg or spent by a fallback payout. It returns a fan-out that
-// spends the remaining inputs and pays only their balances (spec hub-12). The pool's other payments have a single input
+// spends the remaining inputs and pays only their balances (spec pool-12). The pool's other payments have a single input
 // and are never rebuilt.
 func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	return m.attempt(noteOf(p.Newest()), outPointsOf(m.wallet.Remaining(p.Attempts[0])), quote)

@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// TestLimitsAndEndorsementsNeedTwoThirdsAtEverySize checks rules hub-9 and hub-19.
+// TestLimitsAndEndorsementsNeedTwoThirdsAtEverySize checks rules pool-9 and pool-19.
 func TestLimitsAndEndorsementsNeedTwoThirdsAtEverySize(t *testing.T) {
 	low, high := limitOp{Total: 20, Payee: 10}, limitOp{Total: 40, Payee: 30}
 	for n := 2; n <= 10; n++ {

@@ -22,7 +22,7 @@ const (
 	DefaultPublishDelay protocols.Time = 60_000
 )
 
-// maxRenewalObservations is the number of renewals a member votes for at a time (spec hub-13). It votes for more as
+// maxRenewalObservations is the number of renewals a member votes for at a time (spec pool-13). It votes for more as
 // those are decided.
 const maxRenewalObservations = 32
 
@@ -229,7 +229,7 @@ func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte)
 	return directOps, observations
 }
 
-// Review checks a payday against this member's limits and validator (spec hub-9).
+// Review checks a payday against this member's limits and validator (spec pool-9).
 func (r *Reactor) Review(local module.Local, proposal module.Motion) error {
 	if spend, ok := r.spendOfPayday(proposal); ok {
 		return r.cfg.Policy.ReviewSpend(local, proposal, spend)

@@ -14,7 +14,7 @@ import (
 )
 
 // A record specifies which miners own a pool output, assuming that the output exists. Only the chain module tracks
-// whether it does, so reorgs don't change records (spec hub-17). A record is created when the state first learns of the
+// whether it does, so reorgs don't change records (spec pool-17). A record is created when the state first learns of the
 // output's transaction: from a block, from a payment attempt, or from a fallback payout whose first transaction has
 // confirmed.
 type record struct {
@@ -34,7 +34,7 @@ type record struct {
 
 	// isLate is true if the output was already old enough for renewal when its table was decided. A fallback payout's
 	// relative timelock starts when the output confirms, so one signed that late could unlock before a renewal
-	// confirms. Members renew the output instead of signing one (spec hub-14).
+	// confirms. Members renew the output instead of signing one (spec pool-14).
 	isLate bool
 
 	// reward is the coinbase output that this output descends from through zero or more renewals, and fees lists the
@@ -135,7 +135,7 @@ func (m *Module) isNeeded(r record) bool {
 	return isTracked || hasParent || isReserved || m.chain.MaxHeight() < r.keepUntil
 }
 
-// collectGarbage deletes records, rewards, paydays and tables that are no longer needed (spec hub-17).
+// collectGarbage deletes records, rewards, paydays and tables that are no longer needed (spec pool-17).
 func (m *Module) collectGarbage() {
 	var tables []module.Hash
 	paydays := map[module.ProposalID]bool{m.openProposal: true}

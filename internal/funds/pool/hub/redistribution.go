@@ -10,7 +10,7 @@ import (
 )
 
 // A redistribution records the work left out of a table that this member computed from its pool node's weights. It only
-// describes the reward while that table is in effect (spec hub-7).
+// describes the reward while that table is in effect (spec pool-7).
 type redistribution struct {
 	reward      wire.OutPoint
 	table       module.Hash

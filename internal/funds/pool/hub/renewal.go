@@ -15,9 +15,9 @@ import (
 
 // A fallback payout unlocks when its UTXO reaches a certain age, after which anyone can broadcast it. A healthy
 // federation prevents this by renewing the UTXO in time. Spending it to the pool's current address invalidates the
-// fallback payout and restarts the timelock (spec hub-13).
+// fallback payout and restarts the timelock (spec pool-13).
 
-// isRenewalDue reports whether r's output is free and should be renewed (spec hub-13). hasFallback is false if the
+// isRenewalDue reports whether r's output is free and should be renewed (spec pool-13). hasFallback is false if the
 // output is too small for a fallback payout.
 func (m *Module) isRenewalDue(r record, hasFallback bool) bool {
 	utxo, exists := m.chain.Output(r.outPoint)

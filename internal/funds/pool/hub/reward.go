@@ -113,15 +113,15 @@ func (w *reward) layout(c *codec.Codec) {
 }
 
 // isAutomatic reports whether members compute the next table from their pool nodes' weights. They only do that for a
-// reward's first table, and only if they have a block hash to look up. Operators supply all other tables (spec hub-1,
-// hub-6).
+// reward's first table, and only if they have a block hash to look up. Operators supply all other tables (spec pool-1,
+// pool-6).
 func (w reward) isAutomatic() bool { return w.revision == 0 && w.block != chainhash.Hash{} }
 
 func (m *Module) reward(op wire.OutPoint) (reward, bool) { return m.rewards.Get(keyOf(op)) }
 
 func (m *Module) putReward(w reward) { m.rewards.Set(keyOf(w.outPoint), w) }
 
-// receive records output as a reward with no table, unless it already has a record (spec hub-1). block is the hash of
+// receive records output as a reward with no table, unless it already has a record (spec pool-1). block is the hash of
 // the block containing the coinbase, or zero for an import.
 func (m *Module) receive(output chainstate.Output, block chainhash.Hash) {
 	op := output.OutPoint
@@ -201,7 +201,7 @@ type creditStep struct {
 }
 
 // checkCredit accepts either the next chunk of the table being uploaded or the first chunk of a different table (spec
-// hub-4).
+// pool-4).
 func (m *Module) checkCredit(obs *credit) (creditStep, error) {
 	w, err := m.openReward(obs.reward)
 	if err != nil {
@@ -281,7 +281,7 @@ func (m *Module) setTable(w reward, table module.Hash) {
 	m.putReward(w)
 }
 
-// replaceTable gives an output its reward's table, minus the fees for any renewals in between (spec hub-6).
+// replaceTable gives an output its reward's table, minus the fees for any renewals in between (spec pool-6).
 func (m *Module) replaceTable(op wire.OutPoint, w reward) {
 	r, _ := m.record(op) // A reward lists only outputs that have records (see removeFromReward).
 	if r.table != noTable {
@@ -305,7 +305,7 @@ func (m *Module) replaceTable(op wire.OutPoint, w reward) {
 }
 
 // makeFinal is called for each input of an approved payday. If the input holds a reward, makeFinal prevents further
-// corrections by moving all of the reward's outputs to pool.Carry, for which isOpen returns false (spec hub-6).
+// corrections by moving all of the reward's outputs to pool.Carry, for which isOpen returns false (spec pool-6).
 func (m *Module) makeFinal(input wire.OutPoint) {
 	r, _ := m.record(input) // Payday inputs are pool UTXOs, which all have records.
 	w, ok := m.reward(r.reward)

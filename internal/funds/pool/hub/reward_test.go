@@ -33,7 +33,7 @@ func (w *world) wantTreasury(want int) {
 	}
 }
 
-// TestThirdPartyPaymentsGoToTheTreasury checks rule hub-1: they add nothing to the hub's state or to a miner's
+// TestThirdPartyPaymentsGoToTheTreasury checks rule pool-1: they add nothing to the hub's state or to a miner's
 // download.
 func TestThirdPartyPaymentsGoToTheTreasury(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -50,7 +50,7 @@ func TestThirdPartyPaymentsGoToTheTreasury(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestMiningToThePoolsAddressPaysTheTreasury checks rule hub-1: a payee's output doesn't return to the pool.
+// TestMiningToThePoolsAddressPaysTheTreasury checks rule pool-1: a payee's output doesn't return to the pool.
 func TestMiningToThePoolsAddressPaysTheTreasury(t *testing.T) {
 	w := newWorld(t, setup{})
 	address, _ := w.hub().Address()
@@ -61,7 +61,7 @@ func TestMiningToThePoolsAddressPaysTheTreasury(t *testing.T) {
 	w.wantIdle()
 }
 
-// TestCoinbaseWithManyOutputsCausesFewQueries checks rule hub-1.
+// TestCoinbaseWithManyOutputsCausesFewQueries checks rule pool-1.
 func TestCoinbaseWithManyOutputsCausesFewQueries(t *testing.T) {
 	w := newWorld(t, setup{})
 	dust := slices.Repeat([]*wire.TxOut{market.Output(w.script(), 100_000)}, 50)
@@ -76,7 +76,7 @@ func TestCoinbaseWithManyOutputsCausesFewQueries(t *testing.T) {
 	}
 }
 
-// TestWorkersAreAddedUpAndJunkLoginsEarnNothing checks rule hub-2.
+// TestWorkersAreAddedUpAndJunkLoginsEarnNothing checks rule pool-2.
 func TestWorkersAreAddedUpAndJunkLoginsEarnNothing(t *testing.T) {
 	params := testParams
 	params.FederationFee = pool.FederationFee{BasisPoints: 100, Script: market.Script("federation")}
@@ -87,7 +87,7 @@ func TestWorkersAreAddedUpAndJunkLoginsEarnNothing(t *testing.T) {
 	}
 }
 
-// TestRedistributionDescribesTheTableInEffect checks rule hub-7.
+// TestRedistributionDescribesTheTableInEffect checks rule pool-7.
 func TestRedistributionDescribesTheTableInEffect(t *testing.T) {
 	w := newWorld(t, setup{})
 	announced := make(map[int]int)
@@ -131,7 +131,7 @@ func TestRedistributionDescribesTheTableInEffect(t *testing.T) {
 	}
 }
 
-// TestRedistributionIsKnownForAnAcceptedMismatch checks rule hub-7.
+// TestRedistributionIsKnownForAnAcceptedMismatch checks rule pool-7.
 func TestRedistributionIsKnownForAnAcceptedMismatch(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc, market.Output(market.Script("operator"), btc))
@@ -146,7 +146,7 @@ func TestRedistributionIsKnownForAnAcceptedMismatch(t *testing.T) {
 	}
 }
 
-// TestUnnamedPoolFeeIsNotTakenFromSmallMiners checks rule hub-3: members don't vote for weights that contradict the
+// TestUnnamedPoolFeeIsNotTakenFromSmallMiners checks rule pool-3: members don't vote for weights that contradict the
 // coinbase, and the status identifies the output.
 func TestUnnamedPoolFeeIsNotTakenFromSmallMiners(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -171,7 +171,7 @@ func TestUnnamedPoolFeeIsNotTakenFromSmallMiners(t *testing.T) {
 	w.wantBalance("whale", hub.Balance{})
 }
 
-// TestForgedCoinbaseGetsNoVote checks rule hub-3: the coinbase must have the txid that the state knows.
+// TestForgedCoinbaseGetsNoVote checks rule pool-3: the coinbase must have the txid that the state knows.
 func TestForgedCoinbaseGetsNoVote(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc)
@@ -195,7 +195,7 @@ func largeTable(mark string) pool.BalanceTable {
 	return pool.NewBalanceTable(accounts)
 }
 
-// TestChunksOfDifferentTablesCannotBeMixed checks rule hub-4: not even a threshold of votes can join the chunks of two
+// TestChunksOfDifferentTablesCannotBeMixed checks rule pool-4: not even a threshold of votes can join the chunks of two
 // tables, repeat a chunk or leave one out.
 func TestChunksOfDifferentTablesCannotBeMixed(t *testing.T) {
 	level.Need(t, level.CI)
@@ -228,7 +228,7 @@ func TestChunksOfDifferentTablesCannotBeMixed(t *testing.T) {
 	}
 }
 
-// TestTableMustAddUpToItsReward checks rule hub-4.
+// TestTableMustAddUpToItsReward checks rule pool-4.
 func TestTableMustAddUpToItsReward(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, _ := w.mineReward(btc)
@@ -244,7 +244,7 @@ func TestTableMustAddUpToItsReward(t *testing.T) {
 	}
 }
 
-// TestLargeTableArrivesDespiteAFaultyMemberAndARestart checks rules hub-4 and hub-5: members resume at the missing
+// TestLargeTableArrivesDespiteAFaultyMemberAndARestart checks rules pool-4 and pool-5: members resume at the missing
 // chunk.
 func TestLargeTableArrivesDespiteAFaultyMemberAndARestart(t *testing.T) {
 	level.Need(t, level.CI)
@@ -271,7 +271,7 @@ func TestLargeTableArrivesDespiteAFaultyMemberAndARestart(t *testing.T) {
 	}
 }
 
-// TestOnlyEqualTablesDecide checks rule hub-5: there is no median and no timeout, the status shows who wants what, and
+// TestOnlyEqualTablesDecide checks rule pool-5: there is no median and no timeout, the status shows who wants what, and
 // a pool node is asked again with each block.
 func TestOnlyEqualTablesDecide(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -301,7 +301,7 @@ func TestOnlyEqualTablesDecide(t *testing.T) {
 	}
 }
 
-// TestLatePoolNodeIsAskedAgainBeforeTheNextBlock checks rule hub-5.
+// TestLatePoolNodeIsAskedAgainBeforeTheNextBlock checks rule pool-5.
 func TestLatePoolNodeIsAskedAgainBeforeTheNextBlock(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc)
@@ -311,7 +311,7 @@ func TestLatePoolNodeIsAskedAgainBeforeTheNextBlock(t *testing.T) {
 	w.wantState(op, pool.Provisional)
 }
 
-// TestTableAboveTheLimitGetsNoVoteAndLosesNoAccount checks rule hub-5.
+// TestTableAboveTheLimitGetsNoVoteAndLosesNoAccount checks rule pool-5.
 func TestTableAboveTheLimitGetsNoVoteAndLosesNoAccount(t *testing.T) {
 	w := newWorld(t, setup{maxAccounts: 9})
 	op, block := w.mineReward(btc)
@@ -323,7 +323,7 @@ func TestTableAboveTheLimitGetsNoVoteAndLosesNoAccount(t *testing.T) {
 	}
 }
 
-// TestDepartedMembersReportsAreDropped checks rule hub-5.
+// TestDepartedMembersReportsAreDropped checks rule pool-5.
 func TestDepartedMembersReportsAreDropped(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, _ := w.mineReward(btc)
@@ -335,7 +335,7 @@ func TestDepartedMembersReportsAreDropped(t *testing.T) {
 	}
 }
 
-// TestTableCanBeCorrectedUntilItsPayday checks rule hub-6: a threshold of operators replace and remove a table, and
+// TestTableCanBeCorrectedUntilItsPayday checks rule pool-6: a threshold of operators replace and remove a table, and
 // nobody can once a payday is decided.
 func TestTableCanBeCorrectedUntilItsPayday(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -363,7 +363,7 @@ func TestTableCanBeCorrectedUntilItsPayday(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestRestartRetractsACorrection checks rule hub-5: a vote doesn't survive a restart, so its report must not make the
+// TestRestartRetractsACorrection checks rule pool-5: a vote doesn't survive a restart, so its report must not make the
 // next voter wait for a decision.
 func TestRestartRetractsACorrection(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -378,7 +378,7 @@ func TestRestartRetractsACorrection(t *testing.T) {
 	}
 }
 
-// TestCreditedFundsNeverChangeOwner checks rule hub-6: the decision of the payday is final, even before any transaction
+// TestCreditedFundsNeverChangeOwner checks rule pool-6: the decision of the payday is final, even before any transaction
 // is mined.
 func TestCreditedFundsNeverChangeOwner(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -394,7 +394,7 @@ func TestCreditedFundsNeverChangeOwner(t *testing.T) {
 	}
 }
 
-// TestCorrectionSurvivesAReorganizedRenewal checks rules hub-6 and hub-17: a correction applies to the reward's funds,
+// TestCorrectionSurvivesAReorganizedRenewal checks rules pool-6 and pool-17: a correction applies to the reward's funds,
 // whichever output they're in.
 func TestCorrectionSurvivesAReorganizedRenewal(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -421,7 +421,7 @@ func TestCorrectionSurvivesAReorganizedRenewal(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestOnlyTheMinimumCreditOpensAnAccount checks rule hub-7: tiny amounts of work don't earn a row, but an existing
+// TestOnlyTheMinimumCreditOpensAnAccount checks rule pool-7: tiny amounts of work don't earn a row, but an existing
 // account doesn't lose anything.
 func TestOnlyTheMinimumCreditOpensAnAccount(t *testing.T) {
 	params := testParams
@@ -444,7 +444,7 @@ func TestOnlyTheMinimumCreditOpensAnAccount(t *testing.T) {
 	}
 }
 
-// TestOrphanedRewardIsOwedToNobody checks rule hub-17: a reward leaves balances and statement with its block, and the
+// TestOrphanedRewardIsOwedToNobody checks rule pool-17: a reward leaves balances and statement with its block, and the
 // state forgets it when it can't return.
 func TestOrphanedRewardIsOwedToNobody(t *testing.T) {
 	w := newWorld(t, setup{})
@@ -460,7 +460,7 @@ func TestOrphanedRewardIsOwedToNobody(t *testing.T) {
 	}
 }
 
-// TestTableReturnsWithItsBlock checks rule hub-17.
+// TestTableReturnsWithItsBlock checks rule pool-17.
 func TestTableReturnsWithItsBlock(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(1_000_000, weights{"alice": 1})
@@ -475,7 +475,7 @@ func TestTableReturnsWithItsBlock(t *testing.T) {
 	w.wantBalance("alice", hub.Balance{Provisional: 1_000_000})
 }
 
-// TestOldUndecidedRewardsAreQueriedInRotation checks rule hub-5: outputs that other miners' coinbases have paid to the
+// TestOldUndecidedRewardsAreQueriedInRotation checks rule pool-5: outputs that other miners' coinbases have paid to the
 // pool cause a bounded number of queries in each block, and each reward is still queried eventually.
 func TestOldUndecidedRewardsAreQueriedInRotation(t *testing.T) {
 	w := newWorld(t, setup{unchecked: true})
@@ -496,7 +496,7 @@ func TestOldUndecidedRewardsAreQueriedInRotation(t *testing.T) {
 	w.wantState(op, pool.Provisional)
 }
 
-// TestMissingTableIsAnnouncedOnce checks rule hub-20: the operator is notified about a pool node that stays silent, but
+// TestMissingTableIsAnnouncedOnce checks rule pool-20: the operator is notified about a pool node that stays silent, but
 // not one that's briefly behind.
 func TestMissingTableIsAnnouncedOnce(t *testing.T) {
 	w := newWorld(t, setup{})

@@ -12,7 +12,7 @@ import (
 // overduePeriods is how many payday periods funds can wait before they're overdue. One period is normal.
 const overduePeriods = 2
 
-// A Schedule is what the replicated state says about the next payday (spec hub-22). Pauses and the Bitcoin node's
+// A Schedule is what the replicated state says about the next payday (spec pool-22). Pauses and the Bitcoin node's
 // height aren't part of it, so use history.View.NextPayday for the verdict.
 type Schedule struct {
 	// Next is the earliest height of the next payday's proposal. It's 0 if no funds are worth paying.
@@ -170,7 +170,7 @@ func (m *Module) isCarryLate(r record) bool {
 }
 
 // isHeldBack reports whether r is the carry of a payday that a spending limit reduced. The state doesn't record that,
-// but a limit caps the largest balances (spec hub-9), so it leaves a payee as the carry's largest owner. The only other
+// but a limit caps the largest balances (spec pool-9), so it leaves a payee as the carry's largest owner. The only other
 // thing that's withheld from a payee is enough to keep the carry above the dust limit.
 func (m *Module) isHeldBack(r record) bool {
 	p, ok := m.payday(r.payday)

@@ -38,7 +38,7 @@ func (w *world) wantProposalAsScheduled(reason history.Reason) {
 
 var period = bitcoin.Height(testParams.PaydayEvery)
 
-// TestPaydaysAreProposedAsScheduled checks rule hub-22.
+// TestPaydaysAreProposedAsScheduled checks rule pool-22.
 func TestPaydaysAreProposedAsScheduled(t *testing.T) {
 	w := newWorld(t, setup{founders: 2, unchecked: true})
 	w.wantNextPayday(history.NotScheduled, "")

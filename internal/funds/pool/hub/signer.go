@@ -85,7 +85,7 @@ func (r *Reactor) listTasks() {
 }
 
 // Signing returns the unfinished signing tasks for the fallback payouts, the pool's statement and the next key
-// certificate. A member signs these even if it has paused spending (spec hub-14).
+// certificate. A member signs these even if it has paused spending (spec pool-14).
 func (r *Reactor) Signing(module.Local) []module.SigningTask {
 	var tasks []module.SigningTask
 	for _, task := range r.signer.wanted {
@@ -107,7 +107,7 @@ func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) 
 func (r *Reactor) Signatures(task module.Hash) [][]byte { return r.signer.signatures[task] }
 
 // certificateTasks returns the signing task that certifies the next generation in the key chain, if any is uncertified
-// (spec hub-19).
+// (spec pool-19).
 func (r *Reactor) certificateTasks() []module.SigningTask {
 	m := r.state
 	next := m.numCertified()

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A statementWork tracks this member's progress on the pool's statement (spec hub-18).
+// A statementWork tracks this member's progress on the pool's statement (spec pool-18).
 type statementWork struct {
 	// draft is the unsigned statement for the current header, and tasks contains its signing task. Both are nil until
 	// this member has the signed fallback payouts for all listed outputs.
@@ -57,7 +57,7 @@ func (r *Reactor) advanceStatement(now protocols.Time, out *module.Effects) prot
 		return deadline
 	}
 
-	// Readers must be able to find every file the statement refers to, so those are published first (spec hub-18).
+	// Readers must be able to find every file the statement refers to, so those are published first (spec pool-18).
 	work.listedFallbacks = nil
 	for _, l := range r.listing {
 		fallback := r.fallbacks[l.outPoint]

@@ -27,7 +27,7 @@ const (
 	inBlock
 )
 
-// TestEveryStopHoldsAPayday checks rules hub-9, hub-21, wallet-11 and wallet-21 together. The long level runs every
+// TestEveryStopHoldsAPayday checks rules pool-9, pool-21, wallet-11 and wallet-21 together. The long level runs every
 // combination, the ci level runs all pairs of the three dimensions, and the default level runs the emergency procedure.
 func TestEveryStopHoldsAPayday(t *testing.T) {
 	kinds := []string{"one reward", "two rewards", "a carry"}

@@ -49,7 +49,7 @@ func (l *waitList) addf(reason string, members []module.MemberID, format string,
 	l.add(reason, func() (string, []module.MemberID) { return fmt.Sprintf(format, args...), members })
 }
 
-// Waits returns each applicable wait reason once, with details of the first instance (spec hub-20).
+// Waits returns each applicable wait reason once, with details of the first instance (spec pool-20).
 func (r *Reactor) Waits(local module.Local) []module.Wait {
 	l := &waitList{count: make(map[string]int)}
 	r.rewardWaits(local, l)

@@ -68,7 +68,7 @@ func decode(raw []byte) message {
 	return m
 }
 
-// A reportOp announces which table its author computed for a reward, or why it couldn't compute one (spec hub-5).
+// A reportOp announces which table its author computed for a reward, or why it couldn't compute one (spec pool-5).
 type reportOp struct {
 	reward   wire.OutPoint
 	revision int
@@ -85,7 +85,7 @@ func (s *reportOp) layout(c *codec.Codec) {
 	c.Check(s.problem <= retraction)
 }
 
-// An endorsement is a founder's signature on the pool's first key (spec hub-19).
+// An endorsement is a founder's signature on the pool's first key (spec pool-19).
 type endorsement struct{ signature [64]byte }
 
 func (e *endorsement) layout(c *codec.Codec) {
@@ -93,7 +93,7 @@ func (e *endorsement) layout(c *codec.Codec) {
 	c.Fixed(e.signature[:])
 }
 
-// A certificate is a signature on a later pool key, made with the previous one (spec hub-19).
+// A certificate is a signature on a later pool key, made with the previous one (spec pool-19).
 type certificate struct {
 	generation int
 	signature  [64]byte
@@ -105,7 +105,7 @@ func (s *certificate) layout(c *codec.Codec) {
 	c.Fixed(s.signature[:])
 }
 
-// A credit is an observation carrying one chunk of a reward's next table (spec hub-4). A credit with no table or chunk
+// A credit is an observation carrying one chunk of a reward's next table (spec pool-4). A credit with no table or chunk
 // removes the current table.
 type credit struct {
 	reward   wire.OutPoint
@@ -123,7 +123,7 @@ func (o *credit) layout(c *codec.Codec) {
 	c.Check(len(o.chunk) <= maxChunkSize && (o.table == noTable) == (len(o.chunk) == 0))
 }
 
-// A renewal is an observation that a UTXO should move to the pool's current address (spec hub-13).
+// A renewal is an observation that a UTXO should move to the pool's current address (spec pool-13).
 type renewal struct{ utxo wire.OutPoint }
 
 func (o *renewal) layout(c *codec.Codec) {
