@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/pool"
@@ -83,7 +83,7 @@ func fullTerms() (Terms, funds.Terms) {
 		FeeTierDelay:  24,
 		IdleAfter:     25,
 	}
-	inner.Pool = &hub.Params{
+	inner.Pool = &poolstate.Params{
 		PaydayEvery:   20,
 		RenewAfter:    21,
 		FederationFee: fee,
@@ -168,8 +168,8 @@ func TestLedgerEntryKeepsEveryField(t *testing.T) {
 	row.IsReversal = true
 	row.Names = []string{"ann", "ben"}
 	row.Entry = wallet.Entry{
-		Account:   hub.Name,
-		Kind:      hub.KindFallbackPayout,
+		Account:   poolstate.Name,
+		Kind:      poolstate.KindFallbackPayout,
 		In:        2,
 		Out:       3,
 		Fee:       4,

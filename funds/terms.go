@@ -5,7 +5,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -157,12 +157,12 @@ type PoolTerms struct {
 
 // DefaultPoolTerms returns the default pool terms: daily paydays, renewal after two weeks, and fallback payouts that
 // become valid after four weeks.
-func DefaultPoolTerms() PoolTerms { return newPoolTerms(hub.DefaultParams()) }
+func DefaultPoolTerms() PoolTerms { return newPoolTerms(poolstate.DefaultParams()) }
 
 // Check returns an error if a federation can't be created with these terms.
 func (t PoolTerms) Check() error { return t.params().Validate() }
 
-func newPoolTerms(p hub.Params) PoolTerms {
+func newPoolTerms(p poolstate.Params) PoolTerms {
 	return PoolTerms{
 		PaydayEvery:   p.PaydayEvery,
 		RenewAfter:    p.RenewAfter,
@@ -174,8 +174,8 @@ func newPoolTerms(p hub.Params) PoolTerms {
 	}
 }
 
-func (t PoolTerms) params() hub.Params {
-	return hub.Params{
+func (t PoolTerms) params() poolstate.Params {
+	return poolstate.Params{
 		PaydayEvery:   t.PaydayEvery,
 		RenewAfter:    t.RenewAfter,
 		FederationFee: t.FederationFee,

@@ -41,8 +41,8 @@ type Reward struct {
 	Outputs []*wire.TxOut
 	Index   uint32
 
-	// Hub lists the federation's other pool scripts, if the coinbase may pay them too.
-	Hub [][]byte
+	// PoolScripts lists the federation's other pool scripts, if the coinbase may pay them too.
+	PoolScripts [][]byte
 
 	// FederationFee is the federation's share of the reward. The zero value means no fee.
 	FederationFee FederationFee
@@ -179,9 +179,9 @@ func (r Reward) fromCredits(credits map[string]uint64) (Split, error) {
 	for _, amount := range amounts {
 		sum += amount
 	}
-	if hub := r.readCoinbase().hub; sum != uint64(hub) {
+	if held := r.readCoinbase().held; sum != uint64(held) {
 		return Split{}, fmt.Errorf("%w: the credits add up to %d sat, but the coinbase pays the federation %d",
-			ErrShares, sum, hub)
+			ErrShares, sum, held)
 	}
 
 	table := r.divide(ids, amounts)
@@ -283,7 +283,7 @@ func parseWeights(
 // A coinbase summarizes a coinbase transaction's outputs by recipient.
 type coinbase struct {
 	total bitcoin.Sat // sum of all outputs
-	hub   bitcoin.Sat // paid to the federation
+	held  bitcoin.Sat // paid to the federation
 	fees  bitcoin.Sat // paid to the pool operator; set by subtractFees
 
 	// direct holds the amount paid to every other script, excluding fees. The scripts may be nonstandard.
@@ -294,8 +294,8 @@ func (r Reward) readCoinbase() coinbase {
 	c := coinbase{direct: make(map[AccountID]bitcoin.Sat)}
 	for _, out := range r.Outputs {
 		c.total += bitcoin.Sat(out.Value)
-		if r.isHub(out.PkScript) {
-			c.hub += bitcoin.Sat(out.Value)
+		if r.isPoolScript(out.PkScript) {
+			c.held += bitcoin.Sat(out.Value)
 		} else {
 			c.direct[ScriptAccount(out.PkScript)] += bitcoin.Sat(out.Value)
 		}
@@ -303,9 +303,9 @@ func (r Reward) readCoinbase() coinbase {
 	return c
 }
 
-func (r Reward) isHub(script []byte) bool {
+func (r Reward) isPoolScript(script []byte) bool {
 	equal := func(other []byte) bool { return bytes.Equal(script, other) }
-	return equal(r.Outputs[r.Index].PkScript) || slices.ContainsFunc(r.Hub, equal)
+	return equal(r.Outputs[r.Index].PkScript) || slices.ContainsFunc(r.PoolScripts, equal)
 }
 
 // subtractFees moves the pool's declared fees from c.direct to c.fees. miners lists the accounts with weight.
@@ -315,8 +315,8 @@ func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat, miners []
 		if err != nil {
 			return fmt.Errorf("%w: pool fee: %w", ErrShares, err)
 		}
-		if r.isHub(script) {
-			continue // Pool software without hub support can be configured to pay the hub as a fee.
+		if r.isPoolScript(script) {
+			continue // Pool software that doesn't know about the federation can be configured to pay it as a fee.
 		}
 
 		id := ScriptAccount(script)

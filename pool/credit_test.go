@@ -18,9 +18,9 @@ import (
 )
 
 // rewardOf returns the reward of a coinbase that pays the pool in output 0, and then some accounts directly.
-func rewardOf(hub bitcoin.Sat, direct ...Account) Reward {
+func rewardOf(toPool bitcoin.Sat, direct ...Account) Reward {
 	r := Reward{Network: bitcoin.Regtest, Height: 1}
-	r.Outputs = append(r.Outputs, wire.NewTxOut(int64(hub), poolKey.script()))
+	r.Outputs = append(r.Outputs, wire.NewTxOut(int64(toPool), poolKey.script()))
 	for _, a := range direct {
 		r.Outputs = append(r.Outputs, wire.NewTxOut(int64(a.Amount), a.ID.Script()))
 	}

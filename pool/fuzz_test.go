@@ -69,15 +69,15 @@ func FuzzFiles(f *testing.F) {
 // FuzzCredit credits a reward to two arbitrary names. Each satoshi must get an owner, in a table that can be stored.
 func FuzzCredit(f *testing.F) {
 	f.Add(address(miner(0))+".rig", "typo", uint64(3), uint64(1), uint32(1000), uint32(0))
-	f.Fuzz(func(t *testing.T, a, b string, weightA, weightB uint64, hub, direct uint32) {
-		r := rewardOf(bitcoin.Sat(hub), Account{ID: miner(0), Amount: bitcoin.Sat(direct)})
+	f.Fuzz(func(t *testing.T, a, b string, weightA, weightB uint64, toPool, direct uint32) {
+		r := rewardOf(bitcoin.Sat(toPool), Account{ID: miner(0), Amount: bitcoin.Sat(direct)})
 		split, err := r.Credit(Shares{Weights: map[string]uint64{a: weightA, b: weightB}})
 		if err != nil {
 			return
 		}
 		table := split.Balances
-		if stored, err := DecodeBalanceTable(table.Encode()); err != nil || stored.Sum() != bitcoin.Sat(hub) {
-			t.Errorf("the table %v of %d sat is read back with %d sat (%v)", table, hub, stored.Sum(), err)
+		if stored, err := DecodeBalanceTable(table.Encode()); err != nil || stored.Sum() != bitcoin.Sat(toPool) {
+			t.Errorf("the table %v of %d sat is read back with %d sat (%v)", table, toPool, stored.Sum(), err)
 		}
 	})
 }

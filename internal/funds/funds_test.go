@@ -24,7 +24,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
@@ -557,7 +557,8 @@ func TestOutsiderVerifiesTheProofOfTheFirstBondTx(t *testing.T) {
 }
 
 func TestOperatorsGiveARewardItsBalanceTable(t *testing.T) {
-	inBank(t, []membership.ModuleSpec{{Name: hub.Name, Version: 1, Params: hub.DefaultParams().Encode()}}, nil,
+	spec := membership.ModuleSpec{Name: poolstate.Name, Version: 1, Params: poolstate.DefaultParams().Encode()}
+	inBank(t, []membership.ModuleSpec{spec}, nil,
 		func(t *testing.T, b *bank) {
 			address, err := b.nodes[0].Pool().Address(b.context())
 			must.Do(t, err)

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -65,7 +65,7 @@ func (h *hooks) Describe(event module.Event) member.Notice {
 		return detail("ledger_changed", noSubject,
 			"%s account: posted ledger entry %s", e.Entry.Account, e.Entry.ID)
 	case wallet.LedgerReverted:
-		if e.Entry.Account == hub.Name && e.Entry.Kind == wallet.KindMiningReward {
+		if e.Entry.Account == poolstate.Name && e.Entry.Kind == wallet.KindMiningReward {
 			return warning("ledger_changed", member.Subject{Kind: member.SubjectReward, ID: e.Entry.ID},
 				"a reorg orphaned block %d, so the miners have lost its reward of %v (%s)",
 				e.Entry.Height, e.Entry.In, e.Entry.ID)
@@ -130,24 +130,24 @@ func (h *hooks) Describe(event module.Event) member.Notice {
 	case bonds.Exited:
 		return warning("bonds_changed", noSubject,
 			"%s withdrew its bond in transaction %v", e.Bond.Name, e.TxID)
-	case hub.BalanceTableDecided:
+	case poolstate.BalanceTableDecided:
 		subject := member.Subject{Kind: member.SubjectReward, ID: e.Reward.String()}
 		return info("reward_decided", subject,
 			"reward %v was split among %d miners", e.Reward, e.Accounts)
-	case hub.BalanceTableMissing:
+	case poolstate.BalanceTableMissing:
 		reason := "this member " + e.Problem.String()
 		if e.Err != nil {
 			reason = e.Err.Error()
 		}
 		return warning("pool_changed", noSubject,
 			"cannot split the reward for block %d: %s; see 'frostfed pool rewards %d'", e.Height, reason, e.Height)
-	case hub.Redistributed:
+	case poolstate.Redistributed:
 		return describeRedistribution(e)
-	case hub.AddressCertified:
+	case poolstate.AddressCertified:
 		return info("pool_changed", noSubject, "the pool's blocks should now pay %s", e.Address)
-	case hub.Published:
+	case poolstate.Published:
 		return detail("pool_changed", noSubject, "published a pool statement")
-	case hub.FallbackConfirmed:
+	case poolstate.FallbackConfirmed:
 		return warning("fallback_confirmed", noSubject,
 			"transaction %v executed the fallback payout for %v", e.TxID, e.UTXO)
 	}
@@ -156,7 +156,7 @@ func (h *hooks) Describe(event module.Event) member.Notice {
 
 // describeRedistribution only warns about logins without an address, since most pools always have some tiny miners. It
 // doesn't name the logins, because anyone who can connect to the pool can choose their text.
-func describeRedistribution(e hub.Redistributed) member.Notice {
+func describeRedistribution(e poolstate.Redistributed) member.Notice {
 	noAddress, belowMinimum := e.Portions.NoAddress, e.Portions.BelowMinimum
 	notice := info
 	if noAddress != (pool.Portion{}) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -20,7 +20,7 @@ func TestRedistributionIsLoggedWithItsWeightAndAmount(t *testing.T) {
 		{pool.Redistribution{BelowMinimum: some}, slog.LevelInfo, "625 sat (12.5000%) from miners below the minimum"},
 	}
 	for _, c := range cases {
-		notice := new(hooks).Describe(hub.Redistributed{Height: 7, Portions: c.portions})
+		notice := new(hooks).Describe(poolstate.Redistributed{Height: 7, Portions: c.portions})
 
 		if notice.Level != c.level {
 			t.Errorf("%+v is logged at level %v, want %v", c.portions, notice.Level, c.level)

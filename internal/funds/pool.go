@@ -9,7 +9,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -34,17 +34,17 @@ type Pool struct{ f *Funds }
 func (f *Funds) Pool() Pool { return Pool{f} }
 
 // queryPool is like queryFunds, but also requires the pool module.
-func queryPool[T any](ctx context.Context, f *Funds, call func(loopContext, *hub.Module) (T, error)) (T, error) {
+func queryPool[T any](ctx context.Context, f *Funds, call func(loopContext, *poolstate.Module) (T, error)) (T, error) {
 	if !f.hasPool {
 		var zero T
 		return zero, cmp.Or(f.Err(), ErrNoPool)
 	}
-	return queryFunds(ctx, f, func(lc loopContext) (T, error) { return call(lc, lc.Bitcoin.Hub) })
+	return queryFunds(ctx, f, func(lc loopContext) (T, error) { return call(lc, lc.Bitcoin.Pool) })
 }
 
 // A PoolStatus describes the pool as a whole.
 type PoolStatus struct {
-	Params hub.Params
+	Params poolstate.Params
 
 	// Address is empty if this member can't give one out. AddressErr then says why, and has a hint.
 	Address        string
@@ -52,7 +52,7 @@ type PoolStatus struct {
 	AddressWarning string // see Wallet.AddressWarning
 
 	// ProposedPayday is the payday awaiting votes, or nil.
-	ProposedPayday *hub.Payday
+	ProposedPayday *poolstate.Payday
 
 	IsClosing bool
 
@@ -65,12 +65,12 @@ type PoolStatus struct {
 
 // Status returns the current state of the pool.
 func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
-	return queryPool(ctx, pl.f, func(lc loopContext, m *hub.Module) (PoolStatus, error) {
+	return queryPool(ctx, pl.f, func(lc loopContext, m *poolstate.Module) (PoolStatus, error) {
 		p := PoolStatus{Params: m.Params(), IsClosing: m.IsClosing()}
 		p.Address, p.AddressErr = lc.poolAddress()
 		p.AddressWarning = lc.addressWarning()
-		p.Statement, _ = lc.Bitcoin.HubReactor.Statement()
-		p.FallbacksCurrent = lc.Bitcoin.HubReactor.FallbacksCurrent()
+		p.Statement, _ = lc.Bitcoin.PoolReactor.Statement()
+		p.FallbacksCurrent = lc.Bitcoin.PoolReactor.FallbacksCurrent()
 		if payday, ok := m.ProposedPayday(); ok {
 			p.ProposedPayday = &payday
 		}
@@ -80,30 +80,33 @@ func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
 
 // A Reward is a coinbase output whose balance table can still change.
 type Reward struct {
-	hub.Reward
+	poolstate.Reward
 
-	// Problem, if not nil, explains why this member has no balance table for the reward. See [hub.Reactor.Problem].
+	// Problem, if not nil, explains why this member has no balance table for the reward. See
+	// [poolstate.Reactor.Problem].
 	Problem error
 }
 
 // Rewards returns the rewards whose balance tables can still change, ordered by outpoint.
 func (pl Pool) Rewards(ctx context.Context) ([]Reward, error) {
-	return queryPool(ctx, pl.f, func(lc loopContext, m *hub.Module) ([]Reward, error) {
-		return xslices.Map(m.Rewards(), func(r hub.Reward) Reward {
-			return Reward{Reward: r, Problem: lc.Bitcoin.HubReactor.Problem(r.OutPoint)}
+	return queryPool(ctx, pl.f, func(lc loopContext, m *poolstate.Module) ([]Reward, error) {
+		return xslices.Map(m.Rewards(), func(r poolstate.Reward) Reward {
+			return Reward{Reward: r, Problem: lc.Bitcoin.PoolReactor.Problem(r.OutPoint)}
 		}), nil
 	})
 }
 
 // UTXOs returns all of the pool's UTXOs, ordered by outpoint.
-func (pl Pool) UTXOs(ctx context.Context) ([]hub.UTXO, error) {
-	return queryPool(ctx, pl.f, func(_ loopContext, m *hub.Module) ([]hub.UTXO, error) { return m.UTXOs(), nil })
+func (pl Pool) UTXOs(ctx context.Context) ([]poolstate.UTXO, error) {
+	return queryPool(ctx, pl.f, func(_ loopContext, m *poolstate.Module) ([]poolstate.UTXO, error) {
+		return m.UTXOs(), nil
+	})
 }
 
 // BalanceTableOf returns the balance table of the first matching pool UTXO, or [ErrUnknownUTXO]. The table is empty if
 // the UTXO is undecided.
-func (pl Pool) BalanceTableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.BalanceTable, error) {
-	return queryPool(ctx, pl.f, func(_ loopContext, m *hub.Module) (pool.BalanceTable, error) {
+func (pl Pool) BalanceTableOf(ctx context.Context, matches func(poolstate.UTXO) bool) (pool.BalanceTable, error) {
+	return queryPool(ctx, pl.f, func(_ loopContext, m *poolstate.Module) (pool.BalanceTable, error) {
 		utxos := m.UTXOs()
 		if i := slices.IndexFunc(utxos, matches); i >= 0 {
 			return m.BalanceTable(utxos[i].OutPoint), nil
@@ -115,21 +118,21 @@ func (pl Pool) BalanceTableOf(ctx context.Context, matches func(hub.UTXO) bool) 
 // CanceledBalanceTable returns the balance table that a cancellation removed from an undecided reward, or an empty
 // table if there is none.
 func (pl Pool) CanceledBalanceTable(ctx context.Context, reward wire.OutPoint) (pool.BalanceTable, error) {
-	return queryPool(ctx, pl.f, func(_ loopContext, m *hub.Module) (pool.BalanceTable, error) {
+	return queryPool(ctx, pl.f, func(_ loopContext, m *poolstate.Module) (pool.BalanceTable, error) {
 		return m.CanceledBalanceTable(reward), nil
 	})
 }
 
 // PaydayPayees returns the payees of the proposed payday or a recent one, with their balances before fees.
 func (pl Pool) PaydayPayees(ctx context.Context, proposal module.ProposalID) (pool.BalanceTable, error) {
-	return queryPool(ctx, pl.f, func(_ loopContext, m *hub.Module) (pool.BalanceTable, error) {
+	return queryPool(ctx, pl.f, func(_ loopContext, m *poolstate.Module) (pool.BalanceTable, error) {
 		return m.Payees(proposal), nil
 	})
 }
 
 // Correct votes for table as the next revision of a reward's balance table, and waits for the vote to appear in the log
-// (see [hub.Reactor.Correct]). If a quorum supports the table at that point, it also waits for the decision. It does
-// nothing if the reward already has that table.
+// (see [poolstate.Reactor.Correct]). If a quorum supports the table at that point, it also waits for the decision. It
+// does nothing if the reward already has that table.
 //
 // Until there's a decision, the vote stands unless [Pool.WithdrawCorrection] is called or this process exits.
 func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.BalanceTable) error {
@@ -145,30 +148,31 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Bal
 
 	// The first run of step casts the vote. Later runs wait for the outcome.
 	step := func(lc loopContext) (bool, error) {
-		if hasVoted && lc.Bitcoin.HubReactor.AwaitsOperators(reward, lc.Self, lc.Core.Replica.Committee().Threshold()) {
+		threshold := lc.Core.Replica.Committee().Threshold()
+		if hasVoted && lc.Bitcoin.PoolReactor.AwaitsOperators(reward, lc.Self, threshold) {
 			return true, nil
 		}
 		if hasVoted && len(lc.Events) == 0 {
 			return false, nil
 		}
 
-		rewards := lc.Bitcoin.Hub.Rewards()
-		reactor := lc.Bitcoin.HubReactor
-		i := slices.IndexFunc(rewards, func(r hub.Reward) bool { return r.OutPoint == reward })
+		rewards := lc.Bitcoin.Pool.Rewards()
+		reactor := lc.Bitcoin.PoolReactor
+		i := slices.IndexFunc(rewards, func(r poolstate.Reward) bool { return r.OutPoint == reward })
 		switch {
 		case i < 0 && hasVoted: // the table may have been decided just before the payday
-			return true, &member.UnknownOutcomeError{Err: hub.ErrFinal}
+			return true, &member.UnknownOutcomeError{Err: poolstate.ErrFinal}
 		case i < 0:
-			return true, hub.ErrFinal
+			return true, poolstate.ErrFinal
 		case hasVoted && rewards[i].Revision == revision:
 			return false, nil
 		}
 
 		// Either we haven't voted yet, or a new table was decided after our vote. In the latter case, the reactor's
 		// result tells us whether it's the table we voted for.
-		err := lc.callReactor(hub.Name, func() error { return reactor.Correct(reward, table) })
+		err := lc.callReactor(poolstate.Name, func() error { return reactor.Correct(reward, table) })
 		switch {
-		case errors.Is(err, hub.ErrStale): // the reward already has this table
+		case errors.Is(err, poolstate.ErrStale): // the reward already has this table
 			return true, nil
 		case hasVoted:
 			reactor.WithdrawCorrection(reward) // it would replace a table the operator hasn't seen
@@ -196,9 +200,9 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Bal
 // command is committed.
 func (pl Pool) WithdrawCorrection(ctx context.Context, reward wire.OutPoint) error {
 	var isWithdrawn bool
-	_, err := queryPool(ctx, pl.f, func(lc loopContext, _ *hub.Module) (struct{}, error) {
-		return struct{}{}, lc.callReactor(hub.Name, func() error {
-			lc.Bitcoin.HubReactor.WithdrawCorrection(reward)
+	_, err := queryPool(ctx, pl.f, func(lc loopContext, _ *poolstate.Module) (struct{}, error) {
+		return struct{}{}, lc.callReactor(poolstate.Name, func() error {
+			lc.Bitcoin.PoolReactor.WithdrawCorrection(reward)
 			isWithdrawn = true
 			return nil
 		})

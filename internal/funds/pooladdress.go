@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/member"
 )
 
@@ -42,9 +42,9 @@ func (lc loopContext) poolAddress() (string, error) {
 	if !lc.Core.IsTrusted() {
 		return notYet("this node hasn't verified the federation's history")
 	}
-	address, ok := lc.Bitcoin.Hub.Address()
+	address, ok := lc.Bitcoin.Pool.Address()
 	if !ok {
-		if _, isEndorsed := lc.Bitcoin.Hub.KeyChain(); isEndorsed {
+		if _, isEndorsed := lc.Bitcoin.Pool.KeyChain(); isEndorsed {
 			return notYet("the last one's key is retired, and the members haven't certified the next")
 		}
 		return notYet("the founders haven't endorsed the first one yet")
@@ -56,7 +56,7 @@ func (lc loopContext) poolAddress() (string, error) {
 	height, _ := lc.Bitcoin.Chain.Tip()
 	_, blockTime, _ := lc.Bitcoin.Chain.Header(height) // the tip always has a header
 	mined := time.Unix(blockTime, 0).UTC()
-	now := time.UnixMilli(lc.Local(hub.Name).Date())
+	now := time.UnixMilli(lc.Local(poolstate.Name).Date())
 	switch {
 	case blockTime == 0:
 		// The birthday block has no timestamp. It's at least 100 blocks deep, so there are others to record right away.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/testutil/level"
@@ -19,7 +19,7 @@ import (
 )
 
 func poolModules() []membership.ModuleSpec {
-	return []membership.ModuleSpec{{Name: hub.Name, Version: 1, Params: hub.DefaultParams().Encode()}}
+	return []membership.ModuleSpec{{Name: poolstate.Name, Version: 1, Params: poolstate.DefaultParams().Encode()}}
 }
 
 // wantPoolAddress checks that both ways of getting the pool's address succeed, or that both fail with want.

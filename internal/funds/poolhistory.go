@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/funds/pool/history"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/pool"
 )
@@ -21,9 +21,9 @@ const historyRetry = time.Second
 
 // View returns the pool's current balances and this member's payment history.
 func (pl Pool) View(ctx context.Context) (*history.View, error) {
-	overview, err := queryPool(ctx, pl.f, func(lc loopContext, _ *hub.Module) (hub.Overview, error) {
+	overview, err := queryPool(ctx, pl.f, func(lc loopContext, _ *poolstate.Module) (poolstate.Overview, error) {
 		pl.f.history.SetLocal(lc.poolConditions())
-		return lc.Bitcoin.HubReactor.Overview(), nil
+		return lc.Bitcoin.PoolReactor.Overview(), nil
 	})
 	if err != nil {
 		return nil, err
@@ -79,15 +79,15 @@ func (pl Pool) ServeHistory(mux *http.ServeMux) {
 func (f *Funds) followPool(ctx context.Context) {
 	view := new(history.View)
 	for {
-		var overview hub.Overview
+		var overview poolstate.Overview
 		err := f.await(ctx, func(lc loopContext) (bool, error) {
 			f.history.SetLocal(lc.poolConditions())
 
-			isCurrent := view.IsAvailable && view.Revision == lc.Bitcoin.HubReactor.Revision()
+			isCurrent := view.IsAvailable && view.Revision == lc.Bitcoin.PoolReactor.Revision()
 			if isCurrent || !lc.Core.IsTrusted() {
 				return false, nil
 			}
-			overview = lc.Bitcoin.HubReactor.Overview()
+			overview = lc.Bitcoin.PoolReactor.Overview()
 			return true, nil
 		})
 		if err != nil {

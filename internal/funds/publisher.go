@@ -57,7 +57,8 @@ func (p PoolConfig) config(ctx context.Context, dir datadir.Dir, log *slog.Logge
 	return cfg, nil
 }
 
-// A source implements hub.Source. It returns within sourceTimeout even if the application's callback hangs or panics.
+// A source implements poolstate.Source. It returns within sourceTimeout even if the application's callback hangs or
+// panics.
 type source struct {
 	memberCtx context.Context
 	shares    func(ctx context.Context, block chainhash.Hash) (pool.Shares, error)
@@ -81,8 +82,8 @@ func (s source) Shares(block chainhash.Hash) (pool.Shares, error) {
 	return shares, err
 }
 
-// A publisher implements hub.Publisher on top of a directory. Files are written atomically, and only pool.LatestName is
-// ever replaced.
+// A publisher implements poolstate.Publisher on top of a directory. Files are written atomically, and only
+// pool.LatestName is ever replaced.
 type publisher struct {
 	dir watchtower.Dir
 	log *slog.Logger

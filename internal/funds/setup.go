@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/chainnode"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -37,7 +37,7 @@ func (c Config) Modules(ctx context.Context, network string) ([]membership.Modul
 		if err := terms.Pool.Validate(); err != nil { // before Encode, which can't handle an overlong script
 			return nil, err
 		}
-		specs = append(specs, membership.ModuleSpec{Name: hub.Name, Version: 1, Params: terms.Pool.Encode()})
+		specs = append(specs, membership.ModuleSpec{Name: poolstate.Name, Version: 1, Params: terms.Pool.Encode()})
 	}
 
 	_, err = TermsOf(specs) // never write a charter that Open would reject

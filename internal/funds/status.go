@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -40,7 +40,8 @@ func (h *hooks) PendingSteps(lc member.LoopContext, waits []member.Wait) []membe
 			steps = append(steps, step)
 		}
 	}
-	return slices.Concat(steps, h.pendingPaymentSteps(lc), lc.PendingSigningSteps(hub.WaitFallbackPayouts, hub.Name))
+	fallbacks := lc.PendingSigningSteps(poolstate.WaitFallbackPayouts, poolstate.Name)
+	return slices.Concat(steps, h.pendingPaymentSteps(lc), fallbacks)
 }
 
 // pendingPaymentSteps returns the pending steps of the wallet's signing tasks. Pauses are reported separately, so it

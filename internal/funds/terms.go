@@ -10,14 +10,14 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // HasModule implements [member.Funds].
 func (Config) HasModule(name string) bool {
-	names := []string{chainstate.Name, wallet.Name, policy.Name, treasury.Name, bonds.Name, hub.Name}
+	names := []string{chainstate.Name, wallet.Name, policy.Name, treasury.Name, bonds.Name, poolstate.Name}
 	return slices.Contains(names, name)
 }
 
@@ -32,7 +32,7 @@ type Terms struct {
 	Birthday bitcoin.Height
 	GapLimit uint32
 	Bonds    *bonds.Params
-	Pool     *hub.Params
+	Pool     *poolstate.Params
 }
 
 // TermsOf extracts the terms from a charter's module list. It returns nil for a signing-only federation.
@@ -47,7 +47,7 @@ func TermsOf(specs []membership.ModuleSpec) (*Terms, error) {
 	if err != nil {
 		return nil, err
 	}
-	terms.Pool, err = wiring.ParamsOf(specs, hub.Name, hub.DecodeParams)
+	terms.Pool, err = wiring.ParamsOf(specs, poolstate.Name, poolstate.DecodeParams)
 	if err != nil {
 		return nil, err
 	}

@@ -172,7 +172,8 @@ func TestEveryStateHasAnEnumValue(t *testing.T) {
 
 func TestEveryLedgerKindHasAnEnumValue(t *testing.T) {
 	isKind := func(spec *ast.ValueSpec) bool { return strings.HasPrefix(spec.Names[0].Name, "Kind") }
-	for _, kind := range constants(t, isKind, "internal/modules", "internal/funds/modules", "internal/funds/pool/hub") {
+	kinds := constants(t, isKind, "internal/modules", "internal/funds/modules", "internal/funds/pool/poolstate")
+	for _, kind := range kinds {
 		if rpc.EnumOf[pb.LedgerEntry_Kind]("KIND_", kind) == 0 {
 			t.Errorf("the kind %q has no enum value", kind)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
@@ -128,7 +128,7 @@ func (a *audit) addKey(key keys.Key) {
 func (a *audit) derive(key int, path bitcoin.Path) []byte {
 	added := address{script: must.Get(a.keys[key].Derive(path)).Script, account: treasury.Name, key: key}
 	if path.Branch == bitcoin.Pool {
-		added.account = hub.Name
+		added.account = poolstate.Name
 	}
 	if _, isKnown := a.scripts[string(added.script)]; !isKnown {
 		a.scripts[string(added.script)] = added
@@ -256,7 +256,7 @@ func (a *audit) checkState(n *Node) {
 		w.failf("I4: the fee rate is %v, but honest members estimate %v to %v", rate, a.lowRate, a.highRate)
 	}
 
-	for _, account := range []string{treasury.Name, hub.Name} {
+	for _, account := range []string{treasury.Name, poolstate.Name} {
 		var balance bitcoin.Sat
 		for _, utxo := range a.unspent(account) {
 			balance += utxo.Value

@@ -6,7 +6,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -20,7 +20,7 @@ func (w *World) CancelNextSystemPayment() { w.economy.audit.cancelsNext = true }
 func (a *audit) followCancellation(t *attempt, state wallet.Payment) {
 	w := a.world
 	t.cancels = state.Newest().Cancels && len(t.payees) == 0
-	if t.cancels && state.Owner == hub.Name {
+	if t.cancels && state.Owner == poolstate.Name {
 		a.pool.renewals = append(a.pool.renewals, state.Conflict)
 	}
 
@@ -62,10 +62,10 @@ func (e *economy) followUpCancellations() {
 		if e.pool == nil {
 			continue
 		}
-		for _, r := range modules.Hub.Rewards() {
-			if table := modules.Hub.CanceledBalanceTable(r.OutPoint); len(table) > 0 {
-				n.call(hub.Name, func(module.Local) module.Effects {
-					_ = modules.HubReactor.Correct(r.OutPoint, table) // The operator tries again with the next block.
+		for _, r := range modules.Pool.Rewards() {
+			if table := modules.Pool.CanceledBalanceTable(r.OutPoint); len(table) > 0 {
+				n.call(poolstate.Name, func(module.Local) module.Effects {
+					_ = modules.PoolReactor.Correct(r.OutPoint, table) // The operator tries again with the next block.
 					return module.Effects{}
 				})
 			}

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/pause"
@@ -356,7 +356,7 @@ func isSpend(proposal replica.Proposal) bool {
 		r, _ := treasury.ParseProposal(proposal.Body) // The treasury checks each proposal before the log opens it.
 		return r.Action == treasury.PayList || r.Action == treasury.Sweep
 	}
-	return proposal.Module == hub.Name && proposal.Author == ""
+	return proposal.Module == poolstate.Name && proposal.Author == ""
 }
 
 // hasApproved reports whether a node's yes vote on a spend came from its validator and was allowed by its pause state

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/testutil/must"
@@ -30,12 +30,13 @@ func (w *World) Close() {
 
 	if e.Pool {
 		w.MineReward()
-		w.insist(hub.Name, hub.CloseProposal(), anyMember(func(b *wiring.Bitcoin) bool { return b.Hub.IsClosing() }))
+		isClosing := func(b *wiring.Bitcoin) bool { return b.Pool.IsClosing() }
+		w.insist(poolstate.Name, poolstate.CloseProposal(), anyMember(isClosing))
 	}
 
 	isClosed := anyMember(func(b *wiring.Bitcoin) bool {
 		if b.Bonds == nil {
-			return b.Hub == nil || b.Hub.Owed() < bond.MinAmount
+			return b.Pool == nil || b.Pool.Owed() < bond.MinAmount
 		}
 		_, isDone := b.Bonds.Closing()
 		return isDone
@@ -67,7 +68,7 @@ func (w *World) Close() {
 		w.Settle()
 	}
 
-	for _, utxo := range e.audit.unspent(hub.Name) {
+	for _, utxo := range e.audit.unspent(poolstate.Name) {
 		if utxo.Value >= bond.MinAmount {
 			w.failf("bonds-14: the federation is closed, but the pool still has %v", utxo.Value)
 		}

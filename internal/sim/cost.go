@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/sim/market"
 )
@@ -75,7 +75,7 @@ func (e *economy) hasPolicyAlert() bool {
 		return false
 	}
 	return slices.ContainsFunc(e.world.Members(), func(n *Node) bool {
-		return n.isCorrect() && n.process != nil && n.waitsFor(policy.WaitDailyLimit, hub.WaitLimit)
+		return n.isCorrect() && n.process != nil && n.waitsFor(policy.WaitDailyLimit, poolstate.WaitLimit)
 	})
 }
 

@@ -25,8 +25,8 @@ func TestSpikeAboveFeeMaxCostsNothing(t *testing.T) {
 	}
 }
 
-// TestLimitsAndACancellationOnlyDelayMiners checks rules pool-9 and pool-21: a miner is still paid if the members have a
-// spending limit and cancel the first payday.
+// TestLimitsAndACancellationOnlyDelayMiners checks rules pool-9 and pool-21: a miner is still paid if the members have
+// a spending limit and cancel the first payday.
 func TestLimitsAndACancellationOnlyDelayMiners(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Funds{Pool: true, Limits: policy.Limits{Spend: BTC}})

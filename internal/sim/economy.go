@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/sim/market"
@@ -126,7 +126,7 @@ func (e *economy) modules() []membership.ModuleSpec {
 		specs = append(specs, membership.ModuleSpec{Name: bonds.Name, Version: 1, Params: bondParams().Encode()})
 	}
 	if e.Pool {
-		specs = append(specs, membership.ModuleSpec{Name: hub.Name, Version: 1, Params: poolParams().Encode()})
+		specs = append(specs, membership.ModuleSpec{Name: poolstate.Name, Version: 1, Params: poolParams().Encode()})
 	}
 	return specs
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
@@ -303,7 +303,7 @@ func TestMemberThatRefusesEverythingIsVotedOutAndRefunded(t *testing.T) {
 func TestPausesStopPaydaysAndPayoutsButNoRenewal(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Funds{Pool: true})
-	renewals := collect[hub.RenewalBegun](w, w.Nodes[1])
+	renewals := collect[poolstate.RenewalBegun](w, w.Nodes[1])
 	miner := w.MineReward()
 	w.Corrupt(w.Nodes[0], BankSignatures)
 	w.Settle()
@@ -341,7 +341,7 @@ func TestWatchtowerPaysTheMinersWheneverAllMembersDie(t *testing.T) {
 	steps := map[string]func(*World) bool{
 		"fan-out signed": func(w *World) bool {
 			return slices.ContainsFunc(w.economy.audit.payments, func(p *payment) bool {
-				return p.owner == hub.Name && w.Market().InMempool(p.newest().id)
+				return p.owner == poolstate.Name && w.Market().InMempool(p.newest().id)
 			})
 		},
 	}

@@ -200,7 +200,7 @@ var mutants = []struct {
 		To:   "if true {",
 	}}},
 	{"paydays ignore limits", "TestLimitsAndACancellationOnlyDelayMiners", "liveness:", []mutant.Patch{{
-		File: "internal/funds/pool/hub/payday.go",
+		File: "internal/funds/pool/poolstate/payday.go",
 		From: "!limit.Allows(plan)",
 		To:   "false",
 	}}},

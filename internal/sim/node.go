@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/signer"
@@ -442,7 +442,7 @@ func (n *Node) handle(event module.Event) {
 		n.validate(event)
 	case policy.Validate:
 		n.validateSpend(event)
-	case hub.Published:
+	case poolstate.Published:
 		if n.IsHonest() {
 			n.world.economy.pool.mirror(n)
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/sim/market"
 )
 
@@ -85,7 +85,7 @@ func (p *payment) conflictDepth() int {
 // isExempt reports whether the payment continues during a pause, as bond payments and renewals do.
 func (p *payment) isExempt() bool {
 	first := p.attempts[0]
-	return p.owner == bonds.Name || (p.owner == hub.Name && p.audit.pool.isRenewal(first))
+	return p.owner == bonds.Name || (p.owner == poolstate.Name && p.audit.pool.isRenewal(first))
 }
 
 // ceiling returns twice the market fee plus the fee of the largest pin.
@@ -179,7 +179,7 @@ func (a *audit) checkInput(t *attempt, outpoint wire.OutPoint) bitcoin.Sat {
 // checkPayee checks that funds only leave as approved by honest members (S2), and that no other attempt paying the same
 // row can also confirm (I1).
 func (a *audit) checkPayee(t *attempt, out *wire.TxOut) {
-	if t.payment.owner == hub.Name && a.pool.isMiner(out.PkScript) {
+	if t.payment.owner == poolstate.Name && a.pool.isMiner(out.PkScript) {
 		return
 	}
 

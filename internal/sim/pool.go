@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/testutil/must"
@@ -36,9 +36,9 @@ const (
 	largeUTXO = BTC / 10
 )
 
-func poolParams() hub.Params {
+func poolParams() poolstate.Params {
 	terms := pool.Terms{FallbackDelay: lockTime, FeeTierDelay: 5, IdleAfter: 10 * lockTime}
-	return hub.Params{PaydayEvery: paydayEvery, RenewAfter: renewalAge, Terms: terms}
+	return poolstate.Params{PaydayEvery: paydayEvery, RenewAfter: renewalAge, Terms: terms}
 }
 
 // A miningPool models a pool, its miners and one watchtower, and does its own accounting. A nil miningPool does
@@ -167,16 +167,16 @@ func (p *miningPool) record(event module.Event) {
 	switch event := event.(type) {
 	case chainstate.Extended:
 		p.height = max(p.height, event.Height)
-	case hub.BalanceTableDecided:
+	case poolstate.BalanceTableDecided:
 		r := xslices.Find(p.rewards, func(r *reward) bool { return r.outpoint == event.Reward })
 		wasCanceled := slices.ContainsFunc(p.audit.payments, (*payment).isCanceledSystemPayment)
 		if r == nil || (event.Revision > 0 && !wasCanceled) {
 			p.world.failf("I7: %v got balance table %d, which no honest member supports", event.Reward, event.Revision)
 		}
 		r.hasTable = true
-	case hub.RenewalBegun:
+	case poolstate.RenewalBegun:
 		p.renewals = append(p.renewals, event.UTXO)
-	case hub.PaydayDecided:
+	case poolstate.PaydayDecided:
 		if p.lastPayday > 0 && p.height < p.lastPayday+paydayEvery {
 			p.world.failf("I8: paydays were decided at the heights %d and %d", p.lastPayday, p.height)
 		}
@@ -194,8 +194,8 @@ func (p *miningPool) checkAccounts(n *Node) {
 
 	w := p.world
 	owned := make(map[pool.AccountID]bitcoin.Sat)
-	for _, utxo := range p.audit.unspent(hub.Name) {
-		table := wiring.Of(n.Core).Hub.BalanceTable(utxo.OutPoint)
+	for _, utxo := range p.audit.unspent(poolstate.Name) {
+		table := wiring.Of(n.Core).Pool.BalanceTable(utxo.OutPoint)
 		if len(table) > 0 && table.Sum() != utxo.Value {
 			w.failf("I6: the balance table of %v adds up to %v, want %v", utxo.OutPoint, table.Sum(), utxo.Value)
 		}
@@ -203,8 +203,8 @@ func (p *miningPool) checkAccounts(n *Node) {
 			owned[account.ID] += account.Amount
 		}
 	}
-	for _, r := range wiring.Of(n.Core).Hub.Rewards() {
-		for _, account := range wiring.Of(n.Core).Hub.CanceledBalanceTable(r.OutPoint) {
+	for _, r := range wiring.Of(n.Core).Pool.Rewards() {
+		for _, account := range wiring.Of(n.Core).Pool.CanceledBalanceTable(r.OutPoint) {
 			owned[account.ID] += account.Amount // The operators will give it back.
 		}
 	}
@@ -231,7 +231,7 @@ func (p *miningPool) checkAccounts(n *Node) {
 	}
 }
 
-// A memDir stores public files in memory. It serves as a member's hub.Publisher and the watchtower's pool.Store.
+// A memDir stores public files in memory. It serves as a member's poolstate.Publisher and the watchtower's pool.Store.
 type memDir map[string][]byte
 
 func (f memDir) Publish(files []pool.File) error {
@@ -291,7 +291,7 @@ func (p *miningPool) hasAllFallbacks() bool {
 	if p.watchtower != nil {
 		entries = p.watchtower.Entries()
 	}
-	return !slices.ContainsFunc(p.audit.unspent(hub.Name), func(utxo market.TXO) bool {
+	return !slices.ContainsFunc(p.audit.unspent(poolstate.Name), func(utxo market.TXO) bool {
 		hasFallback := func(e pool.Entry) bool { return e.OutPoint == utxo.OutPoint && e.Fallback != pool.Hash{} }
 		return utxo.Value >= largeUTXO && !p.mayOpen && !slices.ContainsFunc(entries, hasFallback)
 	})

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/modules/pause"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
@@ -133,7 +133,7 @@ func (a *agent) theftOp() replica.Op {
 	w := a.world
 	e := a.world.economy
 	thief := market.Script("adversary")
-	account := pick(w, []string{treasury.Name, hub.Name})
+	account := pick(w, []string{treasury.Name, poolstate.Name})
 	utxo := pick(w, append(e.audit.unspent(account), market.TXO{Value: BTC}))
 
 	const maxPayouts = 20

@@ -31,11 +31,11 @@ func literals(t *testing.T, prefix, dirs string) (values []string) {
 // Package funds repeats the modules' strings so that they appear in its documentation.
 func TestFundsHasAConstantForEachStringOfTheModules(t *testing.T) {
 	// An account is named after its module.
-	accounts := literals(t, "Name", fundsModules("treasury bonds")+" internal/funds/pool/hub")
+	accounts := literals(t, "Name", fundsModules("treasury bonds")+" internal/funds/pool/poolstate")
 
 	for prefix, want := range map[string][]string{
 		"Spend":        literals(t, "Kind", fundsModules("policy")),
-		"Entry":        literals(t, "Kind", "internal/funds/modules internal/funds/pool/hub"),
+		"Entry":        literals(t, "Kind", "internal/funds/modules internal/funds/pool/poolstate"),
 		"Account":      accounts,
 		"Cancellation": literals(t, "Cancellation", fundsModules("wallet")),
 	} {

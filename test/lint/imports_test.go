@@ -41,7 +41,7 @@ var (
 	member = signingCore + "bitcoin/bond p2p/... internal/member/... "
 	server = member + "api/... internal/server/... "
 
-	fundsCore = signingCore + "internal/funds/modules/... internal/funds/pool/hub bitcoin/bond pool "
+	fundsCore = signingCore + "internal/funds/modules/... internal/funds/pool/poolstate bitcoin/bond pool "
 	funds     = fundsCore + member + "bitcoin/chain pool/... internal/funds/... "
 
 	everything = server + funds + ". funds/... server/... bitcoin/... internal/modules/... frostfedtest " +
@@ -120,7 +120,7 @@ var layers = map[string]layer{
 		imports: application + signingModules("blobmap keys") + fundsModules("chainstate wallet") +
 			"bitcoin bitcoin/bond protocols/echo protocols/membership",
 	},
-	"internal/funds/pool/hub": {
+	"internal/funds/pool/poolstate": {
 		pure: true,
 		imports: application + signingModules("blobmap keys") + fundsModules("chainstate policy wallet") +
 			"bitcoin pool",

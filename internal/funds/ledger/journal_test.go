@@ -152,14 +152,14 @@ func checkQueries(t *testing.T, newJournal func(File) *Journal, rows int) {
 	j.scan()
 
 	queries := map[*Query]func(Row) bool{
-		{}:                              all,
-		{Limit: j.segmentRows}:          all,
+		{}:                               all,
+		{Limit: j.segmentRows}:           all,
 		{Account: "pool", Kind: "kind1"}: func(r Row) bool { return r.Account == "pool" && r.Kind == "kind1" },
-		{Reference: "149", Limit: 1}:    func(r Row) bool { return r.Reference == "149" },
-		{TxID: txidOf(448)}:             func(r Row) bool { return r.ID == "448" },
-		{Script: []byte{30}}:            func(r Row) bool { return r.Script[0] == 30 },
-		{IsReversal: true}:              func(r Row) bool { return r.IsReversal },
-		{HideReversed: true}:            func(r Row) bool { return r.Reverses+r.ReversedBy == 0 },
+		{Reference: "149", Limit: 1}:     func(r Row) bool { return r.Reference == "149" },
+		{TxID: txidOf(448)}:              func(r Row) bool { return r.ID == "448" },
+		{Script: []byte{30}}:             func(r Row) bool { return r.Script[0] == 30 },
+		{IsReversal: true}:               func(r Row) bool { return r.IsReversal },
+		{HideReversed: true}:             func(r Row) bool { return r.Reverses+r.ReversedBy == 0 },
 	}
 
 	for q, selects := range queries {

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 )
 
@@ -82,7 +82,7 @@ func (s *Service) EncodeChange(p *pb.Proposal) (moduleName string, body []byte, 
 		return wallet.Name, wallet.BumpProposal(wallet.PaymentID(id), perKWU(rate)), nil
 
 	case *pb.Proposal_ClosePool_:
-		return hub.Name, hub.CloseProposal(), nil
+		return poolstate.Name, poolstate.CloseProposal(), nil
 
 	case *pb.Proposal_ImportOutputs_:
 		body, err = encodeImports(change.ImportOutputs.GetOutputs())
@@ -136,8 +136,8 @@ func (s *Service) SetChange(p *pb.Proposal, moduleName string, body []byte) {
 			change := &pb.Proposal_ImportOutputs{Outputs: xslices.Map(imports, newImport)}
 			p.Change = &pb.Proposal_ImportOutputs_{ImportOutputs: change}
 		}
-	case hub.Name:
-		parsed, _ := hub.ParseProposal(body) // neither field is set for a malformed proposal
+	case poolstate.Name:
+		parsed, _ := poolstate.ParseProposal(body) // neither field is set for a malformed proposal
 		if parsed.Close {
 			p.Change = &pb.Proposal_ClosePool_{ClosePool: new(pb.Proposal_ClosePool)}
 		}

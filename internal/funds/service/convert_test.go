@@ -22,7 +22,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/pool"
@@ -40,7 +40,7 @@ func TestEveryFundsStateHasAnEnumValue(t *testing.T) {
 	wantValues[pb.Bond_Stage](t, "STAGE_", bonds.Missing, bonds.None)
 	wantValues[pb.Bond_Offense](t, "OFFENSE_", bond.NoOffense, bond.Equivocation)
 	wantValues[pb.PoolUtxo_State](t, "STATE_", pool.Undecided, pool.Batch)
-	for problem := hub.NoProblem; problem <= hub.ProblemTooLarge; problem++ {
+	for problem := poolstate.NoProblem; problem <= poolstate.ProblemTooLarge; problem++ {
 		if problems[problem] == 0 {
 			t.Errorf("the problem %q has no enum value", problem)
 		}
@@ -127,7 +127,8 @@ func FuzzSetChange(f *testing.F) {
 	f.Add(wallet.AbandonProposal(0))
 	s := newBondedService()
 	f.Fuzz(func(t *testing.T, body []byte) {
-		for _, name := range []string{chainstate.Name, wallet.Name, treasury.Name, bonds.Name, hub.Name, "unknown"} {
+		names := []string{chainstate.Name, wallet.Name, treasury.Name, bonds.Name, poolstate.Name, "unknown"}
+		for _, name := range names {
 			p := &pb.Proposal{Review: new(pb.Review)}
 			s.SetChange(p, name, body)
 			s.Describe(rpc.Reviewer{Proposal: p})

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/history"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/pool"
 )
@@ -26,11 +26,11 @@ var errorClasses = insertClasses(extendClasses(rpc.SigningClasses))
 func extendClasses(cs rpc.Classes) rpc.Classes {
 	cs = cs.Extend(rpc.ClassInvalidArgument,
 		treasury.ErrMalformed, treasury.ErrWatch, treasury.ErrPayee, pool.ErrBalanceTable, bonds.ErrMalformed,
-		chainstate.ErrMalformed, hub.ErrMalformed, wallet.ErrMalformed,
+		chainstate.ErrMalformed, poolstate.ErrMalformed, wallet.ErrMalformed,
 	)
 	cs = cs.Extend(rpc.ClassNotFound,
 		treasury.ErrUnknown, wallet.ErrUnknownPayment, funds.ErrUnknownBondTransaction, funds.ErrUnknownUTXO,
-		hub.ErrFinal, history.ErrNoTable, chainstate.ErrUnknown,
+		poolstate.ErrFinal, history.ErrNoTable, chainstate.ErrUnknown,
 	)
 	cs = cs.Extend(rpc.ClassNotApproved, funds.ErrOtherBalanceTable)
 	cs = cs.Extend(rpc.ClassPaused, wallet.ErrPaused)
@@ -38,11 +38,11 @@ func extendClasses(cs rpc.Classes) rpc.Classes {
 		chainstate.ErrUnread)
 	cs = cs.Extend(rpc.ClassBusy, treasury.ErrQuota, wallet.ErrTooManyPayments)
 	cs = cs.Extend(rpc.ClassRejected,
-		funds.ErrNoDepositDue, bonds.ErrStale, chainstate.ErrStale, hub.ErrStale, hub.ErrNotDue, treasury.ErrSweep,
-		wallet.ErrTooManyAttempts, wallet.ErrState, wallet.ErrCannotCancel, wallet.ErrForm, wallet.ErrInput,
-		wallet.ErrReserved, wallet.ErrImmature, wallet.ErrConflict, wallet.ErrOutput, wallet.ErrFee, wallet.ErrAtLimit,
-		wallet.ErrStale, wallet.ErrNotDue, wallet.ErrPayees, wallet.ErrRate, pool.ErrBudget, pool.ErrOverhead,
-		pool.ErrNoPayees, treasury.ErrDuplicate,
+		funds.ErrNoDepositDue, bonds.ErrStale, chainstate.ErrStale, poolstate.ErrStale, poolstate.ErrNotDue,
+		treasury.ErrSweep, wallet.ErrTooManyAttempts, wallet.ErrState, wallet.ErrCannotCancel, wallet.ErrForm,
+		wallet.ErrInput, wallet.ErrReserved, wallet.ErrImmature, wallet.ErrConflict, wallet.ErrOutput, wallet.ErrFee,
+		wallet.ErrAtLimit, wallet.ErrStale, wallet.ErrNotDue, wallet.ErrPayees, wallet.ErrRate, pool.ErrBudget,
+		pool.ErrOverhead, pool.ErrNoPayees, treasury.ErrDuplicate,
 	)
 	return cs
 }
@@ -182,7 +182,7 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 			Code:   connect.CodeResourceExhausted,
 			Reason: pb.ErrorInfo_REASON_LIMIT_REACHED,
 			Hint:   "keep the reward's current balance table",
-			Errors: []error{hub.ErrLimit},
+			Errors: []error{poolstate.ErrLimit},
 		},
 	)
 	return cs

@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/pool/history"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/pool"
@@ -94,7 +94,7 @@ func nextPayday(view *history.View) *pb.NextPayday {
 	return out
 }
 
-func recentPayday(p hub.RecentPayday) *pb.RecentPayday {
+func recentPayday(p poolstate.RecentPayday) *pb.RecentPayday {
 	return &pb.RecentPayday{
 		Proposal:   rpc.ProposalName(p.Proposal),
 		State:      rpc.EnumOf[pb.RecentPayday_State]("STATE_", string(p.State)),
@@ -206,7 +206,7 @@ func (s *Service) ListPoolUtxos(
 	return &pb.ListPoolUtxosResponse{PoolUtxos: p.Items, NextPageToken: p.Next}, nil
 }
 
-func (r roster) poolUTXO(u hub.UTXO) *pb.PoolUtxo {
+func (r roster) poolUTXO(u poolstate.UTXO) *pb.PoolUtxo {
 	out := &pb.PoolUtxo{
 		Name:     poolUTXOCollection + u.OutPoint.String(),
 		ValueSat: int64(u.Value),
@@ -235,7 +235,7 @@ func (s *Service) reward(ctx context.Context, name string) (funds.Reward, error)
 	if i := slices.IndexFunc(rewards, func(r funds.Reward) bool { return r.OutPoint == op }); i >= 0 {
 		return rewards[i], nil
 	}
-	return funds.Reward{}, hub.ErrFinal
+	return funds.Reward{}, poolstate.ErrFinal
 }
 
 func (s *Service) ListRewards(
@@ -281,14 +281,14 @@ func pastReward(reward history.Reward, view *history.View) *pb.Reward {
 	}
 }
 
-var problems = map[hub.Problem]pb.Reward_Problem{
-	hub.NoProblem:       pb.Reward_PROBLEM_NONE,
-	hub.ProblemNoSource: pb.Reward_PROBLEM_NO_POOL_NODE,
-	hub.ProblemSource:   pb.Reward_PROBLEM_NO_WEIGHTS,
-	hub.ProblemBlock:    pb.Reward_PROBLEM_NO_BLOCK,
-	hub.ProblemShares:   pb.Reward_PROBLEM_BAD_WEIGHTS,
-	hub.ProblemMismatch: pb.Reward_PROBLEM_MISMATCH,
-	hub.ProblemTooLarge: pb.Reward_PROBLEM_TOO_LARGE,
+var problems = map[poolstate.Problem]pb.Reward_Problem{
+	poolstate.NoProblem:       pb.Reward_PROBLEM_NONE,
+	poolstate.ProblemNoSource: pb.Reward_PROBLEM_NO_POOL_NODE,
+	poolstate.ProblemSource:   pb.Reward_PROBLEM_NO_WEIGHTS,
+	poolstate.ProblemBlock:    pb.Reward_PROBLEM_NO_BLOCK,
+	poolstate.ProblemShares:   pb.Reward_PROBLEM_BAD_WEIGHTS,
+	poolstate.ProblemMismatch: pb.Reward_PROBLEM_MISMATCH,
+	poolstate.ProblemTooLarge: pb.Reward_PROBLEM_TOO_LARGE,
 }
 
 func (r roster) reward(reward funds.Reward, view *history.View) *pb.Reward {
@@ -304,7 +304,7 @@ func (r roster) reward(reward funds.Reward, view *history.View) *pb.Reward {
 		State:          state,
 		BalanceTableId: stringOrEmpty(reward.BalanceTable),
 		Revision:       int32(reward.Revision),
-		Reports: xslices.Map(reward.Reports, func(report hub.Report) *pb.Reward_Report {
+		Reports: xslices.Map(reward.Reports, func(report poolstate.Report) *pb.Reward_Report {
 			return &pb.Reward_Report{
 				Member:         r.Ref(report.Member),
 				Problem:        problems[report.Problem],
@@ -381,7 +381,7 @@ func (s *Service) balanceTable(ctx context.Context, parent string, isMismatched 
 	if table, err := s.funds.Pool().CanceledBalanceTable(ctx, asReward); err != nil || len(table) > 0 {
 		return table, err
 	}
-	table, err := s.funds.Pool().BalanceTableOf(ctx, func(u hub.UTXO) bool {
+	table, err := s.funds.Pool().BalanceTableOf(ctx, func(u poolstate.UTXO) bool {
 		if utxoErr == nil && u.OutPoint == asUTXO {
 			return true
 		}

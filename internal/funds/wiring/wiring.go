@@ -19,7 +19,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/pause"
@@ -55,10 +55,10 @@ type BitcoinConfig struct {
 	Pool PoolConfig
 }
 
-// PoolConfig holds a member's local mining pool settings. The fields are described in hub.ReactorConfig.
+// PoolConfig holds a member's local mining pool settings. The fields are described in poolstate.ReactorConfig.
 type PoolConfig struct {
-	Source       hub.Source
-	Publisher    hub.Publisher // required
+	Source       poolstate.Source
+	Publisher    poolstate.Publisher // required
 	MaxAccounts  int
 	PublishDelay protocols.Time
 }
@@ -89,9 +89,9 @@ type Bitcoin struct {
 	// BondKey is the compressed public key that can withdraw this member's bond. It's zero if Bonds is nil.
 	BondKey bitcoin.PublicKey
 
-	// Hub and HubReactor are nil unless the charter includes the pool module.
-	Hub        *hub.Module
-	HubReactor *hub.Reactor
+	// Pool and PoolReactor are nil unless the charter includes the pool module.
+	Pool        *poolstate.Module
+	PoolReactor *poolstate.Reactor
 }
 
 // BitcoinModules returns the modules that follow [core.BuiltinModules] in the charter of a federation that holds
@@ -171,7 +171,7 @@ func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
 		{Module: policy.Module{}, Reactor: b.Policy},
 		{Module: b.Treasury, Reactor: b.TreasuryReactor},
 	}
-	for _, optional := range []func(core.Base) ([]module.Instance, error){b.bondsModule, b.hubModule} {
+	for _, optional := range []func(core.Base) ([]module.Instance, error){b.bondsModule, b.poolModule} {
 		added, err := optional(c)
 		if err != nil {
 			return nil, err
@@ -193,9 +193,9 @@ func (b *Bitcoin) bondsModule(c core.Base) ([]module.Instance, error) {
 	return []module.Instance{{Module: b.Bonds, Reactor: b.BondsReactor}}, nil
 }
 
-// hubModule creates the pool module if the charter includes it.
-func (b *Bitcoin) hubModule(c core.Base) ([]module.Instance, error) {
-	params, err := ParamsOf(c.Charter.Modules, hub.Name, hub.DecodeParams)
+// poolModule creates the pool module if the charter includes it.
+func (b *Bitcoin) poolModule(c core.Base) ([]module.Instance, error) {
+	params, err := ParamsOf(c.Charter.Modules, poolstate.Name, poolstate.DecodeParams)
 	if params == nil {
 		return nil, err
 	}
@@ -204,11 +204,11 @@ func (b *Bitcoin) hubModule(c core.Base) ([]module.Instance, error) {
 		return nil, ErrNoPublisher
 	}
 
-	b.Hub = hub.New(c.Charter, b.Chain, b.Wallet, *params)
+	b.Pool = poolstate.New(c.Charter, b.Chain, b.Wallet, *params)
 	if b.Bonds != nil {
-		b.Bonds.SetPool(b.Hub.Owed)
+		b.Bonds.SetPool(b.Pool.Owed)
 	}
-	b.HubReactor = hub.NewReactor(b.Hub, hub.ReactorConfig{
+	b.PoolReactor = poolstate.NewReactor(b.Pool, poolstate.ReactorConfig{
 		Chain:        b.ChainReactor,
 		Wallet:       b.WalletReactor,
 		Policy:       b.Policy,
@@ -219,7 +219,7 @@ func (b *Bitcoin) hubModule(c core.Base) ([]module.Instance, error) {
 		MaxAccounts:  pool.MaxAccounts,
 		PublishDelay: pool.PublishDelay,
 	})
-	return []module.Instance{{Module: b.Hub, Reactor: b.HubReactor}}, nil
+	return []module.Instance{{Module: b.Pool, Reactor: b.PoolReactor}}, nil
 }
 
 // ParamsOf decodes the named module's settings. It returns nil if specs doesn't include that module.
@@ -253,7 +253,7 @@ func (b *Bitcoin) LacksBlocks() bool { return b.ChainReactor.LacksBlocks() }
 // IsExempt implements [core.Extension].
 func (b *Bitcoin) IsExempt(signer module.Signer, task module.SigningTask) bool {
 	switch signer {
-	case b.HubReactor: // fallback payouts, statements and key certificates (spec pool-14)
+	case b.PoolReactor: // fallback payouts, statements and key certificates (spec pool-14)
 		return true
 	case b.WalletReactor:
 		p, ok := b.WalletReactor.PaymentOf(task.ID)
@@ -266,6 +266,6 @@ func (b *Bitcoin) IsExempt(signer module.Signer, task module.SigningTask) bool {
 func CompareVersions(inForce []replica.ModuleVersion) ([]replica.VersionStatus, error) {
 	return replica.CompareVersions(inForce, []module.Module{
 		new(membership.Module), new(keys.Module), new(signer.Module), new(chainstate.Module), new(wallet.Module),
-		new(pause.Module), policy.Module{}, new(treasury.Module), new(bonds.Module), new(hub.Module),
+		new(pause.Module), policy.Module{}, new(treasury.Module), new(bonds.Module), new(poolstate.Module),
 	})
 }

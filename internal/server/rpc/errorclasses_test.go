@@ -59,9 +59,9 @@ func TestEveryModuleErrorHasAClass(t *testing.T) {
 	declaration := regexp.MustCompile(`(?m)^(?:var |\t)(Err[A-Z]\w*) += `)
 	const fundsTable = "../../funds/service/errorclasses.go"
 	tableByPattern := map[string]string{
-		"../../modules/*/*.go":       "errorclasses.go",
-		"../../funds/modules/*/*.go": fundsTable,
-		"../../funds/pool/hub/*.go":  fundsTable,
+		"../../modules/*/*.go":            "errorclasses.go",
+		"../../funds/modules/*/*.go":      fundsTable,
+		"../../funds/pool/poolstate/*.go": fundsTable,
 	}
 
 	tableByPath := make(map[string]string)

@@ -45,9 +45,9 @@ func (m mirrorAnswer) check(known [32]byte, now time.Time) error {
 	return nil
 }
 
-// majorityAddress returns the address and warning that more than half of the listed mirrors give (spec pool-19). answers
-// has an element for every listed mirror: if those that failed didn't count toward the total, a liar could win by
-// keeping the others offline. It follows that no further answer can overturn a majority.
+// majorityAddress returns the address and warning that more than half of the listed mirrors give (spec pool-19).
+// answers has an element for every listed mirror: if those that failed didn't count toward the total, a liar could win
+// by keeping the others offline. It follows that no further answer can overturn a majority.
 //
 // Without a majority, the error says what each mirror answered. The result then has no address, but it still has the
 // warning if most mirrors agree on that much.

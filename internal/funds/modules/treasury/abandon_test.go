@@ -43,8 +43,10 @@ func (w *world) reorg(depth int, txs ...*wire.MsgTx) {
 func TestChildOfAnUnconfirmedPaymentCannotBeAbandoned(t *testing.T) {
 	replacements := map[string]func(*world){
 		"unchanged": func(*world) {},
-		"bumped":    func(w *world) { w.MustDecide(wallet.Name, wallet.BumpProposal(w.payment("a").ID, perVByte(100))) },
-		"canceled":  func(w *world) { w.cancel("a") },
+		"bumped": func(w *world) {
+			w.MustDecide(wallet.Name, wallet.BumpProposal(w.payment("a").ID, perVByte(100)))
+		},
+		"canceled": func(w *world) { w.cancel("a") },
 	}
 	for name, replace := range replacements {
 		for _, winner := range []string{"first", "newest"} {

@@ -11,7 +11,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -81,7 +81,7 @@ func (e entry) activity(kind Kind) Activity {
 
 // payments returns the federation's latest payments to a miner, and the height from which that list is complete.
 func (v *View) payments(id pool.AccountID) (payments []Activity, start bitcoin.Height) {
-	kinds := map[string]Kind{hub.KindBatch: KindPayday, hub.KindFallbackPayout: KindFallback}
+	kinds := map[string]Kind{poolstate.KindBatch: KindPayday, poolstate.KindFallbackPayout: KindFallback}
 	for _, e := range slices.Backward(v.spends) {
 		kind, paysMiners := kinds[e.Kind]
 		if e.tx == nil || !paysMiners {

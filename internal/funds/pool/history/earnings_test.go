@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -34,13 +34,13 @@ func tableFor(n int, amount bitcoin.Sat) pool.BalanceTable {
 	return table
 }
 
-func splitFor(table pool.BalanceTable) hub.Split {
-	return hub.Split{State: pool.Provisional, Table: module.Hash(table.ID()), Rows: []pool.BalanceTable{table}}
+func splitFor(table pool.BalanceTable) poolstate.Split {
+	return poolstate.Split{State: pool.Provisional, Table: module.Hash(table.ID()), Rows: []pool.BalanceTable{table}}
 }
 
 func rewardEntry(op wire.OutPoint, height bitcoin.Height) wallet.Entry {
 	return wallet.Entry{
-		ID: op.String(), TxID: op.Hash, Height: height, Account: hub.Name, Kind: wallet.KindMiningReward,
+		ID: op.String(), TxID: op.Hash, Height: height, Account: poolstate.Name, Kind: wallet.KindMiningReward,
 	}
 }
 
@@ -312,7 +312,7 @@ func TestOrphanIsOnlyUnknownIfItsSplitWasNeverSeen(t *testing.T) {
 	for wasSeen, want := range map[bool]string{true: "", false: "orphaned missing"} {
 		f := newFixture(t)
 		op := f.reward(nil)
-		f.splits[op] = hub.Split{Block: chainhash.Hash{9}, State: pool.Undecided}
+		f.splits[op] = poolstate.Split{Block: chainhash.Hash{9}, State: pool.Undecided}
 		if wasSeen {
 			must.Do(t, f.sync())
 		}
@@ -332,7 +332,7 @@ func TestStolenRewardStaysListed(t *testing.T) {
 	theft.AddTxIn(&wire.TxIn{PreviousOutPoint: op})
 	theft.AddTxOut(wire.NewTxOut(100, miner(0).Script()))
 	f.blocks = append(f.blocks, &wire.MsgBlock{Transactions: []*wire.MsgTx{theft}})
-	spend := wallet.Entry{TxID: theft.TxHash(), Height: 2, Account: hub.Name, Kind: wallet.KindUnrecognizedSpend}
+	spend := wallet.Entry{TxID: theft.TxHash(), Height: 2, Account: poolstate.Name, Kind: wallet.KindUnrecognizedSpend}
 	f.post(wallet.Row{Entry: spend})
 	f.spend(op, spend)
 	must.Do(t, f.sync())

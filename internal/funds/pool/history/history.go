@@ -26,7 +26,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -69,7 +69,7 @@ type History struct {
 
 	// mu guards the fields below. It's never held while waiting for the Bitcoin node or the history's files.
 	mu       sync.Mutex
-	overview hub.Overview
+	overview poolstate.Overview
 
 	// spends and rewards contain the pool's confirmed entries among the ledger's first rowsRead rows, oldest first.
 	// rewards also keeps the ones that a reorg removed.
@@ -91,7 +91,7 @@ type entry struct {
 
 	// unsaved is the latest split from an overview, until saved has the same contents. saved is nil until the reward's
 	// file has been read or written. Both are immutable.
-	unsaved *hub.Split
+	unsaved *poolstate.Split
 	saved   *savedSplit
 
 	// tableSize is the encoded size of the latest balance table, in bytes.
@@ -181,7 +181,7 @@ func (h *History) SetLocal(local Local) {
 
 // Update catches up with an overview, and returns a view that's at least as recent. It reads the ledger, so it must not
 // be called on the event loop.
-func (h *History) Update(o hub.Overview) *View {
+func (h *History) Update(o poolstate.Overview) *View {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	isCurrent := o.Revision == h.overview.Revision && h.view.Load().IsAvailable
@@ -223,7 +223,8 @@ func (h *History) current() *View {
 // readLedger applies the ledger's rows up to the overview. It stops early if this member is still syncing them.
 func (h *History) readLedger() {
 	for h.rowsRead < h.overview.LedgerRows {
-		rows, more, err := h.cfg.Ledger.Rows(context.Background(), ledger.Query{After: h.rowsRead, Account: hub.Name})
+		query := ledger.Query{After: h.rowsRead, Account: poolstate.Name}
+		rows, more, err := h.cfg.Ledger.Rows(context.Background(), query)
 		if err != nil {
 			return
 		}
@@ -261,8 +262,8 @@ func (h *History) apply(row wallet.Row) {
 		h.rewards = append(h.rewards, e)
 		h.rewards = keepNewest(h.rewards, maxRewardEntries, &h.droppedReward)
 
-	case hub.KindPreparation, hub.KindBatch, hub.KindRenewal, hub.KindFallbackPayout, wallet.KindCancellation,
-		wallet.KindUnrecognizedSpend:
+	case poolstate.KindPreparation, poolstate.KindBatch, poolstate.KindRenewal, poolstate.KindFallbackPayout,
+		wallet.KindCancellation, wallet.KindUnrecognizedSpend:
 		if row.IsReversal {
 			h.spends = slices.DeleteFunc(h.spends, isSame)
 		} else {

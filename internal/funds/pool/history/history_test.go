@@ -23,13 +23,14 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Package hub's tests check the history against real paydays. These tests cover its files, its bound and its endpoint.
+// Package poolstate's tests check the history against real paydays. These tests cover its files, its bound and its
+// endpoint.
 
 func miner(i int) pool.AccountID {
 	return pool.ScriptAccount(binary.BigEndian.AppendUint64(append([]byte{0, 20}, make([]byte, 12)...), uint64(i)))
@@ -41,7 +42,7 @@ type fixture struct {
 	t    testing.TB
 	head wallet.Head
 
-	splits   map[wire.OutPoint]hub.Split // what the replicated state has
+	splits   map[wire.OutPoint]poolstate.Split // what the replicated state has
 	revision uint64
 
 	blocks   []*wire.MsgBlock // by height
@@ -59,7 +60,7 @@ func newFixture(t testing.TB) *fixture {
 	file := must.Get(os.Create(filepath.Join(dir, "ledger")))
 	t.Cleanup(func() { file.Close() })
 
-	f := &fixture{t: t, blocks: make([]*wire.MsgBlock, 1), splits: make(map[wire.OutPoint]hub.Split)}
+	f := &fixture{t: t, blocks: make([]*wire.MsgBlock, 1), splits: make(map[wire.OutPoint]poolstate.Split)}
 	f.History = New(Config{
 		Dir:     filepath.Join(dir, "history"),
 		Network: bitcoin.Regtest,
@@ -100,7 +101,7 @@ func (f *fixture) pay(n int) wallet.Entry {
 
 		txid := tx.TxHash()
 		rows = append(rows, wallet.Row{Entry: wallet.Entry{
-			ID: txid.String(), TxID: txid, Height: height, Time: 7, Account: hub.Name, Kind: hub.KindBatch,
+			ID: txid.String(), TxID: txid, Height: height, Time: 7, Account: poolstate.Name, Kind: poolstate.KindBatch,
 		}})
 	}
 
@@ -117,15 +118,15 @@ func (f *fixture) post(rows ...wallet.Row) {
 	must.Get(f.cfg.Ledger.Append(f.head, events))
 }
 
-func (f *fixture) overview() hub.Overview {
+func (f *fixture) overview() poolstate.Overview {
 	height := len(f.blocks) - 1
 	f.revision++
-	return hub.Overview{
+	return poolstate.Overview{
 		Revision:   f.revision,
 		LedgerRows: f.head.Rows,
 		Height:     bitcoin.Height(height),
 		Time:       int64(7 * height),
-		Balances:   new(hub.Balances),
+		Balances:   new(poolstate.Balances),
 		Splits:     maps.Clone(f.splits),
 	}
 }
@@ -378,7 +379,7 @@ func TestViewIsOldAfterFourHours(t *testing.T) {
 		now.Add(-4*time.Hour).Unix() - 1: true,
 	}
 	for blockTime, want := range wantByTime {
-		view := View{Overview: hub.Overview{Time: blockTime}}
+		view := View{Overview: poolstate.Overview{Time: blockTime}}
 		if got := view.IsOld(now); got != want {
 			t.Errorf("IsOld with a block time of %d = %v, want %v", blockTime, got, want)
 		}
@@ -386,7 +387,7 @@ func TestViewIsOldAfterFourHours(t *testing.T) {
 }
 
 // BenchmarkFullHistory measures the endpoint, the files and the memory after 10,000 miners have had more rewards and
-// paydays than fit. The fixture has no balances, so add the time from BenchmarkBalance in package hub.
+// paydays than fit. The fixture has no balances, so add the time from BenchmarkBalance in package poolstate.
 func BenchmarkFullHistory(b *testing.B) {
 	const miners = 10_000
 	f := newFixture(b)

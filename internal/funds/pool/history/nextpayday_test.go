@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 )
 
-// Package hub's tests check schedules against real paydays. These cover what the member adds to them.
+// Package poolstate's tests check schedules against real paydays. These cover what the member adds to them.
 
 func TestNextPaydayAtEachBoundary(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
@@ -34,7 +34,7 @@ func TestNextPaydayAtEachBoundary(t *testing.T) {
 	}
 	for _, test := range tests {
 		view := View{network: test.network}
-		view.Schedule = hub.Schedule{Next: 100, OverdueAt: 388}
+		view.Schedule = poolstate.Schedule{Next: 100, OverdueAt: 388}
 		view.Height = test.log
 		view.NodeHeight = test.node
 		view.Time = now.Add(-test.age).Unix()
@@ -55,7 +55,7 @@ func TestNextPaydayNeverHidesAHold(t *testing.T) {
 		&view.IsNodeDown,
 	}
 	for bits := range 1 << len(flags) {
-		view = View{Overview: hub.Overview{Height: 50, Schedule: hub.Schedule{Next: 100}}}
+		view = View{Overview: poolstate.Overview{Height: 50, Schedule: poolstate.Schedule{Next: 100}}}
 		for i, flag := range flags {
 			*flag = bits>>i&1 == 1
 		}

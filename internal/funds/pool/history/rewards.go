@@ -10,7 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -86,7 +86,7 @@ func (v *View) follow(op wire.OutPoint, spentBy map[wire.OutPoint]entry) (Reward
 		return Credited, entry{}, v.UTXOs[op] == pool.Carry
 	case spend.Kind == wallet.KindUnrecognizedSpend:
 		return SpentElsewhere, spend, true
-	case spend.Kind == hub.KindRenewal || spend.Kind == wallet.KindCancellation:
+	case spend.Kind == poolstate.KindRenewal || spend.Kind == wallet.KindCancellation:
 		return v.follow(wire.OutPoint{Hash: spend.TxID}, spentBy)
 	}
 
@@ -103,7 +103,7 @@ func (v *View) follow(op wire.OutPoint, spentBy map[wire.OutPoint]entry) (Reward
 func (v *View) markPartlyPaid(rewards []Reward, spends []entry) {
 	valueAt := make(map[bitcoin.Height]bitcoin.Sat) // of the rewards that each block's paydays spent
 	for i, spend := range spends {
-		if spend.Entry != nil && spend.Kind == hub.KindPreparation {
+		if spend.Entry != nil && spend.Kind == poolstate.KindPreparation {
 			valueAt[spend.Height] += rewards[i].Value
 		}
 	}
@@ -117,7 +117,7 @@ func (v *View) markPartlyPaid(rewards []Reward, spends []entry) {
 	}
 
 	for i, spend := range spends {
-		if rewards[i].State == Paid && spend.Kind == hub.KindPreparation && isHeldAt[spend.Height] {
+		if rewards[i].State == Paid && spend.Kind == poolstate.KindPreparation && isHeldAt[spend.Height] {
 			rewards[i].State = PartlyPaid
 		}
 	}

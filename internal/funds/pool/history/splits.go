@@ -18,7 +18,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/durable"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -34,7 +34,8 @@ const (
 // ErrNoTable is returned if the history doesn't have a reward's balance table.
 var ErrNoTable = errors.New("this member's history doesn't have the reward's balance table")
 
-// A splitHeader is everything in a reward's file but the balance table. See [hub.Split] for the first three fields.
+// A splitHeader is everything in a reward's file but the balance table. See [poolstate.Split] for the first three
+// fields.
 type splitHeader struct {
 	block, spentBy chainhash.Hash
 	table          module.Hash
@@ -109,7 +110,7 @@ func (e entry) wasUndecided() bool {
 
 // setSplit records a reward's split from an overview. It's held until it has been saved, even if later overviews no
 // longer have it.
-func (e *entry) setSplit(split hub.Split) {
+func (e *entry) setSplit(split poolstate.Split) {
 	before := e.header()
 	updated := *e
 	updated.unsaved = &split
@@ -158,7 +159,7 @@ func (h *History) syncSplits() error {
 
 // setSaved records the contents of a reward's file, and forgets split, which that file covers. A newer split may have
 // arrived in the meantime.
-func (h *History) setSaved(op wire.OutPoint, saved *savedSplit, split *hub.Split) {
+func (h *History) setSaved(op wire.OutPoint, saved *savedSplit, split *poolstate.Split) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	i := slices.IndexFunc(h.rewards, func(e entry) bool { return e.outPoint == op })

@@ -9,7 +9,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -24,7 +24,7 @@ const oldAfter = 4 * time.Hour
 // A View is an immutable snapshot of the pool's balances and history. Both are from the same moment, so an amount is
 // never in both.
 type View struct {
-	hub.Overview
+	poolstate.Overview
 	Local
 
 	// IsAvailable is false while this member is syncing its ledger. The view then only contains the overview.
@@ -73,7 +73,7 @@ func (v *View) IsOld(now time.Time) bool {
 }
 
 // RecentPaydays returns the latest paydays, newest first.
-func (v *View) RecentPaydays() []hub.RecentPayday {
+func (v *View) RecentPaydays() []poolstate.RecentPayday {
 	paydays := v.confirmedPaydays()
 
 	// The ledger only has the confirmed part of a payday that's still being paid.
@@ -84,13 +84,13 @@ func (v *View) RecentPaydays() []hub.RecentPayday {
 		paydays[p.Proposal] = p
 	}
 
-	newestFirst := func(a, b hub.RecentPayday) int { return cmp.Compare(b.Proposal, a.Proposal) }
+	newestFirst := func(a, b poolstate.RecentPayday) int { return cmp.Compare(b.Proposal, a.Proposal) }
 	return slices.SortedFunc(maps.Values(paydays), newestFirst)[:min(len(paydays), maxPaydays)]
 }
 
 // confirmedPaydays adds up each payday's confirmed transactions. It leaves out paydays that began before Start.
-func (v *View) confirmedPaydays() map[module.ProposalID]hub.RecentPayday {
-	paydays := make(map[module.ProposalID]hub.RecentPayday)
+func (v *View) confirmedPaydays() map[module.ProposalID]poolstate.RecentPayday {
+	paydays := make(map[module.ProposalID]poolstate.RecentPayday)
 	fanOuts := make(map[chainhash.Hash]module.ProposalID)
 	for _, e := range v.spends {
 		if e.Height < v.Start {
@@ -100,12 +100,12 @@ func (v *View) confirmedPaydays() map[module.ProposalID]hub.RecentPayday {
 		parent, spendsFanOut := fanOuts[e.tx.inputs[0].Hash]
 		p := paydays[parent]
 		switch {
-		case e.Kind == hub.KindPreparation:
-			p = hub.RecentPayday{Proposal: e.Proposal, State: hub.StatePaid, Height: e.Height}
+		case e.Kind == poolstate.KindPreparation:
+			p = poolstate.RecentPayday{Proposal: e.Proposal, State: poolstate.StatePaid, Height: e.Height}
 			fanOuts[e.TxID] = e.Proposal
-		case spendsFanOut && e.Kind == hub.KindBatch:
+		case spendsFanOut && e.Kind == poolstate.KindBatch:
 			p.Payees += len(e.tx.outputs)
-		case spendsFanOut && e.Kind == hub.KindFallbackPayout && e.Out > pool.AnchorValue:
+		case spendsFanOut && e.Kind == poolstate.KindFallbackPayout && e.Out > pool.AnchorValue:
 			// A fallback payout paid a batch output. Had it spent the carry, only its anchor would have left the pool.
 			p.Payees += len(e.tx.outputs) - 1
 		default:

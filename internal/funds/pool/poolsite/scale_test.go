@@ -12,8 +12,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/internal/funds/pool/hub"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolsite"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 	"github.com/frostfed/frostfed/internal/testutil/browser"
 	"github.com/frostfed/frostfed/internal/testutil/level"
@@ -75,7 +75,7 @@ func (p *largePool) newReward() pool.UTXO {
 // day pays a day's rewards and the carry. It returns the weight of all its transactions, and the number of payees. The
 // fee rate is 1 sat/vB, at which the most miners are worth paying.
 func (p *largePool) day() (weight bitcoin.Weight, payees int) {
-	params := hub.DefaultParams()
+	params := poolstate.DefaultParams()
 	rate := bitcoin.PerVByte(1)
 	inputs := p.carry
 	for range blocksPerDay {
@@ -116,7 +116,7 @@ func TestBlockSpaceOfPaydaysFor100000Miners(t *testing.T) {
 				heaviest, most = max(heaviest, weight), max(most, payees)
 			}
 
-			percent := 100 * float64(heaviest) / (blockWeight * float64(hub.DefaultParams().PaydayEvery))
+			percent := 100 * float64(heaviest) / (blockWeight * float64(poolstate.DefaultParams().PaydayEvery))
 			t.Logf("%.3f %% of block space", percent)
 			t.Logf("%d payees", most)
 			if percent >= maxSpacePercent {
