@@ -293,7 +293,7 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 		s.NeedsNewAddresses = b.Treasury.HasOnlyOldAddresses() && lc.checkReceiving() == nil
 		s.IsBehind = b.ChainReactor.Ready() != nil
 		s.Height, s.Hash = b.Chain.Tip()
-		s.FeeRate, _ = b.Chain.FeeRate()
+		s.FeeRate = b.Chain.FeeRate()
 		s.Node, s.NodeErr = b.ChainReactor.NodeStatus()
 		return s, nil
 	})

@@ -143,7 +143,7 @@ func (m *Module) considerSurplus(a *account, output chainstate.Output) {
 // considerDonation keeps the largest donations that are worth their fee. It reports whether a smaller one could still
 // matter.
 func (m *Module) considerDonation(output chainstate.Output) bool {
-	rate, _ := m.chain.FeeRate() // Fees count as 0 until the members have reported a rate.
+	rate := m.chain.FeeRate()
 	isFull := len(m.donations) == bond.MaxDonations
 	if output.Value <= bitcoin.InputFee(rate) || (isFull && output.Value <= m.donations[bond.MaxDonations-1].Value) {
 		return false

@@ -264,7 +264,7 @@ func (m *Module) reserveAmounts() Reserve {
 	}
 
 	if last := m.last(); last != nil && !last.Descriptor.IsLast() {
-		rate, _ := m.chain.FeeRate() // Fees count as 0 until the members have reported a rate.
+		rate := m.chain.FeeRate()
 		renewal := bond.Transaction{Previous: &last.State, Descriptor: &bond.Descriptor{Bonds: last.Descriptor.Bonds}}
 		_, weight := m.federation.Measure(renewal)
 		r.Value = last.Reserve

@@ -50,16 +50,17 @@ func (s *state) findReport(member module.MemberID) (int, bool) {
 	})
 }
 
-// FeeRate returns the market fee rate, capped at FeeMax. It returns false until a quorum has reported. After that, it
-// only changes when a block is connected (spec chain-5).
-func (m *Module) FeeRate() (bitcoin.SatPerKWU, bool) {
-	return min(m.fees.rate, m.fees.feeMax), m.fees.rate != 0
-}
+// FeeRate returns the market fee rate, capped at FeeMax. It's 0 until a quorum has reported. After that, it only
+// changes when a block is connected (spec chain-5).
+func (m *Module) FeeRate() bitcoin.SatPerKWU { return min(m.fees.rate, m.fees.feeMax) }
 
-// MarketRate is like FeeRate, but isn't capped at FeeMax. It's 0 while FeeRate returns false.
+// HasFeeRate reports whether a quorum has reported fee rates.
+func (m *Module) HasFeeRate() bool { return m.fees.rate != 0 }
+
+// MarketRate is like FeeRate, but isn't capped at FeeMax. It's 0 until a quorum has reported.
 func (m *Module) MarketRate() bitcoin.SatPerKWU { return m.fees.rate }
 
-// FeeMax returns the highest fee rate that a quorum allows. It's 0 while FeeRate returns false.
+// FeeMax returns the highest fee rate that a quorum allows. It's 0 until a quorum has reported.
 func (m *Module) FeeMax() bitcoin.SatPerKWU { return m.fees.feeMax }
 
 // RelaysTRUC reports whether at least one honest member can broadcast version 3 transactions (BIP 431). That's
@@ -79,7 +80,7 @@ func (m *Module) Apply(env module.Env, from module.MemberID, directOp []byte) er
 		m.reports = slices.Insert(m.reports, i, memberReport{member: from, report: r})
 	}
 
-	if _, ok := m.FeeRate(); !ok {
+	if !m.HasFeeRate() {
 		m.setFees(env.Committee())
 	}
 	return nil

@@ -12,7 +12,7 @@ import (
 
 func (c *cluster) wantFeeRate(when string, satPerVByte int64) {
 	c.t.Helper()
-	if got, _ := c.FeeRate(); got != bitcoin.PerVByte(satPerVByte) {
+	if got := c.FeeRate(); got != bitcoin.PerVByte(satPerVByte) {
 		c.t.Errorf("%s: fee rate = %v, want %d sat/vB", when, got, satPerVByte)
 	}
 }
@@ -111,7 +111,7 @@ func TestFeeRateIsSetByTheThresholdOfReportsAndThenOnlyByBlocks(t *testing.T) {
 	all := c.members
 	c.members = all[:2]
 	c.settle()
-	if _, ok := c.FeeRate(); ok {
+	if c.HasFeeRate() {
 		t.Error("two of four members set the fee rate")
 	}
 	if wait := c.wantWait(all[0], WaitFees); !slices.Equal(wait.Members, c.env.committee.Members[2:]) {

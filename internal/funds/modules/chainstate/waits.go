@@ -91,7 +91,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	}
 
 	committee := local.Committee()
-	if _, ok := r.state.FeeRate(); !ok {
+	if !r.state.HasFeeRate() {
 		wait := module.Wait{Reason: WaitFees, Until: fmt.Sprintf("%d members report fees", committee.Threshold())}
 		for _, member := range committee.Members {
 			if _, hasReported := r.state.findReport(member); !hasReported {

@@ -173,7 +173,7 @@ func (b *builder) dropInputs(conflict wire.OutPoint, isOptional func(wallet.Inpu
 // unspent and worth their fee.
 func (m *Module) droppedInputs(p wallet.Payment) []chainstate.Output {
 	var utxos []chainstate.Output
-	rate, _ := m.chain.FeeRate() // p couldn't have begun without a rate.
+	rate := m.chain.FeeRate()
 	for _, in := range m.wallet.Remaining(p.Attempts[0]) {
 		if !p.Newest().Spends(in.OutPoint) && in.Value > bitcoin.InputFee(rate) {
 			utxo, _ := m.chain.Output(in.OutPoint) // Remaining only returns tracked outputs.

@@ -24,7 +24,7 @@ const (
 
 // chooseSweep returns the UTXOs for the most urgent sweep that's worth its fee, or nil.
 func (m *Module) chooseSweep(ps *pass) []chainstate.Output {
-	rate, _ := m.chain.FeeRate() // Fees count as 0 until members report a rate.
+	rate := m.chain.FeeRate()
 	var candidates [][]chainstate.Output
 
 	// wantsSweep means that a payout needs more inputs than fit in one transaction. During a fee spike, though, a
@@ -68,7 +68,7 @@ func (m *Module) atOlderKeys() [][]chainstate.Output {
 // worthMoving returns the largest free UTXOs at key that are worth sweeping, up to as many as fit in one sweep.
 func (m *Module) worthMoving(key bitcoin.PublicKey) []chainstate.Output {
 	var utxos []chainstate.Output
-	rate, _ := m.chain.FeeRate() // Fees count as 0 until members report a rate.
+	rate := m.chain.FeeRate()
 	for utxo := range m.wallet.Free(Name, key, SweepFactor*bitcoin.InputFee(rate)) {
 		utxos = append(utxos, utxo)
 		if len(utxos) == MaxInputs {
@@ -134,7 +134,7 @@ func (m *Module) isUnreliableSweep(p wallet.Payment) bool {
 		}
 	}
 
-	rate, _ := m.chain.FeeRate() // p couldn't have begun without a rate.
+	rate := m.chain.FeeRate()
 	weight := a.Weight()
 	if a.Fee() >= rate.Fee(weight) {
 		return false

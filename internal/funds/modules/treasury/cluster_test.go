@@ -143,7 +143,7 @@ func (w *world) setRate(satPerVByte int64) {
 	for range 2 {
 		w.market.MineEmpty(1)
 		w.sync()
-		if rate, _ := w.node().chain.FeeRate(); rate == bitcoin.PerVByte(satPerVByte) {
+		if rate := w.node().chain.FeeRate(); rate == bitcoin.PerVByte(satPerVByte) {
 			return
 		}
 	}

@@ -36,7 +36,7 @@ type funds struct {
 }
 
 func (m *Module) funds() *funds {
-	rate, _ := m.chain.FeeRate() // Fees count as 0 until members report a rate.
+	rate := m.chain.FeeRate()
 	return m.fundsAt(rate, maxUTXOsPerKey)
 }
 
@@ -219,7 +219,7 @@ func (m *Module) Estimate(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
 // Estimator returns a function like [Module.Estimate] that collects and sorts the UTXOs only once for any number of
 // lists. It's valid until the state changes.
 func (m *Module) Estimator() func(bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
-	rate, _ := m.chain.FeeRate() // Fees count as 0 until members report a rate.
+	rate := m.chain.FeeRate()
 	f := m.fundsAt(rate, math.MaxInt)
 	return func(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) { return m.estimate(f, list) }
 }

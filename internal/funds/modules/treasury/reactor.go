@@ -83,7 +83,7 @@ func (m *Module) spend(proposal *decodedProposal) (policy.Spend, bool) {
 		spend.Rest = proposal.List.Rest
 		return spend, true
 	case Sweep:
-		rate, _ := m.chain.FeeRate()            // Fees count as 0 until members report a rate.
+		rate := m.chain.FeeRate()
 		utxos, _ := m.sweepable(proposal.UTXOs) // Check rejects the proposal if the sweep isn't possible.
 		spend.Kind = KindSweep
 		spend.Fee = sweepFee(utxos, rate)

@@ -86,8 +86,7 @@ func (m *Module) CheckSweeps() error {
 // valueAtOlderKeys returns the value at keys other than newest, ignoring UTXOs that aren't worth sweeping. Retired keys
 // don't count, because former members could cause a hold for free by paying one and taking the payment back.
 func (m *Module) valueAtOlderKeys(newest bitcoin.PublicKey) bitcoin.Sat {
-	rate, _ := m.chain.FeeRate()              // Fees count as 0 until members report a rate.
-	rate = min(rate, m.wallet.BaselineRate()) // A fee spike must not make real funds look like dust.
+	rate := min(m.chain.FeeRate(), m.wallet.BaselineRate()) // A fee spike must not make real funds look like dust.
 
 	var behind bitcoin.Sat
 	for _, key := range m.chain.TreasuryKeys() {
@@ -150,7 +149,7 @@ func (m *Module) sweepable(outpoints []wire.OutPoint) ([]chainstate.Output, erro
 	}
 
 	var utxos []chainstate.Output
-	rate, _ := m.chain.FeeRate() // Fees count as 0 until members report a rate.
+	rate := m.chain.FeeRate()
 	for _, outpoint := range outpoints {
 		utxo, ok := m.chain.Output(outpoint)
 		if ok && m.wallet.IsFree(utxo) && utxo.Value > bitcoin.InputFee(rate) {

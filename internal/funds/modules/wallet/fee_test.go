@@ -281,7 +281,7 @@ func TestPaymentsConfirmInAMovingMarket(t *testing.T) {
 	began := make(map[wallet.PaymentID]bitcoin.Height)
 	w.OnEvent = func(m *member, event module.Event) {
 		if added, ok := event.(wallet.AttemptAdded); ok {
-			rate, _ := m.App.chain.FeeRate()
+			rate := m.App.chain.FeeRate()
 			if a := added.Payment.Newest(); a.Fee() > rate.Fee(2*a.Weight()+4000) {
 				t.Errorf("an attempt pays %v at a market rate of %v, which is above the ceiling", a.Fee(), rate)
 			}

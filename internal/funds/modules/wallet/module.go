@@ -230,7 +230,7 @@ func withoutID(sorted []PaymentID, id PaymentID) []PaymentID {
 // It only does so if the wallet has changed since the last try.
 func (m *Module) EndEntry(env module.Env) {
 	// The rate is 0 until members report one, so the first rate also counts as a change.
-	if rate, _ := m.chain.FeeRate(); rate != m.rate || m.chain.FeeMax() != m.feeMax {
+	if rate := m.chain.FeeRate(); rate != m.rate || m.chain.FeeMax() != m.feeMax {
 		m.rate = rate
 		m.feeMax = m.chain.FeeMax()
 		m.revision++

@@ -26,7 +26,7 @@ const (
 // changed.
 func (m *Module) Spendable(owner string) []chainstate.Output {
 	var utxos []chainstate.Output
-	rate, _ := m.chain.FeeRate() // Fees count as 0 until members report a rate.
+	rate := m.chain.FeeRate()
 	for _, key := range m.chain.TreasuryKeys() {
 		if !m.chain.IsRetired(key) {
 			utxos = slices.AppendSeq(utxos, m.Free(owner, key, bitcoin.InputFee(rate)+1))

@@ -86,8 +86,7 @@ func (m *Module) backOff(p payday) {
 		return
 	}
 
-	// The fee rate is known: p couldn't have been proposed without one, and it's never cleared.
-	rate, _ := m.chain.FeeRate()
+	rate := m.chain.FeeRate()
 	m.backoff = pool.Limit{Total: p.amount / 2}
 	for _, a := range m.tables.get(p.payees) {
 		threshold, _ := pool.Threshold(a.ID, rate) // Every payee has one.

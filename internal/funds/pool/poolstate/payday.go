@@ -114,8 +114,7 @@ func (m *Module) proposePayday(env module.Env) {
 	}
 
 	m.nextPayday = now + bitcoin.Height(m.params.PaydayEvery)
-	// The fee rate is known: the wallet refuses all payments without one, and we checked isWalletBlocked above.
-	rate, _ := m.chain.FeeRate()
+	rate := m.chain.FeeRate()
 	plan, err := pool.PlanPayday(m.proposedUTXOs(p, p.inputs), rate, now, m.paydayTerms(), pool.Limit{})
 	if err != nil && m.closing && m.isPayableAfterSpike(p) {
 		// The only obstacle is a fee spike, so try again on the next block. Don't mark the payday as skipped, or Owed
@@ -177,7 +176,7 @@ func skipReasonOf(err error) skipReason {
 // inputs have changed in the meantime, the best it can do is return pool.ErrBalanceTable.
 func (m *Module) planningError() error {
 	p := m.newPayday(m.chain.MaxHeight())
-	rate, _ := m.chain.FeeRate() // The rate is known, or no payday would have been planned.
+	rate := m.chain.FeeRate()
 	_, err := pool.PlanPayday(m.proposedUTXOs(p, p.inputs), rate, p.height, m.paydayTerms(), pool.Limit{})
 	if len(p.inputs) == 0 || err == nil || skipReasonOf(err) != skipInvalid {
 		return pool.ErrBalanceTable

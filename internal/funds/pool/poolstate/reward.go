@@ -148,11 +148,21 @@ func (m *Module) receive(output chainstate.Output, block chainhash.Hash) {
 	}
 }
 
+// recordsOf returns the records of a reward's outputs.
+func (m *Module) recordsOf(w reward) []record {
+	var records []record
+	for _, op := range w.outputs {
+		if r, ok := m.record(op); ok {
+			records = append(records, r)
+		}
+	}
+	return records
+}
+
 // isOpen reports whether a reward's funds are in a UTXO whose table hasn't been finalized by a payday.
 func (m *Module) isOpen(w reward) bool {
-	return slices.ContainsFunc(w.outputs, func(op wire.OutPoint) bool {
-		r, _ := m.record(op) // removeFromReward drops deleted records from this list.
-		_, exists := m.unspent(op)
+	return slices.ContainsFunc(m.recordsOf(w), func(r record) bool {
+		_, exists := m.unspent(r.outPoint)
 		return exists && r.state != pool.Carry
 	})
 }
@@ -275,20 +285,19 @@ func (m *Module) setTable(w reward, table module.Hash) {
 	w.table = table
 	w.upload = upload{}
 	w.reports = nil
-	for _, op := range w.outputs {
-		m.replaceTable(op, w)
+	for _, r := range m.recordsOf(w) {
+		m.replaceTable(r, w)
 	}
 	m.putReward(w)
 }
 
 // replaceTable gives an output its reward's table, minus the fees for any renewals in between (spec pool-6).
-func (m *Module) replaceTable(op wire.OutPoint, w reward) {
-	r, _ := m.record(op) // A reward lists only outputs that have records (see removeFromReward).
+func (m *Module) replaceTable(r record, w reward) {
 	if r.table != noTable {
 		r.replaced = append(slices.Clip(r.replaced), r.table)
 	}
 
-	utxo, exists := m.chain.Output(op)
+	utxo, exists := m.chain.Output(r.outPoint)
 	r.table = w.table
 	r.state = pool.Provisional
 	r.isLate = w.table != noTable && exists && m.isOld(utxo)
@@ -313,8 +322,7 @@ func (m *Module) makeFinal(input wire.OutPoint) {
 		return
 	}
 
-	for _, output := range w.outputs {
-		r, _ := m.record(output) // removeFromReward drops deleted records from this list.
+	for _, r := range m.recordsOf(w) {
 		r.state = pool.Carry
 		m.putRecord(r)
 	}

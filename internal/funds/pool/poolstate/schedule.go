@@ -96,7 +96,7 @@ func (m *Module) schedule() Schedule {
 // isWorthPaying reports whether an output could lead to a payday by itself, at the current fee rate. Most carry outputs
 // can't, because they only hold small balances that are meant to wait until they've grown.
 func (m *Module) isWorthPaying(r record) bool {
-	rate, _ := m.chain.FeeRate() // Fees count as 0 until members report a rate.
+	rate := m.chain.FeeRate()
 	switch {
 	case r.value <= bitcoin.InputFee(rate):
 		return false

@@ -34,9 +34,8 @@ func (m *Module) splitOf(w reward) (Split, bool) {
 	// Each renewal adds a fee, so the output with the most fees is the last.
 	var last record
 	var isConfirmed bool
-	for _, op := range w.outputs {
-		r, _ := m.record(op) // removeFromReward drops deleted records from this list.
-		if _, exists := m.chain.Output(op); exists && len(r.fees) >= len(last.fees) {
+	for _, r := range m.recordsOf(w) {
+		if _, exists := m.chain.Output(r.outPoint); exists && len(r.fees) >= len(last.fees) {
 			last = r
 			isConfirmed = true
 		}
