@@ -237,3 +237,20 @@ func TestLimitIsNoVerdictWhileAnotherProposalCanPay(t *testing.T) {
 		}
 	})
 }
+
+// TestOrderIsUnknownIfTheMemberStopsBeforeAnswering checks rule treasury-13 for a member that stops after the order has
+// gone through, but before the call has read the payout's status.
+func TestOrderIsUnknownIfTheMemberStopsBeforeAnswering(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		alice := b.nodes[0]
+		list := b.list("rent", 100_000)
+		b.payByAll(list)
+		alice.stopLoop()
+
+		order := member.Change{Module: treasury.Name, Body: must.Get(treasury.PayoutProposal(list, nil))}
+		_, err := alice.Payouts().Resolve(b.context(), order, nil)
+		if !errors.As(err, new(*member.UnknownOutcomeError)) {
+			t.Errorf("Resolve = %v, want an unknown outcome", err)
+		}
+	})
+}

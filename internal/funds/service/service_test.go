@@ -3,6 +3,7 @@ package service_test
 import (
 	"context"
 	"crypto/sha256"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/internal/testutil/rpctest"
 	"github.com/frostfed/frostfed/pool"
@@ -237,5 +239,36 @@ func (b *bank) testLedger(t *testing.T) {
 	resumed := rpctest.Call(t, b.one.StreamLedger, &pb.StreamLedgerRequest{AfterNumber: 4})
 	if !resumed.Receive() || !resumed.Msg().CaughtUp || !slices.EqualFunc(resumed.Msg().LedgerEntries, all[4:], equal) {
 		t.Errorf("the stream after entry 4 = {%v}, %v; want %v", resumed.Msg(), resumed.Err(), all[4:])
+	}
+}
+
+// TestCopyOfTheNewestPayoutIsADuplicate has more ended payouts than the search for duplicates covers.
+func TestCopyOfTheNewestPayoutIsADuplicate(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	const payouts = 31
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())
+	c.Fund(100_000_000)
+	order := func(n int) funds.PayoutOrder {
+		payee := funds.Payee{Address: address("ann"), Amount: bitcoin.Sat(100_000 + n)}
+		return funds.PayoutOrder{PayoutID: fmt.Sprint("week ", n), Payees: []funds.Payee{payee}}
+	}
+	for n := 1; n < payouts; n++ {
+		c.Each(func(ctx context.Context, m *frostfed.Member) error {
+			_, err := funds.WalletOf(m).Pay(ctx, order(n))
+			return err
+		})
+	}
+	c.Pay(order(payouts))
+	c.Mine(100)
+
+	one := (&rpctest.Federation{Cluster: c}).Client("member1")
+	newest := rpctest.Call(t, one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/" + order(payouts).PayoutID})
+	if newest.State != pb.Payout_STATE_PAID {
+		t.Fatalf("the newest payout is %v, want it paid", newest.State)
+	}
+	again := &pb.CheckPayoutRequest{PayoutId: "copy", Order: pay("ann", 100_000+payouts)}
+	if check := rpctest.Call(t, one.CheckPayout, again); !check.PossibleDuplicate {
+		t.Errorf("CheckPayout = {%v}, want a warning about the newest payout", check)
 	}
 }

@@ -145,3 +145,17 @@ func TestDoubleVoteIsFoundInACertificate(t *testing.T) {
 		t.Errorf("faults = %+v, want %s of member 3", f, FaultDoubleVote)
 	}
 }
+
+// TestTwoDoubleVotesInOneSlotAreNoProof checks rule consensus-12 for a member that was started twice by accident, and
+// whose two processes both prevoted and precommitted before the guard stopped them.
+func TestTwoDoubleVotesInOneSlotAreNoProof(t *testing.T) {
+	precommits := doubleVoteOf(3, 0)
+	prevotes := doubleVote{signed(3, kindPrevote, 0, 0, entryA.hash), signed(3, kindPrevote, 0, 0, entryB.hash)}
+	for what, second := range map[string]doubleVote{"prevotes": prevotes, "swapped": {precommits[1], precommits[0]}} {
+		doubles := doubleVoteProof{culprit: name(3), first: precommits, second: second}
+		_, err := VerifyDoubleVotes(logID, codec.Write(doubles.layout), drivetest.Verify)
+		if !errors.Is(err, ErrNoProof) {
+			t.Errorf("VerifyDoubleVotes with %s: %v, want %v", what, err, ErrNoProof)
+		}
+	}
+}

@@ -655,3 +655,22 @@ func FuzzParseShare(f *testing.F) {
 		}
 	})
 }
+
+// A larger window reaches back to a file that was no longer needed. If the node is down, that file can still be
+// deleted.
+func TestDeletedFileLeavesTheWindow(t *testing.T) {
+	r := newRig(t, 1)
+	r.write(0, line(0, minerOf(7), 1, true))
+	r.write(1, plain(1))
+	r.wantWeights(hashOf(1), plainWeights(1))
+
+	r.cfg.Window = 2
+	r.restart()
+	r.failure = errors.New("down")
+	_ = r.poll(t.Context()) // It fails, but still moves the window.
+	must.Do(t, os.Remove(r.path(0)))
+
+	r.failure = nil
+	r.write(1, plain(2))
+	r.wantWeights(hashOf(2), plainWeights(2))
+}

@@ -348,3 +348,21 @@ func TestBumpedReplacementIsNotCalledTheOriginal(t *testing.T) {
 	w.wantVerdict("wrong", wallet.NodeReplaced)
 	w.wantWait("right", wallet.WaitUnrecorded, "the earlier transaction")
 }
+
+// TestHaltedMemberHasNoVerdictWhileItReadsBlocks checks rule chain-12 for a node that's slow to return its blocks.
+func TestHaltedMemberHasNoVerdictWhileItReadsBlocks(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(btc)
+	w.pay(list("rent", 50_000))
+	w.halt()
+	w.mineOnly(w.newestTx("rent"))
+	w.sync()
+
+	w.Members[0].HoldsJobs = true
+	w.Run(chainstate.SurveyDelay)
+	w.wantVerdict("rent", wallet.NodeChecking)
+
+	w.Members[0].HoldsJobs = false
+	w.look()
+	w.wantVerdict("rent", wallet.NodeConfirmed)
+}
