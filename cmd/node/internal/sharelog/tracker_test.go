@@ -14,7 +14,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,6 +30,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolnode"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/pool"
 )
@@ -460,6 +463,50 @@ func TestDamagedLogGivesAReasonAndNoWeights(t *testing.T) {
 
 			must.Do(t, os.WriteFile(r.path(0), []byte(intact), 0o600))
 			r.wantWeights(hashOf(99_000), plainWeights(3))
+		})
+	}
+}
+
+// This follows the ckpool guide. Accepting the log isn't enough, because the tracker never skips a line.
+func TestGuidesCommandRemovesADamagedLine(t *testing.T) {
+	level.Need(t, level.CI)
+	guide := string(must.Get(os.ReadFile("../../../../docs/operations/ckpool.md")))
+	command := regexp.MustCompile(`(?m)^sed .*$`).FindString(guide)
+	if command == "" {
+		t.Fatal("the guide has no command that removes a line")
+	}
+
+	half := plain(9)[:99]
+	zeros := strings.Repeat("\x00", 500)
+	tests := []struct {
+		name, content string
+		shares        uint64 // in the file after the repair
+	}{
+		{"half a line", plain(0) + plain(1) + half, 2},
+		{"half a line and zeros", plain(0) + plain(1) + half + zeros, 2},
+		{"half a line that runs into the next", plain(0) + half + plain(1) + plain(2), 2},
+		{"zeros in the first line", zeros + plain(0) + plain(1), 1},
+		{"nothing but half a line", half, 0},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			r := newRig(t, 10)
+			r.write(0, plain(3))
+			r.write(1, test.content)
+			r.write(2, plain(4))
+			must.Do(t, os.Chtimes(r.path(1), time.Time{}, time.Now().Add(-maxDelay)))
+			_, problem := r.ask(hashOf(4))
+			var offset int
+			must.Get(fmt.Sscanf(fmt.Sprint(problem), "the line at byte %d", &offset))
+
+			filledIn := strings.NewReplacer("BYTE", strconv.Itoa(offset), "FILE", r.path(1)).Replace(command)
+			must.Do(t, exec.CommandContext(t.Context(), "sh", "-c", filledIn).Run())
+			if must.Get(os.Stat(r.path(1))).Size() == 0 {
+				must.Do(t, os.Remove(r.path(1)))
+			}
+			r.acceptLog()
+
+			r.wantWeights(hashOf(4), plainWeights(test.shares+2))
 		})
 	}
 }
