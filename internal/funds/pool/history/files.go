@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
@@ -15,15 +16,23 @@ import (
 	"github.com/frostfed/frostfed/internal/base/durable"
 )
 
+// retryDelay is how long [History.Run] waits after a failure. A retry may download a block, so it isn't shorter.
+const retryDelay = 30 * time.Second
+
 // Run keeps the directory in step with the ledger, and finds missing transactions, until ctx is done. After a failure,
-// it tries again on the next update.
+// it tries again on the next update, or after retryDelay if that's sooner.
 func (h *History) Run(ctx context.Context) {
 	var isFailing bool
 	for {
+		var retry <-chan time.Time
+		if isFailing {
+			retry = time.After(retryDelay)
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-h.changed:
+		case <-retry:
 		}
 
 		err := h.Sync(ctx)

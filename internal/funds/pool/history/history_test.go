@@ -1,6 +1,7 @@
 package history
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -47,6 +49,7 @@ type fixture struct {
 
 	blocks   []*wire.MsgBlock // by height
 	prunedTo bitcoin.Height   // the node doesn't have blocks up to this height
+	upAt     time.Time        // the node doesn't answer before this time
 	onFetch  func()           // if set, called for each block that the node returns
 }
 
@@ -72,6 +75,9 @@ func newFixture(t testing.TB) *fixture {
 }
 
 func (f *fixture) BlockHash(height bitcoin.Height) (hash chainhash.Hash, err error) {
+	if time.Now().Before(f.upAt) {
+		return hash, errors.New("down")
+	}
 	if height <= f.prunedTo {
 		return hash, errors.New("pruned")
 	}
@@ -219,6 +225,37 @@ func TestHistoryWorksWhileItsDirectoryIsUnwritable(t *testing.T) {
 	must.Do(t, f.sync())
 	if got := f.diskUse(); got != 2*diskBlock {
 		t.Errorf("the files take up %d bytes, want both to be written", got)
+	}
+}
+
+func TestFailureIsRetriedWithoutAnUpdate(t *testing.T) {
+	// The first attempt and two retries fail. The outage ends halfway between that and the next retry.
+	const outage = 5 * retryDelay / 2
+	faults := map[string]func(f *fixture){
+		"Bitcoin node": func(f *fixture) { f.upAt = time.Now().Add(outage) },
+		"directory": func(f *fixture) {
+			must.Do(f.t, os.WriteFile(f.cfg.Dir, nil, 0o600))
+			time.AfterFunc(outage, func() { must.Do(f.t, os.Remove(f.cfg.Dir)) })
+		},
+	}
+	for name, inject := range faults {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFixture(t)
+				payment := f.pay(1)
+				inject(f)
+				f.Update(f.overview())
+
+				ctx, cancel := context.WithTimeout(t.Context(), 4*retryDelay)
+				defer cancel()
+				f.Run(ctx)
+
+				f.want(0, 1)
+				if _, err := os.Stat(f.path(payment.TxID)); err != nil {
+					t.Errorf("the payment wasn't saved: %v", err)
+				}
+			})
+		})
 	}
 }
 

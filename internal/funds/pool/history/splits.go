@@ -141,7 +141,7 @@ func (h *History) syncSplits() error {
 		if header := e.header(); header != e.saved.splitHeader {
 			table := slices.Concat(e.unsaved.Rows...)
 			if err := h.writeSplit(e.outPoint, header, table); err != nil {
-				diskErr = cmp.Or(diskErr, err) // The split stays in memory, and we try again on the next update.
+				diskErr = cmp.Or(diskErr, err) // The split stays in memory, and Run tries again.
 				h.setSaved(e.outPoint, e.saved, nil)
 				continue
 			}
