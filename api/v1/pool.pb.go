@@ -255,7 +255,8 @@ const (
 	MinerActivity_KIND_UNSPECIFIED MinerActivity_Kind = 0
 	// The miner was credited with part of a block reward.
 	MinerActivity_KIND_CREDIT MinerActivity_Kind = 1
-	// The miner lost a credit, because a reorganization removed its block. The credit itself is no longer listed.
+	// The miner lost a credit or a coinbase payment, because a reorganization removed its block. This replaces the
+	// original item.
 	MinerActivity_KIND_ORPHANED MinerActivity_Kind = 2
 	// One of the pool's blocks paid the miner directly. This amount never passed through the federation.
 	MinerActivity_KIND_COINBASE MinerActivity_Kind = 3

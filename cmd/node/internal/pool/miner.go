@@ -32,7 +32,7 @@ by your node. MINER is the miner's address or login. The kinds of activity are:
   payday     a payment from the federation, after fees
   coinbase   a payment made directly in one of the pool's blocks
   fallback   a payment from a fallback payout, after fees
-  orphaned   a credit that was lost because a reorganization removed its block
+  orphaned   a credit or coinbase payment that was lost when a reorganization removed its block
 
 An amount is in flight from the approval of its payday until the transaction to the miner
 confirms. Future transaction fees aren't subtracted from balances. The output ends with the

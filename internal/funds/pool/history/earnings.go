@@ -24,7 +24,7 @@ type Kind string
 // Kinds of activity.
 const (
 	KindCredit   Kind = "credit"   // the miner's part of a reward, which the federation now owes them
-	KindOrphaned Kind = "orphaned" // a credit that was lost because a reorg removed its block
+	KindOrphaned Kind = "orphaned" // a credit or coinbase payment that was lost because a reorg removed its block
 	KindCoinbase Kind = "coinbase" // a payment made directly in one of the pool's blocks
 	KindPayday   Kind = "payday"   // a payment from the federation, after fees
 	KindFallback Kind = "fallback" // a payment from a fallback payout, after fees
@@ -106,19 +106,27 @@ func (v *View) rewardActivity(id pool.AccountID) []Activity {
 	activity := []Activity{}
 	isListed := make(map[chainhash.Hash]bool) // One coinbase can contain several rewards.
 	for _, e := range slices.Backward(v.rewards) {
-		activity = append(activity, v.credit(e, id))
-		if e.isOrphaned || isListed[e.TxID] {
+		credit := v.credit(e, id)
+		activity = append(activity, credit)
+		if isListed[e.TxID] {
 			continue
 		}
 
 		isListed[e.TxID] = true
 		direct := e.activity(KindCoinbase)
+		if e.isOrphaned {
+			direct.Kind = KindOrphaned
+		}
 		if e.tx == nil {
 			direct.Unknown = Missing
 		} else {
 			direct.Amount = amountFor(e.tx.outputs, id)
 		}
-		activity = append(activity, direct)
+
+		// One row is enough for an orphaned block that we know nothing about.
+		if direct.Unknown == "" || direct != credit {
+			activity = append(activity, direct)
+		}
 	}
 	return slices.DeleteFunc(activity, func(a Activity) bool { return a.Amount == 0 && a.Unknown == "" })
 }

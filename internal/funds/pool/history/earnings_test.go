@@ -288,7 +288,7 @@ func TestOrphansAndRedistributionsSurviveARestart(t *testing.T) {
 	f.restart()
 	must.Do(t, f.sync())
 	f.wantListed(miner(0), "orphaned 100")
-	f.wantListed(large, "")
+	f.wantListed(large, "orphaned 700")
 	orphan := Reward{OutPoint: op, Height: 1, State: Orphaned, Block: split.Block, Table: split.Table}
 	if got := f.view.Load().PastRewards(); !slices.Equal(got, []Reward{orphan}) {
 		t.Errorf("PastRewards = %+v, want %+v", got, orphan)
@@ -305,6 +305,42 @@ func TestOrphansAndRedistributionsSurviveARestart(t *testing.T) {
 	}
 	if _, ok := f.view.Load().Redistribution(op, module.Hash{1}); ok {
 		t.Error("the redistribution was reported for another table")
+	}
+}
+
+func TestOrphanedCoinbasePaymentStaysListed(t *testing.T) {
+	tests := []struct {
+		name       string
+		credited   pool.AccountID
+		wasFetched bool
+		want       string
+	}{
+		{"paid directly", miner(0), true, "orphaned 700"},
+		{"credited too", large, true, "orphaned 100, orphaned 700"},
+		{"coinbase never fetched", miner(0), false, "orphaned missing"},
+		{"credited, and coinbase never fetched", large, false, "orphaned 100, orphaned missing"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			f := newFixture(t)
+			op := f.reward(pool.BalanceTable{{ID: test.credited, Amount: 100}})
+			if !test.wasFetched {
+				f.prunedTo = 1
+			}
+			if err := f.sync(); (err == nil) != test.wasFetched {
+				t.Fatalf("sync = %v, want it to fail only without the block", err)
+			}
+
+			f.prunedTo = 1 // The node no longer has that block at its height.
+			delete(f.splits, op)
+			f.post(wallet.Row{Entry: rewardEntry(op, 1), IsReversal: true})
+
+			for range 2 {
+				must.Do(t, f.sync())
+				f.wantListed(large, test.want)
+				f.restart()
+			}
+		})
 	}
 }
 

@@ -62,9 +62,9 @@ func (h *History) syncTransactions(ctx context.Context) error {
 	for ctx.Err() == nil && view.IsAvailable {
 		diskErr = cmp.Or(diskErr, h.prune(view, stored))
 
-		// If the disk fails, the history still works from memory.
-		wanted := slices.DeleteFunc(view.confirmed(), func(e entry) bool {
-			return e.tx != nil && (stored[e.TxID] || diskErr != nil)
+		// If the disk fails, the history still works from memory. An orphaned coinbase can't be fetched by height.
+		wanted := slices.DeleteFunc(view.entries(), func(e entry) bool {
+			return e.isOrphaned || (e.tx != nil && (stored[e.TxID] || diskErr != nil))
 		})
 		if len(wanted) == 0 {
 			break
@@ -85,10 +85,8 @@ func (h *History) syncTransactions(ctx context.Context) error {
 	return diskErr
 }
 
-// confirmed returns a new list of the entries whose transactions are in the chain.
-func (v *View) confirmed() []entry {
-	return slices.DeleteFunc(slices.Concat(v.spends, v.rewards), func(e entry) bool { return e.isOrphaned })
-}
+// entries returns a new list of the spends and rewards, including orphaned rewards.
+func (v *View) entries() []entry { return slices.Concat(v.spends, v.rewards) }
 
 // load reads the missing transactions that have files. It returns the resulting view and the IDs of all the files,
 // except for those that turned out to be damaged.
@@ -102,7 +100,7 @@ func (h *History) load(view *View) (*View, map[chainhash.Hash]bool) {
 	}
 
 	found := make(map[chainhash.Hash]*summary)
-	for _, e := range view.confirmed() {
+	for _, e := range view.entries() {
 		if e.tx != nil || !stored[e.TxID] {
 			continue
 		}
@@ -117,10 +115,10 @@ func (h *History) load(view *View) (*View, map[chainhash.Hash]bool) {
 	return h.add(found), stored
 }
 
-// prune deletes the files of transactions that were dropped to make room or removed by a reorg, and updates stored.
+// prune deletes the files of entries that were dropped to make room and of reversed spends, and updates stored.
 func (h *History) prune(view *View, stored map[chainhash.Hash]bool) error {
 	isNeeded := make(map[chainhash.Hash]bool)
-	for _, e := range view.confirmed() {
+	for _, e := range view.entries() {
 		isNeeded[e.TxID] = true
 	}
 
