@@ -1229,9 +1229,12 @@ type Miner struct {
 	Activity []*MinerActivity `protobuf:"bytes,6,rep,name=activity,proto3" json:"activity,omitempty"`
 	// The extent of this member's payment history. Unset while the history is unavailable, in which case there is
 	// no activity.
-	History       *PaymentHistory `protobuf:"bytes,7,opt,name=history,proto3" json:"history,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	History *PaymentHistory `protobuf:"bytes,7,opt,name=history,proto3" json:"history,omitempty"`
+	// The height of the last block in which a transaction that the members didn't approve spent pool funds, as in a theft
+	// or a rescue. Credits that were still unpaid may be lost. 0 unless activity has an earlier credit.
+	UnrecognizedSpendHeight int32 `protobuf:"varint,9,opt,name=unrecognized_spend_height,json=unrecognizedSpendHeight,proto3" json:"unrecognized_spend_height,omitempty"`
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
 }
 
 func (x *Miner) Reset() {
@@ -1318,6 +1321,13 @@ func (x *Miner) GetHistory() *PaymentHistory {
 		return x.History
 	}
 	return nil
+}
+
+func (x *Miner) GetUnrecognizedSpendHeight() int32 {
+	if x != nil {
+		return x.UnrecognizedSpendHeight
+	}
+	return 0
 }
 
 // One of the pool's unspent outputs.
@@ -2548,7 +2558,7 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x13UNKNOWN_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11UNKNOWN_UNDECIDED\x10\x01\x12\x13\n" +
 	"\x0fUNKNOWN_MISSING\x10\x02B\b\n" +
-	"\x06amount\"\xd9\x02\n" +
+	"\x06amount\"\x95\x03\n" +
 	"\x05Miner\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12'\n" +
 	"\x0fprovisional_sat\x18\x02 \x01(\x03R\x0eprovisionalSat\x12!\n" +
@@ -2558,7 +2568,8 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\vnext_payday\x18\b \x01(\v2\x17.frostfed.v1.NextPaydayR\n" +
 	"nextPayday\x126\n" +
 	"\bactivity\x18\x06 \x03(\v2\x1a.frostfed.v1.MinerActivityR\bactivity\x125\n" +
-	"\ahistory\x18\a \x01(\v2\x1b.frostfed.v1.PaymentHistoryR\ahistory\"\xc0\x02\n" +
+	"\ahistory\x18\a \x01(\v2\x1b.frostfed.v1.PaymentHistoryR\ahistory\x12:\n" +
+	"\x19unrecognized_spend_height\x18\t \x01(\x05R\x17unrecognizedSpendHeight\"\xc0\x02\n" +
 	"\bPoolUtxo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\x12\x18\n" +

@@ -161,6 +161,8 @@ func (s *Service) GetMiner(ctx context.Context, request *pb.GetMinerRequest) (*p
 		NextPayday:     nextPayday(view),
 		Activity:       xslices.Map(earnings.Activity, minerActivity),
 		History:        paymentHistory(view),
+
+		UnrecognizedSpendHeight: int32(earnings.UnrecognizedSpend),
 	}
 	if out.History != nil {
 		out.History.StartHeight = int32(earnings.Start)

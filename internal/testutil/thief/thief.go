@@ -55,13 +55,19 @@ func New(c *frostfedtest.Cluster, names []string) *Thief {
 // Steal spends a payment of value satoshis to the key's first receiving address, and mines a block.
 func (th *Thief) Steal(t *testing.T, payment wire.OutPoint, value int64) *wire.MsgTx {
 	t.Helper()
+	return th.StealFrom(t, bitcoin.Receive, payment, value)
+}
+
+// StealFrom is like [Thief.Steal], for the first address of any branch.
+func (th *Thief) StealFrom(t *testing.T, branch bitcoin.Branch, payment wire.OutPoint, value int64) *wire.MsgTx {
+	t.Helper()
 	const fee = 300
 	tx := wire.NewMsgTx(2)
 	tx.AddTxIn(wire.NewTxIn(&payment, nil, nil))
 	payee := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"))
 	tx.AddTxOut(wire.NewTxOut(value-fee, payee))
 
-	address := must.Get(th.Root.Derive(bitcoin.Path{Branch: bitcoin.Receive}))
+	address := must.Get(th.Root.Derive(bitcoin.Path{Branch: branch}))
 	spent := txscript.NewCannedPrevOutputFetcher(address.Script, value)
 	hashes := txscript.NewTxSigHashes(tx, spent)
 	hash := must.Get(txscript.CalcTaprootSignatureHash(hashes, txscript.SigHashDefault, tx, 0, spent))

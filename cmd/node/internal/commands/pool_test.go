@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -26,6 +27,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/internal/testutil/pooltest"
+	"github.com/frostfed/frostfed/internal/testutil/thief"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -245,6 +247,33 @@ func TestPoolMinerOnlyClaimsWhatTheRecordsCover(t *testing.T) {
 			member.execute(t, "", "pool miner "+annTheMiner).want(t, cli.ExitOK, test.want)
 		})
 	}
+}
+
+func TestPoolMinerWarnsOfAStolenRewardAfterTheOperatorsResume(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
+	all := terminalsOf(t, c)
+	dir := all[0].dir
+	block := must.Get(c.Regtest().Block(t.Context(), c.MineReward(map[string]uint64{annTheMiner: 1})))
+	awaitSuccess(t, dir, `^provisional +50.00000000 BTC`, "pool", "miner", annTheMiner)
+	for _, name := range c.Names() {
+		must.Get(c.Member(name).Pause(t.Context(), "")) // or a payday would race the thief
+	}
+	c.Mine(99)
+
+	coinbase := block.Transactions[0]
+	reward := wire.OutPoint{Hash: coinbase.TxHash()}
+	theft := thief.New(c, c.Names()).StealFrom(t, bitcoin.Pool, reward, coinbase.TxOut[0].Value)
+	for _, operator := range all {
+		operator.run("admin resume --after "+theft.TxID(), cli.ExitOK)
+	}
+
+	height := must.Get(c.Regtest().Tip(t.Context())).Height
+	execute(t, dir, "", "pool", "miner", annTheMiner).
+		want(t, cli.ExitOK, fmt.Sprintf(`^An unapproved .* block %d, .* may be lost`, height))
+	execute(t, dir, "", "pool", "miner", annTheMiner, "--csv").
+		want(t, cli.ExitOK, fmt.Sprintf(`^%d,,warning,.* may be lost`, height))
 }
 
 func TestAWatchtowerServesItsCopyWhileItsNodeIsDown(t *testing.T) {

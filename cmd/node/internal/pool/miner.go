@@ -72,6 +72,8 @@ func showEarningsCSV(a *cli.App, m *pb.Miner) error {
 		Height:       bitcoin.Height(m.History.Height),
 		Start:        bitcoin.Height(m.History.StartHeight),
 		CreditsStart: bitcoin.Height(m.History.CreditsStartHeight),
+
+		UnrecognizedSpend: bitcoin.Height(m.UnrecognizedSpendHeight),
 	}
 	for _, item := range m.Activity {
 		txid, err := chainhash.NewHashFromStr(item.Txid)
@@ -112,6 +114,11 @@ func printMiner(w io.Writer, m *pb.Miner) {
 	cli.TableBelow(w, "WHEN BLOCK BTC KIND TXID", rows)
 	if older := len(m.Activity) - len(shown); older > 0 {
 		fmt.Fprintf(w, "\nAdd --csv to see %d more.\n", older)
+	}
+
+	if m.UnrecognizedSpendHeight > 0 {
+		fmt.Fprintf(w, "\nAn unapproved transaction spent pool funds in block %d, so credits that were still unpaid "+
+			"may be lost.\n", m.UnrecognizedSpendHeight)
 	}
 
 	isMissing := func(item *pb.MinerActivity) bool { return item.GetUnknown() == pb.MinerActivity_UNKNOWN_MISSING }

@@ -65,6 +65,10 @@ type Earnings struct {
 	// Payments from the federation before block Start may be missing, and so may all other activity before block
 	// CreditsStart. Each is 0 if nothing is missing.
 	Start, CreditsStart bitcoin.Height
+
+	// UnrecognizedSpend is the last block in which a transaction that the members didn't approve spent pool funds. It's
+	// 0 unless Activity has an earlier credit. We don't mark any credit as lost, because the spend could be a rescue.
+	UnrecognizedSpend bitcoin.Height
 }
 
 // Earnings returns a miner's earnings.
@@ -72,7 +76,13 @@ func (v *View) Earnings(id pool.AccountID) Earnings {
 	payments, start := v.payments(id)
 	activity := append(v.rewardActivity(id), payments...)
 	slices.SortStableFunc(activity, func(a, b Activity) int { return cmp.Compare(b.Height, a.Height) })
-	return Earnings{Activity: activity, Height: v.Height, Start: start, CreditsStart: v.CreditsStart}
+	earnings := Earnings{Activity: activity, Height: v.Height, Start: start, CreditsStart: v.CreditsStart}
+
+	isInDoubt := func(a Activity) bool { return a.Kind == KindCredit && a.Height < v.lastUnrecognized }
+	if slices.ContainsFunc(activity, isInDoubt) {
+		earnings.UnrecognizedSpend = v.lastUnrecognized
+	}
+	return earnings
 }
 
 func (e entry) activity(kind Kind) Activity {
@@ -174,6 +184,10 @@ func (e Earnings) WriteCSV(w io.Writer) error {
 	}
 
 	addRow(e.Height, "end")[note] = "later blocks aren't included"
+	if e.UnrecognizedSpend > 0 {
+		addRow(e.UnrecognizedSpend, "warning")[note] = "an unapproved transaction spent pool funds in this block, " +
+			"so credits that were still unpaid may be lost"
+	}
 	for _, a := range e.Activity {
 		row := addRow(a.Height, string(a.Kind))
 		row[txid] = a.TxID.String()

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -382,6 +383,72 @@ func TestStolenRewardStaysListed(t *testing.T) {
 	}
 }
 
+// spendUnrecognized adds a block with an unrecognized spend from a ledger account.
+func (f *fixture) spendUnrecognized(account string) wallet.Entry {
+	height := bitcoin.Height(len(f.blocks))
+	tx := wire.NewMsgTx(bitcoin.TxVersion)
+	tx.AddTxIn(&wire.TxIn{Sequence: uint32(height)})
+	f.blocks = append(f.blocks, &wire.MsgBlock{Transactions: []*wire.MsgTx{tx}})
+
+	txid := tx.TxHash()
+	spend := wallet.Entry{
+		ID: txid.String(), TxID: txid, Height: height, Account: account, Kind: wallet.KindUnrecognizedSpend,
+	}
+	f.post(wallet.Row{Entry: spend})
+	return spend
+}
+
+func TestUnrecognizedSpendPutsEarlierCreditsInDoubt(t *testing.T) {
+	credit := func(f *fixture) { f.reward(tableFor(1, 100)) }
+	creditOther := func(f *fixture) { f.reward(pool.BalanceTable{{ID: miner(1), Amount: 100}}) }
+	pay := func(f *fixture) { f.pay(1) }
+	steal := func(f *fixture) { f.spendUnrecognized(poolstate.Name) }
+	stealTreasury := func(f *fixture) { f.spendUnrecognized("treasury") }
+	stealAndReorg := func(f *fixture) {
+		f.post(wallet.Row{Entry: f.spendUnrecognized(poolstate.Name), IsReversal: true})
+	}
+	type steps []func(*fixture) // each adds a block
+	tests := []struct {
+		name  string
+		steps steps
+		want  bitcoin.Height
+	}{
+		{"no theft", steps{credit, pay}, 0},
+		{"a theft", steps{credit, steal}, 2},
+		{"two thefts", steps{credit, steal, credit, steal}, 4},
+		{"a later credit too", steps{credit, steal, credit}, 2},
+		{"only a later credit", steps{creditOther, steal, credit}, 0},
+		{"a theft from the treasury", steps{credit, stealTreasury}, 0},
+		{"a reversed theft", steps{credit, stealAndReorg}, 0},
+		{"a second theft that's reversed", steps{credit, steal, stealAndReorg}, 2},
+		{"a theft that's dropped to make room", steps{credit, steal, pay, pay, pay, pay}, 2},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			f := newFixture(t)
+			f.maxSize = 4 * diskBlock // four spends, and two rewards
+			for _, step := range test.steps {
+				step(f)
+			}
+
+			must.Do(t, f.sync())
+
+			login := miner(0).Text(bitcoin.Regtest)
+			var got struct {
+				Height bitcoin.Height `json:"unrecognizedSpendHeight"`
+			}
+			must.Do(t, json.Unmarshal(f.get(login).Body.Bytes(), &got))
+			if got.Height != test.want {
+				t.Errorf("unrecognizedSpendHeight = %d, want %d", got.Height, test.want)
+			}
+			csv := f.get(login + "?format=csv").Body.String()
+			if hasRow := strings.Contains(csv, fmt.Sprintf("\n%d,,warning,", test.want)); hasRow != (test.want > 0) {
+				t.Errorf("got this CSV, want a warning only for a height above 0, at %d:\n%s", test.want, csv)
+			}
+		})
+	}
+}
+
 func TestOldestRewardsMakeRoom(t *testing.T) {
 	f := newFixture(t)
 	f.maxSize = 6 * diskBlock // two rewards, whose tables take two blocks each
@@ -421,7 +488,7 @@ func TestEarningsSayWhereLongListsStart(t *testing.T) {
 }
 
 func TestCSVKeepsKindsOfAmountsApart(t *testing.T) {
-	earnings := Earnings{Height: 10, Start: 2, CreditsStart: 3, Activity: []Activity{
+	earnings := Earnings{Height: 10, Start: 2, CreditsStart: 3, UnrecognizedSpend: 9, Activity: []Activity{
 		{Kind: KindCredit, Height: 9, Time: 60, Amount: 1, IsProvisional: true},
 		{Kind: KindCredit, Height: 8, Unknown: Undecided},
 		{Kind: KindOrphaned, Height: 7, Amount: 2},
@@ -431,6 +498,7 @@ func TestCSVKeepsKindsOfAmountsApart(t *testing.T) {
 	}}
 	want := csvHeader + `
 10,,end,,,,,later blocks aren't included
+9,,warning,,,,,"an unapproved transaction spent pool funds in this block, so credits that were still unpaid may be lost"
 9,1970-01-01T00:01:00Z,credit,1,,,TXID,provisional
 8,,credit,unknown,,,TXID,undecided
 7,,orphaned,,,2,TXID,

@@ -78,6 +78,10 @@ type History struct {
 
 	// droppedSpend and droppedReward are the greatest heights that were dropped to make room, or 0.
 	droppedSpend, droppedReward bitcoin.Height
+
+	// unrecognized has the heights of the pool's confirmed unrecognized spends, oldest first. They're never dropped,
+	// because the credits that they put in doubt may be listed for longer than the spends are.
+	unrecognized []bitcoin.Height
 }
 
 // An entry is a ledger entry. tx summarizes its transaction, or is nil while we don't have that.
@@ -269,6 +273,15 @@ func (h *History) apply(row wallet.Row) {
 		} else {
 			h.spends = append(h.spends, entry{Entry: &row.Entry})
 		}
+	}
+
+	if row.Kind != wallet.KindUnrecognizedSpend {
+		return
+	}
+	if row.IsReversal { // A reorg removes the whole block.
+		h.unrecognized = slices.DeleteFunc(h.unrecognized, func(at bitcoin.Height) bool { return at == row.Height })
+	} else {
+		h.unrecognized = append(h.unrecognized, row.Height)
 	}
 }
 

@@ -26,6 +26,7 @@ type minerHistory struct {
 	Time         int64          `json:"time"`
 	Start        bitcoin.Height `json:"startHeight"`
 	CreditsStart bitcoin.Height `json:"creditsStartHeight"`
+	Unrecognized bitcoin.Height `json:"unrecognizedSpendHeight,omitempty"`
 	InFlight     bitcoin.Sat    `json:"inFlightSat,string"`
 	NextPayday   NextPayday     `json:"nextPayday"`
 	Activity     []Activity     `json:"activity"`
@@ -74,6 +75,7 @@ func newResponse(view *View, id pool.AccountID, earnings Earnings) response {
 		Time:         view.Time,
 		Start:        earnings.Start,
 		CreditsStart: earnings.CreditsStart,
+		Unrecognized: earnings.UnrecognizedSpend,
 		InFlight:     b.InFlight,
 		NextPayday:   view.NextPayday(time.Now()),
 		Activity:     earnings.Activity,

@@ -40,6 +40,8 @@ type View struct {
 	// isSpend contains the txids of spends, and droppedSpend is the greatest height that was dropped from that list.
 	isSpend      map[chainhash.Hash]bool
 	droppedSpend bitcoin.Height
+
+	lastUnrecognized bitcoin.Height // of the pool's latest unrecognized spend, or 0
 }
 
 // newView returns the view for an overview whose ledger rows have been read. The caller must hold mu.
@@ -57,6 +59,9 @@ func (h *History) newView() *View {
 	}
 	if h.droppedReward > 0 {
 		v.CreditsStart = h.droppedReward + 1
+	}
+	if len(h.unrecognized) > 0 {
+		v.lastUnrecognized = slices.Max(h.unrecognized)
 	}
 	for _, e := range h.spends {
 		v.isSpend[e.TxID] = true

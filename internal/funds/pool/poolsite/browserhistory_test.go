@@ -176,6 +176,7 @@ func TestThePageSaysWhatTheHistoryCovers(t *testing.T) {
 		noActivity = "No activity in this server’s records"
 		predates   = "predates the latest activity"
 		gap        = "may be missing."
+		inDoubt    = "Some credits may never be paid"
 	)
 	tests := []struct {
 		name, miner string
@@ -198,6 +199,10 @@ func TestThePageSaysWhatTheHistoryCovers(t *testing.T) {
 			"missing credits", ann, http.StatusOK, with(`StartHeight": 0`, `StartHeight": 800`),
 			"Block rewards and coinbase payments before block 800 " + gap,
 		},
+		{
+			"unrecognized spend", ann, http.StatusOK, with(`"ok"`, `"ok", "unrecognizedSpendHeight": 1210`),
+			inDoubt + " An unapproved transaction spent pool funds in block 1,210,",
+		},
 		{"watchtower", stranger, http.StatusNotFound, "404 page not found", noHistory},
 		{"starting", stranger, http.StatusServiceUnavailable, `{"status": "no_history"}`, withheld},
 		{"overloaded", stranger, http.StatusServiceUnavailable, "try later", brokenHistory},
@@ -206,7 +211,7 @@ func TestThePageSaysWhatTheHistoryCovers(t *testing.T) {
 		{"no block yet", ann, http.StatusOK, historyAt(0), "As of block 1,240."},
 		{"malformed address", "typo", http.StatusOK, historyJSON(), "That isn’t a valid address"},
 	}
-	messages := []string{unknownMiner, noHistory, brokenHistory, withheld, oldHistory, predates, "0 " + gap}
+	messages := []string{unknownMiner, noHistory, brokenHistory, withheld, oldHistory, predates, inDoubt, "0 " + gap}
 	for _, test := range tests {
 		t.Log(test.name)
 		s.respond(test.status, test.body)

@@ -46,7 +46,9 @@ function readPayday({ state, summary, explanation = '' }) {
   return { state, summary, explanation };
 }
 
-function readHistory({ status, height, time, startHeight, creditsStartHeight, inFlightSat, nextPayday, activity }) {
+function readHistory({
+  status, height, time, startHeight, creditsStartHeight, unrecognizedSpendHeight = 0, inFlightSat, nextPayday, activity,
+}) {
   if (!['ok', 'unknown_miner'].includes(status)) throw new Error('unknown status');
   if (activity.length > MAX_ITEMS) throw new Error('too many items');
   return {
@@ -55,6 +57,7 @@ function readHistory({ status, height, time, startHeight, creditsStartHeight, in
     time: whole(time, MAX_UINT32),
     startHeight: whole(startHeight, MAX_UINT32),
     creditsStartHeight: whole(creditsStartHeight, MAX_UINT32),
+    unrecognizedSpendHeight: whole(unrecognizedSpendHeight, MAX_UINT32),
     inFlight: whole(inFlightSat, MAX_MONEY),
     nextPayday: readPayday(nextPayday),
     activity: activity.map(readItem),

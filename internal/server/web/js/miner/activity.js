@@ -35,6 +35,7 @@ function contents(current, draw) {
   const download = html`<a href=${csvLink(addressIn(current.miner))} download>Download CSV</a>`;
   return html`${payday(history)}
     <div class="heading"><h2>Activity</h2>${history.activity.length ? download : ''}</div>
+    ${unrecognizedSpend(history)}
     ${noRecords(current)}
     ${list(current, draw)}
     ${note(scope(history))}`;
@@ -50,6 +51,13 @@ function payday(history) {
     <p class="when ${PAYDAY_TONES.get(state) ?? ''}">${capital(groupDigits(summary))}</p>
     ${explanation ? html`<p class="soft">${sentence(groupDigits(explanation))}</p>` : ''}
     ${isOld(history) ? warning : ''}</div>`;
+}
+
+/** The statement's theft warning ends when the operators resume, but the credits are still listed after that. */
+function unrecognizedSpend({ unrecognizedSpendHeight: height }) {
+  if (!height) return '';
+  return box('notice', 'Some credits may never be paid', `An unapproved transaction spent pool funds in block
+    ${int(height)}, so credits that were still unpaid may be lost. Ask the pool’s operators.`);
 }
 
 /**
