@@ -88,14 +88,14 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	p.mineReward()
 	p.AwaitText("Owed to miners 50.00000000 BTC Provisional 50.00000000", "Block 201 or later", "Up to date")
 	p.CheckLayout("pool-before")
-	p.lookUp(link, miner, "25.00000000 BTC Verified in this browser", "Next payday Block",
+	p.lookUp(link, miner, "25.00000000 BTC Verified in this browser", "(may not include you) Block",
 		"Block reward +25.00000000 BTC", "provisional")
 	p.CheckLayout("miner-before")
 
 	p.cluster.Mine(coinbaseMaturity - 2)
 	p.cluster.MineReward(map[string]uint64{address(t, 1): 9, "typo.rig1": 1}) // 25 BTC, after a halving
 	p.cluster.AwaitBroadcast()
-	p.lookUp(link, miner, "not verified Next payday", "In flight 25.00000000 BTC Approved")
+	p.lookUp(link, miner, "not verified Pool’s next payday", "In flight 25.00000000 BTC Approved")
 	p.WantNoText("waiting for a payday", "meets the payout threshold")
 	p.CheckLayout("miner-during")
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_READ)

@@ -21,6 +21,7 @@ const (
 	noHistory     = "Couldn’t find a payment history on this server"
 	brokenHistory = "Couldn’t load the payment history"
 	oldHistory    = "This history is 5 hours old The next payday may be out of date"
+	paydayTitle   = "Pool’s next payday (may not include you) "
 	withheld      = "it may have left the federation"
 	unknownMiner  = "This server has no record of a credit or payment for this address"
 )
@@ -87,7 +88,7 @@ func TestAPhonesFirstScreenAnswersTheMinersQuestions(t *testing.T) {
 
 		s.visit(ann + ".rig1")
 
-		s.AwaitText(annsBalance, "Reported by the server, not verified Next payday "+test.want, "+0.00212100 BTC")
+		s.AwaitText(annsBalance, "Reported by the server, not verified "+paydayTitle+test.want, "+0.00212100 BTC")
 		s.CheckLayout(test.name) // ends at a phone's width
 		const secondRowEnd = `document.querySelectorAll('.payments li')[1].getBoundingClientRect().bottom + scrollY`
 		if got := browser.Eval[float64](s.Browser, secondRowEnd); got > 700 {
@@ -157,7 +158,7 @@ func TestThePageRepeatsTheServersNextPayday(t *testing.T) {
 
 		s.visit(ben)
 
-		s.AwaitText("Next payday <b>soon Any reason.", "below the payout threshold")
+		s.AwaitText(paydayTitle+"<b>soon Any reason.", "below the payout threshold")
 		got := browser.Eval[string](s.Browser, `document.querySelector('.payday .when').classList[1] ?? ''`)
 		if got != tone {
 			t.Errorf("a payday that's %s has the tone %q, want %q", state, got, tone)
@@ -253,7 +254,7 @@ func TestThePageRetriesTheHistoryWithBackoff(t *testing.T) {
 
 	s.Click("Check")
 
-	s.AwaitText("Next payday")
+	s.AwaitText(paydayTitle)
 	want := []int{2000, 4000, 8000, 16000, 32000, 60000, 60000}
 	if got := browser.Eval[[]int](s.Browser, "delays"); !slices.Equal(got, want) {
 		t.Errorf("the page waited %v ms between requests, want %v", got, want)

@@ -47,7 +47,7 @@ function payday(history) {
   const warning = box('notice', `This history is ${age(history)}`,
     `The next payday may be out of date, and later activity may be missing. Check again, try another mirror, or look in
     your wallet.`);
-  return html`<div class="payday"><h2>Next payday</h2>
+  return html`<div class="payday"><h2>Pool’s next payday (may not include you)</h2>
     <p class="when ${PAYDAY_TONES.get(state) ?? ''}">${capital(groupDigits(summary))}</p>
     ${explanation ? html`<p class="soft">${sentence(groupDigits(explanation))}</p>` : ''}
     ${isOld(history) ? warning : ''}</div>`;
