@@ -16,8 +16,8 @@ import (
 // wallets add about 200 bytes to each input, or the whole previous transaction.
 const MaxPSBT = 4 << 20
 
-// ErrPSBT means that a PSBT is invalid or unsupported.
-var ErrPSBT = errors.New("invalid PSBT")
+// ErrPSBT means that a PSBT is invalid, unsupported or too large.
+var ErrPSBT = errors.New("unusable PSBT")
 
 // A PSBT is a decoded partially signed Bitcoin transaction, either version 0 (BIP 174) or version 2 (BIP 370), with
 // BIP 371 Taproot fields. Its contents are untrusted; decoding only checks that it's well-formed.
@@ -66,7 +66,7 @@ func DecodePSBT(data []byte) (*PSBT, error) {
 // binaryPSBT decodes data from base64 unless it's already binary.
 func binaryPSBT(data []byte) ([]byte, error) {
 	if len(data) > base64.StdEncoding.EncodedLen(MaxPSBT) {
-		return nil, fmt.Errorf("%w: larger than %d bytes", ErrPSBT, MaxPSBT)
+		return nil, fmt.Errorf("%w: larger than %d bytes; spend fewer inputs", ErrPSBT, MaxPSBT)
 	}
 
 	if !bytes.HasPrefix(data, psbtMagic) {
@@ -80,7 +80,7 @@ func binaryPSBT(data []byte) ([]byte, error) {
 	}
 
 	if len(data) > MaxPSBT {
-		return nil, fmt.Errorf("%w: larger than %d bytes", ErrPSBT, MaxPSBT)
+		return nil, fmt.Errorf("%w: larger than %d bytes; spend fewer inputs", ErrPSBT, MaxPSBT)
 	}
 	return data, nil
 }
@@ -157,7 +157,7 @@ func (p *PSBT) Shrink(limit int) ([]byte, error) {
 	}
 
 	if len(data) > limit {
-		return nil, fmt.Errorf("%w: %d bytes even without previous transactions, maximum is %d",
+		return nil, fmt.Errorf("%w: %d bytes even without previous transactions, maximum is %d; spend fewer inputs",
 			ErrPSBT, len(data), limit)
 	}
 	return data, err

@@ -2,6 +2,7 @@ package bitcoin
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -170,7 +171,7 @@ func TestShrinkKeepsThePreviousTransactionsOfLegacyInputsLongest(t *testing.T) {
 			t.Errorf("Shrink(%d) kept previous transactions %v, want %v and the same sighash", limit, got, want)
 		}
 	}
-	if _, err := p.Shrink(100); err == nil {
-		t.Error("Shrink(100) succeeded, want an error")
+	if _, err := p.Shrink(100); !errors.Is(err, ErrPSBT) || !strings.Contains(err.Error(), "fewer inputs") {
+		t.Errorf("Shrink(100): error %v, want an ErrPSBT that says to spend fewer inputs", err)
 	}
 }

@@ -90,7 +90,7 @@ func TestPSBTsAreRefusedWithTheReason(t *testing.T) {
 		{"no transaction", changed(func(p *psbt.Packet) { p.UnsignedTx = nil }), "missing transaction"},
 		{"no input maps", changed(func(p *psbt.Packet) { p.Inputs = nil }), "describes 0 inputs"},
 		{"no output maps", changed(func(p *psbt.Packet) { p.Outputs = nil }), "and 0 outputs"},
-		{"a large file", slots(slices.Concat(psbtMagic, make([]byte, MaxPSBT))), "larger than"},
+		{"a large file", slots(slices.Concat(psbtMagic, make([]byte, MaxPSBT))), "spend fewer inputs"},
 		{"a large transaction", output(1, MaxTxSize), "nodes relay at most"},
 		{"a sum that overflows", output(math.MaxInt64, 1), "output amounts"},
 		{"a truncated field", slots(slices.Clip(good[:len(good)-10])), "unexpected end of data"},

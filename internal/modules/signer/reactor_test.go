@@ -287,7 +287,7 @@ func TestMemberRefusesWithoutAskingItsValidator(t *testing.T) {
 		"treasury":      func(r *Request) { r.Key = "treasury/1" },
 		"has passed":    func(r *Request) { r.Deadline = startDate },
 		"too far ahead": func(r *Request) { r.Deadline += MaxLifetime + clockTolerance },
-		"invalid PSBT":  func(r *Request) { r.Payload.Kind = PSBT },
+		"unusable PSBT": func(r *Request) { r.Payload.Kind = PSBT },
 		"suite":         func(r *Request) { r.Payload.Kind = RFC9591 },
 	} {
 		c := newCluster(t, 2, 2)

@@ -16,6 +16,9 @@ import (
 	"github.com/frostfed/frostfed/internal/base/textfile"
 )
 
+// ErrTooLarge means that a file exceeds the limit passed to [App.ReadFile].
+var ErrTooLarge = hint.New("file too large", "use a smaller file")
+
 // ReadFile reads a file of at most limit bytes. The name "-" means stdin.
 func (a *App) ReadFile(name string, limit int64) ([]byte, error) {
 	in := a.In
@@ -33,7 +36,7 @@ func (a *App) ReadFile(name string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
 	if int64(len(body)) > limit {
-		return nil, hint.Add(fmt.Errorf("read %s: larger than %d bytes", name, limit), "use a smaller file")
+		return nil, fmt.Errorf("read %s: %w (over %d bytes)", name, ErrTooLarge, limit)
 	}
 	return body, nil
 }

@@ -231,3 +231,24 @@ func TestBitcoinCoreWalletPaysThroughTheSigner(t *testing.T) {
 		t.Errorf("the second payment spends from %s, want the change of %s", parent, bumped.TxID)
 	}
 }
+
+// A PSBT can be too large to decode, or too large even to read.
+func TestAnOversizedPSBTSaysToSpendFewerInputs(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 2)
+	c.EnsureKey("shop")
+	alice := terminalsOf(t, c)[0]
+
+	for _, size := range []int{bitcoin.MaxPSBT + 1, 2 * bitcoin.MaxPSBT} {
+		packet := base64.StdEncoding.EncodeToString(make([]byte, size))
+		for _, o := range []outcome{
+			alice.exec("signtx "+packet, "sign bitcoind --key shop --stdin --chain regtest"),
+			alice.exec(packet, "sign psbt - --key shop"),
+		} {
+			o.want(t, cli.ExitError, "spend fewer inputs")
+			if strings.Contains(o.stderr, "invalid") {
+				t.Errorf("frostfed %v calls a PSBT of %d bytes invalid: %s", o.args, size, o.stderr)
+			}
+		}
+	}
+}

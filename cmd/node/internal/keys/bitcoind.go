@@ -179,6 +179,7 @@ var signerErrors = []struct {
 	{corewallet.ErrNotReady, cli.ReasonNotReady, "try again later"},
 	{corewallet.ErrChain, cli.ReasonInvalidArgument, "use a Bitcoin node on the federation's network"},
 	{corewallet.ErrOtherKey, cli.ReasonWrongKey, "pass the --key that the wallet was created with"},
+	{cli.ErrTooLarge, cli.ReasonInvalidArgument, "spend fewer inputs"},
 }
 
 // signFromStdin reads "signtx PSBT" from stdin, which Bitcoin Core uses because PSBTs can be too long for an argument.
