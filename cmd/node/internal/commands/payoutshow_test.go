@@ -1,10 +1,12 @@
 package commands
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"path"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -83,6 +85,36 @@ func TestPayoutCommandsExitWithTheMembersOutcome(t *testing.T) {
 		if outcome == pb.Payout_OUTCOME_NEEDS_REVIEW {
 			r.execute(t, "", "payout cancel a").want(t, cli.ExitOK, "needs review: the member's words")
 			r.execute(t, "", "payout cancel a --wait").want(t, code, "the member's words")
+		}
+	}
+}
+
+// Listing proposals is slow when there are many, which is when operators most need to cancel. Even so, a payout that's
+// approved during the listing must be found.
+func TestProposalsAreOnlyListedForAnUnapprovedPayout(t *testing.T) {
+	for _, wasApproved := range []bool{true, false} {
+		for _, line := range []string{"show a", "cancel a"} {
+			t.Run(fmt.Sprintf("%s/approved=%t", line, wasApproved), func(t *testing.T) {
+				var hasListed atomic.Bool
+				server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+					method := path.Base(req.URL.Path)
+					if method == "ListProposals" {
+						hasListed.Store(true)
+					}
+					if method == "GetPayout" && !wasApproved && !hasListed.Load() {
+						writeMemberError(w, req, pb.ErrorInfo_REASON_NOT_READY)
+						return
+					}
+					w.Header().Set("Content-Type", "application/proto")
+				}))
+				defer server.Close()
+
+				execute(t, "", "", strings.Fields("payout "+line+" --api "+server.URL)...).want(t, cli.ExitOK)
+
+				if hasListed.Load() == wasApproved {
+					t.Errorf("listed the proposals: %t, want %t", hasListed.Load(), !wasApproved)
+				}
+			})
 		}
 	}
 }
