@@ -153,7 +153,7 @@ func (s *service) ListProposals(
 		return nil, err
 	}
 
-	s.addDetails(ctx, conv, p.Items...)
+	p.Expand(func(batch []*pb.Proposal) { s.addDetails(ctx, conv, batch...) })
 	return &pb.ListProposalsResponse{Proposals: p.Items, NextPageToken: p.Next}, nil
 }
 

@@ -3,12 +3,14 @@ package service_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/btcsuite/btcd/wire/v2"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -310,5 +312,44 @@ func (s *shop) testLists(t *testing.T) {
 	_, hasUnknown := used[pb.Usage_BOUND_UNSPECIFIED]
 	if hasUnknown || len(used) != len(pb.Usage_Bound_name)-1 || used[pb.Usage_BOUND_DAILY_SAT] < 170_000 {
 		t.Errorf("usage = %v, want all bounds, and the payouts in the daily limit", used)
+	}
+}
+
+// The conflicts between rival orders are much larger than the orders themselves.
+func TestConflictsCountTowardThePageSize(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	const rivals, grpcLimit = 100, 4 << 20
+	api := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin()).Server("member1").Client()
+	var want []string
+	for i := range int64(rivals) {
+		order := new(pb.PayoutOrder)
+		for row := range 100 {
+			order.Payees = append(order.Payees, pay(fmt.Sprint(row), 10_000+i).Payees...)
+		}
+		request := &pb.CreateProposalRequest{Proposal: payoutProposal("a", order).Proposal}
+		want = append(want, rpctest.Call(t, api.CreateProposal, request).Name)
+	}
+
+	var got []string
+	request := &pb.ListProposalsRequest{PageSize: rivals, Filter: "state = STATE_OPEN"}
+	for {
+		page := rpctest.Call(t, api.ListProposals, request)
+		if size := proto.Size(page); size > grpcLimit {
+			t.Errorf("a page has %d bytes, want at most %d", size, grpcLimit)
+		}
+		for _, p := range page.Proposals {
+			got = append(got, p.Name)
+			if len(p.Conflicts) == 0 || len(p.Preview.GetWarnings()) == 0 {
+				t.Errorf("%s is listed without its conflicts or warnings", p.Name)
+			}
+		}
+		if page.NextPageToken == "" {
+			break
+		}
+		request.PageToken = page.NextPageToken
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the pages list %v, want %v", got, want)
 	}
 }

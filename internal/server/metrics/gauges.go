@@ -53,7 +53,7 @@ var (
 	applied     = gauge("log_applied_entries", "Number of log entries this node has applied.")
 	committed   = gauge("log_committed_entries", "Number of log entries this node knows are committed.")
 	lastCommand = gauge("log_last_command_timestamp_seconds", "Unix time of this node's latest command in the log.")
-	proposals   = gauge("open_proposals", "Number of proposals open for voting, capped at 500.")
+	proposals   = gauge("open_proposals", "Number of open proposals, capped at 500, or fewer if they're large.")
 
 	recoverySerial = gauge("recovery_serial", "Serial number of the recovery file, or 0 if there is none.")
 	recoveryStale  = gauge("recovery_copy_stale", "1 if the recovery file's copy is stale or not configured.")

@@ -42,9 +42,10 @@ type Page[T proto.Message] struct {
 	From        string // cursor from the request's token; empty for the first page
 	tokenPrefix string // prefix shared by all tokens for this listing
 
-	Items []T
-	bytes int
-	Next  string // next page's token; empty until the page is full
+	Items   []T
+	cursors []string // one per item
+	bytes   int
+	Next    string // next page's token; empty until the page is full
 }
 
 // NoScope is the scope for a listing whose only parameter is its filter.
@@ -105,8 +106,27 @@ func (p *Page[T]) Add(cursor string, item T) bool {
 		return false
 	}
 	p.Items = append(p.Items, item)
+	p.cursors = append(p.cursors, cursor)
 	p.bytes += proto.Size(item)
 	return true
+}
+
+// Expand calls addDetails on the items, and ends the page early if that makes it too large. It works in batches, so
+// that it wastes little effort on items that won't fit.
+func (p *Page[T]) Expand(addDetails func(batch []T)) {
+	const batchSize = 50
+	p.bytes = 0
+	for i, item := range p.Items {
+		if p.bytes >= maxPageBytes {
+			p.Items = p.Items[:i]
+			p.ContinueAt(p.cursors[i])
+			return
+		}
+		if i%batchSize == 0 {
+			addDetails(p.Items[i:min(i+batchSize, len(p.Items))])
+		}
+		p.bytes += proto.Size(item)
+	}
 }
 
 // FillPage fills p from a list that the member paginates using numeric cursors. fetch returns the elements starting at
