@@ -128,7 +128,7 @@ var layers = map[string]layer{
 
 	"internal/funds/wiring":        {pure: true, imports: fundsCore + "internal/member/core"},
 	"internal/funds":               {imports: funds},
-	"internal/funds/ledgercsv":     {imports: "api/v1 bitcoin"},
+	"internal/funds/ledgercsv":     {imports: "api/v1 bitcoin protocols/module"},
 	"internal/funds/pool/history":  {imports: fundsCore + "internal/funds/ledger"},
 	"internal/funds/pool/poolnode": {imports: "bitcoin pool"},
 	"internal/funds/pool/poolsite": {imports: "internal/server/web pool/..."},

@@ -11,6 +11,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
 var header = []string{
@@ -66,7 +67,7 @@ func escapeCell(cell string) string {
 	var b strings.Builder
 	atStart := true
 	for _, r := range cell {
-		if !unicode.IsPrint(r) {
+		if !module.IsPlainText(string(r)) {
 			r = unicode.ReplacementChar
 		}
 		if atStart && strings.ContainsRune("=+-@＝＋－＠", r) {
@@ -75,7 +76,7 @@ func escapeCell(cell string) string {
 		b.WriteRune(r)
 
 		isSeparator := r == ';' || r == ','
-		isPadding := r == ' ' || r == '"'
+		isPadding := r == '"' || unicode.In(r, unicode.Zs, unicode.Cf) // spaces and invisible characters
 		atStart = isSeparator || (atStart && isPadding)
 	}
 	return b.String()

@@ -46,6 +46,7 @@ func TestNoMemberCanPutAFormulaIntoTheLedger(t *testing.T) {
 	for text, want := range map[string]string{
 		"=1+1": "'=1+1", "+1": "'+1", "-1": "'-1", "@SUM(A1)": "'@SUM(A1)", "  =1": "  '=1", "a;=1": "a;'=1",
 		`a,"=1`: `a,"'=1`, "\t=1": "\ufffd=1", "a\r\n=1": "a\ufffd\ufffd=1", "＝1": "'＝1", "week-47": "week-47",
+		"\u00a0=1": "\u00a0'=1", "a;\u200b\u3000=1": "a;\u200b\u3000'=1", "\x1b\xff\u202e": "\ufffd\ufffd\ufffd",
 	} {
 		rows, err := csv.NewReader(strings.NewReader(write(t, &pb.LedgerEntry{
 			Account: text, Reference: text, Label: text,

@@ -9,9 +9,10 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// MakePrintable applies Printable to every string in a response. Some of them come from other members, and a single
+// MakePrintable applies replaceControls to every string in a response. Some come from other members, and a single
 // invalid UTF-8 string would make the whole page fail to encode. Maps aren't handled, since the API doesn't use them.
 func MakePrintable(m protoreflect.Message) {
 	m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
@@ -25,16 +26,27 @@ func MakePrintable(m protoreflect.Message) {
 			MakePrintable(value.Message())
 		case field.Kind() == protoreflect.StringKind && field.IsList():
 			for i := range value.List().Len() {
-				value.List().Set(i, protoreflect.ValueOfString(Printable(value.List().Get(i).String())))
+				value.List().Set(i, protoreflect.ValueOfString(replaceControls(value.List().Get(i).String())))
 			}
 		case field.Kind() == protoreflect.StringKind:
-			m.Set(field, protoreflect.ValueOfString(Printable(value.String())))
+			m.Set(field, protoreflect.ValueOfString(replaceControls(value.String())))
 		}
 		return true
 	})
 }
 
-// Printable replaces invalid UTF-8, and characters that could control a terminal, with U+FFFD.
+// replaceControls replaces invalid UTF-8, and characters that could control a terminal, with U+FFFD. It keeps
+// everything that the modules accept, because applications match labels and references byte for byte.
+func replaceControls(text string) string {
+	return strings.Map(func(r rune) rune {
+		if !module.IsPlainText(string(r)) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, text)
+}
+
+// Printable replaces invalid UTF-8, control characters and invisible ones with U+FFFD. It's for text that people read.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {

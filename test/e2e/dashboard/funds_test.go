@@ -266,7 +266,8 @@ func downloadIsTheFileOfTheCommand(p page) {
 		}
 	}
 	compare()
-	for _, label := range []string{"=1+1", ` "@x"; -2,+3`, `\.`, "＝a\u00a0\u202e\n🙂"} {
+	labels := []string{"=1+1", ` "@x"; -2,+3`, `\.`, "＝a\u00a0\u202e\n🙂", "\u3000\u200c=1", "\ufeff\ue000"}
+	for _, label := range labels {
 		entry := &pb.LedgerEntry{Kind: pb.LedgerEntry_KIND_DEPOSIT, Label: label, InSat: -5}
 		ledger.LedgerEntries = append(ledger.LedgerEntries, entry)
 	}

@@ -174,8 +174,8 @@ func TestWholeDescriptionIsShownAndHostileTextStaysText(t *testing.T) {
 	// The dashboard must show every part of the node's description, whatever the kind of proposal.
 	var shown []string
 	text := func(part string) string {
-		shown = append(shown, "In the "+part+": "+markup+"\ufffd↵")
-		return "In the " + part + ": " + markup + "\u202e\n"
+		shown = append(shown, "In the "+part+": "+markup+"␣\ufffd\ufffd↵")
+		return "In the " + part + ": " + markup + "\u00a0\u200c\u202e\n"
 	}
 	described := &pb.Proposal{
 		Review: &pb.Review{

@@ -26,8 +26,19 @@ func TestHostileTextDoesNotReachTheTerminal(t *testing.T) {
 	if !strings.Contains(out.String(), `\u009b31m\u202egnp.exe\u0000\udb40\udc01`) {
 		t.Errorf("JSON lost characters: %s", out.String())
 	}
-	if got := cli.Clean("proto:\u00a0syntax error"); got != "proto: syntax error" {
-		t.Errorf("a non-breaking space became %q, want a plain space", got)
+}
+
+func TestCleanExposesInvisibleCharacters(t *testing.T) {
+	shown := map[string]string{
+		"a\u00a0b":  "a␣b",
+		"a\u3000 b": "a␣␣b",
+		"a\u200cb":  "a\ufffdb",
+		"\ufeffa":   "\ufffda",
+	}
+	for text, want := range shown {
+		if got := cli.Clean(text); got != want {
+			t.Errorf("Clean(%+q) = %q, want %q", text, got, want)
+		}
 	}
 }
 

@@ -244,7 +244,7 @@ func printLedger(w io.Writer, entries []*pb.LedgerEntry) {
 			cli.UnlessZero(e.OutSat, cli.BTC),
 			cli.UnlessZero(e.FeeSat, cli.BTC),
 			cli.Short(e.Txid),
-			strings.TrimSpace(e.Reference + " " + e.Label),
+			strings.Trim(e.Reference+" "+e.Label, " "),
 			cli.RefNames(e.Approvers),
 		})
 	}

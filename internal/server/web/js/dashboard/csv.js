@@ -7,13 +7,13 @@ const HEADER = ['number', 'time', 'height', 'account', 'kind', 'in_btc', 'out_bt
 function text(cell) {
   let out = '';
   let atStart = true;
-  for (const c of cell.replace(/[^\p{L}\p{M}\p{N}\p{P}\p{S} ]/gu, '\ufffd')) {
+  for (const c of cell.replace(/[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu, '\ufffd')) {
     const startsFormula = atStart && '=+-@＝＋－＠'.includes(c);
     out += startsFormula ? `'${c}` : c;
 
-    // A spreadsheet may start a new cell at either separator, and may skip leading spaces and quotes.
+    // A spreadsheet may start a new cell at either separator, and may skip quotes, spaces and invisible characters.
     const isSeparator = ';,'.includes(c);
-    const isSkipped = atStart && ' "'.includes(c);
+    const isSkipped = atStart && /["\p{Zs}\p{Cf}]/u.test(c);
     atStart = isSeparator || isSkipped;
   }
   return out;
@@ -44,7 +44,7 @@ const cells = e => [
 ];
 
 /** Quotes the same cells as Go's encoding/csv. */
-const quote = cell => /[,"]|^ |^\\\.$/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
+const quote = cell => /[,"]|^\p{Zs}|^\\\.$/u.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
 
 export function ledgerCSV(entries) {
   const rows = [HEADER, ...entries.map(cells)];

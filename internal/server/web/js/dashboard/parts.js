@@ -16,7 +16,7 @@ export const sum = amounts => amounts.reduce((total, amount) => total + Number(a
 /** Replaces characters that could render as blank space or overlap other rows, like cli.Clean in the CLI. */
 const sanitize = text => String(text ?? '').replaceAll('\n', '↵')
   .replace(/[\p{C}\p{Zl}\p{Zp}\p{DI}\u2800\ufffc\u{13441}\u{13442}\u{1d159}]|(?<=^|\p{Zs}|\p{M}{3})\p{M}/gu, '\ufffd')
-  .replace(/(?<=\p{Zs})\p{Zs}/gu, '␣');
+  .replace(/(?<=\p{Zs}) |(?! )\p{Zs}/gu, '␣');
 
 /** Shows text that came from someone else and may be malicious. */
 export const foreign = text => html`<bdi>${sanitize(text)}</bdi>`;
