@@ -209,8 +209,8 @@ type publicKeys struct {
 //
 // A public share can't sign if it equals the identity, the generator or another public share. A faulty dealer can force
 // such a share on an honest participant by choosing commitments to a polynomial it doesn't know, but the victim then
-// receives a bad share from that dealer and complains. If all the shares are valid, only the public share's owner can
-// be responsible. So publicKeys doesn't assign blame, and the key works without that share.
+// receives a bad share from that dealer and complains. If t−1 honest participants have valid shares, only the public
+// share's owner can be responsible. So publicKeys doesn't assign blame, and the key works without that share.
 func (a *aggregate) publicKeys() (*publicKeys, error) {
 	shares := make([]*ecc.Element, a.params.N())
 	for id := range shares {

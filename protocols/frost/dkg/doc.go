@@ -45,7 +45,8 @@
 //   - Either all honest nodes compute the same record, or none of them computes one.
 //   - All honest nodes convict the same participants, and never an honest one.
 //   - If there's no record once all broadcasts from honest participants have been delivered, Waiting lists at least one
-//     participant, and everyone it lists is faulty.
+//     participant, and everyone it lists is faulty. In an RFC 9591 suite, the latter needs t−1 honest participants.
+//     With fewer, a dealer can copy an honest participant's public share, and both owners are listed.
 //
 // Most convictions come with a proof that outsiders can check with [VerifyProof]. There's no proof for a missing
 // broadcast. There's also none for an invalid signature or a complaint about an undelivered dealing, because outsiders

@@ -208,7 +208,7 @@ func (m *Machine) owesResponse(i int) bool {
 		return false
 	case len(m.sum.unusable) > 0:
 		// Honest participants won't sign this sum. The owner of an unusable share either made it unusable, or received
-		// a bad share and must complain.
+		// a bad share and must complain. (See the package comment for an exception.)
 		return slices.Contains(m.sum.unusable, i)
 	default:
 		return !p.signed
