@@ -123,8 +123,12 @@ func (w *filesWorld) saveFile(v version, writes int) {
 
 func (w *filesWorld) checkStatus() {
 	synctest.Wait()
-	if err := w.writer.Status().CopyErr; (err == nil) != (w.copied == w.stored) {
-		w.fatalf("the status of the copy is %v, want it to be up to date: %t", err, w.copied == w.stored)
+	status := w.writer.Status()
+	if want := w.files[w.lastSaved].Checksum(); status.Checksum != want {
+		w.fatalf("the status has checksum %s, want %s from the log's file", status.Checksum, want)
+	}
+	if want := w.copied == w.lastSaved && w.stored == w.lastSaved; (status.CopyErr == nil) != want {
+		w.fatalf("the status of the copy is %v, want it to be up to date: %t", status.CopyErr, want)
 	}
 }
 
@@ -193,7 +197,7 @@ func (w *filesWorld) loseCopy() {
 }
 
 // TestEverySequenceOfSaves checks that a member never destroys a recovery file that could be the last good one, and
-// always stores the one from its log, even if it crashes before any write.
+// always stores the one from its log, even if it crashes before any write. Its status never vouches for any other.
 func TestEverySequenceOfSaves(t *testing.T) { synctest.Test(t, testEverySequenceOfSaves) }
 
 func testEverySequenceOfSaves(t *testing.T) {

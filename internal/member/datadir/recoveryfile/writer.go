@@ -50,16 +50,17 @@ var (
 	ErrLink    = errors.New("the copy's path is a symbolic link")
 	ErrForeign = errors.New("the file at the copy's path is not a version of this recovery file")
 	ErrNewer   = errors.New("the copy is newer than this node's recovery file")
-	errBehind  = errors.New("this node's recovery file is ahead of its log, so it can't replace the copy yet")
+	errBehind  = errors.New("this node's recovery file is either newer than its log or forged")
 	errPending = errors.New("the write has not finished")
 )
 
 // Status describes the recovery file and its copy.
 type Status struct {
-	// Summary is zero until the member has a recovery file.
+	// Summary describes the file derived from the member's log, even while a newer one is stored, because operators use
+	// it to detect forgeries. It's zero until the member has a recovery file.
 	recovery.Summary
 
-	// Copy is the path of the copy, if any. CopyErr is nil if the copy matched the original when last checked.
+	// Copy is the path of the copy, if any. CopyErr is nil if the copy matched that file when last checked.
 	Copy    string
 	CopyErr error
 }
@@ -119,7 +120,11 @@ func (w *Writer) Close() {
 func (w *Writer) Status() Status {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.status
+	status := w.status
+	if w.isBehind && status.CopyErr == nil {
+		status.CopyErr = errBehind // the copy matches the stored file, which the log doesn't vouch for
+	}
+	return status
 }
 
 // Save durably writes the file to the data directory, as either Name or BehindName. It also waits briefly for the copy.
@@ -128,6 +133,10 @@ func (w *Writer) Save(file *recovery.File) error {
 	text, err := file.Encode()
 	if err != nil {
 		return fmt.Errorf("encode recovery file: %w", err)
+	}
+	summary, err := recovery.Summarize(text)
+	if err != nil {
+		return err
 	}
 
 	path := filepath.Join(w.dir, Name)
@@ -140,7 +149,7 @@ func (w *Writer) Save(file *recovery.File) error {
 	isBehind := errors.Is(err, ErrNewer)
 	switch {
 	case isBehind:
-		// Keep the stored file, and use it for the status and for a missing copy too.
+		// Keep the stored file, and use it for a missing copy too.
 		err = w.replace(behind, text, 0o600)
 		text = stored
 	case err == nil:
@@ -148,10 +157,6 @@ func (w *Writer) Save(file *recovery.File) error {
 	}
 	if err != nil {
 		return fmt.Errorf("write recovery file: %w", err)
-	}
-	summary, err := recovery.Summarize(text)
-	if err != nil {
-		return err
 	}
 
 	w.mu.Lock()

@@ -50,10 +50,13 @@ func TestNewerFileReplacesOlderFileButNeverTheReverse(t *testing.T) {
 	_, older := load(t, "older.json")
 	text, newer := load(t, "recovery.json")
 
-	for _, file := range []*recovery.File{older, newer, older} {
+	for _, file := range []*recovery.File{older, newer} {
 		if status := save(t, dir, copyPath, file); status.CopyErr != nil {
 			t.Fatalf("saving serial number %d: copy failed: %v", file.Serial, status.CopyErr)
 		}
+	}
+	if status := save(t, dir, copyPath, older); !errors.Is(status.CopyErr, errBehind) {
+		t.Errorf("the copy after saving the older file again = %v, want %v", status.CopyErr, errBehind)
 	}
 	wantContent(t, filepath.Join(dir, Name), text, "the newer file")
 	wantContent(t, copyPath, text, "the newer file")
