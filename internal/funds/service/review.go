@@ -70,6 +70,17 @@ func (*Service) Describe(r rpc.Reviewer) {
 
 func btc[Amount ~int64](sat Amount) string { return bitcoin.Sat(sat).BTC() + " BTC" }
 
+// amountText describes a payout's amount, which doesn't include its remaining-balance row.
+func amountText(amount bitcoin.Sat, hasRest bool) string {
+	switch {
+	case !hasRest:
+		return btc(amount)
+	case amount == 0:
+		return "ALL REMAINING FUNDS"
+	}
+	return btc(amount) + " and ALL REMAINING FUNDS"
+}
+
 func rateText(perKVB int64) string {
 	return strconv.FormatFloat(float64(perKVB)/1000, 'f', -1, 64) + " sat/vB"
 }
@@ -186,8 +197,9 @@ func (s *Service) addCancellationTarget(ctx context.Context, r rpc.Reviewer) err
 		if err != nil {
 			return err
 		}
-		r.Detail("payout", "%s, %s", btc(payout.Amount), strings.ReplaceAll(payout.State.String(), "_", " "))
-		r.Detail("not yet in a transaction", "%s", btc(payout.Queued))
+		state := strings.ReplaceAll(payout.State.String(), "_", " ")
+		r.Detail("payout", "%s, %s", amountText(payout.Amount, payout.HasRest), state)
+		r.Detail("not yet in a transaction", "%s", amountText(payout.Queued, payout.IsRestQueued))
 		r.Detail("Bitcoin node", "%s", payoutConfirmation(payout).GetDescription())
 		return nil
 	}
@@ -256,7 +268,7 @@ func addPaidPayouts(r rpc.Reviewer, payment funds.Payment, readUnfinished func()
 	}
 	for _, payout := range payouts {
 		if slices.ContainsFunc(payout.Parts, func(part treasury.Part) bool { return part.Payment == payment.ID }) {
-			r.Detail("pays", "%q, %s", payout.ID, btc(payout.Amount))
+			r.Detail("pays", "%q, %s", payout.ID, amountText(payout.Amount, payout.HasRest))
 		}
 	}
 	return nil

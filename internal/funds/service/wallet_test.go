@@ -14,7 +14,9 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/internal/testutil/rpctest"
 )
@@ -290,11 +292,13 @@ func (b *bank) testReorganization(t *testing.T) {
 	}
 
 	abandon := &pb.Proposal_AbandonPayment{Payment: payment.Name}
-	opened := b.approve(t, &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}})
-	review := opened.Review.String() + opened.Preview.String()
-	for _, want := range []string{utxo.String(), "swap", "100 confirmations"} {
-		if !strings.Contains(review, want) {
-			t.Errorf("the review = {%v}, want it to mention %s", review, want)
+	p := b.approve(t, &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}})
+	wantDetail(t, p, "lost input", utxo.String())
+	wantDetail(t, p, "pays", `"swap", 0.05900000 BTC`)
+	warnings := p.Preview.GetWarnings()
+	for _, want := range []string{"could be paid twice", "double-spent by a transaction that now has 100"} {
+		if len(warnings) != 1 || !strings.Contains(warnings[0], want) {
+			t.Errorf("the warnings are %q, want one that says %q", warnings, want)
 		}
 	}
 	rpctest.RefuseNotFound(t, b.one.GetPayment, payment)
@@ -319,6 +323,20 @@ func (b *bank) testReorganization(t *testing.T) {
 	resume := &pb.Proposal_ResumeSpending{Txid: signed.TxID()}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})
 	next(pb.Event_TYPE_SPENDING_RESUMED)
+}
+
+// wantDetail checks that a proposal's review has exactly one detail with the label.
+func wantDetail(t *testing.T, p *pb.Proposal, label, want string) {
+	t.Helper()
+	var got []string
+	for _, detail := range p.Review.Details {
+		if detail.Label == label {
+			got = append(got, detail.Text)
+		}
+	}
+	if !slices.Equal(got, []string{want}) {
+		t.Errorf("%s: %q is %q, want %q", p.Review.Title, label, got, want)
+	}
 }
 
 func (b *bank) testImport(t *testing.T) {
@@ -377,4 +395,38 @@ func (b *bank) testRest(t *testing.T) {
 	rpctest.WantValue(t, "the payout's state", p.State, pb.Payout_STATE_CONFIRMED)
 	rpctest.WantValue(t, "the payout's rows", p.RowCount, 2)
 	rpctest.WantValue(t, "what the payout leaves", all, 0)
+}
+
+func TestReviewsShowThatAPayoutTakesTheRest(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	b := &bank{Federation: rpctest.Federation{Cluster: frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())}}
+	b.one, b.two = b.Client("member1"), b.Client("member2")
+	propose := func(p *pb.Proposal) *pb.Proposal {
+		return rpctest.Call(t, b.one.Approve, &pb.ApproveRequest{Proposal: p})
+	}
+	const rest = "ALL REMAINING FUNDS"
+
+	// The treasury is empty, so this payout stays in the queue. Once it's canceled, the state drops its list.
+	atBoth(t, b, (*client.Client).Approve,
+		payout("some", &pb.PayoutOrder{Payees: pay("ann", 10_000).Payees, RestAddress: address("cold")}))
+	cancel := b.approve(t, cancellation("payouts/some").Proposal)
+	wantDetail(t, cancel, "payout", "0.00010000 BTC and "+rest+", queued")
+	wantDetail(t, cancel, "not yet in a transaction", "0.00010000 BTC and "+rest)
+
+	b.awaitPayout(t, "some", pb.Payout_STATE_CANCELED)
+	cancel = rpctest.Call(t, b.one.GetProposal, &pb.GetProposalRequest{Name: cancel.Name})
+	wantDetail(t, cancel, "payout", "0.00010000 BTC and "+rest+", canceled")
+	wantDetail(t, cancel, "not yet in a transaction", "0.00000000 BTC")
+
+	b.Fund(1_000_000)
+	atBoth(t, b, (*client.Client).Approve, payout("all", &pb.PayoutOrder{RestAddress: address("cold")}))
+	b.AwaitBroadcast()
+	payment := b.awaitPayout(t, "all", pb.Payout_STATE_PAYING).Parts[0].Payment
+
+	bump := &pb.Proposal_BumpFee{Payment: payment, FeeRateSatPerKvb: 20_000}
+	wantDetail(t, propose(&pb.Proposal{Change: &pb.Proposal_BumpFee_{BumpFee: bump}}), "pays", `"all", `+rest)
+	cancel = propose(cancellation("payouts/all").Proposal)
+	wantDetail(t, cancel, "payout", rest+", paying")
+	wantDetail(t, cancel, "not yet in a transaction", "0.00000000 BTC")
 }

@@ -54,6 +54,9 @@ type Payout struct {
 	// remaining-balance row last.
 	Rows int
 
+	// HasRest reports whether there's a remaining-balance row, and IsRestQueued whether it's waiting for a payment.
+	HasRest, IsRestQueued bool
+
 	// Amount is the total of all rows except the remaining-balance row. Queued is the part of Amount that's still
 	// waiting for a payment.
 	Amount, Queued bitcoin.Sat
@@ -163,6 +166,8 @@ func (m *Module) status(p *payout) Payout {
 		Proposal:       p.proposal,
 		Author:         p.author,
 		Rows:           p.rows(),
+		HasRest:        p.hasRest,
+		IsRestQueued:   slices.ContainsFunc(p.queued, p.isRest),
 		Amount:         p.amount,
 		Queued:         p.queuedAmount,
 		CancelApproved: p.cancelApproved,
