@@ -92,7 +92,8 @@ func (w Wallet) History(ctx context.Context, after uint64) ([]LedgerEntry, error
 //     can't be spent until they have 100 confirmations.
 //
 // The result is empty while the federation is paused after an unrecognized spend, since that spend may have stolen a
-// deposit.
+// deposit. So that it doesn't miss such a spend, Deposits first calls [frostfed.Member.ConfirmCurrent], which blocks
+// while this member is cut off or the federation has halted.
 //
 // Warning: identify the customer by Label, never by Address. A deposit that arrived before its address was reserved is
 // returned with an empty Label, and doesn't belong to the customer who was given that address later.

@@ -2,6 +2,7 @@ package funds
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -231,6 +232,30 @@ func TestCustomerIsNotCreditedWithAnEarlierDeposit(t *testing.T) {
 			got := xslices.Map(test.rows, func(r LedgerRow) string { return fmt.Sprintf("%s:%d", r.Label, r.Net()) })
 			if !slices.Equal(got, test.want) {
 				t.Errorf("%s: got %q, want %q", test.name, got, test.want)
+			}
+		}
+	})
+}
+
+// A member that's cut off could have missed the theft of a deposit.
+func TestDepositsWaitsUntilTheStateIsCurrent(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		b.fund(100_000)
+		dave := b.nodes[3]
+
+		for _, isCut := range []bool{true, false} {
+			dave.Set(func() { dave.IsCut, dave.IsMute = isCut, isCut })
+			b.pass()
+
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			deposits, err := dave.Ledger().Deposits(ctx, 0, 1)
+			cancel()
+
+			if isCut && (len(deposits) > 0 || !errors.Is(err, context.DeadlineExceeded)) {
+				t.Errorf("while cut off: Deposits = %+v, %v; want a timeout", deposits, err)
+			}
+			if !isCut && (len(deposits) != 1 || err != nil) {
+				t.Errorf("after reconnecting: Deposits = %+v, %v; want the deposit", deposits, err)
 			}
 		}
 	})

@@ -92,6 +92,11 @@ func (l Ledger) describe(lc loopContext, row ledger.Row) LedgerRow {
 // Deposits returns the next treasury deposits that an application may credit (spec wallet-18). It only returns rows
 // with numbers greater than after and at least the given number of confirmations.
 func (l Ledger) Deposits(ctx context.Context, after uint64, confirmations int) ([]LedgerRow, error) {
+	// A member that's behind could have missed a theft, a reorg or a key's retirement.
+	if err := l.f.member.ConfirmCurrent(ctx); err != nil {
+		return nil, err
+	}
+
 	// Deposits to a stolen key must not be credited, so read the chain status before the rows. Any theft up to that tip
 	// will then show up in UnrecognizedSpends or, if the operators have already retired the key and resumed spending,
 	// in the rows' Retired field.

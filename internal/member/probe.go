@@ -153,6 +153,11 @@ func (m *Member) refreshHealth(ctx context.Context) {
 // Being healthy isn't enough, because a faulty member that forwards this member's traffic can keep it supplied with old
 // entries. It can't do that with a probe, which didn't exist until this member submitted it.
 func (m *Member) ConfirmCurrent(ctx context.Context) error {
+	// A new member replays states in which it isn't in the committee yet, where a probe would fail with ErrNotMember.
+	if err := m.AwaitSeat(ctx); err != nil {
+		return err
+	}
+
 	isRecent, err := query(ctx, m, func(lc LoopContext) (bool, error) {
 		p := &lc.loop.prober
 		return lc.Now < p.recentUntil && p.healthWait(lc, lc.waits()).Reason == "", nil
