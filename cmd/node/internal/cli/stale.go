@@ -75,6 +75,12 @@ func (c *staleChecker) check(ctx context.Context) error {
 	return nil
 }
 
+// CheckStale warns if the node may be out of date. Unary reads do this automatically, but streams don't.
+func (a *App) CheckStale(ctx context.Context, member MemberClient) error {
+	checker := staleChecker{app: a, member: member}
+	return checker.check(ctx)
+}
+
 type skipsCheckKey struct{}
 
 // withoutStaleCheck marks the calls that the client makes for itself, rather than for the command.

@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 )
 
@@ -12,7 +13,9 @@ func TestStreamFromAKilledDaemonIsUnreachable(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", r.Header.Get("Content-Type"))
-		_, _ = w.Write([]byte{0, 0}) // the start of a message's five-byte header
+		if r.URL.Path == frostfedv1connect.MemberServiceStreamEventsProcedure {
+			_, _ = w.Write([]byte{0, 0}) // the start of a message's five-byte header
+		}
 	}))
 	defer server.Close()
 

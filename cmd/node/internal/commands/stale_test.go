@@ -37,7 +37,10 @@ import (
 	"github.com/frostfed/frostfed/server"
 )
 
-const staleWarning = "frostfed: warning: this may be out of date: "
+const (
+	staleWarning       = "frostfed: warning: this may be out of date: "
+	staleBackupWarning = "frostfed: warning: the recovery file in this backup may be out of date: "
+)
 
 // stateReads has a command line for each way to read a member's state. Each must succeed in a [readWorld].
 var stateReads = []string{
@@ -77,7 +80,10 @@ var stateReads = []string{
 var healthReads = []string{"status --timeout 5s", "doctor"}
 
 // processReads only describe the running process, so their answers can't be out of date.
-var processReads = []string{"admin events", "admin token list"}
+var processReads = []string{"admin token list"}
+
+// eventsRead runs until it's interrupted, so it can't be in stateReads. See [readWorld.wantEventsAndBackupToWarn].
+const eventsRead = "admin events"
 
 // missingReads ask for things that don't exist. A member that may be behind can't know that.
 var missingReads = []string{
@@ -92,7 +98,7 @@ var missingReads = []string{
 func TestEveryReadIsTestedOnAStaleMember(t *testing.T) {
 	root := rootCmd(new(cli.App))
 	listed := make(map[string]bool)
-	for _, line := range slices.Concat(apiChanges, stateReads, healthReads, processReads) {
+	for _, line := range slices.Concat(apiChanges, stateReads, healthReads, processReads, []string{eventsRead}) {
 		c, _, err := root.Find(strings.Fields(line))
 		must.Do(t, err)
 		listed[c.CommandPath()] = true
@@ -133,6 +139,7 @@ func TestStaleMemberWarnsOrRefuses(t *testing.T) {
 				t.Errorf("%s: %s: want one warning or a failure, got\n%s%s", c.name, line, o.stdout, o.stderr)
 			}
 		}
+		w.wantEventsAndBackupToWarn(c.name, true)
 		for line, o := range w.readAll(healthReads) {
 			// doctor asks the Bitcoin node itself, and reports that failure in place of the daemon's.
 			isDiagnosed := strings.Contains(o.stdout, c.cause) || (line == "doctor" && c.cause == noBitcoinNode)
@@ -176,6 +183,7 @@ func TestMemberThatIsStuckOnItsDiskRefuses(t *testing.T) {
 			t.Errorf("%s: want a timeout, got exit code %d\n%s%s", line, o.code, o.stdout, o.stderr)
 		}
 	}
+	w.createBackup().want(t, cli.ExitOK, staleBackupWarning)
 	kit.Eventually(t, "the log reports the hang", func(context.Context) error {
 		if text := must.Get(os.ReadFile(w.log)); !strings.Contains(string(text), "this node isn't responding") {
 			return fmt.Errorf("the log is\n%s", text)
@@ -197,6 +205,7 @@ func TestHealthyMemberNeverWarns(t *testing.T) {
 		}
 	}
 	wantQuiet("while idle")
+	w.wantEventsAndBackupToWarn("while idle", false)
 	for line, o := range w.readAll(missingReads, "--json") {
 		if !strings.Contains(o.stdout, string(cli.ReasonNotFound)) {
 			t.Errorf("%s: want \"not found\", got\n%s", line, o.stdout)
@@ -332,6 +341,39 @@ func (w *readWorld) readAll(lines []string, flags ...string) map[string]outcome 
 		byLine[line] = outcomes[i]
 	}
 	return byLine
+}
+
+// wantEventsAndBackupToWarn checks the two commands that readAll can't run. Both must succeed either way.
+func (w *readWorld) wantEventsAndBackupToWarn(when string, want bool) {
+	w.t.Helper()
+	ctx, interrupt := context.WithTimeout(w.t.Context(), time.Minute)
+	defer interrupt()
+	var stderr strings.Builder
+	args := append(strings.Fields(eventsRead), "--dir", w.dave.dir)
+	code := runInProcess(ctx, args, noEnv, nil, interruptingWriter(interrupt), &stderr)
+	if code != cli.ExitOK || strings.Contains(stderr.String(), staleWarning) != want {
+		w.t.Errorf("%s: %s: exit code %d, want success and a warning: %t\n%s", when, eventsRead, code, want, &stderr)
+	}
+
+	if o := w.createBackup(); o.code != cli.ExitOK || strings.Contains(o.stderr, staleBackupWarning) != want {
+		w.t.Errorf("%s: backup create: exit code %d, want success and a warning: %t\n%s", when, o.code, want, o.stderr)
+	}
+}
+
+// An interruptingWriter interrupts a command as soon as it prints something.
+type interruptingWriter context.CancelFunc
+
+func (interrupt interruptingWriter) Write(text []byte) (int, error) {
+	interrupt()
+	return len(text), nil
+}
+
+func (w *readWorld) createBackup() outcome {
+	dir := w.t.TempDir()
+	phrase := filepath.Join(dir, "passphrase")
+	must.Do(w.t, os.WriteFile(phrase, w.Config("dave").Passphrase, 0o600))
+	return execute(w.t, w.dave.dir, "",
+		"backup", "create", filepath.Join(dir, "backup"), "--passphrase-file", phrase, "--work-factor", "10")
 }
 
 // awaitWarning waits until dave's stale warning contains cause. If cause is empty, it waits until there's no warning.

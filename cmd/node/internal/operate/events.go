@@ -23,6 +23,10 @@ stream is open. Events aren't stored; for a permanent record of payments, use
 JSON: the API's Event, one per line.`,
 		Example: "  frostfed admin events\n  frostfed admin events --json | jq -r .description",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			if err := a.CheckStale(ctx, c); err != nil {
+				return err
+			}
+
 			events, err := c.StreamEvents(ctx, &pb.StreamEventsRequest{})
 			if err != nil {
 				return err
