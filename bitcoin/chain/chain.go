@@ -99,6 +99,9 @@ type RelayPolicy struct {
 	// FeeRate is the estimate for the confirmation target, raised to the mempool minimum if necessary. It's 0 if the
 	// node has no estimate and its mempool accepts bitcoin.MinFeeRate.
 	FeeRate bitcoin.SatPerKWU
+
+	// HasNoPeers is true if the node reports that it has no peers to relay to. btcd doesn't report this.
+	HasNoPeers bool
 }
 
 // Relayer is a Backend that reports its node's mempool policy.

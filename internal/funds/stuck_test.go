@@ -203,7 +203,10 @@ func TestLaggingChainNamesTheMembersWithoutANode(t *testing.T) {
 		b.wantDiagnoses(t, 0, "OK all.*\nOK .*catching up with the chain: no action")
 		b.mine(1) // which doesn't count as progress
 		b.pass()
-		b.wantDiagnoses(t, 0, "PROBLEM .*Bitcoin nodes of node2 and node3: the operators of node2 and node3 must")
+
+		// Their own doctor may find nothing wrong, so the advice has to go further.
+		b.wantDiagnoses(t, 0, "PROBLEM .*Bitcoin nodes of node2 and node3: the operators of node2 and node3 must "+
+			".*compare their Bitcoin node's height")
 		frozen.Store(nil)
 		b.mine(1)
 		b.wantDiagnoses(t, 0, "OK all")

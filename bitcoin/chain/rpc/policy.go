@@ -32,6 +32,7 @@ func (c *Client) RelayPolicy(ctx context.Context, target int) (chain.RelayPolicy
 	var software struct {
 		Version int    `json:"version"`
 		Agent   string `json:"subversion"`
+		Peers   *int   `json:"connections"`
 	}
 	if err := c.ask(ctx, &software, "getnetworkinfo"); err != nil {
 		return chain.RelayPolicy{}, err
@@ -59,7 +60,8 @@ func (c *Client) RelayPolicy(ctx context.Context, target int) (chain.RelayPolicy
 
 	isCore := pool.TRUC == "" && !strings.Contains(software.Agent, "Knots")
 	enforces := pool.TRUC == "enforce" || (isCore && software.Version >= trucRelease)
-	return chain.RelayPolicy{EnforcesTRUC: enforces, FeeRate: rate}, nil
+	hasNoPeers := software.Peers != nil && *software.Peers == 0
+	return chain.RelayPolicy{EnforcesTRUC: enforces, FeeRate: rate, HasNoPeers: hasNoPeers}, nil
 }
 
 // btcdFeeRate returns btcd's estimate, or 0 if it has none. btcd's mempool has no size limit, so its floor is

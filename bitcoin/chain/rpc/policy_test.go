@@ -29,6 +29,15 @@ func TestRelayPolicyReportsWhichNodesEnforceTRUC(t *testing.T) {
 	}
 }
 
+func TestRelayPolicyOnlyReportsNoPeersIfTheNodeSaysSo(t *testing.T) {
+	for info, want := range map[string]bool{`{"connections":0}`: true, `{"connections":1}`: false, `{}`: false} {
+		c := fakeNode(t, map[string]string{"getnetworkinfo": info, "getmempoolinfo": `{}`, "estimatesmartfee": `{}`})
+		if got, err := c.RelayPolicy(t.Context(), 3); err != nil || got.HasNoPeers != want {
+			t.Errorf("%s: policy = %+v, %v, want HasNoPeers %t", info, got, err, want)
+		}
+	}
+}
+
 func TestEstimateIsAtLeastTheFloorOfTheMempool(t *testing.T) {
 	for _, test := range []struct {
 		estimate, floor string // BTC per 1,000 vB

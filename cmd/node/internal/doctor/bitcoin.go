@@ -50,11 +50,24 @@ func (dc *doctorContext) checkBitcoin(ctx context.Context) []Check {
 	}
 
 	return []Check{
-		ok(name, "synced to block %d", tip.Height),
+		rateTip(tip, policy, dc.config.Network == "regtest"),
 		rateEstimate(policy),
 		ratePinning(policy, wallet),
 		rateClock(time.Now(), times, dc.config.Network == "regtest"),
 	}
+}
+
+// rateTip reports the node's height without calling it synced, because a stuck node can look synced for hours.
+func rateTip(tip chain.BlockID, policy chain.RelayPolicy, isRegtest bool) Check {
+	const name = "bitcoin node"
+	switch {
+	case !policy.HasNoPeers:
+		return ok(name, "at block %d", tip.Height)
+	case isRegtest: // a single node is normal
+		return ok(name, "at block %d, with no peers", tip.Height)
+	}
+	return warning(name, fmt.Sprintf("at block %d, with no peers to get new blocks from", tip.Height),
+		"check the Bitcoin node's network connection and its connect and proxy settings")
 }
 
 // feeTarget is the confirmation target, in blocks, that members use for fee estimates (spec chain-5).

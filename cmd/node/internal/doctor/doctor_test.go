@@ -59,6 +59,15 @@ func TestFullDiskIsReportedBeforeAWriteFails(t *testing.T) {
 	wantVerdicts(t, "space", checks, OK, Warning, Problem, Problem)
 }
 
+func TestBitcoinNodeNeedsPeersExceptOnRegtest(t *testing.T) {
+	tip := chain.BlockID{Height: 7}
+	connected, alone := chain.RelayPolicy{}, chain.RelayPolicy{HasNoPeers: true}
+
+	checks := []Check{rateTip(tip, connected, false), rateTip(tip, alone, false), rateTip(tip, alone, true)}
+
+	wantVerdicts(t, "with peers, without, and without on regtest", checks, OK, Warning, OK)
+}
+
 func TestFeesAreGreenOnlyWithAnEstimateAndWithTRUC(t *testing.T) {
 	good := chain.RelayPolicy{EnforcesTRUC: true, FeeRate: 500}
 	bad := chain.RelayPolicy{}
