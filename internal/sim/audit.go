@@ -273,7 +273,7 @@ func (a *audit) checkState(n *Node) {
 	}
 	for _, p := range a.clients.payouts {
 		isWaiting := p.State == treasury.Queued || p.State == treasury.Paying
-		if isWaiting && len(modules.TreasuryReactor.PayoutWaits(n.local(treasury.Name), p.ID)) == 0 && !p.isCanceled {
+		if isWaiting && len(modules.TreasuryReactor.PayoutWaits(n.local(treasury.Name), p.ID)) == 0 {
 			w.failf("I5: %v doesn't show a wait reason for payout %q", n, p.ID)
 		}
 	}
