@@ -49,6 +49,16 @@ func convictDealer(a *adviceFollowers, absent *Node) {
 	a.Until("the conviction", Minute, func() bool { return a.ledger.hasCause[cheat] })
 }
 
+// loseAfterDealing starts a dealer, and switches it off once its dealing has replaced a convicted member's.
+func loseAfterDealing(a *adviceFollowers, dealer *Node) {
+	dealer.Start()
+	a.Until("the last dealing", Minute, func() bool {
+		missing := a.Nodes[1].Core.Keys.MissingDealings(a.Committee())
+		return a.Nodes[1].isCaughtUp() && len(a.ledger.barredDealers) > 0 && missing.Count == 0
+	})
+	dealer.SwitchOff()
+}
+
 var adviceCases = map[string]adviceCase{
 	"two members are off": {
 		wantSteps: []string{"quorum"},
@@ -116,17 +126,40 @@ var adviceCases = map[string]adviceCase{
 		},
 	},
 	"a dealer cheats while a lost member is replaced": {
-		wantSteps: []string{"too_few_members", "rescue", "dealings"},
+		wantSteps: []string{"rescue", "dealings"},
 		cause: func(a *adviceFollowers) {
 			a.Nodes[3].SwitchOff()
 			convictDealer(a, a.Nodes[3])
 		},
 	},
 	"a dealer cheats before a replaced member is restored": {
-		wantSteps: []string{"too_few_members", "member_away"},
+		wantSteps: []string{"too_few_members", "too_few_members"}, // start that member, then replace the cheat
 		cause: func(a *adviceFollowers) {
 			a.Nodes[3].Restore(drive.Disk{}, Declared)
 			convictDealer(a, a.Nodes[3])
+		},
+	},
+	"a dealer cheats, and a replaced member is lost after dealing": {
+		wantSteps: []string{"pending_member_away", "too_few_members"},
+		cause: func(a *adviceFollowers) {
+			a.removes = true // Canceling the admission would discard the lost member's dealing.
+			a.Nodes[3].Stop()
+			convictDealer(a, a.Nodes[3])
+			a.Nodes[4].Stop()
+			loseAfterDealing(a, a.Nodes[3])
+		},
+	},
+	"a dealer cheats, and a participant is lost after dealing": {
+		cfg:       Config{Tuning: shortTimeouts},
+		wantSteps: []string{"rescue", "member_overdue"},
+		cause: func(a *adviceFollowers) {
+			a.Corrupt(a.Nodes[0], CheatInResharing)
+			a.Nodes[3].Stop()
+			order := a.Rotate()
+			a.Run(2 * decisionTime)
+			a.addFaultyVotes(order)
+			a.Run(decisionTime)
+			loseAfterDealing(a, a.Nodes[3])
 		},
 	},
 	"a forged entry": {
@@ -248,6 +281,73 @@ func TestFollowingTheAdviceEndsTheWait(t *testing.T) {
 			t.Errorf("the operators followed %q, want the advice about the charter", a.steps)
 		}
 	})
+}
+
+// TestAdviceIsSafeIfTheDelayEndsAnyway checks rule replica-10 for operators who vote as soon as the status says so,
+// just as the missing node comes back.
+func TestAdviceIsSafeIfTheDelayEndsAnyway(t *testing.T) {
+	needMockCrypto(t)
+	stopMember := func(a *adviceFollowers) *Node {
+		a.Nodes[3].Stop()
+		return a.Nodes[3]
+	}
+	replace := func(a *adviceFollowers, n *Node) { a.Join(n) }
+	remove := func(a *adviceFollowers, n *Node) { a.Remove(n) }
+
+	cases := map[string]struct {
+		cause  func(*adviceFollowers) *Node
+		kind   string
+		follow func(*adviceFollowers, *Node)
+	}{
+		"replace an overdue member": {cause: stopMember, kind: membership.WaitOverdue, follow: replace},
+		"remove an overdue member":  {cause: stopMember, kind: membership.WaitOverdue, follow: remove},
+		"cancel an admission":       {cause: admitLate, kind: "pending_member_away", follow: remove},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			a := advise(createFederation(t, Config{Founders: 4, Tuning: shortTimeouts, IgnoreAlerts: true}))
+			a.checkOnlySafety()
+			late := c.cause(a)
+			a.ledger.hasCause[late] = true // so that another member proposes
+			a.awaitDiagnosis(c.kind)
+
+			c.follow(a, late)
+			late.Start()
+			a.Run(2 * decisionTime)
+
+			if hasRecovered := a.recoverFederation(); !hasRecovered || len(a.steps) > 0 {
+				t.Fatalf("recovered: %t, after the steps %q; want no further steps", hasRecovered, a.steps)
+			}
+			wantSignature(t, a.Nodes[0], "k")
+		})
+	}
+}
+
+// TestAdmittingAMemberAddsTolerance checks rule replica-10 for a federation that can't afford a failure.
+func TestAdmittingAMemberAddsTolerance(t *testing.T) {
+	needMockCrypto(t)
+	a := advise(createFederation(t, Config{Founders: 2, IgnoreAlerts: true}))
+	a.awaitDiagnosis("no_tolerance")
+
+	a.Join(nil)
+	a.Settle()
+
+	a.look()
+	if got := a.screens[a.Nodes[0]].diagnoses[0]; got.Kind != "healthy" {
+		t.Errorf("the first diagnosis is %+v, want a healthy federation", got)
+	}
+}
+
+// awaitDiagnosis checks the first node's status until it warns about kind.
+func (a *adviceFollowers) awaitDiagnosis(kind string) {
+	for range maxLooks {
+		a.look()
+		if a.screens[a.Nodes[0]].shows(kind) {
+			return
+		}
+		a.Run(lookEvery)
+	}
+	a.failf("the status shows %v, want %s", a.screens[a.Nodes[0]].diagnoses, kind)
 }
 
 // sendFalseFirstEntry answers a node's log extent with an entry for slot 0 that the first two of three founders

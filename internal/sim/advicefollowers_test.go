@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/member"
@@ -26,7 +27,7 @@ const (
 type adviceFollowers struct {
 	*World
 
-	// removes makes the operators choose the removal wherever a notice offers one.
+	// removes makes the operators choose the removal wherever the status offers one.
 	removes bool
 
 	// ignoresLostEntries makes the operators force voting without asking each other what's missing from the log.
@@ -111,7 +112,8 @@ func (a *adviceFollowers) followAdvice(looks int) bool {
 		if slices.Contains(a.steps, "rescue") {
 			hasLog := func(n *Node) bool { return n.isCaughtUp() && !n.Core.Replica.IsRestored() }
 			left := filter(a.Members(), func(n *Node) bool { return !n.isGone })
-			if a.steps[len(a.steps)-1] == keys.WaitDealings {
+			needsDealers := []string{keys.WaitDealings, keys.WaitEchoes, membership.WaitOverdue}
+			if slices.Contains(needsDealers, a.steps[len(a.steps)-1]) {
 				left = filter(left, func(n *Node) bool { return !slices.Contains(a.ledger.barredDealers, n) })
 			}
 			if len(left) >= a.Committee().Threshold() && slices.ContainsFunc(left, hasLog) {
@@ -184,7 +186,7 @@ func (a *adviceFollowers) act() {
 				continue
 			}
 
-			hasActed := a.follow(n, d.Kind, a.nodes(d.Members))
+			hasActed := a.follow(n, d)
 			if hasActed {
 				a.logf("the operator of %v has followed %q", n, d.Cause)
 				a.steps = append(a.steps, d.Kind)
@@ -197,9 +199,20 @@ func (a *adviceFollowers) act() {
 
 // follow does what a diagnosis at a node says, and reports whether there was anything to do.
 // Each remedy reports the same, so a remedy after || is tried only if the one before it had nothing to do.
-func (a *adviceFollowers) follow(n *Node, kind string, named []*Node) bool {
-	switch kind {
-	case "member_away", "pending_member_away", "founders_missing", "not_voting":
+func (a *adviceFollowers) follow(n *Node, d diagnosis.Diagnosis) bool {
+	named := a.nodes(d.Members)
+	if d.Kind != keys.WaitDealings && strings.Contains(d.Action, "Too few members can reshare") {
+		return a.awaitCeremony(n, d.Kind, named)
+	}
+
+	switch d.Kind {
+	case "member_away", "founders_missing", "not_voting":
+		return startAll(named)
+	case "pending_member_away":
+		if a.removes {
+			a.Remove(named[0])
+			return true
+		}
 		return startAll(named)
 	case "quorum":
 		c := a.screens[n].Committee
@@ -236,6 +249,24 @@ func (a *adviceFollowers) follow(n *Node, kind string, named []*Node) bool {
 		return startAll(named) || a.unseat(n, filter(named, func(m *Node) bool { return !m.isCorrect() }))
 	case "too_few_members":
 		return a.unseat(n, named)
+	}
+	return false
+}
+
+// awaitCeremony follows the guide for a ceremony that mustn't be restarted: the operators start every node they can,
+// and give up if it can't finish and too few dealers are left for another.
+func (a *adviceFollowers) awaitCeremony(n *Node, kind string, named []*Node) bool {
+	if hasStarted := startAll(slices.Concat(a.Members(), named)); hasStarted {
+		return true
+	}
+
+	isGone := func(m *Node) bool { return m.isGone }
+	cannotFinish := kind == keys.WaitEchoes || (kind == membership.WaitOverdue && slices.ContainsFunc(named, isGone))
+	dealers := filter(a.Members(), func(m *Node) bool {
+		return !m.isGone && !slices.Contains(a.screens[n].ConvictedDealers, m.ID)
+	})
+	if cannotFinish && len(dealers) < a.Committee().Threshold() {
+		return a.rescue()
 	}
 	return false
 }

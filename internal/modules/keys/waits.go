@@ -184,6 +184,9 @@ func (m *Module) MissingDealings(committee module.Committee) MissingDealings {
 	return MissingDealings{Count: s.threshold - len(s.dealings), Dealers: m.awaitedDealers(committee, s)}
 }
 
+// ConvictedDealers returns the members that can't deal again until the next handover (spec keys-4).
+func (m *Module) ConvictedDealers() []module.MemberID { return slices.Clone(m.convicted) }
+
 // awaitedDealers returns the members that owe a session a dealing.
 func (m *Module) awaitedDealers(committee module.Committee, s *session) []module.MemberID {
 	return slices.DeleteFunc(m.dealers(committee), func(id module.MemberID) bool {

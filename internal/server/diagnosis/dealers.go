@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -53,14 +54,27 @@ func (r report) dealerRemedy(stuck map[string][]module.MemberID) (remedy, bool) 
 	return when(level, cause, action, pb.Wait_REASON_DEALINGS), true
 }
 
-// lacksDealers reports whether a reconfiguration is blocked by dealers that are convicted, offline or overdue.
-func (r report) lacksDealers(stuck map[string][]module.MemberID) bool {
+// isBlockedByDealers reports whether a reconfiguration is blocked by dealers that are convicted, offline or overdue.
+func (r report) isBlockedByDealers(stuck map[string][]module.MemberID) bool {
 	remedy, ok := r.dealerRemedy(stuck)
 	return ok && remedy.level == levelProblem
 }
 
-// LacksDealers reports whether [Of] finds a problem that keeps any membership change from finishing.
-func LacksDealers(facts member.Report) bool {
-	isAboutDealers := func(d Diagnosis) bool { return d.Kind == keys.WaitDealings && d.Level == levelProblem }
-	return slices.ContainsFunc(Of(facts), isAboutDealers)
+// LacksDealers reports whether a membership change or rotation would stall for lack of dealings. Either one discards
+// the running ceremony's dealings, so it can doom a ceremony that would have finished.
+func LacksDealers(r member.Report) bool {
+	late := r.Stuck[keys.WaitDealings]
+	if len(r.ConvictedDealers) == 0 {
+		return !r.MissingDealings.IsPossibleWithout(late) // absences alone are diagnosed as a lost quorum
+	}
+
+	unable := slices.Concat(late, r.ConvictedDealers)
+	canDeal := func(p member.Peer) bool { return p.Connected && !slices.Contains(unable, p.ID) }
+	return xslices.Count(r.Members, canDeal) < r.Committee.Threshold()
 }
+
+// restarts lists the remedies that recommend a membership change or rotation. If [LacksDealers], they say noRestart.
+var restarts = []string{membership.WaitOverdue, membership.WaitTooFew, membership.WaitProofTooLarge, keys.WaitEchoes}
+
+const noRestart = "don't change the members or rotate yet, because too few members are able to reshare the keys" +
+	stepSeparator + "if this persists, follow " + dealersGuide

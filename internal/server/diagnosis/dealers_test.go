@@ -1,6 +1,8 @@
 package diagnosis
 
 import (
+	"fmt"
+	"regexp"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/member"
@@ -123,6 +125,70 @@ func TestAdviceForMissingDealings(t *testing.T) {
 
 			wantDiagnoses(t, r, c.want)
 		})
+	}
+}
+
+// TestNoAdviceRestartsACeremonyWithoutEnoughDealers checks rule replica-10. A restart discards every dealing (keys-3).
+func TestNoAdviceRestartsACeremonyWithoutEnoughDealers(t *testing.T) {
+	type ids = []module.MemberID
+	situations := map[string]struct {
+		convicted, late ids
+		absent          string
+		missing         keys.MissingDealings
+		canRestart      bool
+	}{
+		"one conviction":                 {convicted: ids{"b"}, canRestart: true},
+		"the convicted member is lost":   {convicted: ids{"b"}, absent: "b", canRestart: true},
+		"one member is lost":             {absent: "d", canRestart: true},
+		"a dealer is lost after dealing": {convicted: ids{"b"}, absent: "d"},
+		"a dealer has just gone offline": {
+			convicted: ids{"b"}, absent: "d", missing: keys.MissingDealings{Count: 1, Dealers: ids{"d"}},
+		},
+		"a dealer is late": {
+			convicted: ids{"b"}, late: ids{"d"}, missing: keys.MissingDealings{Count: 1, Dealers: ids{"d"}},
+		},
+		"two dealers are late": {late: ids{"c", "d"}, missing: keys.MissingDealings{Count: 1, Dealers: ids{"c", "d"}}},
+		"it's impossible":      {convicted: ids{"b", "c"}, missing: keys.MissingDealings{Count: 1}},
+	}
+	causes := map[string]struct {
+		waits  string
+		stuck  string
+		newKey *keys.Progress
+	}{
+		"overdue":          {waits: "reconfiguration member_overdue:b"},
+		"waiting to leave": {waits: "reconfiguration too_few_members:b"},
+		"large proof":      {waits: "reconfiguration proof_too_large:b"},
+		"missing echoes":   {waits: "reconfiguration echoes:c"},
+		"stuck echoes":     {waits: "reconfiguration echoes:c", stuck: "c"},
+		"pending member":   {waits: "reconfiguration:z"},
+		"queued key":       {waits: "reconfiguration", newKey: &keys.Progress{AwaitsChange: true, Missing: ids{"b"}}},
+	}
+	restart := regexp.MustCompile("member admit|member remove|key rotate")
+
+	for situation, s := range situations {
+		for cause, c := range causes {
+			r := breakage{absent: s.absent, waits: c.waits, stuck: c.stuck}.report()
+			r.ConvictedDealers = s.convicted
+			r.MissingDealings = s.missing
+			r.Stuck[keys.WaitDealings] = s.late
+			r.NewKey = c.newKey
+			want := s.canRestart
+			if c.newKey != nil && s.absent == "d" {
+				want = false // replacing b would also need d's vote
+			}
+
+			all := Of(r)
+
+			for _, d := range all {
+				wantShort(t, d)
+			}
+			if got := restart.MatchString(fmt.Sprint(all)); got != want {
+				t.Errorf("%s, %s: the diagnoses are %+v; want a restart: %t", situation, cause, all, want)
+			}
+			if got := LacksDealers(r); got == s.canRestart {
+				t.Errorf("%s, %s: LacksDealers = %t, want %t", situation, cause, got, !got)
+			}
+		}
 	}
 }
 

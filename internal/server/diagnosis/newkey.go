@@ -84,7 +84,7 @@ func (r report) diagnoseBlockedKey(p keys.Progress) Diagnosis {
 	seated := r.membersWhere(func(m member.Peer) bool { return slices.Contains(p.Missing, m.ID) })
 	lost := r.membersWhere(func(m member.Peer) bool { return isAbsent(m) || slices.Contains(seated, m.ID) })
 	hasQuorum := len(r.Members)-len(lost) >= r.Committee.Threshold()
-	if len(seated) > 0 && hasQuorum && r.MissingDealings.IsPossibleWithout(lost) {
+	if len(seated) > 0 && hasQuorum && r.MissingDealings.IsPossibleWithout(lost) && !LacksDealers(r.Report) {
 		action = steps(action, r.orReview("if a member is gone for good, the operators must run {replace}", seated))
 	}
 	return r.render(levelWarning, KindNewKey, cause, action, p.Missing...)

@@ -67,7 +67,7 @@ func (r report) isSuperseded(f finding, stuck map[string][]module.MemberID) bool
 			return WaitReason(w.Reason) == pb.Wait_REASON_REFUND_ADDRESS || w.Reason == membership.WaitSpareRestored
 		})
 
-	case (f.kind() == membership.WaitTooFew || f.kind() == membership.WaitOverdue) && r.lacksDealers(stuck):
+	case (f.kind() == membership.WaitTooFew || f.kind() == membership.WaitOverdue) && r.isBlockedByDealers(stuck):
 		// These would recommend a replacement, which can't finish until enough members deal.
 		return true
 
@@ -80,7 +80,7 @@ func (r report) isSuperseded(f finding, stuck map[string][]module.MemberID) bool
 
 	case f.kind() == membership.WaitReconfiguration:
 		// This remedy would say that no action is needed, but a ceremony with stuck echoes has to be restarted.
-		return len(f.stuckOn) == 0 && len(stuck[keys.WaitEchoes]) > 0 && !r.lacksDealers(stuck)
+		return len(f.stuckOn) == 0 && len(stuck[keys.WaitEchoes]) > 0 && !r.isBlockedByDealers(stuck)
 
 	case f.kind() == membership.WaitSpare:
 		// If this node is the spare, diagnoseSpare says what to do.
@@ -137,6 +137,10 @@ func (r report) adapt(f finding, stuck map[string][]module.MemberID) finding {
 
 	case f.kind() == signer.WaitApprovals:
 		f.action = r.askOnline(f.action, f.members)
+	}
+
+	if slices.Contains(restarts, f.kind()) && LacksDealers(r.Report) {
+		f.action = noRestart
 	}
 	return f
 }
