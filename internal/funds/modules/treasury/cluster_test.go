@@ -61,6 +61,7 @@ type world struct {
 	t          testing.TB
 	market     *market.Market
 	requestIDs int
+	feeMax     bitcoin.SatPerKWU // read by each member when it starts; 0 for the default
 }
 
 func newWorld(t testing.TB, o options) *world {
@@ -75,7 +76,11 @@ func newWorld(t testing.TB, o options) *world {
 		n.wallet = wallet.New(n.chain)
 		n.treasury = treasury.New(n.chain, n.wallet)
 
-		n.chainReactor = chainstate.NewReactor(n.chain, chainstate.ReactorConfig{Node: source, Poll: protocols.Never})
+		n.chainReactor = chainstate.NewReactor(n.chain, chainstate.ReactorConfig{
+			Node:   source,
+			FeeMax: w.feeMax,
+			Poll:   protocols.Never,
+		})
 		n.walletReactor = wallet.NewReactor(n.wallet, wallet.ReactorConfig{
 			Chain:  n.chainReactor,
 			Node:   cmp.Or[wallet.Node](o.broadcaster, source),

@@ -123,6 +123,7 @@ func TestOperatorsCanBumpAPaymentPinnedByItsOwnChild(t *testing.T) {
 	must.Do(t, w.market.Reorg(1))
 	w.step(30)
 	w.wantWait("parent", wallet.WaitAtLimit, "insufficient fee")
+	w.wantWait("parent", wallet.WaitAtLimit, "the ceiling")
 	w.wantWait("child", wallet.WaitReorganized, "")
 
 	w.MustDecide(wallet.Name, wallet.BumpProposal(w.payment("parent").ID, perVByte(100)))
