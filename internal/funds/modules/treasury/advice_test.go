@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/testutil/must"
@@ -128,4 +129,44 @@ func TestRefusedCancellationNamesTheLimitThatPreventsABump(t *testing.T) {
 	w.step(1)
 	w.wantCancellation("wrong", wallet.CancellationSucceeded)
 	w.wantUnpaid(wrong)
+}
+
+// TestAdviceForMissingFunds checks rule treasury-12, including for funds that were about to become available anyway.
+func TestAdviceForMissingFunds(t *testing.T) {
+	shortages := map[string]func(*world){
+		"the treasury is empty": func(*world) {},
+		"it has too little":     func(w *world) { w.fund(btc / 4) },
+		"a deposit is on its way": func(w *world) {
+			w.market.Pay(w.script(bitcoin.Receive, 0), btc)
+		},
+		"a reorg removed the deposit": func(w *world) {
+			w.fund(btc)
+			w.reorg(wallet.DepositDepth)
+		},
+	}
+	for name, cause := range shortages {
+		for _, cancels := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s/cancel=%t", name, cancels), func(t *testing.T) {
+				w := newWorld(t, options{founders: 2})
+				cause(w)
+				l := w.pay(list("a", btc/2))
+				w.wantWait("a", treasury.WaitFunds, "or operators cancel the payout")
+
+				if cancels {
+					w.cancel("a")
+				} else {
+					w.market.Pay(w.script(bitcoin.Receive, 0), bitcoin.Sat(w.advisedNumber("a", `another (\d+) sat`)))
+				}
+
+				w.step(wallet.DepositDepth + 2)
+				if cancels {
+					w.wantState("a", treasury.Canceled)
+					w.wantUnpaid(l)
+				} else {
+					w.wantState("a", treasury.Confirmed)
+					w.wantPaid(l)
+				}
+			})
+		}
+	}
 }

@@ -118,6 +118,14 @@ func (f *funds) missing(amount bitcoin.Sat, outputs bitcoin.Weight) bitcoin.Sat 
 	return amount + f.rate.Fee(weight) - f.value - f.pending.value
 }
 
+// depositFor returns the deposit that makes up a shortfall, or 0 if there's none. It also has to pay for its own input.
+func (f *funds) depositFor(missing bitcoin.Sat) bitcoin.Sat {
+	if missing <= 0 {
+		return 0
+	}
+	return missing + f.rate.Fee(inputWeight)
+}
+
 // neededToBegin returns the amount and output weight that the funds must cover before p can begin (spec treasury-2). A
 // remaining-balance row counts as the dust limit plus a separate transaction.
 func neededToBegin(p *payout) (bitcoin.Sat, bitcoin.Weight) {
@@ -244,5 +252,5 @@ func (m *Module) estimate(f *funds, list bitcoin.PayoutList) (fee, missing bitco
 			fee = splitFee
 		}
 	}
-	return fee, max(0, f.missing(m.payouts.queuedAmount+amount, weight))
+	return fee, f.depositFor(f.missing(m.payouts.queuedAmount+amount, weight))
 }

@@ -276,7 +276,7 @@ func (m *Module) isBehindBlocker(p *payout) bool {
 
 func (r *Reactor) fundsWait(missing bitcoin.Sat) module.Wait {
 	return waitUntil(WaitFunds, "another %v is deposited and matures, or operators cancel the payout%s",
-		missing, r.unavailableText)
+		r.funds.depositFor(missing), r.unavailableText)
 }
 
 // describeUnavailable describes the UTXOs that payouts can't currently use, and what will release them. It returns
