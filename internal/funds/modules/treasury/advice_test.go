@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/sim/market"
@@ -169,4 +171,23 @@ func TestAdviceForMissingFunds(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestRotationHelpsIfNoGapLimitIsLargeEnough checks rule treasury-10.
+func TestRotationHelpsIfNoGapLimitIsLargeEnough(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	key, _ := w.node().chain.CurrentKey()
+	path := bitcoin.Path{Branch: bitcoin.Receive, Index: chainstate.MaxGapLimit}
+	missed := w.market.Pay(w.script(path.Branch, path.Index), btc)
+	w.mine(wallet.DepositDepth)
+	imports := []chainstate.Import{{OutPoint: missed, Key: key.PublicKey(), Path: path}}
+	w.MustDecide(chainstate.Name, chainstate.ImportProposal(imports))
+	w.sync()
+	if waits := fmt.Sprint(w.Members[0].Waits()); !strings.Contains(waits, "no gap limit is large enough") {
+		t.Fatalf("the waits are %s, want the advice to rotate", waits)
+	}
+
+	w.Rotate()
+
+	w.wantReported(treasury.WaitGapLimit, false)
 }
