@@ -118,7 +118,7 @@ func (r report) adapt(f finding, stuck map[string][]module.MemberID) finding {
 		_, isProposer := r.wait(signer.WaitApprovals)
 		_, hasAnswered := r.wait(signer.WaitProposer)
 		if isProposer || hasAnswered {
-			f.action = "operators who see a signing request in 'frostfed proposal list' must answer it"
+			f.action = "no action needed, except by operators whose 'frostfed status' lists a request waiting for them"
 		}
 
 	case f.kind() == replica.WaitVotes:
