@@ -775,3 +775,29 @@ func TestPausedProposerGetsTheSignatureAfterARestart(t *testing.T) {
 	c.run(minute)
 	n.wantSignature(id)
 }
+
+func TestCancelingARequestEndsTheWaitForRoom(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	n := c.nodes[0]
+	setValidators(hang, c.nodes...)
+	isFull := func() bool {
+		return slices.ContainsFunc(n.reactor.Waits(n), func(w module.Wait) bool { return w.Reason == WaitLimit })
+	}
+	var last module.Hash
+	for i := range SharedOpen {
+		last = n.propose(hashRequest(fmt.Sprint(i)))
+	}
+	if !isFull() {
+		t.Fatalf("the waits are %v, want %s", n.reactor.Waits(n), WaitLimit)
+	}
+
+	_, fx, err := n.reactor.Cancel(n, last)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.do(fx)
+
+	if isFull() {
+		t.Errorf("the waits are %v, want room for another request", n.reactor.Waits(n))
+	}
+}

@@ -289,3 +289,21 @@ func TestClosingOnlyAsksForNeededDonations(t *testing.T) {
 	w.idle(1)
 	w.wantWait(bonds.WaitReserve, true, "while the reserve cannot pay for the last bond transaction")
 }
+
+// TestCancelingAPayoutLetsTheFederationClose follows the status's advice for a payout that the treasury can't cover.
+func TestCancelingAPayoutLetsTheFederationClose(t *testing.T) {
+	w := newBonded(t, 2)
+	w.decidePayout("payee", 40_000)
+	w.MustDecide(bonds.Name, w.closeProposal("heir"))
+	if wait := w.wantWait(bonds.WaitClosing, true, "for the payout"); !strings.Contains(wait.Until, "cancel it") {
+		t.Fatalf("closing is waiting until %s, want the advice to cancel the payout", wait.Until)
+	}
+
+	w.MustDecide(treasury.Name, must.Get(treasury.CancelProposal("payee")))
+	w.mineRounds(3)
+
+	w.wantClosed()
+	for _, m := range w.Members {
+		w.wantRefunded(m, amount)
+	}
+}

@@ -236,3 +236,25 @@ func TestFinalBondsStayRecoverable(t *testing.T) {
 		t.Error("the recovery file is missing the last final bond transaction")
 	}
 }
+
+// TestReadmissionCorrectsARefundAddress checks rule bonds-13 for the advice in the status.
+func TestReadmissionCorrectsARefundAddress(t *testing.T) {
+	w := newBonded(t, 4)
+	m := w.NewNode()
+	aux := func() [32]byte { return [32]byte{} }
+	outdated := must.Get(m.Card.WithRefundAddress(m.Secrets, market.Address("lost"), aux))
+	admit := func(card *membership.Card) {
+		w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, card, "", 0))
+	}
+	admit(outdated)
+
+	w.Remove(m)
+	admit(m.Card)
+
+	if got, want := w.status(m).RefundAddress, m.Card.Refund.Address; got != want {
+		t.Errorf("the refund address is %s, want %s", got, want)
+	}
+	w.deposit(m)
+	w.mineRounds(3)
+	w.wantMember(m, true, "after its deposit")
+}

@@ -150,6 +150,24 @@ func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
 	}
 }
 
+// TestHigherGapLimitAllowsMoreAddressesInTheSameBlock checks rule treasury-10.
+func TestHigherGapLimitAllowsMoreAddressesInTheSameBlock(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	m := w.Members[0]
+	for range gapLimit / len(w.Members) {
+		must.Get(w.reserve(m))
+	}
+	if _, err := w.reserve(m); !errors.Is(err, treasury.ErrQuota) {
+		t.Fatalf("an address beyond the member's share: %v, want ErrQuota", err)
+	}
+
+	raised := treasury.Quota{GapLimit: 2 * gapLimit, Unpaid: treasury.DefaultUnpaid}
+	w.MustDecide(treasury.Name, must.Get(treasury.WatchProposal(raised)))
+
+	_, err := w.reserve(m)
+	must.Succeed(t, "reserve an address after raising the gap limit", err)
+}
+
 // TestUnpaidAddressesDoNotRefillWithTime checks rule treasury-10: one member can't grow the watched range forever.
 func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	level.Need(t, level.CI)

@@ -113,6 +113,9 @@ func TestRetryDoesNotCallACanceledPayoutUnpaid(t *testing.T) {
 
 	w.cancel("a")
 	w.MustDecide(wallet.Name, wallet.ResumeProposal(signed.TxHash()))
+	w.fund(btc)
+	w.step(2)
+	w.wantPaid(l)
 
 	err := w.Decide(treasury.Name, proposal(l)).Err
 	if !errors.Is(err, treasury.ErrNeedsReview) {

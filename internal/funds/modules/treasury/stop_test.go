@@ -276,4 +276,5 @@ func TestEveryOperatorLearnsThatAPauseHoldsAReplacement(t *testing.T) {
 	w.cancel("right")
 	w.step(1)
 	w.wantUnpaid(wrong)
+	w.wantCancellation("wrong", wallet.CancellationSucceeded)
 }

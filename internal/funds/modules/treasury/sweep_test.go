@@ -193,9 +193,14 @@ func TestLimitOnlyDelaysASweep(t *testing.T) {
 		}
 		w.Settle()
 	}
+	addDust := func(w *world) { w.fund(repeat(1200, 10)...) }
+	spike := func(w *world) { w.setRate(100) }
+	override := func(w *world) { w.Approve(w.SystemProposals(treasury.Name)[0]) }
 	for name, c := range map[string]struct{ cause, cure func(*world) }{
-		"dust":  {func(w *world) { w.fund(repeat(1200, 10)...) }, liftLimits},
-		"spike": {func(w *world) { w.setRate(100) }, func(w *world) { w.setRate(2) }},
+		"dust":              {addDust, liftLimits},
+		"dust, overridden":  {addDust, override},
+		"spike":             {spike, func(w *world) { w.setRate(2) }},
+		"spike, overridden": {spike, override},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, options{founders: 2, limits: policy.Limits{Spend: 1000}})

@@ -66,6 +66,26 @@ func TestLimitOfPaymentsIsVisibleAndPerOwner(t *testing.T) {
 	}
 }
 
+// TestBumpMakesRoomForAnotherPayment checks rule wallet-17 for the advice in the status.
+func TestBumpMakesRoomForAnotherPayment(t *testing.T) {
+	w := newWorldWith(t, moduletest.Config{Founders: 2, Unchecked: true}, false)
+	w.fund(bank, 1_000_000)
+	id := w.order(bank, order{payee: "alice", amount: 300_000})
+	w.market.SetFees(market.Fees{Clearing: bitcoin.PerVByte(50), Floor: bitcoin.MinFeeRate})
+	w.fundFlood(wallet.MaxUnconfirmed - 1)
+	w.flood(wallet.MaxUnconfirmed - 1)
+	w.mine(1)
+	if err := w.wallet().CheckTerms(wallet.Terms{Owner: bank}); !errors.Is(err, wallet.ErrTooManyPayments) {
+		t.Fatalf("CheckTerms at the limit: %v, want %v", err, wallet.ErrTooManyPayments)
+	}
+
+	w.MustDecide(wallet.Name, wallet.BumpProposal(id, bitcoin.PerVByte(50)))
+	w.mine(1)
+
+	w.wantPaid("alice", 300_000)
+	must.Succeed(t, "begin another payment", w.wallet().CheckTerms(wallet.Terms{Owner: bank}))
+}
+
 // TestLimitOfAttemptsLeavesRoomToCancel checks rule wallet-17: bumps stop first, and the status says so.
 func TestLimitOfAttemptsLeavesRoomToCancel(t *testing.T) {
 	w := newWorldWith(t, moduletest.Config{Founders: 2, Unchecked: true}, false)

@@ -133,3 +133,21 @@ func TestPaydaysRecoverFromTheBackoff(t *testing.T) {
 		t.Errorf("after three paydays the miner has %v, want 1 BTC less fees", got)
 	}
 }
+
+// TestRaisedLimitPaysTheRestOnce checks rule pool-9 for operators who raise a limit while a payday is unconfirmed.
+func TestRaisedLimitPaysTheRestOnce(t *testing.T) {
+	w := newWorld(t, setup{unchecked: true, limits: policy.Limits{Spend: btc}})
+	w.reward(4*btc, weights{"whale": 1})
+	w.skip(99)
+	w.wantWait(0, poolstate.WaitLimit)
+
+	w.setLimits(policy.Limits{})
+	w.skipTo(w.pool().NextPayday())
+	w.mine(2)
+
+	if got := w.market.Balance(market.Script("whale")); got < 4*btc-10_000 || got > 4*btc {
+		t.Errorf("after the next payday the miner has %v, want 4 BTC less fees", got)
+	}
+	w.wantExactAccounts()
+	w.wantIdle()
+}
