@@ -41,6 +41,7 @@ func (*Service) Describe(r rpc.Reviewer) {
 			"Anything else, such as a theft from the current key, means that the thief can take the rest too. In " +
 			"that case, reject this proposal and immediately follow 'If the keys are stolen' in " +
 			"docs/operations/rescue.md.")
+		r.Warn("Resuming releases every approved payout, so first stop any that were paid or are no longer owed.")
 	case *pb.Proposal_ImportOutputs_:
 		r.Review.Columns = []string{"Output", "Path", "Key"}
 		for _, o := range change.ImportOutputs.Outputs {

@@ -321,7 +321,10 @@ func (b *bank) testReorganization(t *testing.T) {
 		pb.ErrorInfo_REASON_UNRECOGNIZED_SPEND)
 
 	resume := &pb.Proposal_ResumeSpending{Txid: signed.TxID()}
-	b.approve(t, &pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})
+	opened := b.approve(t, &pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})
+	if !strings.Contains(opened.Preview.String(), "releases every approved payout") {
+		t.Errorf("the preview = {%v}, want a warning about approved payouts", opened.Preview)
+	}
 	next(pb.Event_TYPE_SPENDING_RESUMED)
 }
 
