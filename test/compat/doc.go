@@ -1,8 +1,8 @@
 // Package compat checks that this tree can read what every release wrote.
 //
-// Each testdata/vVERSION directory was recorded by that version. A release's directory never changes. The directory of
-// a development version or release candidate only catches accidental changes, and is re-recorded after a deliberate
-// one. Each directory contains:
+// Each testdata/vVERSION directory was recorded by that version. A release's directory never changes, and 0.2.0
+// counts as a release even before it's tagged. The directory of a development version or release candidate only catches
+// accidental changes, and is re-recorded after a deliberate one. Each directory contains:
 //
 //   - federation.zip: the data directories of a stopped four-member federation, and its regtest chain. The
 //     federation has bonds, a pool, an application key and a former member, and one payout is signed but unconfirmed.
