@@ -63,7 +63,7 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 		})
 	}
 
-	await(cli.ExitOK, "15s", "^ok +member member2: ", "^ok +bitcoin node: ", "^ok +clock: ",
+	await(cli.ExitOK, "15s", "^ok +member member2: ", "^ok +bitcoin node: ",
 		"^ok +limits: ", "^warning +health: the federation will halt if any member fails",
 		"^warning +backup: none", "^ok +fee estimate: ", " pinning: ")
 	newSafe(t, c.Config("member1"))

@@ -3,45 +3,42 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"slices"
-	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 )
 
-// checkBitcoin queries the configured Bitcoin node and compares the local clock with its block times.
+// checkBitcoin queries the configured Bitcoin node.
 func (dc *doctorContext) checkBitcoin(ctx context.Context) []Check {
 	const name = "bitcoin node"
-	noClock := skipped("clock", "no Bitcoin node to compare against")
 	signingOnly := dc.charter != nil && !daemon.HoldsBitcoin(dc.charter.Modules)
 	hasNoNetwork := dc.config != nil && dc.config.Network == ""
 	if signingOnly || hasNoNetwork {
 		return nil
 	}
 	if dc.config == nil {
-		return []Check{skipped(name, noConfig), noClock}
+		return []Check{skipped(name, noConfig)}
 	}
 
 	backend, closeBackend, err := daemon.OpenChain(*dc.config)
 	if err != nil {
-		return append(failed(name, err, daemon.ChainAdvice(err)), noClock)
+		return failed(name, err, daemon.ChainAdvice(err))
 	}
 	defer func() { _ = closeBackend() }() // only closes idle connections
 
 	if err := backend.Ready(ctx); err != nil {
-		return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err)), noClock}
+		return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err))}
 	}
-	tip, times, err := latestBlocks(ctx, backend)
+	tip, err := backend.Tip(ctx)
 	if err != nil {
-		return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err)), noClock}
+		return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err))}
 	}
 
 	var policy chain.RelayPolicy
 	if relayer, isRelayer := backend.(chain.Relayer); isRelayer {
 		if policy, err = relayer.RelayPolicy(ctx, feeTarget); err != nil {
-			return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err)), noClock}
+			return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err))}
 		}
 	}
 	var wallet *pb.WalletStatus
@@ -53,7 +50,6 @@ func (dc *doctorContext) checkBitcoin(ctx context.Context) []Check {
 		rateTip(tip, policy, dc.config.Network == "regtest"),
 		rateEstimate(policy),
 		ratePinning(policy, wallet),
-		rateClock(time.Now(), times, dc.config.Network == "regtest"),
 	}
 }
 
@@ -102,50 +98,4 @@ func ratePinning(policy chain.RelayPolicy, wallet *pb.WalletStatus) Check {
 		return skipped(name, "this node enforces TRUC, but the other members' support is unknown")
 	}
 	return ok(name, "enough members' nodes enforce TRUC")
-}
-
-const (
-	medianSpan    = 11            // number of blocks in the median time past (BIP 113)
-	maxBlockAhead = 2 * time.Hour // nodes reject blocks further ahead of their clock than this
-	maxTipAge     = 2 * time.Hour
-)
-
-// latestBlocks returns the tip and the timestamps of the last medianSpan blocks, newest first.
-func latestBlocks(ctx context.Context, backend chain.Backend) (chain.BlockID, []time.Time, error) {
-	tip, err := backend.Tip(ctx)
-	if err != nil {
-		return tip, nil, err
-	}
-
-	var times []time.Time
-	hash := tip.Hash
-	for range min(medianSpan, tip.Height+1) {
-		header, err := backend.Header(ctx, hash)
-		if err != nil {
-			return tip, nil, err
-		}
-		times = append(times, header.Timestamp)
-		hash = header.PrevBlock
-	}
-	return tip, times, nil
-}
-
-// rateClock compares the clock with recent block times. It can only detect errors of about an hour or more.
-func rateClock(now time.Time, times []time.Time, isRegtest bool) Check {
-	const name, action = "clock", correctClock
-	newest := times[0]
-	median := slices.SortedFunc(slices.Values(times), time.Time.Compare)[len(times)/2]
-	if isRegtest { // blocks mined in a burst get timestamps ahead of the clock
-		median = median.Add(-maxBlockAhead)
-	}
-
-	seen := fmt.Sprintf("system time is %s, latest block time is %s",
-		now.UTC().Format(time.RFC3339), newest.UTC().Format(time.RFC3339))
-	switch {
-	case now.Before(median), newest.Sub(now) > maxBlockAhead:
-		return problem(name, "behind the chain: "+seen, action)
-	case !isRegtest && now.Sub(newest) > maxTipAge:
-		return warning(name, "either the clock is ahead or the node is behind: "+seen, action)
-	}
-	return ok(name, "%s", seen)
 }

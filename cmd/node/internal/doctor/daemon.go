@@ -14,7 +14,6 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
-	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -126,8 +125,6 @@ func rateDiagnosis(d *pb.Diagnosis) Check {
 		Steps:   d.Steps,
 	}
 	switch d.Kind {
-	case member.WaitOwnClock:
-		c.Name = "clock" // for mergeClockChecks
 	case chainstate.WaitNode:
 		c.repeats = "bitcoin node"
 	case "recovery_copy":

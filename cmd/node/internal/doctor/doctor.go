@@ -1,5 +1,5 @@
 // Package doctor diagnoses a member and suggests a next step for each problem it finds. It checks the data directory,
-// disk, clock and Bitcoin node directly. If the daemon is running, doctor asks it about the other members, the log,
+// disk and Bitcoin node directly. If the daemon is running, doctor asks it about the other members, the log,
 // limits and wait reasons. Otherwise, doctor dials the other members using a temporary identity.
 //
 // The checks don't need the passphrase, and the only thing they write is a temporary file for measuring disk speed.
@@ -128,7 +128,7 @@ func Examine(ctx context.Context, o Options) Report {
 	}
 
 	checks := runAll(ctx, o.Timeout, probes)
-	report.Checks = append(report.Checks, mergeClockChecks(withoutRepeats(checks))...)
+	report.Checks = append(report.Checks, withoutRepeats(checks)...)
 	return report
 }
 
@@ -139,15 +139,6 @@ func withoutRepeats(checks []Check) []Check {
 			return direct.Name == c.repeats && (direct.Verdict == Problem || direct.Verdict == c.Verdict)
 		})
 	})
-}
-
-// mergeClockChecks drops the other clock findings if one of them is a problem. Comparing against block times only
-// detects errors of about an hour, so that check can pass while the comparison with other members' clocks fails.
-func mergeClockChecks(checks []Check) []Check {
-	if !slices.ContainsFunc(checks, func(c Check) bool { return c.Name == "clock" && c.Verdict == Problem }) {
-		return checks
-	}
-	return slices.DeleteFunc(checks, func(c Check) bool { return c.Name == "clock" && c.Verdict != Problem })
 }
 
 // A probe is a group of checks that can run independently of the others.
@@ -226,7 +217,6 @@ func failed(name string, err error, action string) []Check {
 const (
 	asOwner       = "run this as the user who runs the daemon"
 	restoreBackup = "create a new data directory with 'frostfed backup restore FILE'"
-	correctClock  = "fix the clock and enable NTP; request deadlines depend on it"
 	readLog       = "check the daemon's log"
 )
 

@@ -83,39 +83,6 @@ func TestFeesAreGreenOnlyWithAnEstimateAndWithTRUC(t *testing.T) {
 	}
 }
 
-func TestClockIsComparedWithTheNewestBlocks(t *testing.T) {
-	newest := time.Unix(1_800_000_000, 0)
-	var times []time.Time
-	for i := range medianSpan {
-		times = append(times, newest.Add(-time.Duration(i)*10*time.Minute))
-	}
-
-	cases := []struct {
-		offset    time.Duration
-		isRegtest bool
-		want      Verdict
-	}{
-		{offset: time.Hour, want: OK},
-		{offset: -30 * time.Minute, want: OK},
-		{offset: -time.Hour, want: Problem},
-		{offset: 3 * time.Hour, want: Warning},
-		{offset: 3 * time.Hour, isRegtest: true, want: OK},
-		{offset: -3 * time.Hour, isRegtest: true, want: Problem},
-	}
-	for _, c := range cases {
-		wantVerdicts(t, c.offset.String(), []Check{rateClock(newest.Add(c.offset), times, c.isRegtest)}, c.want)
-	}
-}
-
-func TestMembersOverruleTheBlocksAboutTheClock(t *testing.T) {
-	of := func(kind string, level pb.Diagnosis_Level) []Check {
-		d := &pb.Diagnosis{Kind: kind, Level: level, Action: "enable NTP"}
-		return mergeClockChecks([]Check{rateDiagnosis(d), ok("clock", "it fits the blocks")})
-	}
-	wantVerdicts(t, "own clock", of("own_clock", pb.Diagnosis_LEVEL_PROBLEM), Problem)
-	wantVerdicts(t, "another member's clock", of("peer_clock", pb.Diagnosis_LEVEL_WARNING), Warning, OK)
-}
-
 func TestMissingMembersAreAProblemOnlyAfterSetup(t *testing.T) {
 	silent := []*target{{name: "bob", err: errors.New("connection refused")}}
 	wantVerdicts(t, "nobody answers a new member", rateDials(silent, false), Warning, Warning)

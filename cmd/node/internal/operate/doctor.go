@@ -33,7 +33,7 @@ func DoctorCmd(a *cli.App) *cobra.Command {
 		Use:   "doctor",
 		Short: "Diagnose problems with this node and suggest fixes",
 		Long: `Check this node's configuration, master seed, charter (the federation's initial configuration),
-database, file permissions, disk, recovery file and its copy, Bitcoin node and clock. If the
+database, file permissions, disk, recovery file and its copy, and Bitcoin node. If the
 daemon is running, doctor also checks the other members, the replicated log's progress,
 resource limits, and everything the node is waiting for. If it's stopped, doctor checks the
 ports, and dials the seed nodes and the members listed in the charter or invitation.
