@@ -37,6 +37,7 @@ const (
 	InvalidChain                      // the node's headers break consensus rules; it's broken or malicious
 	Restricted                        // the node denies required RPC methods; allow them
 	Unauthorized                      // the node is running, but rejects our credentials or IP address
+	OldTip                            // the node knows of no recent block; the chain may be idle, or the node cut off
 )
 
 var readyNames = [...]string{
@@ -47,6 +48,7 @@ var readyNames = [...]string{
 	InvalidChain: "on an invalid chain",
 	Restricted:   "restricted",
 	Unauthorized: "denying access",
+	OldTip:       "has no recent block",
 }
 
 func (k ReadyKind) String() string {

@@ -130,7 +130,7 @@ func TestNames(t *testing.T) {
 			t.Errorf("reject kind %d has no name", k)
 		}
 	}
-	for k := Unreachable; k <= Unauthorized; k++ {
+	for k := Unreachable; k <= OldTip; k++ {
 		if k.String() == "unknown" {
 			t.Errorf("ready kind %d has no name", k)
 		}

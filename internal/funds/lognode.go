@@ -32,7 +32,7 @@ func (n *loggedNode) Status() (chainstate.NodeStatus, error) {
 	case err != nil:
 		n.logIfChanged(slog.LevelWarn, "the Bitcoin node is unreachable or unusable", "err", err)
 	case !status.Synced:
-		n.logIfChanged(slog.LevelWarn, "the Bitcoin node is syncing",
+		n.logIfChanged(slog.LevelWarn, "the Bitcoin node is syncing or has no recent block",
 			"height", status.Height, "progress", status.Progress)
 	default:
 		n.logIfChanged(slog.LevelInfo, "the Bitcoin node is ready", "height", status.Height)

@@ -16,7 +16,7 @@ import (
 
 // Send broadcasts the fallback transactions whose timelocks have expired, and deletes files that are no longer needed.
 //
-// It does nothing while the node is syncing, because the node's UTXO set and fee estimates are out of date. If the node
+// It does nothing unless the node is ready, because its UTXO set and fee estimates may be out of date. If the node
 // rejects a transaction, Send still broadcasts the others and then returns the rejection.
 func (wt *Watchtower) Send(ctx context.Context) error {
 	height, rate, err := wt.readNode(ctx)

@@ -60,7 +60,7 @@ type Config struct {
 	// Timeout is the time limit for each call; 0 means DefaultTimeout.
 	Timeout time.Duration
 
-	// MaxTipAge is how old the tip can be before Ready reports the node as syncing. This check is needed because btcd
+	// MaxTipAge is how old the tip can be before Ready reports [chain.OldTip]. This check is needed because btcd
 	// doesn't report when it's syncing, and a node without peers can't tell that it's behind. About 2 hours works well
 	// on public networks; 0 disables the check.
 	MaxTipAge time.Duration
@@ -238,8 +238,8 @@ func (c *Client) Ready(ctx context.Context) error {
 			"split from Bitcoin in August 2026", info.Blocks)
 		return &chain.NotReadyError{Kind: chain.OtherRules, Detail: detail}
 	}
-	if info.Initial {
-		return syncing("initial block download, at block %d", info.Blocks)
+	if info.Initial { // Core also reports this if it starts with a tip that's a day old, until the next block
+		return oldTip("initial block download, at block %d", info.Blocks)
 	}
 	if c.cfg.MaxTipAge == 0 {
 		return nil
@@ -253,11 +253,16 @@ func (c *Client) Ready(ctx context.Context) error {
 		return &chain.NotReadyError{Kind: chain.Unreachable, Detail: err.Error(), Err: err}
 	}
 	if age := c.cfg.Now().Sub(header.Timestamp); age > c.cfg.MaxTipAge {
-		return syncing("last block %d is %v old", info.Blocks, age.Round(time.Minute))
+		return oldTip("last block %d is %v old", info.Blocks, age.Round(time.Minute))
 	}
 	return nil
 }
 
 func syncing(format string, args ...any) error {
 	return &chain.NotReadyError{Kind: chain.Syncing, Detail: fmt.Sprintf(format, args...)}
+}
+
+func oldTip(format string, args ...any) error {
+	const causes = "; either no block was mined since, the node is behind, or the clock is ahead"
+	return &chain.NotReadyError{Kind: chain.OldTip, Detail: fmt.Sprintf(format, args...) + causes}
 }

@@ -92,8 +92,11 @@ func TestReady(t *testing.T) {
 		{"validating one block", map[string]string{"getblockchaininfo": `{"blocks":5,"headers":6}`}, 0},
 		{"behind", map[string]string{"getblockchaininfo": `{"blocks":5,"headers":7}`}, chain.Syncing},
 		{"initial download",
-			map[string]string{"getblockchaininfo": `{"blocks":5,"headers":5,"initialblockdownload":true}`},
+			map[string]string{"getblockchaininfo": `{"blocks":5,"headers":7,"initialblockdownload":true}`},
 			chain.Syncing},
+		{"restarted on an idle chain",
+			map[string]string{"getblockchaininfo": `{"blocks":5,"headers":5,"initialblockdownload":true}`},
+			chain.OldTip},
 		{"warming up", map[string]string{"getblockhash": `!{"code":-28,"message":"Loading block index..."}`},
 			chain.Syncing},
 		{"other network", map[string]string{"getblockhash": `"` + strings.Repeat("ab", 32) + `"`}, chain.WrongNetwork},
@@ -123,10 +126,10 @@ func TestReady(t *testing.T) {
 // blocks after the split, and after a restart it reports an initial block download.
 func TestNodeStuckAtTheSplitIsNotReady(t *testing.T) {
 	kinds := map[int]chain.ReadyKind{
-		961_630: chain.Syncing,
+		961_630: chain.OldTip,
 		961_631: chain.OtherRules,
 		961_639: chain.OtherRules,
-		961_640: chain.Syncing,
+		961_640: chain.OldTip,
 	}
 
 	for height, kind := range kinds {
@@ -158,8 +161,8 @@ func TestTipAge(t *testing.T) {
 		c.cfg.Now = func() time.Time { return genesis.Timestamp.Add(age) }
 		err := c.Ready(t.Context())
 		var notReady *chain.NotReadyError
-		if ready != (err == nil) || (!ready && (!errors.As(err, &notReady) || notReady.Kind != chain.Syncing)) {
-			t.Errorf("Ready with a tip that is %v old = %v, want syncing only above MaxTipAge", age, err)
+		if ready != (err == nil) || (!ready && (!errors.As(err, &notReady) || notReady.Kind != chain.OldTip)) {
+			t.Errorf("Ready with a tip that is %v old = %v, want an old tip only above MaxTipAge", age, err)
 		}
 	}
 }

@@ -139,6 +139,10 @@ func TestSyncingIsAStatusAndOtherTroubleIsAnError(t *testing.T) {
 	if got, err := node.Status(); err != nil || got != (chainstate.NodeStatus{Height: 3, Progress: "block 3 of 9"}) {
 		t.Errorf("Status while syncing = %+v, %v, want the height and the progress", got, err)
 	}
+	b.notReady = &chain.NotReadyError{Kind: chain.OldTip, Detail: "3h old"}
+	if got, err := node.Status(); err != nil || got != (chainstate.NodeStatus{Height: 3, Progress: "3h old"}) {
+		t.Errorf("Status with an old tip = %+v, %v, want the height and the reason, but not synced", got, err)
+	}
 	b.notReady = &chain.NotReadyError{Kind: chain.WrongNetwork}
 	if _, err := node.Status(); !errors.Is(err, b.notReady) {
 		t.Errorf("Status on another network = %v, want %v", err, b.notReady)

@@ -81,10 +81,15 @@ func ChainAdvice(err error) string {
 	}
 	switch notReady.Kind {
 	case chain.Syncing:
-		return "wait for the node to sync; a new regtest node must mine a block first"
+		return "wait for the node to sync"
+	case chain.OldTip:
+		return "wait for a block, or mine one on a private chain; " +
+			"if other nodes have newer blocks, check this one's peers; also check this machine's clock"
 	case chain.WrongNetwork:
 		return "set chain.url to a node on the federation's network"
-	case chain.OtherRules, chain.InvalidChain:
+	case chain.InvalidChain:
+		return "check this machine's clock; if it's correct, use a different node"
+	case chain.OtherRules:
 		return "use a different node; this one isn't following the Bitcoin chain"
 	case chain.Restricted:
 		return "add the methods listed in docs/operations/bitcoin-node.md to the node's rpcwhitelist"

@@ -73,7 +73,7 @@ func rateEstimate(policy chain.RelayPolicy) Check {
 	const name = "fee estimate"
 	if policy.FeeRate == 0 {
 		return warning(name, "not available; if too many nodes have no estimate, payments will only offer 1 sat/vB",
-			"run the node without blocksonly and wait a few hours; "+
+			"run the node without blocksonly and wait a few hours, though a quiet test network may never have one; "+
 				"use 'frostfed payout bump ID --fee-rate RATE' if a payout is stuck")
 	}
 	return ok(name, "the node estimates %v", policy.FeeRate)

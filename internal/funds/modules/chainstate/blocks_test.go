@@ -239,7 +239,7 @@ func TestMemberSpendsOnlyNearItsNodesTip(t *testing.T) {
 func TestTroubleWithTheNodeHasAReasonAndEnds(t *testing.T) {
 	for text, set := range map[string]func(n *fakeNode, on bool){
 		"is available: connection refused": func(n *fakeNode, on bool) { n.isDown = on },
-		"has synced":                       func(n *fakeNode, on bool) { n.isSyncing = on },
+		"is ready":                         func(n *fakeNode, on bool) { n.isSyncing = on },
 		"block 1: connection refused":      func(n *fakeNode, on bool) { n.lacksBlocks = on },
 	} {
 		c := newCluster(t)

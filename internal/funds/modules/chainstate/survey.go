@@ -88,7 +88,7 @@ func (r *Reactor) CheckSpends(output wire.OutPoint) error {
 	case r.node.err != nil:
 		return fmt.Errorf("this member's Bitcoin node is unavailable: %w", r.node.err)
 	case !r.node.Synced:
-		return errors.New("this member's Bitcoin node is still syncing")
+		return errors.New("this member's Bitcoin node is syncing or has no recent block")
 	case !hasBase:
 		return errors.New("this member's Bitcoin node has replaced a final block")
 	case isNodeBehind && r.lag.isLasting:

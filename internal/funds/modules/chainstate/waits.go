@@ -14,7 +14,7 @@ const maxLead = 2
 
 // Wait reasons reported by this module.
 const (
-	WaitNode       = "bitcoin_node"        // the member's node isn't responding or is still syncing
+	WaitNode       = "bitcoin_node"        // the member's node is unavailable, syncing or has no recent block
 	WaitBehind     = "chain_behind"        // the node has blocks that aren't in the state
 	WaitNodeBehind = "node_behind"         // the state has blocks that the node doesn't
 	WaitFork       = "chain_fork"          // the node replaced blocks that are in the state
@@ -63,7 +63,7 @@ func (r *Reactor) nodeWait() (module.Wait, bool) {
 		return wait(WaitNode, "this member's Bitcoin node is available: %v", r.node.err)
 	case !r.node.Synced:
 		progress := cmp.Or(r.node.Progress, fmt.Sprintf("it is at block %d", r.node.Height))
-		return wait(WaitNode, "this member's Bitcoin node has synced: %s", progress)
+		return wait(WaitNode, "this member's Bitcoin node is ready: %s", progress)
 	case fork != nil && fork.height == r.state.headers[0].height:
 		return wait(WaitDeepFork, "this member's Bitcoin node has final block %v at height %d again",
 			fork.hash, fork.height)
