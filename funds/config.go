@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/base/opaque"
 	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/funds/chainnode"
 	"github.com/frostfed/frostfed/internal/member"
 )
 
@@ -61,6 +62,7 @@ func New(cfg Config) frostfed.Funds {
 		ChainPoll:      cfg.ChainPoll,
 		FeeMax:         cfg.FeeMax,
 		Pool:           funds.PoolConfig(cfg.Pool),
+		Headers:        new(chainnode.Cache),
 	})
 }
 

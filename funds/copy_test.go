@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/internal/base/opaque"
 	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/funds/chainnode"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
@@ -29,6 +30,7 @@ import (
 func wantFull(t *testing.T, path string, v reflect.Value) {
 	t.Helper()
 	switch {
+	case v.Type() == reflect.TypeFor[chainnode.Cache](): // starts out empty
 	case v.IsZero():
 		t.Errorf("%s is not set", path)
 	case v.Kind() == reflect.Pointer:
@@ -128,6 +130,7 @@ func TestConfigKeepsEveryField(t *testing.T) {
 		FeeMax:    2,
 		Limits:    funds.Limits{Payee: 3, Spend: 4, Daily: 5, Allowed: []string{"ann", "ben"}},
 		Pool:      funds.PoolConfig{Dir: "public", MaxAccounts: 7, PublishDelay: 8},
+		Headers:   got.Headers,
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("the copy is %+v, want %+v", got, want)

@@ -200,6 +200,30 @@ func TestHeadersFollowTheRulesOfTheirNetwork(t *testing.T) {
 	}
 }
 
+// Most testnet4 miners date a block over 20 minutes ahead to get the easiest target, and the next block with real work
+// is dated before it. Unlike the table above, this uses full difficulty periods.
+func TestTestnet4WithBlocksDatedAhead(t *testing.T) {
+	level.Need(t, level.CI)
+	params, n := scaled(chaincfg.TestNet4Params)
+	params.TargetTimespan = chaincfg.TestNet4Params.TargetTimespan
+	n.headers[0].Bits = hardest
+	n.mine(2, spacing, hardest) // so that the median time is in the past
+	for range 3 * 2016 / 2 {
+		n.mine(1, 2*spacing+time.Second, easiest)
+		n.mine(1, -time.Second, hardest)
+	}
+	now := n.headers[len(n.headers)-1].Timestamp
+	n.mine(5, 24*time.Minute, easiest) // ends two hours ahead
+	v := Verify(n, VerifyConfig{Params: params, Checkpoint: n.id(0), Now: func() time.Time { return now }})
+
+	if err := v.Ready(t.Context()); err != nil {
+		t.Fatalf("Ready = %v, want nil", err)
+	}
+
+	n.mine(1, time.Second, easiest)
+	wantInvalid(t, v, n, "is not the expected value")
+}
+
 func TestHeaderWithoutItsWorkIsRefused(t *testing.T) {
 	n := regtestNode(3)
 	for last := &n.headers[3]; checkHeader(last.BlockHash(), last) == nil; {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/funds/chainnode"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/pool"
 )
@@ -25,6 +26,9 @@ type Config struct {
 	ChainPoll      time.Duration
 	FeeMax         bitcoin.SatPerKWU
 	Pool           PoolConfig
+
+	// Headers lets setup check the chain several times while only reading its headers once. It may be nil.
+	Headers *chainnode.Cache
 }
 
 // CheckSettings implements [member.Funds].

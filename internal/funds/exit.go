@@ -78,9 +78,15 @@ func Exit(ctx context.Context, c member.Config, opts BondExitOptions) ([]ExitTx,
 		return nil, err
 	}
 
+	node, status, err := chainnode.Synced(ctx, funds.Chain, federation.Network, funds.Headers)
+	if err != nil {
+		return nil, fmt.Errorf("query the Bitcoin node: %w", err)
+	}
+
 	owner := keys.Bond.Public()
 	s := &claimSearch{
-		node:       chainnode.New(ctx, funds.Chain, federation.Network),
+		node:       node,
+		status:     status,
 		federation: federation,
 		owner:      [32]byte(owner[1:]),
 		birthday:   params.Birthday,
@@ -129,13 +135,12 @@ func Exit(ctx context.Context, c member.Config, opts BondExitOptions) ([]ExitTx,
 // A claimSearch finds the UTXOs that a member can spend unilaterally.
 type claimSearch struct {
 	node       chainstate.Node
+	status     chainstate.NodeStatus
 	federation *bond.Federation
 	owner      [32]byte
 	birthday   bitcoin.Height // scan start if there are no saved claims, e.g. after a restore
 
-	// These fields are set by run.
-	status chainstate.NodeStatus
-	found  []unspentClaim
+	found []unspentClaim // set by run
 }
 
 type unspentClaim struct {
@@ -145,15 +150,6 @@ type unspentClaim struct {
 
 // run performs the search and stores the results in s.found.
 func (s *claimSearch) run(dir datadir.Dir, opts BondExitOptions) error {
-	var err error
-	s.status, err = s.node.Status()
-	if err != nil {
-		return fmt.Errorf("query the Bitcoin node: %w", err)
-	}
-	if !s.status.Synced {
-		return fmt.Errorf("the Bitcoin node is still syncing, at block %d", s.status.Height)
-	}
-
 	lastSeen, claims, err := claimsfile.Read(string(dir))
 	if err != nil && !errors.Is(err, claimsfile.ErrDamaged) { // the scan works without saved claims
 		return err

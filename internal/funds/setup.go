@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/funds/chainnode"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
@@ -24,7 +23,7 @@ func (c Config) RefundAddress() string { return c.Refund }
 // Modules implements [member.Funds]. It gets the birthday's block hash from the Bitcoin node.
 func (c Config) Modules(ctx context.Context, network string) ([]membership.ModuleSpec, error) {
 	terms := c.Terms
-	params, err := chainParams(ctx, c.Chain, network, terms)
+	params, err := c.chainParams(ctx, network, terms)
 	if err != nil {
 		return nil, err
 	}
@@ -46,9 +45,9 @@ func (c Config) Modules(ctx context.Context, network string) ([]membership.Modul
 
 // chainParams returns the chain module's settings, taking the birthday's hash from this member's Bitcoin node. The
 // birthday must be final, because the replicated state can never disconnect that block.
-func chainParams(ctx context.Context, b chain.Backend, networkName string, terms Terms) (chainstate.Params, error) {
+func (c Config) chainParams(ctx context.Context, networkName string, terms Terms) (chainstate.Params, error) {
 	params := chainstate.Params{Birthday: terms.Birthday, GapLimit: terms.GapLimit}
-	if b == nil {
+	if c.Chain == nil {
 		return params, ErrNoChain
 	}
 	network, err := bitcoin.ParseNetwork(networkName)
@@ -58,7 +57,7 @@ func chainParams(ctx context.Context, b chain.Backend, networkName string, terms
 
 	// Check the network first. With a node on the wrong network, the later checks would give misleading errors about
 	// its chain or the birthday.
-	genesis, err := b.BlockHashAt(ctx, 0)
+	genesis, err := c.Chain.BlockHashAt(ctx, 0)
 	if err != nil {
 		return params, fmt.Errorf("query the Bitcoin node: %w", err)
 	}
@@ -66,16 +65,12 @@ func chainParams(ctx context.Context, b chain.Backend, networkName string, terms
 		return params, fmt.Errorf("the Bitcoin node is not on %v", network)
 	}
 
-	node := chainnode.New(ctx, b, network)
-	status, err := node.Status()
+	node, status, err := chainnode.Synced(ctx, c.Chain, network, c.Headers)
 	if err != nil {
 		return params, fmt.Errorf("query the Bitcoin node: %w", err)
 	}
 
 	newest := status.Height - min(status.Height, chainstate.FinalDepth-1)
-	if !status.Synced {
-		return params, fmt.Errorf("the Bitcoin node is still syncing, at block %d", status.Height)
-	}
 	if terms.Birthday > newest {
 		return params, fmt.Errorf("%w: block %d needs %d confirmations; the latest eligible block is %d",
 			ErrBirthday, terms.Birthday, chainstate.FinalDepth, newest)
@@ -98,7 +93,7 @@ func (c Config) CheckBirthday(ctx context.Context, plan membership.Plan) error {
 	if chosen == nil {
 		return err
 	}
-	own, err := chainParams(ctx, c.Chain, plan.Network, Terms{Birthday: chosen.Birthday})
+	own, err := c.chainParams(ctx, plan.Network, Terms{Birthday: chosen.Birthday})
 	if err == nil && own.BirthdayHash != chosen.BirthdayHash {
 		err = fmt.Errorf("%w: this member's Bitcoin node has a different block at height %d",
 			ErrBirthday, chosen.Birthday)

@@ -69,16 +69,25 @@ func (n *Node) Subscribe() (changed <-chan struct{}, stop func()) {
 // Status implements [chainstate.Node]. It returns a *[chain.NotReadyError] if the node is unusable for any reason other
 // than syncing or an old tip.
 func (n *Node) Status() (chainstate.NodeStatus, error) {
+	status, err := n.syncedStatus()
+	notReady, ok := errors.AsType[*chain.NotReadyError](err)
+	if !ok || (notReady.Kind != chain.Syncing && notReady.Kind != chain.OldTip) {
+		return status, err
+	}
+
+	ctx, cancel := context.WithTimeout(n.memberCtx, timeout) // reading headers may have used up the first timeout
+	defer cancel()
+	// A node that's still starting has no tip. Ignore the error, since this height is only shown to the operator.
+	tip, _ := n.raw.Tip(ctx)
+	return chainstate.NodeStatus{Height: bitcoin.Height(tip.Height), Progress: notReady.Detail}, nil
+}
+
+// syncedStatus is like Status, but returns an error unless the node is synced.
+func (n *Node) syncedStatus() (chainstate.NodeStatus, error) {
 	ctx, cancel := context.WithTimeout(n.memberCtx, timeout)
 	defer cancel()
 
 	err := n.verified.Ready(ctx)
-	var notReady *chain.NotReadyError
-	if errors.As(err, &notReady) && (notReady.Kind == chain.Syncing || notReady.Kind == chain.OldTip) {
-		// A node that's still starting has no tip. Ignore the error, since this height is only shown to the operator.
-		tip, _ := n.raw.Tip(ctx)
-		return chainstate.NodeStatus{Height: bitcoin.Height(tip.Height), Progress: notReady.Detail}, nil
-	}
 	if err != nil {
 		return chainstate.NodeStatus{}, err
 	}

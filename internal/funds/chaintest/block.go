@@ -25,7 +25,7 @@ func NextBlock(parent chainhash.Hash, height int32, txs ...*wire.MsgTx) *wire.Ms
 	block.Header = wire.BlockHeader{
 		PrevBlock:  parent,
 		MerkleRoot: blockchain.CalcMerkleRoot(btcutil.NewBlock(block).Transactions(), false),
-		Timestamp:  time.Unix(1_700_000_000+600*int64(height), 0),
+		Timestamp:  blockTime(height),
 		Bits:       chaincfg.RegressionNetParams.PowLimitBits,
 	}
 	for !meetsTarget(block.BlockHash()) {
@@ -33,6 +33,8 @@ func NextBlock(parent chainhash.Hash, height int32, txs ...*wire.MsgTx) *wire.Ms
 	}
 	return block
 }
+
+func blockTime(height int32) time.Time { return time.Unix(1_700_000_000+600*int64(height), 0) }
 
 // meetsTarget reports whether hash meets the regtest target.
 func meetsTarget(hash chainhash.Hash) bool {

@@ -5,7 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"time"
 
+	"github.com/btcsuite/btcd/wire/v2"
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -88,6 +91,36 @@ func SyncedChain(ctx context.Context, a *App, network string, flags ChainFlags) 
 		return nil, nil, NotReady(err, "check the Bitcoin node, or specify a different one with --chain-url")
 	}
 	return backend, done, nil
+}
+
+// A FullNode is a backend from [daemon.OpenChain]. A wrapper must embed this rather than [chain.Backend], or it would
+// turn off header verification and fee estimates.
+type FullNode interface {
+	chain.HeaderSource
+	chain.Relayer
+}
+
+// WithProgress wraps a backend from [daemon.OpenChain] to show progress while a long chain's headers are read.
+func WithProgress(a *App, backend chain.Backend) FullNode {
+	return &progressNode{FullNode: backend.(FullNode), out: a.Err}
+}
+
+type progressNode struct {
+	FullNode
+	out     io.Writer
+	shownAt time.Time // needs no lock, because chain.Verified reads one batch at a time
+}
+
+func (n *progressNode) Headers(ctx context.Context, first int32, count int) ([]wire.BlockHeader, error) {
+	if count == chain.MaxHeaders && time.Since(n.shownAt) >= 5*time.Second {
+		tip, err := n.Tip(ctx)
+		if err != nil {
+			return nil, err
+		}
+		fmt.Fprintf(n.out, "frostfed: verifying block headers: %d of %d\n", first, tip.Height)
+		n.shownAt = time.Now()
+	}
+	return n.FullNode.Headers(ctx, first, count)
 }
 
 // AddNetworkFlag adds --network, with fallback as its default.

@@ -54,6 +54,8 @@ func (l Localnet) Create(ctx context.Context, node chain.Backend) error {
 	defer func() { _ = os.RemoveAll(tempDir) }() // already gone on success
 
 	method := frostfed.ByCards{Name: l.Name, Network: l.File.Network}
+	// The founders share one value, so that the chain's headers are only read once.
+	sharedFunds := funds.New(funds.Config{Chain: node, Terms: funds.Terms{Birthday: birthday, Pool: l.Pool}})
 	var members []frostfed.Config
 	for i, name := range slices.Concat(l.Names, l.Joiners) {
 		cfg, card, err := l.initMember(filepath.Join(tempDir, name), name)
@@ -61,7 +63,7 @@ func (l Localnet) Create(ctx context.Context, node chain.Backend) error {
 			return fmt.Errorf("initialize member %s: %w", name, err)
 		}
 		if i < len(l.Names) {
-			cfg.Funds = funds.New(funds.Config{Chain: node, Terms: funds.Terms{Birthday: birthday, Pool: l.Pool}})
+			cfg.Funds = sharedFunds
 			members = append(members, cfg)
 			method.Cards = append(method.Cards, card)
 		}

@@ -68,6 +68,8 @@ node didn't respond.`,
 					"last ran, get exit.claims from 'frostfed bond status --export DIR' and pass it with --claims")
 			case errors.Is(err, bitcoin.ErrFeeRate):
 				return cli.Usage(err, "pass --fee-rate in sat/vB")
+			case errors.As(err, new(*chain.NotReadyError)):
+				return cli.NotReady(err, "check the Bitcoin node, or specify a different one with --chain-url")
 			case err != nil:
 				return err
 			}
@@ -87,7 +89,7 @@ node didn't respond.`,
 }
 
 // withoutBroadcast is a Bitcoin backend that discards transactions instead of broadcasting them.
-type withoutBroadcast struct{ chain.Backend }
+type withoutBroadcast struct{ cli.FullNode }
 
 func (withoutBroadcast) Submit(context.Context, *wire.MsgTx) error { return nil }
 
@@ -115,8 +117,9 @@ func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]funds.ExitTx, er
 		return nil, err
 	}
 	defer closeChain()
+	node := cli.WithProgress(a, backend)
 	if !f.send {
-		backend = withoutBroadcast{backend}
+		node = withoutBroadcast{node}
 	}
 
 	phrase, err := a.Passphrase(ctx, f.phrase, cli.ExistingPassphrase)
@@ -125,7 +128,7 @@ func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]funds.ExitTx, er
 	}
 	defer clear(phrase)
 
-	cfg := frostfed.Config{Dir: dir, Passphrase: phrase, Funds: funds.New(funds.Config{Chain: backend})}
+	cfg := frostfed.Config{Dir: dir, Passphrase: phrase, Funds: funds.New(funds.Config{Chain: node})}
 	return funds.Exit(ctx, cfg, opts)
 }
 

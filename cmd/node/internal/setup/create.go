@@ -228,7 +228,7 @@ func runCreate(cmd *cobra.Command, a *cli.App, flags createFlags) error {
 					bitcoinNodeHint(a, err), a.Next(`init --network ""`))
 			}
 		}
-		f.cfg.Funds = funds.New(funds.Config{Chain: backend, Terms: *terms})
+		f.cfg.Funds = funds.New(funds.Config{Chain: cli.WithProgress(a, backend), Terms: *terms})
 	}
 
 	err = f.run(ctx)

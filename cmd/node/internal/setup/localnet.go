@@ -111,7 +111,7 @@ func createLocalnet(ctx context.Context, a *cli.App, net daemon.Localnet, timeou
 	if err != nil {
 		return err
 	}
-	return net.Create(ctx, backend)
+	return net.Create(ctx, cli.WithProgress(a, backend))
 }
 
 // showLocalnet prints the charter from an existing directory, after checking that it matches the requested federation.

@@ -110,7 +110,7 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	return &Reactor{state: state, cfg: cfg, cache: newAddressCache(), node: nodeView{err: errNotPolled}, isWoken: true}
 }
 
-var errNotPolled = errors.New("it has not responded yet")
+var errNotPolled = errors.New("the first check, which verifies its headers, hasn't finished")
 
 // Start does nothing, since the reactor doesn't persist any records.
 func (r *Reactor) Start([]protocols.Record) error { return nil }
