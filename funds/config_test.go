@@ -40,14 +40,34 @@ func newChain(t *testing.T, miner byte) *regtest.Chain {
 	return c
 }
 
-// A signetChain reports signet's genesis block.
-type signetChain struct{ *regtest.Chain }
+// A signetChain reports signet's genesis block as every block.
+type signetChain struct {
+	*regtest.Chain
+	tip int32
+}
 
-func (c signetChain) BlockHashAt(ctx context.Context, height int32) (chainhash.Hash, error) {
-	if height == 0 {
-		return *chaincfg.SigNetParams.GenesisHash, nil
+func (c signetChain) Tip(context.Context) (chain.BlockID, error) {
+	return chain.BlockID{Height: c.tip}, nil
+}
+
+func (signetChain) BlockHashAt(context.Context, int32) (chainhash.Hash, error) {
+	return *chaincfg.SigNetParams.GenesisHash, nil
+}
+
+func TestOnlyAYoungSignetMayBeScannedFromItsGenesisBlock(t *testing.T) {
+	t.Parallel()
+	_, bob := newMember(t, "bob", "")
+	node := newChain(t, 0)
+	for tip, want := range map[int32]error{1: nil, 1000: nil, 1001: funds.ErrBirthday} {
+		cfg, alice := newMember(t, "alice", "")
+		how := frostfed.ByCards{Name: "test", Network: "signet", Cards: []frostfed.Card{alice, bob}}
+
+		err := frostfed.CreateFederation(t.Context(), withFunds(cfg, funds.Config{Chain: signetChain{node, tip}}), how)
+
+		if !errors.Is(err, want) {
+			t.Errorf("CreateFederation without a birthday at block %d = %v, want %v", tip, err, want)
+		}
 	}
-	return c.Chain.BlockHashAt(ctx, height)
 }
 
 func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
@@ -62,8 +82,6 @@ func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 
 	wantError(t, "CreateFederation without a chain", create(nil, "regtest", funds.Terms{Birthday: 1}), funds.ErrNoChain)
 	wantError(t, "CreateFederation at depth 99", create(node, "regtest", funds.Terms{Birthday: 2}), funds.ErrBirthday)
-	wantError(t, "CreateFederation without a birthday",
-		create(signetChain{node}, "signet", funds.Terms{}), funds.ErrBirthday)
 	tiny := funds.Terms{Bonds: new(funds.DefaultBondTerms(1))}
 	wantError(t, "CreateFederation with tiny bonds", create(node, "regtest", tiny), bond.ErrTerms)
 	bonded := funds.Terms{Bonds: new(shortBonds())}

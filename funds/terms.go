@@ -13,7 +13,7 @@ import (
 // Terms are the financial rules the founders agree on. They're part of the charter and can't be changed.
 type Terms struct {
 	// Birthday is the block height after which the members start scanning the chain. The block must have at least 100
-	// confirmations. Use the most recent such block for the fastest startup.
+	// confirmations, or be the genesis block of a new chain. Use the most recent such block for the fastest startup.
 	Birthday bitcoin.Height
 
 	// GapLimit is the number of unused addresses the members watch. Each of the n members can reserve GapLimit/n

@@ -17,6 +17,10 @@ import (
 // ErrBirthday is returned if the birthday isn't a final block according to this member's Bitcoin node.
 var ErrBirthday = errors.New("invalid birthday")
 
+// maxFullScan is the longest chain on which the birthday may be the genesis block. A new private signet has no other
+// final block, and may grow before the last founder checks the charter.
+const maxFullScan = 1000
+
 // RefundAddress implements [member.Funds].
 func (c Config) RefundAddress() string { return c.Refund }
 
@@ -75,7 +79,7 @@ func (c Config) chainParams(ctx context.Context, networkName string, terms Terms
 		return params, fmt.Errorf("%w: block %d needs %d confirmations; the latest eligible block is %d",
 			ErrBirthday, terms.Birthday, chainstate.FinalDepth, newest)
 	}
-	if terms.Birthday == 0 && network != bitcoin.Regtest {
+	if terms.Birthday == 0 && status.Height > maxFullScan && network != bitcoin.Regtest {
 		return params, fmt.Errorf("%w: the members would have to scan the whole chain; use block %d",
 			ErrBirthday, newest)
 	}
