@@ -57,15 +57,15 @@ func TestGlobalFlagsAreNeverIgnored(t *testing.T) {
 		"verify evidence file --charter c --dir x",
 		"verify federation directory --charter c --chain-url u --dir x",
 		"verify balance miner --mirror m --federation f --dir x",
-		"pool watchtower directory --mirror m --federation f --chain-url u --dir x",
+		"pool watchtower directory --mirror m --federation f --network signet --chain-url u --dir x",
 	}
 	for _, line := range lines {
 		term.run(line, cli.ExitUsage, "has no effect")
 	}
 
 	term.run("status --api http://127.0.0.1:1 --api-cert x", cli.ExitUsage, "pass --api https://")
-	term.run("pool watchtower directory --once --mirror m --dir x --federation "+strings.Repeat("ab", 32),
-		cli.ExitUsage, "doesn't configure a Bitcoin node for mainnet")
+	term.run("pool watchtower files --once --mirror m --network signet --dir x --federation "+strings.Repeat("ab", 32),
+		cli.ExitUsage, "doesn't configure a Bitcoin node for signet")
 
 	for _, flag := range []string{"--dir", "--api", "--token-file", "--api-cert"} {
 		term.run("admin stop "+flag+"=", cli.ExitUsage, flag+" is empty")

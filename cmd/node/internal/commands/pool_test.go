@@ -306,6 +306,12 @@ func TestAWatchtowerServesItsCopyWhileItsNodeIsDown(t *testing.T) {
 		"verify", "balance", annTheMiner, "--mirror", "http://"+listen, "--federation", f.ID.String())
 }
 
+func TestPoolServicesDoNotGuessTheNetwork(t *testing.T) {
+	term := terminal{t, t.TempDir()}
+	term.run("pool watchtower files --mirror m --federation f", cli.ExitUsage, "error: .*network")
+	term.run("pool track-shares logs files --window 1 --maxdiff 1", cli.ExitUsage, "error: .*network")
+}
+
 func TestAWatchtowerThatRunsOnceFailsOnAFork(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)

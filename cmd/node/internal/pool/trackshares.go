@@ -23,7 +23,7 @@ func poolTrackSharesCmd(a *cli.App) *cobra.Command {
 		node            cli.ChainFlags
 	)
 	cmd := &cobra.Command{
-		Use:   "track-shares LOGDIR DIR --window DIFFICULTY --maxdiff DIFFICULTY",
+		Use:   "track-shares LOGDIR DIR --network NETWORK --window DIFFICULTY --maxdiff DIFFICULTY",
 		Short: "Follow ckpool's share log and serve the miners' weights",
 		Long: `Follow the share log that 'ckpool -L' writes to LOGDIR. Each block's reward is divided
 according to the last --window of accepted work, ending with the share that solved the block.
@@ -31,7 +31,7 @@ Members fetch these weights from /weights/{block}, and miners can see their work
 
 DIR stores the tracker's progress and each block's weights. The command needs the pool's
 Bitcoin node, but doesn't need a federation node or any keys. See docs/operations/ckpool.md.`,
-		Example: "  frostfed pool track-shares /var/log/ckpool ./shares --window 2e14 --maxdiff 1e6",
+		Example: "  frostfed pool track-shares /var/log/ckpool ./shares --network signet --window 2e14 --maxdiff 1e6",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			if config.Network, err = bitcoin.ParseNetwork(network); err != nil {
@@ -56,10 +56,10 @@ Bitcoin node, but doesn't need a federation node or any keys. See docs/operation
 	flags := cmd.Flags()
 	flags.Float64Var(&config.Window, "window", 0, "total `DIFFICULTY` of the shares paid by each block")
 	flags.Float64Var(&config.MaxDiff, "maxdiff", 0, "highest `DIFFICULTY` that ckpool assigns to a miner")
-	flags.StringVar(&network, "network", "mainnet", "mainnet, testnet4, signet or regtest")
+	cli.AddNetworkFlag(cmd, &network, "")
 	flags.StringVar(&listen, "listen", "127.0.0.1:46884", "serve the weights and the web page on this `IP:PORT`")
 	node.Add(cmd)
-	cli.Require(cmd, "window", "maxdiff")
+	cli.Require(cmd, "window", "maxdiff", "network")
 	return cmd
 }
 

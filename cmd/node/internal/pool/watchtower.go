@@ -29,7 +29,7 @@ type watchtowerFlags struct {
 func poolWatchtowerCmd(a *cli.App) *cobra.Command {
 	var f watchtowerFlags
 	cmd := &cobra.Command{
-		Use:   "watchtower DIR --mirror URL --federation ID",
+		Use:   "watchtower DIR --mirror URL --federation ID --network NETWORK",
 		Short: "Store fallback payouts and broadcast them if the federation disappears",
 		Long: `Run a watchtower alongside your own Bitcoin node. A watchtower stores a pool's fallback
 payouts: presigned, timelocked transactions that pay the miners if the federation disappears.
@@ -45,7 +45,7 @@ miners' web page, and reports its health at /health.
 The Bitcoin node may be pruned, and doesn't need a wallet or an index. It must relay version 3
 (TRUC) transactions. Otherwise the watchtower can store and serve fallback payouts, but can't
 broadcast them. See docs/operations/watchtower.md.`,
-		Example: `  frostfed pool watchtower ./watchtower --federation 9d26fa79... \
+		Example: `  frostfed pool watchtower ./watchtower --federation 9d26fa79... --network signet \
       --mirror https://alice.example --mirror https://bob.example --listen 127.0.0.1:9482`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runWatchtower(cmd.Context(), a, args[0], f) },
 	}
@@ -54,14 +54,14 @@ broadcast them. See docs/operations/watchtower.md.`,
 	flags.StringArrayVar(&f.mirrors, "mirror", nil, "`URL` of a member or another watchtower (repeatable)")
 	registerPoolID(cmd, &f.federation)
 	registerKnownAddress(cmd, &f.knownAddress)
-	flags.StringVar(&f.network, "network", "mainnet", "mainnet, testnet4, signet or regtest")
+	cli.AddNetworkFlag(cmd, &f.network, "")
 	flags.StringVar(&f.listen, "listen", "", "serve the files and the miners' page on this `IP:PORT`")
 	flags.Float64Var(&f.minFeeRate, "min-fee-rate", 1, "`sat/vB` to use if the node's estimate is lower or missing")
 	flags.DurationVar(&f.interval, "interval", 0, "polling interval (default 20s, or 1s on regtest)")
 	flags.BoolVar(&f.once, "once", false, "copy the files, broadcast any unlocked fallback payouts, and exit")
 	f.node.Add(cmd)
 	cli.RefuseUnusedDir(cmd, f.node.IsSet)
-	cli.Require(cmd, "mirror", "federation")
+	cli.Require(cmd, "mirror", "federation", "network")
 	cmd.MarkFlagsMutuallyExclusive("once", "listen")
 	return cmd
 }
