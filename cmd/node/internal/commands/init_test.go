@@ -239,6 +239,16 @@ func TestFailedInitRerunChangesNothing(t *testing.T) {
 	}
 }
 
+func TestInitOnlyWarnsAboutRealFundsOnMainnet(t *testing.T) {
+	n := newFreshNode(t, "")
+	for network, want := range map[string]bool{"mainnet": true, "signet": false} {
+		o := n.run("init --network "+network).want(t, cli.ExitOK)
+		if got := strings.Contains(o.stderr, "real funds"); got != want {
+			t.Errorf("init on %s warned = %t, want %t:\n%s", network, got, want, o.stderr)
+		}
+	}
+}
+
 func TestInitRerunKeepsTheCardIfTheSettingsCannotBeSaved(t *testing.T) {
 	n := newFreshNode(t, "")
 	const inline = "network = 'regtest'\nchain = {url = 'http://127.0.0.1:1'}\n"
