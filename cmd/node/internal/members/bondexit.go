@@ -64,8 +64,9 @@ node didn't respond.`,
 			exits, err := signExits(cmd.Context(), a, f)
 			switch {
 			case errors.Is(err, funds.ErrNothingToExit):
-				return cli.Hinted(err, "check your wallet for a refund; if the membership changed since this node "+
-					"last ran, get exit.claims from 'frostfed bond status --export DIR' and pass it with --claims")
+				return cli.Hinted(err, "check your wallet for a refund, and that the Bitcoin node is on the "+
+					"federation's chain; if the membership changed since this node last ran, "+
+					"get exit.claims from 'frostfed bond status --export DIR' and pass it with --claims")
 			case errors.Is(err, bitcoin.ErrFeeRate):
 				return cli.Usage(err, "pass --fee-rate in sat/vB")
 			case errors.As(err, new(*chain.NotReadyError)):

@@ -110,9 +110,12 @@ func explainHistory(dir string, err error) error {
 	case errors.Is(err, verify.ErrIncomplete):
 		return cli.NotReady(fmt.Errorf("%s: %w", dir, err),
 			"get newer files from any member; a bond transaction gets its proof after 6 confirmations")
+	case errors.Is(err, verify.ErrOtherFederation):
+		return cli.FailAs(cli.ReasonCheckFailed, fmt.Errorf("%s: %w", dir, err),
+			"don't trust these files; get them from another member")
 	}
 	return cli.FailAs(cli.ReasonCheckFailed, fmt.Errorf("%s: %w", dir, err),
-		"don't trust these files; get them from another member")
+		"don't trust these files; if your Bitcoin node is on the federation's chain, get them from another member")
 }
 
 func newHistoryResult(charter *membership.Charter, h *verify.History) historyResult {
