@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -37,11 +38,7 @@ func TestFederationPaysOnAPrivateSignet(t *testing.T) {
 	level.Need(t, level.Long)
 	t.Parallel()
 	node := newSignet(t)
-	for _, nonce := range signetNonces {
-		block := node.next(node.tip().Timestamp.Add(10 * time.Minute))
-		block.Header.Nonce = nonce
-		node.add(block)
-	}
+	node.addOldBlocks()
 	node.mine(time.Now())
 
 	f := &federation{&daemons.Federation{T: t, Node: node.Bitcoin}, must.Get(os.MkdirTemp(scratch, ""))}
@@ -114,6 +111,70 @@ func TestFederationPaysOnAPrivateSignet(t *testing.T) {
 	})
 }
 
+// TestGuidesOnAPrivateSignet creates a federation on a chain with one block. It then goes hours without a block, and
+// pays while blocks are dated almost two hours ahead, as they often are on testnet4.
+func TestGuidesOnAPrivateSignet(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	node := newSignet(t, "-fallbackfee=0.0001", "-keypool=1")
+	node.mine(time.Now())
+	r := newReading(t)
+	r.node = node.Bitcoin
+	r.network = bitcoin.Signet
+	r.follow("install.md")
+	alice := r.operators["alice"]
+
+	// The node's wallet is the guide's payer, and gets two coinbases.
+	var payer string
+	must.Do(t, node.Call(t.Context(), new(any), "createwallet", "payer"))
+	must.Do(t, node.Call(t.Context(), &payer, "getnewaddress"))
+	node.addOldBlocks()
+	funding := wire.NewMsgTx(2)
+	for _, block := range node.blocks[1:3] {
+		funding.AddTxIn(wire.NewTxIn(&wire.OutPoint{Hash: block.Transactions[0].TxHash()}, nil, nil))
+	}
+	funding.AddTxOut(wire.NewTxOut(2*signetReward, must.Get(bitcoin.ParseAddress(bitcoin.Signet, payer))))
+	node.mine(time.Now().Add(-3*time.Hour), funding)
+
+	awaitHold(t, alice.Member, pb.WalletStatus_HOLD_CHAIN_BEHIND, "no block was mined since")
+	if report, _ := alice.Try("doctor"); !strings.Contains(report, "wait for a block") {
+		t.Errorf("after three hours without a block, doctor doesn't say to wait for one:\n%s", report)
+	}
+
+	// Block times must exceed the median of the last eleven, so keep them increasing.
+	ahead := time.Now().Add(110 * time.Minute)
+	mine := func(txs ...*wire.MsgTx) {
+		ahead = ahead.Add(time.Second)
+		node.mine(ahead, txs...)
+	}
+	mine()
+
+	// Mining takes real work, so follow the guide in steps instead of mining in the background.
+	guide := string(readFile(t, filepath.Join(guides, "paying.md")))
+	for _, step := range []struct {
+		upTo          string
+		confirmations int
+	}{{"all$ frostfed wallet balance", 6}, {"alice$ frostfed payout show week-47 --wait", 1}} {
+		before, after, ok := strings.Cut(guide, step.upTo)
+		if !ok {
+			t.Fatalf("paying.md has no %q", step.upTo)
+		}
+		r.execute("paying.md", before+"```")
+		guide = "```\n" + step.upTo + after
+
+		mine(node.awaitTransaction())
+		for range step.confirmations - 1 {
+			mine()
+		}
+	}
+	r.execute("paying.md", guide)
+
+	report, _ := alice.Try("doctor")
+	if !strings.Contains(report, "bitcoin node: at block") || strings.Contains(report, "clock") {
+		t.Errorf("with blocks dated ahead, doctor should accept the node and not blame the clock:\n%s", report)
+	}
+}
+
 // awaitHold waits until a member reports a hold on its spends, and a wait whose text contains reason.
 func awaitHold(t *testing.T, m *daemons.Member, hold pb.WalletStatus_Hold, reason string) {
 	t.Helper()
@@ -138,10 +199,11 @@ type signet struct {
 	blocks []*wire.MsgBlock // the genesis block and those from add, by height
 }
 
-func newSignet(t *testing.T) *signet {
+func newSignet(t *testing.T, args ...string) *signet {
 	t.Helper()
 	node := kit.NewBitcoind(t, "-regtest=0", "-signet", "-signetchallenge=51", "-connect=0", "-dnsseed=0",
 		"-maxtipage=86400") // bitcoind's default
+	node.Args = append(node.Args, args...)
 	node.Start(t, "")
 	return &signet{Bitcoin: node, t: t, blocks: []*wire.MsgBlock{chaincfg.SigNetParams.GenesisBlock}}
 }
@@ -192,6 +254,17 @@ func (s *signet) mine(timestamp time.Time, txs ...*wire.MsgTx) *wire.MsgBlock {
 			s.add(block)
 			return block
 		}
+	}
+}
+
+// addOldBlocks adds a chain from 2020 that starts at the genesis block, and is long enough for mature coinbases.
+func (s *signet) addOldBlocks() {
+	s.t.Helper()
+	s.blocks = s.blocks[:1]
+	for _, nonce := range signetNonces {
+		block := s.next(s.tip().Timestamp.Add(10 * time.Minute))
+		block.Header.Nonce = nonce
+		s.add(block)
 	}
 }
 
