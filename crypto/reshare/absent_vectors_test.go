@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
-// The vectors come from a separate implementation in Python, which was written from the text of rule resharing-12.
+// The vectors come from a prototype of ours in Python, which was written from the text of rule resharing-12.
 const absentVectorsHash = "edeba5e78cd0eb9cbc0886c988a6397d66a67eea86f9f2c0827130794dcac08a"
 
 type absentVectors struct {

@@ -19,7 +19,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
-// The vectors come from an independent implementation in Python.
+// The vectors come from a prototype of ours in Python. testdata/check_vectors.py recomputes their honest messages.
 const vectorsHash = "1c66ab00dd55b04306f5b0bfef3544035159e61f279f0c1284ee41c7ff81b0c7"
 
 type hexBytes []byte
