@@ -17,7 +17,5 @@
 // These methods are called by the driver, which in practice is internal/member/core. They're all called from a single
 // goroutine and must not block.
 //
-// Comments cite rules from docs/spec: the R and U rules are in replica.md, M in membership.md and E in timing.md.
-//
 // This package is a building block of package frostfed, and its API may change.
 package module

@@ -22,8 +22,8 @@ type Module struct {
 	bindings bindingTable
 }
 
-// New returns a Module with no bindings. window must be 0, which retains 100,000 bindings per series (spec signer-22).
-// Only simulations use a smaller window, and it has to be the same for all members or their states will diverge.
+// New returns a Module with no bindings. window is the number of bindings to retain per series, or 0 for the standard
+// 100,000 (spec signer-22). Only tests change it. All members must use the same value, or their states will diverge.
 func New(keys Keys, window int) *Module {
 	return &Module{keys: keys, window: cmp.Or(window, keptBindings), bindings: newBindingTable()}
 }
