@@ -72,7 +72,8 @@ func Scale(ctx context.Context, options Options, members int) error {
 }
 
 // capacity estimates how many members can share the given number of cores before their links time out. In testing, two
-// cores handled 70 members but not 100. The work that has to finish within a timeout grows with the number of pairs.
+// cores handled 70 members, and 100 only when they were fast and idle. The work that has to finish within a timeout
+// grows with the number of pairs.
 func capacity(cores int) int { return int(50 * math.Sqrt(float64(cores))) }
 
 func (s *scaleDemo) configure(name string, cfg *frostfed.Config) {
