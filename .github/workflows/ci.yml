@@ -11,7 +11,7 @@ permissions:
 jobs:
   ci:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 150 # .ci/run takes up to 35 minutes with a warm build cache, and this job starts without one
     container:
       image: golang:1.26-bookworm # .ci/install needs Debian
       options: --privileged --init # the tests create network namespaces and mounts
