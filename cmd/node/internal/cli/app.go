@@ -60,7 +60,7 @@ func (a *App) Dir() (string, error) {
 	dir := a.DirFlag
 	if dir == "" {
 		dir = a.Env("FROSTFED_DIR")
-		if err := RefuseDash("$FROSTFED_DIR", dir); err != nil {
+		if err := checkDirName("$FROSTFED_DIR", dir); err != nil {
 			return "", err
 		}
 	}

@@ -86,7 +86,7 @@ func (a *App) prepare(c *cobra.Command) {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		a.started = true
 		a.command = cmd
-		if err := refuseDashForDirectories(cmd, args); err != nil {
+		if err := checkDirNames(cmd, args); err != nil {
 			return err
 		}
 		return work(cmd, args)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -105,17 +106,26 @@ func RefuseDash(name, path string) error {
 		"specify a path instead of -, or ./- if that really is its name")
 }
 
-// refuseDashForDirectories calls [RefuseDash] for each argument and flag that the command's help calls DIR.
-func refuseDashForDirectories(cmd *cobra.Command, args []string) error {
+// checkDirName is like [RefuseDash], but also refuses a leading tilde or variable. Shells don't expand --dir=~/x,
+// environment files expand neither, and the command would create a directory named "~" or "$HOME".
+func checkDirName(name, path string) error {
+	if strings.HasPrefix(path, "~") || strings.HasPrefix(path, "$") {
+		return Usage(fmt.Errorf("%s: %c is not expanded in %q", name, path[0], path), "use the full path")
+	}
+	return RefuseDash(name, path)
+}
+
+// checkDirNames calls checkDirName for each argument and flag that the command's help calls DIR.
+func checkDirNames(cmd *cobra.Command, args []string) error {
 	var problems []error
 	for i, name := range argumentNames(cmd.Use) {
 		if name == "DIR" && i < len(args) {
-			problems = append(problems, RefuseDash(name, args[i]))
+			problems = append(problems, checkDirName(name, args[i]))
 		}
 	}
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if name, _ := pflag.UnquoteUsage(f); name == "DIR" {
-			problems = append(problems, RefuseDash("--"+f.Name, f.Value.String()))
+			problems = append(problems, checkDirName("--"+f.Name, f.Value.String()))
 		}
 	})
 	return hint.Join(problems...)

@@ -42,6 +42,28 @@ func TestDashIsRefusedIfTheOutputNeedsAPath(t *testing.T) {
 	}
 }
 
+func TestUnexpandedTildeIsRefusedInADirectory(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	lines := []string{
+		"init --name alice --dir=~/node",
+		"localnet ~ alice bob",
+		"pool watchtower ~alice/files --mirror files --federation 1 --network signet",
+		"relay --dir ~/relay",
+	}
+	const want = "~ is not expanded"
+
+	for _, line := range lines {
+		t.Run(line, func(t *testing.T) { terminal{t, t.TempDir()}.run(line, cli.ExitUsage, want) })
+	}
+	terminal{t, "~/node"}.run("init --name alice", cli.ExitUsage, "FROSTFED_DIR: "+want)
+	terminal{t, "$HOME/node"}.run("init --name alice", cli.ExitUsage, `FROSTFED_DIR: \$ is not expanded`)
+
+	if files := must.Get(os.ReadDir(dir)); len(files) > 0 {
+		t.Errorf("the commands created %v, want nothing", files)
+	}
+}
+
 func TestOutDashIsStandardOutput(t *testing.T) {
 	c := newCluster(t, 2)
 	c.EnsureKey("app", frostfed.WithSuite(frostfed.Ed25519))
