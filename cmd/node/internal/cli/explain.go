@@ -85,7 +85,8 @@ func (a *App) explain(err error) Explanation {
 	}
 	if isFilePermission(err) {
 		e.Reason = ReasonFileAccess
-		e.Hint = cmp.Or(e.Hint, "run this command as the file's owner")
+		e.Hint = cmp.Or(e.Hint, "for a path in the data directory, run this command as the daemon's user; "+
+			"for any other, give this user access to it, or use a copy or directory that this user owns")
 	}
 	return e
 }

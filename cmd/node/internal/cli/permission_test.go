@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
-func TestOnlyFileErrorsBlameTheFileOwner(t *testing.T) {
+func TestOnlyFileErrorsBlameFilePermissions(t *testing.T) {
 	netlink := &net.OpError{Op: "route", Err: os.NewSyscallError("netlinkrib", syscall.EACCES)}
 	tests := []struct {
 		err    error
@@ -26,7 +26,8 @@ func TestOnlyFileErrorsBlameTheFileOwner(t *testing.T) {
 	}
 	for _, test := range tests {
 		e := new(App).Explain(test.err)
-		if strings.Contains(e.Hint, "file's owner") != test.isFile || (e.Reason == ReasonFileAccess) != test.isFile {
+		hasFileHint := strings.Contains(e.Hint, "give this user access")
+		if hasFileHint != test.isFile || (e.Reason == ReasonFileAccess) != test.isFile {
 			t.Errorf("Explain(%v) = %+v, want a file problem = %t", test.err, e, test.isFile)
 		}
 	}
