@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"io"
+	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/datadir"
@@ -90,6 +92,12 @@ func (a *App) Next(command string) string {
 		return "frostfed " + command
 	}
 	return "frostfed " + command + " --dir " + QuotePath(a.DirFlag)
+}
+
+// StartCommand returns the command to suggest for starting the daemon.
+func (a *App) StartCommand() string {
+	dir, _ := a.Dir() // a directory that can't be determined isn't the unit's
+	return daemon.StartCommand(os.DirFS("/"), dir, a.Next("run"))
 }
 
 // QuotePath quotes path, if necessary, so that this platform's shell treats it as a single word.

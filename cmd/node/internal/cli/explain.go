@@ -222,7 +222,7 @@ func (a *App) explainNoDaemon(dir string) Explanation {
 		return Explanation{Reason: reason, Message: message, Hint: hint.Of(why)}
 	}
 
-	next := fmt.Sprintf("start it with '%s'; it responds once it has decrypted the master seed", a.Next("run"))
+	next := fmt.Sprintf("start it with '%s'; it responds once it has decrypted the master seed", a.StartCommand())
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		next = "that directory doesn't exist; specify your data directory with --dir, or run 'frostfed init'"
 	} else if needsFederation(datadir.Dir(dir)) {

@@ -28,7 +28,7 @@ var reasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_NOT_APPROVED:   "run 'frostfed proposal list --all' to see the votes",
 	pb.ErrorInfo_REASON_REFUND_ADDRESS: refundAddressHint,
 	pb.ErrorInfo_REASON_BITCOIN_NODE:   "run 'frostfed doctor' to check this member's Bitcoin node",
-	pb.ErrorInfo_REASON_STOPPED:        "start the node with 'frostfed run' and try again",
+	pb.ErrorInfo_REASON_STOPPED:        "start the node and try again",
 	pb.ErrorInfo_REASON_PAUSED:         "run 'frostfed admin resume' before approving",
 	pb.ErrorInfo_REASON_HAS_APPROVALS:  "reject it with 'frostfed proposal reject ID' instead",
 	pb.ErrorInfo_REASON_TOO_LATE:       "don't pay again; run 'frostfed wallet history' to see what was paid",

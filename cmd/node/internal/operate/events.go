@@ -50,7 +50,7 @@ JSON: the API's Event, one per line.`,
 			if err := events.Err(); err != nil {
 				return err
 			}
-			return cli.NotReady(errors.New("the node stopped"), "start it with 'frostfed run'")
+			return cli.NotReady(errors.New("the node stopped"), "start it with '%s'", a.StartCommand())
 		}),
 	}
 }

@@ -198,7 +198,7 @@ func runCreate(cmd *cobra.Command, a *cli.App, flags createFlags) error {
 	if old, err := datadir.Dir(dir).Charter(); err == nil && flags.charter == "" {
 		return cli.FailAs(cli.ReasonAlreadyExists,
 			fmt.Errorf("this node already belongs to federation %s", old.Name),
-			"start it with '%s', or create another node with 'frostfed init --dir NEW'", a.Next("run"))
+			"start it with '%s', or create another node with 'frostfed init --dir NEW'", a.StartCommand())
 	}
 	terms, err := flags.terms.terms(cmd, file.Network)
 	if err != nil {
@@ -483,7 +483,7 @@ func (f *createRun) showCreated() error {
 			fmt.Fprintf(w, "\nSend %s to the other founders and have them run 'frostfed create --charter FILE'.\n",
 				datadir.Dir(f.cfg.Dir).CharterPath())
 		}
-		fmt.Fprintf(w, "Federation %s was created. Next: %s\n", cli.Clean(view.Name), f.Next("run"))
+		fmt.Fprintf(w, "Federation %s was created. Next: %s\n", cli.Clean(view.Name), f.StartCommand())
 		if view.Bonds != nil {
 			fmt.Fprintf(w, "Once all founders are running, get your deposit address: %s\n", f.Next("bond status"))
 		}
