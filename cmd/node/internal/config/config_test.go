@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -359,6 +360,20 @@ func TestBusyPortIsAProblemUnlessTheDaemonRuns(t *testing.T) {
 	}
 	if err := f.CheckPorts(true); err != nil {
 		t.Errorf("CheckPorts with a running daemon = %v, want nil", err)
+	}
+}
+
+func TestForbiddenPortIsOnlyInUseIfItAcceptsConnections(t *testing.T) {
+	taken := must.Get(net.Listen("tcp", "127.0.0.1:0"))
+	defer taken.Close()
+	l := listener{network: "tcp", addr: netip.MustParseAddrPort(taken.Addr().String())}
+
+	if !l.isInUse(os.ErrPermission) {
+		t.Error("a port that accepts connections isn't in use")
+	}
+	must.Do(t, taken.Close())
+	if l.isInUse(os.ErrPermission) {
+		t.Error("a closed port is in use")
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -103,6 +104,16 @@ func (l listener) bind() error {
 	return socket.Close()
 }
 
+// isInUse reports whether some process is using l, given the error from bind. The daemon's unit may allow a low port
+// that we can't bind. A permission error doesn't say whether that port is in use, so we connect to find out.
+func (l listener) isInUse(bindErr error) bool {
+	if !errors.Is(bindErr, fs.ErrPermission) || l.transport() != "tcp" {
+		return errno.IsInUse(bindErr)
+	}
+	conn, err := net.DialTimeout(l.network, l.addr.String(), time.Second)
+	return err == nil && conn.Close() == nil
+}
+
 // CheckPorts briefly binds each configured address and returns all failures, joined with hint.Join. If isRunning is
 // true, ports that are in use aren't reported, since the daemon itself may be using them.
 func (f File) CheckPorts(isRunning bool) error {
@@ -112,7 +123,7 @@ func (f File) CheckPorts(isRunning bool) error {
 			continue
 		}
 		err := l.bind()
-		if err == nil || (isRunning && errno.IsInUse(err)) {
+		if err == nil || (isRunning && l.isInUse(err)) {
 			continue
 		}
 
