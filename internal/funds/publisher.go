@@ -42,7 +42,7 @@ func (p PoolConfig) config(ctx context.Context, dir datadir.Dir, log *slog.Logge
 	if err != nil {
 		return wiring.PoolConfig{}, fmt.Errorf("create the pool's public directory: %w", err)
 	}
-	if err := os.MkdirAll(publicDir, 0o755); err != nil {
+	if err := durable.MakePublicDir(publicDir); err != nil {
 		return wiring.PoolConfig{}, fmt.Errorf("create the pool's public directory: %w", err)
 	}
 

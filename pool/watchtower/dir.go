@@ -54,25 +54,10 @@ func (d Dir) Put(file pool.File) error {
 	if err != nil {
 		return err
 	}
-	if err := makeDirs(filepath.Dir(path)); err != nil {
+	if err := durable.MakePublicDir(filepath.Dir(path)); err != nil {
 		return err
 	}
 	return durable.Replace(path, file.Data, 0o644)
-}
-
-// makeDirs is like os.MkdirAll, but makes each new directory durable.
-func makeDirs(dir string) error {
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || filepath.Dir(dir) == dir {
-		return err
-	}
-
-	if err := makeDirs(filepath.Dir(dir)); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return durable.SyncDir(filepath.Dir(dir))
 }
 
 // Publish writes files in order, as a member does. It doesn't overwrite existing files, except for [pool.LatestName].

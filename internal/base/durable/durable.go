@@ -150,3 +150,19 @@ func SyncDir(dir string) error {
 	}
 	return errors.Join(d.Sync(), d.Close())
 }
+
+// MakePublicDir is like os.MkdirAll, but makes each new directory durable, and world-readable whatever the umask.
+func MakePublicDir(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || filepath.Dir(dir) == dir {
+		return os.MkdirAll(dir, 0o755) // fails unless it's already a directory
+	}
+
+	if err := MakePublicDir(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	_ = os.Chmod(dir, 0o755) // some file systems don't have modes
+	return SyncDir(filepath.Dir(dir))
+}
