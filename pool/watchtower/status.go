@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"slices"
 	"strings"
@@ -108,6 +109,8 @@ func (s Status) mirrorProblem() string {
 	switch all := errors.Join(s.Mirrors...); {
 	case errors.Is(all, errNoAnswer):
 		return "couldn't check for the latest files, because a download from a mirror failed"
+	case errors.As(all, new(*fs.PathError)):
+		return "couldn't use the watchtower's directory"
 	case errors.Is(all, ErrNotPolled):
 		return "couldn't check for the latest files yet"
 	}

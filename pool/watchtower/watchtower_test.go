@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -401,6 +403,22 @@ func TestSyncSaysWhatIsWrongWithEachMirror(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("Sync = %v, want an error with %q and without a URL's path", err, want)
 		}
+	}
+}
+
+func TestUnusableDirectoryIsNotBlamedOnTheMirrors(t *testing.T) {
+	config, _, _ := setUp(t)
+	wt := must.Get(watchtower.New(config))
+	statements := filepath.Join(string(config.Dir), "statements")
+	must.Do(t, os.WriteFile(statements, nil, 0o600)) // stops even root from writing there
+
+	if err := wt.Sync(t.Context()); err == nil {
+		t.Fatal("Sync succeeded without a directory for statements")
+	}
+
+	problems := fmt.Sprint(wt.Status().Problems())
+	if !strings.Contains(problems, "watchtower's directory") || strings.Contains(problems, "mirrors") {
+		t.Errorf("the problems are %s, want them to blame the directory and not the mirrors", problems)
 	}
 }
 
