@@ -16,6 +16,19 @@ func (p page) statusWithToken(token string) int {
 	}).then(response => response.status)`, token))
 }
 
+func TestProxyThatWantsAPasswordIsBlamed(t *testing.T) {
+	p := newPage(t)
+	for _, body := range []string{"<h1>401 Authorization Required</h1>", `{"message": "Unauthorized"}`} {
+		p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_READ)
+		p.AwaitText("Healthy.")
+
+		p.run(`window.fetch = async () => new Response(%q, { status: 401 })`, body)
+
+		p.AwaitText("A proxy in front of the node", "turn off password authentication")
+		p.WantNoText("isn’t responding")
+	}
+}
+
 func TestLogOutEndsTheSessionOnTheNode(t *testing.T) {
 	p := newPage(t)
 	status, err := p.cluster.Server("alice").Client().GetStatus(t.Context(), new(pb.GetStatusRequest))

@@ -53,6 +53,13 @@ export function watchChanges() {
   return async () => (await Promise.all(changes.slice(start))).includes(true);
 }
 
+/** A 401 that didn't come from the node. A proxy's password and our token would need the same header. */
+export class ProxyLoginError extends CallError {
+  constructor() {
+    super({ code: 'unauthenticated', message: 'a proxy in front of the node answered with HTTP status 401' });
+  }
+}
+
 async function post(path, message, seconds) {
   let response;
   let answer;
@@ -66,9 +73,10 @@ async function post(path, message, seconds) {
     });
     answer = await response.json();
   } catch {
-    throw new CallError();
+    if (response?.status !== 401) throw new CallError();
   }
 
+  if (response.status === 401 && answer?.code !== 'unauthenticated') throw new ProxyLoginError();
   if (!response.ok) throw new CallError(answer);
   return answer;
 }

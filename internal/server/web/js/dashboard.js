@@ -1,7 +1,7 @@
 // The dashboard. Each section is a function of the state in dashboard/state.js.
 import { html, render } from '../third_party/lit-html/lit-html.js';
 import { dateTime, int, plural, sentence } from './format.js';
-import { logIn, logOut, may } from './api.js';
+import { logIn, logOut, may, ProxyLoginError } from './api.js';
 import { isMember, isUnresponsive, start, state } from './dashboard/state.js';
 import { badge, foreign } from './dashboard/parts.js';
 import { problems, reminders, unresponsiveAdvice, verdict, waits } from './dashboard/health.js';
@@ -21,8 +21,12 @@ import { noneKnown, outOfDateHelp } from './dashboard/outofdate.js';
 
 const messagePage = (title, body) => html`<main class="alone"><h1>${title}</h1>${body}</main>`;
 
+const proxyAdvice = html`<p>The dashboard sends its token in the <code>Authorization</code> header, so it can’t also
+  send a password. The proxy’s administrator must turn off password authentication for this site first.</p>`;
+
 const denied = () => messagePage('You’re not logged in.', html`
   <p class="soft">${sentence(state.denied.message)}</p>
+  ${state.denied instanceof ProxyLoginError ? proxyAdvice : ''}
   <p>Run <code>frostfed dashboard</code> on the node’s machine to log in. The link it gives you works once, and the
     session ends after 12 hours or when the node stops.</p>`);
 
