@@ -97,7 +97,7 @@ func TestComposeRuns(t *testing.T) {
 	}
 	binary, image := t.TempDir()+"/frostfed", t.TempDir()+"/image.tar"
 	run("", "go", "build", "-C", "..", "-o", binary, "./cmd/node")
-	run("", "go", "run", "./image", binary, runtime.GOARCH, "test", image)
+	run("", "go", "run", "./image", binary, "../LICENSE", runtime.GOARCH, "test", image)
 	run("", "docker", "load", "-i", image)
 
 	compose := []string{"docker", "compose", "-p", "frostfed-test"}
