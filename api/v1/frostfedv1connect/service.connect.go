@@ -265,7 +265,7 @@ type MemberServiceClient interface {
 	//
 	// The call waits in a queue while this member has too many open requests or its disk is nearly full.
 	CreateSigningRequest(context.Context, *v1.CreateSigningRequestRequest) (*v1.SigningRequest, error)
-	// Returns one of this member's signing requests, or another member's open request.
+	// Returns an open signing request, or a finished one that this member proposed and stored.
 	GetSigningRequest(context.Context, *v1.GetSigningRequestRequest) (*v1.SigningRequest, error)
 	// Lists signing requests in order of arrival. With a filter, even an empty page may be followed by more results.
 	ListSigningRequests(context.Context, *v1.ListSigningRequestsRequest) (*v1.ListSigningRequestsResponse, error)
@@ -280,7 +280,7 @@ type MemberServiceClient interface {
 	//
 	// An approval fails with FAILED_PRECONDITION if this member has a validator, is paused or has already refused. The
 	// call fails with NOT_FOUND if the request has ended, which happens as soon as enough other members have answered.
-	// Only the proposer still accepts a refusal after that.
+	// Only the proposer still accepts a refusal after that, and only if it stored the request.
 	AnswerSigningRequest(context.Context, *v1.AnswerSigningRequestRequest) (*v1.AnswerSigningRequestResponse, error)
 	// Cancels one of this member's open signing requests. Other members may already have signed it. If the request has
 	// already ended, it's returned unchanged.
@@ -898,7 +898,7 @@ type MemberServiceHandler interface {
 	//
 	// The call waits in a queue while this member has too many open requests or its disk is nearly full.
 	CreateSigningRequest(context.Context, *v1.CreateSigningRequestRequest) (*v1.SigningRequest, error)
-	// Returns one of this member's signing requests, or another member's open request.
+	// Returns an open signing request, or a finished one that this member proposed and stored.
 	GetSigningRequest(context.Context, *v1.GetSigningRequestRequest) (*v1.SigningRequest, error)
 	// Lists signing requests in order of arrival. With a filter, even an empty page may be followed by more results.
 	ListSigningRequests(context.Context, *v1.ListSigningRequestsRequest) (*v1.ListSigningRequestsResponse, error)
@@ -913,7 +913,7 @@ type MemberServiceHandler interface {
 	//
 	// An approval fails with FAILED_PRECONDITION if this member has a validator, is paused or has already refused. The
 	// call fails with NOT_FOUND if the request has ended, which happens as soon as enough other members have answered.
-	// Only the proposer still accepts a refusal after that.
+	// Only the proposer still accepts a refusal after that, and only if it stored the request.
 	AnswerSigningRequest(context.Context, *v1.AnswerSigningRequestRequest) (*v1.AnswerSigningRequestResponse, error)
 	// Cancels one of this member's open signing requests. Other members may already have signed it. If the request has
 	// already ended, it's returned unchanged.

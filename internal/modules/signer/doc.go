@@ -14,8 +14,8 @@
 // request's reference to what would be signed. This permanent decision is called a binding. Members don't list the
 // signing task until the binding appears in their [Module].
 //
-// Only the proposer persists a request and its result. Other members keep the request in memory while it's open, and
-// the proposer resends it whenever they may have lost it.
+// Only the proposer persists a request and its result, unless it's transient (spec signer-10). Other members keep the
+// request in memory while it's open, and the proposer resends it whenever they may have lost it.
 //
 // A member without a validator asks its operator, whose answers and refusals are stored by package answers.
 //

@@ -118,6 +118,12 @@ func (r *Reactor) refuse(fx *module.Effects, id module.Hash, p AnswerParams) err
 		return err
 	}
 
+	// Store the request, so that the operator can see whether the other members signed it anyway (spec signer-10).
+	if req.own != nil && req.own.isTransient {
+		req.own.isTransient = false
+		r.store.save(fx, req)
+	}
+
 	a := r.newAnswer(req, p)
 	if p.OnlyThis {
 		if req.review == nil || req.review.plan == nil {

@@ -43,6 +43,10 @@ type RequestParams struct {
 	// IsRestricted keeps the request from using the part of the quota that's reserved for the operator (spec signer-6).
 	IsRestricted bool
 
+	// IsAwaited promises that the caller takes the outcome from the [Finished] event, and stops if this member does.
+	// Only such a request can be transient (spec signer-10).
+	IsAwaited bool
+
 	prepared *preparation // set by Prepare
 }
 
@@ -62,8 +66,8 @@ func (p *RequestParams) Prepare(key keys.Key) {
 	}
 }
 
-// Finished reports that one of this member's requests has ended. The request's final state is persisted in the same
-// batch of effects.
+// Finished reports that one of this member's requests has ended. If the request's final state is stored, that happens
+// in the same batch of effects.
 type Finished struct{ Status Status }
 
 // An ownRequest contains the request state that only the proposer has.
@@ -71,6 +75,7 @@ type ownRequest struct {
 	idempotencyKey string
 	credential     string // the caller that opened the request; see RequestParams
 	isRestricted   bool
+	isTransient    bool // not stored while it's open, or if it's signed (spec signer-10)
 	state          State
 	reason         string // why the request ended without a signature
 
@@ -305,6 +310,7 @@ func (r *Reactor) newRequest(local module.Local, p RequestParams) (*trackedReque
 	own.idempotencyKey = p.IdempotencyKey
 	own.credential = p.Credential
 	own.isRestricted = p.IsRestricted
+	own.isTransient = p.IsAwaited && p.IdempotencyKey == "" && p.Reference == "" && r.cfg.HasValidator
 	own.created = now
 	return &trackedRequest{
 		Request:  request,
@@ -510,8 +516,10 @@ func (r *Reactor) finish(local module.Local, fx *module.Effects, req *trackedReq
 	maps.DeleteFunc(own.verdicts, func(id module.MemberID, _ Verdict) bool { return !committee.Has(id) })
 
 	var notBefore protocols.UnixMilli
-	if r.operatorVerdict(req).Vote == Approve { // A person may not come back for the result until the deadline.
-		notBefore = req.Deadline
+	if vote := r.operatorVerdict(req).Vote; vote == Approve {
+		notBefore = req.Deadline // A person may not come back for the result until the deadline.
+	} else if vote == Refuse {
+		own.isTransient = false // The operator will want to know if the others signed it anyway (spec signer-10).
 	}
 	r.remove(fx, req)
 	r.store.saveFinished(fx, req, local.ConfirmedDate(), notBefore)

@@ -74,9 +74,9 @@ const (
 	WaitLimit       = "signer_limit"      // this member doesn't have the quota or disk space for more requests
 )
 
-// A Status is a snapshot of what this member knows about a request. A member keeps its own requests for Retention after
-// they end, and other members' requests only while they're open. If a request ended without a signature, Get and List
-// omit Payload.Data and Context (spec signer-10).
+// A Status is a snapshot of what this member knows about a request. A member keeps its stored requests for Retention
+// after they end, and all others only while they're open. If a request ended without a signature, Get and List omit
+// Payload.Data and Context (spec signer-10).
 type Status struct {
 	Request
 	State State

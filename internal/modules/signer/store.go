@@ -22,7 +22,7 @@ const recordVersion = 1
 // Record keys. An open request is stored under its ID. Numbers are written as 16 hex digits so that keys sort
 // numerically.
 const (
-	// keySerial stores the highest serial number so far.
+	// keySerial stores an upper bound on the serial numbers so far.
 	keySerial = "serial"
 
 	// A finished request has one lazily loaded record of each of these kinds. The comments describe the rest of the
@@ -37,6 +37,9 @@ const (
 // maxPruned limits the requests handled per call to prune, so that a day's worth can't stall the driver.
 const maxPruned = 256
 
+// serialBlock is how many serial numbers are reserved at once for requests that aren't stored.
+const serialBlock = 1 << 16
+
 // A store persists this member's own requests. Finished requests are loaded lazily and don't use memory
 // (spec signer-10).
 type store struct {
@@ -44,6 +47,9 @@ type store struct {
 
 	// byIdempotencyKey indexes the open requests. It doesn't have an entry for the empty key.
 	byIdempotencyKey map[string]*trackedRequest
+
+	// reserved is what this process last wrote to keySerial, or 0.
+	reserved uint64
 
 	// pruneAt is the confirmed date at which prune will next have work to do. It's 0 at startup, and math.MaxInt64 if
 	// there are no finished requests.
@@ -79,11 +85,21 @@ func write(fx *module.Effects, key string, value []byte) {
 // erase deletes a record. Like write, it isn't deferred.
 func erase(fx *module.Effects, key string) { write(fx, key, nil) }
 
-// save persists a newly opened request.
+// save persists a newly opened request. For a transient one, it only ensures that a restart won't reuse the serial
+// number, because validators and the approval log tell requests apart by ID.
 func (s *store) save(fx *module.Effects, req *trackedRequest) {
-	write(fx, req.ID.String(), codec.Write(req.layoutRecord))
-	write(fx, keySerial, binary.BigEndian.AppendUint64(nil, req.serial))
-	s.index(req)
+	reserved := req.serial
+	if req.own.isTransient {
+		reserved += serialBlock
+	} else {
+		write(fx, req.ID.String(), codec.Write(req.layoutRecord))
+		s.index(req)
+	}
+
+	if req.serial > s.reserved {
+		s.reserved = reserved
+		write(fx, keySerial, binary.BigEndian.AppendUint64(nil, reserved))
+	}
 }
 
 func (s *store) index(req *trackedRequest) {
@@ -95,6 +111,10 @@ func (s *store) index(req *trackedRequest) {
 // saveFinished persists a request that just ended. date is the confirmed date, or 0 if there isn't one yet. The
 // retention period starts no earlier than notBefore.
 func (s *store) saveFinished(fx *module.Effects, req *trackedRequest, date, notBefore protocols.UnixMilli) {
+	if req.own.isTransient && req.own.state == Signed {
+		return
+	}
+
 	kept := *req
 	if req.own.state != Signed {
 		kept.Payload.Data = sha256Sum(req.Payload.Data)

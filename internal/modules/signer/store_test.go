@@ -51,6 +51,81 @@ func TestFinishedRequestsUseNoMemoryAndNoQuota(t *testing.T) {
 	}
 }
 
+// TestWhichRequestsAreStored checks rules signer-1, signer-7 and signer-10: only a transient request is lost in a
+// crash, or forgotten once it's signed.
+func TestWhichRequestsAreStored(t *testing.T) {
+	tests := map[string]struct {
+		isAwaited, isRefused bool
+		idempotencyKey       string
+		wantStored           bool
+	}{
+		"transient":               {isAwaited: true},
+		"not awaited":             {wantStored: true},
+		"idempotent":              {isAwaited: true, idempotencyKey: "order 17", wantStored: true},
+		"refused by the operator": {isAwaited: true, isRefused: true, wantStored: true},
+	}
+	for name, test := range tests {
+		for _, crashes := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s/crashes=%t", name, crashes), func(t *testing.T) {
+				c := newCluster(t, 4, 4)
+				n := c.nodes[0]
+				params := hashRequest("a")
+				params.IsAwaited = test.isAwaited
+				params.IdempotencyKey = test.idempotencyKey
+
+				id := n.propose(params)
+				if test.isRefused {
+					n.do(must.Get(n.reactor.Answer(n, id, AnswerParams{Verdict: Verdict{Vote: Refuse}})))
+				}
+				if crashes {
+					n.restart()
+				}
+				c.run(minute)
+
+				if test.wantStored {
+					n.wantState(id, Signed)
+				} else {
+					n.wantUnknown(id)
+				}
+				c.nodes[1].wantUnknown(id)
+			})
+		}
+	}
+}
+
+// TestSigningDespiteARefusalIsStored checks rule signer-10 for transient requests that are equivalent to a refused one.
+// The proposer's approval log has no line for them, so its operator would have no other way to find out.
+func TestSigningDespiteARefusalIsStored(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	n := c.nodes[0]
+	params := hashRequest("a")
+	params.IsAwaited = true
+
+	earlier := n.propose(params)
+	refused := n.propose(params)
+	n.do(must.Get(n.reactor.Answer(n, refused, AnswerParams{Verdict: Verdict{Vote: Refuse}})))
+	later := n.propose(params)
+	c.run(minute)
+
+	n.wantState(earlier, Signed)
+	n.wantState(later, Signed)
+}
+
+// TestOnlyTheFirstTransientRequestWrites checks rule signer-10.
+func TestOnlyTheFirstTransientRequestWrites(t *testing.T) {
+	n := newCluster(t, 2, 2).nodes[0]
+	params := hashRequest("a")
+	params.IsAwaited = true
+
+	for i, want := range []int{1, 0, 0} {
+		_, fx, err := n.reactor.Request(n, params)
+		must.Do(t, err)
+		if len(fx.Persist) != want {
+			t.Errorf("request %d writes %d records, want %d", i, len(fx.Persist), want)
+		}
+	}
+}
+
 // TestRetryAfterARequestEnds checks rule signer-9: a retry only opens a new request after a refusal or expiry, and the
 // new request's idempotency key outlives the first one's retention period.
 func TestRetryAfterARequestEnds(t *testing.T) {
