@@ -34,8 +34,12 @@ const (
 	lazyDate        = lazyPrefix + "d/" // see dateKey; the value is the other keys
 )
 
-// maxPruned limits the requests handled per call to prune, so that a day's worth can't stall the driver.
-const maxPruned = 256
+// Except in a flood, prune handles at most maxPruned requests at a time, and then pauses. A signature takes several
+// turns of the driver's loop, and would be delayed by seconds if each of them had to commit a batch of deletions.
+const (
+	maxPruned  = 64
+	prunePause = 250 // milliseconds
+)
 
 // serialBlock is how many serial numbers are reserved at once for requests that aren't stored.
 const serialBlock = 1 << 16
@@ -54,6 +58,9 @@ type store struct {
 	// pruneAt is the confirmed date at which prune will next have work to do. It's 0 at startup, and math.MaxInt64 if
 	// there are no finished requests.
 	pruneAt protocols.UnixMilli
+
+	// added counts the requests that saveFinished has stored since prune last ran.
+	added int
 }
 
 func sortableHex(number uint64) string { return fmt.Sprintf("%016x", number) }
@@ -138,6 +145,7 @@ func (s *store) saveFinished(fx *module.Effects, req *trackedRequest, date, notB
 	}
 	write(fx, dateKey(date, notBefore, serial), []byte(strings.Join(keys, " ")))
 	s.pruneAt = min(s.pruneAt, date+Retention)
+	s.added++
 }
 
 // find returns an open or finished request. It fails with ErrUnknownRequest or an error from reading the store.
@@ -212,13 +220,16 @@ func (s *store) read(prefix, from string) (*trackedRequest, error) {
 // prune deletes finished requests whose retention period has expired as of the confirmed date (spec signer-10). It also
 // starts the retention period for requests that ended before there was a confirmed date.
 func (s *store) prune(date protocols.UnixMilli, fx *module.Effects) {
-	if date == 0 || date < s.pruneAt {
+	// Neither the pause nor the limit may let a flood store requests faster than we delete them.
+	owed := 2 * min(s.added, MaxOpen)
+	if date == 0 || (date < s.pruneAt && owed < maxPruned) {
 		return
 	}
+	s.added = 0
 
 	from := ""
 	pruneAt := int64(math.MaxInt64)
-	for range maxPruned {
+	for range max(maxPruned, owed) {
 		record, _ := s.lazy.First(lazyDate, from) // The driver stops after an error.
 		if record.Value == nil {
 			s.pruneAt = pruneAt
@@ -246,7 +257,7 @@ func (s *store) prune(date protocols.UnixMilli, fx *module.Effects) {
 		from += "\x00" // the lowest key after this one
 	}
 
-	s.pruneAt = date + 1 // There may be more to do, so continue soon.
+	s.pruneAt = date + prunePause // There may be more to do.
 }
 
 // deadline returns the time at which prune must next be called.

@@ -51,6 +51,63 @@ func TestFinishedRequestsUseNoMemoryAndNoQuota(t *testing.T) {
 	}
 }
 
+// TestPruningIsPacedButKeepsUp checks rule signer-10: a backlog isn't deleted all at once, and shrinks even in a flood.
+func TestPruningIsPacedButKeepsUp(t *testing.T) {
+	const backlog = 4 * maxPruned
+	c := newCluster(t, 2, 2)
+	setValidators(hang, c.nodes...)
+	n := c.nodes[0]
+	add := func(count int) {
+		for range count {
+			n.cancel(n.propose(hashRequest("a")))
+		}
+	}
+	wantStored := func(when string, want int) {
+		t.Helper()
+		page, _, err := n.reactor.List(n, Query{})
+		if len(page) != want || err != nil {
+			t.Fatalf("%s, List = %d requests, %v; want %d", when, len(page), err, want)
+		}
+	}
+
+	add(backlog)
+	c.run(Retention + prunePause - 1)
+	wantStored("during the first pause", backlog-maxPruned)
+
+	add(maxPruned) // takes no time
+	wantStored("after a flood", backlog-2*maxPruned)
+
+	c.run(second)
+	wantStored("in the end", maxPruned)
+}
+
+// TestPruningKeepsUpWithLargeBatches checks rule signer-10 when many requests end in one turn of the driver's loop.
+func TestPruningKeepsUpWithLargeBatches(t *testing.T) {
+	c := newCluster(t, 2, 2)
+	setValidators(hang, c.nodes...)
+	n := c.nodes[0]
+	endAtOnce := func(count int) {
+		for range count {
+			status, fx, err := n.reactor.Request(n, hashRequest("a"))
+			must.Do(t, err)
+			n.apply(fx)
+			_, fx, err = n.reactor.Cancel(n, status.ID)
+			must.Do(t, err)
+			n.apply(fx)
+		}
+		fx, _, _ := n.reactor.Advance(n)
+		n.apply(fx)
+	}
+
+	endAtOnce(SharedOpen)
+	n.skew += Retention
+	endAtOnce(SharedOpen)
+
+	if page, _, err := n.reactor.List(n, Query{}); len(page) != SharedOpen || err != nil {
+		t.Errorf("List = %d requests, %v; want only the %d new ones", len(page), err, SharedOpen)
+	}
+}
+
 // TestWhichRequestsAreStored checks rules signer-1, signer-7 and signer-10: only a transient request is lost in a
 // crash, or forgotten once it's signed.
 func TestWhichRequestsAreStored(t *testing.T) {
