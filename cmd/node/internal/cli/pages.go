@@ -7,15 +7,15 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// pageSize is the largest page size the API allows.
-const pageSize = 500
+// PageSize is the largest page size the API allows.
+const PageSize = 500
 
 // AllPages fetches every page from a List method and merges them into a single response.
 func AllPages[Req, Res proto.Message](
 	ctx context.Context, list func(context.Context, Req) (Res, error), req Req,
 ) (Res, error) {
 	req = proto.CloneOf(req)
-	setField(req, "page_size", protoreflect.ValueOfInt32(pageSize))
+	setField(req, "page_size", protoreflect.ValueOfInt32(PageSize))
 
 	var all Res
 	for isFirst := true; ; isFirst = false {

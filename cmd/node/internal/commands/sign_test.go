@@ -8,15 +8,20 @@ import (
 	"encoding/hex"
 	"encoding/pem"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -148,6 +153,29 @@ func TestApplicationKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	alice.run("key retire releases", cli.ExitError, "WARNING: Later committees won't be able to sign", "not confirmed")
 	together(all, "key retire releases --yes --wait", "approved")
 	alice.run("key show releases", cli.ExitError)
+}
+
+func TestSignListSaysWhenItIsCutShort(t *testing.T) {
+	for _, token := range []string{"", "more"} {
+		firstPage := must.Get(proto.Marshal(&pb.ListSigningRequestsResponse{NextPageToken: token}))
+		var once sync.Once
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+			w.Header().Set("Content-Type", "application/proto")
+			if path.Base(req.URL.Path) == "ListSigningRequests" { // Every other response is empty.
+				once.Do(func() { _, _ = w.Write(firstPage) }) // the command reports a broken connection
+			}
+		}))
+		t.Cleanup(server.Close)
+
+		o := execute(t, "", "", "sign", "list", "--api", server.URL)
+
+		if o.code != cli.ExitOK {
+			t.Fatalf("with page token %q, exit code %d\n%s", token, o.code, o.stderr)
+		}
+		if got, want := strings.Contains(o.stdout, "cut short"), token != ""; got != want {
+			t.Errorf("with page token %q, cut short = %t, want %t\n%s", token, got, want, o.stdout)
+		}
+	}
 }
 
 // TestEachOutcomeHasItsExitCode checks rule signer-8. The code is ExitUnknown wherever the library returns
