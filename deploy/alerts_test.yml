@@ -201,6 +201,16 @@ tests:
             exp_annotations: {summary: "The Bitcoin node for a has not answered a payment's broadcast"}
   - interval: 1m
     input_series:
+      - {series: 'frostfed_waits{instance="a", reason="signer_limit"}', values: '1x30'}
+      - {series: 'frostfed_waits{instance="b", reason="signer_limit"}', values: '0x20 1x10'}
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: FrostfedSigningLimit
+        exp_alerts:
+          - exp_labels: {severity: warning, reason: signer_limit, instance: a}
+            exp_annotations: {summary: 'a is short of disk space or quota for signing requests'}
+  - interval: 1m
+    input_series:
       - {series: 'frostfed_waits{instance="a", reason="payday_limit"}', values: '1x200'}
       - {series: 'frostfed_waits{instance="a", reason="payday"}', values: '1x200'}
     alert_rule_test:

@@ -90,14 +90,13 @@ func (f *federation) start(i int) {
 	}
 
 	cfg := nodeConfig{Funds: n.Funds, LoopConfig: member.LoopConfig{
-		Core:             core.Config{Charter: f.charter, Keys: n.Secrets, Rand: rand.Reader, Date: date},
-		Records:          n.Disk.Records(),
-		Store:            n,
-		Log:              log,
-		Name:             n.Card.Name,
-		SaveApprovals:    func([]byte) error { return nil },
-		IsDiskFull:       func() bool { return false },
-		ExceedsDiskQuota: func(uint64) bool { return false },
+		Core:          core.Config{Charter: f.charter, Keys: n.Secrets, Rand: rand.Reader, Date: date},
+		Records:       n.Disk.Records(),
+		Store:         n,
+		Log:           log,
+		Name:          n.Card.Name,
+		SaveApprovals: func([]byte) error { return nil },
+		Space:         func() datadir.Space { return datadir.Space{Room: datadir.LowBytes} },
 	}}
 	if f.configure != nil {
 		f.configure(&cfg)

@@ -90,12 +90,8 @@ type LoopConfig struct {
 	// SaveApprovals durably appends lines to the approval log.
 	SaveApprovals func(lines []byte) error
 
-	// IsDiskFull reports whether the remaining disk space must be kept for the log rather than used for signing
-	// requests.
-	IsDiskFull func() bool
-
-	// ExceedsDiskQuota reports whether a proposer has used up its quota after adding this many bytes of approvals.
-	ExceedsDiskQuota func(added uint64) bool
+	// Space measures the room for signing requests. It's called concurrently.
+	Space func() datadir.Space
 
 	// Recovery stores the recovery file.
 	Recovery interface {
@@ -214,8 +210,8 @@ func (m *Member) watchDisk(store Store) {
 				m.fail(fmt.Errorf("%w: %w", ErrDisk, err))
 				return
 			}
-			if m.approvalLog.updateDiskFull() {
-				// Trigger a batch, so that tasks waiting for disk space get to run.
+			if m.approvalLog.update() {
+				// Trigger a batch, so that tasks waiting for disk space or a new status get to run.
 				_ = m.do(m.ctx, func(LoopContext) error { return nil }) // fails only if the member has stopped
 			}
 		case <-m.ctx.Done():

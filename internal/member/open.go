@@ -170,11 +170,10 @@ func (r *resources) newLoop(
 		Recovery:     r.Recovery,
 		NewRoster:    r.names.set,
 
-		PauseMark:        cfg.Dir.PauseMark(),
-		SavePauseMark:    cfg.Dir.SavePauseMark,
-		SaveApprovals:    cfg.Dir.SaveApprovals,
-		IsDiskFull:       cfg.Dir.IsNearlyFull,
-		ExceedsDiskQuota: cfg.Dir.ExceedsDiskQuota,
+		PauseMark:     cfg.Dir.PauseMark(),
+		SavePauseMark: cfg.Dir.SavePauseMark,
+		SaveApprovals: cfg.Dir.SaveApprovals,
+		Space:         cfg.Dir.Space,
 
 		MarkRolledBack: cfg.Dir.MarkRolledBack,
 	}

@@ -80,8 +80,10 @@ func (l *loop) startValidation(v signer.Validate) {
 		hasFailed = verdict.Cause == signer.CauseValidatorFailed && ctx.Err() == nil
 
 		// An approval only takes effect once it's recorded on disk (spec signer-19).
-		if verdict.Vote == signer.Approve && !m.approvalLog.record(m.ctx, record) {
-			verdict = signer.Verdict{Vote: signer.RetryLater, Cause: signer.CauseUnavailable, Reason: unrecordedReason}
+		if verdict.Vote == signer.Approve {
+			if err := m.approvalLog.record(m.ctx, record); err != nil {
+				verdict = signer.Verdict{Vote: signer.RetryLater, Cause: signer.CauseUnavailable, Reason: err.Error()}
+			}
 		}
 		return hasFailed
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/server"
@@ -45,11 +46,10 @@ func startSeries(t *testing.T) (last *member.Member) {
 				HasValidator: true,
 				Tuning:       core.Tuning{KeepBindings: 1},
 			},
-			Store:            n,
-			Log:              slog.New(slog.DiscardHandler),
-			SaveApprovals:    func([]byte) error { return nil },
-			IsDiskFull:       func() bool { return false },
-			ExceedsDiskQuota: func(uint64) bool { return false },
+			Store:         n,
+			Log:           slog.New(slog.DiscardHandler),
+			SaveApprovals: func([]byte) error { return nil },
+			Space:         func() datadir.Space { return datadir.Space{Room: datadir.LowBytes} },
 			Validator: func(context.Context, signer.Validate, string) signer.Verdict {
 				return signer.Verdict{Vote: signer.Approve}
 			},

@@ -3,6 +3,7 @@ package datadir
 import (
 	"errors"
 	"io"
+	"math"
 	"os"
 
 	"github.com/frostfed/frostfed/internal/base/durable"
@@ -12,33 +13,38 @@ import (
 // reserved for the log, because a failed database write stops the member.
 const ReservedBytes = 256 << 20
 
-// IsNearlyFull reports whether the data directory or the database directory is known to have less than ReservedBytes
-// free.
-func (d Dir) IsNearlyFull() bool {
-	for _, dir := range []string{string(d), d.path(stateDir)} {
-		if free, _, err := FreeSpace(dir); err == nil && free < ReservedBytes {
-			return true
-		}
-	}
-	return false
+// LowBytes is the free disk space below which the operator is warned. The difference from ReservedBytes holds a week of
+// approvals at three signatures a second.
+const LowBytes = 1 << 30
+
+// Space describes how much room a member has for signing requests (spec signer-19).
+type Space struct {
+	// IsLow and IsNearlyFull are true if the data directory or the database directory is known to have less than
+	// LowBytes or ReservedBytes free, respectively.
+	IsLow, IsNearlyFull bool
+
+	// ApprovalBytes is the size of the approval log. Room is how much it can grow before the disk is nearly full, and
+	// is practically unlimited if that's unknown.
+	ApprovalBytes, Room uint64
 }
 
-// ExceedsDiskQuota keeps a single proposer from filling the disk with approved requests (spec signer-19). It reports
-// whether added, the number of bytes that proposer's requests have appended to the approval log, exceeds the free space
-// left above ReservedBytes. added is capped at the log's current size, since the operator may have moved lines
-// elsewhere.
-func (d Dir) ExceedsDiskQuota(added uint64) bool {
-	info, err := os.Stat(d.path(approvalsFile))
-	if err != nil {
-		return false
+// Space measures the disk.
+func (d Dir) Space() Space {
+	free := freeOrUnlimited(string(d))
+	least := min(free, freeOrUnlimited(d.path(stateDir)))
+	space := Space{IsLow: least < LowBytes, IsNearlyFull: least < ReservedBytes, Room: free - min(free, ReservedBytes)}
+	if info, err := os.Stat(d.path(approvalsFile)); err == nil { // SaveApprovals creates it, or reports the error.
+		space.ApprovalBytes = uint64(info.Size())
 	}
-	free, _, err := FreeSpace(string(d))
-	if err != nil {
-		return false
-	}
+	return space
+}
 
-	logged := min(added, uint64(info.Size()))
-	return ReservedBytes+logged > free
+func freeOrUnlimited(dir string) uint64 {
+	free, _, err := FreeSpace(dir)
+	if err != nil {
+		return math.MaxUint64
+	}
+	return free
 }
 
 // SaveApprovals appends complete lines to the approval log (spec signer-19) and returns once they're on disk. It

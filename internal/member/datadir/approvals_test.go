@@ -6,6 +6,22 @@ import (
 	"testing"
 )
 
+// TestSpaceSeesTheApprovalLog checks rule signer-19.
+func TestSpaceSeesTheApprovalLog(t *testing.T) {
+	d := Dir(t.TempDir())
+	if err := d.SaveApprovals([]byte("line\n")); err != nil {
+		t.Fatal(err)
+	}
+	if got := d.Space().ApprovalBytes; got != 5 {
+		t.Errorf("ApprovalBytes = %d, want 5", got)
+	}
+
+	unknown := Dir(d.path("missing")).Space()
+	if unknown.IsLow || unknown.IsNearlyFull || unknown.Room < LowBytes {
+		t.Errorf("Space of a disk that can't be measured = %+v, want no limit", unknown)
+	}
+}
+
 // TestApprovalsSurviveATornLineAndARename checks rule signer-19.
 func TestApprovalsSurviveATornLineAndARename(t *testing.T) {
 	d := Dir(t.TempDir())

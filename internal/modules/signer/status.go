@@ -71,7 +71,7 @@ const (
 	WaitBinding     = "signer_binding"    // enough members approved, but the log hasn't bound the reference yet
 	WaitSignatures  = "signer_signatures" // enough members approved, and signing is in progress
 	WaitProposer    = "signer_proposer"   // this member answered, but the proposer hasn't ended the request
-	WaitLimit       = "signer_limit"      // this member doesn't have the quota or disk space for more requests
+	WaitLimit       = "signer_limit"      // this member is short of quota or disk space for more requests
 )
 
 // A Status is a snapshot of what this member knows about a request. A member keeps its stored requests for Retention
@@ -378,6 +378,13 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		waits = append(waits, module.Wait{Reason: WaitLimit, Until: "one of this member's open requests ends"})
 	}
 	return waits
+}
+
+// IsUnavailable reports whether a node has answered one of this member's open requests with [CauseUnavailable].
+func (r *Reactor) IsUnavailable(id module.MemberID) bool {
+	return slices.ContainsFunc(r.open, func(req *trackedRequest) bool {
+		return req.own != nil && req.own.verdicts[id].Cause == CauseUnavailable
+	})
 }
 
 // Usage reports how close this member is to its limits, for metrics.

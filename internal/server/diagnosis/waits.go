@@ -86,6 +86,9 @@ func (r report) isSuperseded(f finding, stuck map[string][]module.MemberID) bool
 		// If this node is the spare, diagnoseSpare says what to do.
 		return slices.Contains(f.members, r.Self)
 
+	case f.kind() == signer.WaitRetry:
+		return r.Disk.IsBlocking // An approval that can't be recorded is retried too, but the validator isn't at fault.
+
 	case f.reasons[0] == pb.Wait_REASON_SIGNERS && !f.isStuck():
 		// On the proposer, the diagnosis for missing approvals may already list all of these members.
 		approvals, isProposer := r.wait(signer.WaitApprovals)
@@ -137,6 +140,23 @@ func (r report) adapt(f finding, stuck map[string][]module.MemberID) finding {
 
 	case f.kind() == signer.WaitApprovals:
 		f.action = r.askOnline(f.action, f.members)
+		unable := r.membersWhere(func(p member.Peer) bool { // Pauses have their own diagnosis.
+			return p.Connected && !p.Paused && slices.Contains(f.members, p.ID) && slices.Contains(r.Unavailable, p.ID)
+		})
+		if len(unable) > 0 {
+			f.level = levelWarning
+			f.cause = "{members} can't approve a signing request for a local reason, such as disk space"
+			f.action = "{operators} must run 'frostfed status'; 'frostfed sign show ID' has each member's reason"
+			f.members = unable
+		}
+
+	case f.kind() == signer.WaitLimit && r.Disk.Until != "":
+		f.cause = "this node is running out of disk space for signing requests"
+		if r.Disk.IsBlocking {
+			f.cause = "this node's disk is keeping it from approving signing requests"
+		}
+		f.action = "free up disk space, or rotate or repair approvals.jsonl; " +
+			"see 'FrostfedSigningLimit' in docs/operations/monitoring.md"
 	}
 
 	if slices.Contains(restarts, f.kind()) && LacksDealers(r.Report) {

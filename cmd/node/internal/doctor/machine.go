@@ -104,7 +104,7 @@ func checkNamedFiles(f config.File) []Check {
 const (
 	// A failed write stops the daemon, so complain well before the disk is full.
 	minFreeBytes = 64 << 20
-	lowFreeBytes = 1 << 30
+	lowFreeBytes = datadir.LowBytes
 	minFreeFiles = 100
 
 	// Members persist each vote before sending it, so a slow disk delays every log entry.
