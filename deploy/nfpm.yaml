@@ -9,7 +9,7 @@ description: |
   threshold-signing node for Bitcoin federations
   Any t of the n members can sign together, while fewer than t learn nothing about the key.
 license: MIT
-recommends: [systemd]
+recommends: [systemd, logrotate]
 contents:
   - src: ${BUILT}/frostfed-linux-${ARCH}
     dst: /usr/bin/frostfed
@@ -26,6 +26,10 @@ contents:
     file_info: {mode: 0644}
   - src: tmpfiles.conf
     dst: /usr/lib/tmpfiles.d/frostfed.conf
+    file_info: {mode: 0644}
+  - src: logrotate.conf
+    dst: /etc/logrotate.d/frostfed
+    type: config|noreplace
     file_info: {mode: 0644}
   - src: alerts.yml
     dst: /usr/share/frostfed/alerts.yml

@@ -80,6 +80,12 @@ func TestSystemd(t *testing.T) {
 	bob.Run("key", "create", "invoices", "--suite", "ed25519", "--wait")
 	bob.Run("sign", "message", "invoice 42", "--key", "invoices")
 
+	t.Log("rotate the approval log")
+	alice.run(example(t, "monitoring.md", `sudo logrotate .*?/frostfed`))
+	bob.Run("sign", "message", "invoice 43", "--key", "invoices")
+	alice.want("sudo sh -c 'cat /var/lib/frostfed/member/approvals.jsonl-*' | wc -l", "1")
+	alice.want("sudo cat /var/lib/frostfed/member/approvals.jsonl | wc -l", "1")
+
 	t.Log("publish the pool's files, and copy them to a watchtower")
 	address := strings.TrimSpace(bob.Run("pool", "address"))
 	alice.await("frostfed verify balance " + address + " --mirror /srv/pool --federation " + federationID(bob))
@@ -155,7 +161,8 @@ func newMachine(t *testing.T) *machine {
 	const script = `
 		. /etc/os-release
 		mirror=$(apt-get update --print-uris | sed -n "s|^'\(.*/debian\)/dists/.*|\1|p" | sort -u | head -n 1)
-		debootstrap --variant=minbase --include=systemd-sysv,dbus,sudo,curl,nodejs $VERSION_CODENAME "$ROOT" $mirror
+		packages=systemd-sysv,dbus,sudo,curl,nodejs,logrotate
+		debootstrap --variant=minbase --include=$packages $VERSION_CODENAME "$ROOT" $mirror
 		chroot "$ROOT" useradd --create-home --key HOME_MODE=0700 alice
 		echo 'alice ALL=(ALL) NOPASSWD: ALL' >"$ROOT/etc/sudoers.d/alice"
 		echo "127.0.0.1 localhost $(uname -n)" >"$ROOT/etc/hosts"
