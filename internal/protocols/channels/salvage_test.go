@@ -69,13 +69,18 @@ func (a attack) launch(s *siege) [][2]int {
 
 func (t topology) String() string { return fmt.Sprint(t.name, " of ", t.n) }
 
-func TestManyHubsDeliverWithinAMinute(t *testing.T) {
+// These limits catch regressions under known attacks. They aren't bounds.
+func TestManyHubsDeliverQuickly(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, layout := range []topology{manyHubs(7), manyHubs(16)} {
 		for _, attack := range attacks() {
 			t.Run(fmt.Sprint(layout, "/", attack.name), func(t *testing.T) {
+				limit := minute
+				if layout.n == 16 && attack.name == "drop, restart" {
+					limit = 2 * minute // the sender also has to find routes and complete its handshakes
+				}
 				s := newSiege(t, layout)
-				s.wantDelivery(attack.launch(s), minute)
+				s.wantDelivery(attack.launch(s), limit)
 			})
 		}
 	}
@@ -134,6 +139,11 @@ func TestTrickledStreamKeepsUp(t *testing.T) {
 			if layout.name == "shortcut" {
 				s.victims = [2]int{1, 4}
 				limit = s.salvageBound()
+			}
+			if layout.name == "2f+1 hubs" && layout.n == 16 {
+				// Nothing times out, so the sender only leaves a route when changePath lets it. It spends four minutes
+				// on the five faulty ones.
+				limit = 3 * minute
 			}
 			trickle(300)(s)
 

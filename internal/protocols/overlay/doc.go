@@ -18,7 +18,9 @@
 //     members. This is the best any protocol can do, since Byzantine members that form a cut can block every frame.
 //   - Of any b+1 node-disjoint routes in the sender's view, at least one consists only of honest members. A link can
 //     only be advertised by its two ends, so that route's links are real, and it works no matter what false links the
-//     view contains.
+//     view contains. However, Byzantine members can leave the view with fewer routes than that.
+//   - If two members have no link but share an honest neighbor, over links without relays, then the b+1 routes that
+//     each of them chooses include an honest one, whatever the Byzantine members announce. The first four may not.
 //   - Frames are only forwarded for members. Each member has a budget, which is shared equally among its destinations.
 //
 // # Frames
@@ -56,7 +58,7 @@
 // The caller passes in the number of previous attempts, as counted by package acked. This determines how the frame is
 // sent:
 //
-//	0       the route that has gone longest without a failure, with ties going to the cheapest
+//	0       the route that has gone longest without a failure; ties go to two-hop routes, then to the cheapest
 //	1       all disjoint routes: b+1 of them, but at least two, and at most four until there have been four failures
 //	2, 3    a short flood, which is also used when no route is known
 //	4, ...  a full flood
@@ -71,8 +73,8 @@
 // A route fails if it was the only one used for a message and the acknowledgement doesn't arrive in time (see
 // [Machine.Unanswered]). A failure demotes the route for a while, but never removes it.
 //
-// A forwarder can steer all of this by keeping and releasing frames, so it's only best effort. Delivery is guaranteed
-// by salvages, which have their own frames and budget (see salvage.go).
+// A forwarder can steer all of this by keeping and releasing frames, so it's only best effort. Eventual delivery
+// relies on salvages, which have their own frames and budget (see salvage.go).
 //
 // # Link lifecycle
 //
@@ -93,7 +95,8 @@
 // # Limitations
 //
 //   - Any individual frame may be lost. Package acked retransmits its contents.
-//   - Latency is unbounded if every route passes through a Byzantine member.
+//   - If every route passes through a Byzantine member, frames only arrive by flooding, which is too slow for the log.
+//     Even with an honest route, we know of no useful bound on latency.
 //   - Forwarders can see a frame's source and destination.
 //   - The overlay doesn't identify forwarders that drop frames.
 //

@@ -223,19 +223,18 @@ func (g graph) hasCost(route []uint16, minCost uint8) bool {
 	return false
 }
 
-// twoHopRoutes returns the k cheapest routes that have a single forwarder and no relay. It returns nil if the two
-// members are directly linked, or if there are fewer than 2k such routes to choose from. These routes are always
-// disjoint, which saves us from searching the n² links of a dense graph.
+// twoHopRoutes returns up to k routes that have a single forwarder and no relay, cheapest first. It returns nil if the
+// two members have a link that they aren't avoiding.
+//
+// Faulty members can only affect their own places in this order. So if there are fewer than k of them, the cheapest
+// honest route with a single forwarder is always included, whatever they announce.
 func (g graph) twoHopRoutes(from, to uint16, k int) [][]uint16 {
-	if _, isLinked := g.find(from, to); isLinked {
+	if i, isLinked := g.find(from, to); isLinked && g[from][i].cost < maxCost {
 		return nil
 	}
 
 	var forwarders []link // cost is the sum of both hops
-	for i := range g[from] {
-		// Start at an offset that depends on both endpoints. Otherwise the first member in the roster would win every
-		// tie and end up forwarding for every pair.
-		first := g[from][(int(from)+int(to)+i)%len(g[from])]
+	for _, first := range g[from] {
 		j, ok := g.find(first.to, to)
 		if !ok {
 			continue
@@ -244,24 +243,29 @@ func (g graph) twoHopRoutes(from, to uint16, k int) [][]uint16 {
 			forwarders = append(forwarders, link{first.to, first.cost + second.cost})
 		}
 	}
-	if len(forwarders) < 2*k {
-		return nil
-	}
 
-	slices.SortStableFunc(forwarders, func(a, b link) int { return int(a.cost) - int(b.cost) })
-	return xslices.Map(forwarders[:k], func(via link) []uint16 { return []uint16{from, via.to, to} })
+	// Break ties with a hash of the three members. Otherwise the first one in the roster would forward for every pair.
+	order := func(via link) int { return int(via.cost)<<16 | int((via.to+1)*(from+to)*40503) }
+	slices.SortStableFunc(forwarders, func(a, b link) int { return order(a) - order(b) })
+	forwarders = forwarders[:min(k, len(forwarders))]
+	return xslices.Map(forwarders, func(via link) []uint16 { return []uint16{from, via.to, to} })
 }
 
 // chooseRoutes returns the routes to use, best first, and how many of them are disjoint. Routes with no members in
 // common can still all depend on the same relay, so if every route has a relayed link, we try to add one that doesn't.
 func (g graph) chooseRoutes(from, to uint16, k int) (routes [][]uint16, disjoint int) {
+	// Two-hop routes come first, or a faulty member could replace an honest one with a cheaper detour through itself.
 	routes = g.twoHopRoutes(from, to, k)
-	if routes != nil {
+	if len(routes) == k {
 		return routes, k
 	}
 
 	// Only use avoided links if there's no route without them.
-	routes = g.below(maxCost).disjoint(from, to, k)
+	rest := g.below(maxCost)
+	for _, route := range routes {
+		rest[route[1]] = nil // keeps the other routes away from this forwarder
+	}
+	routes = append(routes, rest.disjoint(from, to, k-len(routes))...)
 	if len(routes) == 0 {
 		routes = g.disjoint(from, to, k)
 	}
@@ -317,8 +321,8 @@ const (
 	// milliseconds. Package acked waits at least this long for its first acknowledgement.
 	answerWithin = 1_000
 	// forgetAfter is how long after the last failure we clear the failure history, in milliseconds. This way, a
-	// forwarder that restarted once doesn't cause a permanent detour, while a Byzantine forwarder can only cost us one
-	// timeout per period.
+	// forwarder that restarted once doesn't cause a permanent detour, while one that always drops frames only gets one
+	// new turn per period.
 	forgetAfter = 10 * 60_000
 )
 
@@ -389,8 +393,8 @@ func (p *paths) indexOf(route []uint16) int {
 	return slices.IndexFunc(p.routes, func(other []uint16) bool { return slices.Equal(route, other) })
 }
 
-// best returns the index of the lowest-ranked route, with ties going to the cheapest. Failures never remove a route, so
-// Byzantine members can't push the honest one out of the set.
+// best returns the index of the lowest-ranked route, with ties going to the first. Failures never remove a route, so
+// Byzantine members can't use them to push an honest one out of the set.
 func (p *paths) best() int {
 	if len(p.ranks) == 0 {
 		return noRoute

@@ -98,8 +98,7 @@ func (m *Machine) SendSalvage(now protocols.Time, way Way, body []byte) Effects 
 	return e
 }
 
-// deliverSalvage emits the body of a verified salvage frame addressed to this member. A route that has carried a
-// salvage becomes the first choice for ordinary frames, since the one they were using has fallen behind.
+// deliverSalvage emits the body of a verified salvage frame addressed to this member.
 func (m *Machine) deliverSalvage(now protocols.Time, f *frame, e *Effects) {
 	p := &m.paths[f.src]
 	limit, cost := &p.floodSalvages, int64(floodSalvageEvery)
@@ -115,7 +114,6 @@ func (m *Machine) deliverSalvage(now protocols.Time, f *frame, e *Effects) {
 	if f.isRouted() {
 		back.route = slices.Clone(f.route)
 		slices.Reverse(back.route)
-		m.allRoutesTo(f.src).prefer(back.route)
 	}
 	e.Out = append(e.Out, Salvaged{From: m.members[f.src].ID, Body: f.body, Back: back})
 }
@@ -126,11 +124,4 @@ func (m *Machine) allRoutesTo(to uint16) *paths {
 	p.failed = max(p.failed, widenAfter)
 	p.failedAt = m.now
 	return m.routesTo(to)
-}
-
-// prefer gives a route the lowest rank, if it's one of p.routes.
-func (p *paths) prefer(route []uint16) {
-	if i := p.indexOf(route); i != noRoute {
-		p.ranks[i] = slices.Min(p.ranks) - 1
-	}
 }

@@ -69,6 +69,23 @@ func TestSalvageFramesAreLimitedByKind(t *testing.T) {
 	}
 }
 
+// A forwarder can keep a salvage and release it later, so its arrival says nothing about the route.
+func TestSalvageDoesNotPromoteItsRoute(t *testing.T) {
+	w := almostMesh(t, 7)
+	m := w.nodes[0].Machine
+	before, _ := m.Route(id(1))
+	via := m.routesTo(1).routes[1][1]
+
+	salvage := w.frame(1, frame{kind: kindRoutedSalvage, dst: 0, seq: 1_000, route: []uint16{1, via, 0}})
+	if e := m.Step(w.Now, id(int(via)), salvage); len(e.Out) != 1 {
+		t.Fatalf("got %d events, want the salvage", len(e.Out))
+	}
+
+	if after, _ := m.Route(id(1)); !slices.Equal(after.Hops, before.Hops) {
+		t.Errorf("the best route changed from %v to %v", before.Hops, after.Hops)
+	}
+}
+
 // The source has used over half of its budget, and a forwarder has let a later frame overtake the flood.
 func TestOvertakenSalvageIsForwarded(t *testing.T) {
 	w := newWorld(t, 1, 3).line(3)
