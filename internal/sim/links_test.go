@@ -13,7 +13,7 @@ import (
 )
 
 // BenchmarkMissingLinks reports the overhead when some members have no links to each other and the rest have to forward
-// for them. docs/multi-hop.md has the results.
+// for them. docs/multi-hop.md has the results for -benchtime 1x -members 16.
 func BenchmarkMissingLinks(b *testing.B) {
 	cases := []struct {
 		name  string
@@ -53,7 +53,8 @@ func BenchmarkMissingLinks(b *testing.B) {
 }
 
 // BenchmarkSilentHubs reports how long ten members with 1 Mbit/s uplinks take to vote out three hubs that acknowledge
-// messages but neither forward nor vote. Each iteration uses a different seed. docs/multi-hop.md has the results.
+// messages but neither forward nor vote. Each iteration uses a different seed. docs/multi-hop.md has the results
+// for -benchtime 9x.
 func BenchmarkSilentHubs(b *testing.B) {
 	for _, hubs := range []int{4, 7, 10} {
 		b.Run(fmt.Sprint("hubs=", hubs), func(b *testing.B) {

@@ -10,27 +10,38 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
-var update = flag.Bool("update", false, "update the table in docs/multi-hop.md instead of checking it")
+var update = flag.Bool("update", false, "update the tables of attacks instead of checking them")
 
-const page = "../../docs/multi-hop.md"
-
-// The matrix in docs/multi-hop.md matches the code.
+// The full matrix and the excerpt in docs/multi-hop.md match the code.
 func TestMatrix(t *testing.T) {
 	level.Need(t, level.CI)
-	docblock.Check(t, page, "multihop", bold(Multihop(1, nil)), *update)
+	m := Multihop(1, nil)
+	docblock.Check(t, "testdata/multihop.md", "multihop", m.Table().Markdown(), *update)
+	docblock.Check(t, "../../docs/multi-hop.md", "multihop", excerpt(m).Markdown(), *update)
 }
 
-// bold returns the matrix with mallory's successes in bold.
-func bold(m Matrix) string {
-	table := m.Table()
-	for i := range table.Rows {
-		for j := range m.Patterns {
-			if m.Cells[i*len(m.Patterns)+j].Breach() {
-				table.Rows[i][j+1] = "**" + table.Rows[i][j+1] + "**"
-			}
-		}
+// excerpt returns a table with a row for each of the main patterns, and mallory's successes in bold.
+func excerpt(m Matrix) Table {
+	patterns := []string{
+		"none", "XX", "XX, any member", "XX, claimed", "KK, untrusted keys", "KK, 0-RTT", "XX, peer ID", "KK",
 	}
-	return table.Markdown()
+	attacks := []string{"swap keys", "misroute", "claim", "replay first messages"}
+
+	table := Table{Head: append([]string{"design"}, attacks...)}
+	for _, pattern := range patterns {
+		row := []string{pattern}
+		for _, attack := range attacks {
+			cell := m.Cells[slices.IndexFunc(m.Cells, func(c Cell) bool {
+				return c.Pattern == pattern && c.Attack == attack
+			})]
+			if cell.Breach() {
+				cell.Outcome = "**" + cell.Outcome + "**"
+			}
+			row = append(row, cell.Outcome)
+		}
+		table.Rows = append(table.Rows, row)
+	}
+	return table
 }
 
 // A pattern that binds the session to the intended member resists reading, forgery, replay and misdirection with every

@@ -28,9 +28,8 @@ var (
 
 // notRules lists the names that match letterLabel but mean something else, by file.
 var notRules = map[string][]string{
-	"crypto/bip445/session.go": {"R1", "R2"},             // public nonces
-	"docs/multi-hop.md":        {"C1", "C2", "C3", "C4"}, // properties of a channel
-	"protocols/module/text.go": {"C0", "C1"},             // control codes
+	"crypto/bip445/session.go": {"R1", "R2"}, // public nonces
+	"protocols/module/text.go": {"C0", "C1"}, // control codes
 	"test/bench/floor.go":      {"R1", "R2"},
 }
 
@@ -158,7 +157,7 @@ func TestBadCitationsAreFound(t *testing.T) {
 		{"a.md", "as in signer-20", 1},
 		{"a.pml", "/* G1 */", 1},
 		{"a.yml", "# spec G1", 1},
-		{"docs/multi-hop.md", "C1 and M7", 1},
+		{"protocols/module/text.go", "// C1 and M7", 1},
 	}
 	for _, c := range cases {
 		if got := badCitations(c.file, c.source, rules); len(got) != c.want {

@@ -37,9 +37,8 @@
 //     seconds after that. The log responds by sending its position, and whichever node is behind fetches the missing
 //     entries over the direct link.
 //
-// A new roster therefore spreads one link at a time, and the overlay re-forms behind it. The only requirement is one
-// that forwarding has anyway: the honest nodes must form a connected graph. In the meantime, each earlier overlay keeps
-// forwarding for 15 seconds.
+// A new roster therefore spreads one link at a time, and the overlay re-forms behind it. It reaches every honest node
+// as long as they form a connected graph. In the meantime, each earlier overlay keeps forwarding for 15 seconds.
 //
 // # Failure detection
 //

@@ -30,8 +30,8 @@ func (f frame) isFloodedSalvage() bool {
 	return f.protocol == protocols.Overlay && f.body[kindOffset] == kindFloodSalvage
 }
 
-// newHubs returns the smallest topology that docs/multi-hop.md allows: nodes 0 to f are public, and the others connect
-// only to them.
+// newHubs returns the smallest topology that guarantees an honest route: nodes 0 to f are public, and the others
+// connect only to them.
 func newHubs(t *testing.T, nodes int, tamper func(frame) []frame) *network {
 	w := newNetwork(t, nodes, upTo(nodes))
 	w.tamper = tamper

@@ -12,13 +12,13 @@ import (
 )
 
 // Ordinary retries are fast, but a forwarder can steer them: they depend on polls, timeouts, sessions and budgets, all
-// of which react to frames that it can keep and release. Salvages are the slow fallback that guarantees delivery (see
-// docs/multi-hop.md). Once a message is overdue, we send the oldest frame over each route in turn and then flood it,
-// and the peer replies the same way. Only our own clock starts a salvage:
+// of which react to frames that it can keep and release. Salvages are the fallback that eventually delivers over any
+// honest path, though too slowly for the log. Once a message is overdue, we send the oldest frame over each route in
+// turn and then flood it, and the peer replies the same way. Only our own clock starts a salvage:
 //
 //	ping, pong  -->  handshake, if flooded  -->  oldest frame, acknowledgement
 //
-// See "Salvages" in docs/spec/transport.md for the full rules.
+// See "Salvages" in docs/spec/transport.md for the full rules, and "Eventual delivery" for the proof.
 
 // Durations in milliseconds.
 const (

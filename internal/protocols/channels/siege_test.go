@@ -174,7 +174,7 @@ func (s *siege) wantDelivery(pairs [][2]int, within protocols.Time) {
 	s.wantFaultsOnlyOf(s.faulty...)
 }
 
-// salvageBound returns the bound from "How long delivery takes" in docs/multi-hop.md, for one frame of 10 kB.
+// salvageBound returns the bound from "Eventual delivery" in docs/spec/transport.md, for one frame of 10 kB.
 func (s *siege) salvageBound() protocols.Time {
 	const bytes, bytesPerSecond = 13_600, 2 << 10
 	routes := max(protocols.MaxFaulty(s.n)+1, 2)
