@@ -58,7 +58,7 @@ func rateMember(m *pb.Member) Check {
 	case pb.Member_REACHABILITY_DIRECT:
 		return ok(name, "responds in %v", round(m.RoundTrip.AsDuration()))
 	case pb.Member_REACHABILITY_FORWARDED:
-		seen := "only reachable through " + names(m.Forwarders)
+		seen := "reached indirectly, through " + names(m.Forwarders)
 		if m.Connection.GetPath() == pb.Connection_PATH_RELAYED {
 			return warning(name, seen+", because its relayed connection stalled recently",
 				"if this lasts well over ten minutes, add another seed node running 'frostfed relay'")

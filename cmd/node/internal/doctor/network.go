@@ -170,7 +170,9 @@ func (v quorumView) rateDependence() []Check {
 			action = "have one more member open its port and set announce, or " + action
 		}
 		if lost > margin {
-			seen := "the quorum depends on this machine: it is the only route to " + summarizeNames(dependents[machine])
+			// We only know the route in use, and a forwarded member may have others.
+			seen := "the quorum may depend on this machine, which is used to reach " +
+				summarizeNames(dependents[machine])
 			checks = append(checks, warning(name, seen, action).about(subject))
 		}
 	}
