@@ -112,7 +112,7 @@ func printProposals(w io.Writer, proposals []*pb.Proposal) {
 func proposalName(arg string) (string, error) {
 	if _, err := strconv.ParseUint(cli.Proposals.ID(arg), 10, 64); err != nil {
 		return "", cli.Usage(fmt.Errorf("%q is not a proposal number", arg),
-			"use a number or signing request ID from 'frostfed proposal list'; "+
+			"use a number from 'frostfed proposal list', or a signing request ID as 'frostfed sign list' prints it; "+
 				"to stop a payout that's already approved, run 'frostfed payout cancel ID'")
 	}
 	return cli.Proposals.Name(arg), nil
