@@ -37,18 +37,18 @@ func (d Dir) PauseStopped(reason string) (name string, err error) {
 		return "", err
 	}
 
+	pause := func() error { return d.SavePauseMark(PauseMark{Paused: true, Reason: reason}) }
 	if _, err := os.Stat(filepath.Join(d.path(stateDir), store.File)); err != nil {
 		if err := d.CheckWriters(); err != nil { // The owner wouldn't be able to open a database created by root.
 			return "", err
 		}
+		db, err := d.OpenDatabase(charter, card.NodeID()) // There's nothing to lock until this creates it.
+		if err != nil {
+			return "", err
+		}
+		return card.Name, errors.Join(pause(), db.Close())
 	}
-
-	db, err := d.OpenDatabase(charter, card.NodeID())
-	if err != nil {
-		return "", err
-	}
-	err = d.SavePauseMark(PauseMark{Paused: true, Reason: reason})
-	return card.Name, errors.Join(err, db.Close())
+	return card.Name, store.WhileLocked(d.path(stateDir), pause)
 }
 
 // SavePauseMark durably writes or removes the pause file.

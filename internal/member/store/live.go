@@ -51,6 +51,16 @@ func IsLocked(dir string) bool {
 	return errors.Is(err, bolterrors.ErrTimeout)
 }
 
+// WhileLocked calls run while no process can open the database in dir for writing. It's fast, because it doesn't verify
+// the contents. The error matches ErrLocked if a process already has it open.
+func WhileLocked(dir string, run func() error) error {
+	f, err := openFile(filepath.Join(dir, File), forReading)
+	if err != nil {
+		return fmt.Errorf("lock database %s: %w", filepath.Join(dir, File), err)
+	}
+	return errors.Join(run(), f.close())
+}
+
 // readCopy copies the database to a temporary directory and reads it from there.
 func readCopy(dir string) (Contents, error) {
 	from, err := os.Open(filepath.Join(dir, File))

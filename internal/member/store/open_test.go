@@ -25,6 +25,30 @@ func TestSecondProcessIsRefused(t *testing.T) {
 	})
 }
 
+// TestWhileLockedExcludesAMember checks rule signer-17: a member can't start during a pause, or the other way around.
+func TestWhileLockedExcludesAMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		s := mustOpen(t, dir)
+		err := WhileLocked(dir, func() error {
+			t.Error("ran while the database was open")
+			return nil
+		})
+		if !errors.Is(err, ErrLocked) {
+			t.Errorf("WhileLocked on an open database: %v, want %v", err, ErrLocked)
+		}
+
+		must.Do(t, s.Close())
+		must.Do(t, WhileLocked(dir, func() error {
+			if _, err := Open(dir, alice); !errors.Is(err, ErrLocked) {
+				t.Errorf("Open while locked: %v, want %v", err, ErrLocked)
+			}
+			return nil
+		}))
+		mustOpen(t, dir)
+	})
+}
+
 func TestForeignOwnerIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	must.Do(t, mustOpen(t, dir).Close())

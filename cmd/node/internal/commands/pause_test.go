@@ -44,6 +44,14 @@ func TestAPauseWithoutADaemonHoldsOrFailsLoudly(t *testing.T) {
 	fails(alice.dir, "", cli.ExitError)
 	must.Do(t, os.Remove(mark))
 
+	// Verifying a large database takes too long for an emergency, so even a damaged one doesn't prevent the pause.
+	database := filepath.Join(alice.dir, "state", "state.db")
+	contents := must.Get(os.ReadFile(database))
+	clear(contents[2*4096:]) // everything but the two meta pages
+	must.Do(t, os.WriteFile(database, contents, 0o600))
+	alice.run("admin pause", cli.ExitOK, "^In force: member1 in ")
+	must.Do(t, os.Remove(mark))
+
 	// The other ways to stop a signature need the daemon, so their hints suggest pausing.
 	for _, command := range []string{"sign cancel 1", "proposal reject 1", "payout cancel a", "admin token revoke a"} {
 		if got := alice.hintOf(alice.run(command, cli.ExitNotReady)); got != "admin pause" {
