@@ -1,10 +1,13 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -35,10 +38,17 @@ func testPowerCuts(t *testing.T) {
 		f.add(name)
 	}
 	f.launch(2 * cuts)
+	createKey := []string{"key", "create", "invoices", "--suite", "ed25519"}
+	for _, m := range f.Members[1:] {
+		m.Run(createKey...)
+	}
+	f.Members[0].Run(append(createKey, "--wait")...)
 
+	var signed []*pb.SigningRequest
 	var approved atomic.Int64
 	var committee int64
 	for i := range cuts {
+		stopSigning := f.keepSigning(&signed)
 		stop := f.keepPaying(&approved)
 		if i == cuts/2 {
 			committee = f.beginRotation()
@@ -46,7 +56,9 @@ func testPowerCuts(t *testing.T) {
 		repeat.Pause(t.Context(), rand.N(300*time.Millisecond)) // so that the cut can hit any step
 		f.cutPower(disks)
 		stop()
-		t.Logf("cut %d came after %d payouts", i+1, approved.Load())
+		stopSigning()
+		t.Logf("cut %d came after %d payouts and %d signatures", i+1, approved.Load(), len(signed))
+		f.wantRecorded(signed, i)
 
 		f.Start()
 		f.AwaitHealth()
@@ -58,7 +70,11 @@ func testPowerCuts(t *testing.T) {
 			}
 			return nil
 		})
+		f.wantSameSignatures(signed)
 		f.Mine(1)
+	}
+	if len(signed) == 0 {
+		t.Error("nothing was signed")
 	}
 
 	f.Await("the rotation has ended", func(ctx context.Context, m *daemons.Member) error {
@@ -122,6 +138,75 @@ func (f *federation) keepPaying(approved *atomic.Int64) (stop func()) {
 	return func() {
 		cancel()
 		payer.Wait()
+	}
+}
+
+// requestNth opens the nth signing request at the first member, or retries it.
+func (f *federation) requestNth(ctx context.Context, n int) (*pb.SigningRequest, error) {
+	id := fmt.Sprint("invoice-", n)
+	payload := &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: []byte(id)}}
+	return f.Members[0].API.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{
+		SigningRequest: &pb.SigningRequest{Key: "keys/invoices", Payload: payload},
+		RequestId:      id,
+	})
+}
+
+// keepSigning has requests signed one after another in the background. Don't read signed until stop has returned.
+func (f *federation) keepSigning(signed *[]*pb.SigningRequest) (stop func()) {
+	ctx, cancel := context.WithCancel(f.T.Context())
+	var signer sync.WaitGroup
+	signer.Go(func() {
+		for repeat.Pause(ctx, 10*time.Millisecond) {
+			r, err := f.requestNth(ctx, len(*signed))
+			if err != nil {
+				continue
+			}
+			if r.State == pb.SigningRequest_STATE_SIGNED {
+				*signed = append(*signed, r)
+				continue
+			}
+
+			approval := &pb.AnswerSigningRequestRequest{Name: r.Name, Answer: pb.Verdict_ANSWER_APPROVE}
+			for _, m := range f.Members[:3] { // exactly the threshold, so that every approval is needed
+				_, _ = m.API.AnswerSigningRequest(ctx, approval) // If it hasn't arrived yet, the next round retries.
+			}
+		}
+	})
+	return func() {
+		cancel()
+		signer.Wait()
+	}
+}
+
+// wantRecorded checks that the approvals behind each signature survived (spec signer-19), and then rotates the logs.
+func (f *federation) wantRecorded(signed []*pb.SigningRequest, round int) {
+	f.T.Helper()
+	for _, m := range f.Members[:3] {
+		current := filepath.Join(m.Dir, "approvals.jsonl")
+		var lines []byte
+		for _, file := range must.Get(filepath.Glob(current + "*")) {
+			lines = append(lines, must.Get(os.ReadFile(file))...)
+		}
+		for _, r := range signed {
+			if !bytes.Contains(lines, []byte(path.Base(r.Name))) {
+				f.T.Errorf("%s has lost its approval of %s", m.Name, r.Name)
+			}
+		}
+
+		if err := os.Rename(current, fmt.Sprint(current, "-", round)); !errors.Is(err, os.ErrNotExist) {
+			must.Do(f.T, err)
+		}
+	}
+}
+
+// wantSameSignatures checks that retries return the signatures that were already reported (spec signer-9).
+func (f *federation) wantSameSignatures(signed []*pb.SigningRequest) {
+	f.T.Helper()
+	for n, want := range signed {
+		got, err := f.requestNth(f.T.Context(), n)
+		if err != nil || got.Name != want.Name || !bytes.Equal(got.Result, want.Result) {
+			f.T.Fatalf("retry = %v, %v; want %v", got, err, want)
+		}
 	}
 }
 
