@@ -64,6 +64,21 @@ func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 	}
 }
 
+func TestVerifyBalanceAllowsForABlockDatedAhead(t *testing.T) {
+	t.Parallel()
+	f := pooltest.New(t)
+	ages := map[time.Duration]string{
+		119 * time.Minute: "under 2 h old",
+		3 * time.Hour:     "dated in the future according to your clock",
+	}
+	for ahead, want := range ages {
+		f.Time = time.Now().Add(ahead)
+		f.Publish()
+
+		verifyBalance(t, f, annTheMiner).want(t, cli.ExitOK, `^statement .*; `+want)
+	}
+}
+
 func TestVerifyBalanceShowsTheTheftWarning(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)
@@ -169,7 +184,7 @@ func TestAMinerIsPaidByAWatchtowerBesideBitcoind(t *testing.T) {
 	// Using her own Bitcoin node, the miner detects a made-up block and a made-up UTXO.
 	f.Height = e.Height
 	f.Publish(e)
-	verifyBalance(t, f, annTheMiner, chain...).want(t, cli.ExitError, "not in your node's best chain")
+	verifyBalance(t, f, annTheMiner, chain...).want(t, cli.ExitError, "not in your node's best chain", "pool's chain")
 	f.Block = block.BlockHash()
 	f.Publish(invented)
 	verifyBalance(t, f, annTheMiner, chain...).want(t, cli.ExitError, "never existed", `^provisional +0.00000000 BTC`)

@@ -227,7 +227,7 @@ func showBalance(a *cli.App, r *pool.Report, position *watchtower.Position) erro
 	case position != nil && position.Block == pool.Failed:
 		return cli.FailAs(cli.ReasonCheckFailed,
 			errors.Join(errors.New("the statement's block is not in your node's best chain"), err),
-			advice)
+			"check that your node is on the pool's chain, then "+advice)
 	case hasFailed:
 		return cli.FailAs(cli.ReasonCheckFailed, err, advice)
 	case errors.Is(err, chain.ErrUnavailable):
@@ -244,6 +244,8 @@ func (v balanceView) print(w io.Writer) {
 		age = fmt.Sprintf("%d days old, although the members sign a statement every day", since/(24*time.Hour))
 	} else if since >= 0 {
 		age = fmt.Sprintf("%d h %d min old", since/time.Hour, since/time.Minute%60)
+	} else if since >= -2*time.Hour { // miners may date a block this far ahead, and often do on testnet4
+		age = "under 2 h old"
 	}
 
 	statement := [][2]string{

@@ -157,6 +157,11 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 	s.AwaitText("This statement is 9 days old", "This address has no unpaid balance", noHistory)
 	s.CheckLayout("miner-stale")
 
+	s.Time = time.Now().Add(119 * time.Minute) // common on testnet4
+	s.Publish(s.entries[:3]...)
+	s.visit(pooltest.Miner("early"))
+	s.AwaitText("Statement under 2 hours old")
+
 	s.Time = time.Now()
 	forger := *s.Federation
 	forger.Key = "forger"

@@ -7,7 +7,8 @@ export const ageOf = dated => Date.now() / 1000 - dated.time;
 
 export function age(dated) {
   const minutes = Math.floor(ageOf(dated) / 60);
-  if (minutes < 0) return 'dated in the future according to your clock';
+  if (minutes < -120) return 'dated in the future according to your clock';
+  if (minutes < 0) return 'under 2 hours old'; // miners may date a block that far ahead, and often do on testnet4
   if (minutes < 120) return `${plural(minutes, 'minute')} old`;
 
   const hours = Math.floor(minutes / 60);
