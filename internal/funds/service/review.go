@@ -353,6 +353,7 @@ func missingFundsWarnings(missing bitcoin.Sat) []string {
 	if missing <= 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("The treasury is %s short of covering this payout and all queued payouts. If "+
-		"approved, this payout may wait for funds. Don't pay it another way in the meantime.", btc(missing))}
+	return []string{fmt.Sprintf("The treasury is %s short of covering this payout and all queued payouts, not "+
+		"counting immature deposits. If approved, this payout may wait for funds. Don't pay it another way in the "+
+		"meantime.", btc(missing))}
 }
