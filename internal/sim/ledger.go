@@ -22,6 +22,8 @@ import (
 type ledger struct {
 	world *World
 
+	recorder recorder
+
 	// entries contains the committed entries by slot, and outcomes the results of applying them.
 	entries  []entry
 	outcomes []outcome
@@ -83,6 +85,7 @@ func newLedger(w *World) ledger {
 	founders := w.Charter.Committee()
 	return ledger{
 		world:          w,
+		recorder:       newRecorder(w),
 		version:        1,
 		committee:      founders,
 		committees:     []module.Committee{founders},
@@ -110,6 +113,7 @@ func (w *World) Evidence() []*evidence.Evidence { return w.ledger.evidence }
 func (l *ledger) observe(n *Node, batch core.Effects) {
 	w := l.world
 	for _, record := range batch.Persist {
+		l.recorder.keepBlob(record)
 		if slot, raw, ok := parseEntryRecord(record); ok {
 			l.checkEntry(n, slot, raw)
 		}
@@ -187,6 +191,7 @@ func (l *ledger) checkOutcome(n *Node, applied replica.Applied, events []module.
 	// This node is the first to apply the entry, so the world learns the entry's effects from it.
 	l.outcomes = append(l.outcomes, got)
 	l.firstToApply = n
+	l.recorder.add(l.entries[applied.Slot], applied.State, events)
 	l.world.checkFairness(l.entries[applied.Slot])
 	l.recordCommands(l.entries[applied.Slot])
 	for _, event := range events {

@@ -9,12 +9,14 @@ import (
 
 	"github.com/frostfed/frostfed/internal/modules/pause"
 	"github.com/frostfed/frostfed/internal/sim/moduletest"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
 func newCluster(t testing.TB) *moduletest.Cluster[struct{}] {
-	return moduletest.New(t, moduletest.Config{}, func(*moduletest.Base) (struct{}, []module.Instance) {
+	cfg := moduletest.Config{Recording: recording.Setup{Name: "pause"}}
+	return moduletest.New(t, cfg, func(*moduletest.Base) (struct{}, []module.Instance) {
 		return struct{}{}, nil
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/pause"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -43,6 +44,10 @@ type Config struct {
 
 	// RefundAddress returns the refund address for the named node's card. It may be nil.
 	RefundAddress func(name string) string
+
+	// Recording names the setup that can replay the cluster's log; see package recording. The cluster adds its charter
+	// as the first parameter. If the name is empty, the log isn't recorded.
+	Recording recording.Setup
 }
 
 // Holds prevents committee changes, including setup, from completing.
@@ -64,6 +69,15 @@ type Base struct {
 	Membership *membership.Module
 	Keys       *Keys
 	Pauses     *pause.Reactor
+}
+
+// BuiltIn sets the base's modules to new instances for its charter, and returns them: membership, keys and pause.
+func (b *Base) BuiltIn() []module.Module {
+	b.Membership = membership.New(b.Charter, protocols.VerifyIdentity)
+	b.Keys = &Keys{members: b.Membership}
+	pauses := pause.New()
+	b.Pauses = pause.NewReactor(pauses, b.ID)
+	return []module.Module{b.Membership, keysModule{b.Keys}, pauses}
 }
 
 // A Build function returns new instances of the modules under test, in log order, along with a value that gives the
@@ -111,6 +125,9 @@ type Cluster[T any] struct {
 	blobs     map[module.Hash][]byte // the blobs that saved lists
 	witnesses [2]*state              // used alternately, so that each restores over stale state
 
+	recorder *recording.Recorder // nil unless the log is being recorded
+	recorded *state              // the copy whose calls the recorder is seeing
+
 	pendingOps []*pendingOp // operator actions waiting for the next entry
 	proposals  map[module.ProposalID]*Proposal
 	history    []op // the operations that have taken effect; see Mutate
@@ -155,6 +172,12 @@ func New[T any](t testing.TB, cfg Config, build Build[T]) *Cluster[T] {
 		m.Charter = c.Charter
 	}
 
+	if setup := cfg.Recording; setup.Name != "" {
+		setup.Params = slices.Insert(setup.Params, 0, c.Charter.Bytes())
+		modules := func() []module.Module { return c.recorded.modules() }
+		c.recorder = recording.NewRecorder(t, setup, modules, func(hash module.Hash) []byte { return c.blobs[hash] })
+	}
+
 	c.saved.committee = c.Charter.Committee()
 	c.Together(func() {
 		for _, m := range c.Members {
@@ -179,10 +202,7 @@ func (c *Cluster[T]) addMember() *Member[T] {
 
 // newState builds all modules for a base, and sets the base's modules.
 func (c *Cluster[T]) newState(base *Base) (T, *state) {
-	base.Membership = membership.New(c.Charter, protocols.VerifyIdentity)
-	base.Keys = &Keys{members: base.Membership}
-	pauses := pause.New()
-	base.Pauses = pause.NewReactor(pauses, base.ID)
+	modules := base.BuiltIn()
 	watchdog := membership.NewReactor(base.Membership, membership.ReactorConfig{
 		AwaitedNodes: func() []module.MemberID { return nil },
 		Timeouts:     c.cfg.Timeouts,
@@ -190,15 +210,21 @@ func (c *Cluster[T]) newState(base *Base) (T, *state) {
 
 	app, instances := c.build(base)
 	builtIn := []module.Instance{
-		{Module: base.Membership, Reactor: watchdog},
-		{Module: keysModule{base.Keys}, Reactor: keysReactor{state: base.Keys, holds: &c.Holds}},
-		{Module: pauses, Reactor: base.Pauses},
+		{Module: modules[0], Reactor: watchdog},
+		{Module: modules[1], Reactor: keysReactor{state: base.Keys, holds: &c.Holds}},
+		{Module: modules[2], Reactor: base.Pauses},
 	}
 	return app, &state{
 		logState:  logState{committee: c.Charter.Committee()},
 		blobs:     c.blobs,
 		instances: append(builtIn, instances...),
 	}
+}
+
+// recorderFor returns the recorder, for calls to the modules of s.
+func (c *Cluster[T]) recorderFor(s *state) *recording.Recorder {
+	c.recorded = s
+	return c.recorder
 }
 
 // Committee returns the current committee.

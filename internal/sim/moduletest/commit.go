@@ -19,6 +19,9 @@ func (c *Cluster[T]) commit(e entry) {
 	var first outcome
 	for i, m := range nodes {
 		x := &execution{state: m.process.state}
+		if i == 0 {
+			x.recorder = c.recorderFor(x.state)
+		}
 		if i == 0 && !c.Unchecked {
 			x.disagree = func(name string, checked, decided error) {
 				c.t.Fatalf("module %q: Check returned %v, but Decide returned %v", name, checked, decided)

@@ -25,6 +25,8 @@ const (
 // Keys stands in for keys.Module and has the same read methods. It only supports treasury keys. As in the real module,
 // each committee generates a fresh key, which becomes usable in an entry after the handover. It accepts
 // keys.RetireProposal, and emits keys.KeyCreated, keys.KeyUsable and keys.KeyRetired.
+//
+// Released logs depend on what it decides, and on its snapshot; see package recording.
 type Keys struct {
 	members *membership.Module
 	live    []keys.Key

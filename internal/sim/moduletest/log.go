@@ -8,7 +8,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -138,6 +140,10 @@ func (s *state) instance(name string) (module.Instance, bool) {
 	return module.Instance{}, false
 }
 
+func (s *state) modules() []module.Module {
+	return xslices.Map(s.instances, func(instance module.Instance) module.Module { return instance.Module })
+}
+
 func (s *state) snapshots() [][]byte {
 	var modules [][]byte
 	for _, instance := range s.instances {
@@ -170,12 +176,12 @@ func (s *state) isGuest(name string, id module.MemberID) bool {
 	return ok && acceptor.IsGuest(id)
 }
 
-func (s *state) check(name string, p module.Motion) error {
+func (s *state) check(recorder *recording.Recorder, name string, p module.Motion) error {
 	instance, ok := s.instance(name)
 	if !ok {
 		return replica.ErrUnknownModule
 	}
-	return instance.Module.Check(view{s, instance.Module}, p)
+	return recorder.Check(instance.Module, view{s, instance.Module}, p)
 }
 
 // An execution applies one entry to one state, in the same order as package replica.
@@ -188,6 +194,9 @@ type execution struct {
 
 	// disagree is called if Check and Decide disagree. If it is nil, Check is not called before Decide.
 	disagree func(name string, checked, decided error)
+
+	// recorder makes the calls to the modules. It's nil except on the first node.
+	recorder *recording.Recorder
 }
 
 func (x *execution) run(e entry) {
@@ -217,15 +226,14 @@ func (x *execution) run(e entry) {
 
 	x.endProposals()
 	for _, instance := range x.instances {
-		instance.Module.EndEntry(x.env(instance.Module))
+		x.recorder.EndEntry(instance.Module, x.env(instance.Module))
 	}
 	x.endProposals()
 
 	for _, instance := range x.instances {
-		if cache, ok := instance.Module.(module.BlobCache); ok {
-			cache.Store(x.env(instance.Module))
-		}
+		x.recorder.Store(instance.Module, x.env(instance.Module))
 	}
+	x.recorder.Compare()
 	x.slot++
 }
 
@@ -244,10 +252,10 @@ func (x *execution) apply(o op) (module.ProposalID, error) {
 	case opObservation:
 		return 0, x.decide(instance.Module, module.Motion{Kind: module.Observation, Body: o.body})
 	case opDirect:
-		if !x.committee.Has(o.from) && !x.isGuest(o.module, o.from) {
+		if !x.committee.Has(o.from) && !x.recorder.IsGuest(instance.Module, x.env(instance.Module), o.from) {
 			return 0, replica.ErrNotGuest
 		}
-		return 0, instance.Module.Apply(x.env(instance.Module), o.from, o.body)
+		return 0, x.recorder.Apply(instance.Module, x.env(instance.Module), o.from, o.body)
 	default:
 		return x.open(o)
 	}
@@ -267,7 +275,7 @@ func (x *execution) open(o op) (module.ProposalID, error) {
 	// The witness never calls Check, so a Check that modifies state shows up as a difference.
 	p := module.Motion{Kind: module.Proposal, Body: o.body, Author: o.from}
 	if x.known == nil {
-		if err := x.check(o.module, p); err != nil {
+		if err := x.check(x.recorder, o.module, p); err != nil {
 			return 0, err
 		}
 	}
@@ -327,13 +335,13 @@ func (x *execution) answer(o op) error {
 
 func (x *execution) decide(m module.Module, p module.Motion) error {
 	if x.disagree == nil {
-		return m.Decide(x.env(m), p)
+		return x.recorder.Decide(m, x.env(m), p)
 	}
 
 	undecided := p
 	undecided.Voters = nil
 	checked := m.Check(view{x.state, m}, undecided)
-	decided := m.Decide(x.env(m), p)
+	decided := x.recorder.Decide(m, x.env(m), p)
 	if (checked == nil) != (decided == nil) {
 		x.disagree(m.Name(), checked, decided)
 	}
@@ -381,9 +389,7 @@ func (x *execution) handOverTo(members []module.MemberID) {
 	x.committee = module.NewCommittee(x.committee.Federation, x.committee.Number+1, members)
 	x.events = append(x.events, replica.HandedOver{Committee: x.committee})
 	for _, instance := range x.instances {
-		if observer, ok := instance.Module.(module.HandoverObserver); ok {
-			observer.OnHandover(x.env(instance.Module))
-		}
+		x.recorder.OnHandover(instance.Module, x.env(instance.Module))
 	}
 }
 

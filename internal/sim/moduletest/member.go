@@ -171,7 +171,7 @@ func (m *Member[T]) Check(name string, kind module.Kind, body []byte) error {
 	if kind == module.Proposal {
 		p.Author = m.ID
 	}
-	return m.process.check(name, p)
+	return m.process.check(m.cluster.recorderFor(m.process.state), name, p)
 }
 
 // Waits returns what all of the node's module reactors are waiting for.

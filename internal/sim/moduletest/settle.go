@@ -192,7 +192,7 @@ func (m *Member[T]) consult() (cmd command, isNeeded bool) {
 
 		for _, body := range observations {
 			m.checkSize(name, body, module.MaxBlobSize)
-			isValid := isMember && p.check(name, module.Motion{Kind: module.Observation, Body: body}) == nil
+			isValid := isMember && p.check(nil, name, module.Motion{Kind: module.Observation, Body: body}) == nil
 			o := observation{name, string(body)}
 			if isValid && !slices.Contains(cmd.observations, o) {
 				cmd.observations = append(cmd.observations, o)
@@ -259,7 +259,7 @@ func (m *Member[T]) review() []op {
 
 // objection returns nil for a yes, module.ErrUndecided for no vote, and otherwise the reason for a no.
 func (m *Member[T]) objection(r *proposal) error {
-	if err := m.process.check(r.module, r.Motion); err != nil {
+	if err := m.process.check(nil, r.module, r.Motion); err != nil {
 		return err
 	}
 	if instance, _ := m.process.instance(r.module); instance.Reactor != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -72,12 +73,13 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 	w.maxReturnFee = func(size int64) bitcoin.Sat { return bitcoin.Sat(30 * size) }
 	w.node = w.market.NewNode()
 	_, genesis := w.market.Tip()
+	chainParams := chainstate.Params{BirthdayHash: genesis, GapLimit: 1}
 	cfg := moduletest.Config{
 		Founders: founders, Modules: []membership.ModuleSpec{{Name: bonds.Name, Version: 1, Params: w.params.Encode()}},
 		RefundAddress: func(name string) string { return market.Address("wallet of " + name) },
+		Recording:     recording.Setup{Name: "bonds", Params: [][]byte{chainParams.Encode(), w.params.Encode()}},
 	}
 	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
-		chainParams := chainstate.Params{BirthdayHash: genesis, GapLimit: 1}
 		a := &app{chain: chainstate.New(base.Keys, bitcoin.Regtest, chainParams)}
 		a.watcher = chainstate.NewReactor(a.chain, chainstate.ReactorConfig{Node: w.node, Poll: protocols.Never})
 		a.wallet = wallet.New(a.chain)

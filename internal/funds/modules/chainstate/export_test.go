@@ -1,10 +1,15 @@
 package chainstate
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/testutil/recording"
+)
 
 // ShrinkObservations limits an observation to two blocks without transactions, and splits any other block into parts.
 // It changes globals, so the test must not be parallel.
 func ShrinkObservations(t testing.TB) {
+	recording.Discard(t)
 	normalBatch, normalPayload := maxBatch, maxPayload
 	maxBatch = 2
 	maxPayload = 130

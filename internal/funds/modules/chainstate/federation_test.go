@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -37,7 +38,8 @@ func followAtRandom(t *testing.T, random *rand.Rand) {
 	bitcoins := market.New(market.Config{})
 	var params chainstate.Params
 	params.Birthday, params.BirthdayHash = bitcoins.Tip()
-	c := moduletest.New(t, moduletest.Config{}, func(base *moduletest.Base) (*app, []module.Instance) {
+	cfg := moduletest.Config{Recording: recording.Setup{Name: "chainstate", Params: [][]byte{params.Encode()}}}
+	c := moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
 		a := &app{state: chainstate.New(base.Keys, bitcoin.Regtest, params), node: bitcoins.NewNode()}
 		a.state.WatchBranch("treasury", bitcoin.Receive, 1)
 		a.reactor = chainstate.NewReactor(a.state, chainstate.ReactorConfig{Node: a.node, Poll: protocols.Never})

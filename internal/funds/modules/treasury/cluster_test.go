@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -67,11 +68,11 @@ type world struct {
 func newWorld(t testing.TB, o options) *world {
 	w := &world{t: t, market: market.New(market.Config{VerifyScripts: o.verifyScripts})}
 	_, genesis := w.market.Tip()
+	params := chainstate.Params{BirthdayHash: genesis, GapLimit: gapLimit}
 	build := func(base *moduletest.Base) (*node, []module.Instance) {
 		n := new(node)
 		source := w.market.NewNode()
 		n.source = source
-		params := chainstate.Params{BirthdayHash: genesis, GapLimit: gapLimit}
 		n.chain = chainstate.New(base.Keys, bitcoin.Regtest, params)
 		n.wallet = wallet.New(n.chain)
 		n.treasury = treasury.New(n.chain, n.wallet)
@@ -103,7 +104,8 @@ func newWorld(t testing.TB, o options) *world {
 		}
 	}
 
-	w.Cluster = moduletest.New(t, moduletest.Config{Founders: o.founders}, build)
+	setup := recording.Setup{Name: "treasury", Params: [][]byte{params.Encode()}}
+	w.Cluster = moduletest.New(t, moduletest.Config{Founders: o.founders, Recording: setup}, build)
 	w.OnEvent = func(m *member, event module.Event) {
 		if question, ok := event.(policy.Validate); ok {
 			_ = m.Call(policy.Name, func(local module.Local) (module.Effects, error) {

@@ -62,7 +62,7 @@ func TestPlanningErrorDoesNotWriteOffTheCarry(t *testing.T) {
 	w.MustDecide(poolstate.Name, poolstate.CloseProposal())
 	carry := w.pool().UTXOs()[0].OutPoint
 	for _, m := range w.Members {
-		m.App.pool.CorruptValue(carry)
+		m.App.pool.CorruptValue(t, carry)
 	}
 
 	w.skipTo(w.pool().NextPayday())

@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -156,10 +157,11 @@ func newWorld(t testing.TB, s setup) *world {
 	}
 
 	_, genesis := w.market.Tip()
+	chainParams := chainstate.Params{BirthdayHash: genesis}
 	build := func(base *moduletest.Base) (*app, []module.Instance) {
 		site := w.site(base.Index)
 		a := new(app)
-		a.chain = chainstate.New(base.Keys, bitcoin.Regtest, chainstate.Params{BirthdayHash: genesis})
+		a.chain = chainstate.New(base.Keys, bitcoin.Regtest, chainParams)
 		a.wallet = wallet.New(a.chain)
 		a.chain.WatchBranch("treasury", bitcoin.Receive, 1)
 		a.pool = poolstate.New(base.Charter, a.chain, a.wallet, s.params)
@@ -203,7 +205,12 @@ func newWorld(t testing.TB, s setup) *world {
 		}
 	}
 
-	w.Cluster = moduletest.New(t, moduletest.Config{Founders: s.founders, Unchecked: s.unchecked}, build)
+	cfg := moduletest.Config{
+		Founders:  s.founders,
+		Unchecked: s.unchecked,
+		Recording: recording.Setup{Name: "pool", Params: [][]byte{chainParams.Encode(), s.params.Encode()}},
+	}
+	w.Cluster = moduletest.New(t, cfg, build)
 	return w
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -16,6 +17,7 @@ import (
 // ShrinkChunks limits the chunks of balance tables to one or two accounts. It changes a global, so the test must not be
 // parallel.
 func ShrinkChunks(t testing.TB) {
+	recording.Discard(t)
 	normal := maxChunkSize
 	maxChunkSize = 120
 	t.Cleanup(func() { maxChunkSize = normal })
@@ -64,7 +66,8 @@ func (m *Module) UseUpRevisions(op wire.OutPoint) {
 }
 
 // CorruptValue changes the recorded value of a UTXO, so that its table no longer adds up.
-func (m *Module) CorruptValue(op wire.OutPoint) {
+func (m *Module) CorruptValue(t testing.TB, op wire.OutPoint) {
+	recording.Discard(t)
 	r, _ := m.record(op)
 	r.value++
 	m.putRecord(r)

@@ -1,0 +1,32 @@
+package replay
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// setups has a function for each recording.Setup. It builds the same modules that the recorded test did.
+var setups = map[string]func(params [][]byte) []module.Module{
+	"pause":      pauseSetup,
+	"chainstate": chainstateSetup,
+	"treasury":   treasurySetup,
+	"bonds":      bondsSetup,
+	"pool":       poolSetup,
+}
+
+func TestReleasedCallsReplay(t *testing.T) {
+	level.Need(t, level.CI)
+	recording.ReplayAll(t, "../../..", recording.Calls, replay)
+}
+
+func replay(log *recording.Log) error {
+	build, ok := setups[log.Setup.Name]
+	if !ok {
+		return fmt.Errorf("unknown setup %q", log.Setup.Name)
+	}
+	return log.Replay(build(log.Setup.Params))
+}
