@@ -16,6 +16,9 @@ var setups = map[string]func(params [][]byte) []module.Module{
 	"treasury":   treasurySetup,
 	"bonds":      bondsSetup,
 	"pool":       poolSetup,
+
+	"bonds-wired":  wiredBondsSetup,
+	"bonds-params": bondsParamsSetup,
 }
 
 func TestReleasedCallsReplay(t *testing.T) {

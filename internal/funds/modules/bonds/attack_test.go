@@ -118,7 +118,7 @@ func TestStuckReturnsLeaveRoomForBondTxs(t *testing.T) {
 		}
 	}
 
-	flood(bond.MinAmount / 2)
+	flood(bond.MinAmount - 17) // The last round pays MinAmount-1.
 	wantUnconfirmed(128, "after small payments")
 	flood(bond.MinAmount)
 	wantUnconfirmed(240, "after large payments")

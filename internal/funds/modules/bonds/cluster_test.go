@@ -1,6 +1,7 @@
 package bonds_test
 
 import (
+	"encoding/binary"
 	"slices"
 	"testing"
 
@@ -58,6 +59,7 @@ type world struct {
 	market *market.Market
 	node   *market.Node // shared by all members
 	params bonds.Params
+	probed int // the value of Entries at the last probe
 
 	// maxReturnFee returns the highest acceptable fee for a return of the given size, in vB.
 	maxReturnFee func(size int64) bitcoin.Sat
@@ -65,6 +67,15 @@ type world struct {
 
 // newWorld returns a federation that has its first key, but whose founders haven't paid yet.
 func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world {
+	t.Helper()
+	return newWorldFor(t, "bonds", founders, change...)
+}
+
+// wiredSetup names a federation that's connected like package wiring's, with a pool that always owes its miners.
+const wiredSetup = "bonds-wired"
+
+// newWorldFor is like newWorld, but takes the name of a recording.Setup.
+func newWorldFor(t testing.TB, setup string, founders int, change ...func(*bonds.Params)) *world {
 	t.Helper()
 	w := &world{t: t, market: market.New(market.Config{VerifyScripts: true}), params: testParams()}
 	for _, f := range change {
@@ -77,7 +88,7 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 	cfg := moduletest.Config{
 		Founders: founders, Modules: []membership.ModuleSpec{{Name: bonds.Name, Version: 1, Params: w.params.Encode()}},
 		RefundAddress: func(name string) string { return market.Address("wallet of " + name) },
-		Recording:     recording.Setup{Name: "bonds", Params: [][]byte{chainParams.Encode(), w.params.Encode()}},
+		Recording:     recording.Setup{Name: setup, Params: [][]byte{chainParams.Encode(), w.params.Encode()}},
 	}
 	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
 		a := &app{chain: chainstate.New(base.Keys, bitcoin.Regtest, chainParams)}
@@ -88,13 +99,39 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 		})
 		a.treasury = treasury.New(a.chain, a.wallet)
 		a.bonds = bonds.New(base.Charter, base.Membership, base.Keys, a.chain, a.wallet, a.treasury, w.params)
+		if setup == wiredSetup {
+			base.Membership.SetHold(a.treasury.CheckSweeps)
+			a.bonds.SetPool(func() bitcoin.Sat { return 100_000_000 })
+		}
 		reactor := bonds.NewReactor(a.bonds, bonds.ReactorConfig{Chain: a.watcher, Host: &base.Secrets.Host})
 		return a, []module.Instance{
 			{Module: a.chain, Reactor: a.watcher}, {Module: a.wallet, Reactor: a.signer}, {Module: a.treasury},
 			{Module: a.bonds, Reactor: reactor}, {Module: convicter{base.Membership}},
 		}
 	})
+	w.OnEvent = func(*member, module.Event) { w.probe() }
 	return w
+}
+
+// probe checks the observations that a faulty member could vote for at any time: that a bond transaction is due, and
+// that a node owes a deposit. Honest members only vote for valid ones, so recorded logs would otherwise lack refusals.
+func (w *world) probe() {
+	if w.probed == w.Entries {
+		return
+	}
+	w.probed = w.Entries
+
+	m := w.Running()[0]
+	_ = m.Check(bonds.Name, module.Observation, m.App.bonds.Observation()) // Either result is valid.
+	for _, n := range m.Membership.PendingMembers() {
+		_ = m.Check(membership.Name, module.Observation, overdueObservation(n, membership.Unbonded))
+	}
+}
+
+func overdueObservation(n membership.Node, reason membership.Reason) []byte {
+	const opOverdue = 4
+	body := append([]byte{opOverdue, byte(len(n.ID))}, n.ID...)
+	return append(binary.BigEndian.AppendUint64(body, n.Admission), byte(reason))
 }
 
 // newBonded returns a federation whose first bond transaction has enough confirmations. Below the long level, it

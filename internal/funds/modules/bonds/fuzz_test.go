@@ -2,7 +2,6 @@ package bonds_test
 
 import (
 	"bytes"
-	"errors"
 	"math/rand/v2"
 	"testing"
 
@@ -73,27 +72,6 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 	})
-}
-
-func TestParamsMustLeaveTimeForRenewal(t *testing.T) {
-	if _, err := bonds.DecodeParams(bonds.DefaultParams(bond.MinAmount).Encode()); err != nil {
-		t.Errorf("the default settings: %v", err)
-	}
-	for name, change := range map[string]func(*bonds.Params){
-		"a late renewal":        func(p *bonds.Params) { p.Renewal = p.Delay - 5 },
-		"a constant renewal":    func(p *bonds.Params) { p.Renewal = 5 },
-		"an immediate refund":   func(p *bonds.Params) { p.LeaveTimeout = 0 },
-		"a small bond":          func(p *bonds.Params) { p.Amount = bond.MinAmount - 1 },
-		"a large entry fee":     func(p *bonds.Params) { p.EntryFee = bitcoin.MaxMoney },
-		"a short deposit delay": func(p *bonds.Params) { p.DepositDelay = 13 },
-		"a large penalty":       func(p *bonds.Params) { p.Penalties.Fault = bond.WholeBond + 1 },
-	} {
-		p := testParams()
-		change(&p)
-		if _, err := bonds.DecodeParams(p.Encode()); !errors.Is(err, bond.ErrTerms) {
-			t.Errorf("settings with %s: error %v, want %v", name, err, bond.ErrTerms)
-		}
-	}
 }
 
 // TestRandomHistoriesVerify checks rules bonds-7 and bonds-12 on random sequences of joins, removals, fee bumps,
