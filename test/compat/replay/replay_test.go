@@ -11,14 +11,17 @@ import (
 
 // setups has a function for each recording.Setup. It builds the same modules that the recorded test did.
 var setups = map[string]func(params [][]byte) []module.Module{
-	"pause":      pauseSetup,
-	"chainstate": chainstateSetup,
-	"treasury":   treasurySetup,
-	"bonds":      bondsSetup,
-	"pool":       poolSetup,
-
-	"bonds-wired":  wiredBondsSetup,
+	"blobmap":      blobmapSetup,
+	"bonds":        bondsSetup,
 	"bonds-params": bondsParamsSetup,
+	"bonds-wired":  wiredBondsSetup,
+	"chain-alone":  chainAloneSetup,
+	"chainstate":   chainstateSetup,
+	"pause":        pauseSetup,
+	"policy":       policySetup,
+	"pool":         poolSetup,
+	"signer-alone": signerAloneSetup,
+	"treasury":     treasurySetup,
 }
 
 func TestReleasedCallsReplay(t *testing.T) {
