@@ -12,6 +12,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -33,7 +35,7 @@ func (k *fakeKeys) Keys() []keys.Key { return k.live }
 func (k *fakeKeys) add() keys.Key {
 	k.made++
 	_, public := btcec.PrivKeyFromBytes([]byte{k.made})
-	key := keys.Key{Kind: keys.Treasury, Public: public.SerializeCompressed(), Usable: true}
+	key := keys.Key{Name: fmt.Sprint(k.made), Kind: keys.Treasury, Public: public.SerializeCompressed(), Usable: true}
 	k.live = append(k.live, key)
 	return key
 }
@@ -129,6 +131,10 @@ type cluster struct {
 	ledger  *ledger
 	members []*member
 
+	// user stands in for the modules that use this one.
+	user     module.Module
+	recorder *recording.Recorder
+
 	// chain is the chain that was last passed to show.
 	chain fakeChain
 
@@ -148,10 +154,22 @@ func newCluster(t testing.TB) *cluster {
 }
 
 func newKeylessCluster(t testing.TB) *cluster {
+	return newClusterWith(t, Params{BirthdayHash: genesis[0].hash, GapLimit: testGapLimit})
+}
+
+// newClusterWith returns a federation that has no key yet.
+func newClusterWith(t testing.TB, params Params) *cluster {
 	c := &cluster{t: t, keys: new(fakeKeys), ledger: &ledger{unspent: make(map[wire.OutPoint]bitcoin.Sat)}}
 	ids := []module.MemberID{"alice", "bob", "carol", "dave"}
 	c.env = &fakeEnv{committee: module.NewCommittee(module.Hash{}, 0, ids), blobs: make(map[module.Hash][]byte)}
-	c.Module = c.newModule()
+	c.Module = New(c.keys, bitcoin.Regtest, params)
+
+	var ring module.Module
+	ring, c.user = NewStandIns(&c.keys.live, c.Module)
+	setup := recording.Setup{Name: "chain-alone", Params: [][]byte{params.Encode()}, BlobTag: "blob"}
+	modules := func() []module.Module { return []module.Module{ring, c.Module, c.user} }
+	c.recorder = recording.NewRecorder(t, setup, modules, c.env.Blob)
+
 	c.AddObserver(c.ledger)
 	c.WatchBranch(owner, bitcoin.Receive, c.GapLimit())
 	for _, id := range ids {
@@ -160,8 +178,43 @@ func newKeylessCluster(t testing.TB) *cluster {
 	return c
 }
 
-func (c *cluster) newModule() *Module {
-	return New(c.keys, bitcoin.Regtest, Params{BirthdayHash: genesis[0].hash, GapLimit: testGapLimit})
+func (c *cluster) newModule() *Module { return New(c.keys, bitcoin.Regtest, c.params) }
+
+// The next methods hide the module's own, so that the calls are recorded.
+
+func (c *cluster) Apply(env module.Env, from module.MemberID, directOp []byte) error {
+	return c.recorder.Apply(c.Module, env, from, directOp)
+}
+
+func (c *cluster) Check(v module.View, p module.Motion) error {
+	return c.recorder.Check(c.Module, v, p)
+}
+func (c *cluster) Decide(e module.Env, p module.Motion) error {
+	return c.recorder.Decide(c.Module, e, p)
+}
+func (c *cluster) OnHandover(env module.Env) { c.recorder.OnHandover(c.Module, env) }
+
+func (c *cluster) WatchScript(w Watch) { must.Do(c.t, c.use("WatchScript", w)) }
+func (c *cluster) UnwatchScript(script []byte) {
+	must.Do(c.t, c.use("UnwatchScript", Watch{Script: script}))
+}
+
+func (c *cluster) WatchBranch(owner string, number bitcoin.Branch, count uint32) {
+	must.Do(c.t, c.use("WatchBranch", Watch{Owner: owner, Path: bitcoin.Path{Branch: number, Index: count}}))
+}
+
+// use makes c.user call a method, with the arguments in w.
+func (c *cluster) use(method string, w Watch) error {
+	op := fmt.Appendf(nil, "%s %q %q %q %d %d", method, w.Script, w.Owner, w.Key[:], w.Path.Branch, w.Path.Index)
+	err := c.recorder.Apply(c.user, c.env, "alice", op)
+	c.store()
+	return err
+}
+
+// store saves the state, after which a test may change it by hand.
+func (c *cluster) store() {
+	c.recorder.Store(c.Module, c.env)
+	c.recorder.Compare()
 }
 
 func (c *cluster) newMember(state *Module, id module.MemberID) *member {
@@ -286,8 +339,11 @@ func asObservation(body []byte) module.Motion {
 // endEntry ends an entry, and checks that the observer and a restored copy have the same state.
 func (c *cluster) endEntry() {
 	c.t.Helper()
-	c.EndEntry(c.env)
-	c.Store(c.env)
+	c.recorder.EndEntry(c.Module, c.env)
+	if c.recorder != nil { // The queries are only useful in a recording.
+		c.recorder.EndEntry(c.user, c.env)
+	}
+	c.store()
 	kept := make(map[module.Hash][]byte)
 	for _, hash := range c.Blobs() {
 		kept[hash] = c.env.blobs[hash]

@@ -9,13 +9,21 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
+	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/sim/moduletest"
+	"github.com/frostfed/frostfed/internal/sim/standin"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
+
+func init() {
+	chainstate.NewStandIns = func(live *[]keys.Key, chain *chainstate.Module) (ring, user module.Module) {
+		return standin.Keys{Live: live}, standin.NewChainUser(chain)
+	}
+}
 
 type app struct {
 	state   *chainstate.Module

@@ -7,11 +7,13 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // busyCluster returns a cluster with a spent and an unspent output, and with a pending import.
 func busyCluster(tb testing.TB) *cluster {
+	recording.Discard(tb) // FuzzModule removes the observers.
 	c := newCluster(tb)
 	payment := payTx(c.to(0, 10_000), c.to(1, 20_000))
 	c.show(c.chain.mine(payment).mine(spendTx([]wire.OutPoint{outPoint(payment, 0)})))

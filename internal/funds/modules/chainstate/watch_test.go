@@ -7,20 +7,22 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 )
 
 // TestScriptWatchedInTheMiddleOfABatchIsSeenInTheNextBlock checks rule chain-3: a batch ends at the block that changes
 // what is watched.
 func TestScriptWatchedInTheMiddleOfABatchIsSeenInTheNextBlock(t *testing.T) {
+	recording.Discard(t) // The observer is scripted.
 	c := newCluster(t)
 	c.ledger.onConnected = func(b *Block) {
 		switch b.Height {
 		case 10:
-			c.WatchScript(Watch{Script: foreignScript(1), Owner: owner})
+			c.Module.WatchScript(Watch{Script: foreignScript(1), Owner: owner})
 		case 20:
-			c.WatchBranch(owner, bitcoin.Receive, testGapLimit+1)
+			c.Module.WatchBranch(owner, bitcoin.Receive, testGapLimit+1)
 		case 30:
-			c.UnwatchScript(foreignScript(1))
+			c.Module.UnwatchScript(foreignScript(1))
 		}
 	}
 	chain := c.chain
