@@ -23,6 +23,7 @@ type blobEnv struct {
 	blobs map[module.Hash][]byte
 }
 
+func (e *blobEnv) Committee() module.Committee  { return module.Committee{} }
 func (e *blobEnv) Blob(hash module.Hash) []byte { return e.blobs[hash] }
 
 func (e *blobEnv) PutBlob(content []byte) module.Hash {
