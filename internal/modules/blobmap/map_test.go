@@ -24,6 +24,7 @@ type blobStore struct {
 
 func newBlobStore() *blobStore { return &blobStore{blobs: make(map[module.Hash][]byte)} }
 
+func (s *blobStore) Committee() module.Committee  { return module.Committee{} }
 func (s *blobStore) Blob(hash module.Hash) []byte { return s.blobs[hash] }
 
 func (s *blobStore) PutBlob(content []byte) module.Hash {
