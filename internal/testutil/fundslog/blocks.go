@@ -23,6 +23,9 @@ type Tx struct {
 	ID      chainhash.Hash
 	Spends  []wire.OutPoint
 	Creates []Output
+
+	// IsCoinbase may only be set on the first transaction of a block.
+	IsCoinbase bool
 }
 
 // Deposit returns a third party's payment. Its txid is derived from name.

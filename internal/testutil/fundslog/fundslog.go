@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -55,6 +56,9 @@ type Log struct {
 	// Proposals contains the open system proposals.
 	Proposals    map[module.ProposalID][]byte
 	lastProposal module.ProposalID
+
+	// Recorder makes the calls to the modules. It may be nil.
+	Recorder *recording.Recorder
 
 	client  Client
 	modules []Module
@@ -109,7 +113,13 @@ func check(err error) {
 func (l *Log) Entry(apply func()) {
 	apply()
 	for _, m := range l.modules {
-		m.EndEntry(l)
+		l.Recorder.EndEntry(m, l)
+	}
+	if l.Recorder != nil {
+		for _, m := range l.modules {
+			l.Recorder.Store(m, l)
+		}
+		l.Recorder.Compare()
 	}
 
 	events := l.events
@@ -119,7 +129,7 @@ func (l *Log) Entry(apply func()) {
 
 // Decide applies an entry that approves a proposal.
 func (l *Log) Decide(m module.Module, proposal []byte) (err error) {
-	l.Entry(func() { err = m.Decide(l, module.Motion{Kind: module.Proposal, Body: proposal}) })
+	l.Entry(func() { err = l.Recorder.Decide(m, l, module.Motion{Kind: module.Proposal, Body: proposal}) })
 	return err
 }
 
@@ -151,14 +161,15 @@ func (l *Log) IsRetired(public bitcoin.PublicKey) bool {
 func (l *Log) Retire(n int) { l.Entry(func() { keys.MarkRetired(l, l.Treasury, n) }) }
 
 // ReportRate reports a market rate. Unless it's the first, the state adopts it with the next block.
-func (l *Log) ReportRate(rate bitcoin.SatPerKWU) {
-	feeMax := bitcoin.PerVByte(500)
-	relaysTRUC := true
+func (l *Log) ReportRate(rate bitcoin.SatPerKWU) { l.Report(rate, bitcoin.PerVByte(500), true) }
+
+// Report is like [Log.ReportRate], but also sets the rest of the member's report.
+func (l *Log) Report(rate, feeMax bitcoin.SatPerKWU, relaysTRUC bool) {
 	report := codec.Write(func(c *codec.Codec) {
 		codec.Int(c, 4, &rate, &feeMax)
 		c.Bool(&relaysTRUC)
 	})
-	l.Entry(func() { check(l.Chain.Apply(l, member, report)) })
+	l.Entry(func() { check(l.Recorder.Apply(l.Chain, l, member, report)) })
 }
 
 // Mine connects a block with the given transactions.
@@ -217,7 +228,7 @@ func (l *Log) observe(kind uint8, content func(*codec.Codec)) {
 		content(c)
 	})
 
-	l.Entry(func() { check(l.Chain.Decide(l, module.Motion{Kind: module.Observation, Body: body})) })
+	l.Entry(func() { check(l.Recorder.Decide(l.Chain, l, module.Motion{Kind: module.Observation, Body: body})) })
 	if height, _ := l.Chain.Tip(); height != l.Tip {
 		panic(fmt.Sprintf("the chain module is at height %d, want %d", height, l.Tip))
 	}
@@ -241,7 +252,9 @@ func layoutBlock(c *codec.Codec, txs []*Tx) {
 	var position, watch uint32
 	codec.List(c, 3, &txs, func(item **Tx) {
 		tx := *item
-		position++
+		if !tx.IsCoinbase {
+			position++
+		}
 		spends := slices.SortedFunc(slices.Values(tx.Spends), bitcoin.CompareOutPoints)
 		c.Fixed(tx.ID[:])
 		codec.Number(c, &position)

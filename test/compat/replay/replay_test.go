@@ -11,6 +11,7 @@ import (
 
 // setups has a function for each recording.Setup. It builds the same modules that the recorded test did.
 var setups = map[string]func(params [][]byte) []module.Module{
+	"barewallet":   bareWalletSetup,
 	"blobmap":      blobmapSetup,
 	"bonds":        bondsSetup,
 	"bonds-params": bondsParamsSetup,
@@ -22,6 +23,7 @@ var setups = map[string]func(params [][]byte) []module.Module{
 	"pool":         poolSetup,
 	"signer-alone": signerAloneSetup,
 	"treasury":     treasurySetup,
+	"wallet":       walletSetup,
 }
 
 func TestReleasedCallsReplay(t *testing.T) {

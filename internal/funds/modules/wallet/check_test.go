@@ -60,7 +60,7 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 
 	type attempt = *wallet.Attempt
 	valid := func() wallet.Attempt {
-		return must.Get(toy.build(order{payee: "carol", amount: 10_000}, nil, must.Get(toy.wallet.Quote())))
+		return must.Get(toy.Build(order{Payee: "carol", Amount: 10_000}, nil, must.Get(toy.wallet.Quote())))
 	}
 	with := func(change func(attempt)) error {
 		a := valid()
@@ -83,7 +83,7 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		t.Errorf("valid attempts: %v, want no error", err)
 	}
 
-	unused := toy.watch(bitcoin.Path{Index: 7})
+	unused := toy.Watch(bitcoin.Path{Index: 7})
 	propose := func(body []byte) error {
 		return toy.wallet.Check(nil, module.Motion{Kind: module.Proposal, Body: body})
 	}
@@ -222,7 +222,7 @@ func TestRebuiltAttemptMustKeepTheConflictInput(t *testing.T) {
 	w.reorg(wallet.DepositDepth, w.market.DoubleSpend(lost.Hash))
 
 	w.script.tamper = func(t *toy, p wallet.Payment, a *wallet.Attempt) {
-		*a = must.Get(t.build(orderOf(p), nil, must.Get(t.wallet.Quote())))
+		*a = must.Get(t.Build(orderOf(p), nil, must.Get(t.wallet.Quote())))
 	}
 	w.fund(shop, 1_000_000)
 	w.wantAttempts("after a rebuild without the conflict input", id, 1)
@@ -249,7 +249,7 @@ func TestOnlyOneNewPaymentTakesAReleasedInput(t *testing.T) {
 	bob := w.payment(w.pay("bob", 10_000))
 
 	spending := func(inputs ...wallet.Input) wallet.Attempt {
-		return must.Get(w.app().shop.build(orderOf(bob), inputs, must.Get(w.wallet().Quote())))
+		return must.Get(w.app().shop.Build(orderOf(bob), inputs, must.Get(w.wallet().Quote())))
 	}
 	replacement := spending(bob.Newest().Inputs[0], leftover)
 	if err := w.wallet().CheckAddAttempt(shop, bob.ID, replacement); !errors.Is(err, wallet.ErrReserved) {
@@ -277,7 +277,7 @@ func TestSharingAnotherInputIsNotEnough(t *testing.T) {
 		if in.OutPoint == p.Conflict {
 			want = nil
 		}
-		next := must.Get(w.app().shop.build(order{payee: "alice", amount: 1000}, []wallet.Input{in}, quote))
+		next := must.Get(w.app().shop.Build(order{Payee: "alice", Amount: 1000}, []wallet.Input{in}, quote))
 		if err := w.wallet().CheckAddAttempt(shop, p.ID, next); !errors.Is(err, want) {
 			t.Errorf("an attempt that keeps only %v: %v, want %v", in.OutPoint, err, want)
 		}
@@ -350,7 +350,7 @@ func TestBumpIsCheckedForEveryPayee(t *testing.T) {
 		change.Value += int64(a.Fee() - fee)
 	}
 	must.Do(t, w.decide(func(t *toy, env module.Env) error {
-		a := must.Get(t.build(order{payee: "alice", amount: 200_000}, nil, must.Get(t.wallet.Quote())))
+		a := must.Get(t.Build(order{Payee: "alice", Amount: 200_000}, nil, must.Get(t.wallet.Quote())))
 		setPayees(&a, alice, bob)
 		return t.begin(env, wallet.Terms{Owner: shop}, a)
 	}))
@@ -400,8 +400,8 @@ func TestChangeAtANewScriptIsWatched(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
 	err := w.decide(func(t *toy, env module.Env) error {
-		a := must.Get(t.build(order{payee: "alice", amount: 300_000}, nil, must.Get(t.wallet.Quote())))
-		a.Change = []chainstate.Watch{t.watch(bitcoin.Path{Branch: bitcoin.Bond, Index: 77})}
+		a := must.Get(t.Build(order{Payee: "alice", Amount: 300_000}, nil, must.Get(t.wallet.Quote())))
+		a.Change = []chainstate.Watch{t.Watch(bitcoin.Path{Branch: bitcoin.Bond, Index: 77})}
 		a.Tx.TxOut[1].PkScript = a.Change[0].Script
 		return t.begin(env, wallet.Terms{Owner: shop}, a)
 	})

@@ -1,7 +1,6 @@
 package wallet_test
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -9,13 +8,14 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
+	"github.com/frostfed/frostfed/internal/testutil/toyowner"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -23,52 +23,29 @@ import (
 // The two owners used by every test. The shop's UTXOs are on the receive and change branches, and the bank's are on the
 // pool branch.
 const (
-	shop = "shop"
-	bank = "bank"
+	shop = toyowner.Shop
+	bank = toyowner.Bank
 )
 
 const feeMax = 200 * 250 // 200 sat/vB
 
-// An order is a toy owner's proposal to pay one payee.
-type order struct {
-	payee  string
-	amount bitcoin.Sat
-	exempt bool
+type order = toyowner.Order
 
-	// Decide sets proposal and voters.
-	proposal module.ProposalID
-	voters   []module.MemberID
-}
+func orderOf(p wallet.Payment) order { return toyowner.OrderOf(p.Attempts[0]) }
 
-func (o *order) layout(c *codec.Codec) {
-	codec.Bytes(c, 1, &o.payee)
-	codec.Int(c, 8, &o.amount)
-	c.Bool(&o.exempt)
-	codec.Int(c, 8, &o.proposal)
-	codec.List(c, 1, &o.voters, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
-}
-
-func orderOf(p wallet.Payment) (o order) {
-	codec.Read(p.Attempts[0].Note, o.layout)
-	return o
-}
-
-// A script tells the toy owners of all members how to misbehave. Tests change it only between entries.
+// A script tells the toy owners of all members how to misbehave. Tests change it only between entries. A replay can't
+// follow a script, so using one discards the test's recording.
 type script struct {
+	t testing.TB
+
 	// decide replaces the decision of a proposal.
 	decide func(t *toy, env module.Env) error
 
 	// tamper modifies each fee bump and each rebuilt attempt.
 	tamper func(t *toy, p wallet.Payment, next *wallet.Attempt)
 
-	// isUrgent makes the owners bump fees as if a time lock were about to expire.
-	isUrgent bool
-
 	// memos replaces the description of a payment.
 	memos []wallet.Memo
-
-	// expectsSpends makes the owners explain every spend that isn't an attempt.
-	expectsSpends bool
 }
 
 // A hook is the event that a toy owner emits when the wallet calls it.
@@ -78,46 +55,29 @@ type hook struct {
 	state   wallet.State
 }
 
-// A toy is the smallest useful owner. It has no state: the note of an attempt holds the order.
+// A toy is an owner that follows a script, and emits hooks.
 type toy struct {
-	name   string
-	change bitcoin.Branch
+	*toyowner.Owner
 	chain  *chainstate.Module
 	wallet *wallet.Module
 	script *script
 }
 
-var errFunds = errors.New("not enough UTXOs")
-
-func (t *toy) Name() string                                  { return t.name }
-func (*toy) Apply(module.Env, module.MemberID, []byte) error { return wallet.ErrMalformed }
-func (*toy) EndEntry(module.Env)                             {}
-func (*toy) Snapshot() []byte                                { return nil }
-func (*toy) Restore([]byte) error                            { return nil }
-
 // A dryRun stands in for the Env in Check.
 type dryRun struct{ module.Env }
 
-func (t *toy) Check(_ module.View, p module.Motion) error { return t.Decide(dryRun{}, p) }
+func (t *toy) Check(view module.View, p module.Motion) error {
+	if t.script.decide != nil {
+		return t.script.decide(t, dryRun{})
+	}
+	return t.Owner.Check(view, p)
+}
 
 func (t *toy) Decide(env module.Env, p module.Motion) error {
 	if t.script.decide != nil {
 		return t.script.decide(t, env)
 	}
-	var o order
-	if !codec.Read(p.Body, o.layout) {
-		return wallet.ErrMalformed
-	}
-	o.proposal, o.voters = p.ID, p.Voters
-	quote, err := t.wallet.Quote()
-	if err != nil {
-		return err
-	}
-	first, err := t.build(o, nil, quote)
-	if err != nil {
-		return err
-	}
-	return t.begin(env, wallet.Terms{Owner: t.name, Exempt: o.exempt}, first)
+	return t.Owner.Decide(env, p)
 }
 
 func (t *toy) begin(env module.Env, terms wallet.Terms, first wallet.Attempt) error {
@@ -130,84 +90,52 @@ func (t *toy) begin(env module.Env, terms wallet.Terms, first wallet.Attempt) er
 
 func (t *toy) addAttempt(env module.Env, id wallet.PaymentID, next wallet.Attempt) error {
 	if _, ok := env.(dryRun); ok {
-		return t.wallet.CheckAddAttempt(t.name, id, next)
+		return t.wallet.CheckAddAttempt(t.Name(), id, next)
 	}
-	return t.wallet.AddAttempt(env, t.name, id, next)
-}
-
-func (t *toy) watch(path bitcoin.Path) chainstate.Watch {
-	key, _ := t.chain.CurrentKey()
-	return chainstate.Watch{Script: must.Get(key.Derive(path)).Script, Owner: t.name, Key: key.PublicKey(), Path: path}
-}
-
-// build pays an order from the given inputs, and from as many free UTXOs as it needs. If the UTXOs run out, the fee
-// takes whatever they can spare.
-func (t *toy) build(o order, inputs []wallet.Input, quote wallet.Quote) (wallet.Attempt, error) {
-	change := t.watch(bitcoin.Path{Branch: t.change})
-	free := t.wallet.Spendable(t.name)
-	for inputs = slices.Clone(inputs); ; free = free[1:] {
-		outputs := []*wire.TxOut{market.Output(market.Script(o.payee), o.amount), market.Output(change.Script, 0)}
-		a := t.wallet.NewAttempt(inputs, outputs)
-		a.Change = []chainstate.Watch{change}
-		a.Note = codec.Write(o.layout)
-
-		spare := a.Fee() - chainstate.DustLimit
-		budget := bitcoin.MaxMoney
-		if len(free) == 0 {
-			budget = spare
-		}
-		fee, err := quote.Fee(a.Weight(), budget)
-		switch {
-		case len(free) == 0 && spare <= 0:
-			return a, errFunds
-		case err != nil:
-			return a, err
-		case fee <= spare:
-			outputs[1].Value = int64(a.Fee() - fee)
-			return a, nil
-		}
-		inputs = append(inputs, must.Get(t.wallet.Input(free[0])))
-	}
+	return t.wallet.AddAttempt(env, t.Name(), id, next)
 }
 
 func (t *toy) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
-	if t.script.isUrgent {
-		quote = quote.WithLock(0, 1)
-	}
-	return t.nextAttempt(p, p.Newest().Inputs, quote)
+	a, err := t.Owner.Bump(p, quote)
+	return t.tampered(p, a, err)
 }
 
 func (t *toy) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
-	return t.nextAttempt(p, t.wallet.Remaining(p.Newest()), quote)
+	a, err := t.Owner.Rebuild(p, quote)
+	return t.tampered(p, a, err)
 }
 
-func (t *toy) nextAttempt(p wallet.Payment, inputs []wallet.Input, quote wallet.Quote) (wallet.Attempt, error) {
-	a, err := t.build(orderOf(p), inputs, quote)
+func (t *toy) tampered(p wallet.Payment, a wallet.Attempt, err error) (wallet.Attempt, error) {
 	if err == nil && t.script.tamper != nil {
+		recording.Discard(t.script.t)
 		t.script.tamper(t, p, &a)
 	}
 	return a, err
 }
 
-func (*toy) Attempted(env module.Env, p wallet.Payment)   { emitHook(env, "Attempted", p) }
-func (*toy) Confirmed(env module.Env, p wallet.Payment)   { emitHook(env, "Confirmed", p) }
-func (*toy) Unconfirmed(env module.Env, p wallet.Payment) { emitHook(env, "Unconfirmed", p) }
-func (*toy) Ended(env module.Env, p wallet.Payment)       { emitHook(env, "Ended", p) }
+func (t *toy) Attempted(env module.Env, p wallet.Payment) {
+	emitHook(env, "Attempted", p, t.Owner.Attempted)
+}
+func (t *toy) Confirmed(env module.Env, p wallet.Payment) {
+	emitHook(env, "Confirmed", p, t.Owner.Confirmed)
+}
+func (t *toy) Ended(env module.Env, p wallet.Payment) { emitHook(env, "Ended", p, t.Owner.Ended) }
 
-func emitHook(env module.Env, name string, p wallet.Payment) {
+func (t *toy) Unconfirmed(env module.Env, p wallet.Payment) {
+	emitHook(env, "Unconfirmed", p, t.Owner.Unconfirmed)
+}
+
+func emitHook(env module.Env, name string, p wallet.Payment, next func(module.Env, wallet.Payment)) {
 	env.Emit(hook{name: name, payment: p.ID, state: p.State})
+	next(env, p)
 }
 
 func (t *toy) Describe(p wallet.Payment) []wallet.Memo {
 	if t.script.memos != nil {
+		recording.Discard(t.script.t)
 		return t.script.memos
 	}
-	o := orderOf(p)
-	return []wallet.Memo{{Kind: "order", Reference: o.payee, Proposal: o.proposal, Approvers: o.voters}}
-}
-
-func (t *toy) Spent(module.Env, *chainstate.Block, chainstate.Tx) (wallet.Explanation, bool) {
-	return wallet.Explanation{Memo: wallet.Memo{Kind: "fallback_payout"}, Fee: 500}, t.script.expectsSpends
+	return t.Owner.Describe(p)
 }
 
 // An app is the modules and reactors of one member.
@@ -240,7 +168,7 @@ func newWorld(t testing.TB) *world { return newWorldWith(t, moduletest.Config{},
 func newSmallWorld(t testing.TB) *world { return newWorldWith(t, moduletest.Config{Founders: 2}, true) }
 
 func newWorldWith(t testing.TB, cfg moduletest.Config, verifyScripts bool) *world {
-	w := &world{t: t, market: market.New(market.Config{VerifyScripts: verifyScripts})}
+	w := &world{t: t, script: script{t: t}, market: market.New(market.Config{VerifyScripts: verifyScripts})}
 	w.submitted = make(map[string]*wire.MsgTx)
 	for i := range w.nodes {
 		w.nodes[i] = w.market.NewNode()
@@ -248,10 +176,12 @@ func newWorldWith(t testing.TB, cfg moduletest.Config, verifyScripts bool) *worl
 	}
 
 	_, genesis := w.market.Tip()
+	params := chainstate.Params{BirthdayHash: genesis}
+	cfg.Recording = recording.Setup{Name: "wallet", Params: [][]byte{params.Encode()}}
 	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
 		a := new(app)
 		node := w.nodes[base.Index]
-		a.chain = chainstate.New(base.Keys, bitcoin.Regtest, chainstate.Params{BirthdayHash: genesis})
+		a.chain = chainstate.New(base.Keys, bitcoin.Regtest, params)
 		own := chainstate.ReactorConfig{Node: node, FeeMax: feeMax, Poll: protocols.Never}
 		a.chainReactor = chainstate.NewReactor(a.chain, own)
 		a.wallet = wallet.New(a.chain)
@@ -261,8 +191,9 @@ func newWorldWith(t testing.TB, cfg moduletest.Config, verifyScripts bool) *worl
 			Pauses: base.Pauses,
 		})
 
-		a.shop = &toy{name: shop, change: bitcoin.Change, chain: a.chain, wallet: a.wallet, script: &w.script}
-		a.bank = &toy{name: bank, change: bitcoin.Pool, chain: a.chain, wallet: a.wallet, script: &w.script}
+		plainShop, plainBank := toyowner.New(a.chain, a.wallet)
+		a.shop = &toy{Owner: plainShop, chain: a.chain, wallet: a.wallet, script: &w.script}
+		a.bank = &toy{Owner: plainBank, chain: a.chain, wallet: a.wallet, script: &w.script}
 		a.wallet.AddOwner(shop, a.shop)
 		a.wallet.AddOwner(bank, a.bank)
 		a.chain.WatchBranch(shop, bitcoin.Receive, 1)
@@ -284,9 +215,9 @@ func (w *world) wallet() *wallet.Module { return w.app().wallet }
 // address returns the script at which an owner receives UTXOs under the current key.
 func (w *world) address(owner string) []byte {
 	if owner == bank {
-		return w.app().bank.watch(bitcoin.Path{Branch: bitcoin.Pool}).Script
+		return w.app().bank.Watch(bitcoin.Path{Branch: bitcoin.Pool}).Script
 	}
-	return w.app().shop.watch(bitcoin.Path{Branch: bitcoin.Receive}).Script
+	return w.app().shop.Watch(bitcoin.Path{Branch: bitcoin.Receive}).Script
 }
 
 // sync lets the members read their nodes.
@@ -357,17 +288,25 @@ func (w *world) fund(owner string, values ...bitcoin.Sat) []wire.OutPoint {
 func (w *world) order(owner string, o order) wallet.PaymentID {
 	w.t.Helper()
 	before := len(w.Events)
-	w.MustDecide(owner, codec.Write(o.layout))
+	w.MustDecide(owner, o.Encode())
 	return moduletest.Only[wallet.AttemptAdded](w.Events[before:])[0].Payment.ID
 }
 
 func (w *world) pay(payee string, amount bitcoin.Sat) wallet.PaymentID {
 	w.t.Helper()
-	return w.order(shop, order{payee: payee, amount: amount})
+	return w.order(shop, order{Payee: payee, Amount: amount})
+}
+
+// configure changes both owners' settings.
+func (w *world) configure(s toyowner.Settings) {
+	for _, owner := range []string{shop, bank} {
+		must.Do(w.t, w.Members[0].Submit(owner, s.Encode()))
+	}
 }
 
 // decide has the members decide a proposal that runs f on the shop.
 func (w *world) decide(f func(t *toy, env module.Env) error) error {
+	recording.Discard(w.t)
 	w.script.decide = f
 	defer func() { w.script.decide = nil }()
 	return w.Decide(shop, []byte("x")).Err

@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/fundslog"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/toyowner"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -280,7 +281,7 @@ func (w *reorgWorld) attempt(
 		return a, err
 	}
 	if a.Fee() < fee+chainstate.DustLimit {
-		return a, errFunds
+		return a, toyowner.ErrFunds
 	}
 	outputs[0].Value = int64(a.Fee() - fee)
 	return a, nil

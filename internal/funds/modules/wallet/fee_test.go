@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/toyowner"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -388,7 +389,7 @@ func TestUrgentBumpOverridesASpike(t *testing.T) {
 	rate := bitcoin.PerVByte(100)
 	causes := map[string]func(*world){
 		"operators": func(w *world) { w.MustDecide(wallet.Name, wallet.BumpProposal(1, rate)) },
-		"time lock": func(w *world) { w.script.isUrgent = true },
+		"time lock": func(w *world) { w.configure(toyowner.Settings{IsUrgent: true}) },
 	}
 	for name, makeUrgent := range causes {
 		t.Run(name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/toyowner"
 )
 
 // TestFloodSparesPaymentsAndNothingElse checks rules chain-8 and wallet-10. A reorganization puts a flood before the
@@ -47,7 +48,7 @@ func TestFloodSparesPaymentsAndNothingElse(t *testing.T) {
 	}
 
 	// A member can spend its bond unilaterally through the exit path, and chooses the outputs.
-	w.script.expectsSpends = true
+	w.configure(toyowner.Settings{ExplainsSpends: true})
 	before := w.wallet().Balance(bank)
 	w.force(w.market.Spend(bond, dust, dust))
 	if got := w.wallet().Balance(bank) - (before - 100_000); got != 0 {

@@ -9,7 +9,6 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
@@ -17,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/toyowner"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -29,7 +29,7 @@ func TestLedgerHasOneEntryForEachMovement(t *testing.T) {
 	w.fund(shop, 1_000_000)
 
 	err := w.decide(func(t *toy, env module.Env) error {
-		a := must.Get(t.build(order{payee: "alice", amount: 300_000}, nil, wallet.Quote{Rate: 1000, Max: feeMax}))
+		a := must.Get(t.Build(order{Payee: "alice", Amount: 300_000}, nil, wallet.Quote{Rate: 1000, Max: feeMax}))
 		a.Tx.AddTxOut(market.Output(w.address(shop), 40_000))
 		a.Tx.TxOut[1].Value -= 40_000
 		return t.begin(env, wallet.Terms{Owner: shop}, a)
@@ -38,10 +38,10 @@ func TestLedgerHasOneEntryForEachMovement(t *testing.T) {
 	w.script.memos = []wallet.Memo{{Kind: "order", Reference: "a", Amount: 300_000}, {Kind: "order", Reference: "b"}}
 	w.mine(1)
 
-	w.script.expectsSpends = true
+	w.configure(toyowner.Settings{ExplainsSpends: true})
 	heir := market.Output(market.Script("heir"), 25_000)
 	w.force(w.market.Spend(banks[:1], heir, market.Output(w.address(bank), 4_500)))
-	w.script.expectsSpends = false
+	w.configure(toyowner.Settings{})
 	w.force(w.market.Spend(banks[1:], market.Output(market.Script("thief"), 19_000)))
 
 	got := xslices.Map(w.ledger(), summary)
@@ -108,7 +108,7 @@ func TestLedgerNamesTheApprovers(t *testing.T) {
 	w.fund(shop, 1_000_000)
 	w.Members[2].Muted = true
 
-	proposal := w.Members[0].Open(shop, codec.Write((&order{payee: "alice", amount: 300_000}).layout))
+	proposal := w.Members[0].Open(shop, order{Payee: "alice", Amount: 300_000}.Encode())
 	w.Approve(proposal)
 	w.mine(1)
 
@@ -129,8 +129,8 @@ func TestLedgerNamesTheApprovers(t *testing.T) {
 // posted.
 func TestImportedOutputIsRevertedWithItsBlock(t *testing.T) {
 	w := newWorld(t)
-	w.script.expectsSpends = true
-	watch := w.app().shop.watch(bitcoin.Path{Branch: bitcoin.Receive, Index: 5000})
+	w.configure(toyowner.Settings{ExplainsSpends: true})
+	watch := w.app().shop.Watch(bitcoin.Path{Branch: bitcoin.Receive, Index: 5000})
 	fallback := w.market.Spend(w.fund(shop, 30_000), market.Output(watch.Script, 29_500))
 	w.force(fallback)
 
@@ -166,8 +166,8 @@ func TestRandomHistoriesPayOnceAndStayBalanced(t *testing.T) {
 			case 0:
 				deposits = append(deposits, w.fund(shop, bitcoin.Sat(50_000+random.IntN(200_000)))...)
 			case 1, 2, 3:
-				o := order{payee: fmt.Sprint("payee", payments+1), amount: bitcoin.Sat(1 + random.IntN(200_000))}
-				if w.Decide(shop, codec.Write(o.layout)).Err == nil {
+				o := order{Payee: fmt.Sprint("payee", payments+1), Amount: bitcoin.Sat(1 + random.IntN(200_000))}
+				if w.Decide(shop, o.Encode()).Err == nil {
 					payments++
 				}
 			case 4:
@@ -184,10 +184,10 @@ func TestRandomHistoriesPayOnceAndStayBalanced(t *testing.T) {
 		w.skip(wallet.FinalDepth)
 		for _, event := range moduletest.Only[wallet.StateChanged](w.Events) {
 			if p := event.Payment; p.State == wallet.Settled {
-				w.wantPaid(orderOf(p).payee, orderOf(p).amount)
+				w.wantPaid(orderOf(p).Payee, orderOf(p).Amount)
 				results[p.State]++
 			} else if p.State == wallet.Dead {
-				w.wantPaid(orderOf(p).payee)
+				w.wantPaid(orderOf(p).Payee)
 				results[p.State]++
 			}
 		}
@@ -196,7 +196,7 @@ func TestRandomHistoriesPayOnceAndStayBalanced(t *testing.T) {
 			if p.State != wallet.Orphaned && p.State != wallet.Broken {
 				t.Errorf("seed %d: payment %d is still %v", seed, p.ID, p.State)
 			}
-			w.wantPaid(orderOf(p).payee)
+			w.wantPaid(orderOf(p).Payee)
 			results[p.State]++
 		}
 		if spends := w.wallet().UnrecognizedSpends(); len(spends) > 0 {
@@ -241,7 +241,7 @@ func TestOutflowCoversOpenPaymentsAndOneDay(t *testing.T) {
 		}
 	}
 
-	w.order(shop, order{payee: "bob", amount: 200_000, exempt: true})
+	w.order(shop, order{Payee: "bob", Amount: 200_000, Exempt: true})
 	id := w.pay("alice", 300_000)
 	w.idle(2)
 	first, second := w.payment(id).Attempts[0], w.payment(id).Attempts[1]

@@ -70,7 +70,7 @@ func TestLimitOfPaymentsIsVisibleAndPerOwner(t *testing.T) {
 func TestBumpMakesRoomForAnotherPayment(t *testing.T) {
 	w := newWorldWith(t, moduletest.Config{Founders: 2, Unchecked: true}, false)
 	w.fund(bank, 1_000_000)
-	id := w.order(bank, order{payee: "alice", amount: 300_000})
+	id := w.order(bank, order{Payee: "alice", Amount: 300_000})
 	w.market.SetFees(market.Fees{Clearing: bitcoin.PerVByte(50), Floor: bitcoin.MinFeeRate})
 	w.fundFlood(wallet.MaxUnconfirmed - 1)
 	w.flood(wallet.MaxUnconfirmed - 1)

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/toyowner"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -213,7 +214,7 @@ func TestPaymentIsRebuiltWithoutALostInput(t *testing.T) {
 // TestPaymentDiesWhenAConflictIsFinal checks rule wallet-8: until then a reorganization revives the payment.
 func TestPaymentDiesWhenAConflictIsFinal(t *testing.T) {
 	w := newWorld(t)
-	w.script.expectsSpends = true
+	w.configure(toyowner.Settings{ExplainsSpends: true})
 	utxos := w.fund(shop, 200_000, 150_000)
 	id := w.pay("alice", 300_000)
 	fallback := w.market.Spend(utxos[:1], market.Output(market.Script("heir"), 199_500))
@@ -260,7 +261,7 @@ func TestPaymentsDieWithTheirAncestor(t *testing.T) {
 // TestPaymentDiesWhenItsParentFallbackIsReplaced checks rule wallet-8 for an ancestor that isn't an attempt.
 func TestPaymentDiesWhenItsParentFallbackIsReplaced(t *testing.T) {
 	w := newWorld(t)
-	w.script.expectsSpends = true
+	w.configure(toyowner.Settings{ExplainsSpends: true})
 	utxos := w.fund(shop, 1_000_000)
 	w.force(w.market.Spend(utxos, market.Output(w.address(shop), 999_500)))
 	w.skip(wallet.DepositDepth - 1)

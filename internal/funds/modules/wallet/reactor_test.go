@@ -46,7 +46,7 @@ func TestPartlySignedAttemptSurvivesARestart(t *testing.T) {
 	w.Members[1].RefusesToSign = true
 	must.Do(t, w.decide(func(t *toy, env module.Env) error {
 		inputs := []wallet.Input{t.input(old[0]), t.input(current[0]), t.input(old[1])}
-		a := must.Get(t.build(order{payee: "alice", amount: 550_000}, inputs, must.Get(t.wallet.Quote())))
+		a := must.Get(t.Build(order{Payee: "alice", Amount: 550_000}, inputs, must.Get(t.wallet.Quote())))
 		return t.begin(env, wallet.Terms{Owner: shop}, a)
 	}))
 
@@ -164,8 +164,8 @@ func TestHoldCoversExemptPaymentsButNotOtherOwners(t *testing.T) {
 		m.App.reactor.SetHold(shop, func(module.Local, wallet.Payment) error { return errors.New("not yet") })
 	}
 
-	w.order(shop, order{payee: "alice", amount: 300_000, exempt: true})
-	w.order(bank, order{payee: "bob", amount: 200_000})
+	w.order(shop, order{Payee: "alice", Amount: 300_000, Exempt: true})
+	w.order(bank, order{Payee: "bob", Amount: 200_000})
 	w.mine(1)
 
 	w.wantPaid("alice")
@@ -178,7 +178,7 @@ func TestNothingIsSignedWithoutASyncedNode(t *testing.T) {
 	w.fund(shop, 1_000_000)
 	w.nodes[0].Syncing, w.nodes[1].Down = true, true
 	w.sync()
-	id := w.order(shop, order{payee: "alice", amount: 300_000, exempt: true})
+	id := w.order(shop, order{Payee: "alice", Amount: 300_000, Exempt: true})
 	w.wantWait("with two nodes missing", id, wallet.WaitChainBehind)
 	if len(w.Signatures) != 0 {
 		t.Fatal("the payment was signed although two members cannot see the chain")
@@ -198,7 +198,7 @@ func TestPausedMembersStopAllButExemptPayments(t *testing.T) {
 	w.pause(w.Members[2])
 	w.Members[2].LoseDisk()
 	held := w.pay("bob", 100_000)
-	w.order(shop, order{payee: "carol", amount: 100_000, exempt: true})
+	w.order(shop, order{Payee: "carol", Amount: 100_000, Exempt: true})
 	w.mine(3)
 	w.wantPaid("alice", 100_000)
 	w.wantPaid("bob")
@@ -229,7 +229,7 @@ func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 			}
 
 			decide(func(t *toy, env module.Env) error {
-				first := must.Get(t.build(order{payee: "alice", amount: 100_000}, nil, must.Get(t.wallet.Quote())))
+				first := must.Get(t.Build(order{Payee: "alice", Amount: 100_000}, nil, must.Get(t.wallet.Quote())))
 				second := must.Get(t.wallet.Input(t.wallet.Spendable(shop)[1]))
 				both := t.wallet.NewAttempt(append(first.Inputs, second),
 					append(first.Tx.TxOut, market.Output(market.Script("wrong"), second.Value-1000)))
@@ -240,11 +240,11 @@ func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 
 			w.pause(w.Members...)
 			p := w.payment(1)
-			kept := order{payee: "alice", amount: 100_000}
+			kept := order{Payee: "alice", Amount: 100_000}
 			w.market.Evict(p.Newest().TxID)
 			switch obstacle {
 			case "payee gets more":
-				kept.amount++
+				kept.Amount++
 			case "original lost an input":
 				theft := []*wire.TxOut{market.Output(market.Script("thief"), 300_000)}
 				w.force(w.market.Trust(w.wallet().NewAttempt(p.Newest().Inputs[1:], theft).Tx))
@@ -252,7 +252,7 @@ func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 
 			decide(func(t *toy, env module.Env) error {
 				inputs := t.wallet.Remaining(p.Newest())
-				return t.addAttempt(env, 1, must.Get(t.build(kept, inputs, must.Get(t.wallet.QuoteReplacement(p)))))
+				return t.addAttempt(env, 1, must.Get(t.Build(kept, inputs, must.Get(t.wallet.QuoteReplacement(p)))))
 			})
 			if obstacle == "none" {
 				w.market.SetFeeRate(bitcoin.PerVByte(15)) // so that only a bump confirms
@@ -261,7 +261,7 @@ func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 
 			w.wantPaid("wrong")
 			if obstacle == "none" {
-				w.wantPaid("alice", kept.amount)
+				w.wantPaid("alice", kept.Amount)
 			} else if s := w.status(w.Members[0], 1); s.Signed || !strings.Contains(s.Wait.Until, "other payouts too") {
 				t.Errorf("the replacement is signed: %t, and is waiting for %v; want the advice to cancel",
 					s.Signed, s.Wait)
@@ -280,9 +280,9 @@ func TestReplacementOfAPartlySignedAttemptWaitsForAPause(t *testing.T) {
 	atNewKey := w.fund(shop, 400_000)[0]
 
 	w.Members[1].RefusesToSign = true
-	kept := order{payee: "alice", amount: 100_000}
+	kept := order{Payee: "alice", Amount: 100_000}
 	must.Do(t, w.decide(func(t *toy, env module.Env) error {
-		first := must.Get(t.build(kept, []wallet.Input{t.input(atOldKey)}, must.Get(t.wallet.Quote())))
+		first := must.Get(t.Build(kept, []wallet.Input{t.input(atOldKey)}, must.Get(t.wallet.Quote())))
 		both := t.wallet.NewAttempt(append(first.Inputs, t.input(atNewKey)),
 			append(first.Tx.TxOut, market.Output(market.Script("wrong"), 399_000)))
 		both.Change = first.Change
@@ -304,7 +304,7 @@ func TestReplacementOfAPartlySignedAttemptWaitsForAPause(t *testing.T) {
 	p := w.payment(1)
 	must.Do(t, w.decide(func(t *toy, env module.Env) error {
 		quote := must.Get(t.wallet.QuoteReplacement(p))
-		return t.addAttempt(env, 1, must.Get(t.build(kept, p.Newest().Inputs[:1], quote)))
+		return t.addAttempt(env, 1, must.Get(t.Build(kept, p.Newest().Inputs[:1], quote)))
 	}))
 	w.mine(2)
 
@@ -341,7 +341,7 @@ func TestUnrecognizedSpendPausesEverybody(t *testing.T) {
 	if err := w.wallet().CheckTerms(wallet.Terms{Owner: shop}); !errors.Is(err, wallet.ErrUnrecognizedSpend) {
 		t.Errorf("CheckTerms after an unrecognized spend: %v, want %v", err, wallet.ErrUnrecognizedSpend)
 	}
-	exempt := w.order(shop, order{payee: "bob", amount: 100_000, exempt: true})
+	exempt := w.order(shop, order{Payee: "bob", Amount: 100_000, Exempt: true})
 	w.wantWait("as an exempt payment", exempt, wallet.WaitUnconfirmed)
 
 	outdated := w.Members[1].Open(wallet.Name, wallet.ResumeProposal(first.TxHash()))
