@@ -18,6 +18,7 @@ var setups = map[string]func(params [][]byte) []module.Module{
 	"bonds-wired":  wiredBondsSetup,
 	"chain-alone":  chainAloneSetup,
 	"chainstate":   chainstateSetup,
+	"hold":         holdSetup,
 	"pause":        pauseSetup,
 	"policy":       policySetup,
 	"pool":         poolSetup,

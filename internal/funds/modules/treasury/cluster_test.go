@@ -43,9 +43,21 @@ type node struct {
 
 type member = moduletest.Member[*node]
 
+// A holdProbe's snapshot says whether the treasury holds membership changes, so that recorded logs pin that rule too.
+type holdProbe struct {
+	policy.Module // has no state
+	treasury      *treasury.Module
+}
+
+func (holdProbe) Name() string         { return "hold" }
+func (holdProbe) Restore([]byte) error { return nil }
+func (p holdProbe) Snapshot() []byte   { return fmt.Append(nil, p.treasury.CheckSweeps() != nil) }
+
 // options describes a world. Without a validator, operators approve proposals and the policies approve sweeps.
 type options struct {
 	founders      int
+	gapLimit      uint32
+	holds         moduletest.Holds
 	limits        policy.Limits
 	validate      func(policy.Validate) policy.Vote
 	verifyScripts bool
@@ -68,7 +80,7 @@ type world struct {
 func newWorld(t testing.TB, o options) *world {
 	w := &world{t: t, market: market.New(market.Config{VerifyScripts: o.verifyScripts})}
 	_, genesis := w.market.Tip()
-	params := chainstate.Params{BirthdayHash: genesis, GapLimit: gapLimit}
+	params := chainstate.Params{BirthdayHash: genesis, GapLimit: cmp.Or(o.gapLimit, gapLimit)}
 	build := func(base *moduletest.Base) (*node, []module.Instance) {
 		n := new(node)
 		source := w.market.NewNode()
@@ -101,11 +113,12 @@ func newWorld(t testing.TB, o options) *world {
 			{Module: n.wallet, Reactor: n.walletReactor},
 			{Module: policy.Module{}, Reactor: n.policy},
 			{Module: n.treasury, Reactor: n.reactor},
+			{Module: holdProbe{treasury: n.treasury}},
 		}
 	}
 
-	setup := recording.Setup{Name: "treasury", Params: [][]byte{params.Encode()}}
-	w.Cluster = moduletest.New(t, moduletest.Config{Founders: o.founders, Recording: setup}, build)
+	setup := recording.Setup{Name: "hold", Params: [][]byte{params.Encode()}}
+	w.Cluster = moduletest.New(t, moduletest.Config{Founders: o.founders, Holds: o.holds, Recording: setup}, build)
 	w.OnEvent = func(m *member, event module.Event) {
 		if question, ok := event.(policy.Validate); ok {
 			_ = m.Call(policy.Name, func(local module.Local) (module.Effects, error) {

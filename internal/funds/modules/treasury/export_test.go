@@ -1,6 +1,7 @@
 package treasury
 
 import (
+	"os"
 	"testing"
 
 	"github.com/btcsuite/btcd/wire/v2"
@@ -19,10 +20,18 @@ func RejectNewPayments(t testing.TB) (undo func()) {
 }
 
 // ShrinkVolumes makes the treasury archive its ended payouts a few at a time. It changes a global, so the test must not
-// be parallel.
+// be parallel. It does nothing while logs are being recorded, because they're replayed with the real size.
 func ShrinkVolumes(t testing.TB) {
-	recording.Discard(t)
+	if os.Getenv("FROSTFED_TEST_LOGS") != "" {
+		return
+	}
+
 	normal := volumeSize
 	volumeSize = 300
 	t.Cleanup(func() { volumeSize = normal })
+}
+
+// Archive returns the number of volumes, and the size of the ended payouts that aren't in one yet.
+func (m *Module) Archive() (volumes, endedSize int) {
+	return len(m.payouts.volumes), m.payouts.endedSize
 }
