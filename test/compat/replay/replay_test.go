@@ -11,6 +11,7 @@ import (
 
 // setups has a function for each recording.Setup. It builds the same modules that the recorded test did.
 var setups = map[string]func(params [][]byte) []module.Module{
+	"addresses":    addressesSetup,
 	"barewallet":   bareWalletSetup,
 	"blobmap":      blobmapSetup,
 	"bonds":        bondsSetup,
