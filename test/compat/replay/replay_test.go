@@ -23,6 +23,7 @@ var setups = map[string]func(params [][]byte) []module.Module{
 	"pause":        pauseSetup,
 	"policy":       policySetup,
 	"pool":         poolSetup,
+	"poolprobe":    poolProbeSetup,
 	"signer-alone": signerAloneSetup,
 	"treasury":     treasurySetup,
 	"wallet":       walletSetup,

@@ -122,6 +122,8 @@ type setup struct {
 	maxAccounts  int
 	unchecked    bool
 	clock        func() int64 // see market.Config
+	holds        moduletest.Holds
+	hasProbe     bool
 
 	// wrap may replace each member's pool instance.
 	wrap func(index int, instance module.Instance) module.Instance
@@ -197,18 +199,26 @@ func newWorld(t testing.TB, s setup) *world {
 		if s.wrap != nil {
 			instance = s.wrap(base.Index, instance)
 		}
-		return a, []module.Instance{
+		instances := []module.Instance{
 			{Module: a.chain, Reactor: reader},
 			{Module: a.wallet, Reactor: a.payer},
 			{Module: policy.Module{}, Reactor: a.policy},
 			instance,
 		}
+		if s.hasProbe {
+			instances = append(instances, module.Instance{Module: probe{pool: a.pool}})
+		}
+		return a, instances
 	}
 
 	cfg := moduletest.Config{
 		Founders:  s.founders,
+		Holds:     s.holds,
 		Unchecked: s.unchecked,
 		Recording: recording.Setup{Name: "pool", Params: [][]byte{chainParams.Encode(), s.params.Encode()}},
+	}
+	if s.hasProbe {
+		cfg.Recording.Name = "poolprobe"
 	}
 	w.Cluster = moduletest.New(t, cfg, build)
 	return w

@@ -2,6 +2,7 @@ package poolstate
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"slices"
 	"testing"
 
@@ -121,3 +122,43 @@ func IsCanonical(data []byte) bool {
 
 // NextPayday returns the height before which the module won't propose a payday, whatever the pool holds.
 func (m *Module) NextPayday() bitcoin.Height { return m.nextPayday }
+
+// ChunkedCredits returns the observations of a table with the given chunks, whether or not they're valid.
+func ChunkedCredits(reward wire.OutPoint, revision int, chunks ...pool.BalanceTable) (observations [][]byte) {
+	var id module.Hash
+	var encoded [][]byte
+	for _, rows := range slices.Backward(chunks) {
+		encoded = append(encoded, chunk{next: id, rows: rows}.encode())
+		id = chunkID(encoded[len(encoded)-1])
+	}
+	for _, data := range slices.Backward(encoded) {
+		observations = append(observations, BareCredit(reward, revision, id, data))
+	}
+	return observations
+}
+
+var ChunkID = chunkID
+
+func (m *Module) NeedsApproval() bool { return m.needsApproval }
+
+func BareCredit(reward wire.OutPoint, revision int, table module.Hash, chunk []byte) []byte {
+	return encode(&credit{reward: reward, revision: revision, table: table, chunk: chunk})
+}
+
+func ProblemOp(reward wire.OutPoint, revision int, table module.Hash, problem Problem) []byte {
+	return encode(&reportOp{reward: reward, revision: revision, table: table, problem: problem})
+}
+
+func LimitOp(limit pool.Limit) []byte { return encode((*limitOp)(&limit)) }
+
+// KeyChainOp returns a member's endorsement for generation 0, and otherwise that generation's certificate. certify
+// signs with the previous generation's key.
+func (m *Module) KeyChainOp(generation int, id ed25519.PrivateKey, certify func(module.SigningItem) []byte) []byte {
+	message := pool.KeyMessage(m.federation(), uint32(generation), m.keys[generation].output)
+	if generation == 0 {
+		return encode(&endorsement{[64]byte(ed25519.Sign(id, message[:]))})
+	}
+	previous, _ := m.chain.Key(m.keys[generation-1].treasury) // Treasury keys are never removed from the state.
+	task := must(newTasks(previous, message))[0]
+	return encode(&certificate{generation, [64]byte(certify(task.Items[0]))})
+}
