@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/testutil/alloc"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 )
 
 // keysOf returns the keys of test node i.
@@ -71,12 +72,27 @@ func TestNodeIDIsTheLibp2pPeerID(t *testing.T) {
 	}
 }
 
+// recordedDecodeCard returns a function that calls DecodeCard and records the result.
+func recordedDecodeCard(t *testing.T) func(raw []byte) error {
+	record := recording.Function(t, "card")
+	return func(raw []byte) error {
+		card, err := DecodeCard(raw)
+		if err != nil {
+			record(raw, "invalid")
+			return err
+		}
+		record(raw, card.Fingerprint())
+		return nil
+	}
+}
+
 func TestNoByteOfACardCanBeChanged(t *testing.T) {
+	decode := recordedDecodeCard(t)
 	raw := cardOf(0).Bytes()
 	for i := range raw {
 		changed := bytes.Clone(raw)
 		changed[i] ^= 1
-		if _, err := DecodeCard(changed); err == nil {
+		if err := decode(changed); err == nil {
 			t.Errorf("DecodeCard accepted a card with byte %d changed", i)
 		}
 		if _, err := DecodeCard(raw[:i]); !errors.Is(err, ErrCard) {
@@ -84,7 +100,7 @@ func TestNoByteOfACardCanBeChanged(t *testing.T) {
 		}
 	}
 
-	if _, err := DecodeCard(append(raw, 0)); !errors.Is(err, ErrCard) {
+	if err := decode(append(raw, 0)); !errors.Is(err, ErrCard) {
 		t.Errorf("DecodeCard with a trailing byte: error %v, want ErrCard", err)
 	}
 }
@@ -130,8 +146,9 @@ func TestSignedCardWithABadFieldIsRefused(t *testing.T) {
 		"not a multiaddr":         {func(c *Card) { c.Addrs = []string{"example.org:4001"} }, ErrCard},
 		"too many addresses":      {func(c *Card) { c.Addrs = strings.Fields(strings.Repeat("/a ", 9)) }, ErrCard},
 	}
+	decode := recordedDecodeCard(t)
 	for name, test := range cases {
-		if _, err := DecodeCard(resigned(t, test.change).Bytes()); !errors.Is(err, test.want) {
+		if err := decode(resigned(t, test.change).Bytes()); !errors.Is(err, test.want) {
 			t.Errorf("DecodeCard with %s: error %v, want %v", name, err, test.want)
 		}
 	}
@@ -153,13 +170,28 @@ func TestCardsThatShareANameOrAKeyAreNotDistinct(t *testing.T) {
 		}, ErrKeyTaken},
 		"the overlay key": {func(c *Card) { c.Overlay = other.Overlay }, ErrKeyTaken},
 		"the bond key":    {func(c *Card) { c.Bond = other.Bond }, ErrKeyTaken},
+
+		"the name in another case":  {func(c *Card) { c.Name = "Node1" }, nil},
+		"a prefix of the name":      {func(c *Card) { c.Name = "node" }, nil},
+		"a host key as a bond key":  {func(c *Card) { c.Bond = [32]byte(other.Host[1:]) }, nil},
+		"a bond key as a host key":  {func(c *Card) { copy(c.Host[1:], other.Bond[:]) }, nil},
+		"an identity as an overlay": {func(c *Card) { c.Overlay = other.Identity }, nil},
+		"an equivalent overlay key": {func(c *Card) {
+			c.Overlay = other.Overlay
+			c.Overlay[31] ^= 0x80
+		}, nil},
 	}
+	b := newBenchWithoutNode0(t)
 	for name, test := range cases {
 		card := *cardOf(0)
 		test.change(&card)
 		if err := card.CheckDistinct([]*Card{cardOf(2), other}); !errors.Is(err, test.want) {
 			t.Errorf("CheckDistinct of cards that share %s: error %v, want %v", name, err, test.want)
 		}
+
+		admission := proposal(AdmitProposal(b.committee.Number, &card, "", 0))
+		admission.ID = 1 // The signatures in an open proposal aren't verified again.
+		b.wantError("admitting a card that shares "+name, test.want, func() error { return b.m.Check(b, admission) })
 	}
 }
 

@@ -2,13 +2,16 @@ package membership
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/testutil/alloc"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 )
 
 var testModules = []ModuleSpec{{Name: "membership", Version: 1}, {Name: "keys", Version: 2, Params: []byte{0xab, 0xcd}}}
@@ -100,6 +103,20 @@ func TestInvalidCharterFileIsExplained(t *testing.T) {
 	}
 }
 
+// recordedDecodeCharter returns a function that calls DecodeCharter, and records the first committee and state.
+func recordedDecodeCharter(t *testing.T) func(raw []byte) error {
+	record := recording.Function(t, "charter")
+	return func(raw []byte) error {
+		charter, err := DecodeCharter(raw)
+		if err != nil {
+			record(raw, "invalid")
+			return err
+		}
+		record(raw, fmt.Sprintf("%s %x", charter.Committee().ID, sha256.Sum256(New(charter, nil).Snapshot())))
+		return nil
+	}
+}
+
 func TestInvalidBinaryCharterIsRefused(t *testing.T) {
 	raw := charterOf(t, 3).Bytes()
 	unsorted, lonely := charterOf(t, 3), charterOf(t, 3)
@@ -111,13 +128,16 @@ func TestInvalidBinaryCharterIsRefused(t *testing.T) {
 		"a missing byte":    raw[:len(raw)-1],
 		"a trailing byte":   append(bytes.Clone(raw), 0),
 		"an older version":  append([]byte{1}, raw[1:]...),
+		"the last version":  append([]byte{charterVersion - 1}, raw[1:]...),
+		"the next version":  append([]byte{charterVersion + 1}, raw[1:]...),
 		"unsorted founders": unsorted.Bytes(),
 		"one founder":       lonely.Bytes(),
 		"a changed card":    bytes.Replace(raw, []byte("node0"), []byte("node9"), 1),
 		"too many bytes":    make([]byte, MaxCharterSize+1),
 	}
+	decode := recordedDecodeCharter(t)
 	for name, raw := range encodings {
-		if _, err := DecodeCharter(raw); !errors.Is(err, ErrCharter) {
+		if err := decode(raw); !errors.Is(err, ErrCharter) {
 			t.Errorf("DecodeCharter with %s: error %v, want ErrCharter", name, err)
 		}
 	}

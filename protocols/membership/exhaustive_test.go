@@ -231,7 +231,7 @@ func seatingWorlds(t *testing.T, n int) func(exhaust.Fatalf) *seatingWorld {
 	return func(fatalf exhaust.Fatalf) *seatingWorld {
 		w := &seatingWorld{b: new(*first), fatalf: fatalf, escrow: new(fakeEscrow), nodes: nodes}
 		w.b.events = nil
-		w.b.m = &Module{federation: first.m.federation}
+		w.b.m = &recordedModule{Module: &Module{federation: first.m.federation}}
 		w.b.m.SetGate(w.escrow)
 		w.b.m.SetHold(func() error {
 			if w.isHeld {
