@@ -35,6 +35,8 @@ func replay(log *recording.Log) error {
 	switch log.Setup.Name {
 	case "sim":
 		return replayWorld(log)
+	case "puppets":
+		return replica.ReplayPuppets(log)
 	}
 	return fmt.Errorf("unknown setup %q", log.Setup.Name)
 }
