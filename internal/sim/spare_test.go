@@ -1,11 +1,13 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/testutil/level"
@@ -84,6 +86,30 @@ func (u *unattended) wantWait(n *Node, reason string) {
 	if !n.waitsFor(reason) {
 		u.t.Errorf("%v shows the waits %v, want %s", n, n.Core.Waits(n.Now()), reason)
 	}
+}
+
+// wantPromotionHeld makes the members vote for a promotion as if the hold hadn't begun yet, and checks that the log
+// refuses their decision (spec membership-10).
+func (u *unattended) wantPromotionHeld() {
+	u.t.Helper()
+	isRefused := false
+	u.OnEvent = func(_ *Node, event module.Event) {
+		if observed, ok := event.(replica.Observed); ok && errors.Is(observed.Err, membership.ErrHeld) {
+			isRefused = true
+		}
+	}
+
+	for _, n := range filter(u.Members(), func(n *Node) bool { return n.Core != nil }) {
+		c := n.Core
+		c.Membership.SetHold(func() error {
+			if isApplying := int(c.Replica.Slot()) < len(u.ledger.entries); isApplying || isRefused {
+				return wiring.Of(c).Treasury.CheckSweeps()
+			}
+			return nil
+		})
+	}
+	u.Until("the log refuses a promotion", shortDay, func() bool { return isRefused })
+	u.wantNoPromotion(shortHour)
 }
 
 func (u *unattended) restart(n *Node) {
@@ -299,6 +325,7 @@ func TestSparesWaitAfterAnUnrecognizedSpendUnlessPromotedManually(t *testing.T) 
 	u.Leave(leaver)
 	u.wantNoPromotion(shortDay)
 	u.wantWait(u.founders[1], membership.WaitHeld)
+	u.wantPromotionHeld()
 
 	u.PromoteManually(u.spares[0], leaver)
 	u.wantReplaced(leaver)
@@ -341,6 +368,7 @@ func TestSparesWaitForTheSweepAfterAHandover(t *testing.T) {
 	u.spares = filter(u.spares, func(n *Node) bool { return n.isSpare })
 	u.wantNoPromotion(shortDay)
 	u.wantWait(u.founders[2], membership.WaitHeld)
+	u.wantPromotionHeld()
 }
 
 func TestSparesReplaceAStallerOnlyByAVote(t *testing.T) {
