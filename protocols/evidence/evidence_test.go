@@ -10,8 +10,10 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/protocols/consensus"
+	"github.com/frostfed/frostfed/internal/testutil/judge"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
@@ -37,17 +39,19 @@ func eachKind(t *testing.T, test func(t *testing.T, kind string, e *Evidence)) {
 }
 
 // verifyBytes verifies evidence as an outsider would.
-func verifyBytes(b []byte) (Verdict, error) {
+func verifyBytes(t *testing.T, b []byte) (verdict Verdict, err error) {
 	e, err := Decode(b)
-	if err != nil {
-		return Verdict{}, err
+	if err == nil {
+		verdict, err = e.Verify(protocols.VerifyIdentity)
 	}
-	return e.Verify(protocols.VerifyIdentity)
+	setup := recording.Setup{Name: "evidence"}
+	judge.Record(t, setup, b, err, verdict.ID[:], verdict.Federation, verdict.Culprit, verdict.Kind)
+	return verdict, err
 }
 
 func mustProveNothing(t *testing.T, what string, e *Evidence) {
 	t.Helper()
-	if verdict, err := verifyBytes(e.Bytes()); !errors.Is(err, ErrProof) {
+	if verdict, err := verifyBytes(t, e.Bytes()); !errors.Is(err, ErrProof) {
 		t.Errorf("Verify with %s = %+v, %v, want ErrProof", what, verdict, err)
 	}
 }
@@ -57,7 +61,7 @@ func mustProveNothing(t *testing.T, what string, e *Evidence) {
 func TestEveryOffenseConvictsFromTheFileAlone(t *testing.T) {
 	seen := make(map[module.Hash]bool)
 	eachKind(t, func(t *testing.T, kind string, e *Evidence) {
-		verdict, err := must.Get(Parse(e.PEM())).Verify(protocols.VerifyIdentity)
+		verdict, err := verifyBytes(t, must.Get(Parse(e.PEM())).Bytes())
 		must.Succeed(t, "Verify", err)
 		if verdict.Culprit != ids[culprit] || verdict.Kind != kind || verdict.Federation != federation {
 			t.Fatalf("Verify = %+v, want a verdict against member %d in this federation", verdict, culprit)
@@ -81,13 +85,13 @@ func TestChangedEvidenceProvesNothing(t *testing.T) {
 		for i := 0; i < len(original); i += level.Pick(5, 1, 1) {
 			changed := bytes.Clone(original)
 			changed[i] ^= 1 << (i % 8)
-			if verdict, err := verifyBytes(changed); err == nil {
+			if verdict, err := verifyBytes(t, changed); err == nil {
 				t.Fatalf("Verify with a change of byte %d of %d = %+v, want an error", i, len(original), verdict)
 			}
 		}
 
 		for _, changed := range [][]byte{original[:len(original)-1], append(original, 0)} {
-			if verdict, err := verifyBytes(changed); err == nil {
+			if verdict, err := verifyBytes(t, changed); err == nil {
 				t.Errorf("Verify of %d instead of %d bytes = %+v, want an error", len(changed), len(original), verdict)
 			}
 		}
@@ -162,7 +166,7 @@ func TestDoubleVotesNeedTwoSlotsAndAMember(t *testing.T) {
 func TestProofsOfOneOffenseHaveOneID(t *testing.T) {
 	id := func(signer int, scope module.Committee, slots ...uint64) module.Hash {
 		e, _ := FromCommittee(scope, doubleVotes(members[signer], scope, slots...))
-		return must.Get(e.Verify(protocols.VerifyIdentity)).ID
+		return must.Get(verifyBytes(t, e.Bytes())).ID
 	}
 
 	first := id(culprit, committee, 3, 4)
@@ -196,7 +200,7 @@ func TestSuspicionIsNoEvidence(t *testing.T) {
 
 func TestSummaryHasNoBytesOfTheCulprit(t *testing.T) {
 	e, _ := FromCeremony(ceremony, equivocation("\x1b[2J\nguilty: älice"))
-	summary := must.Get(e.Verify(protocols.VerifyIdentity)).Summary
+	summary := must.Get(verifyBytes(t, e.Bytes())).Summary
 	if strings.ContainsFunc(summary, func(r rune) bool { return r < ' ' || r > '~' }) {
 		t.Errorf("summary = %q, want printable ASCII", summary)
 	}

@@ -12,7 +12,9 @@ import (
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/testutil/judge"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -220,6 +222,38 @@ func (c *ceremony) wantBlocked(by ...int) {
 	}
 }
 
+// judge verifies a proof as an outsider would.
+func (c *ceremony) judge(proof []byte) (Conviction, error) {
+	return judgeProof(c.TB, c.Participants, true, proof)
+}
+
+// judgeProof calls VerifyProof, and records the result; see package judge.
+func judgeProof(tb testing.TB, participants []Member, checksSignatures bool, proof []byte) (Conviction, error) {
+	verifier := testVerifier
+	if !checksSignatures {
+		verifier.Verify = func(protocols.NodeID, string, [32]byte, []byte) bool { return true }
+	}
+	got, err := VerifyProof(participants, verifier, proof)
+	setup := newSetup("dkg-proof", participants, fmt.Append(nil, checksSignatures))
+	judge.Record(tb, setup, proof, err, got.Culprit, got.Kind)
+	return got, err
+}
+
+// judgeRecord calls VerifyRecord, and records the result.
+func judgeRecord(tb testing.TB, p Params, record []byte) (Key, error) {
+	key, err := VerifyRecord(p, record)
+	setup := newSetup("dkg-record", p.Participants, p.Ceremony[:], []byte{byte(p.Suite), byte(p.Threshold)})
+	judge.Record(tb, setup, record, err, key.Public, key.PublicShares)
+	return key, err
+}
+
+func newSetup(name string, participants []Member, params ...[]byte) recording.Setup {
+	for _, p := range participants {
+		params = append(params, []byte(p.ID), p.HostKey[:])
+	}
+	return recording.Setup{Name: name, Params: params}
+}
+
 // wantFault checks that every other node has reported exactly one fault, and whether an outsider accepts its proof.
 func (c *ceremony) wantFault(culprit int, kind string, provable bool) {
 	c.Helper()
@@ -232,7 +266,7 @@ func (c *ceremony) wantFault(culprit int, kind string, provable bool) {
 		}
 
 		proof := nd.faults[0].Proof
-		got, err := VerifyProof(c.Participants, testVerifier, proof)
+		got, err := c.judge(proof)
 		want := Conviction{Culprit: nodeID(culprit), Kind: kind, Ceremony: c.Ceremony, Session: c.id}
 		if provable && got != want {
 			c.Fatalf("the proof of node %d shows %+v (%v), want %+v", i, got, err, want)

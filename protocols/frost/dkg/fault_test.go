@@ -233,11 +233,11 @@ func genuineProofs(tb testing.TB) (*ceremony, [][]byte) {
 func TestChangedProofIsRefused(t *testing.T) {
 	c, proofs := genuineProofs(t)
 	for i, genuine := range proofs {
-		if got, err := VerifyProof(c.Participants, testVerifier, genuine); got.Culprit != nodeID(1) {
+		if got, err := c.judge(genuine); got.Culprit != nodeID(1) {
 			t.Fatalf("proof %d convicts %q (%v), want node1", i, got.Culprit, err)
 		}
 		for at := range genuine {
-			if _, err := VerifyProof(c.Participants, testVerifier, flip(at)(genuine)); !errors.Is(err, ErrProof) {
+			if _, err := c.judge(flip(at)(genuine)); !errors.Is(err, ErrProof) {
 				t.Fatalf("VerifyProof of proof %d with byte %d changed = %v, want ErrProof", i, at, err)
 			}
 		}
@@ -262,7 +262,7 @@ func TestHonestBroadcastsProveNothing(t *testing.T) {
 
 	for name, p := range proofs {
 		p.sender = 2
-		if got, err := VerifyProof(c.Participants, testVerifier, c.encodeProof(p)); !errors.Is(err, ErrProof) {
+		if got, err := c.judge(c.encodeProof(p)); !errors.Is(err, ErrProof) {
 			t.Errorf("%s: VerifyProof = %+v, %v; want ErrProof", name, got, err)
 		}
 	}

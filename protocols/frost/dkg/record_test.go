@@ -21,7 +21,7 @@ func TestEveryParticipantRecoversItsShareFromTheRecord(t *testing.T) {
 		c.wantNoFaults()
 		record := c.wantRecord()
 
-		key, err := VerifyRecord(c.Params, record)
+		key, err := judgeRecord(t, c.Params, record)
 		if err != nil || len(key.PublicShares) != 3 {
 			t.Fatalf("suite %d: VerifyRecord = %d public shares, %v; want 3", suite, len(key.PublicShares), err)
 		}
@@ -68,7 +68,7 @@ func TestRecordOfAnEarlierCeremonyIsRefused(t *testing.T) {
 		later.Ceremony[0]++
 		old := newCeremony(t, earlier, 1).run().wantRecord()
 		fresh := newCeremony(t, later, 1).run().wantRecord()
-		if bytes.Equal(must.Get(VerifyRecord(earlier, old)).Public, must.Get(VerifyRecord(later, fresh)).Public) {
+		if bytes.Equal(must.Get(judgeRecord(t, earlier, old)).Public, must.Get(judgeRecord(t, later, fresh)).Public) {
 			t.Fatal("two ceremonies generated the same key")
 		}
 
@@ -79,7 +79,7 @@ func TestRecordOfAnEarlierCeremonyIsRefused(t *testing.T) {
 		}
 
 		for i, replay := range replays {
-			if _, err := VerifyRecord(later, replay); !errors.Is(err, ErrRecord) {
+			if _, err := judgeRecord(t, later, replay); !errors.Is(err, ErrRecord) {
 				t.Errorf("VerifyRecord of replay %d = %v, want ErrRecord", i, err)
 			}
 		}
@@ -113,7 +113,7 @@ func TestRecordOfOtherHostKeysIsRefused(t *testing.T) {
 		if _, _, err := s.scheme.recover(genuine.id, record, nil); err != nil {
 			t.Fatalf("the forged record is not even valid for its own host keys: %v", err)
 		}
-		if _, err := VerifyRecord(genuine.Params, record); !errors.Is(err, ErrRecord) {
+		if _, err := judgeRecord(t, genuine.Params, record); !errors.Is(err, ErrRecord) {
 			t.Errorf("VerifyRecord = %v, want ErrRecord", err)
 		}
 	})
@@ -129,7 +129,7 @@ func TestChangedRecordIsRefused(t *testing.T) {
 		}
 
 		for i, bad := range changed {
-			if _, err := VerifyRecord(params, bad); !errors.Is(err, ErrRecord) {
+			if _, err := judgeRecord(t, params, bad); !errors.Is(err, ErrRecord) {
 				t.Fatalf("VerifyRecord of change %d = %v, want ErrRecord", i, err)
 			}
 		}

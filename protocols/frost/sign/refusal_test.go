@@ -11,26 +11,27 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
+// forged verifies a proof whose culprit has attested a changed statement or key.
+func forged(t *testing.T, f protocols.Fault, change func(st *statement, info *[]byte)) error {
+	var info, body []byte
+	var st statement
+	if !codec.Read(slices.Clone(f.Proof), func(c *codec.Codec) { layoutProof(c, &info, &body, new([64]byte)) }) ||
+		!codec.Read(body, st.layout) {
+		t.Fatal("the genuine proof does not decode")
+	}
+
+	change(&st, &info)
+	st.group = memberkey.Hash(groupTag, info)
+	proof := encodeProof(info, st.encode(), [64]byte(hostSign(st.signer, st.preimage())))
+	return refusal.Of(verifyAndRecord(t, proof))
+}
+
 func TestSharesAndProofsAreRefusedWithTheReason(t *testing.T) {
 	keys := keysByScheme(t)
 	taproot := oneProof(t, keys["bip445"])
 	ed := oneProof(t, keys["rfc9591"])
 
-	// forged verifies a proof whose culprit has attested a changed statement or key.
-	forged := func(f protocols.Fault, change func(st *statement, info *[]byte)) error {
-		var info, body []byte
-		var st statement
-		if !codec.Read(f.Proof, func(c *codec.Codec) { layoutProof(c, &info, &body, new([64]byte)) }) ||
-			!codec.Read(body, st.layout) {
-			t.Fatal("the genuine proof does not decode")
-		}
-
-		change(&st, &info)
-		st.group = memberkey.Hash(groupTag, info)
-		proof := encodeProof(info, st.encode(), [64]byte(hostSign(st.signer, st.preimage())))
-		return refusal.Of(VerifyProof([32]byte{1}, proof, verifyHost))
-	}
-
+	forge := func(f protocols.Fault, change func(*statement, *[]byte)) error { return forged(t, f, change) }
 	bind := func(suite string, tweaks, modes int) error {
 		s, err := keys[suite][0].Share.open(0)
 		must.Do(t, err)
@@ -44,12 +45,12 @@ func TestSharesAndProofsAreRefusedWithTheReason(t *testing.T) {
 		{"too many tweaks", bind("bip445", maxTweaks+1, maxTweaks+1), errItem.Error()},
 		{"a tweak for Ed25519", bind("rfc9591", 1, 0), errItem.Error()},
 		{"a tweak's mode for Ed25519", bind("rfc9591", 0, 1), errItem.Error()},
-		{"no key", forged(taproot, func(_ *statement, info *[]byte) { *info = (*info)[:1] }), malformed("key").Error()},
-		{"a long key", forged(taproot, func(_ *statement, info *[]byte) { *info = append(slices.Clip(*info), 0) }),
+		{"no key", forge(taproot, func(_ *statement, info *[]byte) { *info = (*info)[:1] }), malformed("key").Error()},
+		{"a long key", forge(taproot, func(_ *statement, info *[]byte) { *info = append(slices.Clip(*info), 0) }),
 			malformed("key").Error()},
-		{"a stranger", forged(taproot, func(st *statement, _ *[]byte) { st.signer = "mallory" }), "not a signer"},
-		{"uneven nonces", forged(ed, func(st *statement, _ *[]byte) { st.items[1].aggNonces = nil }), "a nonce has"},
-		{"a third signer", forged(ed, func(st *statement, _ *[]byte) { st.signerIDs = all(3) }), errNonceCount.Error()},
+		{"a stranger", forge(taproot, func(st *statement, _ *[]byte) { st.signer = "mallory" }), "not a signer"},
+		{"uneven nonces", forge(ed, func(st *statement, _ *[]byte) { st.items[1].aggNonces = nil }), "a nonce has"},
+		{"a third signer", forge(ed, func(st *statement, _ *[]byte) { st.signerIDs = all(3) }), errNonceCount.Error()},
 	})
 }
 

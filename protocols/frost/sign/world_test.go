@@ -378,7 +378,7 @@ func (w *world) mustNotBlame() {
 // mustProve verifies a proof as a third party would.
 func (w *world) mustProve(f protocols.Fault) {
 	w.Helper()
-	c, err := VerifyProof([32]byte{1}, f.Proof, verifyHost)
+	c, err := verifyAndRecord(w.TB, f.Proof)
 	if err != nil {
 		w.Fatalf("proof against %q: %v", f.Culprit, err)
 	}
