@@ -120,7 +120,7 @@ func TestKeyRecordOfAnotherCeremonyIsRefused(t *testing.T) {
 	level.Need(t, level.CI)
 	s := newStage(t)
 	s.change.Number++
-	s.state.EndEntry(s)
+	s.endEntry()
 	replayed := s.keyRecords[3]
 	s.wantIgnored("the record of ceremony 3 during ceremony 4", 0, replayed.encode())
 	replayed.ceremony = 4
@@ -480,8 +480,8 @@ func TestMemberThatCheatsInANewKeyIsRemoved(t *testing.T) {
 func TestUpgradeRestartsAnIncompleteCeremony(t *testing.T) {
 	s := newStage(t)
 	s.deal(0, 0, 1)
-	s.state.Upgrade(s)
-	s.state.EndEntry(s)
+	s.upgrade()
+	s.endEntry()
 	if c := s.state.running; c.number != 4 || len(c.sessions[0].dealings) != 0 {
 		t.Errorf("ceremony after an upgrade = %+v, want number 4 without dealings", c)
 	}
@@ -489,7 +489,7 @@ func TestUpgradeRestartsAnIncompleteCeremony(t *testing.T) {
 	// A complete ceremony is always followed by the closing entry, which needs its records.
 	s = newStage(t)
 	s.complete()
-	s.state.Upgrade(s)
+	s.upgrade()
 	s.handOver()
 	if _, ok := s.state.Key("treasury/2"); !ok {
 		t.Error("an upgrade just before the handover lost the fresh key")

@@ -102,6 +102,7 @@ func newCluster(tb testing.TB, n int, seed uint64) *cluster {
 		c.Join(m.id)
 	}
 	c.Restore, c.Out = c.newNode, c.record
+	c.recordEntries()
 	c.Fault = func(i int, fault protocols.Fault) {
 		if culprit := c.Index(fault.Culprit); !c.members[culprit].isFaulty {
 			tb.Fatalf("node %d blamed honest node %d: %s (%s)", i, culprit, fault.Kind, fault.Detail)

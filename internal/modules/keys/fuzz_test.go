@@ -49,7 +49,7 @@ func playCeremony(tb testing.TB) (moves []move) {
 func (s *stage) play(m move) error {
 	switch {
 	case m.body == nil:
-		s.state.EndEntry(s)
+		s.endEntry()
 		if s.change.TargetCommittee != nil && s.ready == s.change.Number {
 			s.handOver()
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -367,7 +368,7 @@ func TestMissingDealingsAcrossThresholds(t *testing.T) {
 func TestConvictionsOutlastRestarts(t *testing.T) {
 	restarts := map[string]func(*stage){
 		"a rotation": func(s *stage) { s.change.Number++ },
-		"an upgrade": func(s *stage) { s.state.Upgrade(s) },
+		"an upgrade": func(s *stage) { s.upgrade() },
 		"a snapshot": (*stage).restart,
 		"retirement": func(s *stage) { s.want("Retire", s.proposal(9, RetireProposal("ssh")), nil) },
 		"a new target committee": func(s *stage) {
@@ -387,7 +388,7 @@ func TestConvictionsOutlastRestarts(t *testing.T) {
 			}
 
 			restart(s)
-			s.state.EndEntry(s)
+			s.endEntry()
 
 			if got := s.state.MissingDealings(s.Committee()); !got.IsImpossible() {
 				t.Errorf("the missing dealings are %+v, want too few dealers", got)
@@ -419,7 +420,7 @@ func TestConvictionLastsUntilTheHandover(t *testing.T) {
 	restarted := newStage(t)
 	restarted.want("Restore", restarted.state.Restore(s.state.Snapshot()), nil)
 	restarted.change.Number++
-	restarted.state.EndEntry(restarted)
+	restarted.endEntry()
 	restarted.want("the cheater in ceremony 4", restarted.apply(3, restarted.dealing(0, 3).encode()), ErrSender)
 
 	s.complete()
@@ -449,7 +450,7 @@ func TestFailedComplaintConvictsNobody(t *testing.T) {
 	s.want("a complaint about a good dealing", s.apply(4, complaint), module.ErrForged)
 
 	s.change.Number++
-	s.state.EndEntry(s)
+	s.endEntry()
 	s.deal(0, 0, 1, 2)
 	s.want("a complaint from an earlier ceremony", s.apply(4, complaint), ErrStale)
 	renumbered := decode(complaint)
@@ -477,7 +478,7 @@ func TestNextCommitteeIsReadyOnlyWithEveryAcknowledgement(t *testing.T) {
 		}
 		for i, want := range []uint64{0, s.change.Number} {
 			s.want("a step", s.apply(4, steps[i]), nil)
-			s.state.EndEntry(s)
+			s.endEntry()
 			if s.ready != want {
 				t.Errorf("with the %s last: Ready(%d) after step %d, want %d", last, s.ready, i, want)
 			}
@@ -488,6 +489,7 @@ func TestNextCommitteeIsReadyOnlyWithEveryAcknowledgement(t *testing.T) {
 // TestCorruptBlobFailsTheStep checks that resharing returns an error instead of panicking if a stored blob doesn't
 // decode.
 func TestCorruptBlobFailsTheStep(t *testing.T) {
+	recording.Discard(t) // The blobs don't match their hashes.
 	const cheat, victim = 2, 4
 	s := newStage(t)
 	s.want("a bad dealing", s.apply(cheat, s.badDealing(0, cheat, victim).encode()), nil)

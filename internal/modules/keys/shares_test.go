@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -42,6 +43,7 @@ func TestSharesFollowFromSeedAndSnapshot(t *testing.T) {
 
 // TestNoSecretLeavesTheReactor checks rule keys-9: shares and host secrets are never stored, sent or emitted.
 func TestNoSecretLeavesTheReactor(t *testing.T) {
+	recording.Discard(t) // The test replaces the hook that records entries.
 	c := newCluster(t, 2, 1)
 	var public []byte
 	c.Alter = func(_ int, e *module.Effects) {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +11,6 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -47,11 +45,7 @@ func newSkipStage(tb testing.TB) *stage {
 	if theSkipScript == nil {
 		theSkipScript = recordSkipScript(tb)
 	}
-	s := &stage{TB: tb, script: theSkipScript, committee: theSkipScript.committee}
-	s.blobs = maps.Clone(theSkipScript.blobs)
-	s.state = New(s, drivetest.Verify)
-	s.want("Restore", s.state.Restore(s.snapshot), nil)
-	return s
+	return theSkipScript.newStage(tb)
 }
 
 // skip decides an observation that skips members of the running ceremony.
@@ -110,10 +104,11 @@ func TestSkipIsOnlyForApplicationKeys(t *testing.T) {
 		"the wrong order":          {plain, ids{"b", "f", "d"}, ErrMalformed},
 		"a skipped member":         {withoutD, ids{"b", "d", "f"}, ErrMalformed},
 	}
+	s := newStage(t)
 	for name, c := range cases {
-		m := &Module{state: state{running: c.running}}
+		s.state.state = state{running: c.running}
 		o := skipObservation{ceremony: 5, members: c.members}
-		err := m.Check(nil, module.Motion{Kind: module.Observation, Body: codec.Write(o.layout)})
+		err := s.check(module.Observation, codec.Write(o.layout))
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: Check = %v, want %v", name, err, c.want)
 		}
@@ -175,7 +170,7 @@ func TestOverflowKeepsOneSkippedMember(t *testing.T) {
 func TestInterruptionResetsTheSkips(t *testing.T) {
 	s := newSkipStage(t)
 	interruptions := map[string]func(*stage){
-		"an upgrade": func(s *stage) { s.state.Upgrade(s) },
+		"an upgrade": func(s *stage) { s.upgrade() },
 		"a rotation": func(s *stage) {
 			s.change.Number = 2
 			s.change.TargetCommittee = s.committee.Members
@@ -186,6 +181,7 @@ func TestInterruptionResetsTheSkips(t *testing.T) {
 		func() { s.deal(0, 1, 2) },
 		func() { s.acknowledge(0) },
 		func() { s.acknowledge(0, 0, 1) },
+		func() { s.want("a skipped member's acknowledgement", s.apply(3, s.ack(0, 2).encode()), ErrSender) },
 		func() { s.acknowledge(0, 2) },
 	}
 
@@ -197,7 +193,7 @@ func TestInterruptionResetsTheSkips(t *testing.T) {
 			interrupted := newSkipStage(t)
 			interrupted.want("Restore", interrupted.state.Restore(s.state.Snapshot()), nil)
 			interrupt(interrupted)
-			interrupted.state.EndEntry(interrupted)
+			interrupted.endEntry()
 
 			c := interrupted.state.running
 			if c.number != 4 || c.record != noBlob || len(c.skipped) > 0 || c.restarts > 0 {

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/sim/drivetest"
+	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -29,7 +30,8 @@ import (
 type stage struct {
 	testing.TB
 	*script
-	state *Module
+	state    *Module
+	recorder *recording.Recorder
 
 	committee module.Committee
 	change    membership.Reconfiguration // TargetCommittee is nil unless a reconfiguration is running
@@ -37,7 +39,11 @@ type stage struct {
 	events    []module.Event
 	ready     uint64 // the argument of the last Ready call
 	convicts  []module.MemberID
+	offenses  []string // in the order of convicts
 }
+
+// blobTag is the replica's, since scripts contain blobs from a real federation.
+const blobTag = "frostfed/v1/replica/blob"
 
 // A script is output recorded from a real federation, for stages to use. It's never modified.
 type script struct {
@@ -91,9 +97,13 @@ func newStage(tb testing.TB) *stage {
 	if theScript == nil {
 		theScript = recordScript(tb)
 	}
-	s := &stage{TB: tb, script: theScript, committee: theScript.committee, change: theScript.change}
-	s.blobs = maps.Clone(theScript.blobs)
+	return theScript.newStage(tb)
+}
+
+func (sc *script) newStage(tb testing.TB) *stage {
+	s := &stage{TB: tb, script: sc, committee: sc.committee, change: sc.change, blobs: maps.Clone(sc.blobs)}
 	s.state = New(s, drivetest.Verify)
+	s.recorder = s.newRecorder()
 	if err := s.state.Restore(s.snapshot); err != nil {
 		tb.Fatalf("Restore: %v", err)
 	}
@@ -119,7 +129,7 @@ func (s *stage) Blob(hash module.Hash) []byte {
 }
 
 func (s *stage) PutBlob(content []byte) module.Hash {
-	hash := module.Sum("test blob", content)
+	hash := module.Sum(blobTag, content)
 	s.blobs[hash] = content
 	return hash
 }
@@ -132,8 +142,9 @@ func (s *stage) Card(id module.MemberID) *membership.Card {
 	return s.members[slices.IndexFunc(s.members, func(m *member) bool { return m.id == id })].card
 }
 
-func (s *stage) Convict(_ module.Env, id module.MemberID, _ string) {
+func (s *stage) Convict(_ module.Env, id module.MemberID, offense string) {
 	s.convicts = append(s.convicts, id)
+	s.offenses = append(s.offenses, offense)
 }
 
 // unchangedByError runs an operation, and fails the test if it returns an error but had an effect.
@@ -142,6 +153,7 @@ func (s *stage) unchangedByError(operation func() error) error {
 	before := s.state.Snapshot()
 	events := len(s.events)
 	err := operation()
+	s.recorder.Compare()
 	if err != nil && (!bytes.Equal(s.state.Snapshot(), before) || len(s.events) != events) {
 		s.Fatalf("an operation returned error %q, but changed the state or emitted an event", err)
 	}
@@ -150,14 +162,30 @@ func (s *stage) unchangedByError(operation func() error) error {
 
 func (s *stage) apply(from int, raw []byte) error {
 	s.Helper()
-	return s.unchangedByError(func() error { return s.state.Apply(s, s.members[from].id, raw) })
+	return s.unchangedByError(func() error { return s.recorder.Apply(s.state, s, s.members[from].id, raw) })
+}
+
+func (s *stage) check(kind module.Kind, body []byte) error {
+	s.Helper()
+	motion := module.Motion{Kind: kind, Body: body}
+	return s.unchangedByError(func() error { return s.recorder.Check(s.state, s, motion) })
+}
+
+func (s *stage) endEntry() {
+	s.recorder.EndEntry(s.state, s)
+	s.recorder.Compare()
+}
+
+func (s *stage) upgrade() {
+	s.want("an upgrade", s.recorder.Apply(roster{stage: s}, s, "", nil), nil)
+	s.recorder.Compare()
 }
 
 // decide fails the test unless Check and Decide agree.
 func (s *stage) decide(p module.Motion) error {
 	s.Helper()
-	checked := s.state.Check(s, p)
-	err := s.unchangedByError(func() error { return s.state.Decide(s, p) })
+	checked := s.recorder.Check(s.state, s, p)
+	err := s.unchangedByError(func() error { return s.recorder.Decide(s.state, s, p) })
 	if (checked == nil) != (err == nil) {
 		s.Fatalf("Check = %v, but Decide = %v", checked, err)
 	}
@@ -198,7 +226,7 @@ func (s *stage) session(index int) (*session, *reshare.Session) {
 	return session, params
 }
 
-// dealing returns a member's honest dealing.
+// dealing returns a member's honest dealing. dealer is an index in s.members.
 func (s *stage) dealing(index, dealer int) directOp {
 	session, params := s.session(index)
 	hostSecret := s.members[dealer].secrets.Host.Secret()
@@ -215,7 +243,8 @@ func (s *stage) dealing(index, dealer int) directOp {
 		s.want("secretShares", err, nil)
 		shares = append(shares, secrets[key.Position])
 	}
-	body, err := params.Deal(dealer, hostSecret[:], shares, [32]byte{})
+	position := slices.Index(s.state.dealers(s.committee), s.members[dealer].id)
+	body, err := params.Deal(position, hostSecret[:], shares, [32]byte{})
 	s.want("Deal", err, nil)
 	msg := directOp{op: opDealing, ceremony: s.state.running.number, session: index, body: body}
 	return s.members[dealer].signDealing(params, msg)
@@ -285,7 +314,7 @@ func (s *stage) complete() {
 		s.deal(index, 0, 1, 2)
 		s.acknowledge(index, 0, 1, 2, 3, 4)
 	}
-	s.state.EndEntry(s)
+	s.endEntry()
 }
 
 // restart replaces the module with one restored from its snapshot, which drops all caches.
@@ -300,8 +329,8 @@ func (s *stage) restart() {
 func (s *stage) handOver() {
 	s.committee = module.NewCommittee(s.committee.Federation, s.committee.Number+1, s.change.TargetCommittee)
 	s.change.TargetCommittee = nil
-	s.state.OnHandover(s)
-	s.state.EndEntry(s)
+	s.recorder.OnHandover(s.state, s)
+	s.endEntry()
 }
 
 // signDealing returns a dealing with the member's identity signature.
@@ -313,8 +342,16 @@ func (m *member) signDealing(params *reshare.Session, msg directOp) directOp {
 // spoil corrupts the victim's share of the last key in the member's dealing, and fixes up everything that others can
 // verify.
 func (m *member) spoil(params *reshare.Session, msg directOp, dealer, victim int) directOp {
-	body := bytes.Clone(msg.body[:len(msg.body)-64])
-	body[len(body)-32*(len(params.Receivers())-victim)+16] ^= 1
+	return m.edit(params, msg, dealer, func(body []byte) {
+		body[len(body)-32*(len(params.Receivers())-victim)+16] ^= 1
+	})
+}
+
+// edit changes the part of the member's dealing that precedes the proofs, and then proves and signs the result.
+func (m *member) edit(params *reshare.Session, msg directOp, dealer int, change func(body []byte)) directOp {
+	end := len(msg.body) - params.EncryptionSize()
+	body := bytes.Clone(msg.body[:end-64])
+	change(body)
 
 	// The proof of knowledge is a BIP 340 signature made with the encryption nonce, using its own tags.
 	hostSecret := m.secrets.Host.Secret()
@@ -329,7 +366,7 @@ func (m *member) spoil(params *reshare.Session, msg directOp, dealer, victim int
 	e.SetBytes(&challenge)
 	z := e.Mul(secret).Add(k).Bytes()
 
-	msg.body = slices.Concat(body, r, z[:])
+	msg.body = slices.Concat(body, r, z[:], msg.body[end:])
 	return m.signDealing(params, msg)
 }
 

@@ -37,6 +37,8 @@ func replay(log *recording.Log) error {
 		return replayWorld(log)
 	case "puppets":
 		return replica.ReplayPuppets(log)
+	case "keys-cluster":
+		return replayKeysCluster(log)
 	}
 	return fmt.Errorf("unknown setup %q", log.Setup.Name)
 }

@@ -24,6 +24,7 @@ var setups = map[string]func(params [][]byte) []module.Module{
 	"evidence":        evidenceSetup,
 	"function":        functionSetup,
 	"hold":            holdSetup,
+	"keys":            keysSetup,
 	"membership":      membershipSetup,
 	"pause":           pauseSetup,
 	"policy":          policySetup,
