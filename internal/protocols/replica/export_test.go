@@ -9,14 +9,25 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/recording"
 )
 
-// Replay applies recorded entries, bypassing consensus and the reactors. It returns an error for the first result that
-// differs.
-func (r *Replica) Replay(entries []recording.Entry) error { return replayEntries(r.state, entries) }
+// Replay applies recorded entries to the replicas that build returns, bypassing consensus and the reactors. It returns
+// an error for the first result that differs.
+func Replay(entries []recording.Entry, build func() *Replica) error {
+	return replayEntries(entries, func() *state { return build().state })
+}
 
-func replayEntries(s *state, entries []recording.Entry) error {
+func replayEntries(entries []recording.Entry, build func() *state) error {
+	s := build()
 	for i, recorded := range entries {
 		if err := replayEntry(s, recorded); err != nil {
 			return fmt.Errorf("entry %d of %d: %w", i, len(entries), err)
+		}
+
+		if !recorded.IsRefused && s.slot%recording.ReloadEvery == 0 {
+			old := s
+			s = build()
+			if err := s.restore(old.hash, old.snapshot()); err != nil {
+				return fmt.Errorf("restore after entry %d of %d: %w", i, len(entries), err)
+			}
 		}
 	}
 	return nil
@@ -33,8 +44,6 @@ func replayEntry(s *state, recorded recording.Entry) error {
 		return fmt.Errorf("the replica refused what it used to accept: %w", err)
 	case !bytes.Equal(recording.Short(s.hash), recorded.State):
 		return errors.New("the state differs")
-	case s.slot%recording.ReloadEvery == 0:
-		return s.restore(s.hash, s.snapshot())
 	}
 	return nil
 }

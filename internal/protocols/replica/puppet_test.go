@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -19,11 +20,7 @@ import (
 
 // ReplayPuppets replays a log of the "puppets" setup.
 func ReplayPuppets(log *recording.Log) error {
-	s, err := newPuppetState(log.Setup)
-	if err != nil {
-		return err
-	}
-	return replayEntries(s, log.Entries)
+	return replayEntries(log.Entries, func() *state { return must.Get(newPuppetState(log.Setup)) })
 }
 
 // newPuppetState returns an empty log's state. The parameters are the founders, as for [puppetMembers], followed by the

@@ -13,6 +13,10 @@ import (
 // replayKeysCluster applies the log of a cluster in package keys. The parameter is the charter.
 func replayKeysCluster(log *recording.Log) error {
 	charter := must.Get(membership.DecodeCharter(log.Setup.Params[0]))
+	return replica.Replay(log.Entries, func() *replica.Replica { return newKeysReplica(charter) })
+}
+
+func newKeysReplica(charter *membership.Charter) *replica.Replica {
 	members := membership.New(charter, drivetest.Verify)
 	r, _, err := replica.New(replica.Config{
 		Self:     "outsider",
@@ -26,8 +30,5 @@ func replayKeysCluster(log *recording.Log) error {
 		Verify: drivetest.Verify,
 		Date:   func() int64 { return 0 },
 	}, nil)
-	if err != nil {
-		return err
-	}
-	return r.Replay(log.Entries)
+	return must.Get(r, err)
 }

@@ -55,23 +55,23 @@ func replayWorld(log *recording.Log) error {
 	cfg := core.Config{
 		Charter: charter,
 		Keys:    must.Get(memberkey.Derive(seed[:], 0)),
-		Modules: []module.Instance{{Module: new(board), Reactor: module.Passive{}}},
 		Rand:    rand.Reader,
 		Date:    func() int64 { return 0 },
 		Tuning:  core.Tuning{KeepBindings: must.Get(strconv.Atoi(string(log.Setup.Params[1])))},
 	}
-	if slices.ContainsFunc(charter.Modules, func(m membership.ModuleSpec) bool { return m.Name == wallet.Name }) {
-		cfg.Extension = wiring.New(&wiring.BitcoinConfig{ // The reactors never run, so nothing calls these.
-			Node: struct{ chainstate.Node }{},
-			Pool: wiring.PoolConfig{Publisher: struct{ poolstate.Publisher }{}},
-		})
-	}
+	isWallet := func(m membership.ModuleSpec) bool { return m.Name == wallet.Name }
 
-	c, _, err := core.New(0, cfg, nil)
-	if err != nil {
-		return err
-	}
-	return c.Replica.Replay(log.Entries)
+	return replica.Replay(log.Entries, func() *replica.Replica {
+		cfg.Modules = []module.Instance{{Module: new(board), Reactor: module.Passive{}}}
+		if slices.ContainsFunc(charter.Modules, isWallet) {
+			cfg.Extension = wiring.New(&wiring.BitcoinConfig{ // The reactors never run, so nothing calls these.
+				Node: struct{ chainstate.Node }{},
+				Pool: wiring.PoolConfig{Publisher: struct{ poolstate.Publisher }{}},
+			})
+		}
+		c, _, err := core.New(0, cfg, nil)
+		return must.Get(c, err).Replica
+	})
 }
 
 // A board is a copy of the simulator's module of the same name, so that the original is free to change.

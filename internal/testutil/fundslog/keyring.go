@@ -8,9 +8,9 @@ import (
 )
 
 // A Keyring is a module that changes treasury keys in a way that a replay can follow. Its direct operation is one byte,
-// n. That retires the nth key if it exists, and otherwise adds it. The keys aren't part of its snapshot.
+// n. That retires the nth key if it exists, and otherwise adds it.
 //
-// Released logs depend on what it decides; see package recording.
+// Released logs depend on what it decides, and on its snapshot; see package recording.
 type Keyring struct{ Treasury *[]keys.Key }
 
 // Keys implements [chainstate.Keys].
@@ -34,5 +34,25 @@ func (Keyring) Name() string                           { return keys.Name }
 func (Keyring) Check(module.View, module.Motion) error { return errors.ErrUnsupported }
 func (Keyring) Decide(module.Env, module.Motion) error { return errors.ErrUnsupported }
 func (Keyring) EndEntry(module.Env)                    {}
-func (Keyring) Snapshot() []byte                       { return nil }
-func (Keyring) Restore([]byte) error                   { return nil }
+
+// Snapshot has one byte for each key, which is 1 if the key is retired.
+func (k Keyring) Snapshot() []byte {
+	snapshot := make([]byte, len(k.Keys()))
+	for n, key := range k.Keys() {
+		if key.Retired {
+			snapshot[n] = 1
+		}
+	}
+	return snapshot
+}
+
+func (k Keyring) Restore(snapshot []byte) error {
+	*k.Treasury = nil
+	for n, isRetired := range snapshot {
+		key := Key(n)
+		key.Usable = true
+		key.Retired = isRetired == 1
+		*k.Treasury = append(k.Keys(), key)
+	}
+	return nil
+}

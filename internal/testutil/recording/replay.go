@@ -3,6 +3,7 @@ package recording
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"hash"
 	"slices"
@@ -10,15 +11,17 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// ReloadEvery is how often a replay restores the state from its own snapshot, in entries. That makes the replay notice
-// changes to decoding too.
+// ReloadEvery is how often a replay moves the state to new modules through a snapshot, in entries. That makes the
+// replay notice changes to restoring too.
 const ReloadEvery = 16
 
-// Replay performs the log's steps on new modules. It returns an error for the first result that differs.
-func (l *Log) Replay(modules []module.Module) error {
+// Replay performs the log's steps on the modules that build returns. It returns an error for the first result that
+// differs.
+func (l *Log) Replay(build func(params [][]byte) []module.Module) error {
 	p := &player{
-		modules: modules,
-		blobTag: l.Setup.BlobTag,
+		setup:   l.Setup,
+		build:   build,
+		modules: build(l.Setup.Params),
 		blobs:   make(map[module.Hash][]byte),
 		effects: sha256.New(),
 	}
@@ -32,8 +35,9 @@ func (l *Log) Replay(modules []module.Module) error {
 
 // A player takes the replica's place, and gives the modules the answers that they got during the recording.
 type player struct {
+	setup   Setup
+	build   func(params [][]byte) []module.Module
 	modules []module.Module
-	blobTag string
 
 	committee module.Committee
 	blobs     map[module.Hash][]byte
@@ -69,7 +73,7 @@ func (p *player) play(step *Step) error {
 		m := p.modules[index]
 		err := step.perform(m, env{p, m})
 		if got := verdictOf(err); got != step.Verdict {
-			return fmt.Errorf("module %q %v what it used to have %v (error: %v)", m.Name(), got, step.Verdict, err)
+			return errors.Join(fmt.Errorf("module %q %v what the release %v", m.Name(), got, step.Verdict), err)
 		}
 	}
 	return nil
@@ -82,13 +86,29 @@ func (p *player) compare(want []byte) error {
 	}
 
 	// Some tests compare in the middle of an entry, where a snapshot may be incomplete.
-	isDue := p.hasEnded && p.entries%ReloadEvery == 0
 	p.entries++
+	isDue := p.hasEnded && p.entries%ReloadEvery == 0
 	p.hasEnded = false
 	if isDue {
-		return p.restore(got)
+		return p.reload(got)
 	}
 	return nil
+}
+
+// An Inheritor is a stand-in with settings that aren't in its snapshot. It copies them from the instance it replaces.
+type Inheritor interface {
+	Inherit(old module.Module)
+}
+
+func (p *player) reload(snapshots [][]byte) error {
+	old := p.modules
+	p.modules = p.build(p.setup.Params)
+	for i, m := range p.modules {
+		if inheritor, ok := m.(Inheritor); ok {
+			inheritor.Inherit(old[i])
+		}
+	}
+	return p.restore(snapshots)
 }
 
 func (p *player) restore(snapshots [][]byte) error {
@@ -110,10 +130,10 @@ func (p *player) restore(snapshots [][]byte) error {
 
 func (p *player) putBlob(content []byte) module.Hash {
 	var hash module.Hash
-	if p.blobTag == "" {
+	if p.setup.BlobTag == "" {
 		hash = sha256.Sum256(content)
 	} else {
-		hash = module.Sum(p.blobTag, content)
+		hash = module.Sum(p.setup.BlobTag, content)
 	}
 	p.blobs[hash] = content
 	return hash

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -14,7 +13,7 @@ import (
 
 // membershipSetup is for the bench in package membership's tests. Its parameter is the charter.
 func membershipSetup(params [][]byte) []module.Module {
-	members := membership.New(must.Get(membership.DecodeCharter(params[0])), protocols.VerifyIdentity)
+	members := membership.New(charterOf(params[0]), protocols.VerifyIdentity)
 	return []module.Module{members, &neighbor{members: members}}
 }
 
@@ -25,7 +24,7 @@ type neighbor struct {
 	members *membership.Module
 
 	listed   string // the IDs that the gate lets in, or that the escrow has no deposit from
-	isClosed bool
+	settings string
 	calls    []byte // what the escrow was told
 }
 
@@ -48,15 +47,21 @@ func (n *neighbor) Apply(env module.Env, subject module.MemberID, directOp []byt
 			return membership.ErrUnknownNode
 		}
 	case 's':
-		settings := string(directOp[1:])
-		n.listed = string(subject)
-		n.isClosed = strings.Contains(settings, "closed")
-		n.install(settings)
+		n.install(string(subject), string(directOp[1:]))
 	}
 	return nil
 }
 
-func (n *neighbor) install(settings string) {
+// Inherit implements [recording.Inheritor].
+func (n *neighbor) Inherit(old module.Module) {
+	previous := old.(*neighbor)
+	n.install(previous.listed, previous.settings)
+}
+
+func (n *neighbor) install(listed, settings string) {
+	n.listed = listed
+	n.settings = settings
+
 	switch {
 	case strings.Contains(settings, "gate"):
 		n.members.SetGate(listGate{n})
@@ -80,7 +85,7 @@ func (n *neighbor) MayEnter(id module.MemberID) bool   { return !n.IsUnbonded(id
 func (n *neighbor) IsUnbonded(id module.MemberID) bool { return strings.Contains(n.listed, string(id)) }
 
 func (n *neighbor) CheckAdmission(card *membership.Card) error {
-	if card.Name == "node5" || n.isClosed {
+	if card.Name == "node5" || strings.Contains(n.settings, "closed") {
 		return errors.New("can't lock a bond")
 	}
 	return nil

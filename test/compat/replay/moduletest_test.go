@@ -19,7 +19,7 @@ import (
 
 // newBase returns the modules that every moduletest.Cluster starts with.
 func newBase(params [][]byte) (*moduletest.Base, []module.Module) {
-	base := &moduletest.Base{Charter: must.Get(membership.DecodeCharter(params[0]))}
+	base := &moduletest.Base{Charter: charterOf(params[0])}
 	return base, base.BuiltIn()
 }
 

@@ -2,10 +2,13 @@ package replay
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/internal/testutil/recording"
+	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -47,5 +50,17 @@ func replay(log *recording.Log) error {
 	if !ok {
 		return fmt.Errorf("unknown setup %q", log.Setup.Name)
 	}
-	return log.Replay(build(log.Setup.Params))
+	return log.Replay(build)
+}
+
+var charters sync.Map
+
+// charterOf decodes each charter only once, because verifying its cards would take a quarter of the replay's time.
+func charterOf(data []byte) *membership.Charter {
+	charter, ok := charters.Load(string(data))
+	if !ok {
+		charter = must.Get(membership.DecodeCharter(data))
+		charters.Store(string(data), charter)
+	}
+	return charter.(*membership.Charter)
 }
