@@ -155,7 +155,7 @@ const (
 	smallBody        = 16 << 10 // for requests without a file or a list
 	noteBody         = 1 << 20  // lets a pause or refusal succeed even if a whole log was pasted as its reason
 	orderBody        = 2 << 20  // fits the largest payout order, even as JSON
-	signingBody      = 3 << 20  // fits the largest signing request, even as JSON
+	signingBody      = 3 << 20  // fits a 2 MiB PSBT, even as JSON; the largest ones need the operator's socket
 	balanceTableBody = 8 << 20  // fits a balance table of 50,000 miners; larger ones need the operator's socket
 )
 
