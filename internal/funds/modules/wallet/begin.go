@@ -75,8 +75,8 @@ func (m *Module) CheckBegin(terms Terms, first Attempt) error {
 }
 
 // Begin opens a payment and reserves its first attempt's inputs. From then on, the state assumes that the attempt is
-// signed and can confirm, so the owner must only call Begin as the result of a decision by the members. If Begin
-// returns an error, the state is unchanged.
+// signed and can confirm, so the owner must only call Begin after a decision by the members, or under a fixed rule.
+// If Begin returns an error, the state is unchanged.
 func (m *Module) Begin(env module.Env, terms Terms, first Attempt) (PaymentID, error) {
 	p, err := m.checkBegin(terms, first)
 	if err != nil {
