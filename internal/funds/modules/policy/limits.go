@@ -24,7 +24,7 @@ type Limits struct {
 	// Payee is the most that one spend may pay to a single scriptPubKey.
 	Payee bitcoin.Sat
 
-	// Spend is the most that one spend may take out of the federation, including its fee.
+	// Spend is the most that one spend may take out of the federation, including Spend.Fee, which is 0 for a payout.
 	Spend bitcoin.Sat
 
 	// Daily is the most that all modules combined may spend within 144 blocks, including fees (spec policy-3).
