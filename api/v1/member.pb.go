@@ -235,8 +235,8 @@ const (
 	// The Bitcoin node lacks blocks that the federation has processed, or can't return the next one. The member can't
 	// vote for new blocks, but may still sign payments.
 	Member_OUTAGE_BEHIND Member_Outage = 1
-	// The Bitcoin node isn't responding, is still syncing, has no recent block, or is on another branch. The member
-	// can't vote for new blocks or sign payments.
+	// The Bitcoin node isn't responding, is still syncing, has no recent block, lacks the latest final block, or is on
+	// another branch. The member can't vote for new blocks or sign payments.
 	Member_OUTAGE_UNUSABLE Member_Outage = 2
 )
 

@@ -41,7 +41,7 @@ func (r *Reactor) outage() Outage {
 	switch {
 	case errors.Is(r.node.err, errNotPolled):
 		return NoOutage
-	case !r.isNodeUsable() || r.fork() != nil:
+	case !r.isNodeOnChain():
 		return NodeUnusable
 	case r.node.Height < tip || cannotReadNext:
 		return NodeBehind

@@ -1,6 +1,7 @@
 package chainstate
 
 import (
+	"errors"
 	"reflect"
 	"slices"
 	"testing"
@@ -79,6 +80,38 @@ func TestFinalBlocksStayFinalAfterARewind(t *testing.T) {
 	c.show(original[:11].mineEmpty(120))
 	c.wantTip(shorter)
 	c.wantWait(c.members[0], WaitDeepFork)
+}
+
+// TestMemberDoesNotSpendWithoutTheFinalBlock checks rules chain-6 and chain-11. If a node's chain ends below the latest
+// final block, the member can't tell whether it's behind or has dropped that block.
+func TestMemberDoesNotSpendWithoutTheFinalBlock(t *testing.T) {
+	c := newCluster(t)
+	original := c.chain.mineEmpty(110)
+	c.show(original)
+	final := c.headers[0].height
+	tests := []struct {
+		name       string
+		node       fakeChain
+		wantReady  error
+		wantOutage Outage
+	}{
+		{"ends at the final block", original[:final+1], nil, NodeBehind},
+		{"ends just below it", original[:final], ErrNotReady, NodeUnusable},
+		{"was reset", genesis.mineEmpty(2), ErrNotReady, NodeUnusable},
+		{"has caught up", original, nil, NoOutage},
+	}
+
+	m := c.members[0]
+	for _, tt := range tests {
+		c.showEach(tt.node)
+
+		if err := m.Ready(); !errors.Is(err, tt.wantReady) {
+			t.Errorf("with a chain that %s: Ready = %v, want %v", tt.name, err, tt.wantReady)
+		}
+		if got := m.outage(); got != tt.wantOutage {
+			t.Errorf("with a chain that %s: outage = %v, want %v", tt.name, got, tt.wantOutage)
+		}
+	}
 }
 
 // TestStateWaitsWhileNodesAreSplit checks rule chain-11.

@@ -28,15 +28,21 @@ const (
 // ErrNotReady is wrapped by errors from [Reactor.Ready].
 var ErrNotReady = errors.New("the chain is not up to date")
 
-// Ready returns nil if this member may vote for spends and sign them. Its node must be synced, must not have replaced
-// any blocks in the state, and must be at most two blocks ahead of the state (spec chain-6). Otherwise, the error
-// describes the unmet condition.
+// Ready returns nil if this member may vote for spends and sign them. Its node must be synced, must have the latest
+// final block, must not have replaced any later one, and must be at most two blocks ahead of the state (spec chain-6).
+// Otherwise, the error describes the unmet condition.
 func (r *Reactor) Ready() error {
-	if r.isNodeUsable() && r.fork() == nil && r.node.Height <= r.state.tip().height+maxLead {
+	if r.isNodeOnChain() && r.node.Height <= r.state.tip().height+maxLead {
 		return nil
 	}
 	wait, _ := r.nodeWait() // nodeWait covers every way the condition above can fail.
 	return fmt.Errorf("%w: waiting until %s", ErrNotReady, wait.Until)
+}
+
+// isNodeOnChain reports whether the node is known to follow the state's chain. Below the latest final block, there's no
+// hash to compare, so a node that has dropped that block looks the same as one that's behind (spec chain-11).
+func (r *Reactor) isNodeOnChain() bool {
+	return r.isNodeUsable() && r.fork() == nil && r.node.Height >= r.state.headers[0].height
 }
 
 // AtTip reports whether the node is synced and has the same tip as the state.
