@@ -63,8 +63,10 @@
 //
 // # Security assumptions
 //
-// The federation stays safe and keeps signing as long as no more than f = ⌊(n-1)/3⌋ members are faulty or offline. A
-// member that has used [Member.ForceVoting] may count as faulty. Setup needs every member, and a rotation or
+// The federation stays safe as long as no more than f = ⌊(n-1)/3⌋ members are faulty. It keeps signing if at most f are
+// faulty or offline, and the rest can connect directly. Faulty forwarders and relays can delay or stop it.
+//
+// A member that has used [Member.ForceVoting] may count as faulty. Setup needs every member, and a rotation or
 // membership change needs every member that's staying. [Member.EnsureKey] can usually do without offline members.
 //
 // Warning: members of past committees keep their old shares, so t of them can still sign with the keys that existed at
