@@ -204,14 +204,23 @@ func TestBegunPayoutKeepsItsFunds(t *testing.T) {
 	w.wantWait("older", treasury.WaitFunds, "")
 }
 
-// TestSmallPayoutWaitsForLowerFeesOrABatch checks rule treasury-2: the fee is at most half of the amount.
+// TestSmallPayoutWaitsForLowerFeesOrABatch checks rules treasury-2 and treasury-3: the fee is at most half of the
+// amount, and a large payout that begins at once doesn't share it.
 func TestSmallPayoutWaitsForLowerFeesOrABatch(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(repeat(btc, 4)...)
 	w.setRate(10)
 	tiny, small := w.pay(list("tiny", 600)), w.pay(list("small", 2000))
 	w.wantWait("tiny", treasury.WaitTooSmall, "from 10 sat/vB to 2.08")
-	w.wantWait("small", treasury.WaitTooSmall, "")
+	w.wantWait("small", treasury.WaitTooSmall, "other small payouts share the fee")
+	if until := w.waits("tiny")[0].Until; strings.Contains(until, "share") {
+		t.Errorf("a payout that isn't worth its own output waits until %q, want no mention of sharing", until)
+	}
+
+	w.pay(list("large", btc/2))
+	w.step(2)
+	w.wantUnpaid(small)
+
 	company := w.pay(list("company", 2000))
 	w.step(2)
 	w.wantPaid(small)

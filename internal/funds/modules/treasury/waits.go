@@ -223,8 +223,11 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 		weight = txWeight(len(f.restInputs()), changeWeight)
 	}
 	affordable := bitcoin.SatPerKWU(amount/2) * bitcoin.PerVByte(1) / bitcoin.SatPerKWU(weight.VBytes())
-	return waitUntil(WaitTooSmall, "the fee rate falls from %v to %v, or more payouts share the fee",
-		f.rate, affordable)
+	wait := waitUntil(WaitTooSmall, "the fee rate falls from %v to %v", f.rate, affordable)
+	if found == noObstacle { // Rows that aren't worth their own outputs can't share a fee, and nor can a rest row.
+		wait.Until += ", or enough other small payouts share the fee"
+	}
+	return wait
 }
 
 // dueWait explains queued rows that nothing seems to be holding up. The queue doesn't store why a payment failed to
