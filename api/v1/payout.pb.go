@@ -228,7 +228,7 @@ const (
 	Payment_STATE_UNSPECIFIED Payment_State = 0
 	// The latest attempt can be mined.
 	Payment_STATE_PENDING Payment_State = 1
-	// A reorg removed an input of the latest attempt, so the wallet will build another one.
+	// An input of the latest attempt was spent elsewhere or removed by a reorg, so the wallet will try to rebuild it.
 	Payment_STATE_BROKEN Payment_State = 2
 	// A reorg removed the input that all attempts share. It usually confirms again by itself. If it can't, see
 	// Proposal.AbandonPayment.

@@ -15,7 +15,7 @@ const (
 	WaitSignature         = "signature"          // the newest attempt or a fee bump needs members that can sign
 	WaitUnconfirmed       = "unconfirmed"        // the attempt is signed but hasn't confirmed yet
 	WaitAtLimit           = "at_limit"           // a fee bump is needed, but a limit prevents it
-	WaitReorganized       = "reorganized"        // a reorg removed an input
+	WaitReorganized       = "reorganized"        // an input was spent elsewhere or removed by a reorg
 	WaitChainBehind       = "chain_behind"       // the state or this member's Bitcoin node is behind the tip
 	WaitUnrecognizedSpend = "unrecognized_spend" // all members are paused after an unrecognized spend
 	WaitPaymentLimit      = "too_many_payments"  // an owner has MaxUnconfirmed payments and can't begin another
