@@ -261,6 +261,32 @@ func TestDepositsWaitsUntilTheStateIsCurrent(t *testing.T) {
 	})
 }
 
+// The theft happens while the member is cut off, so it only finds out during the call.
+func TestDepositsSeesATheftWhileCatchingUp(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		utxo := b.fund(100_000)
+		dave := b.nodes[3]
+
+		dave.Set(func() { dave.IsCut, dave.IsMute = true, true })
+		b.change(func(m *market.Market) {
+			theft := m.Spend([]wire.OutPoint{utxo}, market.Output(market.Script("thief"), 99_000))
+			must.Get(m.MineBlock(market.Template{Txs: []*wire.MsgTx{theft}}))
+		})
+		b.pass()
+
+		var call sync.WaitGroup
+		call.Go(func() {
+			deposits, err := dave.Ledger().Deposits(b.context(), 0, 1)
+			if len(deposits) > 0 || err != nil {
+				t.Errorf("Deposits = %d rows, %v; want none, because the deposit was stolen", len(deposits), err)
+			}
+		})
+		b.settle()
+		dave.Set(func() { dave.IsCut, dave.IsMute = false, false })
+		call.Wait()
+	})
+}
+
 func TestDepositsOmitsACoinbaseOutput(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		n := b.nodes[0]
