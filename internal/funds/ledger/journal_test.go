@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -170,6 +171,37 @@ func checkQueries(t *testing.T, newJournal func(File) *Journal, rows int) {
 	}
 	h.wantRows(t, j, Query{After: 1<<64 - 1}, func(Row) bool { return false })
 	h.wantRows(t, j, Query{After: 1<<64 - 1, NewestFirst: true}, all)
+}
+
+// TestSeveralReorgsInOneSegmentAreFound checks rule wallet-22 for reversals at different heights. It uses two journals,
+// because new rows are indexed oldest first, and the rows that are already in the file newest first.
+func TestSeveralReorgsInOneSegmentAreFound(t *testing.T) {
+	for _, heights := range [][]bitcoin.Height{{10, 20}, {20, 10}} {
+		var head wallet.Head
+		var events []module.Event
+		for _, height := range heights {
+			entry := wallet.Entry{ID: fmt.Sprint(height), TxID: txidOf(int(height)), Height: height}
+			posted := head.Push(wallet.Row{Entry: entry})
+			reverted := head.Push(wallet.Row{Entry: entry, IsReversal: true})
+			events = append(events, wallet.LedgerPosted{Row: posted}, wallet.LedgerReverted{Row: reverted})
+		}
+
+		file := new(memory)
+		running := NewJournal(file)
+		must.Get(running.Append(head, events))
+		restarted := NewJournal(file)
+		must.Get(restarted.Append(head, nil))
+		restarted.scan()
+
+		for name, j := range map[string]*Journal{"running": running, "restarted": restarted} {
+			for _, height := range heights {
+				rows, _, err := j.Rows(t.Context(), Query{TxID: txidOf(int(height)), HideReversed: true})
+				if len(rows) > 0 || err != nil {
+					t.Errorf("reorgs at %v, %s: %d rows at %d, %v; want none", heights, name, len(rows), height, err)
+				}
+			}
+		}
+	}
 }
 
 // TestReadersNeverSkipAMissingRow checks rule wallet-22.
