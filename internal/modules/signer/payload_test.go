@@ -15,6 +15,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
@@ -114,6 +115,28 @@ func TestPSBTComesBackSigned(t *testing.T) {
 	}
 	if err := bitcoin.Verify(must.Get(psbt.Extract(packet)), spent); err != nil {
 		t.Errorf("the script engine rejected the signed transaction: %v", err)
+	}
+}
+
+// TestEveryOfferedSignatureIsVerified checks rule signer-4 for a PSBT: the proposer ignores an offer with a bad
+// signature in any position.
+func TestEveryOfferedSignatureIsVerified(t *testing.T) {
+	data, spent := keyPathPSBT(3)
+	payload := Payload{Kind: PSBT, Data: data}
+	for bad := range spent {
+		c := newCluster(t, 4, 4)
+		proposer, faulty, honest := c.nodes[0], c.nodes[1], c.nodes[2]
+		signed := must.Get(psbt.NewFromRawBytes(bytes.NewReader(c.sign("app", payload)), false))
+		valid := xslices.Map(signed.Inputs, func(in psbt.PInput) []byte { return in.TaprootKeySpendSig })
+		damaged := xslices.Map(valid, bytes.Clone)
+		damaged[bad][63]++
+		id := proposer.propose(RequestParams{Key: "app", Payload: payload})
+
+		proposer.receiveMessage(faulty, message{typ: msgSignatures, id: id, signatures: damaged})
+		proposer.wantState(id, Open)
+
+		proposer.receiveMessage(honest, message{typ: msgSignatures, id: id, signatures: valid})
+		proposer.wantState(id, Signed)
 	}
 }
 
