@@ -43,7 +43,7 @@ func (l *loop) handle(event module.Event, isOld bool) {
 			l.lastRevocable = 0
 		}
 	case replica.Diverged:
-		l.member.fail(l.withIssuerHint(fmt.Errorf("%w: slot %d: %w", ErrHalted, e.Slot, replica.ErrDiverged)))
+		l.member.fail(l.divergedError(e.Slot))
 	case replica.Halted:
 		l.member.fail(fmt.Errorf("%w: slot %d: %w", ErrHalted, e.Slot, e.Err))
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -122,4 +123,16 @@ func (l *loop) withIssuerHint(err error) error {
 	}
 	return hint.Add(err, "the invitation or its issuer's log may be forged; move state/ out of the data directory and "+
 		"rejoin with an invitation from another member; see Restore in docs/operations/recover.md")
+}
+
+// divergedError reports a committed entry that doesn't match this node's state. Changing releases loses nothing, so the
+// hint suggests that before anything that discards the database.
+func (l *loop) divergedError(slot uint64) error {
+	err := l.withIssuerHint(fmt.Errorf("%w: slot %d: %w", ErrHalted, slot, replica.ErrDiverged))
+	next := "keep the data directory and check whether the other members run a different release; " +
+		"see 'If members disagree' in docs/operations/upgrade.md"
+	if issuerHint := hint.Of(err); issuerHint != "" {
+		next += "; if they don't, " + issuerHint
+	}
+	return hint.Add(err, "%s", next)
 }

@@ -150,54 +150,61 @@ func upgradePrograms(t *testing.T, dir string) (older, newer string) {
 	if *previousRelease != "" {
 		older = *previousRelease
 	}
-	newer = filepath.Join(dir, "frostfed-newer")
-	build := exec.Command("go", "build", "-overlay", overlayV2(t), "-ldflags=-s -w", "-o", newer, "../../cmd/node")
-	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the newer binary: %v\n%s", err, output)
-	}
-	return older, newer
+
+	const wiring = "../../internal/funds/wiring/"
+	source := patched(t, wiring+"wiring.go",
+		patch{"Module: b.Treasury,", "Module: &treasuryV2{Module: b.Treasury},"},
+		patch{"new(treasury.Module)", "&treasuryV2{Module: new(treasury.Module)}"},
+	)
+	return older, buildNewer(t, dir, map[string]string{
+		wiring + "wiring.go":     source,
+		wiring + "treasuryv2.go": patched(t, "testdata/treasuryv2.go"),
+	})
 }
 
-// overlayV2 returns the path of a file for go build -overlay that makes a member run version 2 of the treasury.
-func overlayV2(t *testing.T) string {
+// buildNewer builds this tree into dir, with each file in replace swapped for the one that it maps to.
+func buildNewer(t *testing.T, dir string, replace map[string]string) (program string) {
 	t.Helper()
-	const wiring = "../../internal/funds/wiring/"
-	read := func(path string) string {
-		content, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(content)
-	}
-	dir := t.TempDir()
-	write := func(name, content string) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-
-	source := read(wiring + "wiring.go")
-	for _, patch := range []struct{ from, to string }{
-		{"Module: b.Treasury,", "Module: &treasuryV2{Module: b.Treasury},"},
-		{"new(treasury.Module)", "&treasuryV2{Module: new(treasury.Module)}"},
-	} {
-		if n := strings.Count(source, patch.from); n != 1 {
-			t.Fatalf("wiring.go contains %q %d times, want once", patch.from, n)
-		}
-		source = strings.Replace(source, patch.from, patch.to, 1)
-	}
-
-	files := map[string]string{
-		wiring + "wiring.go":     write("wiring.go", source),
-		wiring + "treasuryv2.go": write("treasuryv2.go", read("testdata/treasuryv2.go")),
-	}
-	overlay, err := json.Marshal(map[string]any{"Replace": files})
+	content, err := json.Marshal(map[string]any{"Replace": replace})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return write("overlay.json", string(overlay))
+	overlay := filepath.Join(t.TempDir(), "overlay.json")
+	if err := os.WriteFile(overlay, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	program = filepath.Join(dir, "frostfed-newer")
+	build := exec.Command("go", "build", "-overlay", overlay, "-ldflags=-s -w", "-o", program, "../../cmd/node")
+	if output, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("build the newer binary: %v\n%s", err, output)
+	}
+	return program
+}
+
+type patch struct{ from, to string }
+
+// patched returns the path of a modified copy of a source file.
+func patched(t *testing.T, path string, patches ...patch) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	source := string(content)
+	for _, p := range patches {
+		if n := strings.Count(source, p.from); n != 1 {
+			t.Fatalf("%s contains %q %d times, want once", path, p.from, n)
+		}
+		source = strings.Replace(source, p.from, p.to, 1)
+	}
+
+	copied := filepath.Join(t.TempDir(), filepath.Base(path))
+	if err := os.WriteFile(copied, []byte(source), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return copied
 }
 
 // An upgradingFederation remembers the payouts that its members have approved.

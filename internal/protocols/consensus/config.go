@@ -55,7 +55,8 @@ type EntrySource interface {
 type Validity int
 
 const (
-	Never  Validity = iota // the entry is invalid, and the leader is at fault
-	NotYet                 // this member can't tell yet; the machine will ask again on every Tick
-	Yes                    // the entry is valid
+	Never      Validity = iota // the entry is invalid, and the leader is at fault
+	NotYet                     // this member can't tell yet; the machine will ask again on every Tick
+	Yes                        // the entry is valid
+	OtherState                 // like Never, but the entry builds on a different state; see [Machine.Disagreeing]
 )

@@ -150,6 +150,7 @@ func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) Effects {
 	for _, a := range p.assemblies {
 		a.isRequested = false
 	}
+	m.ballots[0][i].disagrees = false // The peer may have restarted with a different release.
 
 	m.sendStatus(i, &out)
 	m.resend(i, &out)
@@ -285,6 +286,18 @@ func (m *Machine) Awaited() []protocols.NodeID {
 		}
 		owesRoundChange := own.roundChange > 0 && b.roundChange == 0
 		if own.prevote.exists() || owesRoundChange {
+			members = append(members, m.cfg.Members[i])
+		}
+	}
+	return members
+}
+
+// Disagreeing returns the reachable members that have proposed an entry for the open slot on top of a different state.
+// They may be lying, so this is only for status reports.
+func (m *Machine) Disagreeing() []protocols.NodeID {
+	var members []protocols.NodeID
+	for i, b := range m.ballots[0] {
+		if b.disagrees && m.peers[i].up {
 			members = append(members, m.cfg.Members[i])
 		}
 	}

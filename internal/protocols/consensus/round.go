@@ -157,10 +157,15 @@ func (m *Machine) acceptedProposal(out *Effects) *entry {
 	// (spec consensus-2).
 	switch m.cfg.Entries.Valid(m.now, x.data) {
 	case Yes:
+		m.ballots[0][leader].disagrees = false
 		return x
+	case OtherState:
+		m.ballots[0][leader].disagrees = true
+		m.ballots[0][leader].proposal = nil
+		m.distrust(leader, FaultInvalidEntry, "its state differs from ours, possibly because our releases differ", out)
 	case Never:
 		m.ballots[0][leader].proposal = nil
-		m.distrust(leader, FaultInvalidEntry, out)
+		m.distrust(leader, FaultInvalidEntry, "", out)
 	case NotYet: // Try again on the next Tick.
 	}
 	return nil

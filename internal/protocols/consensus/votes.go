@@ -14,6 +14,7 @@ type ballot struct {
 	proposal    *entry   // entry that came with the prevote, if the member led that round
 	roundChange uint32   // latest round the member requested, or 0
 	distrusted  bool     // the member was caught misbehaving; its certificates and second votes are ignored
+	disagrees   bool     // set when the member's proposal is OtherState; cleared by a valid one, and by PeerUp
 
 	// lockReport is the first round led by us for which the peer's ROUND-CHANGE, and therefore its lock, arrived while
 	// the slot was open, or 0. It's set by handleRoundChange and cleared by ForceVoting (spec consensus-11).
@@ -62,9 +63,9 @@ func (m *Machine) own() *ballot { return &m.ballots[0][m.self] }
 
 // distrust reports a member's fault and ignores any further certificates from it in the open slot, so it can't make us
 // waste more signature checks.
-func (m *Machine) distrust(member int, fault string, out *Effects) {
+func (m *Machine) distrust(member int, fault, detail string, out *Effects) {
 	m.ballots[0][member].distrusted = true
-	out.Blame(m.cfg.Members[member], fault, "")
+	out.Blame(m.cfg.Members[member], fault, detail)
 }
 
 // handleVote stores a peer's vote if it's that peer's latest. The signature is only checked here if the vote conflicts
@@ -188,7 +189,7 @@ func (m *Machine) checkCertificate(from int, kind kind, slot uint64, x *entry, o
 		return false
 	}
 	if !x.hasQuorum(len(m.peers), kind, slot, func(i int, v vote) bool { return m.checkVote(i, v, out) }) {
-		m.distrust(from, FaultBadCertificate, out)
+		m.distrust(from, FaultBadCertificate, "", out)
 		return false
 	}
 	return true

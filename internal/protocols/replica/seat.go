@@ -284,7 +284,12 @@ func (s entrySource) Valid(_ protocols.Time, data []byte) consensus.Validity {
 		return consensus.NotYet
 	}
 	var entry Entry
-	if !codec.Read(data, entry.layout) || s.r.state.validate(&entry) != nil {
+	switch {
+	case !codec.Read(data, entry.layout):
+		return consensus.Never
+	case !s.r.state.precedes(&entry):
+		return consensus.OtherState
+	case s.r.state.validate(&entry) != nil:
 		return consensus.Never
 	}
 	return consensus.Yes

@@ -44,6 +44,9 @@ type Status struct {
 	// Awaited lists the members that the open slot is waiting for.
 	Awaited []module.MemberID
 
+	// Disagreeing lists the reachable members whose proposals for the open slot claim a different state than ours.
+	Disagreeing []module.MemberID
+
 	// NotVoting is the reason this node isn't voting in consensus, or nil if it is. It can be ErrNotMember, ErrBehind,
 	// the same error as Stopped, or an error from package consensus.
 	NotVoting error
@@ -81,6 +84,7 @@ func (r *Replica) Status(now protocols.Time) Status {
 		status.Leader = view.Leader
 		status.NotVoting = view.Abstains
 		status.Awaited = r.seat.consensus.Awaited()
+		status.Disagreeing = r.seat.consensus.Disagreeing()
 	}
 	if r.stopErr != nil {
 		status.NotVoting = r.stopErr

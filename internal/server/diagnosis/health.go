@@ -8,11 +8,12 @@ import (
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 )
 
-// Kinds of diagnosis that get special treatment in this file.
+// Kinds of diagnosis that get special treatment.
 const (
 	kindHealthy  = "healthy"
 	kindDeparted = "departed"
 	kindTimeout  = "timeout"
+	kindStalled  = "stalled"
 )
 
 // Health sums up a status in one word (spec replica-10). It's derived from the health check and the most urgent

@@ -24,7 +24,7 @@ const (
 )
 
 func recordHalt(dir string, reason error) {
-	next := haltHint
+	next := cmp.Or(hint.Of(reason), haltHint)
 	if errors.Is(reason, frostfed.ErrCloned) {
 		next = clonedHint
 	}

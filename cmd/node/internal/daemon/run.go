@@ -107,6 +107,9 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	}
 
 	d.member, err = frostfed.Open(ctx, cfg)
+	if errors.Is(err, frostfed.ErrHalted) {
+		recordHalt(o.Dir, err)
+	}
 	if err != nil {
 		return err
 	}
