@@ -38,8 +38,8 @@
 //
 // # Cost
 //
-// Deciding an entry takes three message delays, 2n(n-1) messages, and at most 2t signature checks per member. A run of
-// unreachable leaders, however long, adds one message delay and n(n-1) small messages.
+// Deciding an entry takes three message delays, 2n(n-1) messages, and at most 2(n-1) signature checks per member. A run
+// of unreachable leaders, however long, adds one message delay and n(n-1) small messages.
 //
 // The machine uses at most 2.5 MB per member. That covers the member's latest votes in three slots, at most one
 // proposal per slot, and the parts of three compact entries in each direction. A faulty member that votes in distant

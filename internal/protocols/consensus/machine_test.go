@@ -116,6 +116,7 @@ func TestLeaderValidatesItsOwnProposal(t *testing.T) {
 func TestBadMessagesAreFaults(t *testing.T) {
 	prevoteA := voteMessage(2, kindPrevote, 0, 0, entryA)
 	prevoteB := voteMessage(2, kindPrevote, 0, 0, entryB)
+	precommit := voteMessage(2, kindPrecommit, 0, 0, entryA)
 	unsigned := &message{vote: vote{kind: kindPrevote, hash: entryB.hash}}
 	forgery := forged(entryA, 3)
 
@@ -125,7 +126,9 @@ func TestBadMessagesAreFaults(t *testing.T) {
 		messages   []*message
 	}{
 		{"two votes", FaultDoubleVote, 2, []*message{prevoteA, prevoteB, prevoteB}},
-		{"second vote unsigned", FaultBadSignature, 2, []*message{prevoteA, unsigned, unsigned}},
+		{"second vote unsigned", FaultBadSignature, 2, []*message{prevoteA, unsigned}},
+		{"late second vote unsigned", FaultBadSignature, 2, []*message{prevoteA, precommit, unsigned, unsigned}},
+		{"late first vote unsigned", FaultBadSignature, 2, []*message{precommit, unsigned, prevoteA}},
 		{"first vote unsigned", FaultBadSignature, 2, []*message{unsigned, prevoteA}},
 		{"two proposals", FaultDoubleVote, 0, []*message{proposal(0, 0, 0, entryA), proposal(0, 0, 0, entryB)}},
 		{"proposal out of turn", FaultNotLeader, 2, []*message{proposal(2, 0, 0, entryA)}},
@@ -296,7 +299,7 @@ func TestCostOfAnEntry(t *testing.T) {
 		if want := 2 * n * (n - 1); w.messages != want {
 			t.Errorf("n=%d: %d messages, want %d", n, w.messages, want)
 		}
-		if most := 2 * protocols.Threshold(n); checks > most {
+		if most := 2 * (n - 1); checks > most {
 			t.Errorf("n=%d: %d signature checks, want at most %d", n, checks, most)
 		}
 	}

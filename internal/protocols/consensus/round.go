@@ -255,6 +255,7 @@ func (m *Machine) advance(decided uint64, x *entry, out *Effects) {
 		p.asked = false
 		p.sentDecision = false
 		p.lookups = 0
+		p.badVotes = 0
 		p.assemblies = slices.DeleteFunc(p.assemblies, func(a *assembly) bool { return a.msg.slot < m.slot })
 
 		// A peer that left the deciding round isn't running a timer. If faulty members withheld their votes from it,

@@ -11,7 +11,9 @@ import "github.com/frostfed/frostfed/protocols"
 // hash of the last entry, which lets it detect a fork.
 
 // sendStatus sends a peer a status message with our open slot and the latest vote we have from that peer.
-func (m *Machine) sendStatus(to int, out *Effects) { m.sendStatusWith(to, m.peers[to].latest, out) }
+func (m *Machine) sendStatus(to int, out *Effects) {
+	m.sendStatusWith(to, m.peers[to].latest.vote, out)
+}
 
 func (m *Machine) sendStatusWith(to int, shown vote, out *Effects) {
 	msg := &message{vote: vote{kind: kindStatus, slot: m.slot}, shown: shown}

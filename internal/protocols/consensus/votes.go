@@ -6,6 +6,10 @@ import "github.com/frostfed/frostfed/internal/base/xslices"
 // before we do.
 const window = 3
 
+// maxBadVotes is how many invalid votes noteVote checks per peer and round. It's far more than the two votes that a
+// member casts in a round, so that corrupted votes don't make us miss the lock that follows them (spec consensus-14).
+const maxBadVotes = 16
+
 // A ballot holds one member's latest messages in one slot. Earlier messages aren't needed, because an honest member
 // never goes back to an earlier round.
 type ballot struct {
@@ -21,12 +25,14 @@ type ballot struct {
 	lockReport uint32
 }
 
-// A heldVote is a vote stored in a ballot. Its signature isn't verified until a certificate needs it, which saves
-// checking the third of the members that aren't in the quorum.
+// A heldVote is a stored vote. Unless it arrives as its sender's latest, it isn't verified until it's needed.
 type heldVote struct {
 	vote
 	verified bool
 }
+
+// proves reports whether h is v and has been verified.
+func (h *heldVote) proves(v *vote) bool { return h.verified && h.vote == *v }
 
 // vote returns the prevote or the precommit.
 func (b *ballot) vote(kind kind) *heldVote {
@@ -68,8 +74,7 @@ func (m *Machine) distrust(member int, fault, detail string, out *Effects) {
 	out.Blame(m.cfg.Members[member], fault, detail)
 }
 
-// handleVote stores a peer's vote if it's that peer's latest. The signature is only checked here if the vote conflicts
-// with one we already have. Votes needed for a quorum are checked later, by certify.
+// handleVote stores a peer's vote in its ballot, unless the ballot has one from a later round.
 func (m *Machine) handleVote(from int, msg *message, out *Effects) {
 	x := msg.entry
 	if x != nil && m.leader(msg.slot, msg.round) != from {
@@ -82,9 +87,8 @@ func (m *Machine) handleVote(from int, msg *message, out *Effects) {
 	}
 
 	m.noteSlot(from, msg.slot, out)
-	if p := &m.peers[from]; !msg.before(&p.latest) {
-		p.latest = msg.vote
-		p.latestStored = false
+	if !m.noteVote(from, msg.vote, out) {
+		return
 	}
 
 	b := m.ballot(from, msg.slot)
@@ -94,7 +98,7 @@ func (m *Machine) handleVote(from int, msg *message, out *Effects) {
 	held := b.vote(msg.kind)
 	switch {
 	case !held.exists() || msg.round > held.round:
-		*held = heldVote{vote: msg.vote}
+		*held = heldVote{vote: msg.vote, verified: m.peers[from].latest.proves(&msg.vote)}
 		if msg.kind == kindPrevote {
 			b.proposal = msg.entry
 		}
@@ -106,14 +110,34 @@ func (m *Machine) handleVote(from int, msg *message, out *Effects) {
 			b.proposal = msg.entry
 		}
 	default:
-		// If two processes are using the peer's identity, this shows the sender what the other one voted
-		// (spec consensus-10).
-		m.sendStatusWith(from, held.vote, out)
 		if !m.checkVote(from, msg.vote, out) {
 			b.distrusted = true
 			out.Blame(m.cfg.Members[from], FaultBadSignature, "")
+			return
 		}
+		// If two processes are using the peer's identity, this shows the sender what the other one voted
+		// (spec consensus-10). checkVote has verified the held vote, or replaced it.
+		m.sendStatusWith(from, held.vote, out)
 	}
+}
+
+// noteVote records v as a peer's latest vote, unless we have a later one. It returns false if v must be dropped. It
+// verifies v first, or a corrupted vote could hide a lock from the peer's double-vote guard (spec consensus-10).
+func (m *Machine) noteVote(from int, v vote, out *Effects) bool {
+	p := &m.peers[from]
+	switch {
+	case v.before(&p.latest.vote) || p.latest.proves(&v):
+		return true
+	case p.badVotes == maxBadVotes:
+		return false
+	case !m.verify(from, &v):
+		p.badVotes++
+		out.Blame(m.cfg.Members[from], FaultBadSignature, "")
+		return false
+	}
+	p.latest = heldVote{vote: v, verified: true}
+	p.latestStored = false
+	return true
 }
 
 // quorumVote returns a vote cast by a quorum in the open slot, or nil. It doesn't check signatures.
@@ -203,10 +227,10 @@ func (m *Machine) checkVote(member int, v vote, out *Effects) bool {
 	if b != nil {
 		held = b.vote(v.kind)
 	}
-	if held.verified && held.vote == v {
+	if held.proves(&v) {
 		return true
 	}
-	if !m.verify(member, &v) {
+	if !m.peers[member].latest.proves(&v) && !m.verify(member, &v) {
 		return false
 	}
 

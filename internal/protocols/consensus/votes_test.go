@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// TestForgedVoteDoesNotCompleteAQuorum checks rules consensus-4 and consensus-14. Signatures are verified lazily, so
-// the forgery is only noticed once it would count.
+// TestForgedVoteDoesNotCompleteAQuorum checks rules consensus-4 and consensus-14.
 func TestForgedVoteDoesNotCompleteAQuorum(t *testing.T) {
 	const leader, mallory, carol = 0, 2, 3
 	n := alone(t)
