@@ -140,6 +140,7 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 		Identity:      cfg.Keys.Identity,
 		OverlaySecret: cfg.Keys.OverlaySecret,
 		Rand:          cfg.Rand,
+		StartedAt:     cfg.Date(),
 	}, recordsUnder(peersPrefix, records))
 	if err != nil {
 		return nil, Effects{}, err

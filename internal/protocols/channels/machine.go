@@ -31,6 +31,9 @@ type Config struct {
 
 	// Rand is a cryptographically secure source of randomness. It must never fail.
 	Rand io.Reader
+
+	// StartedAt is the wall-clock time, or 0 if it's unknown. The overlay's incarnation is never lower.
+	StartedAt protocols.UnixMilli
 }
 
 // ErrConfig is wrapped by the error returned for an incomplete or inconsistent [Config].

@@ -81,6 +81,8 @@ func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
 		Context: m.announcement.roster,
 		Self:    m.cfg.Self,
 		Sign:    func(preimage []byte) [64]byte { return overlay.Sign(m.cfg.Identity, preimage) },
+
+		MinIncarnation: uint64(max(m.cfg.StartedAt, 0)),
 	}
 	sealedConfig := sealed.Config{
 		Context: m.announcement.roster,

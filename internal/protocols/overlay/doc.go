@@ -88,9 +88,9 @@
 // Only the incarnation is persisted, before the first frame is sent. Without it, peers would mistake a restarted
 // member's frames for replays.
 //
-// A member restored from old records will reuse an earlier incarnation. The other members keep its latest link state,
-// and send it back whenever they see the member use an earlier incarnation. The member then skips ahead to a later one
-// (see [IncarnationRaised]).
+// Config.MinIncarnation keeps a member restored from old records from reusing an incarnation. In case a clock was
+// wrong, the other members keep its latest link state, and send it back whenever they see the member use an earlier
+// incarnation. The member then skips ahead to a later one (see [IncarnationRaised]).
 //
 // # Limitations
 //

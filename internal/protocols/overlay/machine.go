@@ -44,6 +44,8 @@ type Config struct {
 	// Faulty is the number of Byzantine members that routing must tolerate. A retry uses up to Faulty+1 disjoint
 	// routes. Faulty is optional, and defaults to protocols.MaxFaulty for the size of the roster.
 	Faulty int
+	// MinIncarnation is optional. Passing the date keeps a restored member from reusing an incarnation.
+	MinIncarnation uint64
 }
 
 // An Event is a Delivered, Salvaged, IncarnationRaised or Reach.
@@ -223,7 +225,7 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 	if err != nil {
 		return nil, e, fmt.Errorf("overlay: %w", err)
 	}
-	m.setIncarnation(last+1, &e)
+	m.setIncarnation(max(last+1, cfg.MinIncarnation), &e)
 	return m, e, nil
 }
 

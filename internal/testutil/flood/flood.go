@@ -67,13 +67,14 @@ func (s *Source) Next(kind Kind) protocols.Envelope {
 }
 
 func (s *Source) sign(kind byte, src, dst int, route []int, body []byte) []byte {
-	incarnation := 1 << 30
+	incarnation := uint64(1) << 61 // later than any date
 	raw := codec.Write(func(c *codec.Codec) {
 		c.Const(1)
 		c.Const(kind)
 		c.Fixed(s.Roster[:])
 		codec.Int(c, 2, &src, &dst)
-		codec.Int(c, 8, &incarnation, &s.seq)
+		codec.Int(c, 8, &incarnation)
+		codec.Int(c, 8, &s.seq)
 		codec.List(c, 1, &route, func(at *int) { codec.Int(c, 2, at) })
 		c.Large(2, &body)
 	})

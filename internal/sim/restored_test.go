@@ -1,0 +1,60 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// TestRestoredMemberRegainsForwarding checks that a member that loses its database doesn't reuse an overlay
+// incarnation. Alice and Bob can only reach each other through the other two members.
+func TestRestoredMemberRegainsForwarding(t *testing.T) {
+	needMockCrypto(t)
+	restart := func(w *World, nodes ...*Node) {
+		for _, n := range nodes {
+			n.Stop()
+			n.Start()
+			w.Run(Minute)
+		}
+	}
+	cases := map[string]func(w *World, alice, bob *Node){
+		"alice had never restarted": func(w *World, alice, _ *Node) {
+			w.Run(6 * Hour)
+			alice.Crash()
+			w.Run(20 * Minute) // Her link state expires, so no one can tell her which incarnation she used.
+		},
+		"a forwarder replays an old frame": func(w *World, alice, bob *Node) {
+			var forwarder *Node
+			var old protocols.Envelope
+			w.network.observe = func(from *Node, f protocols.Envelope) {
+				if f.Protocol == protocols.Overlay && f.To == bob.ID && f.Body[kindOffset] == kindRouted {
+					forwarder, old = from, f
+					old.Body = slices.Clone(f.Body)
+				}
+			}
+			restart(w, alice, alice, alice)
+			w.network.observe = nil
+
+			alice.Crash()
+			w.Run(20 * Minute)
+			restart(w, w.Nodes[1:]...) // They forget her incarnation, until Bob gets the old frame.
+			w.network.send(forwarder, old)
+		},
+	}
+	for name, loseAlice := range cases {
+		t.Run(name, func(t *testing.T) {
+			w := createFederation(t, Config{Founders: 4, IgnoreAlerts: true})
+			w.checkOnlySafety()
+			alice, bob := w.Nodes[0], w.Nodes[1]
+			w.Cut(alice, bob, 365*Day)
+
+			loseAlice(w, alice, bob)
+			loseDatabase(alice, w.Nodes[2])
+
+			w.Until("they reach each other", Minute, func() bool {
+				return alice.Core.Peers.Reachable()[bob.ID] && bob.Core.Peers.Reachable()[alice.ID]
+			})
+		})
+	}
+}
