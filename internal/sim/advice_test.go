@@ -91,6 +91,18 @@ var adviceCases = map[string]adviceCase{
 			joiner.Start()
 		},
 	},
+	"three restores before a committee's first entry": {
+		wantSteps: []string{"deadlock", "deadlock", "deadlock"},
+		cause: func(a *adviceFollowers) {
+			issuer := a.Nodes[3]
+			number := a.Committee().Number
+			a.Rotate()
+			a.Until("the handover", Minute, func() bool { return issuer.Core.Replica.Committee().Number > number })
+			for _, n := range a.Nodes[:3] {
+				loseDatabase(n, issuer)
+			}
+		},
+	},
 	"two restores in turn during an admission": {
 		wantSteps: []string{"pending_member_away", "echoes"},
 		cause: func(a *adviceFollowers) {
