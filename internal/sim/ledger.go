@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -412,11 +413,13 @@ func (w *World) checkCause(n *Node, reason membership.Reason) {
 	}
 }
 
-// checkBlame fails if one honest node blames another. Only an old disk can make an honest node vote twice.
+// checkBlame fails if one honest node blames another. Only an old disk can make an honest node vote twice, and
+// only a second copy can make it acknowledge frames that its peer no longer knows of.
 func (l *ledger) checkBlame(n, culprit *Node, fault protocols.Fault) {
 	l.faults[fault.Kind]++
 
-	isExcused := fault.Kind == consensus.FaultDoubleVote && culprit.hadOldDisk
+	isExcused := (fault.Kind == consensus.FaultDoubleVote && culprit.hadOldDisk) ||
+		(fault.Kind == acked.FaultBadAck && culprit.hadSecondCopy)
 	if culprit.IsHonest() && n.charter == culprit.charter && !isExcused {
 		l.world.failf("S6: %v blamed honest node %v for %s: %s", n, culprit, fault.Kind, fault.Detail)
 	}

@@ -58,6 +58,9 @@ type Node struct {
 	// hadOldDisk is set by Restore and excuses double votes and detected rollbacks. Scenarios may override it.
 	hadOldDisk bool
 
+	// hadSecondCopy is set by scenarios that resume a process after another has run. It excuses bad acknowledgements.
+	hadSecondCopy bool
+
 	// atStart lists the calls to run when the next process starts.
 	atStart []func()
 

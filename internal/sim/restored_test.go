@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -55,6 +56,37 @@ func TestRestoredMemberRegainsForwarding(t *testing.T) {
 			w.Until("they reach each other", Minute, func() bool {
 				return alice.Core.Peers.Reachable()[bob.ID] && bob.Core.Peers.Reachable()[alice.ID]
 			})
+		})
+	}
+}
+
+// TestOriginalLearnsOfASecondCopy suspends a member while a copy of it talks to some of the others.
+func TestOriginalLearnsOfASecondCopy(t *testing.T) {
+	needMockCrypto(t)
+	for name, reached := range map[string]int{"one member": 1, "two members": 2, "all members": 3} {
+		t.Run(name, func(t *testing.T) {
+			a := advise(createFederation(t, Config{Founders: 4, IgnoreAlerts: true}))
+			a.checkOnlySafety()
+			alice := a.Nodes[0]
+			alice.hadSecondCopy = true
+			a.Partition(a.Nodes[1+reached:], 20*Second)
+
+			original := *alice
+			alice.Stop()
+			disk := maps.Clone(alice.disk)
+			alice.Start()
+			a.Run(10 * Second)
+			alice.Stop()
+			alice.process = original.process
+			alice.Core = original.Core
+			alice.disk = disk
+			a.network.rewire()
+			a.Run(2 * Minute)
+			a.look()
+
+			if d := a.screens[alice].diagnoses[0]; d.Kind != "second_copy" || len(d.Members) != reached {
+				t.Errorf("alice sees %+v, want second_copy with %d members", d, reached)
+			}
 		})
 	}
 }

@@ -56,6 +56,12 @@ func (m *Machine) Reachable() map[protocols.NodeID]bool {
 	return up
 }
 
+// ForgotUs returns [acked.Stats.ForgotUs] for a peer, or false if the peer is unknown.
+func (m *Machine) ForgotUs(id protocols.NodeID) bool {
+	stats, ok := m.acked.Stats(id)
+	return ok && stats.ForgotUs
+}
+
 // Status returns the status of every other node that's in the roster or has a link, sorted by ID.
 func (m *Machine) Status() []Status {
 	return xslices.Map(m.peers, func(p *peer) Status {
