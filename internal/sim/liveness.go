@@ -230,6 +230,10 @@ func (n *Node) askForHistory() {
 	if n.isGone || !n.IsHonest() || n.IsMember() {
 		return
 	}
+	if n.process != nil && n.isBeyondRelease() {
+		n.SwitchOff() // 'frostfed join --restored' has told its operator that the invitation doesn't list it.
+		return
+	}
 	w.After(logLimit/2, n.askForHistory)
 
 	neighbors := filter(w.Members(), func(m *Node) bool { return w.network.link(n, m).connection != nil })
@@ -246,6 +250,20 @@ func (n *Node) askForHistory() {
 			n.SwitchOff()
 		}
 	}
+}
+
+// isBeyondRelease reports whether a departed node's invitation keeps the log from releasing it. Either the node may not
+// read that committee's entries (spec replica-12), or it looks like a node that's joining again (spec replica-11).
+func (n *Node) isBeyondRelease() bool {
+	if n.invitation == nil || n.invitation.Committee().Has(n.ID) || n.invitation.Number == 0 {
+		return false
+	}
+	hasNode := func(c module.Committee) bool { return c.Has(n.ID) }
+	if slices.ContainsFunc(n.world.ledger.committees[n.invitation.Number:], hasNode) {
+		return false // It was readmitted, so it has the log.
+	}
+	earlier := n.world.ledger.committees[:n.invitation.Number]
+	return slices.ContainsFunc(earlier, hasNode) && (!hasNode(earlier[len(earlier)-1]) || !n.Core.Replica.IsRestored())
 }
 
 // wasUsable returns a function that reports whether a key with this name has become usable since the call to wasUsable.

@@ -3,8 +3,10 @@ package sim
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -88,5 +90,32 @@ func TestOriginalLearnsOfASecondCopy(t *testing.T) {
 				t.Errorf("alice sees %+v, want second_copy with %d members", d, reached)
 			}
 		})
+	}
+}
+
+// TestRemovedMemberThatRestoresIsToldSo uses an invitation for a committee whose entries the member may not read, so
+// the log can't release it (replica-12).
+func TestRemovedMemberThatRestoresIsToldSo(t *testing.T) {
+	needMockCrypto(t)
+	a := advise(createFederation(t, Config{Founders: 5, IgnoreAlerts: true}))
+	a.checkOnlySafety()
+	erin := a.Nodes[4]
+	a.ledger.hasCause[erin] = true // so that another member proposes
+	erin.Stop()
+	a.Remove(erin)
+	a.Until("the removal", Hour, func() bool { return !erin.IsMember() })
+	a.Run(Minute)
+	number := a.Committee().Number
+	a.Rotate()
+	a.Until("the rotation", Minute, func() bool { return a.Committee().Number > number })
+	a.Run(Minute)
+
+	erin.Restore(drive.Disk{}, Declared)
+	erin.Start()
+	a.Run(10 * Second)
+	a.look()
+
+	if d := a.screens[erin].diagnoses[0]; !strings.Contains(d.Cause, "was removed") {
+		t.Errorf("erin sees %q, want to hear of her removal", d.Cause)
 	}
 }

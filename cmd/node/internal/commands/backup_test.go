@@ -222,6 +222,9 @@ func TestRestoredMemberRejoinsAbstainsAndThenSignsAgain(t *testing.T) {
 		t.Fatalf("Open without a confirmed invitation = %v, want %v", err, frostfed.ErrDatabaseLost)
 	}
 
+	stranger := initAt(t, "erin", "/ip4/127.0.0.1/tcp/9470").dir
+	execute(t, stranger, "n\n", "join", "--restored", invitation).want(t, cli.ExitError, "isn't one of these members")
+
 	execute(t, cfg.Dir, "y\n", "join", "--restored", invitation).want(t, cli.ExitOK, `issuer +member3 \(`)
 
 	// The log has no entry from member2, so the restored member can't learn that its forgotten votes are harmless. Its
