@@ -137,8 +137,18 @@ func (net *network) mayLink(a, b *Node, between []*Node) bool {
 	if !net.world.cfg.Line || !a.IsHonest() || !b.IsHonest() {
 		return true
 	}
-	isInLine := func(n *Node) bool { return n.isCorrect() && n.isAdmitted && (n.IsMember() || b.IsMember()) }
+	isInLine := func(n *Node) bool {
+		return n.isCorrect() && n.isAdmitted && (n.IsMember() || b.IsMember()) && !n.awaitsFirstEntry()
+	}
 	return !slices.ContainsFunc(between, isInLine)
+}
+
+// awaitsFirstEntry reports whether a restored node can't trust its state until the latest committee decides an entry.
+// Its roster may differ from its neighbors' until then, so the committee can't count on it to forward.
+func (n *Node) awaitsFirstEntry() bool {
+	w := n.world
+	isRestoring := n.process != nil && n.Core.Replica.IsRestored() && !n.Core.IsTrusted()
+	return isRestoring && n.invitation.Number == w.Committee().Number && w.ledger.handoverSlot+1 == uint64(w.Entries())
 }
 
 // connect dials a link, which takes one round trip.
