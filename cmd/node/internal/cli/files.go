@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/redact"
@@ -32,7 +33,8 @@ func (a *App) ReadFile(name string, limit int64) ([]byte, error) {
 		in = f
 	}
 
-	body, err := io.ReadAll(io.LimitReader(in, limit+1))
+	in = io.LimitReader(in, limit+1) // it may be a terminal or a pipe, and so block
+	body, err := blocking.Interruptible(a.context(), func() ([]byte, error) { return io.ReadAll(in) })
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}

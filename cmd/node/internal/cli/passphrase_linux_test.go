@@ -62,3 +62,14 @@ func TestPromptAcceptsLongInvitations(t *testing.T) {
 		t.Errorf("PromptLongLine = %d characters, %v; want all %d", len(got), err, len(want))
 	}
 }
+
+// A reader that started after the interrupt would turn off the echo once the prompt had already restored it.
+func TestPassphrasePromptLeavesTheTerminalAloneAfterAnInterrupt(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+
+	const notOpen = -1 // any use of it fails with another error
+	if _, err := cli.ReadPassword(ctx, notOpen); !errors.Is(err, context.Canceled) {
+		t.Errorf("ReadPassword = %v, want context.Canceled", err)
+	}
+}

@@ -84,13 +84,26 @@ func (a *App) AskToConfirm(yes bool, question string) error {
 	if yes {
 		return nil
 	}
-	fmt.Fprintf(a.Err, "\n%s [y/N] ", Clean(question))
-	answer, _ := bufio.NewReader(io.LimitReader(a.In, 100)).ReadString('\n') // no answer means no
+
+	input := bufio.NewScanner(io.LimitReader(a.In, 100))
+	answer, err := a.PromptLine(a.context(), input, "\n"+Clean(question)+" [y/N] ")
 	if slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(answer))) {
 		return nil
 	}
+
 	fmt.Fprintln(a.Err)
+	if errors.Is(err, context.Canceled) {
+		return err
+	}
 	return FailAs(ReasonNotConfirmed, errors.New("not confirmed; nothing was changed"), "answer y or pass --yes")
+}
+
+// context returns the running command's context, which ends on Ctrl-C.
+func (a *App) context() context.Context {
+	if a.command == nil { // as during shell completion
+		return context.Background()
+	}
+	return a.command.Context()
 }
 
 // AddYesFlag adds --yes. Pass its value to [App.AskToConfirm].

@@ -11,7 +11,6 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/rescue"
 )
@@ -90,8 +89,7 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 		}
 
 		question := fmt.Sprintf("Sign as %s? This can't be undone.", operator.Name)
-		_, err = blocking.Interruptible(ctx, func() (any, error) { return nil, r.AskToConfirm(yes, question) })
-		if err != nil {
+		if err := r.AskToConfirm(yes, question); err != nil {
 			return err
 		}
 
