@@ -71,7 +71,7 @@ func (w *consentWalk) step(name string) {
 		w.bob.run("admin pause", cli.ExitOK)
 		w.model.SetPaused(true)
 	case "resume":
-		w.bob.run("admin resume", cli.ExitOK)
+		w.bob.run("admin resume --yes", cli.ExitOK)
 		w.model.SetPaused(false)
 	}
 

@@ -219,7 +219,7 @@ func TestFailureAfterSendingAChangeIsAnUnknownOutcome(t *testing.T) {
 		{line: "admin token revoke shop", method: "RevokeToken"},
 		{line: "admin reload", method: "Reload"},
 		{line: "admin pause", method: "Pause"},
-		{line: "admin resume", method: "Resume"},
+		{line: "admin resume --yes", method: "Resume"},
 		{line: "key create orders", method: "Approve"},
 		{line: "proposal reject 7", method: "RejectProposal"},
 		{line: "proposal withdraw 7", method: "WithdrawProposal"},

@@ -92,7 +92,7 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 	bob.run("proposal approve --yes "+id, cli.ExitOK)
 	bob.run("admin pause", cli.ExitOK, "Too few unpaused members remain", "are now void", `may\salready\sexist`)
 	bob.run("proposal approve --yes "+id, cli.ExitError, "is paused")
-	bob.run("admin resume", cli.ExitOK)
+	bob.run("admin resume --yes", cli.ExitOK)
 	if !stream.Receive() || cli.IDOf(stream.Msg().Name) != id {
 		t.Fatalf("after the pause the stream has {%v}, %v; want the request %s again", stream.Msg(), stream.Err(), id)
 	}

@@ -359,7 +359,7 @@ func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
 	dave.run("admin pause --reason holiday", cli.ExitOK)
 	dave.run("status --timeout 1m", cli.ExitOK, `^paused +member4: "holiday"`, "^health +critical: .*member4 paused")
 	dave.run("payout create --id a "+list, cli.ExitOK, "^your vote waits +until this member may spend again")
-	dave.run("admin resume", cli.ExitOK)
+	dave.run("admin resume --yes", cli.ExitOK)
 	dave.run("payout show a --wait", cli.ExitOK, "has accepted it")
 
 	// Without a quorum the outcome is unknown, and repeating the command is safe.

@@ -266,7 +266,7 @@ func TestPoolMinerWarnsOfAStolenRewardAfterTheOperatorsResume(t *testing.T) {
 	reward := wire.OutPoint{Hash: coinbase.TxHash()}
 	theft := thief.New(c, c.Names()).StealFrom(t, bitcoin.Pool, reward, coinbase.TxOut[0].Value)
 	for _, operator := range all {
-		operator.run("admin resume --after "+theft.TxID(), cli.ExitOK)
+		operator.run("admin resume --yes --after "+theft.TxID(), cli.ExitOK)
 	}
 
 	height := must.Get(c.Regtest().Tip(t.Context())).Height

@@ -32,7 +32,7 @@ func TestFailedWritesAreNotOnlyLogged(t *testing.T) {
 
 	must.Do(t, os.RemoveAll(path("paused.txt")))
 	must.Do(t, os.Remove(path("audit")))
-	alice.run("admin resume", cli.ExitOK)
+	alice.run("admin resume --yes", cli.ExitOK)
 	alice.until("status", "^health +degraded: the federation will halt if any member fails")
 
 	must.Do(t, os.WriteFile(path("recovery.json"), []byte("damaged"), 0o600))

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -14,44 +16,30 @@ import (
 
 const resumeQuestion = `Resume\? \[y/N\]`
 
-func TestResumeAsksAboutEveryPayoutThatItCouldRelease(t *testing.T) {
-	paying := func(accepted string) *pb.Payout_Part {
-		answer := &pb.NodeAnswer{AcceptedTxid: accepted}
-		return &pb.Payout_Part{RowCount: 1, State: pb.Payout_STATE_PAYING, Txid: "newest", NodeAnswer: answer}
+func TestResumeAlwaysListsWhatItKnowsAndAsks(t *testing.T) {
+	listing := func(state pb.Payout_State, parts ...*pb.Payout_Part) responses {
+		payout := &pb.Payout{Name: "payouts/rent", State: state, RowCount: 1, Parts: parts}
+		return responses{"ListPayouts": &pb.ListPayoutsResponse{Payouts: []*pb.Payout{payout}}}
 	}
-	inState := func(state pb.Payout_State) *pb.Payout_Part { return &pb.Payout_Part{RowCount: 1, State: state} }
-	mined := paying("")
-	mined.NodeConfirmation = &pb.NodeConfirmation{State: pb.NodeConfirmation_STATE_CONFIRMED, Txid: "newest"}
-	conflicted := paying("")
-	conflicted.NodeConfirmation = &pb.NodeConfirmation{State: pb.NodeConfirmation_STATE_CONFLICTED, Txid: "another"}
+	unsigned := &pb.Payout_Part{RowCount: 1, State: pb.Payout_STATE_PAYING, Txid: "ab"}
+	broadcast := proto.CloneOf(unsigned)
+	broadcast.NodeAnswer = &pb.NodeAnswer{AcceptedTxid: "ab"}
 
-	type parts = []*pb.Payout_Part
 	tests := map[string]struct {
-		rows         int32
-		parts        parts
-		cancellation pb.Cancellation
-		wait         pb.Wait_Reason
-		wantQuestion bool
+		responses responses
+		failing   string // a method
+		want      string
 	}{
-		"queued":                    {rows: 1, wantQuestion: true},
-		"unsigned":                  {rows: 1, parts: parts{paying("")}, wantQuestion: true},
-		"an unsigned replacement":   {rows: 1, parts: parts{paying("older")}, wantQuestion: true},
-		"the last row is queued":    {rows: 2, parts: parts{paying("newest")}, wantQuestion: true},
-		"the last row is unsigned":  {rows: 2, parts: parts{paying("newest"), paying("")}, wantQuestion: true},
-		"broadcast":                 {rows: 1, parts: parts{paying("newest")}},
-		"confirmed":                 {rows: 1, parts: parts{inState(pb.Payout_STATE_CONFIRMED)}},
-		"confirmed during a halt":   {rows: 1, parts: parts{mined}},
-		"the last row was canceled": {rows: 2, parts: parts{paying("newest"), inState(pb.Payout_STATE_CANCELED)}},
-		"broadcast, but lost an input": {
-			rows: 1, parts: parts{paying("newest")}, wait: pb.Wait_REASON_REORGANIZED, wantQuestion: true,
+		"no payouts":  {want: "doesn't know of any"},
+		"queued":      {responses: listing(pb.Payout_STATE_QUEUED), want: "^rent +queued"},
+		"unsigned":    {responses: listing(pb.Payout_STATE_PAYING, unsigned), want: "^rent +paying"},
+		"broadcast":   {responses: listing(pb.Payout_STATE_PAYING, broadcast), want: "^rent +paying"},
+		"confirmed":   {responses: listing(pb.Payout_STATE_CONFIRMED), want: "^rent +confirmed"},
+		"out of date": {responses: responses{"GetStatus": &pb.Status{StaleWarning: "cut off"}}, want: "out of date"},
+		"no list":     {failing: "ListPayouts", want: "couldn't list"},
+		"no details": {
+			responses: listing(pb.Payout_STATE_QUEUED), failing: "GetPayout", want: "(?s)^rent .*couldn't list",
 		},
-		"conflicted during a halt": {
-			rows: 1, parts: parts{conflicted}, wait: pb.Wait_REASON_CONFLICT_UNRECORDED, wantQuestion: true,
-		},
-		"being canceled": {
-			rows: 1, parts: parts{paying("")}, cancellation: pb.Cancellation_CANCELLATION_PENDING, wantQuestion: true,
-		},
-		"replaced": {rows: 1, parts: parts{paying("")}, cancellation: pb.Cancellation_CANCELLATION_SUCCEEDED},
 	}
 	commands := map[string]string{
 		"admin resume": "Resume",
@@ -64,27 +52,28 @@ func TestResumeAsksAboutEveryPayoutThatItCouldRelease(t *testing.T) {
 
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			payout := &pb.Payout{Name: "payouts/rent", RowCount: test.rows, Parts: test.parts}
-			payout.Cancellation = test.cancellation
-			payout.Waits = []*pb.Wait{{Reason: test.wait}}
-			r := responses{"ListPayouts": &pb.ListPayoutsResponse{Payouts: []*pb.Payout{payout}}}
-
 			for line, change := range commands {
 				for _, answer := range answers {
 					var resumed atomic.Bool
-					url := r.serve(t, func(method string, _ *http.Request) {
+					url := test.responses.serve(t, func(method string, _ *http.Request) {
+						if method == test.failing {
+							panic(http.ErrAbortHandler)
+						}
 						if method == change {
 							resumed.Store(true)
 						}
 					})
 					got := execute(t, "", answer.stdin, strings.Fields(line+" --api "+url+" "+answer.flag)...)
 
-					wantList := test.wantQuestion && answer.flag == ""
-					if strings.Contains(got.stderr, "rent") != wantList {
-						t.Errorf("%s with %+v printed %q, want a list = %t", line, answer, got.stderr, wantList)
+					code := cli.ExitError
+					if answer.isYes {
+						code = cli.ExitOK
 					}
-					if want := !test.wantQuestion || answer.isYes; resumed.Load() != want {
-						t.Errorf("%s with %+v: resumed = %t, want %t", line, answer, resumed.Load(), want)
+					if answer.flag == "" {
+						got.want(t, code, test.want, resumeQuestion)
+					}
+					if resumed.Load() != answer.isYes {
+						t.Errorf("%s with %+v: resumed = %t, want %t", line, answer, resumed.Load(), answer.isYes)
 					}
 				}
 			}
@@ -100,7 +89,7 @@ func TestResumeOnlyReleasesAPayoutOnceConfirmed(t *testing.T) {
 	all := terminalsOf(t, c)
 	alice, bob := all[0], all[1]
 	alice.run("admin pause", cli.ExitOK)
-	alice.run("admin resume", cli.ExitOK) // Nothing is waiting yet.
+	alice.exec("y\n", "admin resume").want(t, cli.ExitOK, "doesn't know of any")
 
 	// Alice pauses after voting, so the payout is approved but can't be signed.
 	create := "payout create --id rent " + alice.list(100_000, 10_000)
@@ -114,7 +103,7 @@ func TestResumeOnlyReleasesAPayoutOnceConfirmed(t *testing.T) {
 
 	alice.exec("y\n", "admin resume").want(t, cli.ExitOK, "has been lifted")
 	alice.run("payout show rent --wait", cli.ExitOK, "has accepted it")
-	alice.run("admin resume", cli.ExitOK) // It has been sent, so there's no question.
+	alice.run("admin resume", cli.ExitError, "^rent +paying", "not confirmed") // It may still need a fee bump.
 }
 
 func TestResumeShowsThatAPayoutTakesTheRemainingBalance(t *testing.T) {
@@ -131,7 +120,7 @@ func TestResumeShowsThatAPayoutTakesTheRemainingBalance(t *testing.T) {
 }
 
 // A node that hasn't verified the log can't list the payouts, which doesn't mean that there are none.
-func TestResumeNeedsYesIfThePayoutsAreUnknown(t *testing.T) {
+func TestResumeSaysIfThePayoutsAreUnknown(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := newCluster(t, 2, frostfedtest.WithBitcoin())
@@ -139,6 +128,6 @@ func TestResumeNeedsYesIfThePayoutsAreUnknown(t *testing.T) {
 	erin := terminal{t, c.Config("erin").Dir}
 	erin.run("admin pause", cli.ExitOK)
 
-	erin.run("admin resume", cli.ExitError, "pass --yes")
-	erin.run("admin resume --yes", cli.ExitOK, "has been lifted")
+	erin.run("admin resume", cli.ExitError, "couldn't list", "not confirmed")
+	erin.exec("y\n", "admin resume").want(t, cli.ExitOK, "has been lifted")
 }

@@ -206,9 +206,9 @@ func TestPrintedIDsReachTheAPI(t *testing.T) {
 		{line: "payout bump --payment payments/12 --fee-rate 2", want: "payments/12"},
 		{line: "wallet abandon payments/12 --yes", want: "payments/12"},
 		{line: "wallet import " + txid + ":0 --index 1 --key a2V5IGJ5dGVzIQ==", want: "key bytes!"},
-		{line: "admin resume --after " + txid[:12], spends: []*pb.WalletStatus_UnrecognizedSpend{spend}, want: txid},
+		{line: "admin resume -y --after " + txid[:12], spends: []*pb.WalletStatus_UnrecognizedSpend{spend}, want: txid},
 		{
-			line:   "admin resume --after " + txid[:12],
+			line:   "admin resume -y --after " + txid[:12],
 			spends: []*pb.WalletStatus_UnrecognizedSpend{spend, lookalike},
 			want:   txid[:12],
 		},

@@ -65,7 +65,7 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	}
 	carol.until("status --timeout 300ms", "this node was forced to vote, but has to skip some rounds first")
 	c.Start("member4") // These rounds would take over a minute.
-	carol.run("admin resume", cli.ExitOK)
+	carol.run("admin resume --yes", cli.ExitOK)
 	alice.run("status --timeout 1m", cli.ExitOK)
 }
 

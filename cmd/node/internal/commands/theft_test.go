@@ -58,7 +58,7 @@ func TestEveryAddressIsWithheldOrFlaggedAfterATheft(t *testing.T) {
 	alice.run("status", cli.ExitError, "FrostfedUnrecognizedSpend")
 
 	for _, operator := range all {
-		got := operator.run("admin resume --after "+theft.TxID(), cli.ExitOK).stderr
+		got := operator.run("admin resume --yes --after "+theft.TxID(), cli.ExitOK).stderr
 		if !strings.Contains(got, "If the keys are stolen") {
 			t.Errorf("admin resume --after printed %q on stderr, want a warning", got)
 		}
