@@ -3,7 +3,9 @@ package bonds_test
 import (
 	"bytes"
 	"errors"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -197,6 +199,57 @@ func TestReserveMustPayTheMarketRate(t *testing.T) {
 		w.step(62) // The reserve is empty, so there's no renewal, even just before the exits.
 		w.wantNoBondTx("without a reserve")
 	}
+}
+
+// TestDonatingTheShortfallEndsTheWait checks rule bonds-11.
+func TestDonatingTheShortfallEndsTheWait(t *testing.T) {
+	tests := map[string][]bitcoin.Sat{
+		"no donations":                    nil,
+		"less than a donation is missing": {10*312 + 330 - 1},
+		"there's no room for one more":    slices.Repeat([]bitcoin.Sat{1000}, bond.MaxDonations),
+	}
+	for name, earlier := range tests {
+		t.Run(name, func(t *testing.T) {
+			w := newWired(t, 2, func(p *bonds.Params) { p.EntryFee = 0 })
+			rate := bitcoin.PerVByte(10)
+			if len(earlier) > 1 {
+				rate = bitcoin.PerVByte(16)
+			}
+			w.setRate(rate)
+			for _, value := range earlier {
+				w.donate(value)
+			}
+			deposits := w.depositAll()
+			w.wantReserved("--", deposits...)
+
+			w.donate(w.advisedAmount(`(\d+) sat short`))
+			w.step(6)
+
+			w.wantReserved("xx", deposits...)
+		})
+	}
+}
+
+// TestToppingUpAsAdvisedEndsTheWarning checks rule bonds-11.
+func TestToppingUpAsAdvisedEndsTheWarning(t *testing.T) {
+	w := newWired(t, 2, func(p *bonds.Params) { p.EntryFee = 1000 }).lock()
+	w.setRate(bitcoin.PerVByte(6))
+
+	w.donate(w.advisedAmount(`should \w+ (\d+) sat`) - w.advisedAmount(`has (\d+) sat`))
+	w.step(6)
+
+	w.wantWait(bonds.WaitReserve, false, "after the donation")
+}
+
+// advisedAmount returns the number that a pattern captures from the fee reserve's wait.
+func (w *world) advisedAmount(pattern string) bitcoin.Sat {
+	w.t.Helper()
+	until := w.wantWait(bonds.WaitReserve, true, "before the donation").Until
+	match := regexp.MustCompile(pattern).FindStringSubmatch(until)
+	if match == nil {
+		w.t.Fatalf("the wait is until %q, want a match for %q", until, pattern)
+	}
+	return bitcoin.Sat(must.Get(strconv.Atoi(match[1])))
 }
 
 // TestLowReserveRenewsBeforeTheExits checks rule bonds-9: for the last quarter of the delay, any fee will do.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -67,7 +68,8 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 			m.last().OutPoint())
 		waits = append(waits, module.Wait{Reason: WaitStateSpent, Until: until, IsAlarm: true})
 	case errors.Is(err, errLowReserve):
-		add(WaitReserve, nil, "fees fall or someone donates to %s (%v)", m.describeDonationAddress(), err)
+		add(WaitReserve, nil, "fees fall or someone donates to %s (the fee reserve is %v short at %v)",
+			m.describeDonationAddress(), m.shortfall(local.Committee()), m.chain.MarketRate())
 	case errors.Is(err, errNotDue) && m.isClosing() && !m.hasEnded():
 		until, _ := m.awaitedPayment() // nothing else can be delaying the closing transaction
 		add(WaitClosing, nil, "%s; the closing transaction will then refund all bonds", until)
@@ -84,11 +86,28 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		add(WaitTransaction, nil, "this problem is resolved: %v", err)
 	}
 	if reserve.IsLow() && !errors.Is(err, errLowReserve) {
-		add(WaitReserve, nil, "fees fall or someone donates to %s: the reserve has %v but should cover %v in fees",
-			m.describeDonationAddress(), reserve.Value+reserve.Donations, reserve.needed())
+		have := reserve.Value + reserve.Donations
+		add(WaitReserve, nil, "fees fall or someone donates to %s: the reserve has %v but should have %v",
+			m.describeDonationAddress(), have, have+m.usableDonation(reserve.needed()-budget(have)))
 	}
 
 	return append(waits, r.endorsementWaits()...)
+}
+
+// shortfall returns the donation that lets the due bond transaction pay the market rate. Unlike the amount in
+// nextPayment's error, it includes the fee for the donation's own input.
+func (m *Module) shortfall(committee module.Committee) bitcoin.Sat {
+	t, _ := m.plan(committee) // nextPayment has just planned it
+
+	// If there's no room for another donation, it replaces the smallest one.
+	t.Donations = append(t.Donations[:min(len(t.Donations), bond.MaxDonations-1)], bond.Donation{})
+	reserve, weight := m.federation.Measure(t)
+	return m.usableDonation(m.chain.MarketRate().Fee(weight) - budget(reserve))
+}
+
+// usableDonation raises an amount to the smallest donation that the module doesn't ignore.
+func (m *Module) usableDonation(amount bitcoin.Sat) bitcoin.Sat {
+	return max(amount, minValue, bitcoin.InputFee(m.chain.FeeRate())+1)
 }
 
 func (r *Reactor) endorsementWaits() []module.Wait {
