@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"runtime/debug"
+	"unicode"
 	"unicode/utf8"
 
 	"filippo.io/age"
@@ -17,8 +18,14 @@ import (
 	"github.com/frostfed/frostfed/internal/base/process"
 )
 
-// CheckNewPassphrase returns an error if a new passphrase has too few characters after Unicode NFC normalization.
+// CheckNewPassphrase returns an error if a new passphrase has too few characters after Unicode NFC normalization, or
+// bytes that its owner can't see, such as a terminal's paste escapes.
 func CheckNewPassphrase(passphrase []byte) error {
+	if !utf8.Valid(passphrase) || bytes.ContainsFunc(passphrase, unicode.IsControl) {
+		return hint.New("the new passphrase contains control characters or isn't UTF-8, so you might not be able to "+
+			"retype it", "use printable UTF-8 text; at a prompt, type it without pasting, tabs or arrow keys")
+	}
+
 	normal := norm.NFC.Append(nil, passphrase...) // unlike Bytes, Append always copies, so it's safe to clear
 	defer clear(normal)
 	if characters := utf8.RuneCount(normal); characters < minPassphrase {
