@@ -104,6 +104,7 @@ func (b *bank) Submit(tx *wire.MsgTx) error {
 }
 
 func (b *bank) Publish([]pool.File) error { return nil }
+func (b *bank) Has(string) (bool, error)  { return true, nil }
 func (b *bank) Retain([]string)           {}
 
 // settle gives the members time to finish any pending work.

@@ -122,6 +122,8 @@ func (p *publisher) Publish(files []pool.File) error {
 	return p.dir.Publish(files...)
 }
 
+func (p *publisher) Has(name string) (bool, error) { return p.dir.Has(name) }
+
 func (p *publisher) Retain(names []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

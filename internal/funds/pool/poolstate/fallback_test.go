@@ -213,6 +213,29 @@ func TestFallbackIsSignedAndPublishedWithItsTable(t *testing.T) {
 	}
 }
 
+// TestVanishedFilesAreWrittenAgainBeforeTheNextStatement checks rule pool-18.
+func TestVanishedFilesAreWrittenAgainBeforeTheNextStatement(t *testing.T) {
+	for _, prefix := range []string{"", "balances/", "fallbacks/"} {
+		t.Run("files="+prefix+"*", func(t *testing.T) {
+			w := newWorld(t, setup{})
+			w.reward(btc, weights{"alice": 1})
+			maps.DeleteFunc(w.sites[0].dir.files, func(name string, _ []byte) bool {
+				return strings.HasPrefix(name, prefix)
+			})
+
+			_, block := w.mineReward(btc)
+			w.setShares(block, weights{"alice": 1}.shares())
+			w.read()
+			w.wantWait(0, poolstate.WaitPublishing)
+			w.Run(10 * moduletest.Second)
+
+			if report := w.check(0, "alice"); report.Provisional != 2*btc || report.Uncovered != 0 {
+				t.Errorf("alice's check = %+v, want both rewards covered by fallback payouts", report)
+			}
+		})
+	}
+}
+
 // TestFanOutIsSignedOnlyAfterItsFallbacksWerePublicForAMinute checks rule pool-15.
 func TestFanOutIsSignedOnlyAfterItsFallbacksWerePublicForAMinute(t *testing.T) {
 	w := newWorld(t, setup{})

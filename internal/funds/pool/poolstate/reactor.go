@@ -41,6 +41,9 @@ type Publisher interface {
 	// but may leave other existing files as they are. The reactor retries after an error.
 	Publish(files []pool.File) error
 
+	// Has reports whether a file exists.
+	Has(name string) (bool, error)
+
 	// Retain is given the names of the files and directories that the latest statement needs. The publisher may delete
 	// everything else, but only after a grace period such as a week, since mirrors may still be copying those files and
 	// a Publish call may be in progress. The reactor doesn't depend on the outcome, so the publisher must report its
@@ -172,6 +175,7 @@ func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool,
 	r.isDirty = false
 	r.endorse(local.Self())
 	candidatesAt := r.advanceCandidates(now, &out)
+	r.restartMissingFallbacks()
 	fallbacksAt := r.advanceFallbacks(now, &out)
 	statementAt := r.advanceStatement(now, &out)
 	r.deadline = min(candidatesAt, fallbacksAt, statementAt)

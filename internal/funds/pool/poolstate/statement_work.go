@@ -1,6 +1,9 @@
 package poolstate
 
 import (
+	"cmp"
+	"errors"
+
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
@@ -147,21 +150,45 @@ func (r *Reactor) statementJob(s *pool.Statement) func() error {
 	publisher := r.cfg.Publisher
 	keys, _ := r.state.KeyChain() // draftStatement already checked that it exists.
 	return func() error {
+		var names, entryPoints []string
+		for _, entry := range s.Entries {
+			if entry.Index != (pool.Hash{}) {
+				names = append(names, pool.BalanceTableDir(entry.Index))
+				entryPoints = append(entryPoints, pool.BalanceTableDir(entry.Index)+"/index")
+			}
+			if entry.Fallback != (pool.Hash{}) {
+				names = append(names, pool.FallbackDir(entry.Fallback))
+				entryPoints = append(entryPoints, pool.FallbackDir(entry.Fallback)+"/root")
+			}
+		}
+		for _, name := range entryPoints {
+			if exists, err := publisher.Has(name); !exists {
+				return cmp.Or(err, errFilesMissing)
+			}
+		}
+
 		files := append([]pool.File{keys.File()}, s.Files()...)
 		if err := publisher.Publish(files); err != nil {
 			return err
 		}
-
-		names := xslices.Map(files, func(f pool.File) string { return f.Name })
-		for _, entry := range s.Entries {
-			if entry.Index != (pool.Hash{}) {
-				names = append(names, pool.BalanceTableDir(entry.Index))
-			}
-			if entry.Fallback != (pool.Hash{}) {
-				names = append(names, pool.FallbackDir(entry.Fallback))
-			}
-		}
+		names = append(names, xslices.Map(files, func(f pool.File) string { return f.Name })...)
 		publisher.Retain(names)
 		return nil
+	}
+}
+
+var errFilesMissing = errors.New("files that it refers to are missing")
+
+// restartMissingFallbacks computes and publishes the fallback payouts and tables again if any have disappeared, for
+// example because a drive was mounted over the directory. Their tasks stay wanted, so the signatures are kept.
+func (r *Reactor) restartMissingFallbacks() {
+	if !errors.Is(r.statement.publication.err, errFilesMissing) {
+		return
+	}
+
+	r.statement.publication.err = errors.New("files that it refers to disappeared, and are being written again")
+	for _, work := range r.statement.listedFallbacks {
+		kept := fallbackFiles{tasks: work.tasks}
+		*work = fallbackWork{table: work.table, isLate: work.isLate, fallbackFiles: kept, listedAt: protocols.Never}
 	}
 }
