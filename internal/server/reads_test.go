@@ -2,7 +2,9 @@ package server_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"reflect"
 	"slices"
 	"strings"
@@ -34,7 +36,7 @@ var writers = map[string]string{
 
 const regtestAddress = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
 
-// readTime cuts off reads that would block forever. Cutting a read short can't fail the test.
+// readTime cuts off the reads that never end by themselves. Any other read that times out fails the test.
 const readTime = 200 * time.Millisecond
 
 // Every library and API read is tried on member1, with resources that exist, that don't exist, and that only need its
@@ -79,7 +81,7 @@ func TestReadsChangeNothing(t *testing.T) {
 		for method, read := range reflect.ValueOf(part).Methods() {
 			if !slices.Contains(strings.Fields(writers[typeName]), method.Name) {
 				for _, name := range []string{"made", "proposed", "missing"} {
-					_ = callBriefly(t, read, name) // Only its effects matter.
+					_ = callRead(t, method.Name, read, name) // Only its effects matter.
 				}
 			}
 		}
@@ -90,7 +92,7 @@ func TestReadsChangeNothing(t *testing.T) {
 		read := reflect.ValueOf(f.Client("member1")).MethodByName(name)
 		isUnderstood := false
 		for _, request := range requestsFor(t, read, resources) {
-			if connect.CodeOf(callBriefly(t, read, request)) != connect.CodeInvalidArgument {
+			if connect.CodeOf(callRead(t, name, read, request)) != connect.CodeInvalidArgument {
 				isUnderstood = true
 			}
 		}
@@ -108,7 +110,7 @@ func wantNothingDenied(t *testing.T, c *client.Client) {
 	for _, name := range readRPCs() {
 		read := reflect.ValueOf(c).MethodByName(name)
 		for _, request := range requestsFor(t, read, resources) {
-			if err := callBriefly(t, read, request); connect.CodeOf(err) == connect.CodeNotFound {
+			if err := callRead(t, name, read, request); connect.CodeOf(err) == connect.CodeNotFound {
 				t.Errorf("%s{%v} = %v on a node without the log", name, request, err)
 			}
 		}
@@ -148,7 +150,7 @@ func readRPCs() (names []string) {
 // requestsFor returns one request per resource, or a single request if the RPC doesn't take a resource.
 func requestsFor(t *testing.T, rpc reflect.Value, resources []string) (requests []proto.Message) {
 	const fields = `{"name": %[1]q, "parent": %[1]q, "payoutId": "missing", "text": "address,btc\n%[2]s,0.1\n",
-		"order": {"payees": [{"address": %[2]q, "amountSat": 10000}]}, "bondKey": "%[3]s="}`
+		"order": {"payees": [{"address": %[2]q, "amountSat": 10000}]}, "bondKey": "%[3]s=", "timeout": "0.1s"}`
 	for _, resource := range resources {
 		request := reflect.New(rpc.Type().In(1).Elem()).Interface().(proto.Message)
 		text := fmt.Appendf(nil, fields, resource, regtestAddress, strings.Repeat("A", 43))
@@ -158,10 +160,10 @@ func requestsFor(t *testing.T, rpc reflect.Value, resources []string) (requests 
 	return slices.CompactFunc(requests, proto.Equal)
 }
 
-// callBriefly calls a method, passing arg wherever its type fits, conditions that are always true, and zero values for
-// the rest. Streams are read until readTime has passed.
-func callBriefly(t *testing.T, method reflect.Value, arg any) error {
-	ctx, cancel := context.WithTimeout(t.Context(), readTime)
+// callRead calls a method, passing arg wherever its type fits, conditions that are always true, and zero values for the
+// rest. Streams are read for readTime, starting when the member responds.
+func callRead(t *testing.T, name string, method reflect.Value, arg any) error {
+	ctx, cancel := context.WithTimeout(t.Context(), kit.WaitTimeout)
 	defer cancel()
 
 	var args []reflect.Value
@@ -182,11 +184,28 @@ func callBriefly(t *testing.T, method reflect.Value, arg any) error {
 		args = args[:len(args)-1]
 	}
 
+	if name == "Await" { // it waits for a payout that doesn't exist
+		defer time.AfterFunc(readTime, cancel).Stop()
+	}
 	results := method.Call(args)
 	err, _ := results[len(results)-1].Interface().(error)
-	stream, isOpen := results[0].Interface().(interface{ Receive() bool })
-	for isOpen && err == nil {
-		isOpen = stream.Receive()
+	if s, isStream := results[0].Interface().(anyStream); isStream && err == nil {
+		s.ResponseHeader() // blocks until the member responds
+		defer time.AfterFunc(readTime, cancel).Stop()
+		for s.Receive() {
+		}
+		err = s.Err()
+	}
+
+	if errors.Is(err, context.DeadlineExceeded) || connect.CodeOf(err) == connect.CodeDeadlineExceeded {
+		t.Fatalf("%s(%v) timed out, so it may not have read anything: %v", name, arg, err)
 	}
 	return err
+}
+
+// anyStream is a [connect.ServerStreamForClient] of any type.
+type anyStream interface {
+	ResponseHeader() http.Header
+	Receive() bool
+	Err() error
 }
