@@ -673,7 +673,7 @@ type OrderConflict struct {
 	Other string `protobuf:"bytes,1,opt,name=other,proto3" json:"other,omitempty"`
 	// The member that proposed the other order.
 	OtherAuthor *MemberRef `protobuf:"bytes,2,opt,name=other_author,json=otherAuthor,proto3" json:"other_author,omitempty"`
-	// The first 100 rows that differ, sorted by output script.
+	// The first 100 rows that differ, sorted by output script. ListProposals may omit them; see Proposal.conflicts.
 	Rows []*OrderConflict_Row `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`
 	// The total number of rows that differ.
 	RowCount int32 `protobuf:"varint,4,opt,name=row_count,json=rowCount,proto3" json:"row_count,omitempty"`

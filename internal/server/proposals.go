@@ -153,7 +153,8 @@ func (s *service) ListProposals(
 		return nil, err
 	}
 
-	p.Expand(func(batch []*pb.Proposal) { s.addDetails(ctx, conv, batch...) })
+	s.addDetails(ctx, conv, p.Items...)
+	p.Trim()
 	return &pb.ListProposalsResponse{Proposals: p.Items, NextPageToken: p.Next}, nil
 }
 

@@ -253,9 +253,9 @@ func warnOfRivals(r rpc.Reviewer, read func() (rivals, error)) {
 	case err != nil:
 		r.Warn(rpc.CouldNot("check for similar proposals", err))
 	case r.GetCreateKey() != nil:
-		r.Warn(rpc.LimitLookAlikes(open.differentKeys(r.Proposal))...)
+		r.Warn(open.differentKeys(r.Proposal)...)
 	default:
-		r.Warn(rpc.LimitLookAlikes(open.similarNames(r.GetAdmitMember()))...)
+		r.Warn(open.similarNames(r.GetAdmitMember())...)
 	}
 }
 
@@ -266,15 +266,17 @@ func (open rivals) similarNames(admit *pb.Proposal_AdmitMember) []string {
 		return nil // the review reports this as a problem
 	}
 
-	var warnings []string
+	var lookAlikes rpc.LookAlikes
 	skeleton := rpc.Skeleton(own.Name)
 	for _, other := range open.admissions {
 		if other.skeleton == skeleton && other.card.Identity != own.Identity {
-			warnings = append(warnings, fmt.Sprintf("Proposal %d admits a DIFFERENT node as %q, with fingerprint %s.",
-				other.ID, other.card.Name, other.card.Fingerprint()))
+			lookAlikes.Add(func() string {
+				return fmt.Sprintf("Proposal %d admits a DIFFERENT node as %q, with fingerprint %s.",
+					other.ID, other.card.Name, other.card.Fingerprint())
+			})
 		}
 	}
-	return warnings
+	return lookAlikes.Warnings()
 }
 
 // differentKeys returns a warning for each open proposal that creates p's key with a different suite or options, and
@@ -285,18 +287,21 @@ func (open rivals) differentKeys(p *pb.Proposal) []string {
 		return slices.ContainsFunc(p.YesVoters, func(m *pb.MemberRef) bool { return m.Name == rpc.MemberName(n.ID) })
 	}
 
-	var warnings []string
+	var lookAlikes rpc.LookAlikes
 	for _, other := range open.newKeys {
 		if other.key.KeyId != own.KeyId || proto.Equal(other.key, own) {
 			continue
 		}
 		voters := slices.DeleteFunc(slices.Clone(other.Yes), agrees)
-		if len(voters) > 0 {
-			names := xslices.Map(voters, func(n archive.Node) string { return n.Name })
-			warnings = append(warnings, fmt.Sprintf("%s asked for a different suite or options in proposal %d (%s). "+
-				"Those votes are counted separately. If this proposal can't pass without them, agree on the flags "+
-				"and create the key again.", strings.Join(names, ", "), other.ID, other.Description))
+		if len(voters) == 0 {
+			continue
 		}
+		lookAlikes.Add(func() string {
+			names := xslices.Map(voters, func(n archive.Node) string { return n.Name })
+			return fmt.Sprintf("%s asked for a different suite or options in proposal %d (%s). "+
+				"Those votes are counted separately. If this proposal can't pass without them, agree on the flags "+
+				"and create the key again.", strings.Join(names, ", "), other.ID, other.Description)
+		})
 	}
-	return warnings
+	return lookAlikes.Warnings()
 }

@@ -315,7 +315,7 @@ func (s *shop) testLists(t *testing.T) {
 	}
 }
 
-// The conflicts between rival orders are much larger than the orders themselves.
+// The conflicts between rival orders can be much larger than the orders themselves.
 func TestConflictsCountTowardThePageSize(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()

@@ -124,7 +124,7 @@ func (s *Service) SetChange(p *pb.Proposal, moduleName string, body []byte) {
 			p.Change = &pb.Proposal_CloseFederation_{CloseFederation: closing}
 		}
 	case treasury.Name:
-		if parsed, err := treasury.ParseProposal(body); err == nil {
+		if parsed, err := s.parseProposal(p.Name, body); err == nil {
 			r.setTreasuryChange(p, parsed)
 		}
 	case wallet.Name:

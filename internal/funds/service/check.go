@@ -24,6 +24,9 @@ import (
 const (
 	maxConflicts    = 8
 	maxConflictRows = 100
+
+	// maxDetailedOrders is the number of open orders in a response whose conflicts include their rows.
+	maxDetailedOrders = 5
 )
 
 // CheckPayout returns the outcome of an order without proposing it. Approvals only add up if the orders are identical,
@@ -82,7 +85,7 @@ func (s *Service) CheckPayout(
 	if i := slices.IndexFunc(rivals, func(o openOrder) bool { return bytes.Equal(o.proposal.Body, body) }); i >= 0 {
 		out.Proposal = rpc.ProposalName(rivals[i].proposal.ID)
 	}
-	out.Conflicts = r.appendConflicts(out.Conflicts, own, body, rivals)
+	out.Conflicts = r.appendConflicts(out.Conflicts, own, body, rivals, maxConflictRows)
 
 	if out.Payout == nil {
 		others := s.otherPayouts(ctx, open)
@@ -109,30 +112,45 @@ type openOrder struct {
 
 // openOrders returns the open orders grouped by payout ID, oldest first.
 func (s *Service) openOrders(ctx context.Context) (map[string][]openOrder, error) {
-	orders := make(map[string][]openOrder)
 	open, err := s.member.Proposals().ListOpen(ctx)
 	if err != nil {
 		return nil, err
 	}
+
+	orders := make(map[string][]openOrder)
+	decoded := make(map[string]treasury.Proposal)
 	for _, p := range open {
 		if p.Module != treasury.Name {
 			continue
 		}
-		order, err := treasury.ParseProposal(p.Body)
+		name := rpc.ProposalName(p.ID)
+		order, err := s.parseProposal(name, p.Body)
 		if err == nil && order.Action == treasury.PayList {
 			orders[order.PayoutID] = append(orders[order.PayoutID], openOrder{p, order})
+			decoded[name] = order
 		}
 	}
+	s.decoded.Store(&decoded)
 	return orders, nil
+}
+
+// parseProposal decodes the body of the named treasury proposal. The caller must not modify the result.
+func (s *Service) parseProposal(name string, body []byte) (treasury.Proposal, error) {
+	if decoded := s.decoded.Load(); decoded != nil {
+		if order, ok := (*decoded)[name]; ok {
+			return order, nil
+		}
+	}
+	return treasury.ParseProposal(body)
 }
 
 // appendConflicts appends a conflict for each rival whose encoding differs from body, up to maxConflicts.
 func (r roster) appendConflicts(
-	conflicts []*pb.OrderConflict, own treasury.Proposal, body []byte, rivals []openOrder,
+	conflicts []*pb.OrderConflict, own treasury.Proposal, body []byte, rivals []openOrder, maxRows int,
 ) []*pb.OrderConflict {
 	for _, rival := range rivals {
 		if len(conflicts) < maxConflicts && !bytes.Equal(rival.proposal.Body, body) {
-			c := r.compareOrders(own, rival.content)
+			c := r.compareOrders(own, rival.content, maxRows)
 			c.Other = rpc.ProposalName(rival.proposal.ID)
 			c.OtherAuthor = rpc.ArchivedRef(rival.proposal.Author)
 			conflicts = append(conflicts, c)
@@ -147,7 +165,7 @@ func (r roster) conflictWithPayout(own treasury.Proposal, p funds.Payout) *pb.Or
 		c = r.compareOrders(own, treasury.Proposal{
 			List:    *p.List,
 			Context: own.Context, // the payout's context isn't stored
-		})
+		}, maxConflictRows)
 	}
 	c.Other = rpc.PayoutCollection + p.ID
 	c.OtherAuthor = r.Ref(p.Author)
@@ -155,9 +173,9 @@ func (r roster) conflictWithPayout(own treasury.Proposal, p funds.Payout) *pb.Or
 }
 
 // compareOrders returns the differences between two orders.
-func (r roster) compareOrders(own, other treasury.Proposal) *pb.OrderConflict {
+func (r roster) compareOrders(own, other treasury.Proposal, maxRows int) *pb.OrderConflict {
 	c := new(pb.OrderConflict)
-	c.Rows, c.RowCount = r.compareLists(own.List, other.List)
+	c.Rows, c.RowCount = r.compareLists(own.List, other.List, maxRows)
 
 	var differences []string
 	switch {
@@ -174,8 +192,8 @@ func (r roster) compareOrders(own, other treasury.Proposal) *pb.OrderConflict {
 	return c
 }
 
-// compareLists returns up to maxConflictRows differing rows, and the total number that differ.
-func (r roster) compareLists(own, other bitcoin.PayoutList) (rows []*pb.OrderConflict_Row, count int32) {
+// compareLists returns up to maxRows differing rows, and the total number that differ.
+func (r roster) compareLists(own, other bitcoin.PayoutList, maxRows int) (rows []*pb.OrderConflict_Row, count int32) {
 	byScript := make(map[string]*pb.OrderConflict_Row)
 	row := func(script []byte) *pb.OrderConflict_Row {
 		if byScript[string(script)] == nil {
@@ -200,7 +218,7 @@ func (r roster) compareLists(own, other bitcoin.PayoutList) (rows []*pb.OrderCon
 	for _, script := range slices.Sorted(maps.Keys(byScript)) {
 		if d := byScript[script]; d.AmountSat != d.OtherAmountSat || d.Rest != d.OtherRest {
 			count++
-			if len(rows) < maxConflictRows {
+			if len(rows) < maxRows {
 				d.Address = r.address([]byte(script))
 				rows = append(rows, d)
 			}

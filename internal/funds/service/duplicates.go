@@ -48,11 +48,7 @@ func (s *Service) otherPayouts(ctx context.Context, open map[string][]openOrder)
 	orders := slices.Concat(slices.Collect(maps.Values(open))...)
 	slices.SortFunc(orders, func(a, b openOrder) int { return cmp.Compare(a.proposal.ID, b.proposal.ID) })
 	for _, o := range orders {
-		var total bitcoin.Sat
-		for _, payee := range o.content.List.Payees {
-			total += payee.Amount
-		}
-		others.add(fmt.Sprintf("In proposal %d, the payout", o.proposal.ID), o.content.PayoutID, total)
+		others.add(fmt.Sprintf("In proposal %d, the payout", o.proposal.ID), o.content.PayoutID, o.content.List.Total())
 	}
 	return others
 }
@@ -98,6 +94,7 @@ func (s *Service) unfinishedPayouts(ctx context.Context) ([]funds.Payout, error)
 // duplicates returns a warning for each payout that has a different ID than the given one, but the same amount or a
 // similar ID, and reports whether there are any. It also warns if the search was incomplete.
 func (o otherPayouts) duplicates(id string, amount bitcoin.Sat) (warnings []string, found bool) {
+	var lookAlikes rpc.LookAlikes
 	skeleton := rpc.Skeleton(id)
 	for _, other := range o.list {
 		var similarity string
@@ -111,12 +108,14 @@ func (o otherPayouts) duplicates(id string, amount bitcoin.Sat) (warnings []stri
 		default:
 			continue
 		}
-		warnings = append(warnings, fmt.Sprintf("%s %q has %s. If you approve this too, BOTH can be paid.",
-			other.subject, other.id, similarity))
+		lookAlikes.Add(func() string {
+			return fmt.Sprintf("%s %q has %s. If you approve this too, BOTH can be paid.",
+				other.subject, other.id, similarity)
+		})
 	}
 
+	warnings = lookAlikes.Warnings()
 	found = len(warnings) > 0
-	warnings = rpc.LimitLookAlikes(warnings)
 	if o.err != nil {
 		warnings = append(warnings, rpc.CouldNot("check for duplicates among the approved payouts", o.err))
 	}

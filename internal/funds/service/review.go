@@ -327,7 +327,11 @@ func (s *Service) addPayoutDetails(ctx context.Context, r roster, proposals []rp
 		rivals := open[payout.PayoutId]
 		i := slices.IndexFunc(rivals, func(o openOrder) bool { return rpc.ProposalName(o.proposal.ID) == p.Name })
 		if i >= 0 { // otherwise the proposal has just ended
-			p.Conflicts = r.appendConflicts(nil, rivals[i].content, rivals[i].proposal.Body, rivals)
+			maxRows := maxConflictRows
+			if len(payouts) >= maxDetailedOrders {
+				maxRows = 0
+			}
+			p.Conflicts = r.appendConflicts(nil, rivals[i].content, rivals[i].proposal.Body, rivals, maxRows)
 			payouts = append(payouts, p)
 			lists = append(lists, rivals[i].content.List)
 		}

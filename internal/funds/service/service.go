@@ -2,16 +2,18 @@
 // as payout proposals. Package internal/server only reaches it through the Funds interface, so signing-only binaries
 // don't link it.
 //
-// As in internal/server, the handlers are stateless and only translate between the API and the member.
+// As in internal/server, the handlers only translate between the API and the member.
 //
 // A payday is a mining pool's daily payment to its miners.
 package service
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 )
@@ -22,6 +24,10 @@ type Service struct {
 	member *member.Member
 	funds  *funds.Funds
 	info   funds.Info
+
+	// decoded holds the orders that openOrders last found, by proposal name. Decoding takes a curve operation for each
+	// Taproot payee, and every review needs every open order. The map and its contents are never modified.
+	decoded atomic.Pointer[map[string]treasury.Proposal]
 }
 
 // New returns the service for a running member, which must have funds.

@@ -111,19 +111,14 @@ func (p *Page[T]) Add(cursor string, item T) bool {
 	return true
 }
 
-// Expand calls addDetails on the items, and ends the page early if that makes it too large. It works in batches, so
-// that it wastes little effort on items that won't fit.
-func (p *Page[T]) Expand(addDetails func(batch []T)) {
-	const batchSize = 50
+// Trim ends the page early if its items have grown too large since they were added.
+func (p *Page[T]) Trim() {
 	p.bytes = 0
 	for i, item := range p.Items {
 		if p.bytes >= maxPageBytes {
 			p.Items = p.Items[:i]
 			p.ContinueAt(p.cursors[i])
 			return
-		}
-		if i%batchSize == 0 {
-			addDetails(p.Items[i:min(i+batchSize, len(p.Items))])
 		}
 		p.bytes += proto.Size(item)
 	}

@@ -52,6 +52,37 @@ func TestLargeItemsEndAPageEarly(t *testing.T) {
 	}
 }
 
+func TestItemsThatGrewEndAPageEarly(t *testing.T) {
+	p, err := NewPage[*pb.Evidence](&pb.ListEvidenceRequest{}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range uint64(3) {
+		p.Add(PositionCursor(i), new(pb.Evidence))
+		p.Items[i].Pem = make([]byte, maxPageBytes/2)
+	}
+
+	p.Trim()
+	next, err := NewPage[*pb.Evidence](&pb.ListEvidenceRequest{PageToken: p.Next}, "")
+	if err != nil || len(p.Items) != 2 || next.From != "2" {
+		t.Errorf("the page has %d items and the token %q, %v; want 2 and a token for item 2", len(p.Items), p.Next, err)
+	}
+}
+
+func TestLookAlikesOnlyWritesTheWarningsThatItShows(t *testing.T) {
+	var lookAlikes LookAlikes
+	var written int
+	for range 512 {
+		lookAlikes.Add(func() string {
+			written++
+			return "a warning"
+		})
+	}
+	if got := len(lookAlikes.Warnings()); written != maxLookAlikes || got != maxLookAlikes+1 {
+		t.Errorf("wrote %d warnings and returned %d, want %d and a count of the rest", written, got, maxLookAlikes)
+	}
+}
+
 // FuzzPage checks that every filter and page token is either accepted or rejected as invalid.
 func FuzzPage(f *testing.F) {
 	f.Add(`state = STATE_OPEN AND author.name = "a"`, "AAAA")

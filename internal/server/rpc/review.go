@@ -74,13 +74,27 @@ func CouldNot(check string, err error) string {
 	return fmt.Sprintf("This node couldn't %s: %v.", check, err)
 }
 
-// LimitLookAlikes replaces any warnings after the first maxLookAlikes with one that counts them.
-func LimitLookAlikes(warnings []string) []string {
-	more := len(warnings) - maxLookAlikes
-	if more <= 0 {
-		return warnings
+// LookAlikes collects the warnings about one proposal's look-alikes.
+type LookAlikes struct {
+	shown []string
+	more  int
+}
+
+// Add adds a look-alike. It only calls warning for the first maxLookAlikes, and counts the rest.
+func (l *LookAlikes) Add(warning func() string) {
+	if len(l.shown) == maxLookAlikes {
+		l.more++
+		return
 	}
-	return append(warnings[:maxLookAlikes], fmt.Sprintf("There are more look-alikes (%d not shown).", more))
+	l.shown = append(l.shown, warning())
+}
+
+// Warnings returns the warnings, followed by the number of look-alikes that were left out, if any.
+func (l *LookAlikes) Warnings() []string {
+	if l.more == 0 {
+		return l.shown
+	}
+	return append(l.shown, fmt.Sprintf("There are more look-alikes (%d not shown).", l.more))
 }
 
 // plainText matches names, IDs and addresses that can't be mistaken for the text around them.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/testutil/browser"
 )
 
@@ -26,4 +27,26 @@ func TestReviewOfANewKeyShowsItsOptionsAndItsRival(t *testing.T) {
 		}
 	}
 	p.CheckLayout("new-key-review")
+}
+
+// The list only has the rows that differ for the first few rivals.
+func TestReviewOfALateRivalShowsTheRowsThatDiffer(t *testing.T) {
+	p := newPage(t, frostfedtest.WithBitcoin())
+	for i := range int64(6) {
+		order := &pb.PayoutOrder{Payees: []*pb.Payee{{Address: address(t, 1), AmountSat: 1000 + i}}}
+		payout := &pb.Proposal_CreatePayout{PayoutId: "rent", Order: order}
+		p.propose("bob", &pb.Proposal{Change: &pb.Proposal_CreatePayout_{CreatePayout: payout}})
+	}
+
+	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
+	p.AwaitText("6 proposals waiting for you.")
+	p.Click("Review and approve") // the last proposal
+	p.AwaitText("Approve: Pay")
+
+	dialog := browser.Eval[string](p.Browser, `document.querySelector('dialog').innerText`)
+	for _, want := range []string{"0.00001005", "0.00001004"} {
+		if !strings.Contains(dialog, want) {
+			t.Errorf("the dialog shows %q, want it to contain %q", dialog, want)
+		}
+	}
 }

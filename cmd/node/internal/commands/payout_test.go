@@ -373,3 +373,20 @@ func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
 	carol.run(create+" --timeout 1m", cli.ExitOK, "^yes +member3$")
 	carol.until("payout list", `\AID.*\nb +proposal .*\na +paying.*\n\z`)
 }
+
+// ListProposals only has the rows that differ for the first few rivals.
+func TestEveryReviewOfALateRivalShowsTheRowsThatDiffer(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	alice := terminalsOf(t, newCluster(t, 2, frostfedtest.WithBitcoin()))[0]
+	var last string
+	for i := range 6 {
+		last = alice.proposalOf(alice.run("payout create --id rent "+alice.list(1000+i, 1000), cli.ExitOK))
+	}
+
+	difference := firstPayee + " +0.00001005 +0.00001000"
+	alice.run("proposal list", cli.ExitOK, "^"+last+" .*DIFFERS from proposal")
+	for _, command := range []string{"proposal show " + last, "proposal approve --yes " + last, "payout show rent"} {
+		alice.run(command, cli.ExitOK, difference)
+	}
+}

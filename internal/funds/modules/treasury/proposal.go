@@ -114,6 +114,15 @@ func WatchProposal(quota Quota) ([]byte, error) {
 	return p.encode()
 }
 
+// ActionOf returns the action of a well-formed proposal. It's much faster than [ParseProposal], which needs a curve
+// operation for each Taproot payee.
+func ActionOf(body []byte) Action {
+	if len(body) == 0 {
+		return 0
+	}
+	return Action(body[0])
+}
+
 // ParseProposal decodes a proposal. The result shares memory with body.
 func ParseProposal(body []byte) (Proposal, error) {
 	var p Proposal

@@ -4,7 +4,7 @@ import { btc, dateTime, pips, plural, sentence } from '../format.js';
 import { call, may } from '../api.js';
 import { isMember, state } from './state.js';
 import { badge, foreign, idOf, mono, scrolling, until, who } from './parts.js';
-import { confirm } from './dialog.js';
+import { closeButton, confirm, show } from './dialog.js';
 import { summary, table, titleOf } from './review.js';
 import { signingRequests } from './signing.js';
 import { outOfDateNote } from './outofdate.js';
@@ -20,6 +20,7 @@ export function conflict(c) {
     return Number(amount) ? btc(amount, false) : 'nothing';
   };
   const rows = c.rows;
+  const more = c.rowCount - rows.length;
   const row = r => html`<tr><th scope="row">${mono(r.address)}</th>
     <td data-column="This list"><b>${cell(r.amountSat, r.rest)}</b></td>
     <td data-column="Other list">${cell(r.otherAmountSat, r.otherRest)}</td></tr>`;
@@ -30,7 +31,7 @@ export function conflict(c) {
     ${rows.length ? scrolling(`Differences from ${other}`, html`<table class="table stacked">
       <thead><tr><th scope="col">Address</th><th scope="col">This list (BTC)</th><th scope="col">Other list</th></tr>
       </thead><tbody>${rows.map(row)}</tbody></table>`) : ''}
-    ${c.rowCount > rows.length ? html`<p>And ${plural(c.rowCount - rows.length, 'more row')}.</p>` : ''}</div>`;
+    ${rows.length && more ? html`<p>And ${plural(more, 'more row')}.</p>` : ''}</div>`;
 }
 
 const author = p => p.author ? who([p.author]) : `the ${p.module} module`;
@@ -53,7 +54,16 @@ const waitsForMember = p => p.ownWait && p.ownWait.reason !== 'REASON_OPERATOR';
 
 // The dialog captures the proposal as it was when the button was clicked. A proposal's content never changes, so the
 // vote is for exactly what the operator read, even if the cards move in the meantime.
-function approve(p, overridePolicy) {
+async function approve(p, overridePolicy) {
+  if (p.conflicts.some(c => c.rowCount && !c.rows.length)) { // the list left out the rows that differ
+    try {
+      p = await call('GetProposal', { name: p.name });
+    } catch (e) {
+      show('Couldn’t load the proposal', () => html`<p class="bad">${sentence(e.message)}</p>${closeButton()}`);
+      return;
+    }
+  }
+
   const held = p.spend && !overridePolicy && waitsForMember(p);
   const weaken = !overridePolicy && Boolean(p.preview?.weakens);
 
