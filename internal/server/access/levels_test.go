@@ -342,8 +342,9 @@ func TestOtherSitesAndNamesAreRefused(t *testing.T) {
 		}
 	}
 
-	if got, _ := f.post(f.metricsURL, "", "Host", "evil.example.org"); got != http.StatusForbidden {
-		t.Errorf("metrics on loopback under another name: %d, want 403", got)
+	got, body := f.post(f.metricsURL, "", "Host", "evil.example.org")
+	if got != http.StatusForbidden || !strings.Contains(body, "use localhost") {
+		t.Errorf("metrics on loopback under another name: %d %s, want 403 and a name that works", got, body)
 	}
 	if err := checkSocketHost("127.0.0.1"); err == nil {
 		t.Error("a socket accepted an IP as Host, want a refusal since a port may be forwarded to it")

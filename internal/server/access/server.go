@@ -307,7 +307,7 @@ func rejectDNSRebinding(next http.Handler) http.Handler {
 		host := hostOf(r)
 		namesLoopback := host == "localhost" || net.ParseIP(host).IsLoopback()
 		if mayBeOnLoopback && !namesLoopback {
-			http.Error(w, "host is not allowed", http.StatusForbidden)
+			http.Error(w, "host is not allowed; use localhost or a loopback IP address", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)
