@@ -69,7 +69,8 @@ type AdminServiceClient interface {
 	//
 	// Its approvals of signing requests are voided, and this member rejects every open proposal that it last approved
 	// with this token, except cancellations. If the log doesn't show that yet, the call fails with REASON_OUTCOME_UNKNOWN
-	// and should be retried.
+	// and should be retried. It fails the same way if the revocation can't be saved, in which case the token is only
+	// refused until the member restarts.
 	//
 	// The proposals and signing requests that the token opened stay open, and count toward this member's quotas until
 	// they end. The response lists them. Repeat the call to get a new list.
@@ -253,7 +254,8 @@ type AdminServiceHandler interface {
 	//
 	// Its approvals of signing requests are voided, and this member rejects every open proposal that it last approved
 	// with this token, except cancellations. If the log doesn't show that yet, the call fails with REASON_OUTCOME_UNKNOWN
-	// and should be retried.
+	// and should be retried. It fails the same way if the revocation can't be saved, in which case the token is only
+	// refused until the member restarts.
 	//
 	// The proposals and signing requests that the token opened stay open, and count toward this member's quotas until
 	// they end. The response lists them. Repeat the call to get a new list.

@@ -68,16 +68,20 @@ func (s adminService) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest)
 		return nil, invalid("token name is required")
 	}
 
-	token, err := s.tokens.revoke(r.Name)
-	if err != nil {
-		return nil, err
-	}
+	token, saveErr := s.tokens.revoke(r.Name)
 
 	// If the token just revoked itself, ctx is already canceled.
 	ctx = context.WithoutCancel(ctx)
+	var unfinished []string
 	if err := s.revoke(ctx, r.Name); err != nil {
+		unfinished = append(unfinished, "its approvals haven't been withdrawn yet: "+err.Error())
+	}
+	if saveErr != nil {
+		unfinished = append(unfinished, "it would work again after a restart: "+saveErr.Error())
+	}
+	if len(unfinished) > 0 {
 		return nil, refuse(pb.ErrorInfo_REASON_OUTCOME_UNKNOWN, "retry revoking it until it succeeds",
-			"token %q can't be used, but its approvals haven't been withdrawn yet: %v", r.Name, err)
+			"token %q can't be used, but %s", r.Name, strings.Join(unfinished, "; and "))
 	}
 
 	if token == nil { // Approvals outlive forgotten credentials, such as sessions from before a restart.

@@ -40,7 +40,7 @@ func (m *model) summary() any {
 	for _, s := range m.secrets {
 		isCurrent := m.current[s.name] == s
 		parts = append(parts, s.access, s.state(), time.Until(s.expires), s.isFromDisk, isCurrent, len(s.calls) > 0,
-			m.approving[s.name] != nil)
+			m.approving[s.name] != nil, s.isRevocationUnsaved)
 	}
 	for _, token := range m.server.tokens.list() {
 		parts = append(parts, token.AccessLevel, token.State)

@@ -103,6 +103,8 @@ type issuedSecret struct {
 
 	isFromDisk bool // the server has restarted since it was issued
 
+	isRevocationUnsaved bool // it was revoked on a broken disk, so a restart brings it back
+
 	// calls has a channel for each running call, which receives the response when the call ends.
 	calls []chan string
 }
@@ -183,6 +185,8 @@ func (m *model) restart() {
 	for _, s := range m.secrets {
 		s.calls = nil
 		s.isFromDisk = true
+		s.isRevoked = s.isRevoked && !s.isRevocationUnsaved
+		s.isRevocationUnsaved = false
 	}
 }
 
@@ -222,6 +226,7 @@ func (m *model) create(name string, access pb.AccessLevel, lifetime time.Duratio
 		return nil
 	}
 	m.must(err)
+	m.noteSaved()
 	return m.record(&issuedSecret{name: name, text: response.Secret, access: access, hasKeys: len(keys) > 0}, lifetime)
 }
 
@@ -302,8 +307,11 @@ func (m *model) revoke(name string) {
 	s := m.current[name]
 	switch {
 	case s != nil && m.isDiskBroken && !s.isSession:
-		m.wantReason("revoking "+name, err, pb.ErrorInfo_REASON_INTERNAL)
-		return
+		m.wantReason("revoking "+name, err, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN)
+		s.isRevocationUnsaved = s.isRevocationUnsaved || !s.isRevoked
+		if !strings.Contains(err.Error(), "would work again after a restart") {
+			m.fatalf("revoking on a broken disk: %v, want a warning about a restart", err)
+		}
 	case m.isLogSlow:
 		m.wantReason("revoking with a slow log", err, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN)
 	case s == nil:
@@ -314,8 +322,18 @@ func (m *model) revoke(name string) {
 	if s != nil {
 		s.isRevoked = true
 	}
+	if s != nil && !s.isSession && !m.isDiskBroken {
+		m.noteSaved()
+	}
 	if m.lastRevoked != name {
 		m.fatalf("the revocation didn't take back the credential's approvals")
+	}
+}
+
+// noteSaved records that the token file was written, along with every earlier revocation.
+func (m *model) noteSaved() {
+	for _, s := range m.secrets {
+		s.isRevocationUnsaved = false
 	}
 }
 

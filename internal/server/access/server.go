@@ -164,7 +164,7 @@ func New(cfg Config) *Server {
 	if cfg.Registerer != nil {
 		cfg.Registerer.MustRegister(s.limits, s.expiry)
 	}
-	s.tokens = &tokens{path: cfg.path(TokenFile), now: time.Now}
+	s.tokens = &tokens{path: cfg.path(TokenFile), now: time.Now, setProblem: cfg.SetProblem}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }

@@ -39,6 +39,8 @@ const (
 
 	// sessionPrefix is the prefix of session names. Token names can't contain a colon.
 	sessionPrefix = "session:"
+
+	saveRevocation = "the operator makes " + TokenFile + " writable and revokes the token again, before any restart"
 )
 
 // A grant gives an access level to any caller that presents the secret matching Hash. Secrets have 128 random bits, so
@@ -139,11 +141,12 @@ func find(grants []*grant, secret string) *grant {
 // dashboard and only exist in memory. A session starts as a one-time secret in the dashboard URL, which the dashboard
 // redeems for a bearer token. Each list is ordered by age.
 type tokens struct {
-	path string
-	now  func() time.Time
+	path       string
+	now        func() time.Time
+	setProblem func(remedy string, err error) // Config.SetProblem
 
 	mu       sync.Mutex
-	saved    []*grant // tokens, matching the file
+	saved    []*grant // tokens, matching the file except for revocations that couldn't be written
 	pending  []*grant // sessions whose secret hasn't been redeemed yet
 	sessions []*grant
 
@@ -160,7 +163,7 @@ type runningApproval struct {
 
 // openTokens reads the token file, if it exists.
 func openTokens(path string) (*tokens, error) {
-	t := &tokens{path: path, now: time.Now}
+	t := &tokens{path: path, now: time.Now, setProblem: func(string, error) {}}
 	return t, t.load()
 }
 
@@ -259,26 +262,25 @@ func (t *tokens) create(
 		return nil, "", err
 	}
 	t.saved = saved
+	t.setProblem(saveRevocation, nil) // The file now has every revocation.
 	return t.describe(g), secret, nil
 }
 
 // revoke revokes a token or session and waits for in-flight approvals under its name. If nothing has that name, it
-// returns nil but still waits, because a call can outlive its grant.
+// returns nil but still waits, because a call can outlive its grant. An error means that the token is revoked, but only
+// in memory.
 func (t *tokens) revoke(name string) (*pb.Token, error) {
 	t.mu.Lock()
 	token, err := t.markRevoked(name)
 	running := slices.Clone(t.approvals)
 	t.mu.Unlock()
-	if err != nil {
-		return nil, err
-	}
 
 	for _, approval := range running {
 		if approval.name == name {
 			<-approval.done
 		}
 	}
-	return token, nil
+	return token, err
 }
 
 // markRevoked revokes the named grant, if any. The caller must hold t.mu.
@@ -289,17 +291,13 @@ func (t *tokens) markRevoked(name string) (*pb.Token, error) {
 		return nil, nil
 	}
 
-	// Unlike sessions, tokens are saved to the file. Write a revoked copy first, so a failed write has no effect.
-	if i < len(t.saved) {
-		revoked := *all[i]
-		revoked.Revoked = true
-		saved := slices.Clone(t.saved)
-		saved[i] = &revoked
-		if err := t.write(saved); err != nil {
-			return nil, err
-		}
-	}
+	// End the grant first, so that a full disk can't keep a leaked token alive.
 	all[i].end()
+	if i < len(t.saved) { // Sessions aren't saved.
+		err := t.write(t.saved)
+		t.setProblem(saveRevocation, err)
+		return t.describe(all[i]), err
+	}
 	return t.describe(all[i]), nil
 }
 
