@@ -55,7 +55,11 @@ func (d Dir) PauseStopped(reason string) (name string, err error) {
 func (d Dir) SavePauseMark(mark PauseMark) error {
 	if mark.Paused {
 		// The directory's owner must be able to read the file even if root wrote it. The reason isn't secret.
-		return durable.Replace(d.path(pausedFile), []byte(mark.Reason), 0o644)
+		if err := durable.Replace(d.path(pausedFile), []byte(mark.Reason), 0o644); err == nil {
+			return nil
+		}
+		// An empty file pauses the member just as well, and usually fits on a full disk.
+		return durable.Replace(d.path(pausedFile), nil, 0o644)
 	}
 	if err := os.Remove(d.path(pausedFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -12,6 +12,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
@@ -142,7 +143,7 @@ JSON: the API's RevokeTokenResponse.`,
 			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.RevokeToken,
 				&pb.RevokeTokenRequest{Name: args[0]})
 			if err != nil {
-				return err
+				return notRevokedError(a, err)
 			}
 			return a.Show(res, func(w io.Writer) {
 				fmt.Fprintf(w, "Revoked %s.\nIn force: it can't make any more calls, and its approvals are revoked.\n"+
@@ -159,6 +160,19 @@ JSON: the API's RevokeTokenResponse.`,
 			})
 		},
 	}
+}
+
+// notRevokedError warns that a restart may bring the token back. Pausing isn't enough: an admin token can resume.
+func notRevokedError(a *cli.App, err error) error {
+	switch e := a.Explain(err); {
+	case e.Reason == cli.ReasonOutcomeUnknown:
+		return mayNotLast(err)
+	case errno.IsNobodyListening(err) && !a.IsRemote():
+		return cli.FailAs(e.Reason, errors.New("NOT revoked: "+e.Message), "before starting the node, run '%s', and "+
+			"if the token has leaked, delete tokens.json from the data directory, which disables every token; %s",
+			a.Next("admin pause"), e.Hint)
+	}
+	return err
 }
 
 // printLeftOpen lists what a revoked token left open, as one command per item.
