@@ -153,6 +153,7 @@ func (r report) adapt(f finding, stuck map[string][]module.MemberID) finding {
 	case f.kind() == signer.WaitLimit && r.Disk.Until != "":
 		f.cause = "this node is running out of disk space for signing requests"
 		if r.Disk.IsBlocking {
+			f.level = levelProblem
 			f.cause = "this node's disk is keeping it from approving signing requests"
 		}
 		f.action = "free up disk space, or rotate or repair approvals.jsonl; " +

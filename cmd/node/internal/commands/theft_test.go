@@ -69,14 +69,17 @@ func TestEveryAddressIsWithheldOrFlaggedAfterATheft(t *testing.T) {
 }
 
 // The log keeps working after a theft, so the health check alone would pass.
-func TestStatusFailsAfterATheft(t *testing.T) {
+func TestStatusFailsAfterATheftOrALocalFault(t *testing.T) {
 	tests := map[string]struct {
 		kind string
 		want int
 	}{
 		"an unrecognized spend":    {kind: wallet.WaitUnrecognizedSpend, want: cli.ExitError},
 		"a spend of the reserve":   {kind: bonds.WaitStateSpent, want: cli.ExitError},
-		"a problem without a loss": {kind: "validator_failed", want: cli.ExitOK},
+		"a problem without a loss": {kind: "paused", want: cli.ExitOK},
+		"a failed validator":       {kind: "validator_failed", want: cli.ExitNotReady},
+		"a dropped final block":    {kind: "deep_reorganization", want: cli.ExitNotReady},
+		"a wrong clock":            {kind: "own_clock", want: cli.ExitNotReady},
 	}
 
 	for name, test := range tests {
