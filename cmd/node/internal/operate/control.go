@@ -26,9 +26,12 @@ func stopCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop",
 		Short: "Stop the daemon",
-		Long: `Stop the daemon and wait until it stops responding. The node remains a member and will catch
-up the next time it starts. The federation keeps working as long as a quorum of members (the
-signing threshold) is running.
+		Long: `Stop the daemon and wait until it has closed its database. The node remains a member and will
+catch up the next time it starts. The federation keeps working as long as a quorum of members
+(the signing threshold) is running.
+
+With --api, the command can only wait until the daemon stops responding. The member may keep
+signing for a few more seconds.
 
 JSON: an empty object.`,
 		Example: "  frostfed admin stop",
@@ -46,25 +49,30 @@ JSON: an empty object.`,
 				return err
 			}
 
-			if err := awaitStop(cmd.Context(), a); err != nil {
+			if err := awaitStop(cmd.Context(), a, datadir.Dir(dir)); err != nil {
 				return err
 			}
-			return a.Show(res, func(w io.Writer) { fmt.Fprintln(w, "stopped") })
+			result := "stopped"
+			if a.IsRemote() {
+				result = "stopped responding; the daemon may take a few more seconds to exit"
+			}
+			return a.Show(res, func(w io.Writer) { fmt.Fprintln(w, result) })
 		},
 	}
 }
 
-// awaitStop blocks until nothing is listening on the node's API address.
-func awaitStop(ctx context.Context, a *cli.App) error {
+// awaitStop blocks until nothing is listening on the node's API address, and a local node has released its database.
+// The member keeps signing while the API finishes its remaining calls.
+func awaitStop(ctx context.Context, a *cli.App, dir datadir.Dir) error {
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	for repeat.Pause(ctx, stopPollInterval) {
 		_, err := cli.CallAdmin(ctx, a, cli.AdminClient.ListTokens, new(pb.ListTokensRequest))
-		if errno.IsNobodyListening(err) {
+		if errno.IsNobodyListening(err) && (a.IsRemote() || !dir.IsInUse()) {
 			return nil
 		}
 	}
-	return cli.Hinted(errors.New("the daemon was asked to stop but is still responding"), "check the daemon's log")
+	return cli.Hinted(errors.New("the daemon was asked to stop but is still running"), "check the daemon's log")
 }
 
 func reloadCmd(a *cli.App) *cobra.Command {
