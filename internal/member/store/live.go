@@ -35,6 +35,10 @@ func ReadLive(dir string) (Contents, error) {
 			return Contents{}, fmt.Errorf("read database %s: %w", filepath.Join(dir, File), ErrSchema)
 		}
 	}
+	if errors.Is(err, ErrCorrupt) { // A torn copy says nothing about the original.
+		return Contents{}, fmt.Errorf("%w, and its database couldn't be checked, probably because it kept changing",
+			ErrLocked)
+	}
 	return Contents{}, fmt.Errorf("%w, and reading a copy of its database failed: %s", ErrLocked, err.Error())
 }
 
