@@ -50,9 +50,9 @@
 // # Approvals
 //
 // Key and membership changes need approval from t members. A member approves by calling [Member.EnsureKey],
-// [Member.Admit], [Member.Replace], [Member.Remove], [Member.Rotate] or [Member.RetireKey]. Each method votes for the
-// matching proposal, opening one if necessary, and blocks until it's decided. In other words, t members must make the
-// same call, in any order. If the change has already been decided, the call returns immediately.
+// [Member.Admit], [Member.Replace], [Member.Remove], [Member.RotateShares] or [Member.RetireKey]. Each method votes for
+// the matching proposal, opening one if necessary, and blocks until it's decided. In other words, t members must make
+// the same call, in any order. If the change has already been decided, the call returns immediately.
 //
 // Operators can also vote on other members' proposals through package server.
 //

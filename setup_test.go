@@ -47,7 +47,7 @@ func createByCode(t *testing.T, configs []frostfed.Config, confirms func(i int) 
 				codes <- strings.ToLower(code)
 			}
 		}
-		how := frostfed.NewCode{Name: "test", Network: "signet", Founders: len(configs), Show: show, Confirm: confirm}
+		how := frostfed.ByNewCode{Name: "test", Network: "signet", Founders: len(configs), Show: show, Confirm: confirm}
 		return frostfed.CreateFederation(ctx, configs[0], how)
 	})
 	return summaries, errs
@@ -135,7 +135,7 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 		"only the cards of others": libtest.ByCards(cards[1], cards[2]),
 		"an unknown network":       frostfed.ByCards{Name: "test", Network: "moon", Cards: cards},
 		"a mistyped code":          frostfed.ByCode{Code: "1234", Confirm: confirm},
-		"no way to confirm":        frostfed.NewCode{Name: "test", Network: "regtest", Founders: 2},
+		"no way to confirm":        frostfed.ByNewCode{Name: "test", Network: "regtest", Founders: 2},
 	}
 	for what, how := range badMethods {
 		if err := frostfed.CreateFederation(ctx, alice, how); err == nil {

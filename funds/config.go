@@ -18,7 +18,7 @@ type Config struct {
 	// [frostfed.CreateFederation], [frostfed.Open] and [Exit]. The member never closes it.
 	Chain chain.Backend
 
-	// Terms is only used by founders that write the charter, with [frostfed.ByCards] or [frostfed.NewCode]. All other
+	// Terms is only used by founders that write the charter, with [frostfed.ByCards] or [frostfed.ByNewCode]. All other
 	// calls use the terms in the charter; see [ParseTerms].
 	Terms Terms
 

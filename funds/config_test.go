@@ -164,7 +164,7 @@ func createByCode(t *testing.T, host, guest frostfed.Config) (frostfed.Summary, 
 	codes := make(chan string, 1)
 	hosted := make(chan error)
 	go func() {
-		err := frostfed.CreateFederation(ctx, host, frostfed.NewCode{
+		err := frostfed.CreateFederation(ctx, host, frostfed.ByNewCode{
 			Name:     "test",
 			Network:  "regtest",
 			Founders: 2,

@@ -67,7 +67,7 @@ type Config struct {
 
 	// Metrics is the TCP address that serves /metrics, /livez and /readyz, without TLS or tokens. Setting it also makes
 	// the member periodically check that the log is advancing; see docs/operations/monitoring.md. To include network
-	// metrics, set [frostfed.Config.Metrics] too.
+	// metrics, set [frostfed.Config.NetworkMetrics] too.
 	Metrics string
 
 	// Reload implements the Reload RPC. It returns the names of the changed settings, split into those that were

@@ -31,7 +31,7 @@ func TestMemberHasOneServerWhichStopsWithIt(t *testing.T) {
 
 	c.Stop("member1")
 	cfg := c.Config("member1")
-	cfg.Metrics = true
+	cfg.NetworkMetrics = true
 	m, err := frostfed.Open(t.Context(), cfg)
 	must.Do(t, err)
 	defer m.Close()

@@ -28,7 +28,7 @@ import (
 
 // writers lists the library methods that are documented to have side effects. Every other method is a read.
 var writers = map[string]string{
-	"*frostfed.Member": "Admit Close EnsureKey ForceVoting Leave Pause Remove Replace Resume RetireKey Rotate",
+	"*frostfed.Member": "Admit Close EnsureKey ForceVoting Leave Pause Remove Replace Resume RetireKey RotateShares",
 	"*frostfed.Key":    "Sign SignMessage SignPSBT",
 	"funds.Wallet":     "Address CancelPayment CancelPayout Pay RetireKey SetLimits",
 	"funds.Bonds":      "CloseFederation RemoveAndSlash",

@@ -51,7 +51,7 @@ func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 		}},
 		{"ByCards", carol, create(libtest.ByCards(cards...))},
 		{"ByCharter", carol, create(frostfed.ByCharter{Text: charter})},
-		{"NewCode", carol, create(frostfed.NewCode{Name: "test", Founders: 2, Show: show, Confirm: confirm})},
+		{"ByNewCode", carol, create(frostfed.ByNewCode{Name: "test", Founders: 2, Show: show, Confirm: confirm})},
 		{"ByCode", carol, create(frostfed.ByCode{Confirm: confirm})},
 		{"Join", carol, func(cfg frostfed.Config) error { return frostfed.Join(cfg, invitation) }},
 		{"Rejoin", alice, func(cfg frostfed.Config) error { return frostfed.Rejoin(cfg, invitation) }},

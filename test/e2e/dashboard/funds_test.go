@@ -47,7 +47,7 @@ func TestOperatorCancelsASweep(t *testing.T) {
 	p := newPage(t, frostfedtest.WithBitcoin())
 	p.cluster.Fund(1_000_000)
 	p.cluster.Fund(2_000_000)
-	p.cluster.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Rotate(ctx, 1) })
+	p.cluster.Each(func(ctx context.Context, m *frostfed.Member) error { return m.RotateShares(ctx, 1) })
 	p.cluster.AwaitBroadcast()
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
 	p.AwaitText("Sweep of 2 UTXOs")

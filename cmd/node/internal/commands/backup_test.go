@@ -71,7 +71,7 @@ func awaitOutput(t *testing.T, dir, pattern string, args ...string) outcome {
 func rotateShares(t *testing.T, c *frostfedtest.Cluster, committee uint32) {
 	t.Helper()
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {
-		if err := m.Rotate(ctx, committee); err != nil {
+		if err := m.RotateShares(ctx, committee); err != nil {
 			return err
 		}
 		_, err := m.Await(ctx, func(s frostfed.Status) bool { return s.Committee > committee })

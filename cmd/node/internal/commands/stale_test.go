@@ -218,7 +218,7 @@ func TestHealthyMemberNeverWarns(t *testing.T) {
 	wantQuiet("while a peer is down")
 	w.Start("bob")
 	w.Settle()
-	w.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Rotate(ctx, 1) })
+	w.Each(func(ctx context.Context, m *frostfed.Member) error { return m.RotateShares(ctx, 1) })
 	w.Settle()
 	wantQuiet("after a handover")
 }

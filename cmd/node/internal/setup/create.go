@@ -381,7 +381,7 @@ func (f *createRun) byCode(ctx context.Context) error {
 		if f.cfg.PublicNetwork || !f.cfg.LAN {
 			f.announceDHT()
 		}
-		return frostfed.CreateFederation(ctx, f.cfg, frostfed.NewCode{
+		return frostfed.CreateFederation(ctx, f.cfg, frostfed.ByNewCode{
 			Name:     f.flags.name,
 			Network:  f.flags.network,
 			Founders: f.flags.members,
