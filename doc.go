@@ -32,9 +32,9 @@
 //
 // # Getting started
 //
-// Call [Init] to create a data directory. Next, either start a new federation with [CreateFederation] or prepare to
-// join an existing one with [Join]. Finally, call [Open] to run the member. Your program can make the same calls on
-// every start, unless it uses a setup code. In tests, package frostfedtest handles all of these steps.
+// Call [Init] once to create a data directory, and send the card that it returns to the other members. Then set
+// [Config.Setup] to the founders' cards or an invitation, and call [Open] on every start. In tests, package
+// frostfedtest handles these steps.
 //
 // # Optional packages
 //

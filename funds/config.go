@@ -18,8 +18,8 @@ type Config struct {
 	// [frostfed.CreateFederation], [frostfed.Open] and [Exit]. The member never closes it.
 	Chain chain.Backend
 
-	// Terms is only used by founders that write the charter, with [frostfed.ByCards] or [frostfed.ByNewCode]. All other
-	// calls use the terms in the charter; see [ParseTerms].
+	// Terms is only used by founders that write the charter, with [frostfed.ByCards] or [frostfed.ByNewCode]. It must
+	// stay the same for as long as you pass ByCards. Other calls use the terms in the charter; see [ParseTerms].
 	Terms Terms
 
 	// RefundAddress is an address in the operator's own wallet. It's required if the federation has bonds. The member's

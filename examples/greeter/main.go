@@ -25,9 +25,9 @@ func main() {
 		Listen:     []string{"/ip4/127.0.0.1/tcp/" + port},
 		Validator:  validate,
 	}
-	card, err := frostfed.Init(cfg, name)
-	check(err)
 	if len(cards) == 0 {
+		card, err := frostfed.Init(cfg, name)
+		check(err)
 		fmt.Println(card) // send this line to the other founders
 		return
 	}
@@ -37,7 +37,7 @@ func main() {
 	for _, card := range cards {
 		founders.Cards = append(founders.Cards, frostfed.Card(card))
 	}
-	check(frostfed.CreateFederation(ctx, cfg, founders))
+	cfg.Setup = founders // creates the federation on the first run
 	m, err := frostfed.Open(ctx, cfg)
 	check(err)
 	_, err = server.Start(m, server.Config{Socket: true}) // for the frostfed command

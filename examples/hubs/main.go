@@ -79,7 +79,12 @@ func run(h *hub, cfg frostfed.Config) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
-	m, err := open(ctx, cfg)
+	var err error
+	cfg.Setup, err = readSetup()
+	if err != nil {
+		return err
+	}
+	m, err := frostfed.Open(ctx, cfg)
 	if err != nil {
 		return err
 	}
@@ -90,43 +95,20 @@ func run(h *hub, cfg frostfed.Config) error {
 	return errors.Join(err, m.Close())
 }
 
-// open starts the member. On the first run, it creates or joins the federation beforehand.
-func open(ctx context.Context, cfg frostfed.Config) (*frostfed.Member, error) {
-	m, err := frostfed.Open(ctx, cfg)
-	if !errors.Is(err, frostfed.ErrNoFederation) {
-		return m, err
+// readSetup returns the setup method that the flags specify, if any. Open only needs it on the first run.
+func readSetup() (frostfed.SetupMethod, error) {
+	if *invitation != "" {
+		text, err := os.ReadFile(*invitation)
+		return frostfed.Invitation(text), err
+	}
+	if *founders == "" {
+		return nil, nil
 	}
 
-	switch {
-	case *founders != "":
-		err = create(ctx, cfg)
-	case *invitation != "":
-		err = join(cfg)
-	default:
-		err = errors.New("this hub is not in a federation yet; pass -founders or -invitation")
-	}
-	if err != nil {
-		return nil, err
-	}
-	return frostfed.Open(ctx, cfg)
-}
-
-func create(ctx context.Context, cfg frostfed.Config) error {
 	text, err := os.ReadFile(*founders)
-	if err != nil {
-		return err
-	}
-	var cards []frostfed.Card
+	how := frostfed.ByCards{Name: "hubs"}
 	for card := range strings.FieldsSeq(string(text)) {
-		cards = append(cards, frostfed.Card(card))
+		how.Cards = append(how.Cards, frostfed.Card(card))
 	}
-	return frostfed.CreateFederation(ctx, cfg, frostfed.ByCards{Name: "hubs", Cards: cards})
-}
-
-func join(cfg frostfed.Config) error {
-	text, err := os.ReadFile(*invitation)
-	if err != nil {
-		return err
-	}
-	return frostfed.Join(cfg, frostfed.Invitation(text))
+	return how, err
 }

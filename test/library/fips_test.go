@@ -4,10 +4,12 @@ import (
 	"crypto/fips140"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // TestFIPSOnlyModeIsRefused covers the functions that use a card before they decrypt the master seed. Package keystore
@@ -25,10 +27,14 @@ func TestFIPSOnlyModeIsRefused(t *testing.T) {
 	cfg := frostfed.Config{Dir: t.TempDir(), Passphrase: []byte("correct horse battery")}
 	_, initErr := frostfed.Init(cfg, "alice")
 	_, readErr := frostfed.ReadCard(cfg)
+	must.Do(t, os.WriteFile(filepath.Join(cfg.Dir, "charter.toml"), nil, 0o600)) // a real one contains cards
+	cfg.Setup = frostfed.ByCharter{}
+	_, openErr := frostfed.Open(t.Context(), cfg)
 	results := map[string]error{
 		"Init":             initErr,
 		"ReadCard":         readErr,
 		"CreateFederation": frostfed.CreateFederation(t.Context(), cfg, frostfed.ByCharter{}),
+		"Open":             openErr,
 		"Join":             frostfed.Join(cfg, ""),
 		"Rejoin":           frostfed.Rejoin(cfg, ""),
 	}

@@ -231,6 +231,7 @@ func checkMismatches(t *testing.T, s startup, strangers []startup, isSetUp bool)
 		}
 		if m.open != nil && isSetUp {
 			wrong.wantUnchanged(t, "Open with the wrong "+m.name, startup.open, m.open)
+			wrong.withSetup().wantUnchanged(t, "Open with Setup and the wrong "+m.name, startup.open, m.open)
 		}
 	}
 }
@@ -317,7 +318,7 @@ func (offlineNode) BlockHashAt(context.Context, int32) (chainhash.Hash, error) {
 	return chainhash.Hash{}, errors.New("connection refused")
 }
 
-func TestRepeatedCreateFederationDoesNotNeedTheBitcoinNode(t *testing.T) {
+func TestRepeatedSetupChecksTheTermsAndDoesNotNeedTheBitcoinNode(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
@@ -332,11 +333,25 @@ func TestRepeatedCreateFederationDoesNotNeedTheBitcoinNode(t *testing.T) {
 	otherTerms.Terms.Pool = nil
 	s.cfg.Funds = funds.New(otherTerms)
 	s.wantUnchanged(t, "ByCards with other terms", startup.setUp, frostfed.ErrAlreadyInFederation)
+	s.withSetup().wantUnchanged(t, "Open with other terms", startup.open, frostfed.ErrAlreadyInFederation)
+	s.cfg.Funds = nil
+	s.withSetup().wantUnchanged(t, "Open without funds", startup.open, frostfed.ErrFundsConfig)
 
 	offline := c.FundsConfig("member1")
 	offline.Chain = offlineNode{offline.Chain}
 	s.cfg.Funds = funds.New(offline)
 	s.wantUnchanged(t, "ByCards", startup.setUp, nil)
+	must.Succeed(t, "Open with ByCards", s.withSetup().open())
 	s.how = frostfed.ByCharter{Text: must.Get(os.ReadFile(s.path("charter.toml")))}
 	s.wantUnchanged(t, "ByCharter", startup.setUp, nil)
+	must.Succeed(t, "Open with ByCharter", s.withSetup().open())
+
+	// The first run does need the node, and stores nothing without it.
+	configs, cards := libtest.InitMembers(t, "alice", "bob")
+	first := startup{cfg: configs[0], how: libtest.ByCards(cards...)}
+	first.cfg.Funds = s.cfg.Funds
+	if err := first.withSetup().open(); err == nil {
+		t.Error("the first Open succeeded without a Bitcoin node, want an error")
+	}
+	libtest.WantError(t, "Open after that", first.open(), frostfed.ErrNoFederation)
 }

@@ -23,28 +23,21 @@ func newPlan(ctx context.Context, c member.Config, name, network string, founder
 	return plan, err
 }
 
-// CreateFederation makes the member a founder of a federation with the given cards. All founders must pass the same
-// values.
-func CreateFederation(ctx context.Context, c member.Config, name, network string, cards []*membership.Card) error {
+// NewCharter returns the charter of a federation with the given founders. All of them must pass the same values.
+func NewCharter(
+	ctx context.Context, c member.Config, name, network string, cards []*membership.Card,
+) (*membership.Charter, error) {
 	// A repeated call reuses the stored modules. A new plan would need the Bitcoin node, and would have different
 	// versions after an upgrade.
 	if stored, err := c.Dir.Charter(); err == nil && (c.Funds == nil || c.Funds.HasTerms(stored.Modules)) {
-		charter, err := membership.NewCharter(name, network, cards, stored.Modules)
-		if err != nil {
-			return err
-		}
-		return Adopt(ctx, c, charter)
+		return membership.NewCharter(name, network, cards, stored.Modules)
 	}
 
 	plan, err := newPlan(ctx, c, name, network, len(cards))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	charter, err := membership.NewCharter(plan.Name, plan.Network, cards, plan.Modules)
-	if err != nil {
-		return err
-	}
-	return Adopt(ctx, c, charter)
+	return membership.NewCharter(plan.Name, plan.Network, cards, plan.Modules)
 }
 
 // Adopt makes the member a founder of the charter's federation. It's idempotent.
