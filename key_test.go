@@ -26,6 +26,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/libtest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
@@ -174,7 +175,7 @@ func TestKeys(t *testing.T) {
 			},
 			"both options": {
 				libtest.ErrorOf(m.EnsureKey(ctx, "both", frostfed.WithMajority(), frostfed.WithDoubleSignProtection())),
-				frostfed.ErrOptions,
+				keys.ErrOptions,
 			},
 		}
 		for what, test := range tests {

@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/libtest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/p2p"
 )
 
 // createByCode runs a setup session started by the first member. It returns each founder's summary and error.
@@ -206,7 +207,7 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 	cfg.Listen = nil
 	cfg.Host = newHost(nil)
 	_, err := frostfed.Open(t.Context(), cfg)
-	libtest.WantError(t, "Open on a host with another identity", err, frostfed.ErrHost)
+	libtest.WantError(t, "Open on a host with another identity", err, p2p.ErrHost)
 
 	identity, err := frostfed.Identity(cfg)
 	must.Succeed(t, "Identity", err)

@@ -65,7 +65,7 @@ type Request struct {
 	Deadline time.Time
 }
 
-// A Kind is the type of a [Request].
+// A Kind is the type of a [Request]. Later releases may add values, so refuse any that you don't recognize.
 type Kind string
 
 // Request kinds.

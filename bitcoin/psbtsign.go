@@ -38,7 +38,10 @@ type Slot struct {
 	SighashType txscript.SigHashType
 
 	// Key signs Sighash. For a key-path spend, it's the output key.
-	Key     TweakedKey
+	//
+	// Experimental: its tweaks follow BIP 445, which is still a draft.
+	Key TweakedKey
+
 	Sighash [32]byte
 }
 

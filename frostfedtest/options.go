@@ -63,6 +63,8 @@ func WithDir(dir string) Option { return func(s *settings) { s.dir = dir } }
 
 // WithStart calls started as soon as all founders are running, so the caller can observe setup. The cluster doesn't
 // mine or make payments until started returns.
+//
+// Experimental: it exists for the demos, and may change.
 func WithStart(started func(*Cluster) error) Option { return func(s *settings) { s.started = started } }
 
 // WithValidator gives every member the same validator. By default, members approve all signing requests.

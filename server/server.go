@@ -73,6 +73,8 @@ type Config struct {
 	// Reload implements the Reload RPC. It returns the names of the changed settings, split into those that were
 	// applied and those that need a restart. If previewOnly is true, it must return the same names without changing
 	// anything. If it's nil, the RPC fails.
+	//
+	// Experimental: it exists for the frostfed daemon, and may change.
 	Reload func(ctx context.Context, previewOnly bool) (applied, needsRestart []string, err error)
 
 	// Stop implements the Stop RPC. It runs in its own goroutine, so it can call Member.Close. If it's nil, the RPC

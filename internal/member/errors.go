@@ -47,6 +47,8 @@ type UnknownOutcomeError struct {
 
 	// Err is the reason the operation stopped waiting.
 	Err error
+
+	_ [0]func() // makes the struct incomparable, so that a later release can add a slice
 }
 
 func (e *UnknownOutcomeError) Error() string {

@@ -71,7 +71,7 @@ func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 		cfg  frostfed.Config
 		want error
 	}{
-		{"a host with another identity", frostfed.Config{Host: stranger}, frostfed.ErrHost},
+		{"a host with another identity", frostfed.Config{Host: stranger}, p2p.ErrHost},
 		{"no multiaddr", frostfed.Config{Listen: []string{"127.0.0.1:9470"}}, p2p.ErrAddress},
 		{"listening on a name", frostfed.Config{Listen: []string{"/dns4/localhost/tcp/9470"}}, p2p.ErrAddress},
 		{"no certificate", frostfed.Config{Listen: []string{"/ip4/127.0.0.1/tcp/0/tls/ws"}}, p2p.ErrAddress},

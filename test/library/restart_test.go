@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/libtest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/p2p"
 )
 
 const (
@@ -193,7 +194,7 @@ func checkMismatches(t *testing.T, s startup, strangers []startup, isSetUp bool)
 		{
 			name:   "host",
 			change: func(s *startup) { s.cfg.Listen, s.cfg.Host = nil, stranger },
-			init:   frostfed.ErrHost, setUp: frostfed.ErrHost, open: frostfed.ErrHost,
+			init:   p2p.ErrHost, setUp: p2p.ErrHost, open: p2p.ErrHost,
 		},
 		{
 			name:   "refund address",

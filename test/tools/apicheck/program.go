@@ -60,11 +60,13 @@ func loadGo(patterns []string, marked experimental) (*program, error) {
 		if pkg.Module.Main && !strings.Contains(pkg.ImportPath, "/api/v1") {
 			p.own[pkg.ImportPath] = true
 		}
-		if pkg.DepOnly {
+		if !pkg.DepOnly {
+			p.stable = append(p.stable, pkg.ImportPath)
+		} else if !p.own[pkg.ImportPath] {
 			continue
 		}
 
-		p.stable = append(p.stable, pkg.ImportPath)
+		// Stable packages expose a few types from our other packages, so those can have experimental names too.
 		for _, name := range pkg.GoFiles {
 			file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(pkg.Dir, name), nil, parser.ParseComments)
 			if err != nil {
