@@ -16,7 +16,7 @@ const metricsInterval = 1000
 // Only live application keys get series. Peers and callers can put any key name in a request, but a live key needs the
 // members' votes, and there are at most keys.MaxKeys of them.
 type SigningMetrics struct {
-	outcomes, failures *prometheus.CounterVec
+	outcomes, verdicts *prometheus.CounterVec
 	latency            *prometheus.HistogramVec
 	open               *prometheus.GaugeVec
 }
@@ -28,10 +28,10 @@ func NewSigningMetrics() *SigningMetrics {
 			Name: "frostfed_signing_requests_total",
 			Help: "Number of this member's own signing requests that have ended, by final state.",
 		}, []string{"key", "outcome"}),
-		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "frostfed_signing_validator_failures_total",
-			Help: "Number of failed calls to this member's validator. Refusals aren't counted.",
-		}, []string{"key"}),
+		verdicts: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "frostfed_signing_verdicts_total",
+			Help: "Number of answers from this member's validator: approve, refuse, retry_later or failed.",
+		}, []string{"key", "verdict"}),
 		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "frostfed_signing_duration_seconds",
 			Help:    "Time from opening one of this member's requests to its signature, including approvals.",
@@ -45,7 +45,7 @@ func NewSigningMetrics() *SigningMetrics {
 }
 
 func (s *SigningMetrics) vectors() []*prometheus.MetricVec {
-	return []*prometheus.MetricVec{s.outcomes.MetricVec, s.failures.MetricVec, s.latency.MetricVec, s.open.MetricVec}
+	return []*prometheus.MetricVec{s.outcomes.MetricVec, s.verdicts.MetricVec, s.latency.MetricVec, s.open.MetricVec}
 }
 
 // Describe implements prometheus.Collector.
@@ -87,7 +87,9 @@ func (s *signingRecorder) sample(v view) {
 		s.open.WithLabelValues(key.Name).Set(float64(open[key.Name]))
 
 		// Create the series up front. If one only appeared with its first event, increase() would miss that event.
-		s.failures.WithLabelValues(key.Name)
+		for _, label := range verdictLabels {
+			s.verdicts.WithLabelValues(key.Name, label)
+		}
 		s.latency.WithLabelValues(key.Name)
 		for _, state := range signer.Outcomes() {
 			s.outcome(key.Name, state)
@@ -125,8 +127,16 @@ func (s *signingRecorder) countOutcome(v view, status signer.Status) {
 	}
 }
 
-func (s *signingRecorder) countFailure(v view, key string) {
+const verdictFailed = "failed"
+
+var verdictLabels = []string{signer.Approve.String(), signer.Refuse.String(), signer.RetryLater.String(), verdictFailed}
+
+func (s *signingRecorder) countVerdict(v view, key string, verdict signer.Verdict) {
+	label := verdict.Vote.String()
+	if verdict.Cause == signer.CauseValidatorFailed {
+		label = verdictFailed
+	}
 	if s.has(v, key) {
-		s.failures.WithLabelValues(key).Inc()
+		s.verdicts.WithLabelValues(key, label).Inc()
 	}
 }

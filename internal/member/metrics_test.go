@@ -49,7 +49,10 @@ func TestEachOutcomeIsCountedOnlyForALiveKey(t *testing.T) {
 		counter := func(s signer.State) string {
 			return "requests_total key " + strings.ReplaceAll(s.String(), " ", "_")
 		}
-		want := map[string]float64{"open_requests key": 1, "validator_failures_total key": 0, "duration_seconds key": 0}
+		want := map[string]float64{"open_requests key": 1, "duration_seconds key": 0}
+		for _, label := range verdictLabels {
+			want["verdicts_total key "+label] = 0
+		}
 		for _, state := range signer.Outcomes() {
 			want[counter(state)] = 0
 		}

@@ -101,7 +101,7 @@ func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 
 	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
 		f.ensureKey("key")
-		failures := func() float64 { return f.signingSeries(f.nodes[0])["validator_failures_total key"] }
+		failures := func() float64 { return f.signingSeries(f.nodes[0])["verdicts_total key failed"] }
 		for _, want := range []bool{true, false, true} {
 			before := failures()
 			_, _ = f.nodes[0].Signing().Sign(f.context(), signer.RequestParams{ // it expires

@@ -69,30 +69,35 @@ func (l *loop) startValidation(v signer.Validate) {
 
 	// These values are used if the validator panics.
 	verdict := signer.Verdict{Vote: signer.RetryLater, Cause: signer.CauseValidatorFailed, Reason: PanicReason}
-	hasFailed := true
+	answer := verdict // what the validator said, even if its approval can't be recorded
+	isAnswer := true  // false for an interrupted call, or an operator's approval
 
 	// ask runs in another goroutine, so it must not use l.
 	m := l.member
 	validator := l.cfg.Validator
 	ask := func(ctx context.Context) bool {
 		record := newApprovalLine(v, proposer) // first, because the validator may modify the payload
-		verdict = validate(ctx, validator, v, proposer)
-		hasFailed = verdict.Cause == signer.CauseValidatorFailed && ctx.Err() == nil
+		answer = validate(ctx, validator, v, proposer)
+		isAnswer = ctx.Err() == nil && !v.ByOperator
+		if isAnswer && answer.Vote == signer.Refuse {
+			m.log.Debug("validator refused a request", "request", v.Request.ID.String(), "reason", answer.Reason)
+		}
 
 		// An approval only takes effect once it's recorded on disk (spec signer-19).
+		verdict = answer
 		if verdict.Vote == signer.Approve {
 			if err := m.approvalLog.record(m.ctx, record); err != nil {
 				verdict = signer.Verdict{Vote: signer.RetryLater, Cause: signer.CauseUnavailable, Reason: err.Error()}
 			}
 		}
-		return hasFailed
+		return isAnswer && answer.Cause == signer.CauseValidatorFailed
 	}
 
 	ticket := Ticket{Module: signer.Name, Number: uint64(v.Ticket)}
 	target := ValidationTarget{Request: v.Request.ID}
 	l.loopContext().RunValidator(ticket, target, ask, func(local module.Local) (module.Effects, error) {
-		if hasFailed {
-			l.metrics.countFailure(l.view, v.Request.Key)
+		if isAnswer {
+			l.metrics.countVerdict(l.view, v.Request.Key, answer)
 		}
 		return l.core.Signer.Verdict(local, v.Ticket, verdict), nil
 	})
