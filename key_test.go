@@ -445,3 +445,35 @@ func TestKeyReportsItsOptions(t *testing.T) {
 		wantEqual(t, "whether key "+name+" is P-256", key.Suite() == frostfed.P256, name == "p256")
 	}
 }
+
+func TestValidatorSeesWhichOutputsAreChange(t *testing.T) {
+	t.Parallel()
+	seen := make(chan [][]uint32, 10)
+	record := func(_ context.Context, r frostfed.Request) error {
+		seen <- r.OwnPaths
+		return nil
+	}
+	key := frostfedtest.NewCluster(t, 2, frostfedtest.WithValidator(record)).EnsureKey("vault")
+	packet, _ := libtest.NewSpend(t, key.PublicKey()) // its one output doesn't claim to be change
+
+	claims := []struct {
+		index uint32 // of the receiving address that the output pays
+		claim []uint32
+	}{
+		{7, []uint32{0, 7}},
+		{1999, []uint32{86 | 1<<31, 0, 1999}}, // with a made-up origin
+		{2000, []uint32{0, 2000}},
+		{7, []uint32{1, 7}},
+		{7, []uint32{7}},
+	}
+	for _, c := range claims {
+		script := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, must.Get(key.Address(c.index))))
+		packet.UnsignedTx.AddTxOut(wire.NewTxOut(1, script))
+		derivation := &psbt.TaprootBip32Derivation{XOnlyPubKey: key.PublicKey(), Bip32Path: c.claim}
+		packet.Outputs = append(packet.Outputs,
+			psbt.POutput{TaprootBip32Derivation: []*psbt.TaprootBip32Derivation{derivation}})
+	}
+	must.Get(key.SignPSBT(libtest.Context(t), packet))
+
+	wantEqual(t, "OwnPaths", fmt.Sprint(<-seen), "[[] [0 7] [0 1999] [] [] []]")
+}

@@ -58,6 +58,14 @@ type Request struct {
 	PSBT  *psbt.Packet
 	Slots []bitcoin.Slot
 
+	// OwnPaths identifies the PSBT's change, with one entry for each output. It's [branch, index] if the PSBT claims
+	// that derivation and this member has verified that the output pays the key's own address there, and otherwise nil.
+	// For now, only the first 32 claims are checked, and the index must be below 2,000 so that a rescue will find it.
+	//
+	// Warning: check that your wallet watches that branch and index, or a proposer can hide change from it. Unless
+	// every slot's SighashType is 0 or 1, a proposer may also be able to replace these outputs after they're signed.
+	OwnPaths [][]uint32
+
 	// Context is the data the proposer passed to [WithContextData]. It isn't signed.
 	Context []byte
 
@@ -126,6 +134,9 @@ func newRequest(v signer.Validate, proposer string) (Request, error) {
 	case signer.PSBT:
 		r.Kind = KindPSBT
 		r.PSBT, err = payload.Packet()
+		if err == nil && len(v.Slots) > 0 {
+			r.OwnPaths = v.Root.OwnPaths(r.PSBT)
+		}
 	}
 	return r, err
 }

@@ -191,3 +191,43 @@ func outputKey(script []byte, internal []ownKey, merkleRoot []byte) (ownKey, boo
 	}
 	return ownKey{}, false
 }
+
+// maxChangeChecks limits how many PSBT outputs we derive a key for, since a proposer can label thousands as change.
+const maxChangeChecks = 32
+
+// maxOwnAddresses is the number of addresses per branch that count as the key's own. It matches the range that a rescue
+// scans by default (spec rescue-1).
+const maxOwnAddresses = 2000
+
+// OwnPaths verifies a PSBT's first 32 claims that an output is change. For each output, it returns the branch and index
+// of r's address that the output pays. The path is nil if the claim is missing or false, or the index is 2,000 or more.
+// The packet must be well formed, like one from [DecodePSBT].
+func (r Root) OwnPaths(packet *psbt.Packet) [][]uint32 {
+	paths := make([][]uint32, len(packet.UnsignedTx.TxOut))
+	checks := 0
+	for i, out := range packet.UnsignedTx.TxOut {
+		if claims := packet.Outputs[i].TaprootBip32Derivation; len(claims) > 0 && checks < maxChangeChecks {
+			paths[i] = r.ownPath(claims[0].Bip32Path, out.PkScript)
+			checks++
+		}
+	}
+	return paths
+}
+
+// ownPath returns the branch and index at the end of claim if they lead to script, and otherwise nil.
+func (r Root) ownPath(claim []uint32, script []byte) []uint32 {
+	path := claim[max(0, len(claim)-2):]
+	if len(path) != 2 || path[0] > uint32(Change) || path[1] >= maxOwnAddresses {
+		return nil
+	}
+
+	key, err := r.Derive(path)
+	if err != nil {
+		return nil
+	}
+	key, err = key.Taproot(nil)
+	if err != nil || !bytes.Equal(key.Script(), script) {
+		return nil
+	}
+	return path
+}

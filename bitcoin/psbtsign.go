@@ -295,16 +295,17 @@ func commitsTo(script []byte, leaf *psbt.TaprootTapLeafScript) bool {
 	return txscript.VerifyTaprootLeafCommitment(control, script[2:], leaf.Script) == nil
 }
 
-// CommittedFee returns a PSBT's fee if every slot's signature commits to it, and 0 otherwise.
-func CommittedFee(packet *psbt.Packet, slots []Slot) Sat {
-	if slices.ContainsFunc(slots, func(s Slot) bool { return s.SighashType > txscript.SigHashAll }) {
-		return 0
+// CommittedFee returns a PSBT's fee. ok is only true if there are slots, and every one's signature commits to the fee.
+func CommittedFee(packet *psbt.Packet, slots []Slot) (fee Sat, ok bool) {
+	isPartial := func(s Slot) bool { return s.SighashType > txscript.SigHashAll }
+	if len(slots) == 0 || slices.ContainsFunc(slots, isPartial) {
+		return 0, false
 	}
-	fee, err := packet.GetTxFee()
-	if err != nil {
-		return 0
+	amount, err := packet.GetTxFee()
+	if err != nil || amount < 0 {
+		return 0, false
 	}
-	return Sat(max(0, fee))
+	return Sat(amount), true
 }
 
 // An OtherInput is a PSBT input that we don't sign.

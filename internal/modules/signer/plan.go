@@ -39,6 +39,7 @@ type plan struct {
 	digest module.Hash // see digestOf
 
 	signingKey []byte         // public key that the signature verifies under; unused for PSBT
+	root       bitcoin.Root   // PSBT only
 	packet     *bitcoin.PSBT  // PSBT only
 	slots      []bitcoin.Slot // PSBT only; one per item
 }
@@ -103,6 +104,7 @@ func digestOf(p *plan) module.Hash {
 }
 
 func (p *plan) addPSBT(root bitcoin.Root, data []byte) error {
+	p.root = root
 	var err error
 	p.packet, err = bitcoin.DecodePSBT(data)
 	if err != nil {

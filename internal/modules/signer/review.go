@@ -181,6 +181,7 @@ func (r *Reactor) askValidator(fx *module.Effects, req *trackedRequest) {
 		ByOperator: !r.cfg.HasValidator,
 		SigningKey: bytes.Clone(v.plan.signingKey),
 		Slots:      v.plan.cloneSlots(),
+		Root:       v.plan.root,
 		Digest:     v.plan.digest,
 	})
 }

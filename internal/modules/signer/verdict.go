@@ -29,6 +29,7 @@ type Validate struct {
 
 	// Slots lists every signature that will be added to a PSBT. [Payload.Packet] returns the PSBT.
 	Slots []bitcoin.Slot
+	Root  bitcoin.Root // set if Slots is
 
 	// Digest is the hash of everything that will be signed (spec signer-14).
 	Digest module.Hash

@@ -78,7 +78,8 @@ type signedInput struct {
 type output struct {
 	Address   string      `json:"address"` // empty for a script without an address
 	AmountSat bitcoin.Sat `json:"amountSat"`
-	Script    string      `json:"script,omitempty"` // for a PSBT
+	Script    string      `json:"script,omitempty"`  // for a PSBT
+	OwnPath   []uint32    `json:"ownPath,omitempty"` // for a PSBT's change
 }
 
 func newRequest(r frostfed.Request, network bitcoin.Network) (request, error) {
@@ -106,7 +107,7 @@ func newRequest(r frostfed.Request, network bitcoin.Network) (request, error) {
 	}
 	tx := r.PSBT.UnsignedTx
 	out.transaction = &transaction{PSBT: text, TxID: tx.TxID(), TxVersion: uint32(tx.Version), LockTime: tx.LockTime}
-	out.FeeSat = bitcoin.CommittedFee(r.PSBT, r.Slots)
+	out.FeeSat, _ = bitcoin.CommittedFee(r.PSBT, r.Slots) // otherwise 0, which omits the field
 
 	for _, slot := range r.Slots {
 		out.Inputs = append(out.Inputs, signedInput{
@@ -127,6 +128,9 @@ func newRequest(r frostfed.Request, network bitcoin.Network) (request, error) {
 			AmountSat: bitcoin.Sat(o.Value),
 			Script:    hex.EncodeToString(o.PkScript),
 		})
+	}
+	for i, path := range r.OwnPaths {
+		out.Outputs[i].OwnPath = path
 	}
 	return out, nil
 }
