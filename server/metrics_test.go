@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -230,4 +231,37 @@ func TestPageListsAllMetrics(t *testing.T) {
 	slices.Sort(rows)
 	table := "| metric | labels | meaning |\n|---|---|---|\n" + strings.Join(rows, "")
 	docblock.Check(t, "../docs/operations/reference.md", "metrics", table, *update)
+}
+
+func TestMetricsHandlerNeedsNoListener(t *testing.T) {
+	t.Parallel()
+	refuse := func(context.Context, frostfed.Request) error { return errors.New("no") }
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithValidator(refuse))
+	key := c.EnsureKey("k")
+	first, second := c.Server("member1"), c.Server("member2")
+	handler := first.MetricsHandler()
+	expect := func(h http.Handler, path string, want int, text string) error {
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+		if w.Code != want || !strings.Contains(w.Body.String(), text) {
+			return fmt.Errorf("%s = %d %.300s, want %d with %q", path, w.Code, w.Body, want, text)
+		}
+		return nil
+	}
+
+	kit.Eventually(t, "member1 is ready", func(context.Context) error {
+		return expect(handler, "/readyz", http.StatusOK, "[]")
+	})
+	kit.Eventually(t, "a refusal is counted", func(ctx context.Context) error {
+		_, _ = key.Sign(ctx, make([]byte, 32)) // it's refused, perhaps before member1's validator has answered
+		if expect(handler, "/metrics", http.StatusOK, `verdicts_total{key="k",verdict="refuse"} 0`) == nil {
+			return errors.New("the counter is 0")
+		}
+		return expect(handler, "/metrics", http.StatusOK, `verdicts_total{key="k",verdict="refuse"}`)
+	})
+
+	c.Stop("member1")
+	c.Stop("member2")
+	must.Do(t, expect(handler, "/readyz", http.StatusServiceUnavailable, "stopped"))
+	must.Do(t, expect(second.MetricsHandler(), "/readyz", http.StatusServiceUnavailable, "stopped"))
 }

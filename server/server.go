@@ -110,9 +110,13 @@ func (c Config) settings() access.Settings {
 
 // A Server serves one member's API. It is safe for concurrent use.
 type Server struct {
-	api     *server.Server
-	access  *access.Server
-	metrics *metrics.Monitor // nil unless Config.Metrics is set
+	api      *server.Server
+	access   *access.Server
+	registry *prometheus.Registry
+
+	mu        sync.Mutex
+	metrics   *metrics.Monitor // nil until MetricsHandler is called
+	isStopped bool
 
 	stopHealthLog context.CancelFunc
 	healthLog     sync.WaitGroup
@@ -155,13 +159,11 @@ func (s *Server) start(m *member.Member, cfg Config) error {
 		return err
 	}
 
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(m.SigningMetrics)
-	if cfg.Metrics != "" {
-		listeners.Registerer = registry
-	}
+	s.registry = prometheus.NewRegistry()
+	s.registry.MustRegister(m.SigningMetrics)
+	listeners.Registerer = s.registry
 	if m.Metrics != nil {
-		if err := registry.Register(m.Metrics); err != nil {
+		if err := s.registry.Register(m.Metrics); err != nil {
 			return err
 		}
 	}
@@ -176,8 +178,7 @@ func (s *Server) start(m *member.Member, cfg Config) error {
 		LeftOpen: s.api.LeftOpen,
 	}
 	if cfg.Metrics != "" {
-		s.metrics = metrics.Start(s.Client(), registry)
-		handlers.Metrics = s.metrics.Handler()
+		handlers.Metrics = s.MetricsHandler()
 	}
 
 	var ctx context.Context
@@ -195,10 +196,28 @@ func (s *Server) stop() error {
 	s.healthLog.Wait()
 
 	err := s.access.Close()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isStopped = true
 	if s.metrics != nil {
 		s.metrics.Close()
 	}
 	return err
+}
+
+// MetricsHandler serves /metrics, /livez and /readyz like [Config.Metrics], at those exact paths on your own server. It
+// has no authentication or rate limit, so keep it private. Call it at startup, since that begins the periodic checks.
+func (s *Server) MetricsHandler() http.Handler {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.metrics == nil {
+		s.metrics = metrics.Start(s.Client(), s.registry)
+	}
+	if s.isStopped {
+		s.metrics.Close()
+	}
+	return s.metrics.Handler()
 }
 
 // Client returns an in-process client with full access, which works without any listeners. Use it for operations that

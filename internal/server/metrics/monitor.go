@@ -69,10 +69,11 @@ func Start(member *client.Client, registry *prometheus.Registry) *Monitor {
 	return m
 }
 
-// Close stops monitoring the member.
+// Close stops monitoring the member. From then on, /readyz fails. It's safe to call more than once.
 func (m *Monitor) Close() {
 	m.cancel()
 	m.wg.Wait()
+	m.last.Store(&sample{err: errStopped})
 }
 
 func (m *Monitor) poll(ctx context.Context) {

@@ -13,7 +13,10 @@ import (
 // maxItems is the API's maximum page size. Metrics that count list items are capped at this value.
 const maxItems = 500
 
-var errStarting = errors.New("the node is starting")
+var (
+	errStarting = errors.New("the node is starting")
+	errStopped  = errors.New("the node has stopped")
+)
 
 // A sample holds the responses from one poll. A response is nil if the federation doesn't have that feature.
 type sample struct {
