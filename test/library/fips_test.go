@@ -35,6 +35,7 @@ func TestFIPSOnlyModeIsRefused(t *testing.T) {
 		"ReadCard":         readErr,
 		"CreateFederation": frostfed.CreateFederation(t.Context(), cfg, frostfed.ByCharter{}),
 		"Open":             openErr,
+		"Backup":           frostfed.Backup(cfg, ""),
 		"Join":             frostfed.Join(cfg, ""),
 		"Rejoin":           frostfed.Rejoin(cfg, ""),
 	}

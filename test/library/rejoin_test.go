@@ -131,9 +131,16 @@ func TestMemberSignsAgainFromTheLibrarysBackup(t *testing.T) {
 
 	c.Stop("member4")
 	must.Succeed(t, "lose the disk", os.RemoveAll(cfg.Dir))
-	opened, err := backup.Open(path, cfg.Passphrase)
-	must.Succeed(t, "open the backup", err)
-	must.Succeed(t, "restore the backup", opened.Restore(cfg.Dir, cfg.Passphrase, cfg.WorkFactor))
+	libtest.WantError(t, "Backup without a member", frostfed.Backup(cfg, path), frostfed.ErrNotInitialized)
+	newcomers, _ := libtest.InitMembers(t, "zoe")
+	libtest.WantError(t, "Backup before setup", frostfed.Backup(newcomers[0], path), frostfed.ErrNoFederation)
+	mistyped := cfg
+	mistyped.Passphrase = []byte("not the passphrase")
+	libtest.WantError(t, "Restore with a typo", frostfed.Restore(mistyped, path), frostfed.ErrPassphrase)
+	must.Succeed(t, "Restore", frostfed.Restore(cfg, path))
+	libtest.WantError(t, "Restore over a member", frostfed.Restore(cfg, path), backup.ErrNotEmpty)
+	_, err := frostfed.Open(t.Context(), cfg)
+	libtest.WantError(t, "Open before Rejoin", err, frostfed.ErrDatabaseLost)
 
 	invitation, err := c.Member("member1").Invite(libtest.Context(t))
 	must.Succeed(t, "Invite", err)
