@@ -1,8 +1,12 @@
-// Package frostfed embeds a member of a threshold-signing federation in your program.
+// Package frostfed lets several servers share a signing key that none of them can use alone. It uses FROST to make
+// ordinary Ed25519 and Bitcoin Taproot signatures, and an Ed25519 key can be used as a [crypto.Signer]. It doesn't
+// support ECDSA or importing a key, and it hasn't been audited.
 //
-// A federation's n members generate and hold keys jointly, so a full private key never exists in one place. Signing
-// takes t = ⌈2n/3⌉ members (fewer for a key created [WithMajority]), each of which checks the request with its own
-// [Validator] first. There is no fixed coordinator, and public keys stay the same as members join and leave.
+// Each server embeds one member of a federation. Its n current members, the committee, generate and hold keys jointly.
+// Signing takes t = ⌈2n/3⌉ of them (fewer for a key created [WithMajority]), each of which checks the request with its
+// own [Validator] first. There is no fixed coordinator, and public keys stay the same as members join and leave.
+//
+// After the one-time setup described below, each server runs:
 //
 //	m, err := frostfed.Open(ctx, frostfed.Config{
 //		Dir:        "fed",
@@ -16,14 +20,11 @@
 //	}
 //	defer m.Close()
 //
-//	key, err := m.EnsureKey(ctx, "bridge") // generates the key if it doesn't exist yet
+//	key, err := m.EnsureKey(ctx, "orders", frostfed.WithSuite(frostfed.Ed25519)) // generates it the first time
 //	if err != nil {
 //		return err
 //	}
-//	signed, err := key.SignPSBT(ctx, packet, frostfed.WithContextData(order))
-//	if err != nil {
-//		return err
-//	}
+//	signature, err := key.Sign(ctx, order) // on any one member; ed25519.Verify accepts the result
 //
 // Most programs only need this package, and [github.com/frostfed/frostfed/frostfedtest] for their tests. See
 // docs/library/README.md for a guide with a complete service.
@@ -58,8 +59,10 @@
 //
 // # Errors
 //
-// A call that returns an error had no effect, unless the error is an [*UnknownOutcomeError]. That error means the
-// context ended or the member stopped after the call had started to act. Any votes already cast still count.
+// An [*UnknownOutcomeError] means that the call had started to act, and may still take effect. Any votes already cast
+// still count. After any other error from a vote or a signing method, the call won't bring about the change or the
+// signature, with one exception: faulty members can complete a signature in secret, so one may exist even after a
+// [*RefusedError]. See [Key].
 //
 // # Security assumptions
 //

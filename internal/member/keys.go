@@ -31,6 +31,9 @@ func (ks Keys) List(ctx context.Context) ([]keys.Key, error) {
 		if !lc.Core.IsTrusted() {
 			return nil, ErrUnverified
 		}
+		if lc.role() == RoleDeparted {
+			return nil, ErrNotMember // it no longer follows the log, so it would list retired keys forever
+		}
 		return lc.Core.Keys.Keys(), nil
 	})
 }

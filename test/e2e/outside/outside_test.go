@@ -33,6 +33,13 @@ func TestKeysOutliveAllFounders(t *testing.T) {
 	// The founders keep copies of their directories, as dishonest members would.
 	copies := backUp(ctx, t, founders)
 
+	oldKeys := make(map[*node][]*frostfed.Key)
+	for _, founder := range founders {
+		keys, err := founder.Keys(ctx)
+		check(t, "list the keys of "+founder.name, err)
+		oldKeys[founder] = keys
+	}
+
 	// Replaced founders keep running, and their validators continue to approve everything.
 	members := slices.Clone(founders)
 	for i, name := range []string{"erin", "frank", "grace", "heidi"} {
@@ -52,8 +59,10 @@ func TestKeysOutliveAllFounders(t *testing.T) {
 
 	t.Run("a replaced founder can't use any key", func(t *testing.T) {
 		for _, founder := range founders {
-			keys, err := founder.Keys(ctx)
-			check(t, "list the keys of "+founder.name, err)
+			if _, err := founder.Keys(ctx); !errors.Is(err, frostfed.ErrNotMember) {
+				t.Errorf("%s listing its keys: error = %v, want ErrNotMember", founder.name, err)
+			}
+			keys := oldKeys[founder]
 			if len(keys) < 2 {
 				t.Errorf("%s lists %d keys, want at least the 2 from its time as a member", founder.name, len(keys))
 			}
