@@ -185,6 +185,10 @@ func TestKeys(t *testing.T) {
 			}
 		}
 
+		if err := tests["a past deadline"].got; !strings.Contains(fmt.Sprint(err), "already passed") {
+			t.Errorf("a past deadline: error = %v, want it to say so", err)
+		}
+
 		for _, name := range []string{"", "Upper", "treasury/1"} {
 			if _, err := m.EnsureKey(ctx, name); err == nil {
 				t.Errorf("EnsureKey(%q) succeeded, want an error", name)

@@ -61,7 +61,7 @@ func (d Dir) CheckDatabase() error {
 	_, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w: put %s back or rejoin with a fresh invitation; if every member lost its database, "+
-			"rescue the funds", ErrDatabaseLost, path)
+			"the federation can't continue, and the operators must rescue any funds", ErrDatabaseLost, path)
 	}
 	return err
 }

@@ -275,7 +275,10 @@ func (r *Reactor) newRequest(local module.Local, p RequestParams) (*trackedReque
 
 	now := dateOf(local)
 	deadline := r.askedDeadline(local, p)
-	if deadline <= now || deadline > latestDate(local)+MaxLifetime+clockTolerance {
+	if deadline <= now {
+		return nil, fmt.Errorf("%w: the deadline has already passed", ErrInvalid)
+	}
+	if deadline > latestDate(local)+MaxLifetime+clockTolerance {
 		return nil, fmt.Errorf("%w: the deadline must be within the next %d days", ErrInvalid, MaxLifetime/(24*hour))
 	}
 	if err := checkReference(key, p.Reference); err != nil {

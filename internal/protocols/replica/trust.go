@@ -148,7 +148,7 @@ func (r *Replica) isDecidedByItsCommittee() bool {
 // trustWait returns the wait reason to report while the state isn't trusted.
 func (r *Replica) trustWait() module.Wait {
 	const format = "a member of committee %d sends its log; if they have all lost their databases, the operators " +
-		"must rescue the funds"
+		"must rescue any funds"
 	isUnasked := func(id module.MemberID) bool { return id == r.cfg.Self || (!r.isJoiningNode() && !r.isSource(id)) }
 	others := slices.DeleteFunc(slices.Clone(r.cfg.Recent.Members), isUnasked)
 	return module.Wait{Reason: WaitSnapshot, Until: fmt.Sprintf(format, r.cfg.Recent.Number), Members: others}
