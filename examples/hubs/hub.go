@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/frostfed/frostfed"
@@ -40,8 +41,9 @@ func (h *hub) validate(_ context.Context, r frostfed.Request) error {
 	return nil
 }
 
-// serve runs the operator's jobs until ctx is done or the member stops.
-func (h *hub) serve(ctx context.Context, m *frostfed.Member) error {
+// serve runs the operator's jobs until ctx is done or the member stops. It waits for jobs in progress, so that the
+// caller can close the member.
+func (h *hub) serve(ctx context.Context, m *frostfed.Member, cfg frostfed.Config) error {
 	// A spare blocks here until it's promoted. EnsureKey then returns the key that the founders generated.
 	if err := m.Ready(ctx); err != nil {
 		return err
@@ -52,9 +54,22 @@ func (h *hub) serve(ctx context.Context, m *frostfed.Member) error {
 	}
 	fmt.Printf("%s is ready to sign with key %x\n", h.dir, key.PublicKey())
 
-	go h.watch(ctx, "sign", func(order string) error { return sign(ctx, key, order) })
-	go h.watch(ctx, "spare", func(card string) error { return h.admitSpare(ctx, m, frostfed.Card(card)) })
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 
+	jobs := map[string]func(text string) error{
+		"sign":   func(order string) error { return sign(ctx, key, order) },
+		"spare":  func(card string) error { return h.admitSpare(ctx, m, frostfed.Card(card)) },
+		"invite": func(string) error { return h.invite(ctx, m) },
+		"backup": func(path string) error { return backUp(cfg, path) },
+	}
+	for name, job := range jobs {
+		running.Go(func() { h.watch(ctx, name, job) })
+	}
+
+	// Await also returns if the member stops on its own.
 	_, err = m.Await(ctx, func(s frostfed.Status) bool { return s.Role == frostfed.RoleDeparted })
 	if err != nil {
 		return err
@@ -107,7 +122,7 @@ func runJob(path string, job func(text string) error) error {
 }
 
 func sign(ctx context.Context, key *frostfed.Key, order string) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // a shutdown lets the order finish
 	defer cancel()
 	signature, err := key.Sign(ctx, []byte(order))
 	if err != nil {
@@ -127,14 +142,31 @@ func (h *hub) admitSpare(ctx context.Context, m *frostfed.Member, card frostfed.
 	if err := m.AdmitSpare(ctx, status.Committee, card); err != nil {
 		return err
 	}
+	fmt.Println("spare admitted")
+	return h.invite(ctx, m)
+}
 
+// invite writes an invitation for a spare or a restored hub.
+func (h *hub) invite(ctx context.Context, m *frostfed.Member) error {
 	invitation, err := m.Invite(ctx)
+	if err != nil {
+		return err
+	}
+	fingerprint, err := invitation.Fingerprint()
 	if err != nil {
 		return err
 	}
 	if err := os.WriteFile(h.path("invitation"), []byte(invitation), 0o600); err != nil {
 		return err
 	}
-	fmt.Printf("spare admitted; send it %s\n", h.path("invitation"))
+	fmt.Printf("wrote %s with fingerprint %s\n", h.path("invitation"), fingerprint)
+	return nil
+}
+
+func backUp(cfg frostfed.Config, path string) error {
+	if err := frostfed.Backup(cfg, path); err != nil {
+		return err
+	}
+	fmt.Printf("backed up to %s\n", path)
 	return nil
 }

@@ -18,16 +18,20 @@ import (
 	"syscall"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/server"
 )
 
 var (
-	founders   = flag.String("founders", "", "`FILE` containing every founder's card (for a founder's first run)")
-	invitation = flag.String("invitation", "", "`FILE` containing a member's invitation (for a spare's first run)")
-	timeout    = flag.Duration("timeout", 0, "how long a hub can be unresponsive before it's replaced (default 72h)")
-	workFactor = flag.Int("work-factor", 0, "see frostfed.Config.WorkFactor")
+	founders    = flag.String("founders", "", "`FILE` containing every founder's card (for a founder's first run)")
+	invitation  = flag.String("invitation", "", "`FILE` containing an invitation (for a spare's first run, or restore)")
+	fingerprint = flag.String("fingerprint", "", "the invitation's fingerprint, according to other hubs (for restore)")
+	backup      = flag.String("backup", "", "backup `FILE` (for restore, unless you've put back a copy of DIR)")
+	metrics     = flag.String("metrics", "", "private `ADDRESS` for /livez, /readyz and /metrics")
+	timeout     = flag.Duration("timeout", 0, "how long a hub can be unresponsive before it's replaced (default 72h)")
+	workFactor  = flag.Int("work-factor", 0, "see frostfed.Config.WorkFactor")
 )
 
-const usage = "usage: PASSPHRASE=... hubs [FLAGS] init|run DIR MULTIADDR"
+const usage = "usage: PASSPHRASE=... hubs [FLAGS] init|run|restore DIR MULTIADDR"
 
 func main() {
 	log.SetFlags(0)
@@ -44,6 +48,7 @@ func main() {
 		Listen:        []string{flag.Arg(2)},
 		Validator:     h.validate,
 		MemberTimeout: *timeout,
+		RecoveryCopy:  h.path("recovery.json"), // a real service would put this on another disk
 		Logger:        slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}
 
@@ -53,6 +58,8 @@ func main() {
 		err = initialize(h, cfg)
 	case "run":
 		err = run(h, cfg)
+	case "restore":
+		err = restore(cfg)
 	default:
 		err = errors.New(usage)
 	}
@@ -88,7 +95,11 @@ func run(h *hub, cfg frostfed.Config) error {
 	if err != nil {
 		return err
 	}
-	err = h.serve(ctx, m)
+	if _, err := server.Start(m, server.Config{Metrics: *metrics}); err != nil {
+		return errors.Join(err, m.Close())
+	}
+
+	err = h.serve(ctx, m, cfg)
 	if ctx.Err() != nil {
 		err = nil // The operator asked us to stop.
 	}
@@ -111,4 +122,27 @@ func readSetup() (frostfed.SetupMethod, error) {
 		how.Cards = append(how.Cards, frostfed.Card(card))
 	}
 	return how, err
+}
+
+// restore brings back a hub that has lost its data directory, or whose directory is an old copy.
+func restore(cfg frostfed.Config) error {
+	text, err := os.ReadFile(*invitation)
+	if err != nil {
+		return err
+	}
+	fresh := frostfed.Invitation(text)
+	got, err := fresh.Fingerprint()
+	if err != nil {
+		return err
+	}
+	if got != *fingerprint {
+		return errors.New("the invitation doesn't match -fingerprint; ask the other operators for theirs")
+	}
+
+	if *backup != "" {
+		if err := frostfed.Restore(cfg, *backup); err != nil {
+			return err
+		}
+	}
+	return frostfed.Rejoin(cfg, fresh)
 }

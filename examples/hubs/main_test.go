@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -78,9 +79,11 @@ func (p *process) start(flags ...string) {
 	p.output = bufio.NewReader(output)
 }
 
+func (p *process) path(name string) string { return filepath.Join(p.dir, name) }
+
 // write writes a line to a file in the hub's directory and returns the file's path.
 func (p *process) write(name, line string) string {
-	path := filepath.Join(p.dir, name)
+	path := p.path(name)
 	must(p.t, os.WriteFile(path, []byte(line+"\n"), 0o600))
 	return path
 }
@@ -109,7 +112,7 @@ func (p *process) wantSignature(key string) {
 }
 
 // The test follows README.md.
-func TestHubsSignAndReplaceAKilledHub(t *testing.T) {
+func TestHubsSignReplaceAndRestore(t *testing.T) {
 	var hubs []*process
 	var cards []string
 	for i := range 4 {
@@ -135,7 +138,11 @@ func TestHubsSignAndReplaceAKilledHub(t *testing.T) {
 	for _, p := range hubs[:3] {
 		p.write("spare", spare.card)
 	}
-	spare.start("-invitation", hubs[1].read("spare admitted; send it"))
+	for _, p := range hubs[:3] {
+		p.read("spare admitted")
+		p.read("with fingerprint")
+	}
+	spare.start("-invitation", hubs[1].path("invitation"))
 	must(t, hubs[0].cmd.Process.Kill())
 	spare.read(key)
 
@@ -145,4 +152,49 @@ func TestHubsSignAndReplaceAKilledHub(t *testing.T) {
 	spare.start()
 	spare.read(key)
 	spare.wantSignature(key)
+
+	// A hub that loses its data directory comes back from its backup.
+	lost := hubs[1]
+	lost.write("backup", lost.path("member.backup"))
+	lost.read("backed up")
+	must(t, lost.cmd.Process.Signal(os.Interrupt))
+	must(t, lost.cmd.Wait())
+	must(t, os.RemoveAll(lost.path("member")))
+
+	hubs[2].write("invite", "")
+	hubs[3].write("invite", "")
+	hubs[2].read("with fingerprint")
+	restore := func(fingerprint string) error {
+		return lost.command("-work-factor=10", "-backup", lost.path("member.backup"),
+			"-invitation", hubs[2].path("invitation"), "-fingerprint", fingerprint, "restore").Run()
+	}
+	if restore("wrong") == nil {
+		t.Fatal("restore succeeded with the wrong fingerprint, want an error")
+	}
+	must(t, restore(hubs[3].read("with fingerprint")))
+
+	metrics, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	must(t, metrics.Close())
+	lost.start("-founders", lost.path("founders"), "-metrics", metrics.Addr().String())
+	lost.read(key)
+	lost.wantSignature(key)
+	awaitReady(t, metrics.Addr().String())
+}
+
+// awaitReady polls /readyz like a load balancer.
+func awaitReady(t *testing.T, address string) {
+	t.Helper()
+	deadline := time.Now().Add(time.Minute)
+	for now := range time.Tick(100 * time.Millisecond) {
+		response, err := http.Get("http://" + address + "/readyz")
+		must(t, err)
+		must(t, response.Body.Close())
+		if response.StatusCode == http.StatusOK {
+			return
+		}
+		if now.After(deadline) {
+			t.Fatalf("/readyz = %s, want 200", response.Status)
+		}
+	}
 }
