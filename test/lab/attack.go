@@ -1,4 +1,4 @@
-package main
+package lab
 
 import (
 	"bytes"
@@ -15,8 +15,8 @@ import (
 
 // Attack is a row of the matrix. It defines the behavior of the attacker, mallory.
 type Attack struct {
-	Name        string       `json:"name"`
-	Description string       `json:"description"`
+	Name        string
+	Description string
 	rig         func(*trial) // prepares the attack, before the run
 }
 

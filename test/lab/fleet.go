@@ -1,4 +1,4 @@
-package main
+package lab
 
 import (
 	"crypto/ed25519"
@@ -24,15 +24,10 @@ type fleet struct {
 	rng    *rand.Rand
 	people []person
 	nodes  []*fleetNode
-	// direct skips sealed and overlay, and links each sender straight to the receiver.
-	direct bool
-	delay  func() protocols.Time // link latency
-	loss   float64               // link loss rate
+	loss   float64 // link loss rate
 	// interfere, which is set for a faulty member, replaces each frame that the member's overlay sends to a neighbor.
 	interfere map[int]func(to int, raw []byte) [][]byte
-	// frames and bytes count the traffic sent to neighbors. carry adds to them and costOf resets them.
-	frames, bytes int
-	faults        []blame
+	faults    []blame
 	// frameAt, if set, receives the bodies that the overlay delivers, in place of the higher layers.
 	frameAt func(to int, body []byte)
 }
@@ -52,9 +47,8 @@ type fleetNode struct {
 	acked     *acked.Machine
 	sealed    *sealed.Machine
 	overlay   *overlay.Machine
-	mute      bool                      // doesn't take part in the broadcast
-	delivered map[string][]byte         // payloads, by sender and topic
-	at        map[string]protocols.Time // delivery times
+	mute      bool              // doesn't take part in the broadcast
+	delivered map[string][]byte // payloads, by sender and topic
 }
 
 func memberID(i int) protocols.NodeID { return protocols.NodeID([]byte{'m', byte(i)}) }
@@ -68,7 +62,6 @@ func newFleet(g graph, seed uint64, faulty int) *fleet {
 	keys := seeded(seed, "fleet keys", n)
 	f := &fleet{g: g, rng: rand.New(seeded(seed, "fleet", n)), interfere: map[int]func(int, []byte) [][]byte{}}
 	f.Now = 1_000_000
-	f.delay = func() protocols.Time { return linkDelay }
 
 	var ids []protocols.NodeID
 	var routers []overlay.Member
@@ -85,7 +78,7 @@ func newFleet(g graph, seed uint64, faulty int) *fleet {
 	// The configurations are fixed in this file, so an error in one of them is a bug.
 	for i := range n {
 		p := f.people[i]
-		node := &fleetNode{f: f, i: i, delivered: map[string][]byte{}, at: map[string]protocols.Time{}}
+		node := &fleetNode{f: f, i: i, delivered: map[string][]byte{}}
 		f.nodes = append(f.nodes, node)
 		var others []protocols.NodeID
 		for j := range n {
@@ -160,24 +153,18 @@ func (f *fleet) meet() {
 }
 
 // carry sends a frame over a link.
-func (f *fleet) carry(from, to int, protocol protocols.Protocol, raw []byte) {
+func (f *fleet) carry(from, to int, raw []byte) {
 	if !f.g.has(from, to) {
 		return // the advertised link does not exist
 	}
 
-	f.frames++
-	f.bytes += len(raw)
 	if f.loss > 0 && f.rng.Float64() < f.loss {
 		return
 	}
 
-	f.after(f.delay(), func() {
+	f.after(linkDelay, func() {
 		n := f.nodes[to]
-		if protocol == protocols.Overlay {
-			n.fromOverlay(n.overlay.Step(f.Now, memberID(from), append([]byte(nil), raw...)))
-		} else {
-			n.fromAcked(n.acked.Step(f.Now, memberID(from), protocol, raw))
-		}
+		n.fromOverlay(n.overlay.Step(f.Now, memberID(from), append([]byte(nil), raw...)))
 		n.tick()
 	})
 }
@@ -221,7 +208,6 @@ func (n *fleetNode) fromEcho(e echo.Effects) {
 	for _, d := range e.Out {
 		key := string(d.Sender) + d.Topic
 		n.delivered[key] = d.Payload
-		n.at[key] = n.f.Now
 	}
 
 	for _, env := range e.Send {
@@ -244,11 +230,6 @@ func (n *fleetNode) fromAcked(e acked.Effects) {
 	}
 
 	for _, env := range e.Send {
-		if n.f.direct {
-			n.f.carry(n.i, indexOf(env.To), env.Protocol, env.Body)
-			continue
-		}
-
 		attempts := n.acked.Attempts(env.To, env.Protocol)
 		if attempts > 0 {
 			n.overlay.Unanswered(n.f.Now, env.To)
@@ -289,7 +270,7 @@ func (n *fleetNode) fromOverlay(e overlay.Effects) {
 			out = interfere(indexOf(env.To), env.Body)
 		}
 		for _, raw := range out {
-			n.f.carry(n.i, indexOf(env.To), protocols.Overlay, raw)
+			n.f.carry(n.i, indexOf(env.To), raw)
 		}
 	}
 }

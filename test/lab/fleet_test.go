@@ -1,4 +1,4 @@
-package main
+package lab
 
 import (
 	"bytes"
@@ -52,7 +52,7 @@ var behaviors = []struct {
 	{"delay", func(f *fleet, v int, rng *rand.Rand) {
 		f.interfere[v] = func(to int, raw []byte) [][]byte {
 			raw = bytes.Clone(raw)
-			f.after(protocols.Time(3_000+rng.IntN(2_000)), func() { f.carry(v, to, protocols.Overlay, raw) })
+			f.after(protocols.Time(3_000+rng.IntN(2_000)), func() { f.carry(v, to, raw) })
 			return nil
 		}
 	}, false},

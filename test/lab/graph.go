@@ -1,4 +1,4 @@
-package main
+package lab
 
 import (
 	"math/rand/v2"
@@ -16,15 +16,6 @@ type graph struct {
 
 func newGraph(n int) graph {
 	return graph{next: make([][]int, n), linked: make([]bool, n*n)}
-}
-
-// setOf returns a flag for each of n vertices, which is true for the listed ones.
-func setOf(n int, vertices []int) []bool {
-	set := make([]bool, n)
-	for _, v := range vertices {
-		set[v] = true
-	}
-	return set
 }
 
 func (g graph) size() int { return len(g.next) }
@@ -90,18 +81,6 @@ func ring(n, k int) graph {
 	return g
 }
 
-// line links each member to the next, without closing the ring.
-func line(n int) graph {
-	g := newGraph(n)
-	for i := 1; i < n; i++ {
-		g.link(i-1, i)
-	}
-	return g
-}
-
-// mesh links every pair of members.
-func mesh(n int) graph { return ring(n, n/2) }
-
 // shortest returns a shortest path from a to b, including both ends, or nil. The order of the links breaks ties.
 func (g graph) shortest(a, b int) []int {
 	from := slices.Repeat([]int{unset}, g.size()) // each vertex's predecessor in the search
@@ -141,130 +120,4 @@ func (g graph) component(a int, excluded []bool) []bool {
 		}
 	}
 	return seen
-}
-
-// disjoint finds up to k paths from a to b that share only their endpoints and avoid the excluded vertices. It runs
-// Ford-Fulkerson with a capacity of one on each intermediate vertex.
-func (g graph) disjoint(a, b, k int, excluded []bool) [][]int {
-	n := g.size()
-	// For the paths found so far, succ[v] and pred[v] are the vertices after and before v, and started[w] is true if a
-	// path begins with the link from a to w.
-	succ := slices.Repeat([]int{unset}, n)
-	pred := slices.Repeat([]int{unset}, n)
-	started := make([]bool, n)
-
-	// Each vertex v is split into an entry (2v) and an exit (2v+1).
-	entry := func(v int) int { return 2 * v }
-	exit := func(v int) int { return 2*v + 1 }
-	parent := make([]int, 2*n) // predecessor of each entry and exit in the search
-	var queue []int
-	push := func(s, from int) {
-		if parent[s] == unset {
-			parent[s] = from
-			queue = append(queue, s)
-		}
-	}
-
-	for range k {
-		// Search breadth first for an augmenting path.
-		for i := range parent {
-			parent[i] = unset
-		}
-		queue = queue[:0]
-		push(exit(a), exit(a))
-		for i := 0; i < len(queue) && parent[entry(b)] == unset; i++ {
-			s := queue[i]
-			v := s / 2
-			if s == entry(v) {
-				if pred[v] == unset {
-					push(exit(v), s)
-				} else if pred[v] != a { // go backward along the path that arrives here
-					push(exit(pred[v]), s)
-				}
-				continue
-			}
-
-			for _, w := range g.next[v] {
-				taken := succ[v] == w || (v == a && started[w])
-				if w != a && !taken && (w == b || !excluded[w]) {
-					push(entry(w), s)
-				}
-			}
-			if v != a && pred[v] != unset { // go backward along the path through v
-				push(entry(v), s)
-			}
-		}
-		if parent[entry(b)] == unset {
-			break
-		}
-
-		// Add the links that the walk takes forward and remove those it takes backward. Do all removals first, because
-		// a vertex can lose one path and gain another.
-		var add [][2]int
-		for s := entry(b); s != exit(a); s = parent[s] {
-			from, to := parent[s]/2, s/2
-			switch {
-			case from == to: // a step inside a vertex doesn't use a link
-			case s == entry(to):
-				add = append(add, [2]int{from, to})
-			default:
-				succ[to] = unset
-				pred[from] = unset
-			}
-		}
-		for _, l := range add {
-			if l[0] == a {
-				started[l[1]] = true
-			} else {
-				succ[l[0]] = l[1]
-			}
-			if l[1] != b {
-				pred[l[1]] = l[0]
-			}
-		}
-	}
-
-	var paths [][]int
-	for _, w := range g.next[a] {
-		if !started[w] {
-			continue
-		}
-		path := []int{a, w}
-		for v := w; v != b; {
-			v = succ[v]
-			path = append(path, v)
-		}
-		paths = append(paths, path)
-	}
-	return paths
-}
-
-// disjointFrom returns the number of paths to b from different sources that share no vertex except b.
-func (g graph) disjointFrom(sources []int, b, k int, excluded []bool) int {
-	// Add a vertex that is linked to every source, and count the disjoint paths from there.
-	above := newGraph(g.size() + 1)
-	for v, list := range g.next {
-		for _, w := range list {
-			above.link(v, w)
-		}
-	}
-	for _, s := range sources {
-		above.link(g.size(), s)
-	}
-	return len(above.disjoint(g.size(), b, k, append(slices.Clone(excluded), false)))
-}
-
-// connectivity returns the minimum number of vertices whose removal separates two others, or n-1 for a complete graph.
-func (g graph) connectivity() int {
-	n := g.size()
-	least := n - 1
-	none := make([]bool, n)
-	for a := range n {
-		for b := range a {
-			if !g.has(a, b) {
-				least = min(least, len(g.disjoint(a, b, least, none)))
-			}
-		}
-	}
-	return least
 }

@@ -1,9 +1,8 @@
-package main
+package lab
 
 import (
 	"encoding/binary"
 	"math/rand/v2"
-	"strconv"
 )
 
 // The false claims that Byzantine members can make about links.
@@ -18,70 +17,45 @@ var claimNames = [claimKinds]string{"none", "among faulty", "to everyone"}
 
 // FalseLinksRow holds the fraction of frames between honest members that arrived.
 type FalseLinksRow struct {
-	Degree float64 `json:"degree"`
-	Faulty int     `json:"faulty"`
-	Claims string  `json:"claims"`
-	Pairs  int     `json:"pairs"`
+	Degree float64
+	Faulty int
+	Claims string
+	Pairs  int
 	// OneSided is the result for one shortest path, if a link counted when only one end claims it.
-	OneSided float64 `json:"one_sided"`
+	OneSided float64
 	// These are the results of the first, second and third attempt of internal/protocols/overlay.
-	Path  float64 `json:"path"`
-	Paths float64 `json:"paths"`
-	Flood float64 `json:"flood"`
+	Path  float64
+	Paths float64
+	Flood float64
 	// Connected is the fraction of pairs that are connected through honest members.
-	Connected float64 `json:"connected"`
+	Connected float64
 	// Wide is the number of pairs with b+1 disjoint routes in the sender's view. WideDelivered is the fraction of those
 	// that the second attempt reached.
-	Wide          int     `json:"wide"`
-	WideDelivered float64 `json:"wide_delivered"`
+	Wide          int
+	WideDelivered float64
 }
 
-// FalseLinksResult is the result of FalseLinks.
-type FalseLinksResult struct {
-	Seed    uint64          `json:"seed"`
-	Members int             `json:"members"`
-	Runs    int             `json:"runs"`
-	Rows    []FalseLinksRow `json:"rows"`
-}
-
-// Table has a row for each degree, b and kind of false links.
-func (r FalseLinksResult) Table() Table {
-	t := Table{Head: []string{
-		"degree", "b", "false links", "pairs", "one path, one-sided links", "one path", "b+1 paths", "flood",
-		"connected", "pairs with b+1", "reached by b+1 paths",
-	}}
-	share := func(x float64) string { return strconv.FormatFloat(x, 'f', 4, 64) }
-	for _, row := range r.Rows {
-		t.Rows = append(t.Rows, []string{
-			strconv.FormatFloat(row.Degree, 'g', -1, 64),
-			strconv.Itoa(row.Faulty),
-			row.Claims,
-			strconv.Itoa(row.Pairs),
-			share(row.OneSided),
-			share(row.Path),
-			share(row.Paths),
-			share(row.Flood),
-			share(row.Connected),
-			strconv.Itoa(row.Wide),
-			share(row.WideDelivered),
-		})
-	}
-	return t
+// GraphOptions are the options of FalseLinks. All fields are required.
+type GraphOptions struct {
+	Seed    uint64
+	Members int
+	Degrees []float64 // mean numbers of links per member
+	Faulty  []int     // b: the numbers of Byzantine members
+	Runs    int       // the number of random graphs for each row
 }
 
 // FalseLinks simulates Byzantine members that attract routes with false link states, and then drop the frames. It uses
 // the link states and routes of internal/protocols/overlay.
-func FalseLinks(o GraphOptions, progress Progress) FalseLinksResult {
-	r := FalseLinksResult{Seed: o.Seed, Members: o.Members, Runs: o.Runs}
+func FalseLinks(o GraphOptions) []FalseLinksRow {
+	var rows []FalseLinksRow
 	for _, degree := range o.Degrees {
 		for _, b := range o.Faulty {
 			for claims := range claimKinds {
-				r.Rows = append(r.Rows, falseLinksRow(o, degree, b, claims))
-				progress.report(len(r.Rows), len(o.Degrees)*len(o.Faulty)*claimKinds)
+				rows = append(rows, falseLinksRow(o, degree, b, claims))
 			}
 		}
 	}
-	return r
+	return rows
 }
 
 func falseLinksRow(o GraphOptions, degree float64, b, claims int) FalseLinksRow {
@@ -223,4 +197,14 @@ func honestPairs(members []int) [][2]int {
 		}
 	}
 	return pairs
+}
+
+// honest reports whether a path exists and has no faulty member.
+func honest(path []int, faulty []bool) bool {
+	for _, v := range path {
+		if faulty[v] {
+			return false
+		}
+	}
+	return len(path) > 0
 }

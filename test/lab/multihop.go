@@ -1,4 +1,4 @@
-package main
+package lab
 
 import (
 	"bytes"
@@ -14,13 +14,13 @@ import (
 
 // Cell is the outcome of one attack on one pattern.
 type Cell struct {
-	Pattern string `json:"pattern"`
-	Attack  string `json:"attack"`
+	Pattern string
+	Attack  string
 	// Outcome is "ok" (everything delivered, no breach), "none" (nothing delivered), a fraction such as "3/12", or
 	// mallory's successes joined by "+": READ, FORGE, TWICE, WRONG.
-	Outcome   string `json:"outcome"`
-	Delivered int    `json:"delivered"` // messages between alice and bob that arrived
-	Sent      int    `json:"sent"`
+	Outcome   string
+	Delivered int // messages between alice and bob that arrived
+	Sent      int
 }
 
 // Breach reports whether mallory achieved more than blocking messages. Only those outcomes are in capital letters.
@@ -28,10 +28,10 @@ func (c Cell) Breach() bool { return strings.ToUpper(c.Outcome) == c.Outcome && 
 
 // Matrix is the result of Multihop.
 type Matrix struct {
-	Seed     uint64    `json:"seed"`
-	Patterns []Pattern `json:"patterns"`
-	Attacks  []Attack  `json:"attacks"`
-	Cells    []Cell    `json:"cells"` // row by row
+	Seed     uint64
+	Patterns []Pattern
+	Attacks  []Attack
+	Cells    []Cell // row by row
 }
 
 // Table has a row for each attack.
@@ -51,12 +51,11 @@ func (m Matrix) Table() Table {
 }
 
 // Multihop runs every attack on every pattern.
-func Multihop(seed uint64, progress Progress) Matrix {
+func Multihop(seed uint64) Matrix {
 	m := Matrix{Seed: seed, Patterns: Patterns(), Attacks: Attacks()}
 	for _, a := range m.Attacks {
 		for _, p := range m.Patterns {
 			m.Cells = append(m.Cells, runCell(seed, p, a))
-			progress.report(len(m.Cells), len(m.Attacks)*len(m.Patterns))
 		}
 	}
 	return m

@@ -1,4 +1,4 @@
-package main
+package lab
 
 import (
 	"flag"
@@ -15,7 +15,7 @@ var update = flag.Bool("update", false, "update the tables of attacks instead of
 // The full matrix and the excerpt in docs/multi-hop.md match the code.
 func TestMatrix(t *testing.T) {
 	level.Need(t, level.CI)
-	m := Multihop(1, nil)
+	m := Multihop(1)
 	docblock.Check(t, "testdata/multihop.md", "multihop", m.Table().Markdown(), *update)
 	docblock.Check(t, "../../docs/multi-hop.md", "multihop", excerpt(m).Markdown(), *update)
 }

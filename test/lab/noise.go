@@ -1,4 +1,4 @@
-package main
+package lab
 
 import (
 	"bytes"
@@ -31,8 +31,6 @@ type recipe struct {
 	// live keeps using the same handshake state after bad messages. implicit counts packets the way the library's
 	// Encrypt and Decrypt do.
 	live, implicit bool
-	// noWindow omits the replay window, and markFirst moves it before the tag is verified. Only Ablate sets them.
-	noWindow, markFirst bool
 }
 
 // labPrologue is the Noise prologue of all recipes.
@@ -515,11 +513,8 @@ func (p *noisePeer) data(now protocols.Time, number uint32, raw []byte, out *eff
 		var plain []byte
 		var err error
 		if s.openAt != nil {
-			if !p.n.recipe.noWindow && !s.window.fresh(counter) {
+			if !s.window.fresh(counter) {
 				return
-			}
-			if p.n.recipe.markFirst {
-				s.window.mark(counter)
 			}
 			plain, err = s.openAt.Decrypt(nil, counter, head, body)
 		} else {

@@ -1,4 +1,4 @@
-package main
+package lab
 
 import (
 	"encoding/binary"
@@ -14,8 +14,8 @@ import (
 
 // Pattern is a column of the matrix. It defines how two members protect the messages that other members forward.
 type Pattern struct {
-	Name        string `json:"name"`
-	Description string `json:"description"`
+	Name        string
+	Description string
 	// make builds one end.
 	make func(self person, directory map[string]card, incarnation uint64, rng *rand.ChaCha8) node
 	// recipe is empty for patterns that this package does not build from Noise.
