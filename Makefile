@@ -3,7 +3,7 @@ MINUTES ?= 30
 TIME    ?= 30s
 SIZES   ?= 4,16,31,100
 
-.PHONY: help check long sim model timing fuzz performance wan bench cover gen release
+.PHONY: help check long sim model timing fuzz performance wan bench gen release
 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-11s %s\n", $$1, $$2 }' Makefile
@@ -41,9 +41,6 @@ wan: ## measure real daemons with 100 ms round trips: make wan WAN='-cases life 
 
 bench: ## benchmark the cryptography and protocols
 	go test -run='^$$' -bench=. -benchmem ./crypto/... ./protocols/... ./internal/protocols/...
-
-cover: ## write per-package coverage of the default tests to docs/development/coverage.md
-	.ci/cover
 
 gen: ## regenerate the API code
 	go generate ./api
