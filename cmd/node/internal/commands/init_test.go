@@ -179,7 +179,7 @@ func TestInitRerunOnlyChangesWhatItIsGiven(t *testing.T) {
 	}
 
 	setup.InitCmd(new(cli.App)).Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Name != "passphrase-fd" && !strings.Contains(tested, "--"+f.Name) {
+		if !strings.Contains(tested, "--"+f.Name) {
 			t.Errorf("no test passes --%s to a rerun", f.Name)
 		}
 	})

@@ -39,7 +39,7 @@ func TestLocalnetCreatesOnceAndCleansUp(t *testing.T) {
 	if card, err := datadir.Dir(bob).Card(); err != nil || !slices.Equal(card.Addrs, []string{"/dns4/bob/tcp/9470"}) {
 		t.Errorf("bob's card = %+v (error %v), want his host name on it", card, err)
 	}
-	flags := cli.PassphraseFlags{File: filepath.Join(bob, "passphrase"), FD: -1}
+	flags := cli.PassphraseFlags{File: filepath.Join(bob, "passphrase")}
 	passphrase, err := (&cli.App{Env: os.Getenv}).Passphrase(t.Context(), flags, cli.ExistingPassphrase)
 	must.Succeed(t, "read bob's passphrase file", err)
 	if _, err := datadir.Dir(bob).Keys(passphrase); err != nil {

@@ -3,10 +3,9 @@
 package commands
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
-	"syscall"
 	"testing"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
@@ -17,15 +16,20 @@ import (
 func TestOnlyNewPassphraseMustBeOneLine(t *testing.T) {
 	const pem = "-----BEGIN PRIVATE KEY-----\nc2VjcmV0\n-----END PRIVATE KEY-----\n"
 
-	for _, source := range []string{"file", "fd"} {
+	for _, source := range []string{"file", "pipe"} {
 		t.Run(source, func(t *testing.T) {
 			flag := func(name, content string) string {
 				value := filepath.Join(t.TempDir(), "passphrase")
 				must.Do(t, os.WriteFile(value, []byte(content), 0o600))
-				if source == "fd" {
-					value = strconv.Itoa(must.Get(syscall.Open(value, syscall.O_RDONLY, 0))) // The command closes it.
+				if source == "pipe" {
+					r, w, err := os.Pipe()
+					must.Do(t, err)
+					t.Cleanup(func() { r.Close() })
+					must.Get(w.WriteString(content))
+					must.Do(t, w.Close())
+					value = fmt.Sprintf("/dev/fd/%d", r.Fd())
 				}
-				return "--" + name + "-" + source + "=" + value
+				return "--" + name + "-file=" + value
 			}
 			dir := filepath.Join(t.TempDir(), "alice")
 			create := func(content string) outcome {

@@ -77,7 +77,7 @@ func MemberCmd(a *cli.App) *cobra.Command {
 		if err := daemon.CheckNetwork(file, bitcoin.Regtest.String(), true /* holdsBitcoin */); err != nil {
 			return err
 		}
-		source := cli.PassphraseFlags{File: filepath.Join(dir, daemon.LocalnetPassphrase), FD: -1}
+		source := cli.PassphraseFlags{File: filepath.Join(dir, daemon.LocalnetPassphrase)}
 		passphrase, err := a.Passphrase(ctx, source, cli.ExistingPassphrase)
 		if err != nil {
 			return err

@@ -93,7 +93,7 @@ func (f *federation) backUp(ctx context.Context, name string) error {
 		return nil
 	}
 
-	source := cli.PassphraseFlags{File: f.dir.path(name, daemon.LocalnetPassphrase), FD: -1}
+	source := cli.PassphraseFlags{File: f.dir.path(name, daemon.LocalnetPassphrase)}
 	passphrase, err := f.Passphrase(ctx, source, cli.ExistingPassphrase)
 	if err != nil {
 		return err

@@ -138,7 +138,7 @@ JSON: an empty object.`,
 			defer clear(before)
 
 			var after []byte
-			if fresh.FD < 0 && fresh.File == "" {
+			if fresh.File == "" {
 				// Passphrase would fall back to the environment, which points to the old passphrase.
 				after, err = a.AskPassphrase(cmd.Context(), cli.NewPassphrase)
 			} else {
@@ -166,8 +166,6 @@ JSON: an empty object.`,
 
 	old.Add(cmd)
 	cmd.Flags().StringVar(&fresh.File, "new-passphrase-file", "", "file with the new passphrase on a single line")
-	cmd.Flags().IntVar(&fresh.FD, "new-passphrase-fd", -1, "inherited file descriptor with the new passphrase")
-	cmd.MarkFlagsMutuallyExclusive("new-passphrase-file", "new-passphrase-fd")
 	cli.AddWorkFactorFlag(cmd, &workFactor)
 	return cmd
 }

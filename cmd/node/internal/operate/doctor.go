@@ -42,7 +42,7 @@ Before a restart or upgrade, run --preflight with the binary you plan to use, in
 environment. It only contacts this node's daemon, if it's running, and reports:
 
   - every problem that would keep 'frostfed run' from starting (the passphrase is only
-    checked if you supply it in a file or file descriptor)
+    checked if you supply it in a file)
   - whether this binary can read the database and supports every active module version
   - which new module versions it adds, and when they'll take effect
   - whether enough other members are online for payments to continue during the restart
@@ -68,7 +68,7 @@ verdict, seen and action. A verdict is ok, warning, problem or skipped.`,
 			if isPreflight {
 				return showPreflight(cmd.Context(), a, o.Dir, phrase)
 			}
-			if phrase.File != "" || phrase.FD >= 0 {
+			if phrase.File != "" {
 				return cli.Usage(errors.New("only --preflight checks the passphrase"), "add --preflight")
 			}
 

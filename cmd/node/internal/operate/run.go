@@ -96,17 +96,17 @@ func runMember(ctx context.Context, a *cli.App, env daemon.Env, flags cli.Passph
 // preflight calls daemon.Preflight with the environment applied, and warns if other users can read the passphrase file.
 func preflight(a *cli.App, dir string, flags cli.PassphraseFlags) (daemon.Report, error) {
 	report, err := daemon.Preflight(dir, a.ApplyEnv)
-	if file := a.PassphraseFile(flags); flags.FD < 0 && filemode.Exposed(file) {
+	if file := a.PassphraseFile(flags); filemode.Exposed(file) {
 		report.Warnings = append(report.Warnings, hint.Add(fmt.Errorf("other users can read %s", file),
 			"this is fine in a single-user container; otherwise, run: chmod go= %s", file))
 	}
 	return report, err
 }
 
-// checkPassphrase tries to decrypt the master seed if the passphrase is supplied in a file or file descriptor. It never
-// prompts, and leaves problems with the seed file itself for preflight to report.
+// checkPassphrase tries to decrypt the master seed if the passphrase is supplied in a file. It never prompts, and
+// leaves problems with the seed file itself for preflight to report.
 func checkPassphrase(ctx context.Context, a *cli.App, dir string, p cli.PassphraseFlags) (isChecked bool, err error) {
-	if p.FD < 0 && a.PassphraseFile(p) == "" {
+	if a.PassphraseFile(p) == "" {
 		return false, nil
 	}
 	phrase, err := a.Passphrase(ctx, p, cli.ExistingPassphrase)

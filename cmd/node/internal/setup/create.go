@@ -260,7 +260,7 @@ func (f *createRun) run(ctx context.Context) error {
 	}
 
 	// File-based setup doesn't ask for the passphrase, but uses one that's supplied to check the card against the seed.
-	if f.flags.phrase.FD >= 0 || f.PassphraseFile(f.flags.phrase) != "" {
+	if f.PassphraseFile(f.flags.phrase) != "" {
 		var err error
 		if f.cfg.Passphrase, err = f.Passphrase(ctx, f.flags.phrase, cli.ExistingPassphrase); err != nil {
 			return err
