@@ -28,8 +28,7 @@ fuzz: ## run each fuzz target: make fuzz TIME=30s
 	.ci/fuzz $(TIME)
 
 performance: ## regenerate the plot and comparison in docs/performance.md; needs Linux, cargo and an idle machine
-	cd test/bench && go run ./cmd/compare -ops 'sign|coordinator|dkg-member|ed25519-sign' -sizes 3/5,67/100 -rounds 5 \
-		> ../../docs/performance/peers.txt
+	cd test/bench && go run ./cmd/compare -rounds 5 > ../../docs/performance/peers.txt
 	GOGC=400 GOMEMLIMIT=8GiB go test ./internal/sim -run '^$$' -bench Scale -benchtime 1x -timeout 0 -members $(SIZES) \
 		| tee docs/performance/scale.txt
 	GOGC=400 GOMEMLIMIT=8GiB go test ./internal/sim -run '^$$' -bench SpoiledSessions -benchtime 1x -timeout 0 \

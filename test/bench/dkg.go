@@ -1,26 +1,12 @@
 package bench
 
 import (
-	"errors"
-	"sync"
-
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/internal/testutil/dealtest"
 )
 
-// Key generation operations, as performed by the member with the highest ID.
-const (
-	OpDeal    = "dkg-deal"    // first message
-	OpOpen    = "dkg-open"    // decode and verify all members' first messages
-	OpCombine = "dkg-combine" // the coordinator's part and all public shares
-	OpStep2   = "dkg-step2"   // decrypt and check the share, sign
-	OpCertify = "dkg-certify" // verify the certificate, one signature at a time
-	OpMember  = "dkg-member"  // all of the above
-	OpRecover = "dkg-recover" // recover the key from recovery data
-	OpMachine = "dkg-machine" // protocols/frost/dkg, from Start to the key
-)
-
-var errIncomplete = errors.New("key generation did not finish")
+// OpMember is all the work that the member with the highest ID does to generate a key.
+const OpMember = "dkg-member"
 
 // ceremony is a key generation with all its messages.
 type ceremony struct {
@@ -31,7 +17,6 @@ type ceremony struct {
 	opened   []*chilldkg.Dealing
 	round    *chilldkg.Round1
 	sigs     [][]byte // certificate signatures
-	recovery []byte
 }
 
 func hostSecret(i int) []byte { return bytes32("host key %d", i) }
@@ -71,14 +56,12 @@ func newCeremony(size Size) (*ceremony, error) {
 	if c.round, err = chilldkg.Combine(c.opened); err != nil {
 		return nil, err
 	}
-	c.recovery = c.round.EqInput()
 	for i := range size.N {
 		sig, err := c.round.Certify(hostSecret(i), c.dealings[i], bytes32("aux"))
 		if err != nil {
 			return nil, err
 		}
 		c.sigs = append(c.sigs, sig[:])
-		c.recovery = append(c.recovery, sig[:]...)
 	}
 	return c, c.certify(c.round)
 }
@@ -122,24 +105,8 @@ func (c *ceremony) member() error {
 	return c.certify(round)
 }
 
-func dkgCases(size Size) []Case {
-	inputs := sync.OnceValues(func() (*ceremony, error) { return newCeremony(size) })
-	ours := func(op string, do func(c *ceremony) error) Case {
-		return Case{Op: op, Size: size, Impl: Ours, Setup: setup(inputs, func(c *ceremony) Round {
-			return repeat(func() error { return do(c) })
-		})}
-	}
-	return []Case{
-		ours(OpDeal, (*ceremony).deal),
-		ours(OpOpen, func(c *ceremony) error {
-			_, err := dealtest.OpenAll(chilldkg.OpenDealing, c.params, c.id, c.dealings)
-			return err
-		}),
-		ours(OpCombine, func(c *ceremony) error { _, err := chilldkg.Combine(c.opened); return err }),
-		ours(OpStep2, func(c *ceremony) error { return c.step2(c.round) }),
-		ours(OpCertify, func(c *ceremony) error { return c.certify(c.round) }),
-		ours(OpMember, (*ceremony).member),
-		ours(OpRecover, func(c *ceremony) error { _, _, err := chilldkg.Recover(c.host, c.recovery); return err }),
-		{Op: OpMachine, Size: size, Impl: Ours, Setup: func() (Round, error) { return newReplay(size) }},
-	}
+func dkgCase(size Size) Case {
+	inputs := func() (*ceremony, error) { return newCeremony(size) }
+	member := func(c *ceremony) Round { return repeat(c.member) }
+	return Case{Op: OpMember, Size: size, Impl: Ours, Setup: setup(inputs, member)}
 }

@@ -1,15 +1,5 @@
-// Package bench compares frostfed's cryptography with other libraries, called peers here. It also compares each
-// operation with its floor: the time that its curve operations alone take in secp256k1-voi. The package is a separate
-// module to keep the peers out of frostfed's dependency graph.
-//
-// There are two ways to run the cases. Use Benchmark for benchstat and for counting allocations:
-//
-//	go test -run '^$' -bench '/op=sign$/t=3$' .
-//
-// cmd/compare alternates the implementations round by round and prints the
-// medians of the paired ratios, which are reliable even on a noisy machine:
-//
-//	go run ./cmd/compare -ops 'sign|coordinator'
+// Package bench compares frostfed's cryptography with the Zcash Foundation's Rust library, called the peer here.
+// `make performance` runs it through cmd/compare, for docs/performance.md.
 package bench
 
 import (
@@ -26,7 +16,7 @@ type Size struct{ T, N int }
 func (s Size) String() string { return fmt.Sprintf("%d/%d", s.T, s.N) }
 
 // Sizes lists the federation sizes to measure.
-var Sizes = []Size{{3, 5}, {7, 10}, {14, 20}, {34, 50}, {67, 100}}
+var Sizes = []Size{{3, 5}, {67, 100}}
 
 // Ours is the name of this project's implementation in Case.Impl.
 const Ours = "frostfed"
@@ -34,8 +24,8 @@ const Ours = "frostfed"
 // Case is one implementation of one operation. Cases with the same Op and Size are compared with each other, and Ours
 // comes first.
 type Case struct {
-	Op   string
-	Size // 0/0 if the operation has no size
+	Op string
+	Size
 	Impl string
 	// Setup prepares the inputs on its first call. Later calls return the same Round.
 	Setup func() (Round, error)
@@ -44,11 +34,8 @@ type Case struct {
 	Measure func(count int) (time.Duration, error)
 }
 
-// Name returns the sub-benchmark's name in benchstat's key=value form.
+// Name returns the case's name for errors and tests.
 func (c Case) Name() string {
-	if c.N == 0 {
-		return fmt.Sprintf("op=%s/impl=%s", c.Op, c.Impl)
-	}
 	return fmt.Sprintf("op=%s/t=%d/n=%d/impl=%s", c.Op, c.T, c.N, c.Impl)
 }
 
@@ -79,14 +66,13 @@ func stock[T any](produce func() (T, error), consume func(T) error) Round {
 	}
 }
 
-// Cases returns the cases whose whole Op matches ops. An operation that has a size is returned once for each of sizes.
-// Each case's Setup creates its inputs.
+// Cases returns the cases whose whole Op matches ops, once for each of sizes. Each case's Setup creates its inputs.
 func Cases(ops *regexp.Regexp, sizes []Size) []Case {
-	all := curveCases()
+	var all []Case
 	for _, size := range sizes {
 		all = append(all, signCases(size)...)
 		all = append(all, ed25519Case(size))
-		all = append(all, dkgCases(size)...)
+		all = append(all, dkgCase(size))
 	}
 	var selected []Case
 	for _, c := range all {

@@ -27,7 +27,7 @@ func compressed(s *btcec.ModNScalar) []byte {
 	return btcec.PrivKeyFromScalar(s).PubKey().SerializeCompressed()
 }
 
-// dealt is a threshold key from a trusted dealer, shared by all implementations.
+// dealt is a threshold key from a trusted dealer.
 type dealt struct {
 	info   bip445.ThresholdInfo
 	shares [][32]byte // by id

@@ -11,11 +11,10 @@ import (
 	"time"
 )
 
-// Peers written in other languages.
+// The Rust libraries.
 const (
 	Frost     = "frost-secp256k1-tr" // the Zcash Foundation's Rust library
 	frostEd   = "frost-ed25519"      // the same library with another ciphersuite
-	Libsecp   = "libsecp256k1"       // in C
 	peersName = "peers"
 )
 
@@ -27,12 +26,12 @@ type Peers struct {
 }
 
 // StartPeers builds the program in dir, which takes a minute the first time, and starts it.
-// It needs cargo and a C compiler.
+// It needs cargo.
 func StartPeers(dir string) (*Peers, error) {
 	build := exec.Command("cargo", "build", "--release", "--quiet")
 	build.Dir, build.Stderr = dir, os.Stderr
 	if err := build.Run(); err != nil {
-		return nil, fmt.Errorf("build the peers in Rust and C: %w", err)
+		return nil, fmt.Errorf("build the peers in Rust: %w", err)
 	}
 	p := &Peers{cmd: exec.Command(filepath.Join(dir, "target", "release", peersName))}
 	p.cmd.Stderr = os.Stderr
@@ -72,9 +71,7 @@ func (p *Peers) Add(cases []Case) ([]Case, error) {
 				return nil, err
 			}
 			impl := Frost
-			if c.N == 0 {
-				impl = Libsecp
-			} else if c.Op == opEd25519Sign {
+			if c.Op == opEd25519Sign {
 				impl = frostEd
 			}
 			if took > 0 {

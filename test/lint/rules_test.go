@@ -30,7 +30,6 @@ var (
 var notRules = map[string][]string{
 	"crypto/bip445/session.go": {"R1", "R2"}, // public nonces
 	"protocols/module/text.go": {"C0", "C1"}, // control codes
-	"test/bench/floor.go":      {"R1", "R2"},
 }
 
 // specRules returns the names of the spec's rules. A rule is a paragraph that starts with its name in bold.

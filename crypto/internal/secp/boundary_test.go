@@ -30,7 +30,6 @@ var crossings = map[string]struct{ functions, reason string }{
 	"chilldkg/aggregate.go":  {"BaseMulVartime", "the public Taproot tweak"},
 	"chilldkg/params.go":     {"SecretBaseMul", "host public keys"},
 	"chilldkg/poly.go":       {"MulSmallVartime", "public commitments at participant ids"},
-	"cryptotest/bench.go":    {"InverseVartime SecretBaseMul", "keys of a benchmark"},
 	"memberkey/memberkey.go": {"Declassify SecretBaseMul", "whether a seed is all zeros; public keys"},
 	"rfc9591/deal.go":        {"SecretBaseMul", "the public encryption nonce"},
 	"reshare/dealing.go":     {"SecretBaseMul", "the public encryption nonce"},

@@ -33,7 +33,7 @@ func run(args []string, out io.Writer) error {
 	ops := flags.String("ops", ".*", "`regexp` that matches the whole name of an operation")
 	sizes := flags.String("sizes", joined(bench.Sizes), "`list` of sizes, each as threshold/participants")
 	rounds := flags.Int("rounds", 9, "number of measurements per implementation")
-	peers := flags.String("peers", "peers", "`directory` of the Rust program; empty skips the Rust and C libraries")
+	peers := flags.String("peers", "peers", "`directory` of the Rust program; empty skips the Rust library")
 	slice := flags.Duration("slice", 20*time.Millisecond, "`time` per measurement; longer operations run once")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -59,7 +59,7 @@ func run(args []string, out io.Writer) error {
 		p, err := bench.StartPeers(*peers)
 		switch {
 		case errors.Is(err, exec.ErrNotFound):
-			fmt.Fprintf(out, "Skipping %s and %s, which need cargo.\n\n", bench.Frost, bench.Libsecp)
+			fmt.Fprintf(out, "Skipping %s, which needs cargo.\n\n", bench.Frost)
 		case err != nil:
 			return err
 		default:
@@ -72,41 +72,19 @@ func run(args []string, out io.Writer) error {
 	}
 
 	runtime.GOMAXPROCS(1) // the comparison is single-threaded
-	floor, err := newPrimitives()
-	if err != nil {
-		return err
-	}
 
 	fmt.Fprintf(out, "%s, %s, %s/%s, one thread, CPU time; %d rounds of %v\n\n",
 		cpu(), runtime.Version(), runtime.GOOS, runtime.GOARCH, *rounds, *slice)
-	fmt.Fprintln(out, "| operation | t/n | µs | allocs | floor µs | ÷ floor | "+
-		"peer | its µs | its allocs | peer ÷ ours | target |")
-	fmt.Fprintln(out, "|---|---|--:|--:|--:|--:|---|--:|--:|--:|---|")
+	fmt.Fprintln(out, "| operation | t/n | µs | allocs | peer | its µs | peer ÷ ours |")
+	fmt.Fprintln(out, "|---|---|--:|--:|---|--:|--:|")
 
-	var worst line
 	for _, group := range grouped(cases) {
-		l, err := compare(group, floor, *rounds, *slice)
+		line, err := compare(group, *rounds, *slice)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintln(out, l.row)
-		if l.aboveFloor > worst.aboveFloor {
-			worst = l
-		}
+		fmt.Fprintln(out, line)
 	}
-
-	if worst.aboveFloor > 0 {
-		fmt.Fprintf(out, "\nFarthest above its floor: %s, %.2f (target ≤ %.2f)\n",
-			worst.name, worst.aboveFloor, bench.MaxFloor)
-	}
-	fmt.Fprint(out, "\nPrimitives of the curve library, µs:")
-	for p, cost := range floor.medians() {
-		fmt.Fprintf(out, " %s %.3g", bench.Primitive(p), cost)
-		if p < len(floor.do)-1 {
-			fmt.Fprint(out, ",")
-		}
-	}
-	fmt.Fprintln(out)
 	return nil
 }
 
@@ -132,85 +110,36 @@ func grouped(cases []bench.Case) [][]bench.Case {
 	return groups
 }
 
-// line is one line of the table.
-type line struct {
-	row, name  string
-	aboveFloor float64 // ratio; 0 if the operation has no floor
-}
-
-// compare measures a group. The first case is compared with the floor and with the other cases, its peers. Only a
-// peer in Go has a target.
-func compare(group []bench.Case, floor *primitives, rounds int, slice time.Duration) (line, error) {
+// compare measures our implementation and its peer, if the group has one, and returns their row of the table.
+func compare(group []bench.Case, rounds int, slice time.Duration) (string, error) {
 	subjects := make([]*subject, len(group))
 	for i, c := range group {
 		var err error
 		if subjects[i], err = newSubject(c, slice); err != nil {
-			return line{}, err
+			return "", err
 		}
 	}
-	ours := subjects[0]
-	counts, hasFloor := bench.Floor(ours.Op, ours.Size)
-	var floors []float64
+
 	for r := range rounds {
-		floor.measure()
-		floors = append(floors, counts.Cost(floor.last()))
 		for i := range subjects {
 			s := subjects[(i+r)%len(subjects)]
 			if err := s.measure(); err != nil {
-				return line{}, err
+				return "", err
 			}
 		}
 	}
-	size := "–"
-	if ours.N > 0 {
-		size = ours.String()
-	}
-	cells := []string{label(ours.Case), size, number(median(ours.times)), fmt.Sprint(ours.allocs)}
-	l := line{name: strings.TrimSuffix(ours.Op+" "+size, " –")}
-	if hasFloor {
-		l.aboveFloor = median(ratios(ours.times, floors))
-		cells = append(cells, number(median(floors)), number(l.aboveFloor))
-	} else {
-		cells = append(cells, "", "")
-	}
+
+	ours := subjects[0]
+	cells := []string{ours.Op, ours.String(), number(median(ours.times)), fmt.Sprint(ours.allocs)}
 	if len(subjects) == 1 {
-		l.row = row(append(cells, "", "", "", "", ""))
+		return row(append(cells, "", "", "")), nil
 	}
-	for i, peer := range subjects[1:] {
-		ratio := median(ratios(peer.times, ours.times))
-		allocs, target := "", ""
-		if peer.Measure == nil {
-			allocs, target = fmt.Sprint(peer.allocs), verdict(ours.Case, ratio)
-		}
-		if i > 0 {
-			l.row += "\n"
-			cells = []string{label(ours.Case), size, "", "", "", ""}
-		}
-		l.row += row(append(cells, peer.Impl, number(median(peer.times)), allocs, number(ratio), target))
-	}
-	return l, nil
+	peer := subjects[1]
+	ratio := median(ratios(peer.times, ours.times))
+	return row(append(cells, peer.Impl, number(median(peer.times)), number(ratio))), nil
 }
 
 func row(cells []string) string { return "| " + strings.Join(cells, " | ") + " |" }
-
-// verdict compares the ratio with the operation's target, if there is a target.
-func verdict(c bench.Case, ratio float64) string {
-	target, ok := bench.TargetOf(c.Op, c.Size)
-	switch {
-	case !ok:
-		return ""
-	case ratio >= target:
-		return "≥ " + number(target) + ": met"
-	}
-	return "≥ " + number(target) + ": missed"
-}
-
-func label(c bench.Case) string {
-	if c.Impl == bench.Ours {
-		return c.Op
-	}
-	return c.Op + " (" + c.Impl + ")"
-}
 
 // number formats x with about three significant digits and no exponent.
 func number(x float64) string {

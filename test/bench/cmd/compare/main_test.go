@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,19 +13,13 @@ import (
 
 func TestRun(t *testing.T) {
 	var out bytes.Buffer
-	args := []string{
-		"-ops", "nonce|decode-point|dkg-machine", "-sizes", "2/3", "-rounds", "2", "-slice", "1ms", "-peers", "",
-	}
+	args := []string{"-ops", "sign|dkg-member", "-sizes", "2/3", "-rounds", "2", "-slice", "1ms", "-peers", ""}
 	if err := run(args, &out); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		`(?m)^\| nonce \| 2/3 \| [0-9.]+ \| \d+ \| [0-9.]+ \| [0-9.]+ \| bytemare \| [0-9.]+ \| \d+ \| [0-9.]+ \| ` +
-			`≥ 5\.00: (met|missed) \|$`,
-		`(?m)^\| decode-point \| – \| [0-9.]+ \| \d+ \| [0-9.]+ \| [0-9.]+ \| btcec \|`,
-		`(?m)^\| dkg-machine \| 2/3 \| [0-9.]+ \| \d+ \|  \|  \|  \|  \|  \|  \|  \|$`,
-		`(?m)^Farthest above its floor: (nonce 2/3|decode-point), [0-9.]+ \(target ≤ 1\.25\)$`,
-		`(?m)^Primitives .* kG [0-9.]+, .* hash block [0-9.]+$`,
+		`(?m)^\| sign \| 2/3 \| [0-9.]+ \| \d+ \|  \|  \|  \|$`,
+		`(?m)^\| dkg-member \| 2/3 \| [0-9.]+ \| \d+ \|  \|  \|  \|$`,
 	} {
 		if !regexp.MustCompile(want).Match(out.Bytes()) {
 			t.Errorf("no line matches %s in\n%s", want, &out)
@@ -40,25 +33,6 @@ func TestRunRefuses(t *testing.T) {
 	} {
 		if err := run(strings.Fields(args), new(bytes.Buffer)); err == nil {
 			t.Errorf("run with %q succeeded, want an error", args)
-		}
-	}
-}
-
-func TestVerdict(t *testing.T) {
-	for _, c := range []struct {
-		op    string
-		size  bench.Size
-		ratio float64
-		want  string
-	}{
-		{bench.OpSign, bench.Size{T: 67, N: 100}, 50, "≥ 50.0: met"},
-		{bench.OpSign, bench.Size{T: 67, N: 100}, 49.9, "≥ 50.0: missed"},
-		{bench.OpSign, bench.Size{T: 7, N: 10}, 1, ""},
-		{bench.OpMul, bench.Size{}, 1.9, "≥ 1.82: met"},
-		{bench.OpBlame, bench.Size{T: 67, N: 100}, 1, ""},
-	} {
-		if got := verdict(bench.Case{Op: c.op, Size: c.size}, c.ratio); got != c.want {
-			t.Errorf("%s %v at %v: got %q, want %q", c.op, c.size, c.ratio, got, c.want)
 		}
 	}
 }
@@ -87,58 +61,42 @@ func TestRatios(t *testing.T) {
 	}
 }
 
-func TestPrimitives(t *testing.T) {
-	p, err := newPrimitives()
-	if err != nil {
-		t.Fatal(err)
-	}
-	p.measure()
-	p.measure()
-	for i, cost := range p.medians() {
-		if cost <= 0 || math.IsInf(cost, 0) || math.IsNaN(cost) {
-			t.Errorf("%v costs %v µs, want a positive number", bench.Primitive(i), cost)
-		}
-	}
-}
-
 // Groups are sorted by operation and then by size, and frostfed comes first in each group.
 func TestGrouped(t *testing.T) {
-	groups := grouped(bench.Cases(regexp.MustCompile("nonce|sign"), []bench.Size{{T: 3, N: 5}, {T: 7, N: 10}}))
+	cases := bench.Cases(regexp.MustCompile("sign|coordinator"), []bench.Size{{T: 3, N: 5}, {T: 7, N: 10}})
+	for _, c := range slices.Clone(cases) {
+		c.Impl = "peer"
+		cases = append(cases, c)
+	}
+
 	var got []string
-	for _, g := range groups {
+	for _, g := range grouped(cases) {
 		got = append(got, g[0].Op+" "+g[0].String()+" "+g[0].Impl+" "+g[1].Impl)
 	}
 	want := []string{
-		"nonce 3/5 frostfed bytemare", "nonce 7/10 frostfed bytemare",
-		"sign 3/5 frostfed bytemare", "sign 7/10 frostfed bytemare",
+		"sign 3/5 frostfed peer", "sign 7/10 frostfed peer",
+		"coordinator 3/5 frostfed peer", "coordinator 7/10 frostfed peer",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("groups = %q, want %q", got, want)
 	}
 }
 
-// Each peer that's measured in another process gets its own row.
+// The peer is measured in another process.
 func TestOtherProcess(t *testing.T) {
-	floor, err := newPrimitives()
-	if err != nil {
-		t.Fatal(err)
-	}
 	takes := func(impl string, each time.Duration) bench.Case {
 		return bench.Case{Op: "x", Impl: impl, Measure: func(n int) (time.Duration, error) {
 			return time.Duration(n) * each, nil
 		}}
 	}
-	group := []bench.Case{
-		takes(bench.Ours, 2*time.Microsecond), takes(bench.Frost, 6*time.Microsecond),
-		takes(bench.Libsecp, time.Microsecond),
-	}
-	l, err := compare(group, floor, 3, time.Millisecond)
+	group := []bench.Case{takes(bench.Ours, 2*time.Microsecond), takes(bench.Frost, 6*time.Microsecond)}
+
+	got, err := compare(group, 3, time.Millisecond)
 	if err != nil {
 		t.Fatal(err)
 	}
-	const want = "| x | – | 2.00 | 0 |  |  | frost-secp256k1-tr | 6.00 |  | 3.00 |  |\n" +
-		"| x | – |  |  |  |  | libsecp256k1 | 1.00 |  | 0.50 |  |"
-	if l.row != want {
-		t.Errorf("got\n%s\nwant\n%s", l.row, want)
+	const want = "| x | 0/0 | 2.00 | 0 | frost-secp256k1-tr | 6.00 | 3.00 |"
+	if got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }

@@ -86,64 +86,6 @@ func (s *subject) measure() error {
 
 func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }
 
-// primitives measures the operations of the curve library.
-type primitives struct {
-	do     []func()
-	counts [len(bench.Costs{})]int // calls per measurement
-	costs  []bench.Costs           // by round
-}
-
-func newPrimitives() (*primitives, error) {
-	do, err := bench.Primitives()
-	if err != nil {
-		return nil, fmt.Errorf("prepare primitives: %w", err)
-	}
-	p := &primitives{do: do[:]}
-	for i, do := range p.do {
-		n := 1
-		for start := used(); used()-start < 300*time.Microsecond; n *= 2 {
-			for range n {
-				do()
-			}
-		}
-		p.counts[i] = max(1, n/2)
-	}
-	return p, nil
-}
-
-// measure takes the fastest of three runs of about 0.3 ms for each primitive, because a floor must exclude
-// interruptions.
-func (p *primitives) measure() {
-	var costs bench.Costs
-	for i, do := range p.do {
-		for k := range 3 {
-			start := used()
-			for range p.counts[i] {
-				do()
-			}
-			if cost := micros(used()-start) / float64(p.counts[i]); k == 0 || cost < costs[i] {
-				costs[i] = cost
-			}
-		}
-	}
-	p.costs = append(p.costs, costs)
-}
-
-// last returns the latest measurement of all primitives.
-func (p *primitives) last() bench.Costs { return p.costs[len(p.costs)-1] }
-
-// medians returns the median cost of each primitive over all rounds.
-func (p *primitives) medians() (out bench.Costs) {
-	for i := range out {
-		column := make([]float64, len(p.costs))
-		for r := range p.costs {
-			column[r] = p.costs[r][i]
-		}
-		out[i] = median(column)
-	}
-	return out
-}
-
 // median returns the median of values, which must not be empty.
 func median(values []float64) float64 {
 	v := slices.Sorted(slices.Values(values))

@@ -12,7 +12,6 @@ use frost_core as frost;
 use frost_ed25519::Ed25519Sha512;
 use frost_secp256k1_tr::Secp256K1Sha256TR;
 use rand_core::OsRng;
-use secp256k1::{Keypair, PublicKey, Secp256k1, SecretKey, ecdh};
 
 type Operation = Box<dyn FnMut()>;
 
@@ -50,49 +49,8 @@ fn prepare(name: &str) -> Option<Operation> {
     match operation.strip_prefix("ed25519-") {
         Some("sign") => threshold::<Ed25519Sha512>("decode-and-sign", t, n),
         Some(_) => None,
-        None if n == 0 => curve(operation),
         None => threshold::<Secp256K1Sha256TR>(operation, t, n),
     }
-}
-
-/// Operations of libsecp256k1.
-fn curve(operation: &str) -> Option<Operation> {
-    let secp = Secp256k1::new();
-    let secret = SecretKey::from_byte_array([0x3c; 32]).unwrap();
-    let keys = Keypair::from_secret_key(&secp, &secret);
-    let public = keys.public_key();
-    let encoded = public.serialize();
-    Some(match operation {
-        "public-key" => Box::new(move || {
-            black_box(PublicKey::from_secret_key(&secp, black_box(&secret)).serialize());
-        }),
-        "mul" => Box::new(move || {
-            black_box(ecdh::shared_secret_point(black_box(&public), &secret));
-        }),
-        "decode-point" => Box::new(move || {
-            black_box(PublicKey::from_slice(black_box(&encoded)).unwrap());
-        }),
-        "bip340-sign" => Box::new(move || {
-            let signature = secp.sign_schnorr_with_aux_rand(black_box(&MESSAGE), &keys, &[1; 32]);
-            secp.verify_schnorr(&signature, &MESSAGE, &keys.x_only_public_key().0).unwrap(); // as ours does
-        }),
-        "bip340-verify" => {
-            let signature = secp.sign_schnorr_with_aux_rand(&MESSAGE, &keys, &[1; 32]);
-            let x = keys.x_only_public_key().0;
-            Box::new(move || secp.verify_schnorr(black_box(&signature), &MESSAGE, &x).unwrap())
-        }
-        "bip340-batch" => {
-            // One key is enough, because the library doesn't cache anything about it.
-            let signature = secp.sign_schnorr_with_aux_rand(&MESSAGE, &keys, &[1; 32]);
-            let x = keys.x_only_public_key().0;
-            Box::new(move || {
-                for _ in 0..100 {
-                    secp.verify_schnorr(black_box(&signature), &MESSAGE, &x).unwrap();
-                }
-            })
-        }
-        _ => return None,
-    })
 }
 
 /// Operations of a ciphersuite with t of n. The member measured is the last.
@@ -119,9 +77,6 @@ fn threshold<C: frost::Ciphersuite>(operation: &str, t: u16, n: u16) -> Option<O
     }
     let last = signers.last().unwrap().clone();
     Some(match operation {
-        "nonce" => Box::new(move || {
-            black_box(frost::round1::commit(last.signing_share(), &mut OsRng));
-        }),
         "sign" => {
             // An odd R costs frost-secp256k1-tr more, and half of them are odd.
             let packages: Vec<_> =
