@@ -1,11 +1,9 @@
 package pool
 
 import (
-	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"math"
 	"os"
 	"slices"
@@ -291,41 +289,5 @@ func TestUnusableSharesAreRefused(t *testing.T) {
 		if _, err := rewardOf(10_000).Credit(shares); !errors.Is(err, ErrShares) {
 			t.Errorf("shares with %s: %v, want ErrShares", name, err)
 		}
-	}
-}
-
-// manyMiners returns the shares of 100,000 miners, where every taproot-th miner has a Taproot address.
-func manyMiners(taproot int) Shares {
-	weights := make(map[string]uint64)
-	for i := 0; len(weights) < 100_000; i++ {
-		script := miner(i).Script()
-		if len(weights)%taproot == 0 {
-			x := sha256.Sum256(fmt.Append(nil, i))
-			script = append([]byte{0x51, 32}, x[:]...)
-		}
-		if _, err := bitcoin.PayableType(script); err == nil {
-			weights[address(ScriptAccount(script))+".rig"] = 1_000_000_000 / uint64(100+len(weights))
-		}
-	}
-	return Shares{Weights: weights}
-}
-
-func BenchmarkCredit100000Miners(b *testing.B) {
-	for name, taproot := range map[string]int{"mixed": 5, "taproot": 1} {
-		b.Run(name, func(b *testing.B) {
-			shares := manyMiners(taproot)
-			for b.Loop() {
-				must.Get(rewardOf(312_500_000).Credit(shares)).Balances.Encode()
-			}
-		})
-	}
-}
-
-func BenchmarkFallbackAndFilesOf100000Miners(b *testing.B) {
-	u := utxoOf(1, tableOf(100_000, func(i int) bitcoin.Sat { return 1000 + 100_000_000/bitcoin.Sat(100+i) }))
-	for b.Loop() {
-		fallback := must.Get(NewFallbackPayout(u, DefaultTerms()))
-		BalanceTableFiles(u.Balances, fallback)
-		must.Get(fallback.Files(make([][64]byte, len(fallback.Txs))))
 	}
 }

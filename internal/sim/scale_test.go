@@ -91,25 +91,6 @@ func BenchmarkOfflineKey(b *testing.B) {
 	})
 }
 
-// BenchmarkInheritance reports the cost of replacing a member of a federation that has 100 keys.
-func BenchmarkInheritance(b *testing.B) {
-	const inherited = 100
-	forSizes(b, func(m *measured) {
-		m.Settle()
-		for len(m.ledger.keys) < inherited {
-			if count := len(m.ledger.keys); count < inherited-keys.MaxKeys {
-				m.Rotate() // adds a treasury key
-			} else {
-				m.NewKey(fmt.Sprint("k", count), keys.Bitcoin, keys.Options{})
-			}
-			m.Settle()
-		}
-
-		m.Run(10 * Minute) // The members' budgets in the log recover (replica-8).
-		m.step("replacement", m.replace)
-	})
-}
-
 // A spoiler is a process that offers nonces, but may stop responding to signing messages when asked for a partial
 // signature. It still acknowledges all frames. Unlike a Tactic, it doesn't need a restart, which is expensive in a
 // large world.

@@ -49,25 +49,3 @@ func TestSparesCostNoEntryAndDelayNothing(t *testing.T) {
 		t.Errorf("a key and a signature take %v with spares, and %v without", duration(with), duration(without))
 	}
 }
-
-// BenchmarkIdleSpare reports what one waiting spare adds to the traffic of five idle members, for all nodes together.
-// The bytes leave out the headers and heartbeats of package p2p.
-func BenchmarkIdleSpare(b *testing.B) {
-	const span = 4 * Hour // shorter than the members' heartbeat
-	for b.Loop() {
-		w := New(b, Config{Seed: *start, Founders: 5})
-		w.Settle()
-		without := measureIdle(w, span)
-
-		w = New(b, Config{Seed: *start, Founders: 5})
-		w.Settle()
-		w.Spare()
-		w.Settle()
-		with := measureIdle(w, span)
-
-		const perDay = float64(Day / span)
-		b.ReportMetric(perDay*float64(with.entries-without.entries), "entries/day")
-		b.ReportMetric(perDay*float64(with.frames-without.frames), "frames/day")
-		b.ReportMetric(perDay*float64(with.bytes-without.bytes)/1e6, "MB/day")
-	}
-}

@@ -14,32 +14,6 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/cputime"
 )
 
-// BenchmarkSign measures Key.Sign in real time, with four in-process members that use TCP and separate databases. For
-// round trip counts, see internal/sim/speed.
-func BenchmarkSign(b *testing.B) {
-	key := frostfedtest.NewCluster(b, 4).EnsureKey("benchmark")
-	message := make([]byte, 32) // Each call is a new request, and gets a new signature.
-	sign := func(b *testing.B) {
-		if _, err := key.Sign(b.Context(), message); err != nil {
-			b.Error(err)
-		}
-	}
-
-	b.Run("sequential", func(b *testing.B) {
-		for b.Loop() {
-			sign(b)
-		}
-	})
-	b.Run("parallel", func(b *testing.B) {
-		b.SetParallelism(max(1, 32/runtime.GOMAXPROCS(0))) // 32 callers
-		b.RunParallel(func(pb *testing.PB) {
-			for pb.Next() {
-				sign(b)
-			}
-		})
-	})
-}
-
 // BenchmarkFlood has 600 callers request a total of b.N signatures from four members, and fails if any call fails (spec
 // signer-6). It reports the heap size after the first tenth and at the end; the two should match (spec signer-10). The
 // members' caches fill up after about 1,000 signatures, so run it with -benchtime 20000x or more. The rate is per CPU

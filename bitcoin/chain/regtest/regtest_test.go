@@ -228,48 +228,6 @@ func TestManyUsers(t *testing.T) {
 	wg.Wait()
 }
 
-func BenchmarkOpen(b *testing.B) {
-	for b.Loop() {
-		c, err := Open("")
-		if err != nil {
-			b.Fatal(err)
-		}
-		if err := c.Close(); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-func BenchmarkMine101(b *testing.B) {
-	for b.Loop() {
-		b.StopTimer()
-		c := open(b, "")
-		b.StartTimer()
-		mine(b, c, 101)
-	}
-}
-
-func BenchmarkReopen1000(b *testing.B) {
-	dir := b.TempDir()
-	c, err := Open(dir)
-	if err != nil {
-		b.Fatal(err)
-	}
-	mine(b, c, 1000)
-	if err := c.Close(); err != nil {
-		b.Fatal(err)
-	}
-	for b.Loop() {
-		c, err := Open(dir)
-		if err != nil {
-			b.Fatal(err)
-		}
-		if err := c.Close(); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
 // FuzzReadRecord checks that any record that is read successfully encodes to the same bytes.
 func FuzzReadRecord(f *testing.F) {
 	var l blockLog

@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
@@ -47,27 +46,5 @@ func TestProposalsAreSelectedInBothDirections(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("Proposals(%+v) = %v, want %v", q, got, want)
 		}
-	}
-}
-
-// BenchmarkProposals reads the 10 newest proposals from histories of various sizes, up to the limit on a member's own
-// proposals.
-func BenchmarkProposals(b *testing.B) {
-	for _, count := range []int{100, MaxReceipts} {
-		a := newBench(b)
-		for i := 1; i <= count; i++ {
-			a.decide(a.send(fmt.Sprint(i), module.ProposalID(i)))
-		}
-		b.Run(fmt.Sprint(count), func(b *testing.B) {
-			for b.Loop() {
-				read := 0
-				for range a.Archive.Proposals(ProposalQuery{NewestFirst: true}) {
-					read++
-					if read > 10 {
-						break
-					}
-				}
-			}
-		})
 	}
 }

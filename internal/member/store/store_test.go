@@ -272,12 +272,3 @@ func TestClosedStoreReturnsErrors(t *testing.T) {
 		}
 	}
 }
-
-// BenchmarkCommit writes one vote-sized record and waits for it to be synced.
-func BenchmarkCommit(b *testing.B) {
-	s := mustOpen(b, b.TempDir())
-	vote := put("vote", strings.Repeat("v", 130))
-	for b.Loop() {
-		must.Do(b, s.Write(vote))
-	}
-}

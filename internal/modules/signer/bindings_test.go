@@ -164,37 +164,6 @@ func FuzzBinding(f *testing.F) {
 	})
 }
 
-// BenchmarkEntryWithABinding measures the module's cost of adding one binding. replica.BenchmarkSeal measures the
-// log's.
-func BenchmarkEntryWithABinding(b *testing.B) {
-	for _, count := range []int{1000, 100_000} {
-		b.Run(fmt.Sprint(count), func(b *testing.B) {
-			m := newProtectedCluster(b, 1).nodes[0].cfg.Module
-			env := &blobEnv{blobs: make(map[module.Hash][]byte)}
-			number := 0
-			bind := func() {
-				number++
-				motion := bindMotion(number, hashRequest("a").Payload)
-				if err := m.Decide(env, motion); err != nil {
-					b.Fatal(err)
-				}
-			}
-			for range count {
-				bind()
-			}
-			m.Store(env)
-
-			for b.Loop() {
-				bind()
-				m.Store(env)
-				m.Blobs()
-				m.Snapshot()
-				clear(env.blobs)
-			}
-		})
-	}
-}
-
 // BenchmarkHeapOfASeries measures the live heap used by the module and its blobs, which is all that a member keeps in
 // memory for a finished request (spec signer-10). It fails if the heap keeps growing once the window is full
 // (spec signer-22).

@@ -62,7 +62,7 @@ func (f *federation) stored() (size int) {
 }
 
 // TestCostDoesNotGrowWithHistory compares early steps with late ones. Allocations stand in for CPU time, which isn't
-// deterministic; BenchmarkHistory measures that.
+// deterministic.
 func TestCostDoesNotGrowWithHistory(t *testing.T) {
 	level.Need(t, level.CI)
 	const window = 12 // entries that a member keeps, and steps in a measurement

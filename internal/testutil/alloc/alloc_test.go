@@ -33,12 +33,6 @@ func TestLimit(t *testing.T) {
 	}
 }
 
-func BenchmarkLimit(b *testing.B) {
-	for b.Loop() {
-		Limit(b, 10, 8, 0, func() {})
-	}
-}
-
 // The test uses a one-byte format in which some inputs are re-encoded as different bytes.
 func TestCanonical(t *testing.T) {
 	decode := func(raw []byte) (byte, error) {

@@ -254,25 +254,6 @@ func wantNoWarning(t *testing.T, s *server.Server) (stop func()) {
 	}
 }
 
-// BenchmarkStaleCheck measures the call that the check adds to a command on a healthy member.
-func BenchmarkStaleCheck(b *testing.B) {
-	for _, n := range []int{4, 16} {
-		b.Run(fmt.Sprint("members=", n), func(b *testing.B) {
-			serve := frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true })
-			c := frostfedtest.NewCluster(b, n, frostfedtest.WithBitcoin(), serve)
-			c.Fund(1_000_000)
-			a := &cli.App{Env: noEnv, DirFlag: c.Config("member1").Dir, ReportsHealth: true}
-			member := must.Get(a.Client())
-
-			for b.Loop() {
-				if status := must.Get(member.GetStatus(b.Context(), new(pb.GetStatusRequest))); !status.Healthy {
-					b.Fatalf("the member is unhealthy: %s", status.StaleWarning)
-				}
-			}
-		})
-	}
-}
-
 // A readWorld is a federation with something for every command to show. The commands run on dave.
 type readWorld struct {
 	*frostfedtest.Cluster

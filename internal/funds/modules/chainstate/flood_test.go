@@ -126,43 +126,6 @@ func TestAllBitcoinsCannotBuyMoreThan350000Outputs(t *testing.T) {
 	}
 }
 
-// BenchmarkFullBlock measures one member's work for a block whose outputs all pay the federation, spread over 1,000
-// addresses. It covers the filter, Check, Decide, and the new blobs and snapshot.
-func BenchmarkFullBlock(b *testing.B) {
-	for b.Loop() {
-		b.StopTimer()
-		c := newCluster(b)
-		c.skipsRestore = true
-		c.WatchBranch(owner, bitcoin.Receive, DefaultGapLimit)
-		m := c.members[0]
-		m.chain = c.chain.mine(c.floodTx(fullBlockOutputs, DefaultGapLimit, 10_000))
-		m.Wake()
-		if err := c.newFilter(m.cache).deriveAddresses(); err != nil {
-			b.Fatal(err)
-		}
-		b.StartTimer()
-
-		p := asObservation(m.observations()[0])
-		if c.Check(c.env, p) != nil || c.Decide(c.env, p) != nil {
-			b.Fatal("the block was refused")
-		}
-		c.endEntry()
-		c.Snapshot()
-		c.wantBalance(fullBlockOutputs * 10_000)
-	}
-}
-
-// BenchmarkDeriveAddresses measures the job that derives 1,000 addresses at startup.
-func BenchmarkDeriveAddresses(b *testing.B) {
-	c := newCluster(b)
-	c.WatchBranch(owner, bitcoin.Receive, DefaultGapLimit)
-	for b.Loop() {
-		if err := c.newFilter(newAddressCache()).deriveAddresses(); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
 // BenchmarkIdleEntry measures an entry that doesn't involve the module, with a full block of outputs in the state.
 func BenchmarkIdleEntry(b *testing.B) {
 	c := newCluster(b)

@@ -76,23 +76,3 @@ func TestSelectAgreesWithAScan(t *testing.T) {
 		}
 	}
 }
-
-// BenchmarkSelect reads a page of 10 payouts, and looks for an eleventh like a List call does.
-func BenchmarkSelect(b *testing.B) {
-	for _, count := range []int{100, 100_000} {
-		m := withHistory(count)
-		for _, q := range queries {
-			b.Run(fmt.Sprintf("%s of %d", q.name, count), func(b *testing.B) {
-				for b.Loop() {
-					read := 0
-					for range m.Select(q.Query) {
-						read++
-						if read > 10 {
-							break
-						}
-					}
-				}
-			})
-		}
-	}
-}

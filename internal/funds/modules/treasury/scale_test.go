@@ -135,67 +135,6 @@ func TestWaitingPayoutDoesNotReadAllDust(t *testing.T) {
 	w.wantWait("large", treasury.WaitFunds, fmt.Sprint(missing))
 }
 
-// BenchmarkPayout measures one payout in a two-member federation, from its decision to the block that confirms it. The
-// figure covers both members, all modules and the market. Run it with -benchtime 50x, so the payouts it adds don't
-// outweigh the history. The ten-year case packs ten years of payouts into far fewer blocks, since the treasury doesn't
-// store anything per block.
-func BenchmarkPayout(b *testing.B) {
-	unsettled := func(payments, payouts int) func(*world) {
-		return func(w *world) {
-			for i := range payments {
-				w.payMany(fmt.Sprint("earlier ", i), payouts)
-				if i%(1+payments/40) == 0 {
-					w.mine(1)
-				}
-			}
-		}
-	}
-
-	cases := []struct {
-		name    string
-		history func(*world)
-	}{
-		{"10 unsettled", unsettled(10, 1)},
-		{"5000 unsettled in batches", unsettled(40, 125)},
-		{"5000 unsettled alone", unsettled(5000, 1)},
-		{"5000 without funds", func(w *world) {
-			for i := range 5000 {
-				w.pay(list(fmt.Sprint("large ", i), 1000*btc))
-			}
-		}},
-		{"ten years of 30 a day", func(w *world) {
-			for week := range 520 {
-				w.payMany(fmt.Sprint("week ", week), 210)
-				w.mine(1)
-				if week%52 == 51 {
-					w.mine(wallet.FinalDepth)
-				}
-			}
-		}},
-	}
-
-	for _, c := range cases {
-		b.Run(c.name, func(b *testing.B) {
-			w := newWorld(b, options{founders: 2})
-			w.Unchecked = true
-			w.fund(repeat(btc, 150)...)
-			c.history(w)
-			w.mine(1)
-
-			count := 0
-			start := cputime.Used()
-			for ; b.Loop(); count++ {
-				id := fmt.Sprint(count)
-				w.pay(list(id, 10_000))
-				w.mine(1)
-				w.wantState(id, treasury.Confirmed)
-			}
-			b.ReportMetric(float64((cputime.Used()-start).Microseconds())/float64(count), "cpu-µs/op")
-			b.ReportMetric(float64(len(w.Snapshot(treasury.Name))), "snapshot-B")
-		})
-	}
-}
-
 // measure runs a benchmark, and reports its CPU time.
 func measure(b *testing.B, run func()) {
 	start := cputime.Used()
