@@ -47,11 +47,13 @@ func helpSections(a *cli.App) []section {
 		}},
 		{"Use the federation:", []*cobra.Command{
 			vote.ProposalCmd(a),
-			pay.PayoutCmd(a),
-			pay.WalletCmd(a),
 			keys.KeyCmd(a),
 			keys.SignCmd(a),
 			members.Cmd(a),
+		}},
+		{"Hold bitcoin (experimental):", []*cobra.Command{
+			pay.WalletCmd(a),
+			pay.PayoutCmd(a),
 			members.BondCmd(a),
 			pool.Cmd(a),
 		}},
