@@ -627,6 +627,7 @@ func (x *LeftOpen) GetIncomplete() bool {
 }
 
 // Request message for CreateSession.
+// Experimental: see CreateSession.
 type CreateSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: the access level to grant the session.
@@ -673,6 +674,7 @@ func (x *CreateSessionRequest) GetAccessLevel() AccessLevel {
 }
 
 // Response message for CreateSession.
+// Experimental: see CreateSession.
 type CreateSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The session's name.
@@ -746,6 +748,7 @@ func (x *CreateSessionResponse) GetCertificateFingerprint() string {
 }
 
 // Request message for RedeemSession.
+// Experimental: see RedeemSession.
 type RedeemSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: the secret returned by CreateSession.
@@ -792,6 +795,7 @@ func (x *RedeemSessionRequest) GetSecret() string {
 }
 
 // Response message for RedeemSession.
+// Experimental: see RedeemSession.
 type RedeemSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The value to send in the "Authorization: Bearer" header. It's valid for 12 hours, unless the session logs out or is
@@ -848,6 +852,7 @@ func (x *RedeemSessionResponse) GetSession() *Token {
 }
 
 // Request message for EndSession.
+// Experimental: see EndSession.
 type EndSessionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -885,6 +890,7 @@ func (*EndSessionRequest) Descriptor() ([]byte, []int) {
 }
 
 // Response message for EndSession.
+// Experimental: see EndSession.
 type EndSessionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1106,6 +1112,7 @@ type LeftOpen_Item struct {
 	// Whether another member has approved the proposal, so that it can't be withdrawn. Not set for signing requests.
 	OthersApproved bool `protobuf:"varint,3,opt,name=others_approved,json=othersApproved,proto3" json:"others_approved,omitempty"`
 	// Whether the proposal cancels a payout or payment. The operators may be relying on it to stop a theft.
+	// Experimental: see FundsService.
 	Cancellation  bool `protobuf:"varint,4,opt,name=cancellation,proto3" json:"cancellation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -62,6 +62,7 @@ const (
 	// again later.
 	ErrorInfo_REASON_NOT_READY ErrorInfo_Reason = 42
 	// UNAVAILABLE. This member is still fetching ledger entries that the call needs.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_LEDGER_INCOMPLETE ErrorInfo_Reason = 40
 	// UNAVAILABLE. The member was shut down. Try again after it restarts.
 	ErrorInfo_REASON_STOPPED ErrorInfo_Reason = 12
@@ -71,8 +72,10 @@ const (
 	ErrorInfo_REASON_PAUSED ErrorInfo_Reason = 44
 	// FAILED_PRECONDITION. An unrecognized transaction spent the federation's funds, and the operators haven't voted to
 	// resume.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_UNRECOGNIZED_SPEND ErrorInfo_Reason = 45
 	// FAILED_PRECONDITION. The operators have closed the federation.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_FEDERATION_CLOSED ErrorInfo_Reason = 46
 	// FAILED_PRECONDITION. The change would weaken the federation. Review its preview, then retry with `weaken` set.
 	ErrorInfo_REASON_WEAKENS_FEDERATION ErrorInfo_Reason = 47
@@ -84,6 +87,7 @@ const (
 	// FAILED_PRECONDITION. The proposal can't be withdrawn because another member has approved it. Reject it instead.
 	ErrorInfo_REASON_HAS_APPROVALS ErrorInfo_Reason = 50
 	// FAILED_PRECONDITION. The payout or payment can no longer be canceled.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_TOO_LATE ErrorInfo_Reason = 51
 	// FAILED_PRECONDITION. The member's configuration or files have a problem.
 	ErrorInfo_REASON_INVALID_CONFIG ErrorInfo_Reason = 52
@@ -99,21 +103,29 @@ const (
 	ErrorInfo_REASON_NOT_IN_CHARTER ErrorInfo_Reason = 16
 	// ALREADY_EXISTS. The payout ID's outcome is OUTCOME_NEEDS_REVIEW, for example because it was approved with
 	// different payees or amounts.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_PAYOUT_NEEDS_REVIEW ErrorInfo_Reason = 17
 	// ALREADY_EXISTS. The payout ID's outcome is OUTCOME_CANCELED. No other reason rules out a payment.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_PAYOUT_CANCELED ErrorInfo_Reason = 59
 	// FAILED_PRECONDITION. The spend exceeds this member's per-payee limit.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_PAYEE_LIMIT ErrorInfo_Reason = 53
 	// FAILED_PRECONDITION. The spend exceeds this member's per-spend limit.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_SPEND_LIMIT ErrorInfo_Reason = 54
 	// FAILED_PRECONDITION. The spend alone exceeds this member's daily (144-block) limit, so waiting won't help.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_DAILY_LIMIT ErrorInfo_Reason = 55
 	// FAILED_PRECONDITION. A payee isn't on this member's allowlist.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_PAYEE_NOT_ALLOWED ErrorInfo_Reason = 56
 	// FAILED_PRECONDITION. This member's validator refused the spend.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_VALIDATOR_REFUSED ErrorInfo_Reason = 57
 	// FAILED_PRECONDITION. This member has voted against the spend. If its limits or its validator cast that vote
 	// during the call, you get one of the five reasons above instead.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_POLICY ErrorInfo_Reason = 18
 	// FAILED_PRECONDITION. The members refused the proposal, or agreed on a different balance table for the reward.
 	ErrorInfo_REASON_NOT_APPROVED ErrorInfo_Reason = 19
@@ -121,8 +133,10 @@ const (
 	// committee changed. It can be proposed again.
 	ErrorInfo_REASON_NO_RESULT ErrorInfo_Reason = 58
 	// FAILED_PRECONDITION. The federation uses bonds, but the member card doesn't have a valid refund address.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_REFUND_ADDRESS ErrorInfo_Reason = 20
 	// UNAVAILABLE. This member's Bitcoin node didn't return the data that the call needs.
+	// Experimental: see FundsService.
 	ErrorInfo_REASON_BITCOIN_NODE ErrorInfo_Reason = 21
 	// UNAUTHENTICATED. The token is missing, unknown, expired or revoked.
 	ErrorInfo_REASON_BAD_TOKEN ErrorInfo_Reason = 30

@@ -69,38 +69,53 @@ const (
 	// This member has a problem that needs its operator's attention.
 	Event_TYPE_PROBLEM Event_Type = 19
 	// The federation processed one or more new Bitcoin blocks.
+	// Experimental: see FundsService.
 	Event_TYPE_BLOCKS_READ Event_Type = 20
 	// A reorg removed blocks.
+	// Experimental: see FundsService.
 	Event_TYPE_CHAIN_REORGANIZED Event_Type = 21
 	// An entry was added to the ledger. Use StreamLedger to get the entries themselves.
+	// Experimental: see FundsService.
 	Event_TYPE_LEDGER_CHANGED Event_Type = 22
 	// A member reserved a receiving address.
+	// Experimental: see FundsService.
 	Event_TYPE_ADDRESS_RESERVED Event_Type = 23
 	// A payout was accepted or changed.
+	// Experimental: see FundsService.
 	Event_TYPE_PAYOUT_CHANGED Event_Type = 24
 	// A payment has a new transaction or a new state, or this member's Bitcoin node permanently rejected it. Also
 	// sent if that node has confirmed it and the log has failed to record that for 30 seconds, or a reorg undoes this.
+	// Experimental: see FundsService.
 	Event_TYPE_PAYMENT_CHANGED Event_Type = 25
 	// A member paused or resumed.
 	Event_TYPE_PAUSE_CHANGED Event_Type = 26
 	// A transaction that isn't recorded in the log spent the federation's UTXOs, so all members are pausing spending.
+	// Experimental: see FundsService.
 	Event_TYPE_UNRECOGNIZED_SPEND Event_Type = 27
 	// The operators resumed spending after a TYPE_UNRECOGNIZED_SPEND.
+	// Experimental: see FundsService.
 	Event_TYPE_SPENDING_RESUMED Event_Type = 28
 	// The members finished looking up an output to import.
+	// Experimental: see FundsService.
 	Event_TYPE_IMPORT_ENDED Event_Type = 29
 	// The federation ignored small incoming payments during a dust flood. Operators can import them.
+	// Experimental: see FundsService.
 	Event_TYPE_OUTPUTS_IGNORED Event_Type = 30
 	// A bond transaction was built, confirmed or removed by a reorg, or an owner withdrew its bond.
+	// Experimental: see FundsService.
 	Event_TYPE_BONDS_CHANGED Event_Type = 31
 	// The balance table that divides a mining reward among miners was decided, replaced or removed.
+	// Experimental: see FundsService.
 	Event_TYPE_REWARD_DECIDED Event_Type = 32
 	// The pool has a new address, a new statement, or a reward that this member can't divide.
+	// Experimental: see FundsService.
 	Event_TYPE_POOL_CHANGED Event_Type = 33
 	// A transaction in a fallback payout (a presigned payment to miners) confirmed.
+	// Experimental: see FundsService.
 	Event_TYPE_FALLBACK_CONFIRMED Event_Type = 34
 	// A retired treasury key received a payment, or an unrecognized transaction spent from it. This doesn't pause
 	// spending.
+	// Experimental: see FundsService.
 	Event_TYPE_RETIRED_KEY_USED Event_Type = 35
 	// A signing request started waiting for this member's operator.
 	Event_TYPE_SIGNING_REQUEST_WAITING Event_Type = 36

@@ -172,6 +172,7 @@ const (
 	// A pending member is replacing the node.
 	Member_CAUSE_REPLACED Member_Cause = 6
 	// As a pending member, the node didn't pay its bond deposit in time.
+	// Experimental: see FundsService.
 	Member_CAUSE_UNBONDED Member_Cause = 7
 )
 
@@ -227,6 +228,7 @@ func (Member_Cause) EnumDescriptor() ([]byte, []int) {
 }
 
 // A problem with a member's Bitcoin node.
+// Experimental: see FundsService.
 type Member_Outage int32
 
 const (
@@ -368,6 +370,7 @@ type Member struct {
 	// the spare itself know all the reasons why it might not be ready.
 	SpareNotReady bool `protobuf:"varint,12,opt,name=spare_not_ready,json=spareNotReady,proto3" json:"spare_not_ready,omitempty"`
 	// What the member reports about its own Bitcoin node, once a problem has lasted 30 seconds. Reports aren't verified.
+	// Experimental: see FundsService.
 	BitcoinNodeOutage Member_Outage `protobuf:"varint,13,opt,name=bitcoin_node_outage,json=bitcoinNodeOutage,proto3,enum=frostfed.v1.Member_Outage" json:"bitcoin_node_outage,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -1065,6 +1068,7 @@ func (x *Preview) GetWeakens() bool {
 }
 
 // Request message for ForceVoting.
+// Experimental: see ForceVoting.
 type ForceVotingRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: this member's own resource name, from Status.self. This guards against calling the wrong member.
@@ -1111,6 +1115,7 @@ func (x *ForceVotingRequest) GetName() string {
 }
 
 // Response message for ForceVoting.
+// Experimental: see ForceVoting.
 type ForceVotingResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

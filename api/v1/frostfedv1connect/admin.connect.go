@@ -77,12 +77,15 @@ type AdminServiceClient interface {
 	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.RevokeTokenResponse, error)
 	// Starts serving the dashboard and returns a one-time secret to pass to RedeemSession. Like CreateToken, this call is
 	// only allowed on the operator's Unix socket.
+	// Experimental: only meant for the dashboard.
 	CreateSession(context.Context, *v1.CreateSessionRequest) (*v1.CreateSessionResponse, error)
 	// Exchanges a secret from CreateSession for a token. Each secret can be redeemed once, within five minutes. This call
 	// doesn't require a token.
+	// Experimental: only meant for the dashboard.
 	RedeemSession(context.Context, *v1.RedeemSessionRequest) (*v1.RedeemSessionResponse, error)
 	// Logs out the calling session and aborts its running calls and streams. Any session can call this. Unlike
 	// RevokeToken, it leaves the session's approvals in effect. Fails with REASON_REJECTED if the caller isn't a session.
+	// Experimental: only meant for the dashboard.
 	EndSession(context.Context, *v1.EndSessionRequest) (*v1.EndSessionResponse, error)
 	// Reloads the configuration. If the call fails, the old configuration stays in effect.
 	Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error)
@@ -262,12 +265,15 @@ type AdminServiceHandler interface {
 	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.RevokeTokenResponse, error)
 	// Starts serving the dashboard and returns a one-time secret to pass to RedeemSession. Like CreateToken, this call is
 	// only allowed on the operator's Unix socket.
+	// Experimental: only meant for the dashboard.
 	CreateSession(context.Context, *v1.CreateSessionRequest) (*v1.CreateSessionResponse, error)
 	// Exchanges a secret from CreateSession for a token. Each secret can be redeemed once, within five minutes. This call
 	// doesn't require a token.
+	// Experimental: only meant for the dashboard.
 	RedeemSession(context.Context, *v1.RedeemSessionRequest) (*v1.RedeemSessionResponse, error)
 	// Logs out the calling session and aborts its running calls and streams. Any session can call this. Unlike
 	// RevokeToken, it leaves the session's approvals in effect. Fails with REASON_REJECTED if the caller isn't a session.
+	// Experimental: only meant for the dashboard.
 	EndSession(context.Context, *v1.EndSessionRequest) (*v1.EndSessionResponse, error)
 	// Reloads the configuration. If the call fails, the old configuration stays in effect.
 	Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error)

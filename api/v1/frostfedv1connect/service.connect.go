@@ -228,6 +228,7 @@ type MemberServiceClient interface {
 	// Warning: the log can fork if restored, offline, slow and malicious members add up to a quorum, even if everyone is
 	// honest. The federation can then pay or sign twice, and validators can't always prevent it. Only call this when
 	// following docs/operations/force-voting.md, which explains the risks and when you need a rescue instead.
+	// Experimental: only meant for operators, in an emergency.
 	ForceVoting(context.Context, *v1.ForceVotingRequest) (*v1.ForceVotingResponse, error)
 	// Approves a change or an existing proposal on the operator's behalf, and returns the proposal once the approval is
 	// committed to the log.
@@ -861,6 +862,7 @@ type MemberServiceHandler interface {
 	// Warning: the log can fork if restored, offline, slow and malicious members add up to a quorum, even if everyone is
 	// honest. The federation can then pay or sign twice, and validators can't always prevent it. Only call this when
 	// following docs/operations/force-voting.md, which explains the risks and when you need a rescue instead.
+	// Experimental: only meant for operators, in an emergency.
 	ForceVoting(context.Context, *v1.ForceVotingRequest) (*v1.ForceVotingResponse, error)
 	// Approves a change or an existing proposal on the operator's behalf, and returns the proposal once the approval is
 	// committed to the log.
