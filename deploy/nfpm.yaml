@@ -31,6 +31,10 @@ contents:
     dst: /etc/logrotate.d/frostfed
     type: config|noreplace
     file_info: {mode: 0644}
+  - src: needrestart.conf
+    dst: /etc/needrestart/conf.d/frostfed.conf
+    type: config|noreplace
+    file_info: {mode: 0644}
   - src: alerts.yml
     dst: /usr/share/frostfed/alerts.yml
     file_info: {mode: 0644}
