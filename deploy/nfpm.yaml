@@ -9,6 +9,7 @@ description: |
   threshold-signing node for Bitcoin federations
   Any t of the n members can sign together, while fewer than t learn nothing about the key.
 license: MIT
+homepage: https://github.com/frostfed/frostfed
 recommends: [systemd, logrotate]
 contents:
   - src: ${BUILT}/frostfed-linux-${ARCH}
@@ -40,6 +41,9 @@ contents:
     file_info: {mode: 0644}
   - src: grafana.json
     dst: /usr/share/frostfed/grafana.json
+    file_info: {mode: 0644}
+  - src: ../docs/ # the hints and alerts refer to these pages
+    dst: /usr/share/doc/frostfed/docs
     file_info: {mode: 0644}
   - src: ${BUILT}/LICENSES.txt
     dst: /usr/share/doc/frostfed/copyright
