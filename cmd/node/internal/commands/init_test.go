@@ -348,6 +348,13 @@ func TestRenamedFounderRefusesACharterWithItsOldName(t *testing.T) {
 	alice.run(adopt).want(t, cli.ExitOK)
 }
 
+func TestJoinTellsAFileFromAnInvitation(t *testing.T) {
+	alice := newNode(t, "alice", 9470)
+
+	alice.run("join missing.txt", cli.ExitError, "open missing.txt")
+	alice.run("join frostinvite1:AAAA", cli.ExitError, "entire line")
+}
+
 func TestInitWarnsUntilItCanReachTheBitcoinNode(t *testing.T) {
 	n := newFreshNode(t, "--chain-url 127.0.0.1:1")
 	delete(n.env, "FROSTFED_CHAIN_URL")
