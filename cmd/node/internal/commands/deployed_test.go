@@ -349,6 +349,21 @@ func TestMemberRunsAsProcess1OfAKubernetesPod(t *testing.T) {
 	d.stop(p)
 }
 
+func TestCredentialIsNotReportedAsExposed(t *testing.T) {
+	t.Parallel()
+	d := deploy(t)
+	must.Do(t, os.Chmod(d.path("passphrase"), 0o444))
+
+	for credentials, want := range map[string]bool{d.dir: false, d.root: true, "": true} {
+		cmd := d.command("frostfed", "doctor", "--preflight")
+		cmd.Env = append(cmd.Env, "CREDENTIALS_DIRECTORY="+credentials)
+		out := d.finish(cmd).stdout
+		if got := strings.Contains(out, "other users can read"); got != want {
+			t.Errorf("with credentials in %q, warned = %t, want %t:\n%s", credentials, got, want, out)
+		}
+	}
+}
+
 func TestMemoryLimitOfTheContainerIsRespected(t *testing.T) {
 	t.Parallel()
 	d := deploy(t)

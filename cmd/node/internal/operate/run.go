@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -96,7 +97,9 @@ func runMember(ctx context.Context, a *cli.App, env daemon.Env, flags cli.Passph
 // preflight calls daemon.Preflight with the environment applied, and warns if other users can read the passphrase file.
 func preflight(a *cli.App, dir string, flags cli.PassphraseFlags) (daemon.Report, error) {
 	report, err := daemon.Preflight(dir, a.ApplyEnv)
-	if file := a.PassphraseFile(flags); filemode.Exposed(file) {
+	file := a.PassphraseFile(flags)
+	isCredential := filepath.Dir(file) == a.Env("CREDENTIALS_DIRECTORY") // systemd's ACL looks like group access
+	if !isCredential && filemode.Exposed(file) {
 		report.Warnings = append(report.Warnings, hint.Add(fmt.Errorf("other users can read %s", file),
 			"this is fine in a single-user container; otherwise, run: chmod go= %s", file))
 	}
