@@ -96,11 +96,17 @@ func write(binary, licenses, arch, version, to string) error {
 	if err != nil {
 		return err
 	}
-	tag, err := name.NewTag("frostfed:latest")
-	if err != nil {
-		return err
+
+	tags := make(map[name.Tag]v1.Image)
+	for _, suffix := range []string{version, "latest"} {
+		tag, err := name.NewTag("frostfed:" + suffix)
+		if err != nil {
+			return err
+		}
+		// Give each tag its own manifest entry. The entries are sorted, but the tags within one are in random order.
+		tags[tag] = &struct{ v1.Image }{image}
 	}
-	return tarball.WriteToFile(to, tag, image)
+	return tarball.MultiWriteToFile(to, tags)
 }
 
 // rootCertificates returns Mozilla's root certificates in PEM format. They come from a Go module, since using the build

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
@@ -23,19 +24,25 @@ func TestImage(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for _, to := range []string{first, second} {
-		if err := write(binary, "../../LICENSE", "arm64", "1.2.3", to); err != nil {
+	if err := write(binary, "../../LICENSE", "arm64", "1.2.3", first); err != nil {
+		t.Fatal(err)
+	}
+	for range 20 { // enough to notice a dependence on the order of a map
+		if err := write(binary, "../../LICENSE", "arm64", "1.2.3", second); err != nil {
 			t.Fatal(err)
 		}
-	}
-	// An unreadable file comes back empty, which fails the comparison.
-	one, _ := os.ReadFile(first)
-	two, _ := os.ReadFile(second)
-	if len(one) == 0 || !bytes.Equal(one, two) {
-		t.Errorf("two images of %d and %d bytes differ", len(one), len(two))
+		// An unreadable file comes back empty, which fails the comparison.
+		one, _ := os.ReadFile(first)
+		two, _ := os.ReadFile(second)
+		if len(one) == 0 || !bytes.Equal(one, two) {
+			t.Fatalf("two images of %d and %d bytes differ", len(one), len(two))
+		}
 	}
 
-	image, err := tarball.ImageFromPath(first, nil)
+	if _, err := tarball.ImageFromPath(first, new(name.MustParseReference("frostfed:latest").(name.Tag))); err != nil {
+		t.Error(err)
+	}
+	image, err := tarball.ImageFromPath(first, new(name.MustParseReference("frostfed:1.2.3").(name.Tag)))
 	if err != nil {
 		t.Fatal(err)
 	}
