@@ -3,7 +3,7 @@ MINUTES ?= 30
 TIME    ?= 30s
 SIZES   ?= 4,16,31,100
 
-.PHONY: help check long sim model timing fuzz performance wan bench gen release
+.PHONY: help check long sim model timing fuzz performance wan bench gen package release
 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-11s %s\n", $$1, $$2 }' Makefile
@@ -43,6 +43,9 @@ bench: ## benchmark the cryptography and protocols
 
 gen: ## regenerate the API code
 	go generate ./api
+
+package: ## build a development version of the package and image in dist/, from any commit; needs network
+	deploy/release --dev
 
 release: ## build HEAD's binaries, packages, images and checksums in dist/, twice, and compare; needs network
 	deploy/release

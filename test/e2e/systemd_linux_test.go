@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -37,19 +36,26 @@ func TestSystemd(t *testing.T) {
 	metrics, mirror := kit.FreeAddress(t), kit.FreeAddress(t)
 
 	t.Log("install")
-	alice.write("/home/alice/.bashrc", example(t, "service.md", `frostfed\(\) \{[^}]*\}`))
-	alice.run(example(t, "service.md", `sudo apt install .*?deb`))
-	alice.run("echo a long passphrase | " + example(t, "service.md", `sudo install .*?/passphrase`))
+	install := "(cd ~/dist; " + example(t, "install.md", `sudo apt install .*?deb`)
+	alice.run(install + ")")
+	alice.want("dpkg-query --show frostfed", "~dev.")
+	alice.run("test -r /usr/share/doc/frostfed/docs/operations/recover_keys.py")
+	alice.run("echo a long passphrase | " + example(t, "install.md", `sudo install .*?/passphrase`))
 	password := strings.TrimSpace(string(readFile(t, f.Node.PasswordFile())))
-	alice.run("echo " + password + " | " + example(t, "service.md", `sudo install -m 640[^\n]*/rpc`))
-	alice.run(example(t, "service.md", `frostfed init .*?/rpc`) + " --work-factor 10 --listen " + freeMultiaddr(t) +
+	alice.run("echo " + password + " | " + example(t, "install.md", `sudo install -m 640[^\n]*/rpc`))
+	alice.run(example(t, "install.md", `sudo install -d [^\n]*`))
+	alice.write("/home/alice/.bashrc", example(t, "install.md", `frostfed\(\) \{[^}]*\}`)+"\ncd /srv/frostfed")
+	alice.run(example(t, "install.md", `frostfed init .*?/rpc`) + " --work-factor 10 --listen " + freeMultiaddr(t) +
 		" --network regtest --chain-url http://" + f.Node.Addr + " --chain-user " + kit.RPCUser)
 
-	start := example(t, "install.md", `sudo systemctl .*?frostfed`)
-	alice.write("/home/alice/bob.card", bob.Run("admin", "card"))
-	alice.want("frostfed create --name pool --pool --yes --cards "+alice.share("bob.card"), "Next: "+start)
+	const start = "frostfed run"
+	startHint := example(t, "install.md", `sudo systemctl .*?frostfed`)
+	alice.write("/srv/frostfed/bob.card", bob.Run("admin", "card"))
+	alice.run(example(t, "setup-options.md", `frostfed admin card [^\n]*`))
+	alice.want("frostfed create --name pool --pool --yes --cards *.card", "Next: "+startHint)
+	alice.run(example(t, "setup-options.md", `sudo cat [^\n]*`))
 	charter := filepath.Join(f.dir, "charter.toml")
-	must.Do(t, os.WriteFile(charter, []byte(alice.run("sudo cat /var/lib/frostfed/member/charter.toml")), 0o600))
+	must.Do(t, os.WriteFile(charter, []byte(alice.run("cat charter.toml")), 0o600))
 	bob.Run("create", "--charter", charter, "--yes")
 
 	t.Log("start while the backup drive is away")
@@ -66,6 +72,7 @@ func TestSystemd(t *testing.T) {
 	bob.Start()
 	alice.await("curl -f http://" + metrics + "/readyz")
 	alice.run("test -r " + example(t, "monitoring.md", `/\S+/alerts.yml`) + "; sudo systemctl reload frostfed")
+	alice.run("! sudo journalctl -u frostfed | grep 'other users can read /run/credentials'")
 
 	t.Log("plug the drive in, then replace it with an empty one")
 	const plugIn = "sudo mount -t tmpfs drive /mnt/nas; sudo install -d -o frostfed /mnt/nas/frostfed"
@@ -98,23 +105,31 @@ func TestSystemd(t *testing.T) {
 	alice.write("/etc/frostfed/watchtower.env", unclosed+` --network regtest"`)
 	alice.write("/etc/frostfed/watchtower-password", password)
 	alice.run("sudo chmod 600 /etc/frostfed/watchtower{.env,-password}")
-	alice.run("sudo " + example(t, "watchtower.md", `systemctl enable --now [\w-]+`))
+	alice.run(example(t, "watchtower.md", `sudo systemctl enable --now [\w-]+`))
 	alice.await("curl -f http://" + watchtower + "/health")
 
 	t.Log("back up, upgrade and restart")
-	alice.run("frostfed backup create /var/lib/frostfed/alice.backup --work-factor 10")
-	alice.run("sudo mv /var/lib/frostfed/alice.backup /media/usb; sudo chown root: /media/usb/alice.backup")
-	alice.run("sudo dpkg -i frostfed_*.deb")
-	alice.want("frostfed doctor --preflight", "decrypt the master seed")
+	giveDrive := example(t, "service.md", `sudo chown [^\n]*?/media/usb`)
+	alice.run(giveDrive)
+	alice.run(example(t, "backup.md", `frostfed backup create \S+`) + " --work-factor 10")
+	const mainPID = "systemctl show --property MainPID frostfed"
+	before := alice.run(mainPID)
+	alice.run(install + " --reinstall --yes)")
+	alice.run("sudo needrestart -r a") // as Ubuntu does after every installation
+	alice.want(mainPID, before)
+	alice.want(example(t, "upgrade.md", `frostfed doctor --preflight`), "decrypt the master seed")
+	alice.run(example(t, "upgrade.md", `sudo systemctl restart frostfed`))
 	alice.run("frostfed admin stop; " + start + "; frostfed admin stop")
-	alice.want("! frostfed status 2>&1", start)
+	alice.want("! frostfed status 2>&1", startHint)
 
 	t.Log("restore")
-	alice.run("sudo mv /var/lib/frostfed/member /var/lib/frostfed/old")
-	alice.want("! frostfed backup restore /media/usb/alice.backup 2>&1", "use a copy")
-	alice.run("frostfed backup restore --work-factor 10 " + alice.share("/media/usb/alice.backup"))
-	alice.write("/home/alice/invitation.txt", bob.Run("member", "invite"))
-	alice.want("frostfed join --restored --yes "+alice.share("invitation.txt"), start)
+	alice.run(example(t, "recover.md", `sudo mv [^\n]*`))
+	restore := example(t, "recover.md", `frostfed backup restore [^\n]*`) + " --work-factor 10"
+	alice.run("sudo chown root: /media/usb/alice.backup")
+	alice.want("! "+restore+" 2>&1", "use a copy")
+	alice.run(giveDrive + "; " + restore)
+	alice.write("/srv/frostfed/fresh-invitation.txt", bob.Run("member", "invite"))
+	alice.want(example(t, "recover.md", `frostfed join --restored \S+`)+" --yes", startHint)
 	alice.run(start)
 	alice.await("curl -f http://" + metrics + "/readyz")
 
@@ -155,25 +170,28 @@ type machine struct {
 	nspawn *kit.Process
 }
 
-// newMachine installs the Debian release that we're running on, and puts the package in Alice's home directory.
+// newMachine installs the Debian release that we're running on, and builds the package in a clone with any uncommitted
+// changes. It puts the result in Alice's home directory.
 func newMachine(t *testing.T) *machine {
 	m := &machine{t: t, root: filepath.Join(t.TempDir(), "root")}
 	const script = `
 		. /etc/os-release
 		mirror=$(apt-get update --print-uris | sed -n "s|^'\(.*/debian\)/dists/.*|\1|p" | sort -u | head -n 1)
-		packages=systemd-sysv,dbus,sudo,curl,nodejs,logrotate
+		packages=systemd-sysv,dbus,sudo,curl,nodejs,logrotate,needrestart
 		debootstrap --variant=minbase --include=$packages $VERSION_CODENAME "$ROOT" $mirror
 		chroot "$ROOT" useradd --create-home --key HOME_MODE=0700 alice
 		echo 'alice ALL=(ALL) NOPASSWD: ALL' >"$ROOT/etc/sudoers.d/alice"
 		echo "127.0.0.1 localhost $(uname -n)" >"$ROOT/etc/hosts"
 
-		cp "$PROGRAM" "$BUILT/frostfed-linux-$ARCH"
-		cp ../LICENSE "$BUILT/LICENSES.txt"
-		VERSION=0.0.0 go tool nfpm package --packager deb --target "$ROOT/home/alice/frostfed_0.0.0_amd64.deb"`
+		git clone --quiet . "$CLONE"
+		git diff --binary HEAD | git -C "$CLONE" apply --allow-empty
+		cd "$CLONE"
+		eval "$BUILD"
+		cp -r . "$ROOT/home/alice/dist"`
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
-	cmd.Dir = "../../deploy"
+	cmd.Dir = "../.."
 	cmd.Env = append(os.Environ(),
-		"ROOT="+m.root, "PROGRAM="+must.Get(program()), "BUILT="+t.TempDir(), "ARCH="+runtime.GOARCH)
+		"ROOT="+m.root, "CLONE="+t.TempDir(), "BUILD="+example(t, "install.md", `make package && cd \w+`))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("install Debian and build the package: %v\n%s", err, out)
 	}
@@ -255,14 +273,6 @@ func (m *machine) await(command string) {
 func (m *machine) write(path, text string) {
 	m.t.Helper()
 	must.Do(m.t, os.WriteFile(filepath.Join(m.root, path), []byte(text), 0o644))
-}
-
-// share gives the frostfed user a copy of a file, and returns the copy's path.
-func (m *machine) share(path string) string {
-	m.t.Helper()
-	command := example(m.t, "service.md", `sudo install [^\n]* FILE /var/lib/frostfed`)
-	m.run(strings.Replace(command, "FILE", path, 1))
-	return filepath.Join("/var/lib/frostfed", filepath.Base(path))
 }
 
 // configure replaces or adds lines in config.toml.
