@@ -133,8 +133,7 @@ func (a *adviceFollowers) followAdvice(looks int) bool {
 func (a *adviceFollowers) look() {
 	for _, n := range filter(a.Nodes, func(n *Node) bool { return n.process != nil }) {
 		if a.monitors[n.process] == nil {
-			cfg := core.Config{Charter: a.Charter, Keys: n.keys, Invitation: n.invitation, Date: a.date}
-			a.monitors[n.process] = member.NewMonitor(n.Core, cfg, n.Now)
+			a.monitors[n.process] = n.newMonitor()
 		}
 		n.Do(func(Time) core.Effects {
 			a.monitors[n.process].Probe()

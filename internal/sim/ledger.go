@@ -65,6 +65,9 @@ type ledger struct {
 	// faults counts the faults reported by honest nodes, by kind.
 	faults map[string]int
 
+	// blames lists the faults reported by any node, in the order of their first reports.
+	blames []*blame
+
 	// evidence contains the first proof of each offense.
 	evidence []*evidence.Evidence
 	offenses map[module.Hash]bool
@@ -120,6 +123,7 @@ func (l *ledger) observe(n *Node, batch core.Effects) {
 		}
 	}
 	for _, fault := range batch.Faults {
+		l.recordBlame(n, fault)
 		if n.IsHonest() {
 			l.checkBlame(n, w.byID[fault.Culprit], fault)
 		}

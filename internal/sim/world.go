@@ -165,6 +165,11 @@ func New(t testing.TB, cfg Config) *World {
 	w.Charter = must.Get(membership.NewCharter("sim", "regtest", cards, modules))
 	w.Nodes = w.nodes(w.Charter.Committee().Members)
 	w.ledger = newLedger(w)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(w.postmortem())
+		}
+	})
 
 	for _, n := range w.Nodes {
 		n.Start()
