@@ -350,6 +350,7 @@ func (n *Node) tick() {
 		p.ticks = 0
 		p.lastTick = now
 	}
+	n.world.countStep()
 	p.ticks++
 	if p.ticks > maxTicks {
 		n.world.failf("%v is spinning: its deadline is still due after %d ticks", n, maxTicks)

@@ -11,7 +11,7 @@ import (
 
 func TestConnectionsShareAnUplink(t *testing.T) {
 	const packetsPerSecond = 100
-	w := &World{t: t, cfg: Config{Uplink: packetsPerSecond * 8 * (packetSize + packetOverhead)}}
+	w := &World{t: t, cfg: Config{Uplink: packetsPerSecond * 8 * (packetSize + packetOverhead)}.withDefaults()}
 	n := &Node{world: w, tickAt: protocols.Never}
 	w.Nodes = []*Node{n}
 	w.agenda = make(map[Time][]func())

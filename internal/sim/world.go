@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -34,6 +35,9 @@ const (
 
 // firstDate is the wall-clock time at which every world starts, in Unix milliseconds.
 const firstDate = 1_800_000_000_000
+
+// defaultMaxSteps takes several minutes to reach. A typical random run needs less than half a million steps.
+const defaultMaxSteps = 10_000_000
 
 // A Range is a duration drawn uniformly from [Min, Max] each time it's used.
 type Range struct{ Min, Max Time }
@@ -76,6 +80,10 @@ type Config struct {
 
 	Tuning core.Tuning
 
+	// MaxSteps is the number of steps after which the run fails, so that a loop can't hang it. Each scheduled call,
+	// tick and attempt to advance time is a step. The default is defaultMaxSteps, or no limit in a benchmark.
+	MaxSteps int
+
 	// Funds is nil if the federation doesn't hold bitcoin.
 	Funds *Funds
 
@@ -86,6 +94,7 @@ type Config struct {
 
 func (c Config) withDefaults() Config {
 	c.Latency = cmp.Or(c.Latency, Range{10, 50})
+	c.MaxSteps = cmp.Or(c.MaxSteps, defaultMaxSteps)
 	timeouts := &c.Tuning.Timeouts
 	timeouts.Silence = cmp.Or(timeouts.Silence, 3*Day)
 	timeouts.MemberSteps = cmp.Or(timeouts.MemberSteps, 3*Day)
@@ -111,6 +120,7 @@ type World struct {
 	cfg     Config
 	random  *rand.Rand
 	journal []string
+	steps   int // see Config.MaxSteps
 
 	// agenda maps each time to the calls scheduled for it, oldest first, and clock has one event per time in agenda. A
 	// large world has too many frames in flight to keep in a single sorted queue.
@@ -143,6 +153,9 @@ type World struct {
 
 // New starts the founders of a federation. Call [World.Settle] to wait for setup to finish.
 func New(t testing.TB, cfg Config) *World {
+	if _, isBenchmark := t.(*testing.B); isBenchmark {
+		cfg.MaxSteps = cmp.Or(cfg.MaxSteps, math.MaxInt)
+	}
 	w := &World{t: t, cfg: cfg.withDefaults(), release: 1, random: rand.New(rand.NewPCG(cfg.Seed, 0))}
 	w.cfg.Tuning.Verify = w.cachedVerify()
 	w.byID = make(map[module.MemberID]*Node)
@@ -233,10 +246,12 @@ func (w *World) Until(what string, limit Time, done func() bool) Time {
 // run advances time until done returns true or limit has passed, and reports whether done returned true. It may stop
 // between two calls scheduled for the same instant, leaving the rest for the next run.
 func (w *World) run(limit Time, done func() bool) bool {
+	w.countStep()
 	return w.clock.Until(w.Now()+limit, done, w.nextTick, func(at Time) {
 		for len(w.agenda[at]) > 0 {
 			call := w.agenda[at][0]
 			w.agenda[at] = w.agenda[at][1:]
+			w.countStep()
 			call()
 			if len(w.agenda[at]) > 0 && done() {
 				w.clock.Queue.Plan(at, at)
@@ -245,6 +260,14 @@ func (w *World) run(limit Time, done func() bool) bool {
 		}
 		delete(w.agenda, at)
 	})
+}
+
+// countStep fails a run that has taken too many steps.
+func (w *World) countStep() {
+	w.steps++
+	if w.steps > w.cfg.MaxSteps {
+		w.failf("the run didn't end within %d steps: look for a loop, or raise Config.MaxSteps", w.cfg.MaxSteps)
+	}
 }
 
 // nextTick returns the earliest deadline of any process, and the function to call at that time.

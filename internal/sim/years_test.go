@@ -56,6 +56,7 @@ func TestYears(t *testing.T) {
 	}
 
 	y := newYears(t)
+	y.cfg.MaxSteps += total * 100_000 // A week takes about 15,000 steps.
 	for y.week() < total {
 		switch y.week() % quarter {
 		case 1, 9:

@@ -1,0 +1,59 @@
+package sim
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+// fatalCatcher ends the goroutine at a fatal failure, and sends the message instead of failing the test.
+type fatalCatcher struct {
+	testing.TB
+	message chan string
+}
+
+func (c fatalCatcher) Fatalf(format string, args ...any) {
+	c.message <- fmt.Sprintf(format, args...)
+	runtime.Goexit()
+}
+
+func TestEndlessRunFails(t *testing.T) {
+	t.Parallel()
+	const maxSteps = 2000
+	loops := map[string]func(w *World){
+		"an operator keeps restarting a node": func(w *World) {
+			for range maxSteps {
+				w.Nodes[0].Stop()
+				w.Nodes[0].Start()
+				w.Run(Minute)
+			}
+		},
+		"a scenario waits without advancing time": func(w *World) {
+			for range maxSteps + 1 {
+				w.Until("nothing", Minute, func() bool { return true })
+			}
+		},
+		"calls keep scheduling calls for the same instant": func(w *World) {
+			for range maxSteps {
+				w.After(0, func() { w.After(0, func() {}) })
+			}
+			w.Run(1)
+		},
+	}
+	for name, loop := range loops {
+		t.Run(name, func(t *testing.T) {
+			catcher := fatalCatcher{t, make(chan string)}
+			w := New(t, Config{Founders: 2, MaxSteps: maxSteps})
+			w.t = catcher
+			go func() {
+				loop(w)
+				catcher.message <- "no failure"
+			}()
+
+			if got := <-catcher.message; !strings.Contains(got, "didn't end within 2000 steps") {
+				t.Errorf("the run ended with %q, want it to exceed its steps", got)
+			}
+		})
+	}
+}
