@@ -190,10 +190,22 @@ func (w *World) Consolidate() {
 	}
 }
 
-// PayRest empties the treasury and checks that at most 0.1% plus dust is left.
+// wasAtRetiredKey reports whether a UTXO is at a retired key, or was swept from one after the given height.
+func (o *outsiders) wasAtRetiredKey(utxo market.TXO, since bitcoin.Height) bool {
+	if sweep := o.audit.attempts[utxo.OutPoint.Hash]; sweep != nil && len(sweep.payees) == 0 && utxo.Height > since {
+		if input, _ := o.market.TXO(sweep.payment.conflict); o.wasAtRetiredKey(input, since) {
+			return true
+		}
+	}
+	return o.isRetired(o.audit.scripts[string(utxo.Script)].key)
+}
+
+// PayRest empties the treasury and checks that at most 0.1% is left, plus dust and what was at retired keys
+// (spec treasury-3).
 func (w *World) PayRest() {
 	c := &w.economy.clients
 	w.Settle()
+	askedAt := c.market.Height()
 
 	p := &Payout{ID: fmt.Sprint("payout ", len(c.payouts)), clients: c, approvers: everybody}
 	p.rest = market.Script(p.ID + " rest")
@@ -204,7 +216,8 @@ func (w *World) PayRest() {
 
 	var left bitcoin.Sat
 	for _, utxo := range c.audit.unspent(treasury.Name) {
-		if utxo.Value >= treasury.SweepFactor*bitcoin.InputFee(c.audit.highRate) {
+		isDust := utxo.Value < treasury.SweepFactor*bitcoin.InputFee(c.audit.highRate)
+		if !isDust && !c.outsiders.wasAtRetiredKey(utxo, askedAt) {
 			left += utxo.Value
 		}
 	}
