@@ -36,6 +36,24 @@ func TestRandomWorldsWithSpares(t *testing.T) {
 	}
 }
 
+// TestSpareTakesASeatAfterItsDepositIsUndone checks that the world mines until the spare's new bond is deep enough.
+func TestSpareTakesASeatAfterItsDepositIsUndone(t *testing.T) {
+	needMockCrypto(t)
+	t.Parallel()
+	u := newUnattended(t, 4, 1, &Funds{Bonds: true})
+	lost, spare := u.founders[0], u.spares[0]
+	if !u.DoubleSpend(u.economy.escrow.deposits[spare]) {
+		t.Fatal("couldn't undo the spare's deposit")
+	}
+	lost.SwitchOff()
+
+	u.awaitDepartures(lost)
+
+	if !spare.IsMember() {
+		t.Errorf("the members are %v, want %v among them", u.Members(), spare)
+	}
+}
+
 // A spareScenario is a scenario in which the operators admit only spares.
 type spareScenario struct {
 	*fundsScenario
@@ -67,11 +85,7 @@ func (s *spareScenario) play() {
 			pick(s.World, episodes)()
 		}
 		s.Run(2 * blockInterval)
-		s.Mine(chainstate.SafeDepth) // A reorganization may have made the bonds shallow again.
-		s.Until(fmt.Sprint(s.lost, " have gone"), Time(unfairLimit)*blockInterval, func() bool {
-			return !slices.ContainsFunc(s.lost, (*Node).IsMember)
-		})
-		s.Settle()
+		s.awaitDepartures(s.lost...)
 	}
 
 	s.restock()
@@ -80,6 +94,16 @@ func (s *spareScenario) play() {
 	s.Run(s.cfg.Tuning.Timeouts.Silence * 5 / 4) // Everyone is idle, which mustn't cost anyone a seat.
 	s.besiege()
 	s.finish()
+}
+
+// awaitDepartures waits until the nodes have lost their seats. The world keeps mining meanwhile, because a spare whose
+// deposit a reorganization has undone needs blocks for a new bond.
+func (w *World) awaitDepartures(lost ...*Node) {
+	w.Mine(chainstate.SafeDepth) // A reorganization may have made the bonds shallow again.
+	w.economy.require(fmt.Sprint(lost, " have gone"), unfairLimit, func() bool {
+		return !slices.ContainsFunc(lost, (*Node).IsMember)
+	})
+	w.Settle()
 }
 
 // restock admits spares until two are waiting. The adversary gets as many as the guarantee allows.
