@@ -119,3 +119,57 @@ func TestRemovedMemberThatRestoresIsToldSo(t *testing.T) {
 		t.Errorf("erin sees %q, want to hear of her removal", d.Cause)
 	}
 }
+
+// TestDepartedNodeThatCannotBeReleasedIsSwitchedOff checks that the world doesn't wait for a release that replica-11
+// and replica-12 rule out.
+func TestDepartedNodeThatCannotBeReleasedIsSwitchedOff(t *testing.T) {
+	needMockCrypto(t)
+	cases := map[string]func(w *World, erin *Node){
+		"an invitation for a later committee": func(w *World, erin *Node) {
+			number := w.Committee().Number
+			w.Rotate()
+			w.Until("the rotation", Minute, func() bool { return w.Committee().Number > number })
+			w.Run(Second)
+			erin.Restore(drive.Disk{}, Declared)
+		},
+		"an old disk with a newer invitation": func(_ *World, erin *Node) {
+			erin.Restore(drive.Disk{}, Declared)
+			erin.Restore(drive.Disk{}, Undeclared)
+		},
+	}
+	for name, restore := range cases {
+		t.Run(name, func(t *testing.T) {
+			w := createFederation(t, Config{Founders: 5, IgnoreAlerts: true})
+			erin := w.Nodes[4]
+			w.ledger.hasCause[erin] = true // so that another member proposes
+			erin.Stop()
+			w.Remove(erin)
+			w.Until("the removal", Hour, func() bool { return !erin.IsMember() })
+			w.Run(Minute)
+
+			restore(w, erin)
+			erin.Start()
+
+			w.Settle()
+		})
+	}
+}
+
+// TestLineBypassesANodeRestoredAtAHandover restores a member in the middle of a line before the committee with a
+// replacement has decided an entry. Neither side of the line has a quorum, and the member can't forward yet.
+func TestLineBypassesANodeRestoredAtAHandover(t *testing.T) {
+	needMockCrypto(t)
+	w := createFederation(t, Config{Founders: 4, Line: true})
+	restored := w.Nodes[2]
+	number := w.Committee().Number
+	w.Join(w.Nodes[0])
+	w.Until("the handover", Hour, func() bool { return w.Committee().Number > number })
+	restored.Crash()
+	w.Run(Minute)
+
+	restored.Restore(drive.Disk{}, Declared)
+	restored.Start()
+
+	w.Settle()
+	wantSignature(t, restored, "k")
+}
