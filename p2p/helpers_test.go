@@ -23,7 +23,11 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// If a circuit arrives while a host is closing, libp2p waits ten seconds for a listener, and can't be interrupted.
+	const awaitsListener = "github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client.(*Client).handleStreamV2"
+	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction(awaitsListener))
+}
 
 // waitTimeout bounds every wait in a test. Only a failing test waits that long.
 const waitTimeout = 20 * time.Second
