@@ -71,6 +71,8 @@ type message struct {
 // An agent controls one faulty node on behalf of the adversary. It can read the whole world's state, but only signs
 // with its own node's keys. It survives restarts of the node, so it never equivocates by accident.
 type agent struct {
+	stream
+
 	world   *World
 	node    *Node
 	tactics []Tactic
@@ -135,6 +137,7 @@ func (w *World) Corrupt(n *Node, tactics ...Tactic) {
 	if n.agent == nil {
 		w.goals.faults++
 		n.agent = &agent{
+			stream:        newStream(w.cfg.Seed, "agent", slices.Index(w.Nodes, n)),
 			world:         w,
 			node:          n,
 			transportDisk: drive.Disk{},
@@ -208,7 +211,7 @@ func (a *agent) remember(m channels.Received) {
 	if len(a.received) < memory {
 		a.received = append(a.received, m)
 	} else {
-		a.received[a.world.random.IntN(memory)] = m
+		a.received[a.intN(memory)] = m
 	}
 
 	if cmd, committee, ok := parseCommand(m.Protocol, m.Body); ok {

@@ -92,7 +92,7 @@ var adviceCases = map[string]adviceCase{
 		},
 	},
 	"three restores before a committee's first entry": {
-		wantSteps: []string{"deadlock", "deadlock", "deadlock"},
+		wantSteps: []string{"deadlock", "deadlock"}, // With the issuer, two forced members make a quorum.
 		cause: func(a *adviceFollowers) {
 			issuer := a.Nodes[3]
 			number := a.Committee().Number

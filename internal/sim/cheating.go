@@ -25,10 +25,10 @@ import (
 // ForgeComplaints complains about valid dealings.
 var ForgeComplaints = Tactic{Name: "forge complaints", command: func(a *agent, cmd *command) {
 	w := a.world
-	if len(w.ledger.dealings) == 0 || !w.chance(4) {
+	if len(w.ledger.dealings) == 0 || !a.chance(4) {
 		return
 	}
-	if complaint := a.falseComplaint(pick(w, w.ledger.dealings)); complaint != nil {
+	if complaint := a.falseComplaint(pick(a, w.ledger.dealings)); complaint != nil {
 		s := keysOp{kind: keysComplaint, ceremony: w.ledger.ceremony.Number, body: complaint}
 		cmd.Ops = append(cmd.Ops, s.op())
 	}

@@ -98,14 +98,13 @@ func (a *agent) expand(v vote, ce compactEntry) []byte {
 // refers to.
 var VaryCommands = Tactic{Name: "vary commands", command: func(a *agent, cmd *command) {
 	if cmd.size() < replica.MaxDirectOpSize {
-		cmd.Ops = append(cmd.Ops, replica.Op{Body: string(a.world.randomBytes(consensus.MinHashedPart))})
+		cmd.Ops = append(cmd.Ops, replica.Op{Body: string(a.randomBytes(consensus.MinHashedPart))})
 	}
 }}
 
 // WithholdParts ignores WANT messages and proposes each new entry as a single part that no one has. Some members get
 // that part eventually, some get a bogus one, and some get nothing.
 var WithholdParts = Tactic{Name: "withhold parts", send: func(a *agent, m *message) {
-	w := a.world
 	if _, ok := parsePart(m.protocol, m.body); ok {
 		m.body = nil
 	}
@@ -120,12 +119,12 @@ var WithholdParts = Tactic{Name: "withhold parts", send: func(a *agent, m *messa
 	v.proposal = codec.Write(ce.layout)
 	m.body = v.encode()
 
-	if w.chance(4) {
+	if a.chance(4) {
 		part[0]++
 	}
-	if !w.chance(4) {
+	if !a.chance(4) {
 		body := consensusMessage(kindPart, v.round, part)
-		delay := m.delay + pick(w, []Time{1, 1, Second / 4, Second})
+		delay := m.delay + pick(a, []Time{1, 1, Second / 4, Second})
 		a.transmit(message{to: m.to, protocol: m.protocol, body: body, delay: delay})
 	}
 }}
@@ -151,7 +150,7 @@ var WantAllParts = Tactic{Name: "want all parts", move: func(a *agent) {
 // the next leader waiting for a lock.
 var ForgeCompactEntries = Tactic{Name: "forge compact entries", send: func(a *agent, m *message) {
 	v, ok := parseVote(m.protocol, m.body)
-	if !ok || v.kind != prevote || !a.world.chance(2) {
+	if !ok || v.kind != prevote || !a.chance(2) {
 		return
 	}
 
@@ -173,12 +172,12 @@ var ForgeNotices = Tactic{Name: "forge notices", send: func(a *agent, m *message
 	}
 
 	notice.body = slices.Clone(notice.body) // author u8 | hash [32]
-	switch a.world.random.IntN(4) {
+	switch a.intN(4) {
 	case 0:
 		m.body = nil
 		return
 	case 1:
-		notice.body[0] = byte(a.world.random.IntN(len(a.committee(notice.number).Members)))
+		notice.body[0] = byte(a.intN(len(a.committee(notice.number).Members)))
 	case 2:
 		notice.body[1]++
 	}
@@ -192,7 +191,7 @@ var SplitHolders = Tactic{
 	isCostly: true,
 	command: func(a *agent, cmd *command) {
 		if cmd.size() < replica.MaxDirectOpSize-largeCommand {
-			cmd.Ops = append(cmd.Ops, replica.Op{Body: string(a.world.randomBytes(largeCommand))})
+			cmd.Ops = append(cmd.Ops, replica.Op{Body: string(a.randomBytes(largeCommand))})
 		}
 	},
 	receive: func(a *agent, m channels.Received) {

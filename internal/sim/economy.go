@@ -345,7 +345,7 @@ func (w *World) FailBitcoinNode(n *Node, d Time) {
 func (w *World) Mislead(n *Node, d Time) {
 	w.logf("the Bitcoin node of %v serves fake blocks for %v", n, duration(d))
 	fork := w.Market().Fork()
-	_ = fork.Reorg(min(w.random.IntN(3), int(fork.Height()))) // Only chosen transactions can make it fail.
+	_ = fork.Reorg(min(w.intN(3), int(fork.Height()))) // Only chosen transactions can make it fail.
 	fork.Pay(w.Address(), 1000*BTC)
 	fork.Mine(10)
 

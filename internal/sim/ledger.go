@@ -151,7 +151,7 @@ func (l *ledger) observe(n *Node, batch core.Effects) {
 			// The votes may be split now, so the author gives up; see Proposal.withdraw.
 			if r := w.wanted(event.Proposal); r != nil && n.IsHonest() && !r.isDisputed {
 				r.isDisputed = true
-				w.After(w.draw(w.cfg.Operators), r.withdraw)
+				w.After(n.draw(w.cfg.Operators), r.withdraw)
 			}
 		case replica.Failed:
 			if n.IsHonest() {

@@ -11,6 +11,8 @@ import (
 // A network manages the links between nodes. Two running nodes are connected if both have been admitted, the topology
 // allows it, their link isn't cut, and at least one has the other in its roster.
 type network struct {
+	stream // draws the latencies
+
 	world *World
 	links map[[2]*Node]*link // keyed by both orderings of the pair
 
@@ -158,7 +160,7 @@ func (net *network) connect(l *link) {
 	l.connection = c
 
 	busy := max(0, l.lastArrival[0]-w.Now(), l.lastArrival[1]-w.Now())
-	w.After(busy+2*w.draw(w.cfg.Latency), func() {
+	w.After(busy+2*net.draw(w.cfg.Latency), func() {
 		if l.connection != c {
 			return
 		}
@@ -176,7 +178,7 @@ func (net *network) disconnect(l *link) {
 	c.isCut = l.cuts > 0
 	for end, n := range l.ends {
 		if c.isOpen && n.process == c.processes[end] {
-			delay := w.draw(w.cfg.Latency) + w.draw(w.cfg.Detection)
+			delay := net.draw(w.cfg.Latency) + net.draw(w.cfg.Detection)
 			net.deliver(l, end, delay, func(m machine) core.Effects { return m.LinkDown(n.Now(), l.ends[1-end].ID) })
 		}
 	}
@@ -217,7 +219,7 @@ func (net *network) carry(from, to *Node, frame protocols.Envelope) {
 	l := net.link(from, to)
 	c := l.connection
 	from.transmit(l, frame, func() {
-		net.deliver(l, slices.Index(l.ends[:], to), w.draw(w.cfg.Latency), func(m machine) core.Effects {
+		net.deliver(l, slices.Index(l.ends[:], to), net.draw(w.cfg.Latency), func(m machine) core.Effects {
 			if c.isCut {
 				return core.Effects{}
 			}

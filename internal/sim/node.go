@@ -39,6 +39,8 @@ type Node struct {
 	Bitcoin   *market.Node
 	publicDir memDir
 
+	stream // draws the node's secrets, how long it and its operator take, and what a crash loses
+
 	world      *World
 	keys       *memberkey.Keys
 	charter    *membership.Charter    // nil unless the node's charter differs from the world's
@@ -142,8 +144,9 @@ type machine interface {
 // addNode creates a node without starting it.
 func (w *World) addNode() *Node {
 	n := &Node{world: w, disk: drive.Disk{}, tickAt: protocols.Never, release: w.release}
-	n.keys = must.Get(memberkey.Derive(w.randomBytes(32), 0))
-	aux := func() [32]byte { return [32]byte(w.randomBytes(32)) }
+	n.stream = newStream(w.cfg.Seed, "node", len(w.Nodes))
+	n.keys = must.Get(memberkey.Derive(n.randomBytes(32), 0))
+	aux := func() [32]byte { return [32]byte(n.randomBytes(32)) }
 	n.Card = must.Get(membership.NewCard(n.keys, fmt.Sprint("n", len(w.Nodes)), 0, nil, aux))
 	if w.cfg.Funds != nil && w.cfg.Funds.Bonds {
 		address := must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, walletScript(n)))
@@ -188,11 +191,11 @@ func (n *Node) Start() {
 		Extension:    n.bitcoinConfig(),
 		HasValidator: true,
 		LazyRecords:  n.seek,
-		Rand:         rand.NewChaCha8([32]byte(w.randomBytes(32))),
+		Rand:         rand.NewChaCha8([32]byte(n.randomBytes(32))),
 		Date:         func() int64 { return w.date() + int64(n.clockError) },
 		Restored:     n.isRestored,
 		Tuning:       w.cfg.Tuning,
-	}, n.disk.Shuffled(w.random))
+	}, n.disk.Shuffled(n.random))
 	if err != nil {
 		w.failf("%v failed to start from its own disk: %v", n, err)
 	}
@@ -224,7 +227,7 @@ func (n *Node) Stop() {
 
 // Crash kills the process immediately. Any number of its most recent deferred batches may be lost.
 func (n *Node) Crash() {
-	n.flush(n.world.random.IntN(len(n.deferred) + 1))
+	n.flush(n.intN(len(n.deferred) + 1))
 	n.end("crashes")
 }
 
@@ -340,7 +343,7 @@ func (n *Node) slowness(r Range) Time {
 	if !n.IsHonest() {
 		return 0
 	}
-	return n.world.draw(r)
+	return n.draw(r)
 }
 
 func (n *Node) tick() {
@@ -367,7 +370,7 @@ func (n *Node) carryOut(batch core.Effects) {
 
 	dies := p.isDoomed && len(batch.Persist)+len(batch.Send) > 0
 	if dies {
-		batch = drive.Torn(batch, w.random.IntN(len(batch.Send)+2))
+		batch = drive.Torn(batch, n.intN(len(batch.Send)+2))
 	}
 
 	if len(batch.Persist) > 0 {

@@ -124,7 +124,7 @@ func (n *Node) review(proposal replica.Proposal) {
 	}
 
 	isOpen := func() bool { return w.ledger.isOpen(proposal.ID) && !w.ledger.hasLeft(n) }
-	w.After(w.draw(w.cfg.Operators), func() {
+	w.After(n.draw(w.cfg.Operators), func() {
 		n.repeatUntilConfirmed(isOpen, func() (replica.Ticket, error) {
 			return n.Core.Replica.Vote(n.Now(), proposal.ID, w.wanted(proposal.ID) != nil)
 		})
@@ -318,7 +318,7 @@ func (w *World) handleOverdue(n *Node, reason membership.Reason) {
 // replaceBlocker has the operators replace a faulty member, unless it's already on its way out. It does nothing if
 // [Config.IgnoreAlerts] or [Config.OnlySpares] is set.
 func (w *World) replaceBlocker(n *Node) {
-	w.After(w.draw(w.cfg.Operators), func() {
+	w.After(n.draw(w.cfg.Operators), func() {
 		if w.cfg.IgnoreAlerts || w.cfg.OnlySpares {
 			return
 		}

@@ -90,7 +90,7 @@ func (w *World) MineReward() []byte {
 	}
 
 	key := max(0, len(p.audit.keys)-1)
-	if w.random.IntN(4) == 3 { // One reward in four pays the previous key.
+	if w.intN(4) == 3 { // One reward in four pays the previous key.
 		key = max(0, key-1)
 	}
 	output := market.Output(p.audit.derive(key, bitcoin.Path{Branch: bitcoin.Pool}), value)

@@ -39,7 +39,7 @@ func newProxy(a *agent, c *core.Core, started core.Effects) (*proxy, core.Effect
 		Federation:    w.Charter.ID(),
 		Identity:      n.keys.Identity,
 		OverlaySecret: n.keys.OverlaySecret,
-		Rand:          rand.NewChaCha8([32]byte(w.randomBytes(32))),
+		Rand:          rand.NewChaCha8([32]byte(a.randomBytes(32))),
 	}, a.transportDisk.Records())
 	p := &proxy{agent: a, core: c, inner: make(map[module.MemberID]*acked.Machine), outer: must.Get(outer, err)}
 
@@ -96,7 +96,6 @@ func (p *proxy) Deadline() Time {
 
 // fromOuter forwards input from the network to the Core.
 func (p *proxy) fromOuter(now Time, effects channels.Effects, out *core.Effects) {
-	w := p.agent.world
 	self := p.agent.node.ID
 	_ = p.agent.transportDisk.Commit(effects.Persist) // A virtual disk never fails.
 	out.Send = append(out.Send, p.agent.editFrames(effects.Send)...)
@@ -105,7 +104,8 @@ func (p *proxy) fromOuter(now Time, effects channels.Effects, out *core.Effects)
 		switch event := event.(type) {
 		case channels.Up:
 			// The Core sees a new machine as a peer restart, so it resends whatever that peer needs.
-			cfg := acked.Config{Self: event.Peer, Peers: []module.MemberID{self}, Incarnation: w.random.Uint64() | 1}
+			incarnation := p.agent.random.Uint64() | 1
+			cfg := acked.Config{Self: event.Peer, Peers: []module.MemberID{self}, Incarnation: incarnation}
 			p.inner[event.Peer] = must.Get(acked.New(cfg))
 			p.inner[event.Peer].PeerUp(now, self)
 			p.fromCore(now, p.core.LinkUp(now, event.Peer), out)

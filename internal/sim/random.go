@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -22,21 +21,21 @@ const scenarioLength = 12
 
 // RandomConfig returns the world configuration for a seed.
 func RandomConfig(seed uint64) Config {
-	random := rand.New(rand.NewPCG(seed, 1))
+	random := newStream(seed, "config", 0)
 
 	// Most worlds are small, because the cost of an entry grows with the square of the number of members.
 	founders := []int{2, 3, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 5, 7}
 	cfg := Config{
 		Seed:      seed,
-		Founders:  pickWith(random, founders),
-		Line:      random.IntN(8) == 0,
-		Latency:   pickWith(random, []Range{{1, 5}, {10, 50}, {10, 50}, {20, 200}}),
-		Detection: Range{0, Time(random.IntN(2)) * 10 * Second},
-		Jobs:      Range{0, Time(random.IntN(3)) * Second},
-		Tuning:    core.Tuning{KeepEntries: 8 << random.IntN(3), KeepTime: 1},
+		Founders:  pick(random, founders),
+		Line:      random.chance(8),
+		Latency:   pick(random, []Range{{1, 5}, {10, 50}, {10, 50}, {20, 200}}),
+		Detection: Range{0, Time(random.intN(2)) * 10 * Second},
+		Jobs:      Range{0, Time(random.intN(3)) * Second},
+		Tuning:    core.Tuning{KeepEntries: 8 << random.intN(3), KeepTime: 1},
 	}
 
-	if !cfg.Line && random.IntN(6) == 0 {
+	if !cfg.Line && random.chance(6) {
 		cfg.Validators = Range{0, 3 * Minute}
 		cfg.Operators = Range{0, 4 * Hour}
 	} else {
@@ -49,8 +48,8 @@ func RandomConfig(seed uint64) Config {
 		cfg.Tuning.Heartbeat = 2 * Minute
 	}
 
-	cfg.Uplink = pickWith(random, []int{0, 0, 10 * Mbit, 100 * Mbit})
-	cfg.Tuning.KeepBindings = 1 + random.IntN(4)
+	cfg.Uplink = pick(random, []int{0, 0, 10 * Mbit, 100 * Mbit})
+	cfg.Tuning.KeepBindings = 1 + random.intN(4)
 	return cfg
 }
 
@@ -69,11 +68,14 @@ func Play(t testing.TB, cfg Config) *World {
 	s.Settle()
 
 	for range scenarioLength {
+		s.restartStream()
 		if s.chance(3) {
 			s.race() // so that the episode hits mid-race
 		}
-		episode := pick(s.World, append(s.episodes(), s.addSuccessor, s.addSuccessor))
+		episode := pick(s, append(s.episodes(), s.addSuccessor, s.addSuccessor))
 		episode()
+
+		s.restartStream()
 		if s.chance(5) {
 			s.Settle()
 		} else {
@@ -154,7 +156,7 @@ func (s *scenario) episodes() []func() {
 }
 
 func (s *scenario) disturb() {
-	pick(s.World, []func(){s.crash, s.crash, s.cut, s.partition, s.stall, s.stall, s.restore, s.restore})()
+	pick(s, []func(){s.crash, s.crash, s.cut, s.partition, s.stall, s.stall, s.restore, s.restore})()
 }
 
 // disturbAtEvent occasionally injects a fault at a sensitive moment.
@@ -192,35 +194,35 @@ func (s *scenario) stall() {
 func (s *scenario) sleep() {
 	if n := s.fragile; n != nil && n.isCorrect() {
 		s.Settle()
-		n.Sleep(pick(s.World, []Time{Minute, 2 * s.cfg.Tuning.Timeouts.Silence}))
+		n.Sleep(pick(s, []Time{Minute, 2 * s.cfg.Tuning.Timeouts.Silence}))
 		s.leaving = append(s.leaving, n)
 	}
 }
 
 func (s *scenario) sign() {
-	for range 1 + s.random.IntN(3) {
+	for range 1 + s.intN(3) {
 		if appKeys := s.applicationKeys(); len(appKeys) > 0 {
-			s.Sign(s.Author(), pick(s.World, appKeys).Name)
+			s.Sign(s.Author(), pick(s, appKeys).Name)
 		}
 	}
 }
 
 // post opens a notice, which may need several commands.
-func (s *scenario) post() { s.Post(s.Author(), pick(s.World, []int{10, 10_000, 600_000})) }
+func (s *scenario) post() { s.Post(s.Author(), pick(s, []int{10, 10_000, 600_000})) }
 
 func (s *scenario) publish() {
-	for range 1 + s.random.IntN(4) {
-		s.Publish(pick(s.World, []int{10, 1000, 100_000}), 30*Second)
+	for range 1 + s.intN(4) {
+		s.Publish(pick(s, []int{10, 1000, 100_000}), 30*Second)
 	}
 }
 
 func (s *scenario) newKey() {
-	suite := pick(s.World, append(rfc9591.Suites(), keys.Bitcoin))
+	suite := pick(s, append(rfc9591.Suites(), keys.Bitcoin))
 	s.NewKey(fmt.Sprint("key", len(s.proposals)), suite, keys.Options{Majority: s.chance(2)})
 }
 
 func (s *scenario) retire() {
-	if key := pick(s.World, s.ledger.keys); key.Name != "k" {
+	if key := pick(s, s.ledger.keys); key.Name != "k" {
 		s.Retire(key.Name)
 	}
 }
@@ -250,7 +252,7 @@ func (s *scenario) faults() int {
 
 func (s *scenario) replace() {
 	if staying := s.staying(); len(staying) > 1 && s.hasRoom() {
-		n := pick(s.World, staying)
+		n := pick(s, staying)
 		s.leaving = append(s.leaving, n)
 		s.Join(n)
 	}
@@ -264,7 +266,7 @@ func (s *scenario) leave() {
 		return
 	}
 
-	n := pick(s.World, staying)
+	n := pick(s, staying)
 	switch {
 	case n.IsHonest() && s.chance(2):
 		s.Leave(n)
@@ -279,7 +281,7 @@ func (s *scenario) leave() {
 // admitBlocker admits a faulty pending member that never completes a ceremony.
 func (s *scenario) admitBlocker() {
 	if s.hasRoom() && len(s.staying()) >= 4 {
-		extra := pick(s.World, []Tactic{BroadcastToFew, BroadcastSelectively, CheatInKeyGeneration, KeepBusy, KeepBusy})
+		extra := pick(s, []Tactic{BroadcastToFew, BroadcastSelectively, CheatInKeyGeneration, KeepBusy, KeepBusy})
 		s.JoinFaulty(nil, append(s.delayingTactics(), NeverAcknowledge, extra)...)
 	}
 }
@@ -291,12 +293,12 @@ func (s *scenario) escalate() {
 		return
 	}
 
-	n := pick(s.World, faulty)
+	n := pick(s, faulty)
 	if s.chance(8) {
 		n.SwitchOff()
 	} else {
 		delaying := s.delayingTactics()
-		attack := pick(s.World, []Tactic{
+		attack := pick(s, []Tactic{
 			AcknowledgeLast, NeverAcknowledge, BroadcastToFew, BroadcastSelectively, HideBehindBundles,
 			CheatInResharing, CheatInKeyGeneration, BroadcastTwice, SignBadly, VoteTwice,
 		})
@@ -304,7 +306,7 @@ func (s *scenario) escalate() {
 	}
 
 	s.leaving = append(s.leaving, n)
-	pick(s.World, []func(){s.rotate, s.rotate, s.newKey, s.sign})()
+	pick(s, []func(){s.rotate, s.rotate, s.newKey, s.sign})()
 }
 
 func (s *scenario) running() []*Node {
@@ -312,7 +314,7 @@ func (s *scenario) running() []*Node {
 }
 
 // outage returns the length of a disturbance.
-func (s *scenario) outage() Time { return s.draw(Range{0, pick(s.World, []Time{Second, 30 * Second})}) }
+func (s *scenario) outage() Time { return s.draw(Range{0, pick(s, []Time{Second, 30 * Second})}) }
 
 // crash makes some nodes crash mid-batch in the near future.
 func (s *scenario) crash() {
@@ -322,7 +324,7 @@ func (s *scenario) crash() {
 }
 
 func (s *scenario) cut() {
-	if a, b := pick(s.World, s.Nodes), pick(s.World, s.Nodes); a != b {
+	if a, b := pick(s, s.Nodes), pick(s, s.Nodes); a != b {
 		s.Cut(a, b, s.outage())
 	}
 }

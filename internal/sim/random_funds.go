@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -16,10 +15,10 @@ import (
 // RandomFundsConfig returns the configuration of a world with funds for a seed.
 func RandomFundsConfig(seed uint64) Config {
 	cfg := RandomConfig(seed)
-	random := rand.New(rand.NewPCG(seed, 2))
+	random := newStream(seed, "funds config", 0)
 	cfg.Line = false
 	cfg.Founders = max(4, cfg.Founders)
-	cfg.Validators = Range{0, Time(random.IntN(3)) * 5 * Second}
+	cfg.Validators = Range{0, Time(random.intN(3)) * 5 * Second}
 	cfg.Operators = Range{0, 20 * Second}
 	cfg.Tuning.Timeouts = membership.Timeouts{
 		Silence:            20 * Minute,
@@ -29,12 +28,12 @@ func RandomFundsConfig(seed uint64) Config {
 	cfg.Tuning.Heartbeat = 2 * Minute
 
 	cfg.Funds = &Funds{
-		Bonds:         random.IntN(2) == 0,
-		Pool:          random.IntN(2) == 0,
-		SpikeInterval: pickWith(random, []int{0, 30, 100}),
-		Propagation:   Range{0, Time(random.IntN(3)) * 4 * Second},
+		Bonds:         random.chance(2),
+		Pool:          random.chance(2),
+		SpikeInterval: pick(random, []int{0, 30, 100}),
+		Propagation:   Range{0, Time(random.intN(3)) * 4 * Second},
 	}
-	cfg.Funds.Limits = pickWith(random, []policy.Limits{{}, {Payee: BTC / 2}, {Spend: 2 * BTC}, {Daily: 4 * BTC}})
+	cfg.Funds.Limits = pick(random, []policy.Limits{{}, {Payee: BTC / 2}, {Spend: 2 * BTC}, {Daily: 4 * BTC}})
 	return cfg
 }
 
@@ -56,16 +55,20 @@ func PlayFunds(t testing.TB, cfg Config, episodes int) *World {
 	s.cast()
 	s.OnEvent = s.disturbAtEvent
 	s.Settle()
+	s.restartStream()
 	s.reward()
 	s.Fund()
 
 	for range episodes {
-		episode := pick(s.World, s.episodes())
+		s.restartStream()
+		episode := pick(s, s.episodes())
 		episode()
+
+		s.restartStream()
 		if s.chance(6) {
 			s.Settle()
 		} else {
-			s.Run(s.draw(Range{0, pick(s.World, []Time{40 * cfg.Latency.Max, 4 * blockInterval})}))
+			s.Run(s.draw(Range{0, pick(s, []Time{40 * cfg.Latency.Max, 4 * blockInterval})}))
 		}
 	}
 
@@ -104,8 +107,8 @@ func (s *fundsScenario) episodes() []func() {
 
 // pay requests some payouts. A long payout list needs several transactions.
 func (s *fundsScenario) pay() {
-	for range 1 + s.random.IntN(2) {
-		rows := pick(s.World, []int{1, 1, 1, 5, 5, 5, 5, 400})
+	for range 1 + s.intN(2) {
+		rows := pick(s, []int{1, 1, 1, 5, 5, 5, 5, 400})
 		s.Pay(rows, BTC/10/bitcoin.Sat(rows))
 	}
 }
@@ -129,13 +132,13 @@ func (s *fundsScenario) cancel() {
 
 // deposit pays to any key. Payouts spend large deposits first, so double-spending one affects them.
 func (s *fundsScenario) deposit() {
-	amount := pick(s.World, []bitcoin.Sat{BTC / 10, 5 * BTC})
+	amount := pick(s, []bitcoin.Sat{BTC / 10, 5 * BTC})
 	if s.chance(4) {
 		s.DepositToNewAddress(s.Author(), amount)
 		return
 	}
 
-	key := s.random.IntN(len(s.economy.audit.keys))
+	key := s.intN(len(s.economy.audit.keys))
 	deposit := s.Deposit(s.addressOf(key), amount)
 	s.deposits = append(s.deposits, deposit)
 	if s.chance(2) {
@@ -143,7 +146,7 @@ func (s *fundsScenario) deposit() {
 	}
 }
 
-func (s *fundsScenario) dust() { s.SendDust(1 + s.random.IntN(40)) }
+func (s *fundsScenario) dust() { s.SendDust(1 + s.intN(40)) }
 
 // flood sends enough dust to require consolidation, as long as there are only a few keys.
 func (s *fundsScenario) flood() { s.SendDust(400 * min(2, len(s.economy.audit.keys))) }
@@ -162,7 +165,7 @@ func (s *fundsScenario) oldKey() int {
 		s.Rotate()
 		s.Settle()
 	}
-	return s.random.IntN(len(s.economy.audit.keys) - 1)
+	return s.intN(len(s.economy.audit.keys) - 1)
 }
 
 func (s *fundsScenario) reward() {
@@ -174,12 +177,12 @@ func (s *fundsScenario) reward() {
 // age lets rewards mature, payments settle and renewals fall due.
 func (s *fundsScenario) age() {
 	s.Settle()
-	s.Mine(1 + s.random.IntN(renewalAge))
+	s.Mine(1 + s.intN(renewalAge))
 }
 
 // jam makes the next blocks require higher fees than estimated, so that payments get bumped and pinned.
 func (s *fundsScenario) jam() {
-	s.Jam(pick(s.World, []int{2, 6}), bitcoin.PerVByte(pick(s.World, []int64{10, 60, 600})))
+	s.Jam(pick(s, []int{2, 6}), bitcoin.PerVByte(pick(s, []int64{10, 60, 600})))
 	s.pay()
 }
 
@@ -203,10 +206,10 @@ func (s *fundsScenario) reorganize() {
 		isDone = s.SwapAttempt()
 	}
 	if !isDone && s.chance(2) && len(victims) > 0 {
-		isDone = s.DoubleSpend(pick(s.World, victims))
+		isDone = s.DoubleSpend(pick(s, victims))
 	}
 	if !isDone {
-		s.Reorg(pick(s.World, []int{1, 2, 7, 1 + s.random.IntN(chainstate.FinalDepth-1), chainstate.FinalDepth - 1}))
+		s.Reorg(pick(s, []int{1, 2, 7, 1 + s.intN(chainstate.FinalDepth-1), chainstate.FinalDepth - 1}))
 	}
 }
 
@@ -223,6 +226,6 @@ func (s *fundsScenario) failNode() {
 // mislead feeds false chain data to a member that already counts as faulty.
 func (s *fundsScenario) mislead() {
 	if nodes := filter(s.Members(), func(n *Node) bool { return !n.IsHonest() || n == s.fragile }); len(nodes) > 0 {
-		s.Mislead(pick(s.World, nodes), s.draw(Range{0, 20 * blockInterval}))
+		s.Mislead(pick(s, nodes), s.draw(Range{0, 20 * blockInterval}))
 	}
 }

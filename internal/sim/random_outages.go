@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -38,16 +37,16 @@ var shortTimeouts = core.Tuning{
 // RandomOutageConfig returns the configuration of a world with outages for a seed. Any ten consecutive seeds cover 4 to
 // 13 founders.
 func RandomOutageConfig(seed uint64) Config {
-	random := rand.New(rand.NewPCG(seed, 3))
+	random := newStream(seed, "outage config", 0)
 	cfg := Config{
 		Seed:         seed,
 		Founders:     4 + int(seed%(maxSeats-3)),
-		Detection:    Range{0, Time(random.IntN(2)) * 10 * Second},
-		Jobs:         Range{0, Time(random.IntN(2)) * Second},
+		Detection:    Range{0, Time(random.intN(2)) * 10 * Second},
+		Jobs:         Range{0, Time(random.intN(2)) * Second},
 		IgnoreAlerts: true,
 		Tuning:       shortTimeouts,
 	}
-	cfg.Tuning.KeepEntries = 8 << random.IntN(4)
+	cfg.Tuning.KeepEntries = 8 << random.intN(4)
 	cfg.Tuning.KeepTime = 1
 	return cfg
 }
@@ -60,7 +59,6 @@ func RandomOutageConfig(seed uint64) Config {
 func PlayOutages(t testing.TB, cfg Config) *World {
 	s := &outageScenario{
 		scenario: &scenario{World: New(t, cfg)},
-		plan:     rand.New(rand.NewPCG(cfg.Seed, 4)),
 		backups:  make(map[*Node][]drive.Disk),
 	}
 	s.logf("%+v", cfg)
@@ -69,11 +67,13 @@ func PlayOutages(t testing.TB, cfg Config) *World {
 	s.NewKey("k", keys.Bitcoin, keys.Options{})
 	s.Settle()
 
+	s.restartStream()
 	s.checkOnlySafety()
 	s.collude()
 	episodes := s.episodes()
 	for i := 0; i < scenarioLength && len(s.authors()) > 0; i++ {
-		s.play(pickWith(s.plan, episodes))
+		s.restartStream()
+		s.play(pick(s, episodes))
 	}
 
 	s.releaseVotes()
@@ -84,11 +84,6 @@ func PlayOutages(t testing.TB, cfg Config) *World {
 // An outageScenario is a scenario in which honest node failures don't count toward f.
 type outageScenario struct {
 	*scenario
-
-	// plan chooses the episodes and their sizes. It's separate from the world's random source, which also draws
-	// latencies. Otherwise any protocol change would alter a seed's scenario, and mutants couldn't specify the seeds
-	// that catch them.
-	plan *rand.Rand
 
 	tactics []Tactic // used by every colluder
 
@@ -108,8 +103,8 @@ type outageScenario struct {
 // collude hands f nodes to the adversary. Sometimes one of them isn't a founder.
 func (s *outageScenario) collude() {
 	tactics := []Tactic{Censor, SendSelectively, WithholdEchoes, WithholdBlobs, AddRandomOps, Replay, SeekFewApprovals}
-	s.tactics = append(filter(tactics, func(Tactic) bool { return s.plan.IntN(4) == 0 }), SpareColluders)
-	if s.plan.IntN(6) == 0 {
+	s.tactics = append(filter(tactics, func(Tactic) bool { return s.chance(4) }), SpareColluders)
+	if s.chance(6) {
 		s.outsiders = 1
 	}
 	for _, n := range s.sample(s.Nodes, s.Committee().MaxFaulty()-s.outsiders) {
@@ -122,7 +117,7 @@ func (s *outageScenario) collude() {
 func (s *outageScenario) episodes() []func() {
 	attacks := []func(){s.isolate, s.powerOff, s.delayOneWay, s.restoreSome, s.leaveSome, s.removeSome, s.admitOne}
 	others := []func(){s.misleadClocks, s.disturb, s.unseatColluder, s.releaseVotes, s.rotate, s.newKey, s.sign}
-	i := s.plan.IntN(len(attacks))
+	i := s.intN(len(attacks))
 	return slices.Concat(attacks, others, slices.Repeat(attacks[i:i+1], 4))
 }
 
@@ -134,16 +129,19 @@ func (s *outageScenario) play(episode func()) {
 
 	known := len(s.proposals)
 	episode()
+
+	s.restartStream()
 	idle := s.victims()
-	if s.plan.IntN(4) == 0 {
+	if s.chance(4) {
 		for _, r := range s.proposals[known:] {
 			r.ignoredBy = slices.Concat(r.ignoredBy, idle)
 		}
 	}
 
-	s.Run(Time(s.plan.Int64N(int64(decisionTime))))
+	waitsForHealing := !s.chance(3)
+	s.Run(s.draw(Range{0, decisionTime}))
 	s.addFaultyVotes(filter(s.proposals, func(r *Proposal) bool { return !slices.Contains(s.heldBack, r) })...)
-	if s.plan.IntN(3) > 0 {
+	if waitsForHealing {
 		s.Run(max(0, s.healedAt-s.Now()) + decisionTime)
 	}
 }
@@ -157,9 +155,9 @@ func (w *World) addFaultyVotes(proposals ...*Proposal) {
 	}
 }
 
-// sample returns count random nodes, or all of them if there are fewer. It always draws from plan exactly once.
+// sample returns count random nodes, or all of them if there are fewer.
 func (s *outageScenario) sample(nodes []*Node, count int) []*Node {
-	order := rand.New(rand.NewPCG(s.plan.Uint64(), 0)).Perm(len(nodes))
+	order := s.random.Perm(len(nodes))
 	return xslices.Map(order[:min(count, len(nodes))], func(i int) *Node { return nodes[i] })
 }
 
@@ -168,13 +166,13 @@ func (s *outageScenario) sample(nodes []*Node, count int) []*Node {
 func (s *outageScenario) victims() []*Node {
 	n := len(s.Members())
 	dispensable := n - protocols.Threshold(n)
-	count := pickWith(s.plan, []int{1, 1, dispensable, dispensable, dispensable, 1 + s.plan.IntN(n)})
+	count := pick(s, []int{1, 1, dispensable, dispensable, dispensable, 1 + s.intN(n)})
 	return s.sample(s.running(), count)
 }
 
 // longOutage returns the length of an outage that begins now. Most outlast the timeouts.
 func (s *outageScenario) longOutage() Time {
-	d := pickWith(s.plan, []Time{shortTimeout / 8, shortTimeout * 3 / 2, shortTimeout * 3 / 2})
+	d := pick(s, []Time{shortTimeout / 8, shortTimeout * 3 / 2, shortTimeout * 3 / 2})
 	s.healedAt = max(s.healedAt, s.Now()+d)
 	return d
 }
@@ -184,7 +182,7 @@ func (s *outageScenario) longOutage() Time {
 func (s *outageScenario) isolate() {
 	victims := s.victims()
 	d := s.longOutage()
-	if s.plan.IntN(3) > 0 {
+	if !s.chance(3) {
 		s.Partition(victims, d)
 		return
 	}
@@ -207,7 +205,7 @@ func (s *outageScenario) powerOff() {
 // delayOneWay delays either all outgoing or all incoming traffic for some nodes.
 func (s *outageScenario) delayOneWay() {
 	d := s.longOutage()
-	isInbound := s.plan.IntN(2) == 0
+	isInbound := s.chance(2)
 	for _, n := range s.victims() {
 		for _, other := range filter(s.Nodes, func(other *Node) bool { return other != n }) {
 			if isInbound {
@@ -222,7 +220,7 @@ func (s *outageScenario) delayOneWay() {
 // restoreSome performs a declared restore of some members from an old or empty disk.
 func (s *outageScenario) restoreSome() {
 	for _, n := range filter(s.victims(), (*Node).IsMember) {
-		n.Restore(pick(s.World, append(s.backups[n], drive.Disk{})), Declared)
+		n.Restore(pick(s, append(s.backups[n], drive.Disk{})), Declared)
 		n.hadOldDisk = false // A declared restore doesn't excuse a double vote (spec consensus-11).
 		d := s.outage()
 		s.healedAt = max(s.healedAt, s.Now()+d)
@@ -233,7 +231,7 @@ func (s *outageScenario) restoreSome() {
 // misleadClocks skews some nodes' wall clocks and jumps their timers ahead, as if they had been suspended.
 func (s *outageScenario) misleadClocks() {
 	for _, n := range s.victims() {
-		limit := pick(s.World, []Time{Minute, Hour, 30 * Day})
+		limit := pick(s, []Time{Minute, Hour, 30 * Day})
 		n.clockError = s.draw(Range{-limit, limit})
 		s.logf("the clock of %v is wrong by %v", n, duration(n.clockError))
 		n.process.started -= s.draw(Range{0, 2 * shortTimeout})
@@ -243,7 +241,7 @@ func (s *outageScenario) misleadClocks() {
 
 // leaveSome has honest nodes leave, no matter how few remain. Some shut down without waiting to be released.
 func (s *outageScenario) leaveSome() {
-	switchesOff := s.plan.IntN(8) == 0
+	switchesOff := s.chance(8)
 	for _, n := range s.victims() {
 		s.Leave(n)
 		if switchesOff {
@@ -259,7 +257,7 @@ func (s *outageScenario) unseatColluder() {
 			s.Leave(n)
 			return
 		}
-		cheat := pick(s.World, []Tactic{CheatInResharing, CheatInKeyGeneration, BroadcastTwice, VoteTwice})
+		cheat := pick(s, []Tactic{CheatInResharing, CheatInKeyGeneration, BroadcastTwice, VoteTwice})
 		s.Corrupt(n, append(slices.Clone(s.tactics), cheat)...)
 		s.Rotate()
 	}
@@ -270,10 +268,10 @@ func (s *outageScenario) unseatColluder() {
 func (s *outageScenario) removeSome() {
 	honest := filter(s.Members(), (*Node).IsHonest)
 	idle := s.sample(honest, max(0, len(honest)-s.Committee().Threshold()+1))
-	isHeldBack := s.plan.IntN(4) > 0
+	isHeldBack := !s.chance(4)
 
-	candidates := pickWith(s.plan, [][]*Node{honest, honest, s.Members()})
-	for _, n := range filter(s.sample(candidates, 1+s.plan.IntN(len(honest))), s.isHarmlessToRemove) {
+	candidates := pick(s, [][]*Node{honest, honest, s.Members()})
+	for _, n := range filter(s.sample(candidates, 1+s.intN(len(honest))), s.isHarmlessToRemove) {
 		r := s.Remove(n)
 		if isHeldBack {
 			r.ignoredBy = idle
@@ -301,7 +299,7 @@ func (s *outageScenario) releaseVotes() {
 func (s *outageScenario) admitOne() {
 	replaces := s.sample(s.Members(), 1)[0]
 	seats := xslices.Count(s.Nodes, func(n *Node) bool { return !s.ledger.hasLeft(n) })
-	if s.plan.IntN(2) == 0 && seats < maxSeats {
+	if s.chance(2) && seats < maxSeats {
 		replaces = nil
 	}
 

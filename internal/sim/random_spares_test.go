@@ -76,13 +76,15 @@ func (s *spareScenario) play() {
 	episodes := []func(){s.pay, s.jam, s.reorganize, s.pause, s.failNode, s.rotate, s.disturb, s.disturb, s.restore}
 	for range 3 {
 		s.restock()
-		pick(s.World, []func(){s.loseByFault, s.loseByFault, s.loseByVote})()
+		s.restartStream()
+		pick(s, []func(){s.loseByFault, s.loseByFault, s.loseByVote})()
 		if s.chance(2) {
 			s.loseByLeave()
 		}
 		for range 3 {
 			s.Run(s.draw(Range{0, 8 * blockInterval}))
-			pick(s.World, episodes)()
+			s.restartStream()
+			pick(s, episodes)()
 		}
 		s.Run(2 * blockInterval)
 		s.awaitDepartures(s.lost...)
@@ -109,6 +111,7 @@ func (w *World) awaitDepartures(lost ...*Node) {
 // restock admits spares until two are waiting. The adversary gets as many as the guarantee allows.
 func (s *spareScenario) restock() {
 	for len(s.stock()) < 2 {
+		s.restartStream()
 		spare := s.Spare()
 		if s.faults()+len(colluders(s.stock())) < s.Committee().MaxFaulty() && s.chance(2) {
 			s.Corrupt(spare, s.delayingTactics()...)
@@ -127,7 +130,7 @@ func (s *spareScenario) noteLoss(n *Node, how string) {
 // loseByFault lets a member die if the federation tolerates another fault, and otherwise lets a faulty member attack.
 func (s *spareScenario) loseByFault() {
 	if s.faults() < s.Committee().MaxFaulty() {
-		n := pick(s.World, filter(s.authors(), func(n *Node) bool { return n != s.fragile }))
+		n := pick(s, filter(s.authors(), func(n *Node) bool { return n != s.fragile }))
 		n.SwitchOff()
 		s.noteLoss(n, "death")
 		return
@@ -138,7 +141,7 @@ func (s *spareScenario) loseByFault() {
 		return
 	}
 
-	tactic := pick(s.World, []Tactic{NeverAcknowledge, BroadcastToFew, CheatInKeyGeneration, CheatInKeyGeneration})
+	tactic := pick(s, []Tactic{NeverAcknowledge, BroadcastToFew, CheatInKeyGeneration, CheatInKeyGeneration})
 	s.Corrupt(n, append(s.delayingTactics(), tactic)...)
 	s.Rotate()
 	s.noteLoss(n, tactic.Name)
@@ -148,7 +151,7 @@ func (s *spareScenario) loseByFault() {
 }
 
 func (s *spareScenario) loseByVote() {
-	n := pick(s.World, s.Members())
+	n := pick(s, s.Members())
 	s.noteLoss(n, "vote")
 	s.insistOnPromotion(n)
 }
@@ -161,7 +164,7 @@ func (s *spareScenario) insistOnPromotion(n *Node) {
 	}
 	isGoing := s.ledger.targetCommittee != nil && !slices.Contains(s.ledger.targetCommittee, n)
 	if stock := s.stock(); len(stock) > 0 && !isGoing {
-		s.PromoteManually(pick(s.World, stock), n)
+		s.PromoteManually(pick(s, stock), n)
 	}
 	s.After(logLimit, func() { s.insistOnPromotion(n) })
 }
@@ -185,6 +188,7 @@ func (s *spareScenario) besiege() {
 	untouched := s.Members()
 	outage := s.cfg.Tuning.Timeouts.Silence * 5 / 4
 	for range 3 {
+		s.restartStream()
 		victim := s.Author()
 		untouched = filter(untouched, func(n *Node) bool { return n != victim })
 		s.Partition([]*Node{victim}, outage)

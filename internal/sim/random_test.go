@@ -66,8 +66,10 @@ func TestRandomWorldsWithFunds(t *testing.T) {
 			cfg := RandomFundsConfig(seed)
 			cfg.Trace = *trace
 			episodes := 2 * scenarioLength
-			if seed == 1 { // the world of every test run
+			if seed == 1 { // the only one that CI plays on the real curve
 				episodes = 4
+				cfg.Funds.Bonds = true
+				cfg.Funds.Pool = true
 			}
 
 			w := PlayFunds(t, cfg, episodes)

@@ -34,7 +34,7 @@ func (v *storedVote) layout(c *codec.Codec) {
 func storedVotes(n *Node, member int) map[int]storedVote {
 	n.flush(len(n.deferred))
 	votes := make(map[int]storedVote)
-	for _, record := range n.disk.Shuffled(n.world.random) {
+	for _, record := range n.disk.Shuffled(n.random) {
 		slot, raw, ok := parseEntryRecord(record)
 		if !ok {
 			continue

@@ -88,15 +88,15 @@ func (s *scenario) race() {
 	if len(live) == 0 {
 		return
 	}
-	ask := func(n *Node, o order) *Signing { return s.ask(n, pick(s.World, live), o, s.newMessage(everybody)) }
+	ask := func(n *Node, o order) *Signing { return s.ask(n, pick(s, live), o, s.newMessage(everybody)) }
 
-	for range 1 + s.random.IntN(2) {
+	for range 1 + s.intN(2) {
 		o := s.newOrder()
 		s.expectEnd(ask(s.Author(), o))
 		s.expectEnd(ask(s.Author(), o))
 		for _, n := range filter(s.Members(), func(n *Node) bool { return !n.IsHonest() }) {
 			ask(n, o)
-			ask(n, order(1+s.random.IntN(int(o))))
+			ask(n, order(1+s.intN(int(o))))
 			ask(n, hugeOrder+o)
 		}
 	}

@@ -757,6 +757,7 @@ func TestRandomWorldsWithSkips(t *testing.T) {
 
 			requestKey(w)
 			for range 8 {
+				w.restartStream()
 				n, d := pick(w, honest), w.draw(Range{Second, 4 * Minute})
 				if w.chance(2) {
 					w.Partition([]*Node{n}, d)

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"bytes"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
@@ -29,7 +28,7 @@ func DelayingTactics() []Tactic {
 // Censor omits honest members' commands from its proposals: usually all of them, sometimes all but one.
 var Censor = Tactic{Name: "censor", propose: func(a *agent, commands []command) []command {
 	w := a.world
-	spared := w.random.IntN(3*len(commands) + 1) // index, usually past the last command
+	spared := a.intN(3*len(commands) + 1) // index, usually past the last command
 	members := w.nodes(a.node.Core.Replica.Committee().Members)
 
 	var kept []command
@@ -44,7 +43,7 @@ var Censor = Tactic{Name: "censor", propose: func(a *agent, commands []command) 
 
 // SendSelectively shows each proposal, vote and decision only to some members.
 var SendSelectively = Tactic{Name: "send selectively", send: func(a *agent, m *message) {
-	if _, ok := parseLog(m.protocol, m.body, logConsensus); ok && m.to.IsHonest() && a.world.chance(2) {
+	if _, ok := parseLog(m.protocol, m.body, logConsensus); ok && m.to.IsHonest() && a.chance(2) {
 		m.body = nil
 	}
 }}
@@ -62,48 +61,47 @@ var FillEntries = Tactic{Name: "fill entries", isCostly: true, command: func(_ *
 // AddRandomOps adds well-formed, nonsensical and random operations and observations to its commands. Each member gets
 // different ones.
 var AddRandomOps = Tactic{Name: "add random ops", command: func(a *agent, cmd *command) {
-	w := a.world
-	for range w.random.IntN(6) {
+	for range a.intN(6) {
 		if op := a.randomOp(); cmd.size()+len(op.Body) < replica.MaxDirectOpSize {
 			cmd.Ops = append(cmd.Ops, op)
 		}
 	}
-	if w.chance(3) && len(cmd.Observations) < replica.MaxObservations {
-		cmd.Observations = append(cmd.Observations, module.Hash(w.randomBytes(32)))
+	if a.chance(3) && len(cmd.Observations) < replica.MaxObservations {
+		cmd.Observations = append(cmd.Observations, module.Hash(a.randomBytes(32)))
 	}
 }}
 
 func (a *agent) randomOp() replica.Op {
 	w := a.world
 	names := xslices.Map(w.Charter.Modules, func(spec membership.ModuleSpec) string { return spec.Name })
-	name := pick(w, slices.Concat([]string{replica.Name}, names, []string{"unknown"}))
-	junk := append([]byte{byte(w.random.IntN(8))}, w.randomBytes(w.random.IntN(200))...)
+	name := pick(a, slices.Concat([]string{replica.Name}, names, []string{"unknown"}))
+	junk := append([]byte{byte(a.intN(8))}, a.randomBytes(a.intN(200))...)
 
-	switch w.random.IntN(10) {
+	switch a.intN(10) {
 	case 0:
-		return replica.Op{Kind: replica.OpKind(w.random.IntN(9)), Body: string(junk)}
+		return replica.Op{Kind: replica.OpKind(a.intN(9)), Body: string(junk)}
 	case 1, 2:
 		return newDirectOp(name, junk)
 	case 3:
 		return openOp(name, junk)
 	case 4:
-		victim := pick(w, w.Nodes)
+		victim := pick(a, w.Nodes)
 		proposals := [][]byte{
 			membership.RemoveProposal(w.Committee().Number, victim.ID, 0),
 			membership.RotateProposal(w.ledger.committee.Number),
 			membership.AdmitProposal(w.Committee().Number, victim.Card, "", 0),
 		}
-		return openOp(membership.Name, pick(w, proposals))
+		return openOp(membership.Name, pick(a, proposals))
 	case 5:
-		unwanted := keys.NewKeyProposal("unwanted", keys.Suite(w.random.IntN(6)), keys.Options{})
+		unwanted := keys.NewKeyProposal("unwanted", keys.Suite(a.intN(6)), keys.Options{})
 		proposals := [][]byte{keys.RetireProposal("k"), unwanted}
-		return openOp(keys.Name, pick(w, proposals))
+		return openOp(keys.Name, pick(a, proposals))
 	case 6, 7:
 		return a.copiedOp()
 	}
 
-	kind := pick(w, []replica.OpKind{replica.OpYes, replica.OpNo, replica.OpRetract, replica.OpWithdraw})
-	return a.answerOp(kind, module.ProposalID(w.random.Uint64N(uint64(w.ledger.lastProposal)+3)))
+	kind := pick(a, []replica.OpKind{replica.OpYes, replica.OpNo, replica.OpRetract, replica.OpWithdraw})
+	return a.answerOp(kind, module.ProposalID(a.random.Uint64N(uint64(w.ledger.lastProposal)+3)))
 }
 
 // copiedOp returns a recent operation from the log, sometimes with one byte changed. It avoids the leave operation.
@@ -119,25 +117,25 @@ func (a *agent) copiedOp() replica.Op {
 		}
 	}
 
-	op := pick(w, append(ops, replica.Op{}))
-	if w.chance(2) {
-		op.Body = string(w.damage([]byte(op.Body)))
+	op := pick(a, append(ops, replica.Op{}))
+	if a.chance(2) {
+		op.Body = string(a.damage([]byte(op.Body)))
 	}
 	return op
 }
 
 // damage returns a copy of data that's truncated or has one byte changed.
-func (w *World) damage(data []byte) []byte {
+func (a *agent) damage(data []byte) []byte {
 	if len(data) == 0 {
 		return nil
 	}
 
 	data = bytes.Clone(data)
-	i := w.random.IntN(min(len(data), pick(w, []int{16, 64, len(data)})))
-	if w.chance(4) {
+	i := a.intN(min(len(data), pick(a, []int{16, 64, len(data)})))
+	if a.chance(4) {
 		return data[:i]
 	}
-	data[i] ^= 1 << w.random.IntN(8)
+	data[i] ^= 1 << a.intN(8)
 	return data
 }
 
@@ -147,7 +145,7 @@ var FloodRelays = Tactic{Name: "flood relays", move: func(a *agent) {
 	w := a.world
 	forgery := keysOp{kind: keysComplaint, ceremony: w.ledger.ceremony.Number}
 	if dealings := w.ledger.dealings; len(dealings) > 0 && !a.node.IsMember() {
-		forgery.body = a.falseComplaint(pick(w, dealings))
+		forgery.body = a.falseComplaint(pick(a, dealings))
 	}
 	if forgery.body == nil {
 		return
@@ -164,8 +162,8 @@ var FloodRelays = Tactic{Name: "flood relays", move: func(a *agent) {
 
 // DamageMessages sends a damaged copy ahead of some messages.
 var DamageMessages = Tactic{Name: "damage messages", send: func(a *agent, m *message) {
-	if a.world.chance(8) {
-		a.transmit(message{to: m.to, protocol: m.protocol, body: a.world.damage(m.body)})
+	if a.chance(8) {
+		a.transmit(message{to: m.to, protocol: m.protocol, body: a.damage(m.body)})
 	}
 }}
 
@@ -177,7 +175,7 @@ var FillQuotas = Tactic{Name: "fill quotas", isCostly: true, command: func(a *ag
 		return
 	}
 	for i := 0; i <= replica.MaxOpenProposals && cmd.size() < replica.MaxDirectOpSize/2; i++ {
-		cmd.Ops = append(cmd.Ops, openOp(boardName, w.randomBytes(20)))
+		cmd.Ops = append(cmd.Ops, openOp(boardName, a.randomBytes(20)))
 	}
 }}
 
@@ -185,7 +183,7 @@ var FillQuotas = Tactic{Name: "fill quotas", isCostly: true, command: func(a *ag
 var FlipVotes = Tactic{Name: "flip votes", command: func(a *agent, cmd *command) {
 	last := a.world.ledger.lastProposal
 	for id := last - min(last, 8) + 1; id <= last; id++ {
-		kind := pick(a.world, []replica.OpKind{replica.OpYes, replica.OpNo})
+		kind := pick(a, []replica.OpKind{replica.OpYes, replica.OpNo})
 		cmd.Ops = append(cmd.Ops, a.answerOp(kind, id))
 	}
 }}
@@ -199,21 +197,21 @@ var Replay = Tactic{
 			return
 		}
 		for range min(len(a.received), 10) {
-			old := pick(a.world, a.received)
-			a.transmit(message{to: pick(a.world, a.others()), protocol: old.Protocol, body: old.Body})
+			old := pick(a, a.received)
+			a.transmit(message{to: pick(a, a.others()), protocol: old.Protocol, body: old.Body})
 		}
 	},
 	command: func(a *agent, cmd *command) {
 		if len(a.relays) > 0 {
-			cmd.Ops = append(cmd.Ops, pick(a.world, a.relays))
+			cmd.Ops = append(cmd.Ops, pick(a, a.relays))
 		}
 	},
 	propose: func(a *agent, commands []command) []command {
 		committee := uint64(a.node.Core.Replica.Committee().Number)
 		return xslices.Map(commands, func(cmd command) command {
 			seq := cmd.Seq
-			if a.world.chance(4) {
-				seq = a.world.random.Uint64N(seq + 1)
+			if a.chance(4) {
+				seq = a.random.Uint64N(seq + 1)
 			}
 			if old, ok := a.firstCommands[commandName{committee: committee, author: cmd.Author, seq: seq}]; ok {
 				return old
@@ -231,7 +229,7 @@ var AnswerLate = Tactic{Name: "answer late", send: func(a *agent, m *message) {
 	} else if m.protocol == protocols.Sign {
 		timeout = Second / 2
 	}
-	m.delay = max(0, timeout-a.world.draw(Range{2, 5})*a.world.cfg.Latency.Max)
+	m.delay = max(0, timeout-a.draw(Range{2, 5})*a.world.cfg.Latency.Max)
 }}
 
 // ClaimFarSlots claims to be far ahead in consensus, to have nonexistent entries, or to have pruned them all.
@@ -258,11 +256,11 @@ func (a *agent) farSlot() uint64 {
 		return 0
 	}
 	next := uint64(a.world.Entries())
-	return pick(a.world, []uint64{next, next + 1, next + 2, next + 1000, 1<<32 - 1, 1<<64 - 1})
+	return pick(a, []uint64{next, next + 1, next + 2, next + 1000, 1<<32 - 1, 1<<64 - 1})
 }
 
 func (a *agent) farExtent() []byte {
-	first := pick(a.world, []uint64{0, a.farSlot()})
+	first := pick(a, []uint64{0, a.farSlot()})
 	length := a.farSlot()
 	body := codec.Write(func(c *codec.Codec) {
 		codec.Number(c, &first)
@@ -288,13 +286,13 @@ var SeekFewApprovals = Tactic{
 	Name: "seek few approvals",
 	move: func(a *agent) {
 		w := a.world
-		if appKeys := w.applicationKeys(); len(appKeys) > 0 && a.node.IsMember() && w.chance(3) {
-			w.propose(a.node, pick(w, appKeys).Name, byte(w.random.IntN(everybody)))
+		if appKeys := w.applicationKeys(); len(appKeys) > 0 && a.node.IsMember() && a.chance(3) {
+			w.propose(a.node, pick(a, appKeys).Name, byte(a.intN(everybody)))
 		}
 	},
 	command: func(a *agent, cmd *command) {
-		if a.world.chance(4) {
-			cmd.Ops = append(cmd.Ops, openOp(boardName, a.world.randomBytes(20)))
+		if a.chance(4) {
+			cmd.Ops = append(cmd.Ops, openOp(boardName, a.randomBytes(20)))
 		}
 	},
 }
@@ -322,36 +320,35 @@ var SpoilFloods = Tactic{Name: "spoil floods", frame: func(a *agent, f *protocol
 	if f.Protocol != protocols.Overlay || isLinkState(f.Body) {
 		return
 	}
-	if !slices.Contains(floodKinds, f.Body[1]) || a.world.chance(2) {
+	if !slices.Contains(floodKinds, f.Body[1]) || a.chance(2) {
 		f.Body = nil
 		return
 	}
 
 	f.Body = bytes.Clone(f.Body)
-	f.Body[1] = pick(a.world, floodKinds)
+	f.Body[1] = pick(a, floodKinds)
 }}
 
 // ForgePolls withholds some acknowledgements and reports so that its peers poll it. It turns other acknowledgements
 // into polls and unsolicited reports.
 var ForgePolls = Tactic{Name: "forge polls", frame: func(a *agent, f *protocols.Envelope) {
-	w := a.world
 	kind := f.Body[0]
 	if f.Protocol == protocols.Overlay || (kind != frameAck && kind != frameReport) {
 		return
 	}
 
 	switch {
-	case w.chance(4):
+	case a.chance(4):
 		f.Body = nil
-	case kind == frameAck && w.chance(2):
-		f.Body = append(bytes.Clone(f.Body), pick(w, []byte{1, 2, 127}))
-		f.Body[0] = pick(w, []byte{framePoll, frameReport})
+	case kind == frameAck && a.chance(2):
+		f.Body = append(bytes.Clone(f.Body), pick(a, []byte{1, 2, 127}))
+		f.Body[0] = pick(a, []byte{framePoll, frameReport})
 	}
 }}
 
 // Flap keeps restarting, forcing the other nodes to resend their messages.
 var Flap = Tactic{Name: "flap", move: func(a *agent) {
-	if a.world.chance(8) {
+	if a.chance(8) {
 		a.node.after(0, func() {
 			a.node.Stop()
 			a.node.Start()
@@ -392,7 +389,7 @@ var BroadcastToFew = Tactic{Name: "broadcast to few", send: func(a *agent, m *me
 
 // BroadcastSelectively sends each of its key generation messages to only some nodes.
 var BroadcastSelectively = Tactic{Name: "broadcast selectively", send: func(a *agent, m *message) {
-	if _, ok := parseBroadcast(m.protocol, m.body); ok && a.world.chance(3) {
+	if _, ok := parseBroadcast(m.protocol, m.body); ok && a.chance(3) {
 		m.body = nil
 	}
 }}
@@ -402,8 +399,8 @@ var BroadcastSelectively = Tactic{Name: "broadcast selectively", send: func(a *a
 var ForgeBundles = Tactic{Name: "forge bundles", send: func(a *agent, m *message) {
 	if b, ok := parseBroadcast(m.protocol, m.body); ok && b.kind == echoBundle {
 		b.payload = bytes.Clone(b.payload) // vote u8 | senders u8+bytes | hash [32]
-		b.payload[pick(a.world, []int{2, len(b.payload) - 1})] ^= 1 << a.world.random.IntN(4)
-		if a.world.chance(3) {
+		b.payload[pick(a, []int{2, len(b.payload) - 1})] ^= 1 << a.intN(4)
+		if a.chance(3) {
 			b.kind = echoUnbundle
 			b.payload = nil
 		}
@@ -446,12 +443,6 @@ var SpareColluders = Tactic{Name: "spare colluders", withholdsObservation: func(
 		return !a.world.byID[n.ID].IsHonest() && hash == stalledObservation(n)
 	})
 }}
-
-// pick returns a random element of values.
-func pick[T any](w *World, values []T) T { return pickWith(w.random, values) }
-
-// pickWith is like pick, but uses the given random source instead of the world's.
-func pickWith[T any](random *rand.Rand, values []T) T { return values[random.IntN(len(values))] }
 
 // applicationKeys returns the usable application keys.
 func (w *World) applicationKeys() []keys.Key {

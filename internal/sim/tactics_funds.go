@@ -37,7 +37,7 @@ var BankSignatures = Tactic{Name: "bank signatures", move: (*agent).bank, mine: 
 		for _, t := range p.attempts {
 			isOutdated := t != p.newest() || p.state != wallet.Pending
 			isUsable := t.signed != nil && isOutdated && p.mined() == nil
-			if !isUsable || !a.world.chance(2) {
+			if !isUsable || !a.chance(2) {
 				continue
 			}
 
@@ -91,9 +91,8 @@ var Pin = Tactic{Name: "pin", watchMempool: func(a *agent) {
 
 // MisreportFees sends an extreme estimate and fee limit with each command, and claims that its node doesn't relay TRUC.
 var MisreportFees = Tactic{Name: "misreport fees", silences: chainstate.Name, command: func(a *agent, cmd *command) {
-	w := a.world
 	extremes := []bitcoin.SatPerKWU{bitcoin.LowestFeeRate, bitcoin.MaxFeeRate}
-	report := feeReport{rate: pick(w, append(extremes, 0)), feeMax: pick(w, extremes)}
+	report := feeReport{rate: pick(a, append(extremes, 0)), feeMax: pick(a, extremes)}
 	cmd.Ops = append(cmd.Ops, newDirectOp(chainstate.Name, codec.Write(report.layout)))
 }}
 
@@ -105,12 +104,12 @@ var GrabAddresses = Tactic{Name: "grab addresses", command: func(a *agent, cmd *
 	}
 
 	for range gapLimit / 2 {
-		reservation := must.Get(treasury.ReserveOp(fmt.Sprintf("%x", w.randomBytes(8)), ""))
+		reservation := must.Get(treasury.ReserveOp(fmt.Sprintf("%x", a.randomBytes(8)), ""))
 		cmd.Ops = append(cmd.Ops, newDirectOp(treasury.Name, reservation))
 	}
 
 	// serial u64 | paused u8 | an empty reason
-	pauseOrder := append(binary.BigEndian.AppendUint64(nil, uint64(w.Now())), byte(w.random.IntN(2)), 0)
+	pauseOrder := append(binary.BigEndian.AppendUint64(nil, uint64(w.Now())), byte(a.intN(2)), 0)
 	cmd.Ops = append(cmd.Ops, newDirectOp(pause.Name, pauseOrder))
 }}
 
@@ -126,24 +125,23 @@ var Embezzle = Tactic{Name: "embezzle", command: func(a *agent, cmd *command) {
 // makes the Core send more commands, so the agent backs off until a client requests something new.
 func (a *agent) takesChance() bool {
 	a.chances++
-	return a.world.chance(2 + a.chances/4)
+	return a.chance(2 + a.chances/4)
 }
 
 func (a *agent) theftOp() replica.Op {
-	w := a.world
 	e := a.world.economy
 	thief := market.Script("adversary")
-	account := pick(w, []string{treasury.Name, poolstate.Name})
-	utxo := pick(w, append(e.audit.unspent(account), market.TXO{Value: BTC}))
+	account := pick(a, []string{treasury.Name, poolstate.Name})
+	utxo := pick(a, append(e.audit.unspent(account), market.TXO{Value: BTC}))
 
 	const maxPayouts = 20
-	if len(e.clients.payouts) == 0 || (len(e.clients.payouts) < maxPayouts && w.chance(8)) {
-		e.clients.newPayout(1, BTC/100, byte(w.random.IntN(everybody)))
+	if len(e.clients.payouts) == 0 || (len(e.clients.payouts) < maxPayouts && a.chance(8)) {
+		e.clients.newPayout(1, BTC/100, byte(a.intN(everybody)))
 	}
-	payout := pick(w, e.clients.payouts)
+	payout := pick(a, e.clients.payouts)
 	list := payout.list()
 
-	switch w.random.IntN(10) {
+	switch a.intN(10) {
 	case 0:
 		list = must.Get(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, list.PayoutID, list.Payees, thief))
 	case 1:
@@ -153,7 +151,7 @@ func (a *agent) theftOp() replica.Op {
 	case 3:
 		return openOp(treasury.Name, must.Get(treasury.CancelProposal(payout.ID)))
 	case 4:
-		return openOp(wallet.Name, wallet.AbandonProposal(wallet.PaymentID(w.random.IntN(len(e.audit.payments)+1))))
+		return openOp(wallet.Name, wallet.AbandonProposal(wallet.PaymentID(a.intN(len(e.audit.payments)+1))))
 	case 5:
 		sweep := codec.Write(func(c *codec.Codec) { bitcoin.LayoutOutPoint(c, &utxo.OutPoint) })
 		return openOp(treasury.Name, append([]byte{byte(treasury.Sweep), 1}, sweep...))
@@ -179,11 +177,11 @@ func (w *World) SendDust(count int) {
 	audit := &w.economy.audit
 	var outputs []*wire.TxOut
 	for range count {
-		script := w.addressOf(w.random.IntN(len(audit.keys)))
+		script := w.addressOf(w.intN(len(audit.keys)))
 		if w.economy.Pool && w.chance(count) {
 			script = audit.derive(len(audit.keys)-1, bitcoin.Path{Branch: bitcoin.Pool})
 		}
-		outputs = append(outputs, market.Output(script, bitcoin.Sat(1+w.random.IntN(1000))))
+		outputs = append(outputs, market.Output(script, bitcoin.Sat(1+w.intN(1000))))
 	}
 
 	w.logf("a third party sends %d outputs of dust", count)

@@ -3,10 +3,8 @@ package sim
 import (
 	"cmp"
 	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -116,9 +114,12 @@ type World struct {
 	// Frames and Bytes count the traffic sent over all links.
 	Frames, Bytes int
 
+	// stream makes the scenario's choices, and restarts counts the calls to restartStream.
+	stream
+	restarts int
+
 	t       testing.TB
 	cfg     Config
-	random  *rand.Rand
 	journal []string
 	steps   int // see Config.MaxSteps
 
@@ -156,12 +157,13 @@ func New(t testing.TB, cfg Config) *World {
 	if _, isBenchmark := t.(*testing.B); isBenchmark {
 		cfg.MaxSteps = cmp.Or(cfg.MaxSteps, math.MaxInt)
 	}
-	w := &World{t: t, cfg: cfg.withDefaults(), release: 1, random: rand.New(rand.NewPCG(cfg.Seed, 0))}
+	w := &World{t: t, cfg: cfg.withDefaults(), release: 1}
+	w.restartStream()
 	w.cfg.Tuning.Verify = w.cachedVerify()
 	w.byID = make(map[module.MemberID]*Node)
 	w.nonces = wiretap.NewNonces()
 	w.agenda = make(map[Time][]func())
-	w.network = network{world: w, links: make(map[[2]*Node]*link)}
+	w.network = network{stream: newStream(cfg.Seed, "network", 0), world: w, links: make(map[[2]*Node]*link)}
 
 	for range cfg.Founders {
 		founder := w.addNode()
@@ -290,19 +292,6 @@ func (w *World) nodes(ids []module.MemberID) []*Node {
 }
 
 func (w *World) date() int64 { return firstDate + int64(w.Now()) }
-
-func (w *World) draw(r Range) Time { return r.Min + Time(w.random.Int64N(int64(r.Max-r.Min)+1)) }
-
-// chance returns true with a probability of 1/n.
-func (w *World) chance(n int) bool { return w.random.IntN(n) == 0 }
-
-func (w *World) randomBytes(n int) []byte {
-	var data []byte
-	for len(data) < n {
-		data = binary.BigEndian.AppendUint64(data, w.random.Uint64())
-	}
-	return data[:n]
-}
 
 // logf adds a line to the journal.
 func (w *World) logf(format string, args ...any) {
