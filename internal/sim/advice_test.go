@@ -335,6 +335,29 @@ func TestAdviceIsSafeIfTheDelayEndsAnyway(t *testing.T) {
 	}
 }
 
+// TestFormerColluderMustRecover checks that the operators don't consider a federation recovered while a member that has
+// stopped attacking can't take part, even though the others can do without its vote.
+func TestFormerColluderMustRecover(t *testing.T) {
+	needMockCrypto(t)
+	a := advise(createFederation(t, Config{Founders: 4, IgnoreAlerts: true}))
+	a.checkOnlySafety()
+	colluder := a.Nodes[3]
+	a.Corrupt(colluder, Censor)
+	a.Partition([]*Node{colluder}, 10*Minute)
+	a.Run(Minute)
+
+	if !a.followAdvice(2) {
+		t.Error("the federation hasn't recovered, want an active colluder to be ignored")
+	}
+	a.Corrupt(colluder)
+	if a.followAdvice(2) {
+		t.Error("the federation has recovered, but the former colluder is cut off")
+	}
+	if !a.recoverFederation() {
+		t.Error("the status recommended a rescue, want the federation to recover")
+	}
+}
+
 // TestAdmittingAMemberAddsTolerance checks rule replica-10 for a federation that can't afford a failure.
 func TestAdmittingAMemberAddsTolerance(t *testing.T) {
 	needMockCrypto(t)

@@ -162,13 +162,14 @@ func (a *adviceFollowers) hasRecovered() bool {
 	return a.ledger.targetCommittee == nil && !slices.ContainsFunc(a.Members(), a.needsAttention)
 }
 
-// needsAttention reports whether a member shows no status, or is honest and still has a problem or unfinished work.
+// needsAttention reports whether a member shows no status, or still has a problem or unfinished work. A faulty member
+// only counts once it has given up its tactics.
 func (a *adviceFollowers) needsAttention(n *Node) bool {
 	s, ok := a.screens[n]
 	if !ok {
 		return true
 	}
-	if !n.IsHonest() {
+	if !n.IsHonest() && len(n.agent.tactics) > 0 {
 		return false
 	}
 
