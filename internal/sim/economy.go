@@ -109,7 +109,7 @@ func newEconomy(w *World, cfg Funds) *economy {
 		e.escrow = &escrow{economy: e, deposits: make(map[*Node]wire.OutPoint), admissions: make(map[*Node]uint64)}
 	}
 	if cfg.Pool {
-		e.pool = &miningPool{economy: e}
+		e.pool = &miningPool{economy: e, unattended: make(map[chainhash.Hash]bool)}
 	}
 
 	reading := e.require("the state has read the chain", readingLimit, e.audit.isAtTip)

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -386,6 +387,27 @@ func TestMembersReturnAfterFallbacksAndAnExit(t *testing.T) {
 	wantPaid(t, w, w.Pay(1, BTC))
 	w.Settle()
 	w.Until("the faulty member has a new bond", Hour, func() bool { return w.economy.escrow.hasBond(faulty) })
+}
+
+// TestTotalStopOnlyExcusesEarlierRewards checks that the world enforces I9 for a reward that's mined after a total
+// stop, but not for the fallback payouts from the stop, even if a reorg moves them to later blocks.
+func TestTotalStopOnlyExcusesEarlierRewards(t *testing.T) {
+	level.Need(t, level.CI)
+	w := funded(t, Config{Founders: 4}, Funds{Pool: true})
+	w.MineReward()
+	w.Settle()
+	w.StopAll(0)
+	w.Reorg(chainstate.FinalDepth - 1)
+	w.Mine(10)
+	w.MineReward()
+	w.Settle()
+
+	got := failureOf(w, func() { w.Mine(lockTime + 1) }) // too fast for the members to renew anything
+
+	want := fmt.Sprint("I9: the fallback payout for ", w.economy.pool.rewards[1].outpoint)
+	if !strings.Contains(got, want) {
+		t.Errorf("the run ended with %q, want %q", got, want)
+	}
 }
 
 // TestWorstPinIsOutbidAndFeesStopAtTheCeiling checks that a payment confirms within 16 blocks even though fees have

@@ -58,8 +58,9 @@ type miningPool struct {
 	// height is the greatest height the state has reached. lastPayday is its value at the last payday.
 	lastPayday, height bitcoin.Height
 
-	// mayOpen is true once all members have been offline long enough for fallback payouts to unlock.
-	mayOpen bool
+	// unattended contains the transactions that were mined before the end of a total stop, and the fallback payouts
+	// that descend from them. Their outputs may have aged with no one to renew them. A reorg doesn't change that.
+	unattended map[chainhash.Hash]bool
 }
 
 // A reward is a coinbase that pays only the federation. Its weights are in satoshis, so they equal the credits.
@@ -215,7 +216,7 @@ func (p *miningPool) checkAccounts(n *Node) {
 		has := owned[id] + p.received(scriptOf(miner))
 		least := credit * 7 / 10
 		switch {
-		case p.mayOpen && credit < largeUTXO:
+		case len(p.unattended) > 0 && credit < largeUTXO:
 			least = 0 // A fallback payout adds a carry below the dust limit to its fee.
 		case p.received(scriptOf(miner)) == 0 && credit < smallestPayout && len(p.renewals) == 0:
 			least = credit
@@ -286,6 +287,11 @@ func (p *miningPool) mirror(n *Node) {
 	})
 }
 
+// mayUnlock reports whether a total stop excuses an output's fallback payout from being missing or becoming valid.
+func (p *miningPool) mayUnlock(outpoint wire.OutPoint) bool {
+	return p.world.isStopped || p.unattended[outpoint.Hash]
+}
+
 func (p *miningPool) hasAllFallbacks() bool {
 	var entries []pool.Entry
 	if p.watchtower != nil {
@@ -293,7 +299,7 @@ func (p *miningPool) hasAllFallbacks() bool {
 	}
 	return !slices.ContainsFunc(p.audit.unspent(poolstate.Name), func(utxo market.TXO) bool {
 		hasFallback := func(e pool.Entry) bool { return e.OutPoint == utxo.OutPoint && e.Fallback != pool.Hash{} }
-		return utxo.Value >= largeUTXO && !p.mayOpen && !slices.ContainsFunc(entries, hasFallback)
+		return utxo.Value >= largeUTXO && !p.mayUnlock(utxo.OutPoint) && !slices.ContainsFunc(entries, hasFallback)
 	})
 }
 
@@ -321,7 +327,10 @@ func (p *miningPool) sendFallbacks() {
 	}
 
 	for _, tx := range txs {
-		if utxo, _ := p.market.TXO(tx.TxIn[0].PreviousOutPoint); utxo.Value >= largeUTXO && !p.mayOpen {
+		utxo, _ := p.market.TXO(tx.TxIn[0].PreviousOutPoint)
+		if p.mayUnlock(utxo.OutPoint) {
+			p.unattended[tx.TxHash()] = true
+		} else if utxo.Value >= largeUTXO {
 			p.world.failf("I9: the fallback payout for %v unlocked while the members were running", utxo.OutPoint)
 		}
 		_ = p.market.Submit(tx) // The watchtower sends it again after the next block.
@@ -359,8 +368,10 @@ func (w *World) StopForever() {
 
 // minePastTimeLocks mines until all bonds and fallback payouts have unlocked. All nodes must be offline.
 func (w *World) minePastTimeLocks() {
-	if p := w.economy.pool; p != nil {
-		p.mayOpen = true
-	}
 	w.Mine(lockTime + 40)
+	if p := w.economy.pool; p != nil {
+		for id := range p.txs {
+			p.unattended[id] = true
+		}
+	}
 }

@@ -18,6 +18,17 @@ func (c fatalCatcher) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
+// failureOf returns the message with which play fails the world, or "no failure".
+func failureOf(w *World, play func()) string {
+	catcher := fatalCatcher{w.t, make(chan string)}
+	w.t = catcher
+	go func() {
+		play()
+		catcher.message <- "no failure"
+	}()
+	return <-catcher.message
+}
+
 func TestEndlessRunFails(t *testing.T) {
 	t.Parallel()
 	const maxSteps = 2000
@@ -43,15 +54,11 @@ func TestEndlessRunFails(t *testing.T) {
 	}
 	for name, loop := range loops {
 		t.Run(name, func(t *testing.T) {
-			catcher := fatalCatcher{t, make(chan string)}
 			w := New(t, Config{Founders: 2, MaxSteps: maxSteps})
-			w.t = catcher
-			go func() {
-				loop(w)
-				catcher.message <- "no failure"
-			}()
 
-			if got := <-catcher.message; !strings.Contains(got, "didn't end within 2000 steps") {
+			got := failureOf(w, func() { loop(w) })
+
+			if !strings.Contains(got, "didn't end within 2000 steps") {
 				t.Errorf("the run ended with %q, want it to exceed its steps", got)
 			}
 		})
