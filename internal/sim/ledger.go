@@ -46,6 +46,9 @@ type ledger struct {
 	isDeparting     map[*Node]bool // whether the node departed or will depart at a handover without being replaced
 	isOut           map[*Node]bool // whether the node has departed or was dropped
 
+	isRetired map[string]bool  // by key name
+	announced map[*Node]uint32 // newest board version in each member's latest announcement
+
 	opened       map[*Node]int     // number of proposals opened by each node
 	lastCommands map[*Node]command // each member's latest command under the current committee
 	handoverSlot uint64            // slot of the latest closing entry
@@ -96,6 +99,8 @@ func newLedger(w *World) ledger {
 		hasCause:       make(map[*Node]bool),
 		isDeparting:    make(map[*Node]bool),
 		isOut:          make(map[*Node]bool),
+		isRetired:      make(map[string]bool),
+		announced:      make(map[*Node]uint32),
 		opened:         make(map[*Node]int),
 		lastCommands:   make(map[*Node]command),
 		checkedRecords: make(map[module.Hash]bool),
@@ -148,10 +153,9 @@ func (l *ledger) observe(n *Node, batch core.Effects) {
 		case replica.Diverged, consensus.Forked:
 			w.failf("S1: %v reports %T%+v", n, event, event)
 		case replica.AutoRejected:
-			// The votes may be split now, so the author gives up; see Proposal.withdraw.
-			if r := w.wanted(event.Proposal); r != nil && n.IsHonest() && !r.isDisputed {
-				r.isDisputed = true
-				w.After(n.draw(w.cfg.Operators), r.withdraw)
+			if r := w.wanted(event.Proposal); r != nil && n.IsHonest() {
+				r.checkRejection(n, event.Err)
+				r.dispute(n)
 			}
 		case replica.Failed:
 			if n.IsHonest() {
@@ -204,6 +208,7 @@ func (l *ledger) checkOutcome(n *Node, applied replica.Applied, events []module.
 		l.world.economy.record(event)
 		l.world.expectConsequences(event)
 	}
+	l.world.checkProposals()
 }
 
 // recordCommands processes the commands in the latest entry.
@@ -216,6 +221,7 @@ func (l *ledger) recordCommands(e entry) {
 		l.lastCommands[author] = cmd
 
 		for _, op := range cmd.Ops {
+			l.recordAnnouncement(author, op)
 			if e := l.world.economy; e != nil {
 				e.audit.recordOp(author, op)
 			}
@@ -262,6 +268,7 @@ func (l *ledger) record(event module.Event) {
 		l.isOut[w.byID[event.Card.NodeID()]] = true
 	case membership.Departed:
 		l.isOut[w.byID[event.Card.NodeID()]] = true
+		delete(l.announced, w.byID[event.Card.NodeID()])
 	case keys.CeremonyStarted:
 		l.ceremony = event
 		l.ceremonySince = w.Now()
@@ -275,6 +282,7 @@ func (l *ledger) record(event module.Event) {
 		l.keys = append(l.keys, event.Key)
 		l.everUsable = append(l.everUsable, event.Key.Name)
 	case keys.KeyRetired:
+		l.isRetired[event.Key.Name] = true
 		// A retired treasury key stays live, but a retired application key doesn't.
 		l.keys = filter(l.keys, func(k keys.Key) bool { return k.Name != event.Key.Name || k.Kind == keys.Treasury })
 	case replica.Upgraded:
@@ -343,6 +351,7 @@ func (l *ledger) recordOpening(proposal replica.Proposal) {
 		if r.ID == 0 && r.author.ID == proposal.Author && r.key == proposal.Key {
 			r.ID = proposal.ID
 			r.Err = nil
+			r.openedAt = w.Now()
 		}
 	}
 
@@ -351,7 +360,7 @@ func (l *ledger) recordOpening(proposal replica.Proposal) {
 	}
 }
 
-// recordEnd checks that a proposal only ends once (S3), with the outcome the honest members want (S2).
+// recordEnd checks that a proposal only ends once (S3), and only passes if the honest members want it (S2).
 func (l *ledger) recordEnd(ended replica.Ended) {
 	w := l.world
 	if !l.isOpen(ended.ID) {
@@ -363,6 +372,7 @@ func (l *ledger) recordEnd(ended replica.Ended) {
 	if wanted != nil {
 		wanted.Outcome = ended.Outcome
 		wanted.Err = ended.Err
+		wanted.noteObstacle() // It may be gone by the end of the entry.
 		w.logf("proposal %s to %s is %s (%v)", wanted.key, ended.Module, ended.Outcome, ended.Err)
 	}
 
@@ -377,9 +387,10 @@ func (l *ledger) recordEnd(ended replica.Ended) {
 		w.failf("S2: proposal %d to %s was decided, but only %v approved it", ended.ID, ended.Module, approvers)
 	}
 
-	hasFailed := ended.Outcome == replica.Withdrawn || ended.Outcome == replica.Refused
-	if wanted != nil && !wanted.isDisputed && hasFailed && !w.isSafetyOnly {
-		w.failf("proposal %d ended as %s, but all honest members support it", ended.ID, ended.Outcome)
+	if wanted != nil && wanted.hasPassed() && ended.Module == membership.Name {
+		if change := must.Get(membership.ParseProposal(ended.Body)); change.Admit != nil {
+			w.byID[change.Admit.NodeID()].successorOf = w.byID[change.Remove]
+		}
 	}
 }
 

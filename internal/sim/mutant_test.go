@@ -41,6 +41,26 @@ var mutants = []struct {
 		From: "p.isEnded = true",
 		To:   "p.isEnded = ended.Outcome != Refused",
 	}}},
+	{"replica-4 proposals expire early", "TestProposalsOnlyFailForAReason", "rejected .* in its way", []mutant.Patch{{
+		File: "internal/protocols/replica/review.go",
+		From: "left := rv.lifetime",
+		To:   "left := rv.lifetime / 2",
+	}}},
+	{"membership-2 every proposal lapses", "TestProposalsOnlyFailForAReason", "lapsed .* in its way", []mutant.Patch{{
+		File: "internal/protocols/replica/execute.go",
+		From: "p.hasLapsed = changesCommittee",
+		To:   "p.hasLapsed = changesCommittee || true",
+	}}},
+	{"keys-8 no key can be retired", "TestProposalsOnlyFailForAReason", "refused .* in its way", []mutant.Patch{{
+		File: "internal/modules/keys/proposal.go",
+		From: "key.Kind == Treasury && (!hasCurrent",
+		To:   "key.Kind != Treasury || (!hasCurrent",
+	}}},
+	{"keys-8 a decided retirement fails", "TestProposalsOnlyFailForAReason", "approved .* in its way", []mutant.Patch{{
+		File: "internal/modules/keys/proposal.go",
+		From: "case Retire:",
+		To:   "case Retire:\nreturn ErrInUse\ncase 0:",
+	}}},
 	{"replica-8 leaders overlook a member", "TestBusyFaultyMemberDelaysNoCommand", "L1:", []mutant.Patch{{
 		File: "internal/protocols/replica/mempool.go",
 		From: "if size <= space {",

@@ -78,8 +78,8 @@ type Node struct {
 	// spareSerial mirrors membership.Node.SpareSerial. It's set by the ledger.
 	spareSerial uint64
 
-	// promotedFor is the member this spare was last promoted to replace, or nil. It's set by the ledger.
-	promotedFor *Node
+	// successorOf is the member this node was last admitted or promoted to replace, or nil. It's set by the ledger.
+	successorOf *Node
 
 	// neverPays is true if the node's operator won't pay a deposit.
 	neverPays bool
@@ -104,6 +104,9 @@ type Node struct {
 
 	// clockError is how far ahead the node's wall clock is (negative if behind). It's set by scenarios.
 	clockError Time
+
+	// lowestClockError is the lowest clockError with which the node has read its clock.
+	lowestClockError Time
 }
 
 // A process is one run of the daemon on a node.
@@ -165,6 +168,13 @@ func (n *Node) String() string { return n.Card.Name }
 // Now returns the time on the running process's clock.
 func (n *Node) Now() Time { return n.world.Now() - n.process.started }
 
+// readClock returns the date on the node's wall clock. The process treats it as confirmed even if it's wrong, which is
+// the worst case (spec timing-5).
+func (n *Node) readClock() int64 {
+	n.lowestClockError = min(n.lowestClockError, n.clockError)
+	return n.world.date() + int64(n.clockError)
+}
+
 // IsHonest reports whether the node follows the protocol.
 func (n *Node) IsHonest() bool { return n.agent == nil }
 
@@ -192,7 +202,7 @@ func (n *Node) Start() {
 		HasValidator: true,
 		LazyRecords:  n.seek,
 		Rand:         rand.NewChaCha8([32]byte(n.randomBytes(32))),
-		Date:         func() int64 { return w.date() + int64(n.clockError) },
+		Date:         n.readClock,
 		Restored:     n.isRestored,
 		Tuning:       w.cfg.Tuning,
 	}, n.disk.Shuffled(n.random))

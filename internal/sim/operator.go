@@ -33,19 +33,40 @@ type Proposal struct {
 	// has expired.
 	isDisputed bool
 
+	// hadObstacle is true if the module had a reason to refuse the proposal at some point while it was open.
+	hadObstacle bool
+
+	// isChecked is true once checkProposals has seen the outcome.
+	isChecked bool
+
 	// ignoredBy lists the nodes whose operators never vote on it. Scenarios set it before the log opens the proposal.
 	ignoredBy []*Node
 
-	author *Node
-	key    string // idempotency key
+	author   *Node
+	key      string // idempotency key
+	module   string
+	body     []byte
+	openedAt Time
 }
 
-// IsDone reports whether the proposal has reached a final state.
+// IsDone reports whether the proposal has reached a final state. The world checks that any failure had a reason.
 func (r *Proposal) IsDone() bool { return r.Outcome != "" || r.Err != nil }
+
+// hasPassed reports whether the proposal has taken effect.
+func (r *Proposal) hasPassed() bool { return r.Outcome == replica.Approved && r.Err == nil }
 
 // hasLapsed reports whether a handover invalidated the proposal (spec membership-2).
 func (r *Proposal) hasLapsed() bool {
 	return r.Outcome == replica.Lapsed || errors.Is(r.Err, membership.ErrLapsed)
+}
+
+// dispute records an honest member's rejection. The votes may be split now, so the author gives up.
+func (r *Proposal) dispute(n *Node) {
+	w := n.world
+	if !r.isDisputed {
+		r.isDisputed = true
+		w.After(n.draw(w.cfg.Operators), r.withdraw)
+	}
 }
 
 // withdraw has the author withdraw the proposal after an honest member objects. The vote may be split at that point, so
@@ -65,14 +86,18 @@ func (r *Proposal) isLost() bool {
 // Propose has a member's operator open a proposal. The other honest members approve it, through their policies if it's
 // a notice and through their operators otherwise.
 func (w *World) Propose(author *Node, name string, body []byte) *Proposal {
-	r := &Proposal{author: author, key: fmt.Sprint(len(w.proposals))}
+	r := &Proposal{author: author, key: fmt.Sprint(len(w.proposals)), module: name, body: body}
 	w.proposals = append(w.proposals, r)
 
 	isNeeded := func() bool { return r.ID == 0 && r.Err == nil && !r.isLost() }
 	author.repeatUntilConfirmed(isNeeded, func() (replica.Ticket, error) {
 		log := author.Core.Replica
 		ticket, err := log.Open(author.Now(), name, body, replica.OpenOptions{Key: r.key})
-		if err != nil && author.isCaughtUp() && !errors.Is(err, replica.ErrNotMember) {
+		if err != nil && author.isCaughtUp() && author.Core.IsTrusted() && author.IsMember() {
+			if !r.hasObstacle() {
+				w.failf("S3: %v refused proposal %s to %s (%v), but nothing stood in its way",
+					author, r.key, name, err)
+			}
 			w.logf("%v cannot open a proposal to %s: %v", author, name, err)
 			r.Err = err
 		}
@@ -223,7 +248,7 @@ func (w *World) admit(n, replaces *Node) *Node {
 	var await func()
 	await = func() {
 		switch {
-		case admission.Outcome == replica.Approved && admission.Err == nil:
+		case admission.hasPassed():
 			// The node was admitted, so there's nothing left to do.
 		case admission.hasLapsed() && len(w.authors()) > 0: // The operators still want the new member.
 			admission = propose()

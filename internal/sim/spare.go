@@ -34,7 +34,7 @@ func (l *ledger) renumber(spare *Node) {
 func (w *World) recordPromotion(spare, replaced *Node) {
 	w.logf("slot %d: %v is promoted in place of %v", w.Entries()-1, spare, replaced)
 	spare.isSpare = false
-	spare.promotedFor = replaced
+	spare.successorOf = replaced
 	w.ledger.renumber(spare)
 	if replaced == nil || !replaced.IsHonest() || replaced.isReplaced || w.ledger.hasCause[replaced] {
 		return
@@ -64,7 +64,7 @@ func (w *World) checkSpares(targetCommittee []*Node) {
 
 	want := filter(w.Members(), func(n *Node) bool { return !w.ledger.isDeparting[n] })
 	for _, n := range filter(targetCommittee, func(n *Node) bool { return !slices.Contains(w.Members(), n) }) {
-		seat := slices.Index(want, n.promotedFor)
+		seat := slices.Index(want, n.successorOf)
 		if seat < 0 {
 			w.failf("membership-11: %v is in the next committee %v without being promoted to its own seat",
 				n, targetCommittee)
