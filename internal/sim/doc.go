@@ -14,5 +14,6 @@
 // faulty members do. [PlayOutages] injects so many failures that only safety can be checked.
 //
 // The checks are listed in docs/development/testing.md. Labels starting with S, I or L refer to the simulator's own
-// safety, funds and liveness checks. All other labels refer to rules in docs/spec.
+// safety, funds and liveness checks. All other labels refer to rules in docs/spec. EXEMPTIONS.md lists what the
+// checks excuse, and why.
 package sim
