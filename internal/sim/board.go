@@ -178,7 +178,7 @@ func (w *World) Upgrade(lag Time) {
 	var proposal *Proposal
 	var stepIn func()
 	stepIn = func() {
-		if isDone() {
+		if isDone() || !w.hasAuthor() {
 			return
 		}
 		if proposal == nil || proposal.IsDone() || proposal.isLost() {

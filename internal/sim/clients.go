@@ -312,6 +312,10 @@ func (c *clients) wasPaused(n *Node, entry int) bool {
 // tend performs the clients' and operators' work between blocks. Operators abandon a payment once a double spend of its
 // deposit is final, because the state can't detect that.
 func (c *clients) tend() {
+	if !c.world.hasAuthor() {
+		return
+	}
+
 	for _, p := range c.payouts {
 		p.submit()
 	}

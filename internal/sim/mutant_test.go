@@ -87,7 +87,7 @@ var mutants = []struct {
 		From: "len(open) > 0 {",
 		To:   "len(open) > 1 {",
 	}}},
-	{"membership-2 leaves lower f", "TestRandomWorldsWithOutages -start=43", "S7:", []mutant.Patch{{
+	{"membership-2 leaves lower f", "TestRandomWorldsWithOutages -start=30", "S7:", []mutant.Patch{{
 		File: "protocols/membership/removal.go",
 		From: ">= m.floor()",
 		To:   ">= 4",
@@ -97,7 +97,7 @@ var mutants = []struct {
 		From: "max(MinMembers, remaining)",
 		To:   "MinMembers",
 	}}},
-	{"membership-3 timers remove members", "TestRandomWorldsWithOutages -start=36", "S7:", timersRemove},
+	{"membership-3 timers remove members", "TestRandomWorldsWithOutages -start=11", "S7:", timersRemove},
 	{"membership-3 timers give the keys away", "TestMembersThatAllLookStalledKeepTheirSeats", "S7: .* hold",
 		timersRemove},
 	{"membership-3 time counts during an outage", "TestOutagesCountAgainstNobody", "S6: .* counts as", []mutant.Patch{{

@@ -177,6 +177,11 @@ func (w *World) Author() *Node {
 	return pick(w, members)
 }
 
+// hasAuthor reports whether an honest member is left, which isn't a given in a world that only checks safety.
+func (w *World) hasAuthor() bool {
+	return !w.isSafetyOnly || slices.ContainsFunc(w.Members(), (*Node).isCorrect)
+}
+
 // authors returns the honest members that aren't about to leave.
 func (w *World) authors() []*Node {
 	return filter(w.Members(), func(n *Node) bool { return n.isCorrect() && !w.ledger.hasCause[n] })

@@ -69,6 +69,9 @@ type reward struct {
 	block    chainhash.Hash
 	weights  map[string]uint64
 	hasTable bool
+
+	// hadFallback is true once the watchtower has had the fallback payout.
+	hadFallback bool
 }
 
 // MineReward mines a block whose coinbase pays one of the federation's pool addresses, possibly an older key's. The
@@ -284,6 +287,9 @@ func (p *miningPool) mirror(n *Node) {
 		if err != nil {
 			w.failf("the watchtower failed to copy the files published by %v: %v", n, err)
 		}
+		for _, r := range p.rewards {
+			r.hadFallback = r.hadFallback || p.hasFallback(r.outpoint)
+		}
 	})
 }
 
@@ -293,14 +299,15 @@ func (p *miningPool) mayUnlock(outpoint wire.OutPoint) bool {
 }
 
 func (p *miningPool) hasAllFallbacks() bool {
-	var entries []pool.Entry
-	if p.watchtower != nil {
-		entries = p.watchtower.Entries()
-	}
 	return !slices.ContainsFunc(p.audit.unspent(poolstate.Name), func(utxo market.TXO) bool {
-		hasFallback := func(e pool.Entry) bool { return e.OutPoint == utxo.OutPoint && e.Fallback != pool.Hash{} }
-		return utxo.Value >= largeUTXO && !p.mayUnlock(utxo.OutPoint) && !slices.ContainsFunc(entries, hasFallback)
+		return utxo.Value >= largeUTXO && !p.mayUnlock(utxo.OutPoint) && !p.hasFallback(utxo.OutPoint)
 	})
+}
+
+// hasFallback reports whether the watchtower has a fallback payout for a UTXO.
+func (p *miningPool) hasFallback(utxo wire.OutPoint) bool {
+	isFallback := func(e pool.Entry) bool { return e.OutPoint == utxo && e.Fallback != pool.Hash{} }
+	return p.watchtower != nil && slices.ContainsFunc(p.watchtower.Entries(), isFallback)
 }
 
 // Output implements pool.Node for the watchtower.
@@ -342,8 +349,18 @@ func (p *miningPool) checkFallbacks() {
 	if p == nil {
 		return
 	}
+
+	// A federation that never recovered from an outage may have decided a reward without getting to sign its fallback
+	// payout. docs/operations/watchtower.md warns about that.
+	uncovered := filter(p.rewards, func(r *reward) bool {
+		return p.requirements.isSuspended && r.hasTable && p.isUnspent(r.outpoint) && !r.hadFallback
+	})
+
 	for _, miner := range p.miners {
 		credit := p.credit(miner)
+		for _, r := range uncovered {
+			credit -= bitcoin.Sat(r.weights[miner])
+		}
 		paid := p.received(scriptOf(miner))
 		if paid > credit || (credit >= largeUTXO && paid < credit*7/10) {
 			p.world.failf("I10: miner %q earned %v, but received %v", miner, credit, paid)

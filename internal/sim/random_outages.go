@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
@@ -34,13 +35,11 @@ var shortTimeouts = core.Tuning{
 	Heartbeat: shortTimeout / 4,
 }
 
-// RandomOutageConfig returns the configuration of a world with outages for a seed. Any ten consecutive seeds cover 4 to
-// 13 founders.
+// RandomOutageConfig returns the configuration of a world with outages for a seed. Half of the worlds have funds.
 func RandomOutageConfig(seed uint64) Config {
 	random := newStream(seed, "outage config", 0)
 	cfg := Config{
 		Seed:         seed,
-		Founders:     4 + int(seed%(maxSeats-3)),
 		Detection:    Range{0, Time(random.intN(2)) * 10 * Second},
 		Jobs:         Range{0, Time(random.intN(2)) * Second},
 		IgnoreAlerts: true,
@@ -48,24 +47,40 @@ func RandomOutageConfig(seed uint64) Config {
 	}
 	cfg.Tuning.KeepEntries = 8 << random.intN(4)
 	cfg.Tuning.KeepTime = 1
+
+	// Large worlds are rare, because the cost of an entry grows with the square of the number of members. Funds need
+	// many more entries.
+	switch {
+	case random.chance(2):
+		cfg.Funds = RandomFundsConfig(seed).Funds
+		cfg.Founders = pick(random, []int{2, 2, 3, 3, 3, 4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 5, 5, 6, 6, 7})
+	case random.chance(5):
+		cfg.Founders = 10 + random.intN(maxSeats-9)
+	default:
+		cfg.Founders = pick(random, []int{2, 3, 4, 5, 6, 7, 7, 8, 9})
+	}
 	return cfg
 }
 
 // PlayOutages runs a random scenario in which f nodes collude and any number of honest nodes also fail. No protocol can
-// guarantee progress under those conditions, so the world only checks safety.
+// guarantee progress under those conditions, so the world only checks safety. If it has funds, every episode
+// begins with a payment or an event on the chain.
 //
 // The operators make no effort to repair anything, and they remove or replace healthy members. Their only precaution is
 // never to vote for a membership that contains more colluders than its f.
 func PlayOutages(t testing.TB, cfg Config) *World {
-	s := &outageScenario{
-		scenario: &scenario{World: New(t, cfg)},
-		backups:  make(map[*Node][]drive.Disk),
-	}
-	s.logf("%+v", cfg)
+	s := newOutageScenario(New(t, cfg))
+	s.logf("%+v %+v", cfg, cfg.Funds)
 
 	s.Settle()
 	s.NewKey("k", keys.Bitcoin, keys.Options{})
 	s.Settle()
+	if s.economy != nil {
+		s.restartStream()
+		s.Fund()
+		s.reward()
+		s.economy.requirements.isSuspended = true
+	}
 
 	s.restartStream()
 	s.checkOnlySafety()
@@ -76,14 +91,36 @@ func PlayOutages(t testing.TB, cfg Config) *World {
 		s.play(pick(s, episodes))
 	}
 
+	// Few worlds would need forced voting by chance, and it's most dangerous while payments are under way.
+	s.restartStream()
+	if s.economy != nil && len(s.authors()) > 0 && s.chance(3) {
+		s.play(s.restoreTooMany)
+	}
+
 	s.releaseVotes()
 	s.Run(max(0, s.healedAt-s.Now()) + recoveryTime)
 	return s.World
 }
 
+// payDebts brings back the deadlines for funds once the federation has recovered from its outages. It must pay
+// everything it owes, and a new payout.
+func (w *World) payDebts() {
+	e := w.economy
+	w.cfg.IgnoreAlerts = false
+	e.requirements.isSuspended = false
+	e.requirements.restart()
+
+	owesNothing := func() bool { return len(e.owed()) == 0 }
+	w.Pay(1, BTC/10)
+	w.Until("nothing is owed", Day, owesNothing)
+
+	w.Mine(chainstate.FinalDepth) // so that the last rewards mature
+	w.Until("nothing is owed", Day, owesNothing)
+}
+
 // An outageScenario is a scenario in which honest node failures don't count toward f.
 type outageScenario struct {
-	*scenario
+	*fundsScenario // only its scenario is used in a world without funds
 
 	tactics []Tactic // used by every colluder
 
@@ -96,15 +133,32 @@ type outageScenario struct {
 	// backups contains a copy of each honest member's disk from before each episode.
 	backups map[*Node][]drive.Disk
 
+	// restoredIn is the log length at each member's latest restore.
+	restoredIn map[*Node]int
+
 	// healedAt is when the last outage ends.
 	healedAt Time
+
+	// hasAged is set by skipBlocks.
+	hasAged bool
+}
+
+func newOutageScenario(w *World) *outageScenario {
+	return &outageScenario{
+		fundsScenario: &fundsScenario{scenario: &scenario{World: w}},
+		backups:       make(map[*Node][]drive.Disk),
+		restoredIn:    make(map[*Node]int),
+	}
 }
 
 // collude hands f nodes to the adversary. Sometimes one of them isn't a founder.
 func (s *outageScenario) collude() {
 	tactics := []Tactic{Censor, SendSelectively, WithholdEchoes, WithholdBlobs, AddRandomOps, Replay, SeekFewApprovals}
 	s.tactics = append(filter(tactics, func(Tactic) bool { return s.chance(4) }), SpareColluders)
-	if s.chance(6) {
+	if s.economy != nil {
+		s.tactics = append(s.tactics, filter(FundsTactics(), func(Tactic) bool { return s.chance(2) })...)
+	}
+	if s.Committee().MaxFaulty() > 0 && s.chance(6) {
 		s.outsiders = 1
 	}
 	for _, n := range s.sample(s.Nodes, s.Committee().MaxFaulty()-s.outsiders) {
@@ -116,7 +170,9 @@ func (s *outageScenario) collude() {
 // repeating the same step.
 func (s *outageScenario) episodes() []func() {
 	attacks := []func(){s.isolate, s.powerOff, s.delayOneWay, s.restoreSome, s.leaveSome, s.removeSome, s.admitOne}
-	others := []func(){s.misleadClocks, s.disturb, s.unseatColluder, s.releaseVotes, s.rotate, s.newKey, s.sign}
+	others := []func(){
+		s.misleadClocks, s.disturb, s.unseatColluder, s.releaseVotes, s.rotate, s.newKey, s.sign, s.upgrade,
+	}
 	i := s.intN(len(attacks))
 	return slices.Concat(attacks, others, slices.Repeat(attacks[i:i+1], 4))
 }
@@ -128,7 +184,13 @@ func (s *outageScenario) play(episode func()) {
 	}
 
 	known := len(s.proposals)
-	episode()
+	if s.economy != nil {
+		s.moveFunds()
+		s.restartStream()
+	}
+	if len(s.authors()) > 0 {
+		episode()
+	}
 
 	s.restartStream()
 	idle := s.victims()
@@ -144,6 +206,29 @@ func (s *outageScenario) play(episode func()) {
 	if waitsForHealing {
 		s.Run(max(0, s.healedAt-s.Now()) + decisionTime)
 	}
+}
+
+// moveFunds starts something on the chain or in the treasury, and gives it a moment to get under way.
+func (s *outageScenario) moveFunds() {
+	e := s.economy
+	episodes := []func(){s.pay, s.pay, s.pay, s.cancel, s.jam, s.deposit, s.reward}
+
+	// Timelocks only leave room for so many blocks without a renewal, and the federation may be unable to renew.
+	if s.reorgs == 0 || !(e.Bonds || e.Pool) {
+		episodes = append(episodes, s.reorganize, s.reorganize)
+	}
+	if !s.hasAged {
+		episodes = append(episodes, s.skipBlocks)
+	}
+
+	pick(s, episodes)()
+	s.Run(s.draw(Range{0, pick(s, []Time{Second, decisionTime})}))
+}
+
+// skipBlocks mines until rewards mature, payments settle and renewals fall due, or until shortly before.
+func (s *outageScenario) skipBlocks() {
+	s.hasAged = true
+	s.Mine(renewalAge - s.intN(30))
 }
 
 // addFaultyVotes has the faulty members vote for any of the given proposals that are open.
@@ -217,15 +302,38 @@ func (s *outageScenario) delayOneWay() {
 	}
 }
 
-// restoreSome performs a declared restore of some members from an old or empty disk.
-func (s *outageScenario) restoreSome() {
-	for _, n := range filter(s.victims(), (*Node).IsMember) {
-		n.Restore(pick(s, append(s.backups[n], drive.Disk{})), Declared)
-		n.hadOldDisk = false // A declared restore doesn't excuse a double vote (spec consensus-11).
-		d := s.outage()
-		s.healedAt = max(s.healedAt, s.Now()+d)
-		s.After(d, n.Start)
+func (s *outageScenario) restoreSome() { s.restoreEach(filter(s.victims(), (*Node).IsMember)) }
+
+// restoreTooMany restores just enough members that the log can't continue without forced voting.
+func (s *outageScenario) restoreTooMany() {
+	count := len(s.Members()) - s.Committee().Threshold() + 1
+	s.restoreEach(s.sample(filter(s.Members(), (*Node).isCorrect), count))
+}
+
+// restoreEach performs a declared restore of each member from an old or empty disk.
+func (s *outageScenario) restoreEach(members []*Node) {
+	for _, n := range members {
+		s.restoreFrom(n, pick(s, append(s.backups[n], drive.Disk{})))
 	}
+}
+
+func (s *outageScenario) restoreFrom(n *Node, backup drive.Disk) {
+	n.Restore(backup, Declared)
+	n.hadOldDisk = false // A declared restore doesn't excuse a double vote (spec consensus-11).
+	s.restoredIn[n] = s.Entries()
+
+	// Restored members of a committee of two don't abstain (spec consensus-11), so if both were rolled back, starting
+	// them forks the log. docs/operations/recover.md has the operators check first what was lost. These operators
+	// can't tell, so they leave the node off. A member has the log again once it has voted on a second entry.
+	hasLog := func(m *Node) bool { return s.restoredIn[m] == 0 || s.Entries() >= s.restoredIn[m]+2 }
+	if len(s.Members()) <= 2 && !slices.ContainsFunc(s.Members(), hasLog) {
+		n.SwitchOff()
+		return
+	}
+
+	d := s.outage()
+	s.healedAt = max(s.healedAt, s.Now()+d)
+	s.After(d, n.Start)
 }
 
 // misleadClocks skews some nodes' wall clocks and jumps their timers ahead, as if they had been suspended.

@@ -34,9 +34,9 @@ func TestRandomWorldsWithOutages(t *testing.T) {
 			cfg := RandomOutageConfig(seed)
 			cfg.Trace = *trace
 			w := PlayOutages(t, cfg)
-			t.Logf("%d founders, %d committees, the last with %d colluders of %d, %d entries, %d frames, %v",
+			t.Logf("%d founders, %d committees, the last with %d colluders of %d, release %d, %d entries, %v",
 				cfg.Founders, w.Committee().Number, len(colluders(w.Members())), len(w.Members()),
-				w.Entries(), w.Frames, duration(w.Now()))
+				w.release, w.Entries(), duration(w.Now()))
 
 			for _, n := range w.Nodes {
 				n.clockError = 0 // The simulator does not compare clocks, so it corrects them without advice.
@@ -50,10 +50,20 @@ func TestRandomWorldsWithOutages(t *testing.T) {
 				w.Corrupt(n)
 			}
 			hasRecovered := a.recoverFederation()
+			t.Logf("recovered: %t, after the advice %v", hasRecovered, a.steps)
+
+			w.restartStream()
 			if hasRecovered {
 				wantSignature(t, w.Author(), "k")
+				w.Until("the upgrade takes effect", 2*logLimit, func() bool { return w.ledger.version == w.release })
 			}
-			t.Logf("recovered: %t, after the advice %v", hasRecovered, a.steps)
+			if cfg.Funds != nil {
+				if hasRecovered {
+					w.payDebts()
+				}
+				t.Logf("%+v, %d blocks, %d payments", *cfg.Funds, w.Market().Height(), len(w.economy.audit.payments))
+				w.StopForever()
+			}
 		})
 	}
 }

@@ -50,6 +50,9 @@ type requirements struct {
 
 	// disturbedAt is the last time a Bitcoin node was failing or the chain jumped.
 	disturbedAt Time
+
+	// isSuspended is true while no block counts against a deadline. PlayOutages sets it, and payDebts clears it.
+	isSuspended bool
 }
 
 // require adds a requirement. It ends once it has been met for so long that a reorg can't undo it.
@@ -86,6 +89,10 @@ func (e *economy) checkRequirements() bool {
 		}
 
 		r.owedAt = height
+		if e.requirements.isSuspended {
+			continue
+		}
+
 		isExcused := r.isExcused != nil && r.isExcused()
 		if isFair && !isExcused && (r.ignoresPauses || !isHeld) {
 			r.waited++
