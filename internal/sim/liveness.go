@@ -250,6 +250,26 @@ func (n *Node) askForHistory() {
 			n.SwitchOff()
 		}
 	}
+
+	if w.cfg.Line && n.process != nil && n.hasTooFewNeighbors(filter(neighbors, (*Node).IsHonest)) {
+		w.logf("the operator of %v connects it to the members that it can't reach", n)
+		n.isLinkedToAll = true
+		w.network.rewire()
+	}
+}
+
+// hasTooFewNeighbors reports whether a departed node needs f+1 members to tell it that its entries were pruned, but can
+// only hear from fewer, because its roster is too old for forwarding (spec replica-12).
+func (n *Node) hasTooFewNeighbors(neighbors []*Node) bool {
+	next := n.Core.Replica.Status(n.Now()).Slot
+	roster := func(m *Node) []module.MemberID {
+		return slices.Compact(slices.Sorted(slices.Values(append([]module.MemberID{m.ID}, m.process.roster...))))
+	}
+	canHelp := func(m *Node) bool {
+		return m.Core.Replica.Status(m.Now()).Oldest <= next || slices.Equal(roster(m), roster(n))
+	}
+	isAlone := len(neighbors) == 0
+	return !isAlone && len(neighbors) <= n.world.Committee().MaxFaulty() && !slices.ContainsFunc(neighbors, canHelp)
 }
 
 // isBeyondRelease reports whether a departed node's invitation keeps the log from releasing it. Either the node may not

@@ -136,7 +136,7 @@ func (l *link) isUsable() bool {
 // consists of honest nodes, because the fault model requires them to be connected to each other. A joining node b only
 // knows the members in its invitation, so other non-members don't count as being between it and them.
 func (net *network) mayLink(a, b *Node, between []*Node) bool {
-	if !net.world.cfg.Line || !a.IsHonest() || !b.IsHonest() {
+	if !net.world.cfg.Line || !a.IsHonest() || !b.IsHonest() || a.isLinkedToAll || b.isLinkedToAll {
 		return true
 	}
 	isInLine := func(n *Node) bool {

@@ -69,6 +69,9 @@ type Node struct {
 	// isAdmitted is true for a founder, and for any other node once the log has admitted it.
 	isAdmitted bool
 
+	// isLinkedToAll is true once the operator has given the node direct links in a world with a line.
+	isLinkedToAll bool
+
 	// isReplaced is true once the operators have asked to admit another node in its place.
 	isReplaced bool
 

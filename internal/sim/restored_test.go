@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -172,4 +173,25 @@ func TestLineBypassesANodeRestoredAtAHandover(t *testing.T) {
 
 	w.Settle()
 	wantSignature(t, restored, "k")
+}
+
+// TestDepartedNodeAtTheEndOfALineIsReleased replaces a sleeping member. By the time it returns, its only neighbor has
+// pruned the entries that it may read, and one member's word isn't enough (replica-12).
+func TestDepartedNodeAtTheEndOfALineIsReleased(t *testing.T) {
+	needMockCrypto(t)
+	w := createFederation(t, Config{Founders: 4, Line: true, Tuning: core.Tuning{KeepEntries: 8, KeepTime: 1}})
+	sleeper := w.Nodes[0]
+	sleeper.Sleep(10 * Minute)
+	w.Join(sleeper)
+	w.Until("the handover", Minute, func() bool { return !sleeper.IsMember() })
+	for range 20 {
+		w.Post(w.Author(), 10)
+		w.Run(10 * Second)
+	}
+
+	w.Until("the sleeper is released", Hour, sleeper.IsGone)
+
+	if !sleeper.isLinkedToAll {
+		t.Error("one neighbor released the sleeper, want it to need f+1")
+	}
 }
