@@ -16,8 +16,6 @@ import (
 func RandomFundsConfig(seed uint64) Config {
 	cfg := RandomConfig(seed)
 	random := newStream(seed, "funds config", 0)
-	cfg.Line = false
-	cfg.Founders = max(4, cfg.Founders)
 	cfg.Validators = Range{0, Time(random.intN(3)) * 5 * Second}
 	cfg.Operators = Range{0, 20 * Second}
 	cfg.Tuning.Timeouts = membership.Timeouts{
@@ -101,7 +99,7 @@ func (s *fundsScenario) episodes() []func() {
 		s.pay, s.pay, s.pay, s.pay, s.pay, s.cancel, s.deposit, s.deposit, s.dust, s.reward, s.reward, s.age,
 		s.cancel, s.jam, s.jam, s.reorganize, s.reorganize, s.reorganize, s.pause, s.failNode, s.mislead,
 		s.rotate, s.join, s.replace, s.leave, s.escalate, s.admitBlocker, s.disturb, s.disturb, s.sleep, s.stopAll,
-		s.flood, s.retireOldKey, s.misuseKey,
+		s.flood, s.retireOldKey, s.misuseKey, s.upgrade, s.skewClocks,
 	}
 }
 
@@ -227,5 +225,19 @@ func (s *fundsScenario) failNode() {
 func (s *fundsScenario) mislead() {
 	if nodes := filter(s.Members(), func(n *Node) bool { return !n.IsHonest() || n == s.fragile }); len(nodes) > 0 {
 		s.Mislead(pick(s, nodes), s.draw(Range{0, 20 * blockInterval}))
+	}
+}
+
+// skewClocks sets the wall clocks of any number of honest nodes wrong for the rest of the run. Deadlines keep running,
+// because no error comes close to the week after which a proposal expires.
+func (s *fundsScenario) skewClocks() {
+	for _, n := range filter(s.running(), func(*Node) bool { return !s.chance(3) }) {
+		limit := pick(s, []Time{Minute, Hour, Day})
+		skew := s.draw(Range{-limit, limit})
+		if s.cfg.Line && n == s.fragile {
+			skew = max(skew, n.clockError) // Forwarding can fail after a restore at an earlier date (spec timing-6).
+		}
+		n.clockError = skew
+		s.logf("the clock of %v is wrong by %v", n, duration(skew))
 	}
 }

@@ -83,8 +83,8 @@ func TestRandomWorldsWithFunds(t *testing.T) {
 			}
 
 			w := PlayFunds(t, cfg, episodes)
-			t.Logf("%d founders, %+v, %d committees, %d entries, %d blocks, %d payments with %d attempts, %v",
-				cfg.Founders, *cfg.Funds, w.Committee().Number, w.Entries(), w.Market().Height(),
+			t.Logf("%d founders, line: %v, %+v, %d committees, %d entries, %d blocks, %d payments with %d attempts, %v",
+				cfg.Founders, cfg.Line, *cfg.Funds, w.Committee().Number, w.Entries(), w.Market().Height(),
 				len(w.economy.audit.payments), len(w.economy.audit.attempts), duration(w.Now()))
 		})
 	}
