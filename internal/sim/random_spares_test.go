@@ -7,7 +7,6 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
-	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
 // TestRandomWorldsWithSpares checks rules membership-11, bonds-4 and bonds-5. The world checks that every next
@@ -15,25 +14,34 @@ import (
 // online.
 func TestRandomWorldsWithSpares(t *testing.T) {
 	needMockCrypto(t)
-	for _, founders := range []int{4, 7} {
-		t.Run(fmt.Sprint("n=", founders), func(t *testing.T) {
-			if founders > 4 {
-				level.Need(t, level.Long)
-			}
-			forCostlySeeds(t, func(t *testing.T, seed uint64) {
-				cfg := randomBondedConfig(seed)
-				cfg.Founders = founders
-				cfg.OnlySpares = true
-				cfg.Funds.Limits.Spend = 0 // A sweep above a limit would put promotions on hold.
-				cfg.Funds.Limits.Daily = 0
-				cfg.Tuning.Timeouts.Silence = 8 * Minute
-
-				s := &spareScenario{fundsScenario: newFundsScenario(t, cfg)}
-				s.play()
-				t.Logf("%d committees, %d faulty spares, losses %q", s.Committee().Number, s.faultySpares, s.losses)
-			})
+	for seed := *start; seed < *start+*seeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			cfg := randomSpareConfig(seed)
+			cfg.Trace = *trace
+			s := &spareScenario{fundsScenario: &fundsScenario{scenario: &scenario{World: New(t, cfg)}}}
+			s.play()
+			t.Logf("%d founders, pool: %v, release %d, %d committees, %d faulty spares, losses %q",
+				cfg.Founders, cfg.Funds.Pool, s.release, s.Committee().Number, s.faultySpares, s.losses)
 		})
 	}
+}
+
+// randomSpareConfig returns the configuration of a world with spares for a seed.
+func randomSpareConfig(seed uint64) Config {
+	cfg := RandomFundsConfig(seed)
+	cfg.Founders = 4
+	if newStream(seed, "spare config", 0).chance(16) {
+		cfg.Founders = 7
+	}
+	cfg.Line = false // Besieging one member of a line would cut off others too.
+	cfg.OnlySpares = true
+	cfg.Tuning.Timeouts.Silence = 8 * Minute
+
+	cfg.Funds.Bonds = true
+	cfg.Funds.Limits.Spend = 0 // A sweep above a limit would put promotions on hold.
+	cfg.Funds.Limits.Daily = 0
+	return cfg
 }
 
 // TestSpareTakesASeatAfterItsDepositIsUndone checks that the world mines until the spare's new bond is deep enough.
@@ -66,15 +74,21 @@ type spareScenario struct {
 
 // play first loses members within the fault model, with all deadlines, and then lays siege to the federation.
 func (s *spareScenario) play() {
+	s.logf("%+v %+v", s.cfg, *s.cfg.Funds)
 	if !s.chance(3) {
 		s.cast()
 	}
 	s.OnEvent = s.disturbAtEvent
 	s.Settle()
+	s.restartStream()
+	rounds := 1 + s.intN(3)
+	s.reward()
 	s.Fund()
 
-	episodes := []func(){s.pay, s.jam, s.reorganize, s.pause, s.failNode, s.rotate, s.disturb, s.disturb, s.restore}
-	for range 3 {
+	episodes := []func(){
+		s.pay, s.jam, s.reorganize, s.pause, s.failNode, s.rotate, s.disturb, s.disturb, s.restore, s.reward, s.upgrade,
+	}
+	for range rounds {
 		s.restock()
 		s.restartStream()
 		pick(s, []func(){s.loseByFault, s.loseByFault, s.loseByVote})()
@@ -208,3 +222,16 @@ func (s *spareScenario) besiege() {
 		s.t.Errorf("the members are %v, want %d as at setup", s.Members(), s.cfg.Founders)
 	}
 }
+
+// finish checks that the federation still pays, and that the bonds and the miners' funds are recovered once all members
+// have stopped.
+func (s *spareScenario) finish() {
+	s.restartStream()
+	s.pay()
+	s.Settle()
+	s.Mine(chainstate.FinalDepth)
+	s.Run(3 * blockInterval)
+	s.StopForever()
+}
+
+func isOutsider(n *Node) bool { return !n.IsMember() }
