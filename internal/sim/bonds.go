@@ -88,6 +88,14 @@ func (s *escrow) hasBondOf(n *Node, admission uint64) bool {
 	return i >= 0 && s.isUnspent(last.BondOutPoint(i))
 }
 
+// hasLockedBond reports whether a node's bond is deep enough for the node to be promoted (spec bonds-4).
+func (s *escrow) hasLockedBond(n *Node) bool {
+	isOwn := func(b bond.Bond) bool { return b.BondKey == n.Card.Bond && b.Admission == s.admissions[n] }
+	return s.hasBond(n) && slices.ContainsFunc(s.bondTxs, func(t bond.State) bool {
+		return s.market.Depth(t.TxID) >= bond.Confirmations && slices.ContainsFunc(t.Descriptor.Bonds, isOwn)
+	})
+}
+
 // owesDeposit reports whether a node wants to stay but has neither a bond nor a usable deposit.
 func (s *escrow) owesDeposit(n *Node) bool {
 	l := &s.world.ledger
@@ -222,7 +230,7 @@ func (s *escrow) requireEntry(n *Node) {
 		}
 		wasDeep = isDeep
 
-		awaitsPromotion := n.isSpare && (s.hasBond(n) || s.isClosing)
+		awaitsPromotion := n.isSpare && (s.hasLockedBond(n) || s.isClosing)
 		hasEntered := n.IsMember() || slices.Contains(l.targetCommittee, n)
 		return hasEntered || l.hasLeft(n) || n.isGone || awaitsPromotion
 	})

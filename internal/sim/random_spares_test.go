@@ -62,6 +62,23 @@ func TestSpareTakesASeatAfterItsDepositIsUndone(t *testing.T) {
 	}
 }
 
+// TestWorldMinesUntilASparesNewBondIsLocked checks that the world doesn't stop at the bond's first confirmation. A
+// ceremony that's waiting for a dead member would then never end, because the spare couldn't be promoted.
+func TestWorldMinesUntilASparesNewBondIsLocked(t *testing.T) {
+	needMockCrypto(t)
+	t.Parallel()
+	u := newUnattended(t, 4, 1, &Funds{Bonds: true})
+	lost, spare := u.founders[0], u.spares[0]
+	if !u.DoubleSpend(u.economy.escrow.deposits[spare]) {
+		t.Fatal("couldn't undo the spare's deposit")
+	}
+
+	u.Settle()
+	lost.SwitchOff()
+
+	u.Until("the spare has a seat", 10*shortDay, spare.IsMember)
+}
+
 // A spareScenario is a scenario in which the operators admit only spares.
 type spareScenario struct {
 	*fundsScenario
@@ -133,7 +150,6 @@ func (s *spareScenario) restock() {
 		}
 		s.Settle()
 	}
-	s.Mine(chainstate.SafeDepth) // The world mines only while something is owed, and the spares need deep bonds.
 }
 
 func (s *spareScenario) noteLoss(n *Node, how string) {
