@@ -385,20 +385,28 @@ func (e *economy) isUnspent(outpoint wire.OutPoint) bool {
 // conflictDepth returns the depth of the deepest transaction that prevents spender from spending an output, by spending
 // either that output or an input of one of its ancestors. It returns 0 if there isn't one.
 func (e *economy) conflictDepth(outpoint wire.OutPoint, spender chainhash.Hash) int {
-	if utxo, ok := e.market.TXO(outpoint); ok {
-		if utxo.SpentBy == spender {
-			return 0
-		}
-		return e.market.Depth(utxo.SpentBy)
-	}
+	// Each bond transaction spends several outputs of the previous one, so the number of paths grows exponentially.
+	isVisited := make(map[chainhash.Hash]bool)
 
-	depth := 0
-	if parent := e.txs[outpoint.Hash]; parent != nil {
-		for _, in := range parent.tx.TxIn {
-			depth = max(depth, e.conflictDepth(in.PreviousOutPoint, outpoint.Hash))
+	var visit func(outpoint wire.OutPoint, spender chainhash.Hash) int
+	visit = func(outpoint wire.OutPoint, spender chainhash.Hash) int {
+		if utxo, ok := e.market.TXO(outpoint); ok {
+			if utxo.SpentBy == spender {
+				return 0
+			}
+			return e.market.Depth(utxo.SpentBy)
 		}
+
+		depth := 0
+		if parent := e.txs[outpoint.Hash]; parent != nil && !isVisited[outpoint.Hash] {
+			isVisited[outpoint.Hash] = true
+			for _, in := range parent.tx.TxIn {
+				depth = max(depth, visit(in.PreviousOutPoint, outpoint.Hash))
+			}
+		}
+		return depth
 	}
-	return depth
+	return visit(outpoint, spender)
 }
 
 func outPoint(txid chainhash.Hash, index int) wire.OutPoint {
