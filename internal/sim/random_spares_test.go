@@ -7,6 +7,8 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // TestRandomWorldsWithSpares checks rules membership-11, bonds-4 and bonds-5. The world checks that every next
@@ -79,6 +81,24 @@ func TestWorldMinesUntilASparesNewBondIsLocked(t *testing.T) {
 	u.Until("the spare has a seat", 10*shortDay, spare.IsMember)
 }
 
+// TestOperatorsReplaceADroppedSpare lets the last spare be promoted in place of a dead member, and then be dropped.
+func TestOperatorsReplaceADroppedSpare(t *testing.T) {
+	needMockCrypto(t)
+	t.Parallel()
+	u := newUnattended(t, 4, 1, &Funds{Bonds: true})
+	s := &spareScenario{fundsScenario: &fundsScenario{scenario: &scenario{World: u.World}}}
+	s.OnEvent = s.replaceDroppedSpare
+	lost := u.founders[0]
+	u.Corrupt(u.spares[0], NeverAcknowledge)
+
+	lost.SwitchOff()
+
+	u.Until("the member is replaced", 10*shortDay, func() bool { return !lost.IsMember() })
+	if u.spares[0].IsMember() {
+		t.Error("the faulty spare got the seat, want it dropped")
+	}
+}
+
 // A spareScenario is a scenario in which the operators admit only spares.
 type spareScenario struct {
 	*fundsScenario
@@ -95,7 +115,10 @@ func (s *spareScenario) play() {
 	if !s.chance(3) {
 		s.cast()
 	}
-	s.OnEvent = s.disturbAtEvent
+	s.OnEvent = func(n *Node, event module.Event) {
+		s.disturbAtEvent(n, event)
+		s.replaceDroppedSpare(n, event)
+	}
 	s.Settle()
 	s.restartStream()
 	rounds := 1 + s.intN(3)
@@ -149,6 +172,19 @@ func (s *spareScenario) restock() {
 			s.faultySpares++
 		}
 		s.Settle()
+	}
+}
+
+// replaceDroppedSpare admits an honest spare when a faulty one is dropped, because the member that it was to replace
+// may be holding up a ceremony.
+func (s *spareScenario) replaceDroppedSpare(_ *Node, event module.Event) {
+	dropped, ok := event.(membership.Dropped)
+	if !ok {
+		return
+	}
+	if n := s.byID[dropped.Card.NodeID()]; !n.IsHonest() && !n.isReplaced {
+		n.isReplaced = true
+		s.After(n.draw(s.cfg.Operators), func() { s.Spare() })
 	}
 }
 
