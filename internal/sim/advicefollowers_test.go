@@ -169,7 +169,7 @@ func (a *adviceFollowers) needsAttention(n *Node) bool {
 	if !ok {
 		return true
 	}
-	if !n.IsHonest() && len(n.agent.tactics) > 0 {
+	if n.isAttacking() {
 		return false
 	}
 

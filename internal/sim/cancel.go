@@ -49,7 +49,7 @@ func (e *economy) followUpCancellations() {
 		return
 	}
 
-	for _, n := range filter(e.world.Members(), func(n *Node) bool { return n.isCorrect() && n.isCaughtUp() }) {
+	for _, n := range filter(e.world.Members(), func(n *Node) bool { return !n.isAttacking() && n.isCaughtUp() }) {
 		modules := wiring.Of(n.Core)
 		for _, p := range slices.Clone(e.world.ledger.open) {
 			if p.Author == "" && modules.Policy.NeedsOperator(p.ID, p.Author) {

@@ -187,6 +187,9 @@ func (n *Node) IsGone() bool { return n.isGone }
 // isCorrect reports whether the federation can count on the node.
 func (n *Node) isCorrect() bool { return n.IsHonest() && !n.isGone && !n.isAsleep }
 
+// isAttacking reports whether the node is faulty and hasn't given up its tactics.
+func (n *Node) isAttacking() bool { return n.agent != nil && len(n.agent.tactics) > 0 }
+
 // Start starts a process from the node's disk, unless one is running or the node is gone.
 func (n *Node) Start() {
 	w := n.world

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 )
 
 // TestOperatorsDoNotStartTwoRolledBackMembers restores both members of a federation of two. They wouldn't abstain, so
@@ -47,4 +48,28 @@ func TestLosingTheFederationBeforeAFallbackIsSigned(t *testing.T) {
 	if got := w.economy.received(uncovered); got != 0 {
 		t.Errorf("the miner of the second reward received %v, want nothing", got)
 	}
+}
+
+// TestFormerColluderApprovesASweep needs the vote of a colluder that has given up, because another member's clock has
+// expired the proposal. Sweeps wait for the operators after a cancellation (spec treasury-11).
+func TestFormerColluderApprovesASweep(t *testing.T) {
+	needMockCrypto(t)
+	w := funded(t, Config{Founders: 4, IgnoreAlerts: true}, Funds{})
+	w.checkOnlySafety()
+	w.economy.requirements.isSuspended = true
+	colluder, slow := w.Nodes[0], w.Nodes[1]
+	w.Corrupt(colluder)
+	slow.clockError = -30 * Day // Once it's corrected, the sweep's proposal will look a month old.
+
+	w.CancelNextSystemPayment()
+	w.Rotate()
+	w.Until("another sweep is proposed", Day, func() bool {
+		isSweep := func(p replica.Proposal) bool { return p.Author == "" }
+		isCanceled := slices.ContainsFunc(w.economy.audit.payments, (*payment).isCanceledSystemPayment)
+		return isCanceled && slices.ContainsFunc(w.ledger.open, isSweep)
+	})
+	w.Run(Minute)
+	slow.clockError = 0
+
+	w.payDebts()
 }
