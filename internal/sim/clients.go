@@ -318,6 +318,9 @@ func (c *clients) tend() {
 
 	for _, p := range c.payouts {
 		p.submit()
+		if p.holdsUpClosing() && !p.isCanceled {
+			c.world.Cancel(p)
+		}
 	}
 	for _, p := range c.audit.payments {
 		last := c.abandoning[p]

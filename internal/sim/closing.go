@@ -7,6 +7,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
+	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/sim/market"
@@ -15,6 +16,24 @@ import (
 
 // heir receives the fee reserve.
 const heir = "heir"
+
+// holdsUpClosing reports whether a payout was accepted too late to be paid from the emptied treasury. The status then
+// asks the operators to cancel it, because the bonds aren't refunded while it's queued (spec bonds-14).
+func (p *Payout) holdsUpClosing() bool {
+	e := p.clients.world.economy
+	if !e.Bonds || !e.escrow.isClosing || p.State != treasury.Queued {
+		return false
+	}
+
+	var missing bitcoin.Sat
+	for _, payee := range p.payees {
+		missing += payee.Amount
+	}
+	for _, utxo := range e.audit.unspent(treasury.Name) {
+		missing -= utxo.Value
+	}
+	return missing > 0
+}
 
 // Close has the operators close the pool and the bonds while a reward is still immature. The treasury must be empty. It
 // checks that no honest member reports the federation as closed before everyone has been paid (spec bonds-14).

@@ -490,6 +490,23 @@ func TestThreeVotesCloseAFederation(t *testing.T) {
 	w.Close()
 }
 
+// TestOperatorsCancelAPayoutThatHoldsUpClosing accepts a payout after the treasury has been emptied. The bonds aren't
+// refunded while it's queued (bonds-14).
+func TestOperatorsCancelAPayoutThatHoldsUpClosing(t *testing.T) {
+	needMockCrypto(t)
+	w := funded(t, Config{Founders: 4}, Funds{Bonds: true})
+	w.PayRest()
+	late := w.economy.clients.newPayout(1, BTC/100, everybody)
+	late.submit()
+	w.Until("the payout is queued", Hour, func() bool { return late.State == treasury.Queued })
+
+	w.Close()
+
+	if late.State != treasury.Canceled {
+		t.Errorf("the late payout is %v, want it canceled", late.State)
+	}
+}
+
 // TestClosingWaitsForWhatARestPayoutLeaves checks rules treasury-3 and bonds-14 with more small UTXOs than fit in one
 // payment. They're under a thousandth of the funds, but together enough to keep the federation from closing.
 func TestClosingWaitsForWhatARestPayoutLeaves(t *testing.T) {
