@@ -354,3 +354,21 @@ func measureSiege(b *testing.B, plan siegePlan, period Time) {
 		b.ReportMetric(value, unit)
 	}
 }
+
+// TestDirectLinksEndAStallCausedByForwarders checks the advice in docs/multi-hop.md. A faulty pending member and two
+// faulty members fill all three routes between the distant members of a line.
+func TestDirectLinksEndAStallCausedByForwarders(t *testing.T) {
+	needMockCrypto(t)
+	w := createFederation(t, Config{Founders: 7, Line: true})
+	tactics := []Tactic{DropLargeFrames, SpoilFloods, SendSelectively, WithholdEchoes}
+	w.Corrupt(w.Nodes[2], tactics...)
+	w.Corrupt(w.Nodes[4], tactics...)
+	pending := w.JoinFaulty(nil, append(tactics, NeverAcknowledge)...)
+	w.Until("the admission", Hour, func() bool { return pending.isAdmitted })
+	w.Run(Minute)
+
+	notice := w.Post(w.Author(), 10_000)
+	w.Until("the operators add direct links", Hour, func() bool { return !w.cfg.Line })
+
+	w.Until("the notice is decided", recoveryTime, notice.hasPassed)
+}

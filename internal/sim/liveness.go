@@ -75,6 +75,10 @@ func (w *World) checkGoal(g *goal) {
 	if w.isSafetyOnly || g.isDone() {
 		return
 	}
+	if calm >= g.limit && w.hasOnlyFaultyRoutes() {
+		w.addDirectLinks()
+		calm = 0
+	}
 	if calm < g.limit {
 		w.After(g.limit-calm, func() { w.checkGoal(g) })
 		return
@@ -262,11 +266,8 @@ func (n *Node) askForHistory() {
 // only hear from fewer, because its roster is too old for forwarding (spec replica-12).
 func (n *Node) hasTooFewNeighbors(neighbors []*Node) bool {
 	next := n.Core.Replica.Status(n.Now()).Slot
-	roster := func(m *Node) []module.MemberID {
-		return slices.Compact(slices.Sorted(slices.Values(append([]module.MemberID{m.ID}, m.process.roster...))))
-	}
 	canHelp := func(m *Node) bool {
-		return m.Core.Replica.Status(m.Now()).Oldest <= next || slices.Equal(roster(m), roster(n))
+		return m.Core.Replica.Status(m.Now()).Oldest <= next || slices.Equal(m.roster(), n.roster())
 	}
 	isAlone := len(neighbors) == 0
 	return !isAlone && len(neighbors) <= n.world.Committee().MaxFaulty() && !slices.ContainsFunc(neighbors, canHelp)

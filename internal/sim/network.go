@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/protocols/channels"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // A network manages the links between nodes. Two running nodes are connected if both have been admitted, the topology
@@ -143,6 +145,48 @@ func (net *network) mayLink(a, b *Node, between []*Node) bool {
 		return n.isCorrect() && n.isAdmitted && (n.IsMember() || b.IsMember()) && !n.awaitsFirstEntry()
 	}
 	return !slices.ContainsFunc(between, isInLine)
+}
+
+// hasOnlyFaultyRoutes reports whether an honest member of a line is using a faulty route to another, and there are
+// enough faulty forwarders to fill all of its routes. A sender only has f+1, and faulty pending and former members can
+// take some of them.
+func (w *World) hasOnlyFaultyRoutes() bool {
+	members := filter(w.Members(), func(n *Node) bool { return n.isCorrect() && n.process != nil })
+	dropsForwardedFrames := func(t Tactic) bool { return t.Name == DropLargeFrames.Name || t.Name == SpoilFloods.Name }
+
+	return w.cfg.Line && slices.ContainsFunc(members, func(sender *Node) bool {
+		roster := sender.roster()
+		isFaultyForwarder := func(n *Node) bool {
+			canForward := n.process != nil && n.isAdmitted && slices.Equal(n.roster(), roster)
+			return canForward && !n.IsHonest() && slices.ContainsFunc(n.agent.tactics, dropsForwardedFrames)
+		}
+		usesFaultyRoute := func(s channels.Status) bool {
+			return slices.Contains(members, w.byID[s.Peer]) && slices.ContainsFunc(w.nodes(s.Via), isFaultyForwarder)
+		}
+
+		routes := max(2, protocols.MaxFaulty(len(roster))+1)
+		canFillRoutes := len(filter(w.nodes(roster), isFaultyForwarder)) >= routes
+		return canFillRoutes && slices.ContainsFunc(sender.Core.Peers.Status(), usesFaultyRoute)
+	})
+}
+
+// addDirectLinks has the operators of a line link all nodes directly, as docs/multi-hop.md advises. It restarts the
+// deadlines, except for unfairLimit.
+func (w *World) addDirectLinks() {
+	w.logf("the operators add direct links")
+	w.cfg.Line = false
+	w.network.rewire()
+	w.goals.calmSince = max(w.goals.calmSince, w.Now()+recoveryTime)
+	if w.economy != nil {
+		w.economy.requirements.restart()
+	}
+}
+
+// roster returns the running node and the nodes that it dials, in sorted order.
+func (n *Node) roster() []module.MemberID {
+	ids := append(slices.Clone(n.process.roster), n.ID)
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // awaitsFirstEntry reports whether a restored node can't trust its state until the latest committee decides an entry.

@@ -97,6 +97,9 @@ func (e *economy) checkRequirements() bool {
 		if isFair && !isExcused && (r.ignoresPauses || !isHeld) {
 			r.waited++
 		}
+		if r.waited > r.limit && e.world.hasOnlyFaultyRoutes() {
+			e.world.addDirectLinks()
+		}
 		if r.waited > r.limit {
 			e.world.failf("liveness: after %d fair blocks, still waiting until %s", r.limit, r.what)
 		}
