@@ -155,8 +155,8 @@ func TestMessagesThatFewApproveAreNotSigned(t *testing.T) {
 	faulty := w.Nodes[0]
 	w.Corrupt(faulty)
 
-	byOne := w.propose(faulty, "k", approvedBy(1))
-	byTwo := w.propose(faulty, "k", approvedBy(1, 2))
+	byOne := w.propose(faulty, "k", w.newMessage(approvedBy(1)))
+	byTwo := w.propose(faulty, "k", w.newMessage(approvedBy(1, 2)))
 	w.Run(5 * Minute)
 
 	if byOne.State != signer.Refused {

@@ -89,7 +89,7 @@ func raceRefusals(w *World, delay Time, hasRival bool, partials map[contribution
 
 	// After a signature, both proposers propose their next bindings early.
 	honest := w.Sign(alice, key.Name)
-	w.propose(mallory, key.Name, everybody)
+	w.propose(mallory, key.Name, w.newMessage(everybody))
 	w.Until("Alice has her signature", 5*Minute, func() bool { return honest.State == signer.Signed })
 	w.Run(5 * Second)
 

@@ -159,17 +159,24 @@ func (s *scenario) disturb() {
 	pick(s, []func(){s.crash, s.crash, s.cut, s.partition, s.stall, s.stall, s.restore, s.restore})()
 }
 
-// disturbAtEvent occasionally injects a fault at a sensitive moment.
+// disturbAtEvent occasionally injects a fault at a sensitive moment. Each event has its own stream, so the fault
+// doesn't depend on which step the event falls in, or which node reports it first.
 func (s *scenario) disturbAtEvent(n *Node, event module.Event) {
 	switch event.(type) {
 	case replica.HandedOver, replica.Gap, replica.Released, replica.Upgraded, keys.CeremonyStarted, keys.KeyCreated:
-		if s.eventDisturbances < scenarioLength && n.IsHonest() && s.chance(4*len(s.Members())) {
-			s.eventDisturbances++
-			s.After(s.draw(Range{0, 4 * s.cfg.Latency.Max}), s.disturb)
-			if s.chance(2) {
-				n.CrashInNextBatch(s.outage())
-			}
-		}
+	default:
+		return
+	}
+
+	random := s.nextStream(fmt.Sprintf("%T at %v", event, n))
+	if s.eventDisturbances == scenarioLength || !n.IsHonest() || !random.chance(4*len(s.Members())) {
+		return
+	}
+
+	s.eventDisturbances++
+	s.After(random.draw(Range{0, 4 * s.cfg.Latency.Max}), func() { s.withStream(random, s.disturb) })
+	if random.chance(2) {
+		n.CrashInNextBatch(random.outage())
 	}
 }
 
@@ -314,12 +321,13 @@ func (s *scenario) running() []*Node {
 }
 
 // outage returns the length of a disturbance.
-func (s *scenario) outage() Time { return s.draw(Range{0, pick(s, []Time{Second, 30 * Second})}) }
+func (s stream) outage() Time { return s.draw(Range{0, pick(s, []Time{Second, 30 * Second})}) }
 
 // crash makes some nodes crash mid-batch in the near future.
 func (s *scenario) crash() {
 	for _, n := range filter(s.running(), func(*Node) bool { return s.chance(2) }) {
-		s.After(s.draw(Range{0, 40 * s.cfg.Latency.Max}), func() { n.CrashInNextBatch(s.outage()) })
+		downtime := s.outage()
+		s.After(s.draw(Range{0, 40 * s.cfg.Latency.Max}), func() { n.CrashInNextBatch(downtime) })
 	}
 }
 

@@ -47,7 +47,7 @@ type Signing struct {
 
 // Sign has a member request a signature on a random message that every honest validator approves.
 func (w *World) Sign(proposer *Node, name string) *Signing {
-	s := w.propose(proposer, name, everybody)
+	s := w.propose(proposer, name, w.newMessage(everybody))
 	w.expectEnd(s)
 	return s
 }
@@ -64,12 +64,12 @@ func (w *World) expectEnd(s *Signing) {
 }
 
 // newMessage returns a random message whose first byte selects who approves it; see Node.approves.
-func (w *World) newMessage(approvers byte) []byte {
-	return append([]byte{approvers}, w.randomBytes(31)...)
+func (s stream) newMessage(approvers byte) []byte {
+	return append([]byte{approvers}, s.randomBytes(31)...)
 }
 
-// propose requests a signature on a new message, using a new order if the key has double-sign protection.
-func (w *World) propose(proposer *Node, name string, approvers byte) *Signing {
+// propose requests a signature on a message, using a new order if the key has double-sign protection.
+func (w *World) propose(proposer *Node, name string, message []byte) *Signing {
 	key, ok := w.Key(name)
 	if !ok {
 		w.failf("there is no usable key %q to sign with", name)
@@ -78,7 +78,7 @@ func (w *World) propose(proposer *Node, name string, approvers byte) *Signing {
 	if key.DoubleSignProtection {
 		o = w.newOrder()
 	}
-	return w.ask(proposer, key, o, w.newMessage(approvers))
+	return w.ask(proposer, key, o, message)
 }
 
 func (w *World) ask(proposer *Node, key keys.Key, o order, message []byte) *Signing {

@@ -18,9 +18,21 @@ func newStream(seed uint64, party string, number int) stream {
 
 // restartStream gives the scenario its next stream. A random scenario calls it before each step, so that the step's
 // choices don't depend on how much was drawn while time passed, for example by a client that retries.
-func (w *World) restartStream() {
-	w.stream = newStream(w.cfg.Seed, "scenario", w.restarts)
-	w.restarts++
+func (w *World) restartStream() { w.stream = w.nextStream("scenario") }
+
+// nextStream returns a party's first stream, then its second, and so on.
+func (w *World) nextStream(party string) stream {
+	number := w.streams[party]
+	w.streams[party]++
+	return newStream(w.cfg.Seed, party, number)
+}
+
+// withStream calls f with another stream in place of the scenario's.
+func (w *World) withStream(other stream, f func()) {
+	own := w.stream
+	w.stream = other
+	f()
+	w.stream = own
 }
 
 func (s stream) intN(n int) int { return s.random.IntN(n) }

@@ -287,7 +287,7 @@ var SeekFewApprovals = Tactic{
 	move: func(a *agent) {
 		w := a.world
 		if appKeys := w.applicationKeys(); len(appKeys) > 0 && a.node.IsMember() && a.chance(3) {
-			w.propose(a.node, pick(a, appKeys).Name, byte(a.intN(everybody)))
+			w.propose(a.node, pick(a, appKeys).Name, a.newMessage(byte(a.intN(everybody))))
 		}
 	},
 	command: func(a *agent, cmd *command) {

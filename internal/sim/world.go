@@ -114,9 +114,9 @@ type World struct {
 	// Frames and Bytes count the traffic sent over all links.
 	Frames, Bytes int
 
-	// stream makes the scenario's choices, and restarts counts the calls to restartStream.
+	// stream makes the scenario's choices, and streams counts the calls to nextStream for each party.
 	stream
-	restarts int
+	streams map[string]int
 
 	t       testing.TB
 	cfg     Config
@@ -158,6 +158,7 @@ func New(t testing.TB, cfg Config) *World {
 		cfg.MaxSteps = cmp.Or(cfg.MaxSteps, math.MaxInt)
 	}
 	w := &World{t: t, cfg: cfg.withDefaults(), release: 1}
+	w.streams = make(map[string]int)
 	w.restartStream()
 	w.cfg.Tuning.Verify = w.cachedVerify()
 	w.byID = make(map[module.MemberID]*Node)
