@@ -338,6 +338,7 @@ func (n *Node) flush(batches int) {
 
 // Do passes an application input to the running process and carries out the effects.
 func (n *Node) Do(input func(now Time) core.Effects) {
+	defer n.world.failOnPanic()
 	var batch core.Effects
 	n.compute(func() { batch = input(n.Now()) })
 	n.carryOut(batch)

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -249,6 +250,7 @@ func (w *World) Until(what string, limit Time, done func() bool) Time {
 // run advances time until done returns true or limit has passed, and reports whether done returned true. It may stop
 // between two calls scheduled for the same instant, leaving the rest for the next run.
 func (w *World) run(limit Time, done func() bool) bool {
+	defer w.failOnPanic()
 	w.countStep()
 	return w.clock.Until(w.Now()+limit, done, w.nextTick, func(at Time) {
 		for len(w.agenda[at]) > 0 {
@@ -263,6 +265,13 @@ func (w *World) run(limit Time, done func() bool) bool {
 		}
 		delete(w.agenda, at)
 	})
+}
+
+// failOnPanic must be deferred. A panic would otherwise skip the postmortem, and end the other seeds' runs too.
+func (w *World) failOnPanic() {
+	if reason := recover(); reason != nil {
+		w.failf("panic: %v\n%s", reason, debug.Stack())
+	}
 }
 
 // countStep fails a run that has taken too many steps.

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/frostfed/frostfed/internal/member/core"
 )
 
 // fatalCatcher ends the goroutine at a fatal failure, and sends the message instead of failing the test.
@@ -27,6 +29,23 @@ func failureOf(w *World, play func()) string {
 		catcher.message <- "no failure"
 	}()
 	return <-catcher.message
+}
+
+func TestPanicFailsTheRun(t *testing.T) {
+	t.Parallel()
+	panics := map[string]func(w *World){
+		"in an operator's call": func(w *World) { w.Nodes[0].Do(func(Time) core.Effects { panic("a bug") }) },
+		"while time passes": func(w *World) {
+			w.After(0, func() { panic("a bug") })
+			w.Run(Second)
+		},
+	}
+	for name, play := range panics {
+		w := New(t, Config{Founders: 2})
+		if got := failureOf(w, func() { play(w) }); !strings.Contains(got, "panic: a bug") {
+			t.Errorf("a panic %s ended with %q, want it to fail the run", name, got)
+		}
+	}
 }
 
 func TestEndlessRunFails(t *testing.T) {
