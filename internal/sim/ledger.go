@@ -351,6 +351,7 @@ func (l *ledger) recordOpening(proposal replica.Proposal) {
 		if r.ID == 0 && r.author.ID == proposal.Author && r.key == proposal.Key {
 			r.ID = proposal.ID
 			r.Err = nil
+			r.hadObstacle = false
 			r.openedAt = w.Now()
 		}
 	}

@@ -41,6 +41,11 @@ var mutants = []struct {
 		From: "p.isEnded = true",
 		To:   "p.isEnded = ended.Outcome != Refused",
 	}}},
+	{"replica-4 some slots refuse proposals", "TestProposalsOnlyFailForAReason", "skipped .* its way", []mutant.Patch{{
+		File: "internal/protocols/replica/execute.go",
+		From: "proposals.add(p)\n\tp.support(",
+		To:   "if x.state.slot%3 == 0 {\nreturn 0, ErrMalformed\n}\nproposals.add(p)\np.support(",
+	}}},
 	{"replica-4 proposals expire early", "TestProposalsOnlyFailForAReason", "rejected .* in its way", []mutant.Patch{{
 		File: "internal/protocols/replica/review.go",
 		From: "left := rv.lifetime",

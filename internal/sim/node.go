@@ -126,6 +126,9 @@ type process struct {
 	// retries contains the operator's fallback for each action, run if the action fails or its result is unknown.
 	retries map[replica.Ticket]func()
 
+	// openings contains the operator's proposals whose calls to Open the log hasn't confirmed yet.
+	openings map[replica.Ticket]*Proposal
+
 	// isDoomed makes the process die partway through its next batch. The node then stays offline for downtime.
 	isDoomed bool
 	downtime Time
@@ -218,7 +221,12 @@ func (n *Node) Start() {
 
 	n.Core = c
 	n.applied = 0
-	n.process = &process{machine: c, started: w.Now(), retries: make(map[replica.Ticket]func())}
+	n.process = &process{
+		machine:  c,
+		started:  w.Now(),
+		retries:  make(map[replica.Ticket]func()),
+		openings: make(map[replica.Ticket]*Proposal),
+	}
 	if n.agent != nil {
 		n.process.machine, effects = newProxy(n.agent, c, effects)
 	} else if w.cfg.CPUTime != nil {
@@ -438,6 +446,10 @@ func (n *Node) handle(event module.Event) {
 		n.process.roster = xslices.Map(event.Peers, (*membership.Card).NodeID)
 		n.world.network.rewire()
 	case replica.Confirmed:
+		if r := n.process.openings[event.Ticket]; r != nil {
+			r.checkOpening(event.Err)
+		}
+		delete(n.process.openings, event.Ticket)
 		if retry := n.process.retries[event.Ticket]; retry != nil && event.Err != nil {
 			retry()
 		}

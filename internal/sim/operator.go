@@ -33,7 +33,8 @@ type Proposal struct {
 	// has expired.
 	isDisputed bool
 
-	// hadObstacle is true if the module had a reason to refuse the proposal at some point while it was open.
+	// hadObstacle is true if the module had a reason to refuse the proposal at some point. It's reset when the log
+	// opens the proposal.
 	hadObstacle bool
 
 	// isChecked is true once checkProposals has seen the outcome.
@@ -93,7 +94,9 @@ func (w *World) Propose(author *Node, name string, body []byte) *Proposal {
 	author.repeatUntilConfirmed(isNeeded, func() (replica.Ticket, error) {
 		log := author.Core.Replica
 		ticket, err := log.Open(author.Now(), name, body, replica.OpenOptions{Key: r.key})
-		if err != nil && author.isCaughtUp() && author.Core.IsTrusted() && author.IsMember() {
+		if err == nil {
+			author.process.openings[ticket] = r
+		} else if author.isCaughtUp() && author.Core.IsTrusted() && author.IsMember() {
 			if !r.hasObstacle() {
 				w.failf("S3: %v refused proposal %s to %s (%v), but nothing stood in its way",
 					author, r.key, name, err)

@@ -24,7 +24,7 @@ import (
 
 // checkProposals runs after each entry, and checks the proposals that the entry has ended.
 func (w *World) checkProposals() {
-	for _, r := range filter(w.proposals, func(r *Proposal) bool { return r.ID != 0 && !r.isChecked }) {
+	for _, r := range filter(w.proposals, func(r *Proposal) bool { return !r.isChecked }) {
 		r.noteObstacle()
 		r.isChecked = r.Outcome != ""
 		if r.isChecked && !r.hasPassed() && !r.hadReasonToFail() {
@@ -48,6 +48,19 @@ func (r *Proposal) hadReasonToFail() bool {
 		return r.module == membership.Name && must.Get(membership.ParseProposal(r.body)).Committee != number
 	}
 	return false
+}
+
+// checkOpening checks the log's answer to a call to Open. Some errors say nothing about the proposal itself, so the
+// operator just tries again (spec replica-4, replica-6).
+func (r *Proposal) checkOpening(answer error) {
+	const partSize = 128 << 10
+	isRetriable := errors.Is(answer, replica.ErrResultUnknown) ||
+		(errors.Is(answer, replica.ErrNotMember) && !r.author.IsMember()) ||
+		(errors.Is(answer, replica.ErrMissingPart) && len(r.body) > partSize)
+	if answer != nil && !isRetriable && r.ID == 0 && !r.hadObstacle {
+		r.author.world.failf("S3: the log skipped proposal %s to %s (%v), but nothing stood in its way",
+			r.key, r.module, answer)
+	}
 }
 
 // checkRejection checks an honest member's automatic no vote. The member may be behind, so the obstacle may be gone.
