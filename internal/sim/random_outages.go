@@ -9,6 +9,8 @@ import (
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/pause"
+	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -417,4 +419,30 @@ func (s *outageScenario) admitOne() {
 	}
 	s.outsiders--
 	s.JoinFaulty(replaces, s.tactics...)
+}
+
+// checkBareQuorum decides and signs with only t members running, including all former colluders. A member whose
+// messages are ignored may still report that it's healthy, and goes unnoticed until it's needed.
+func (w *World) checkBareQuorum() {
+	for _, n := range colluders(w.Members()) {
+		n.call(pause.Name, n.Core.Pauses.Resume) // Its agent may have left it paused.
+	}
+
+	honest := filter(w.Members(), (*Node).IsHonest)
+	w.random.Shuffle(len(honest), func(i, j int) { honest[i], honest[j] = honest[j], honest[i] })
+	stopped := honest[:len(w.Members())-w.Committee().Threshold()]
+	author := honest[len(honest)-1]
+	for _, n := range stopped {
+		n.Stop()
+	}
+
+	notice := w.Post(author, 10)
+	w.Until("a bare quorum decides", logLimit, notice.hasPassed)
+	signing := w.Sign(author, "k")
+	w.Until("a bare quorum signs", w.signingLimit(), func() bool { return signing.State == signer.Signed })
+
+	for _, n := range stopped {
+		n.Start()
+	}
+	w.Run(recoveryTime)
 }

@@ -2,10 +2,14 @@ package sim
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/internal/modules/pause"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // TestOperatorsDoNotStartTwoRolledBackMembers restores both members of a federation of two. They wouldn't abstain, so
@@ -72,4 +76,44 @@ func TestFormerColluderApprovesASweep(t *testing.T) {
 	slow.clockError = 0
 
 	w.payDebts()
+}
+
+// TestBareQuorumRevealsASilencedMember checks that a run fails if a member's votes or signatures never arrive.
+func TestBareQuorumRevealsASilencedMember(t *testing.T) {
+	silenced := map[string]func(m *message) bool{
+		"a bare quorum decides": func(m *message) bool {
+			_, isVote := parseLog(m.protocol, m.body, logConsensus)
+			return isVote
+		},
+		"a bare quorum signs": func(m *message) bool { return m.protocol == protocols.Sign },
+	}
+	for want, isLost := range silenced {
+		t.Run(want, func(t *testing.T) {
+			w := createFederation(t, Config{Founders: 4, IgnoreAlerts: true})
+			w.checkOnlySafety()
+			w.Corrupt(w.Nodes[0], Tactic{Name: "be silenced", send: func(_ *agent, m *message) {
+				if isLost(m) {
+					m.body = nil
+				}
+			}})
+
+			if got := failureOf(w, w.checkBareQuorum); !strings.Contains(got, want) {
+				t.Errorf("the check ended with %q, want a failure that mentions %q", got, want)
+			}
+		})
+	}
+}
+
+// TestFormerColluderIsResumed checks that a pause from the attack doesn't keep a bare quorum from signing.
+func TestFormerColluderIsResumed(t *testing.T) {
+	w := createFederation(t, Config{Founders: 4})
+	colluder := w.Nodes[0]
+	w.Corrupt(colluder)
+	colluder.call(pause.Name, func(local module.Local) module.Effects { return colluder.Core.Pauses.Pause(local, "") })
+	w.Until("the log shows the pause", logLimit, func() bool {
+		_, isPaused := w.Nodes[1].Core.Pauses.Of(colluder.ID)
+		return isPaused
+	})
+
+	w.checkBareQuorum()
 }

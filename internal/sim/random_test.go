@@ -56,6 +56,7 @@ func TestRandomWorldsWithOutages(t *testing.T) {
 			if hasRecovered {
 				wantSignature(t, w.Author(), "k")
 				w.Until("the upgrade takes effect", 2*logLimit, func() bool { return w.ledger.version == w.release })
+				w.checkBareQuorum()
 			}
 			if cfg.Funds != nil {
 				if hasRecovered {
