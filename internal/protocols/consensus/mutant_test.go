@@ -58,7 +58,7 @@ var mutants = []mutant.Case{
 		"*own.vote(v.kind) = heldVote{vote: v, verified: true}", ""},
 	{"forgotten votes are ignored", "TestForgottenVoteMakesMemberAbstain", "another member", "guard.go",
 		"if m.remembers(&v) ||", "if true ||"},
-	{"an invalid vote is shown", "TestCorruptedVoteDoesNotSilenceItsSender", "too few peers", "votes.go",
+	{"an invalid vote is shown", "TestCorruptedVoteDoesNotSilenceItsSender", "want only a bad signature", "votes.go",
 		"case !m.verify(from, &v):", "case false:"},
 	{"one invalid vote hides later ones", "TestCorruptedVoteDoesNotHideAForgottenVote", "another member", "votes.go",
 		"p.badVotes == maxBadVotes", "p.badVotes == 1 && m.self == 1"},
