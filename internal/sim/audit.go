@@ -166,11 +166,11 @@ func (a *audit) requireSweep(outpoint wire.OutPoint, value bitcoin.Sat) {
 	}
 }
 
-// isLeftReserved reports whether a UTXO is an input of an attempt whose payment confirmed without it. Unless its key is
-// retired, it can't be swept until that payment is final (spec wallet-2).
+// isLeftReserved reports whether a UTXO is an input of an attempt whose payment confirmed without it. It can't be spent
+// until that payment is final, unless it's at a retired treasury or pool address (spec wallet-2).
 func (a *audit) isLeftReserved(outpoint wire.OutPoint) bool {
 	utxo, _ := a.market.TXO(outpoint)
-	if a.outsiders.retiredIn[a.scripts[string(utxo.Script)].key] > 0 {
+	if to, ok := a.scripts[string(utxo.Script)]; ok && a.outsiders.retiredIn[to.key] > 0 {
 		return false
 	}
 

@@ -201,6 +201,14 @@ func (s *escrow) requireBonds() {
 	})
 	bonded.isStanding = true
 	bonded.ignoresPauses = true
+
+	// After a reorg, a bond transaction can confirm without a deposit that it has reserved (spec wallet-2).
+	canGetBond := func(n *Node) bool {
+		deposit := s.deposits[n]
+		isReserved := s.isUnspent(deposit) && s.txs[deposit.Hash].wasUndone && s.audit.isLeftReserved(deposit)
+		return lacksBond(n) && !isReserved
+	}
+	bonded.isExcused = func() bool { return !slices.ContainsFunc(s.world.Members(), canGetBond) }
 }
 
 // isInBondTx reports whether the members have built a bond transaction that turns a deposit into a bond.

@@ -86,6 +86,9 @@ type minedTx struct {
 
 	// deepest is the greatest depth it reached before it was last reorged out.
 	deepest int
+
+	// wasUndone is true if it has ever been reorged out.
+	wasUndone bool
 }
 
 func newEconomy(w *World, cfg Funds) *economy {
@@ -269,11 +272,19 @@ func (e *economy) attack(hook func(Tactic) func(*agent)) {
 // Reorg replaces the last depth blocks with a longer branch that contains only txs. It reports whether txs were valid.
 func (w *World) Reorg(depth int, txs ...*wire.MsgTx) bool {
 	e := w.economy
+	var undone []*minedTx
 	for id, s := range e.txs {
-		s.deepest = max(s.deepest, e.market.Depth(id))
+		confirmations := e.market.Depth(id)
+		s.deepest = max(s.deepest, confirmations)
+		if 0 < confirmations && confirmations <= depth {
+			undone = append(undone, s)
+		}
 	}
 	if err := e.market.Reorg(depth, txs...); err != nil {
 		return false
+	}
+	for _, s := range undone {
+		s.wasUndone = true
 	}
 
 	w.logf("a reorganization replaces %d blocks, with %d chosen transactions", depth, len(txs))

@@ -146,6 +146,36 @@ func TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt(t *testing.T) {
 	wantPaid(t, w, payout)
 }
 
+// TestMemberWaitsForItsReservedDeposit undoes a member's bond, and then the block with its new deposit. The bond
+// transaction confirms without that deposit, which stays reserved until the payment is final (spec wallet-2).
+func TestMemberWaitsForItsReservedDeposit(t *testing.T) {
+	needMockCrypto(t)
+	w := funded(t, Config{Founders: 4}, Funds{Bonds: true})
+	escrow := w.economy.escrow
+	n := w.Join(nil)
+	w.Until("the node has a seat", Day, n.IsMember)
+	w.Settle()
+	if isUndone := w.DoubleSpend(escrow.deposits[n]); !isUndone {
+		t.Fatal("couldn't undo the member's first deposit")
+	}
+	n.neverPays = true
+	w.Run(Minute)
+	w.Mine(chainstate.FinalDepth) // Blocks wouldn't count against the deadline while a conflict is open.
+	w.Run(Minute)
+	n.neverPays = false
+	w.Until("the member has a new bond", Day, func() bool { return escrow.hasBond(n) })
+
+	w.Reorg(w.Market().Depth(escrow.deposits[n].Hash))
+	w.Run(10 * Second)
+	rebuilt := escrow.bondTxs[len(escrow.bondTxs)-1]
+	w.Reorg(0, escrow.audit.attempts[rebuilt.TxID].signed)
+	if escrow.hasBond(n) {
+		t.Fatal("the member still has a bond, want the bond transaction to confirm without its deposit")
+	}
+
+	w.Until("the member has a bond again", Day, func() bool { return escrow.hasBond(n) })
+}
+
 // TestAbsurdOperationsHaltNeitherTheLogNorAPayout checks that well-formed proposals for unknown keys, UTXOs and
 // payments are skipped or refused, and that a faulty member can neither move funds nor change the fee rate.
 func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
