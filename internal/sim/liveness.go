@@ -189,6 +189,11 @@ func (w *World) expectConsequences(event module.Event) {
 		}
 	case membership.Promoted:
 		n := w.byID[event.Card.NodeID()]
+		// The operators can promote a spare that isn't ready (spec membership-11). Its bond then comes first too.
+		if e := w.economy; e != nil && e.Bonds && !e.escrow.hasLockedBond(n) {
+			e.escrow.requireEntry(n)
+			return
+		}
 		w.expectCeremony(fmt.Sprintf("%v enters or is dropped", n), func() bool { return n.IsMember() || l.hasLeft(n) })
 	case membership.Departing:
 		n := w.byID[event.Card.NodeID()]

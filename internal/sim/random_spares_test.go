@@ -81,6 +81,19 @@ func TestWorldMinesUntilASparesNewBondIsLocked(t *testing.T) {
 	u.Until("the spare has a seat", 10*shortDay, spare.IsMember)
 }
 
+// TestSparePromotedBeforeItsBondIsLocked checks that a manual promotion waits for the spare's bond (spec bonds-4),
+// which takes longer than a ceremony.
+func TestSparePromotedBeforeItsBondIsLocked(t *testing.T) {
+	needMockCrypto(t)
+	w := funded(t, Config{Founders: 4}, Funds{Bonds: true})
+	spare := w.Spare()
+	w.Until("the spare is admitted", Hour, func() bool { return spare.isAdmitted })
+
+	w.PromoteManually(spare, w.Nodes[0])
+
+	w.Until("the spare has a seat", Day, spare.IsMember)
+}
+
 // TestOperatorsReplaceADroppedSpare lets the last spare be promoted in place of a dead member, and then be dropped.
 func TestOperatorsReplaceADroppedSpare(t *testing.T) {
 	needMockCrypto(t)
