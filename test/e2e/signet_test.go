@@ -71,7 +71,7 @@ func TestFederationPaysOnAPrivateSignet(t *testing.T) {
 	dave.Start()
 	awaitHold(t, dave, pb.WalletStatus_HOLD_CHAIN_BEHIND, "initial block download, at block 0")
 	other.mine(time.Now())
-	awaitHold(t, dave, pb.WalletStatus_HOLD_NONE, "; it is at block 1") // rule chain-6 allows a lagging node
+	awaitHold(t, dave, pb.WalletStatus_HOLD_CHAIN_BEHIND, "; it is at block 1") // below the final block (chain-6)
 	for _, block := range node.blocks[1:] {
 		other.submit("submitheader", block.Header.Serialize)
 	}
