@@ -190,10 +190,11 @@ func (n *Node) roster() []module.MemberID {
 }
 
 // awaitsFirstEntry reports whether a restored node can't trust its state until the latest committee decides an entry.
-// Its roster may differ from its neighbors' until then, so the committee can't count on it to forward.
+// Its roster may differ from its neighbors' until then, so the committee can't count on it to forward. That includes an
+// undeclared restore, if the node already has that committee's invitation.
 func (n *Node) awaitsFirstEntry() bool {
 	w := n.world
-	isRestoring := n.process != nil && n.Core.Replica.IsRestored() && !n.Core.IsTrusted()
+	isRestoring := n.process != nil && (n.Core.Replica.IsRestored() || n.hadOldDisk) && !n.Core.IsTrusted()
 	return isRestoring && n.invitation.Number == w.Committee().Number && w.ledger.handoverSlot+1 == uint64(w.Entries())
 }
 

@@ -57,7 +57,8 @@ type Node struct {
 	// isRestored is set when a backup is restored and cleared once a process commits its first batch.
 	isRestored bool
 
-	// hadOldDisk is set by Restore and excuses double votes and detected rollbacks. Scenarios may override it.
+	// hadOldDisk is set by Restore, and excuses double votes, detected rollbacks and a failure to forward (see
+	// awaitsFirstEntry). Scenarios may override it.
 	hadOldDisk bool
 
 	// hadSecondCopy is set by scenarios that resume a process after another has run. It excuses bad acknowledgements.

@@ -160,19 +160,29 @@ func TestDepartedNodeThatCannotBeReleasedIsSwitchedOff(t *testing.T) {
 // replacement has decided an entry. Neither side of the line has a quorum, and the member can't forward yet.
 func TestLineBypassesANodeRestoredAtAHandover(t *testing.T) {
 	needMockCrypto(t)
-	w := createFederation(t, Config{Founders: 4, Line: true})
-	restored := w.Nodes[2]
-	number := w.Committee().Number
-	w.Join(w.Nodes[0])
-	w.Until("the handover", Hour, func() bool { return w.Committee().Number > number })
-	restored.Crash()
-	w.Run(Minute)
+	cases := map[string]bool{"declared": false, "declared, then undeclared": true}
+	for name, restoresAgain := range cases {
+		t.Run(name, func(t *testing.T) {
+			w := createFederation(t, Config{Founders: 4, Line: true})
+			restored := w.Nodes[2]
+			backup := restored.Backup()
+			number := w.Committee().Number
+			w.Join(w.Nodes[0])
+			w.Until("the handover", Hour, func() bool { return w.Committee().Number > number })
+			restored.Crash()
+			w.Run(Minute)
 
-	restored.Restore(drive.Disk{}, Declared)
-	restored.Start()
+			restored.Restore(drive.Disk{}, Declared)
+			restored.Start()
+			if restoresAgain {
+				restored.Restore(backup, Undeclared) // It keeps its invitation.
+				restored.Start()
+			}
 
-	w.Settle()
-	wantSignature(t, restored, "k")
+			w.Settle()
+			wantSignature(t, restored, "k")
+		})
+	}
 }
 
 // TestDepartedNodeAtTheEndOfALineIsReleased replaces a sleeping member. By the time it returns, its only neighbor has
