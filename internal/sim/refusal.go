@@ -53,10 +53,8 @@ func (r *Proposal) hadReasonToFail() bool {
 // checkOpening checks the log's answer to a call to Open. Some errors say nothing about the proposal itself, so the
 // operator just tries again (spec replica-4, replica-6).
 func (r *Proposal) checkOpening(answer error) {
-	const partSize = 128 << 10
 	isRetriable := errors.Is(answer, replica.ErrResultUnknown) ||
-		(errors.Is(answer, replica.ErrNotMember) && !r.author.IsMember()) ||
-		(errors.Is(answer, replica.ErrMissingPart) && len(r.body) > partSize)
+		(errors.Is(answer, replica.ErrNotMember) && !r.author.IsMember())
 	if answer != nil && !isRetriable && r.ID == 0 && !r.hadObstacle {
 		r.author.world.failf("S3: the log skipped proposal %s to %s (%v), but nothing stood in its way",
 			r.key, r.module, answer)
