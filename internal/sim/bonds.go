@@ -202,7 +202,7 @@ func (s *escrow) requireBonds() {
 	bonded.isStanding = true
 	bonded.ignoresPauses = true
 
-	// After a reorg, a bond transaction can confirm without a deposit that it has reserved (spec wallet-2).
+	// After a deep reorg, a bond transaction can confirm without a deposit that it has reserved (spec wallet-2).
 	canGetBond := func(n *Node) bool {
 		deposit := s.deposits[n]
 		isReserved := s.isUnspent(deposit) && s.txs[deposit.Hash].wasUndone && s.audit.isLeftReserved(deposit)

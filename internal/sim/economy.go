@@ -7,6 +7,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
@@ -87,7 +88,7 @@ type minedTx struct {
 	// deepest is the greatest depth it reached before it was last reorged out.
 	deepest int
 
-	// wasUndone is true if it has ever been reorged out.
+	// wasUndone is true if it has ever been reorged out while it was deep enough to fund a bond.
 	wasUndone bool
 }
 
@@ -276,7 +277,7 @@ func (w *World) Reorg(depth int, txs ...*wire.MsgTx) bool {
 	for id, s := range e.txs {
 		confirmations := e.market.Depth(id)
 		s.deepest = max(s.deepest, confirmations)
-		if 0 < confirmations && confirmations <= depth {
+		if bond.Confirmations <= confirmations && confirmations <= depth {
 			undone = append(undone, s)
 		}
 	}
