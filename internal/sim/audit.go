@@ -25,6 +25,9 @@ import (
 // worthSweeping is a value above which a UTXO is worth the fee to sweep it in any simulated market.
 const worthSweeping = BTC / 20
 
+// fullBatch is the most blocks that one observation can contain (spec chain-2).
+const fullBatch = 64
+
 // An audit checks what happens to the federation's funds. It uses the log to learn which transactions exist, and gets
 // everything else from the chain and the clients' requests. It derives the federation's scripts independently.
 type audit struct {
@@ -41,6 +44,9 @@ type audit struct {
 	// tip is the replicated state's chain tip. checkedTip is the tip at which the ledger was last reconciled with the
 	// chain.
 	tip, checkedTip chainhash.Hash
+
+	// height is the height of tip, and tickHeight was its height at the economy's last tick.
+	height, tickHeight bitcoin.Height
 
 	// posted is the sum of the ledger entries for each account.
 	posted map[string]bitcoin.Sat
@@ -64,15 +70,17 @@ type address struct {
 }
 
 func newAudit(e *economy) audit {
-	_, genesis := e.market.Tip()
+	height, genesis := e.market.Tip()
 	return audit{
-		economy:  e,
-		tip:      genesis,
-		scripts:  make(map[string]address),
-		blocks:   make(map[chainhash.Hash]bool),
-		posted:   make(map[string]bitcoin.Sat),
-		reports:  make(map[*Node]bitcoin.SatPerKWU),
-		attempts: make(map[chainhash.Hash]*attempt),
+		economy:    e,
+		tip:        genesis,
+		height:     height,
+		tickHeight: height,
+		scripts:    make(map[string]address),
+		blocks:     make(map[chainhash.Hash]bool),
+		posted:     make(map[string]bitcoin.Sat),
+		reports:    make(map[*Node]bitcoin.SatPerKWU),
+		attempts:   make(map[chainhash.Hash]*attempt),
 	}
 }
 
@@ -80,6 +88,10 @@ func (a *audit) isAtTip() bool {
 	_, tip := a.market.Tip()
 	return a.tip == tip
 }
+
+// isCatchingUp reports whether the state has read at least a full batch since the last tick. A long backlog takes many
+// entries, however well the federation works.
+func (a *audit) isCatchingUp() bool { return a.height >= a.tickHeight+fullBatch }
 
 // record processes an event from the latest entry.
 func (a *audit) record(event module.Event) {
@@ -94,9 +106,11 @@ func (a *audit) record(event module.Event) {
 			w.failf("S2: the state connected block %d, which no honest node has seen", event.Height)
 		}
 		a.tip = event.Hash
+		a.height = event.Height
 		a.boundRate()
 	case chainstate.Rewound:
 		a.tip = event.Hash
+		a.height = event.Height
 	case wallet.LedgerPosted:
 		a.posted[event.Entry.Account] += event.Entry.Net()
 	case wallet.LedgerReverted:

@@ -118,6 +118,7 @@ func newEconomy(w *World, cfg Funds) *economy {
 
 	reading := e.require("the state has read the chain", readingLimit, e.audit.isAtTip)
 	reading.isStanding = true
+	reading.isExcused = e.audit.isCatchingUp
 	w.After(blockInterval, e.tick)
 	return e
 }
@@ -207,6 +208,7 @@ func (e *economy) tick() {
 		return
 	}
 	isPending := e.checkRequirements()
+	e.audit.tickHeight = e.audit.height
 	if !isPending {
 		return
 	}

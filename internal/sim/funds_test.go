@@ -176,6 +176,19 @@ func TestMemberWaitsForItsReservedDeposit(t *testing.T) {
 	w.Until("the member has a bond again", Day, func() bool { return escrow.hasBond(n) })
 }
 
+// TestLongBacklogOfBlocksTakesSeveralBatches checks that the deadline for reading the chain allows for the size of a
+// batch (spec chain-2).
+func TestLongBacklogOfBlocksTakesSeveralBatches(t *testing.T) {
+	needMockCrypto(t)
+	w := funded(t, Config{Founders: 4, Latency: Range{2 * Second, 2 * Second}}, Funds{})
+
+	w.Mine(20 * fullBatch)
+
+	if took := w.Until("the state is at the tip", Hour, w.economy.audit.isAtTip); took < 5*blockInterval {
+		t.Errorf("reading took %v, want it to outlast the usual deadline", duration(took))
+	}
+}
+
 // TestAbsurdOperationsHaltNeitherTheLogNorAPayout checks that well-formed proposals for unknown keys, UTXOs and
 // payments are skipped or refused, and that a faulty member can neither move funds nor change the fee rate.
 func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
