@@ -1093,9 +1093,12 @@ type CheckPayoutRequest struct {
 	Order *PayoutOrder `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
 	// Whether the caller intends to call Approve rather than CreateProposal. If true, the check requires
 	// ACCESS_LEVEL_APPROVE and fails just as Approve would without it.
-	Approve       bool `protobuf:"varint,3,opt,name=approve,proto3" json:"approve,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Approve bool `protobuf:"varint,3,opt,name=approve,proto3" json:"approve,omitempty"`
+	// Whether the caller intends to set ApproveRequest.override_policy. If true, the check ignores this member's limits
+	// and pause, and requires ACCESS_LEVEL_ADMIN.
+	OverridePolicy bool `protobuf:"varint,4,opt,name=override_policy,json=overridePolicy,proto3" json:"override_policy,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CheckPayoutRequest) Reset() {
@@ -1145,6 +1148,13 @@ func (x *CheckPayoutRequest) GetOrder() *PayoutOrder {
 func (x *CheckPayoutRequest) GetApprove() bool {
 	if x != nil {
 		return x.Approve
+	}
+	return false
+}
+
+func (x *CheckPayoutRequest) GetOverridePolicy() bool {
+	if x != nil {
+		return x.OverridePolicy
 	}
 	return false
 }
@@ -2131,11 +2141,12 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x0eSTATE_CHECKING\x10\x05\x12\x11\n" +
 	"\rSTATE_UNKNOWN\x10\x06\x12\x15\n" +
 	"\x11STATE_REORGANIZED\x10\a\x12\x0f\n" +
-	"\vSTATE_MIXED\x10\b\"{\n" +
+	"\vSTATE_MIXED\x10\b\"\xa4\x01\n" +
 	"\x12CheckPayoutRequest\x12\x1b\n" +
 	"\tpayout_id\x18\x01 \x01(\tR\bpayoutId\x12.\n" +
 	"\x05order\x18\x02 \x01(\v2\x18.frostfed.v1.PayoutOrderR\x05order\x12\x18\n" +
-	"\aapprove\x18\x03 \x01(\bR\aapprove\"\xf8\x04\n" +
+	"\aapprove\x18\x03 \x01(\bR\aapprove\x12'\n" +
+	"\x0foverride_policy\x18\x04 \x01(\bR\x0eoverridePolicy\"\xf8\x04\n" +
 	"\x13CheckPayoutResponse\x12*\n" +
 	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v1.PayeeR\x06payees\x12\x1d\n" +
 	"\n" +

@@ -231,7 +231,7 @@ func TestLimitIsNoVerdictWhileAnotherProposalCanPay(t *testing.T) {
 		}
 
 		order := must.Get(treasury.PayoutProposal(b.list("rent", 100_000), nil))
-		forecast := must.Get(b.nodes[0].Payouts().Forecast(b.context(), order))
+		forecast := must.Get(b.nodes[0].Payouts().Forecast(b.context(), order, false /* override */))
 		if !errors.As(forecast.Refusal, new(*member.UnknownOutcomeError)) || forecast.Payout.OpenProposal == 0 {
 			t.Errorf("forecast = %+v, want an unknown outcome and the open proposal", forecast)
 		}

@@ -150,8 +150,8 @@ type Forecast struct {
 }
 
 // Forecast is a dry run of [Payouts.Pay]. It runs the same checks on an encoded payout proposal, but doesn't change
-// anything or call the validator.
-func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, error) {
+// anything or call the validator. If override is set, it skips this member's policy; see [member.Approval].
+func (ps Payouts) Forecast(ctx context.Context, proposal []byte, override bool) (Forecast, error) {
 	decoded, err := treasury.ParseProposal(proposal)
 	if err != nil {
 		return Forecast{}, err
@@ -169,12 +169,14 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 		}
 
 		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: lc.Self})
-		err = cmp.Or(err, b.Policy.Check(out.Spend))
+		if !override {
+			err = cmp.Or(err, b.Policy.Check(out.Spend))
+		}
 		if !lc.Core.Replica.Committee().Has(lc.Self) {
 			err = member.ErrNotMember
 		}
 		out.Refusal = out.Payout.orderError(err)
-		if wait, isHeld := b.Policy.Hold(local, out.Spend); isHeld {
+		if wait, isHeld := b.Policy.Hold(local, out.Spend); isHeld && !override {
 			out.Hold = wait
 		}
 		out.Spend.Fee, out.Missing = b.Treasury.Estimate(decoded.List)

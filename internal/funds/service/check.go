@@ -47,7 +47,7 @@ func (s *Service) CheckPayout(
 		return nil, err
 	}
 
-	forecast, err := s.funds.Payouts().Forecast(ctx, body)
+	forecast, err := s.funds.Payouts().Forecast(ctx, body, request.GetOverridePolicy())
 	if err != nil {
 		return nil, err
 	}

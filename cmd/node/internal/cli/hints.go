@@ -14,7 +14,7 @@ const refundAddressHint = "ask the card's owner to run 'frostfed admin card --re
 
 const (
 	timeoutHint = "run 'frostfed status' to see what the node is waiting for"
-	seeLimits   = "; see 'frostfed wallet limits'"
+	seeLimits   = " (see 'frostfed wallet limits'), or have a quorum pass --override"
 )
 
 // reasonHints replaces the API's hints with ones that mention commands and flags. Don't add a reason whose remedy

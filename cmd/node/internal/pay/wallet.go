@@ -259,7 +259,7 @@ func walletLimitsCmd(a *cli.App) *cobra.Command {
 		Use:   "limits",
 		Short: "Show your node's spending limits",
 		Long: `Show your node's spending limits. It only votes for spends within these limits, unless you
-pass --override to 'frostfed proposal approve'. Each member sets its own limits. To change
+pass --override when you create or approve one. Each member sets its own limits. To change
 yours, edit config.toml in the data directory and run 'frostfed admin reload'.
 
 JSON: the API's Limits.`,

@@ -29,6 +29,10 @@ const WaitPaydayLimit = "payday_limit"
 // sending the treasury many small payments (spec policy-2).
 const WaitSweepLimit = "sweep_limit"
 
+// WaitOverride means that a payout exceeds this member's limits, but its author has voted for it. The member abstains,
+// because no votes would end the proposal before the other operators could override their limits too (spec policy-2).
+const WaitOverride = "override"
+
 // WaitRefused means that a module is waiting because the members refused its system proposal. There's no proposer to
 // return the refusal to, so it's reported in the status (spec policy-2).
 const WaitRefused = "system_proposal_refused"
@@ -113,6 +117,9 @@ type review struct {
 	// vote. CountVotes writes both.
 	isYes, isOverride bool
 
+	// hasAuthorsVote is set while the log shows the author's yes vote. CountVotes writes it.
+	hasAuthorsVote bool
+
 	// requested is Spend.Leaving while the spend is only waiting for votes on newer spends to be retracted, and 0
 	// otherwise.
 	requested bitcoin.Sat
@@ -170,6 +177,7 @@ func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Motion) (Sp
 			}
 		}
 		if rev != nil {
+			rev.hasAuthorsVote = slices.Contains(proposal.Yes, proposal.Author)
 			r.noteVote(rev, yes, no)
 		}
 	}
@@ -221,6 +229,10 @@ func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend 
 		}
 		if err != nil && spend.Kind == KindSweep {
 			rev.wait = ownWait(local, WaitSweepLimit, "fees fall, or the limit is raised or overridden: %v", err)
+			return &undecidedError{rev.wait}
+		}
+		if err != nil && rev.hasAuthorsVote {
+			rev.wait = ownWait(local, WaitOverride, "the operator overrides or rejects, because %v", err)
 			return &undecidedError{rev.wait}
 		}
 		rev.refusal = err

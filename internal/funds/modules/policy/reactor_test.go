@@ -600,3 +600,65 @@ func TestOverrideIsNotRetracted(t *testing.T) {
 	w.Members[0].Cosponsor(older)
 	w.wantWait(older, policy.WaitDailyLimit)
 }
+
+// openWithOverride has member 1 open the first proposal and vote for it in the same log entry.
+func (w *world) openWithOverride(amount int) *moduletest.Proposal {
+	const firstID = 1
+	var r *moduletest.Proposal
+	w.Together(func() {
+		r = w.open("a", amount)
+		w.Members[1].Vote(&moduletest.Proposal{Proposal: replica.Proposal{ID: firstID}}, true)
+	})
+	return r
+}
+
+// TestAuthorsOverrideLeavesTheVoteToOperators checks rule policy-2 for every limit, and every way that the wait ends.
+func TestAuthorsOverrideLeavesTheVoteToOperators(t *testing.T) {
+	limits := map[string]policy.Limits{
+		"payee":   {Payee: 500},
+		"spend":   {Spend: 500},
+		"daily":   {Daily: 500},
+		"allowed": {Allowed: [][]byte{market.Script("bob")}},
+	}
+	endings := []struct {
+		name string
+		act  func(*world, *moduletest.Proposal)
+		want replica.Outcome
+	}{
+		{"operators override", (*world).Approve, replica.Approved},
+		{"operators reject", (*world).Refuse, replica.Refused},
+		{"limits lifted", func(w *world, _ *moduletest.Proposal) { w.setLimits(policy.Limits{}) }, replica.Approved},
+		{"author rejects", func(w *world, r *moduletest.Proposal) { w.Members[1].Vote(r, false) }, replica.Refused},
+	}
+
+	for name, limit := range limits {
+		for _, ending := range endings {
+			t.Run(name+"/"+ending.name, func(t *testing.T) {
+				w := newWorld(t, limit, always(policy.Approve))
+				r := w.openWithOverride(600)
+				w.wantWait(r, policy.WaitOverride)
+
+				// Neither ordinary approvals nor restarts turn the wait into a vote.
+				for _, m := range w.Members {
+					m.Cosponsor(r)
+					m.Restart()
+				}
+				w.Settle()
+				w.wantWait(r, policy.WaitOverride)
+
+				ending.act(w, r)
+				if r.Outcome != ending.want {
+					t.Errorf("outcome = %q, want %q", r.Outcome, ending.want)
+				}
+			})
+		}
+	}
+}
+
+// TestAuthorsVoteDoesNotDelayAValidatorsRefusal checks rule policy-2.
+func TestAuthorsVoteDoesNotDelayAValidatorsRefusal(t *testing.T) {
+	w := newWorld(t, policy.Limits{Spend: 500}, always(policy.Refuse))
+	if r := w.openWithOverride(500); r.Outcome != replica.Refused {
+		t.Errorf("outcome = %q, want %q", r.Outcome, replica.Refused)
+	}
+}
