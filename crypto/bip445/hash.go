@@ -86,7 +86,7 @@ func nonceInput(r *[32]byte, in *NonceInput) []byte {
 // nonceScalar returns k_{c+1}, where c is 0 or 1. nonceInput reserves capacity for c, so append never copies the secret
 // input.
 func nonceScalar(input []byte, c byte) secp.Scalar {
-	return secp.ReduceScalar(tagNonce.Hash(append(input, c)))
+	return tagNonce.Scalar(append(input, c))
 }
 
 // shareCheckSeed hashes all the inputs to checkPolynomial.

@@ -87,7 +87,7 @@ func (a *aggregate) publicKeys() (*publicKeys, error) {
 		return nil, errDegenerate
 	}
 
-	tweak, err := secp.ScalarFromHash(tagTapTweak.Hash(a.raw[1:pointSize]))
+	tweak, err := secp.ScalarFromHash(new(tagTapTweak.Hash(a.raw[1:pointSize])))
 	if err != nil {
 		return nil, fmt.Errorf("taproot tweak: %w", err)
 	}

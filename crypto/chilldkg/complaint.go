@@ -36,7 +36,7 @@ func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byt
 	}
 
 	d := r.dealings[accused]
-	pad := params.ecdhPad(secp.ECDH(h, d.nonce), d.msg.nonce, id)
+	pad := params.ecdhPad(new(secp.ECDH(h, d.nonce)), d.msg.nonce, id)
 	defer pad.Wipe()
 	if d.shareValid(id, pad) {
 		return nil, ErrShareValid
@@ -81,7 +81,7 @@ func (p *SessionParams) ResolveComplaint(session SessionID, sender int, b, deali
 	if !ok {
 		return complainant, nil
 	}
-	if d.shareValid(complainant, p.ecdhPad(key, d.msg.nonce, complainant)) {
+	if d.shareValid(complainant, p.ecdhPad(&key, d.msg.nonce, complainant)) {
 		return complainant, nil
 	}
 	return accused, nil

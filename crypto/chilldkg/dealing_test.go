@@ -104,7 +104,7 @@ func TestSteeredPublicShare(t *testing.T) {
 	must.Do(t, err)
 	h, err := parseHostSeckey(f.keys[1])
 	must.Do(t, err)
-	received := opened.msg.shares[1].Sub(f.params.ecdhPad(secp.ECDH(h, opened.nonce), opened.msg.nonce, 1))
+	received := opened.msg.shares[1].Sub(f.params.ecdhPad(new(secp.ECDH(h, opened.nonce)), opened.msg.nonce, 1))
 
 	m := f.mallory(1)
 	x := opened.msg.coms[0].Add(secp.SecretBaseMul(m.coeffs[0])).X()

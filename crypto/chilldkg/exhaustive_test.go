@@ -163,7 +163,7 @@ func (f *toy) deal(id int, poly []int, nu int, offsets map[int]int) []byte {
 	for j := range p.N() {
 		pad := p.selfPad(scalar(id+1), nonce, id)
 		if j != id {
-			pad = p.ecdhPad(secp.ECDH(scalar(nu), p.points[j]), nonce, j)
+			pad = p.ecdhPad(new(secp.ECDH(scalar(nu), p.points[j])), nonce, j)
 		}
 		b = appendScalars(b, []secp.Scalar{pad.Add(scalar(eval(poly, j) + offsets[j]))})
 	}
@@ -616,7 +616,7 @@ func TestEveryFalseComplaint(t *testing.T) {
 		truth := mod(nu * (complainant + 1))
 		for claim := 1; claim < q; claim++ {
 			S := secp.SecretBaseMul(scalar(claim))
-			pad := number(f.params.ecdhPad(secp.RevealedECDH(S), d.msg.nonce, complainant))
+			pad := number(f.params.ecdhPad(new(secp.RevealedECDH(S)), d.msg.nonce, complainant))
 			looksBad := mod(number(d.msg.shares[complainant])-pad) != eval(poly, complainant)
 			tuples(2, func(v []int) {
 				s, e := v[0], v[1]

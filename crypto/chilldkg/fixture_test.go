@@ -138,7 +138,7 @@ func (m *mallory) deal(t testing.TB) []byte {
 		if j == m.id {
 			shares[j] = shares[j].Add(p.selfPad(h, nonce, j))
 		} else {
-			shares[j] = shares[j].Add(p.ecdhPad(secp.ECDH(nu, p.points[j]), nonce, j))
+			shares[j] = shares[j].Add(p.ecdhPad(new(secp.ECDH(nu, p.points[j])), nonce, j))
 		}
 	}
 

@@ -11,17 +11,18 @@ var (
 	tagSelfPad = secp.NewTag("BIP DKG/encaps_multi self_pad")
 )
 
-// ecdhPad derives the pad for recipient's share from the Diffie-Hellman key of nu*H_recipient = h_recipient*N.
-func (p *SessionParams) ecdhPad(key [32]byte, nonce [33]byte, recipient int) secp.Scalar {
+// ecdhPad derives the pad for recipient's share from the Diffie-Hellman key of nu*H_recipient = h_recipient*N. It
+// clears the key.
+func (p *SessionParams) ecdhPad(key *[32]byte, nonce [33]byte, recipient int) secp.Scalar {
 	defer clear(key[:])
-	return secp.ReduceScalar(tagECDH.Hash(key[:], nonce[:], p.pubkeys[recipient][:], u32(recipient), p.context))
+	return tagECDH.Scalar(key[:], nonce[:], p.pubkeys[recipient][:], u32(recipient), p.context)
 }
 
 // selfPad returns the pad for a participant's share to itself, which doesn't need key agreement.
 func (p *SessionParams) selfPad(h secp.Scalar, nonce [33]byte, id int) secp.Scalar {
 	key := h.Bytes()
 	defer clear(key[:])
-	return secp.ReduceScalar(tagSelfPad.Hash(key[:], nonce[:], u32(id), p.context))
+	return tagSelfPad.Scalar(key[:], nonce[:], u32(id), p.context)
 }
 
 // padsTo returns the pad that each sender used for participant id, whose host secret key is h. nonces and points are
@@ -32,7 +33,7 @@ func (p *SessionParams) padsTo(id int, h secp.Scalar, nonces [][33]byte, points 
 		if j == id {
 			pads[j] = p.selfPad(h, nonces[j], id)
 		} else {
-			pads[j] = p.ecdhPad(secp.ECDH(h, points[j]), nonces[j], id)
+			pads[j] = p.ecdhPad(new(secp.ECDH(h, points[j])), nonces[j], id)
 		}
 	}
 	return pads

@@ -56,7 +56,7 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 	secnonce := tagSecnonce.Hash(d.seed[:])
 	defer clear(secnonce[:])
 	var err error
-	d.secnonce, err = secp.ScalarFromHash(secnonce)
+	d.secnonce, err = secp.ScalarFromHash(&secnonce)
 	if err != nil || d.secnonce.IsZero() {
 		return nil, fmt.Errorf("derive nonce: %w", secp.ErrScalar)
 	}
@@ -65,7 +65,7 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 	defer wipe(coeffs)
 	for k := range coeffs {
 		a := tagCoeffs.Hash(d.seed[:], u32(k))
-		coeffs[k], err = secp.ScalarFromHash(a)
+		coeffs[k], err = secp.ScalarFromHash(&a)
 		clear(a[:])
 		if err != nil {
 			return nil, fmt.Errorf("derive polynomial: %w", err)
@@ -95,7 +95,7 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 		if j == id {
 			pad = params.selfPad(h, nonce, id)
 		} else {
-			pad = params.ecdhPad(secp.ECDH(d.secnonce, params.points[j]), nonce, j)
+			pad = params.ecdhPad(new(secp.ECDH(d.secnonce, params.points[j])), nonce, j)
 		}
 		share := evalSecret(coeffs, j)
 		c := secp.Declassify(share.Add(pad)).Bytes()

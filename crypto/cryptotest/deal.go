@@ -58,7 +58,7 @@ func Deal(
 
 	// The proof of knowledge covers the shares, so regenerate it with the nonce that params.Deal derived.
 	seed := seedTag.Hash(hostseckey, random, context)
-	nonce, err := secp.ScalarFromHash(nonceTag.Hash(seed[:]))
+	nonce, err := secp.ScalarFromHash(new(nonceTag.Hash(seed[:])))
 	if err != nil {
 		return nil, err
 	}

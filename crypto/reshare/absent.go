@@ -96,9 +96,7 @@ func (h *header) checkAbsent() error {
 // Dealing
 
 // encryptVerifiably returns the proof for the absent receivers' shares of a polynomial.
-func (s *Session) encryptVerifiably(dealer int, polynomial []scalar, seed, aux [32]byte) ([]byte, error) {
-	defer clear(seed[:])
-
+func (s *Session) encryptVerifiably(dealer int, polynomial []scalar, seed *[32]byte, aux [32]byte) ([]byte, error) {
 	shares := make([]scalar, len(s.absent))
 	for a, j := range s.absent {
 		shares[a] = secretShare(s.group, polynomial, j)
@@ -110,7 +108,7 @@ func (s *Session) encryptVerifiably(dealer int, polynomial []scalar, seed, aux [
 	for r := range copies {
 		// If a fault changed the challenge of a repeated proof, one proof could open a copy that the other leaves
 		// closed. The nonces therefore depend on fresh randomness as well as on the secret seed.
-		secretNonce := secp.ReduceScalar(tagVENonce.Hash(seed[:], aux[:], label[:], u32(r)))
+		secretNonce := tagVENonce.Scalar(seed[:], aux[:], label[:], u32(r))
 		if secretNonce.IsZero() {
 			return nil, errZero
 		}

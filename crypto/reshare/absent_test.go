@@ -59,7 +59,7 @@ func withProof(d *Dealing, proof []byte) *Dealing {
 func (h *handover) absentShares(d *Dealing) (shares []scalar) {
 	for _, j := range h.absent {
 		host := must.Get(secp.ParseScalar(h.to.hostSecrets[j]))
-		channel := newChannel(h.group, secp.ECDH(host, d.nonce), h.id, d.nonce, d.dealer, j)
+		channel := newChannel(h.group, new(secp.ECDH(host, d.nonce)), h.id, d.nonce, d.dealer, j)
 		shares = append(shares, h.group.integer(0).add(d.ciphertexts[0][j]).sub(channel.pad(0)))
 	}
 	return shares
@@ -178,7 +178,7 @@ func TestIdentityInAProof(t *testing.T) {
 		share := must.Get(h.parseOldShares(0, h.from.shares[0]))[0]
 		polynomial := []scalar{share, h.group.integer(0).sub(share)} // zero for receiver 0
 		ordinary := must.Get(h.encrypt(0, secp.ScalarFromUint(12345), [][]scalar{polynomial}))
-		proof := must.Get(h.encryptVerifiably(0, polynomial, [32]byte{}, [32]byte{}))
+		proof := must.Get(h.encryptVerifiably(0, polynomial, new([32]byte), [32]byte{}))
 		d := must.Get(h.CheckDealing(0, slices.Concat(ordinary, proof)))
 
 		if _, err := h.verifyEncryption(d); err != nil {

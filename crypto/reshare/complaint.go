@@ -30,7 +30,7 @@ func (s *Session) Complain(dealings []*Dealing, hostSecret []byte, aux [32]byte)
 		if d.session != s.id {
 			return nil, errOtherSession
 		}
-		if s.sharesAreGood(d, receiver, secp.ECDH(host, d.nonce)) {
+		if s.sharesAreGood(d, receiver, new(secp.ECDH(host, d.nonce))) {
 			continue
 		}
 		accused := len(s.hostKeys) + d.dealer
@@ -70,7 +70,7 @@ func (s *Session) VerifyComplaint(d *Dealing, b []byte) error {
 	if !ok {
 		return fmt.Errorf("%w: invalid proof", ErrComplaint)
 	}
-	if s.sharesAreGood(d, receiver, key) {
+	if s.sharesAreGood(d, receiver, &key) {
 		return fmt.Errorf("%w: shares are valid", ErrComplaint)
 	}
 	return nil
@@ -78,10 +78,9 @@ func (s *Session) VerifyComplaint(d *Dealing, b []byte) error {
 
 // sharesAreGood uses the Diffie-Hellman key to decrypt a receiver's shares from one dealing, and checks them against
 // the commitments.
-func (s *Session) sharesAreGood(d *Dealing, receiver int, key [32]byte) bool {
+func (s *Session) sharesAreGood(d *Dealing, receiver int, key *[32]byte) bool {
 	channel := newChannel(s.group, key, s.id, d.nonce, d.dealer, receiver)
 	defer channel.wipe()
-	clear(key[:])
 
 	for k, commitments := range d.commitments {
 		pad := channel.pad(k)

@@ -81,7 +81,7 @@ func (s *Session) Deal(dealer int, hostSecret []byte, shares [][]byte, aux [32]b
 	}
 	defer wipe(slices.Concat(polynomials...)...)
 
-	secretNonce := secp.ReduceScalar(tagNonce.Hash(seed[:]))
+	secretNonce := tagNonce.Scalar(seed[:])
 	defer secretNonce.Wipe()
 	b, err := s.encrypt(dealer, secretNonce, polynomials)
 	if err != nil {
@@ -91,7 +91,7 @@ func (s *Session) Deal(dealer int, hostSecret []byte, shares [][]byte, aux [32]b
 		return b, nil
 	}
 
-	encryption, err := s.encryptVerifiably(dealer, polynomials[0], seed, aux)
+	encryption, err := s.encryptVerifiably(dealer, polynomials[0], &seed, aux)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (s *Session) encrypt(dealer int, secretNonce secp.Scalar, polynomials [][]s
 	nonce := secp.SecretBaseMul(secretNonce)
 	channels := make([]*channel, len(s.hostKeys))
 	for j, host := range s.hostPoints {
-		channels[j] = newChannel(s.group, secp.ECDH(secretNonce, host), s.id, nonce, dealer, j)
+		channels[j] = newChannel(s.group, new(secp.ECDH(secretNonce, host)), s.id, nonce, dealer, j)
 		defer channels[j].wipe()
 	}
 

@@ -283,7 +283,7 @@ func checkUnproven(t *testing.T, s *Session, d, honest *Dealing) {
 func TestZeroNonceIsAnError(t *testing.T) {
 	s := toySession(t, line{5, 7}, 2)
 	polynomial := []scalar{s.group.integer(1), s.group.integer(1)}
-	if _, err := s.encryptVerifiably(0, polynomial, [32]byte{}, [32]byte{}); !errors.Is(err, errZero) {
+	if _, err := s.encryptVerifiably(0, polynomial, new([32]byte), [32]byte{}); !errors.Is(err, errZero) {
 		t.Errorf("encryptVerifiably = %v, want %v", err, errZero)
 	}
 }

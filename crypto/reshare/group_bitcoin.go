@@ -40,11 +40,7 @@ func (bitcoinGroup) pad(parts ...[]byte) scalar { return hashToScalar(tagPad, pa
 
 func (bitcoinGroup) verifiablePad(parts ...[]byte) scalar { return hashToScalar(tagVEPad, parts) }
 
-func hashToScalar(tag secp.Tag, parts [][]byte) scalar {
-	hash := tag.Hash(parts...)
-	defer clear(hash[:])
-	return &bitcoinScalar{secp.ReduceScalar(hash)}
-}
+func hashToScalar(tag secp.Tag, parts [][]byte) scalar { return &bitcoinScalar{tag.Scalar(parts...)} }
 
 func (bitcoinGroup) lagrange(members []int) []scalar {
 	weights := make([]scalar, len(members))

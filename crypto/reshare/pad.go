@@ -9,12 +9,14 @@ type channel struct {
 	context []byte   // session | nonce | dealer | receiver
 }
 
-func newChannel(g group, key, session [32]byte, nonce secp.Point, dealer, receiver int) *channel {
+// newChannel moves the key into a new channel, and clears the original.
+func newChannel(g group, key *[32]byte, session [32]byte, nonce secp.Point, dealer, receiver int) *channel {
+	defer clear(key[:])
 	encoded := nonce.Bytes()
 	context := append(session[:], encoded[:]...)
 	context = append(context, u32(dealer)...)
 	context = append(context, u32(receiver)...)
-	return &channel{group: g, key: key, context: context}
+	return &channel{group: g, key: *key, context: context}
 }
 
 // pad returns the scalar added to the share of key k. The caller must wipe it.

@@ -228,7 +228,8 @@ func (t *Transcript) decrypt(host secp.Scalar, receiver int) ([]scalar, error) {
 
 	// Each ciphertext is a weighted sum of the dealers' ciphertexts, so their pads are removed with the same weights.
 	for i, weight := range t.group.lagrange(t.dealers) {
-		channel := newChannel(t.group, secp.ECDH(host, t.nonces[i]), t.session, t.nonces[i], t.dealers[i], receiver)
+		key := secp.ECDH(host, t.nonces[i])
+		channel := newChannel(t.group, &key, t.session, t.nonces[i], t.dealers[i], receiver)
 		for k, share := range shares {
 			pad := channel.pad(k)
 			share.sub(pad.mul(weight))

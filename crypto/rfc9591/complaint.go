@@ -28,7 +28,7 @@ func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byt
 	}
 
 	d := r.dealings[accused]
-	pad := p.pad(secp.ECDH(h, d.point), d.session, d.nonce, id)
+	pad := p.pad(new(secp.ECDH(h, d.point)), d.session, d.nonce, id)
 	defer pad.Zero()
 	if d.shareValid(id, pad) {
 		return nil, chilldkg.ErrShareValid
@@ -57,7 +57,7 @@ func (p *Params) ResolveComplaint(session chilldkg.SessionID, sender int, b, dea
 	}
 
 	key, ok := complaint.Open(session, b, p.points[complainant], d.point)
-	if !ok || d.shareValid(complainant, p.pad(key, session, d.nonce, complainant)) {
+	if !ok || d.shareValid(complainant, p.pad(&key, session, d.nonce, complainant)) {
 		return complainant, nil
 	}
 	return accused, nil

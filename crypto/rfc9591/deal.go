@@ -93,7 +93,7 @@ func (p *Params) Deal(hostseckey []byte, session chilldkg.SessionID, random []by
 		if j == id {
 			pad = p.selfPad(h, session, nonce, id)
 		} else {
-			pad = p.pad(secp.ECDH(secnonce, p.points[j]), session, nonce, j)
+			pad = p.pad(new(secp.ECDH(secnonce, p.points[j])), session, nonce, j)
 		}
 		share := evalSecret(coeffs, j)
 		b = append(b, pad.Add(share).Encode()...)
@@ -140,8 +140,8 @@ func (p *Params) possesses(com *ecc.Element, session chilldkg.SessionID, id int,
 }
 
 // pad derives the one-time pad for recipient's share from the Diffie-Hellman key of nu*H_recipient = h_recipient*N. The
-// pad is uniformly distributed over the suite's scalars.
-func (p *Params) pad(key [32]byte, session chilldkg.SessionID, nonce [33]byte, recipient int) *ecc.Scalar {
+// pad is uniformly distributed over the suite's scalars. It clears the key.
+func (p *Params) pad(key *[32]byte, session chilldkg.SessionID, nonce [33]byte, recipient int) *ecc.Scalar {
 	defer clear(key[:])
 	host := p.hosts.HostPubkey(recipient)
 	return p.suite.hash("pad", key[:], session[:], nonce[:], host[:], u32(recipient))

@@ -155,7 +155,7 @@ func (m *mallory) deal(t testing.TB) []byte {
 	for j, share := range shares {
 		pad := p.selfPad(h, m.f.session, nonce, j)
 		if j != m.id {
-			pad = p.pad(secp.ECDH(nu, p.points[j]), m.f.session, nonce, j)
+			pad = p.pad(new(secp.ECDH(nu, p.points[j])), m.f.session, nonce, j)
 		}
 		b = append(b, share.Add(pad).Encode()...)
 	}

@@ -75,7 +75,7 @@ func (a *aggregate) decrypt(id int, h secp.Scalar) (share *ecc.Scalar, pads []*e
 		if j == id {
 			pads = append(pads, a.params.selfPad(h, a.session, nonce, id))
 		} else {
-			pads = append(pads, a.params.pad(secp.ECDH(h, a.points[j]), a.session, nonce, id))
+			pads = append(pads, a.params.pad(new(secp.ECDH(h, a.points[j])), a.session, nonce, id))
 		}
 		share.Subtract(pads[j])
 	}

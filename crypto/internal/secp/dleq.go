@@ -42,7 +42,7 @@ func dleqProve(a Scalar, B Point, aux [32]byte, m *[32]byte, G Point) (proof [64
 	}
 
 	encA, encC := A.Bytes(), C.Bytes()
-	k := ReduceScalar(dleqNonce.Hash(masked[:], encA[:], encC[:], optional(m)))
+	k := dleqNonce.Scalar(masked[:], encA[:], encC[:], optional(m))
 	defer k.Wipe()
 	if k.IsZero() {
 		return proof, Point{}, Point{}, ErrDLEQ

@@ -50,7 +50,7 @@ func (s Schnorr) SignAs(pubkey Point, seckey Scalar, msg []byte, aux [32]byte) (
 	for i := range masked {
 		masked[i] ^= mask[i]
 	}
-	k := ReduceScalar(s.nonce.Hash(masked[:], pub[1:], msg))
+	k := s.nonce.Scalar(masked[:], pub[1:], msg)
 	defer k.Wipe()
 	if k.IsZero() {
 		return sig, ErrSign

@@ -36,3 +36,10 @@ func (t Tag) Hash(parts ...[]byte) [32]byte {
 	h.Sum(out[:0])
 	return out
 }
+
+// Scalar returns the tagged hash of the parts modulo the curve order. The result may be secret.
+func (t Tag) Scalar(parts ...[]byte) Scalar {
+	hash := t.Hash(parts...)
+	defer clear(hash[:])
+	return reduce(&hash)
+}

@@ -52,7 +52,9 @@ func ParseScalarNonZero(b []byte) (Scalar, error) {
 }
 
 // ReduceScalar returns b modulo the order.
-func ReduceScalar(b [32]byte) Scalar {
+func ReduceScalar(b [32]byte) Scalar { return reduce(&b) }
+
+func reduce(b *[32]byte) Scalar {
 	r := 0
 	for _, digit := range b {
 		r = (r<<8 + int(digit)) % ToyOrder
@@ -62,7 +64,7 @@ func ReduceScalar(b [32]byte) Scalar {
 
 // ScalarFromHash reduces the hash and never fails. The real group rejects hashes that aren't below the order, but here
 // that would be almost all of them.
-func ScalarFromHash(h [32]byte) (Scalar, error) { return ReduceScalar(h), nil }
+func ScalarFromHash(h *[32]byte) (Scalar, error) { return reduce(h), nil }
 
 // ScalarFromUint returns v as a scalar.
 func ScalarFromUint(v uint64) Scalar { return toyScalar(int(v % ToyOrder)) }

@@ -12,8 +12,10 @@ import (
 	"github.com/frostfed/frostfed/p2p"
 )
 
+var zeroCode = setupcode.Code{Password: "\x00\x00\x00\x00\x00"}
+
 func TestSetupCodeIncludesItsAddress(t *testing.T) {
-	code := setupcode.Code{Password: [5]byte{1}}.String()
+	code := setupcode.Code{Password: "\x01\x00\x00\x00\x00"}.String()
 	for suffix, want := range map[string]string{
 		"":                 "",
 		"@example.org":     "example.org:9470",
@@ -34,7 +36,7 @@ func TestSetupCodeIncludesItsAddress(t *testing.T) {
 
 func TestSetupCodeKeepsTheTransportOfItsAddress(t *testing.T) {
 	for _, want := range []string{"/dns/a.org/tcp/443/tls/ws", "/ip6/2001:db8::1/tcp/80/ws", "/ip4/8.8.8.8/tcp/443"} {
-		var code setupCode
+		code := setupCode{Code: zeroCode}
 		code.scheme, code.address = sessionAddress([]ma.Multiaddr{ma.StringCast(want)}, false)
 		entered, err := parseSetupCode(code.String())
 		if got, _ := entered.multiaddr(); err != nil || got.String() != want {
@@ -45,7 +47,7 @@ func TestSetupCodeKeepsTheTransportOfItsAddress(t *testing.T) {
 
 // FuzzSetupCode checks that any code that parses survives being printed and parsed again.
 func FuzzSetupCode(f *testing.F) {
-	f.Add(setupcode.Code{}.String() + "@[::1]:7")
+	f.Add(zeroCode.String() + "@[::1]:7")
 	f.Fuzz(func(t *testing.T, text string) {
 		_, _ = peering.ParseAddrs([]string{text})
 		code, err := parseSetupCode(text)

@@ -87,8 +87,9 @@ func (f Founder) Start(ctx context.Context, name, network string, founders int, 
 	}
 	hostID := protocols.IDOf(public)
 	self := protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey))
-	code := setupCode{Code: setupcode.Code{Host: hostID.Fingerprint()}}
-	rand.Read(code.Password[:])
+	password := make([]byte, setupcode.PasswordSize)
+	rand.Read(password)
+	code := setupCode{Code: setupcode.Code{Host: hostID.Fingerprint(), Password: string(password)}}
 	secret := code.Secret()
 
 	plan, err := newPlan(ctx, f.Config, name, network, founders)

@@ -30,7 +30,7 @@ func TestFounderLearnsThatTheSessionHasAnotherRelease(t *testing.T) {
 	}
 	defer host.Close()
 	host.HandleQueries("found/99", func(context.Context, protocols.NodeID, []byte) []byte { return nil })
-	code := setupCode{Code: setupcode.Code{Host: host.ID().Fingerprint()}}
+	code := setupCode{Code: setupcode.Code{Host: host.ID().Fingerprint(), Password: "12345"}}
 	if code.scheme, code.address, err = f.addressOf(host); err != nil {
 		t.Fatal(err)
 	}

@@ -118,7 +118,7 @@ func (r *Reactor) sharesToDeal(view module.View, s *session) (func() ([][]byte, 
 			return nil, err
 		}
 		hostSecret := r.cfg.HostSecret
-		return func() ([][]byte, error) { return generated.secretShares(hostSecret()) }, nil
+		return func() ([][]byte, error) { return generated.secretShares(new(hostSecret())) }, nil
 	}
 
 	// The job gets copies of the shares, because advanceShares may wipe the originals while it runs.

@@ -63,11 +63,12 @@ func loadRecord(view module.View, hash module.Hash) (record, error) {
 	return r, nil
 }
 
-// secretShares returns a participant's share of each key, in order. It's slow. The caller must wipe the shares.
-func (r record) secretShares(hostSecret [32]byte) ([][]byte, error) {
+// secretShares returns a participant's share of each key, in order. It's slow. It clears hostSecret, and the
+// caller must wipe the shares.
+func (r record) secretShares(hostSecret *[32]byte) ([][]byte, error) {
 	defer clear(hostSecret[:])
 	if r.generation != nil {
-		share, err := dkg.RecoverShare(*r.generation, r.data, hostSecret)
+		share, err := dkg.RecoverShare(*r.generation, r.data, *hostSecret)
 		if err != nil {
 			return nil, err
 		}

@@ -120,7 +120,7 @@ func newShareSet(r record, key Key, committee module.Committee, self int, secret
 	}
 
 	var err error
-	set.secrets, err = r.secretShares(secret())
+	set.secrets, err = r.secretShares(new(secret()))
 	if err != nil {
 		return nil, err
 	}

@@ -140,11 +140,11 @@ func TestFormerMemberCannotDecryptLaterShares(t *testing.T) {
 	old := recordOf("treasury/1")
 	c.join(c.members[0].id)
 	hostSecret := c.members[0].secrets.Host.Secret()
-	if _, err := old.secretShares(hostSecret); err != nil {
+	if _, err := old.secretShares(new(hostSecret)); err != nil {
 		t.Errorf("the former member's share from the old record: %v, want a share", err)
 	}
 	for _, name := range []string{"treasury/1", "treasury/2"} {
-		if _, err := recordOf(name).secretShares(hostSecret); err == nil {
+		if _, err := recordOf(name).secretShares(new(hostSecret)); err == nil {
 			t.Errorf("the former member has a share from the new record of %s", name)
 		}
 	}

@@ -239,7 +239,7 @@ func (s *stage) dealing(index, dealer int) directOp {
 	for _, key := range keys {
 		r, err := loadRecord(s, key.Record)
 		s.want("loadRecord", err, nil)
-		secrets, err := r.secretShares(hostSecret)
+		secrets, err := r.secretShares(new(hostSecret))
 		s.want("secretShares", err, nil)
 		shares = append(shares, secrets[key.Position])
 	}

@@ -95,7 +95,8 @@ func (s *stage) prove(key Key) directOp {
 	r := must.Get(loadRecord(s, key.Record))
 	shares := make(map[int][]byte)
 	for i, id := range s.committee.Members[:key.Threshold(len(s.committee.Members))] {
-		shares[i] = must.Get(r.secretShares(s.members[s.index(id)].secrets.Host.Secret()))[key.Position]
+		hostSecret := s.members[s.index(id)].secrets.Host.Secret()
+		shares[i] = must.Get(r.secretShares(&hostSecret))[key.Position]
 	}
 
 	proof := directOp{op: opKeyProof, subject: key.challenge(s)}

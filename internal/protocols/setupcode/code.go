@@ -35,6 +35,9 @@ const (
 	scryptP = 1 // parallelism
 )
 
+// PasswordSize is the length of a code's password in bytes.
+const PasswordSize = 5
+
 // ErrCode is wrapped by all errors from [ParseCode].
 var ErrCode = errors.New("invalid setup code")
 
@@ -47,13 +50,13 @@ type Code struct {
 	// for every session. It's used to find the session, authenticate its host and salt the password.
 	Host protocols.Fingerprint
 
-	// Password is the secret part: 40 random bits.
-	Password [5]byte
+	// Password is the secret part: PasswordSize random bytes. A stack trace could print them if it were an array.
+	Password string
 }
 
 func (c Code) bytes() []byte {
-	sum := memberkey.Hash(tagChecksum, c.Host[:], c.Password[:])
-	return slices.Concat(c.Host[:], c.Password[:], sum[:checksumSize])
+	sum := memberkey.Hash(tagChecksum, c.Host[:], []byte(c.Password))
+	return slices.Concat(c.Host[:], []byte(c.Password), sum[:checksumSize])
 }
 
 // String returns the code's text form, which includes the secret part.
@@ -88,7 +91,7 @@ func ParseCode(text string) (Code, error) {
 
 	var c Code
 	copy(c.Host[:], raw)
-	copy(c.Password[:], raw[len(c.Host):])
+	c.Password = string(raw[len(c.Host):][:PasswordSize])
 	if !bytes.Equal(raw, c.bytes()) {
 		return Code{}, fmt.Errorf("%w: checksum mismatch; check for mistyped or swapped characters", ErrCode)
 	}
@@ -96,16 +99,16 @@ func ParseCode(text string) (Code, error) {
 }
 
 // A Secret is the key derived from a code. It authenticates messages between the founders and the setup session.
-type Secret struct{ key [32]byte }
+type Secret struct{ key string }
 
 // Secret derives the key with scrypt, which takes about 0.2 s.
 func (c Code) Secret() Secret {
 	salt := append([]byte(tagSalt), c.Host[:]...)
-	key, err := scrypt.Key(c.Password[:], salt, scryptN, scryptR, scryptP, 32)
+	key, err := scrypt.Key([]byte(c.Password), salt, scryptN, scryptR, scryptP, 32)
 	if err != nil {
 		panic("setupcode: " + err.Error()) // unreachable: the parameters are valid constants
 	}
-	return Secret{key: [32]byte(key)}
+	return Secret{key: string(key)}
 }
 
 // A route is a message's direction, sender and recipient. The MAC covers the route and the connection authenticates
@@ -116,7 +119,7 @@ type route struct {
 }
 
 func (s Secret) mac(r route, body []byte) []byte {
-	h := hmac.New(sha256.New, s.key[:])
+	h := hmac.New(sha256.New, []byte(s.key))
 	h.Write(codec.Write(func(c *codec.Codec) {
 		c.Bool(&r.isAnswer)
 		codec.Bytes(c, 1, &r.from)

@@ -13,7 +13,7 @@ import (
 var (
 	testCode = Code{
 		Host:     protocols.NodeID("host").Fingerprint(),
-		Password: [5]byte{0x9b, 0xe9, 0x4e, 0x73, 0x7a},
+		Password: "\x9b\xe9\x4e\x73\x7a",
 	}
 	testCodeText = "RM3G-RGCF-15X3-16Z9-9SSQ-NBZ9"
 	testCodeKey  = "eea54e29eb00a106907e6df55b8e12f52ad8830e8979d1c258182180bf2c4349"
@@ -23,7 +23,7 @@ func TestParseCodeToleratesFormatting(t *testing.T) {
 	if got := testCode.String(); got != testCodeText {
 		t.Errorf("text of the code = %s, want %s", got, testCodeText)
 	}
-	for _, code := range []Code{testCode, {Password: [5]byte{1, 1, 1, 1, 1}}} {
+	for _, code := range []Code{testCode, {Password: "\x01\x01\x01\x01\x01"}} {
 		text := code.String()
 		spellings := []string{
 			text,
@@ -75,7 +75,7 @@ func TestTypingErrorsInACodeAreNamed(t *testing.T) {
 // With a constant salt, a single table of stretched passwords would break every setup session.
 func TestPasswordIsSaltedWithThePublicPart(t *testing.T) {
 	secret := testCode.Secret()
-	if got := hex.EncodeToString(secret.key[:]); got != testCodeKey {
+	if got := hex.EncodeToString([]byte(secret.key)); got != testCodeKey {
 		t.Errorf("key of the code = %s, want %s", got, testCodeKey)
 	}
 

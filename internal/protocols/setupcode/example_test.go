@@ -11,7 +11,7 @@ import (
 // ParseCode tolerates lower case, spaces and look-alike letters, and its checksum detects a mistyped character.
 func ExampleParseCode() {
 	// A real code contains the session host's fingerprint and a random password.
-	code := setupcode.Code{Host: protocols.Fingerprint{1, 2, 3, 4, 5, 6, 7, 8}, Password: [5]byte{9, 10, 11, 12, 13}}
+	code := setupcode.Code{Host: protocols.Fingerprint{1, 2, 3, 4, 5, 6, 7, 8}, Password: "\x09\x0a\x0b\x0c\x0d"}
 	fmt.Println(code)
 
 	parsed, err := setupcode.ParseCode("o4lo 6io5 0r3g g28a 1c60 vyep")

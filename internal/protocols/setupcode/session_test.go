@@ -47,7 +47,7 @@ type party struct {
 
 func newParty(t testing.TB, founders int, seed uint64) *party {
 	t.Helper()
-	p := &party{t: t, rand: rand.New(rand.NewPCG(seed, 0)), secret: Secret{key: [32]byte{1}}}
+	p := &party{t: t, rand: rand.New(rand.NewPCG(seed, 0)), secret: Secret{key: "\x01"}}
 	for i := range founders {
 		p.add(newCard(t, i+1, fmt.Sprintf("founder%d", i)))
 	}
@@ -311,7 +311,7 @@ func TestImpossiblePlanIsRefused(t *testing.T) {
 func TestMessagesAreBoundToTheCodeAndToBothPeers(t *testing.T) {
 	p := newParty(t, 2, 1)
 	honest := p.founders[1]
-	eve := NewFounder("eve", "host", Secret{key: [32]byte{2}}, nil)
+	eve := NewFounder("eve", "host", Secret{key: "\x02"}, nil)
 
 	if p.session.Answer(0, "eve", eve.Query()) != nil {
 		t.Error("the session answered a peer with the wrong code")
