@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
@@ -80,8 +81,27 @@ func (c *csvList) row(line int, row []string) {
 		err := fmt.Errorf("%w: label %s spans multiple lines", ErrFormat, quote(label))
 		c.fail(line, hint.Add(err, "close the quotes on the same line"))
 	}
+	if c.unit.couldContinue(row[1], label) {
+		err := fmt.Errorf("%w: %s could be one amount, or an amount and a label", ErrFormat, quote(row[1]+","+label))
+		c.fail(line, hint.Add(err, "don't use commas inside amounts; if it's a label, put a # in front of it"))
+		return
+	}
 	amount := c.rowAmount(line, row[1])
 	c.add(line, row[0], amount, label)
+}
+
+var (
+	// groupedAmount matches amounts with a thousands separator, such as 600,000 and 1.250,50.
+	groupedAmount = regexp.MustCompile(`^(\d{1,3},\d{3}(\.\d+)?|\d+,000|[1-9]\d{0,2}\.\d{3},\d+)$`)
+	trailingUnit  = regexp.MustCompile(`(?i)\s*(m?btc|bits|sats?)$`)
+)
+
+// couldContinue reports whether label could be the rest of an amount that has a comma in it.
+func (u unit) couldContinue(amount, label string) bool {
+	label = trailingUnit.ReplaceAllString(label, "")
+	_, err := u.parse(amount + "." + label)
+	hasDecimalComma := err == nil && u.decimals > 0
+	return hasDecimalComma || groupedAmount.MatchString(amount+","+label)
 }
 
 // preamble reads a row that comes before the first payee. It returns false if the row is the first payee.
