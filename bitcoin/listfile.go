@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/visible"
 )
 
 // ParseList parses a payout file as JSON if its first character is { or [, and as CSV otherwise. name is only used in
@@ -23,7 +24,7 @@ import (
 //	[["bc1...", 0.25]]                   Electrum's paytomany command, in BTC
 //
 // BTC amounts in JSON must have a decimal point, because other software uses the same forms with satoshis. Unknown
-// columns, unknown keys and duplicate payees are errors.
+// columns, unknown keys, duplicate payees and characters that can hide other text are errors.
 //
 // In any format, one row may use the word rest as its amount. That address receives whatever is left; see
 // [PayoutList.Rest].
@@ -88,6 +89,10 @@ func (p *listParser) parse(data []byte) {
 	}
 	if i, found := findInvalidUTF8(data); found {
 		p.stop(lineAt(data, i), hint.Add(fmt.Errorf("%w: not UTF-8 text", ErrFormat), "save the file as UTF-8"))
+		return
+	}
+	if line, err := visible.Check(data); err != nil {
+		p.stop(line, fmt.Errorf("%w: %w", ErrFormat, err))
 		return
 	}
 

@@ -88,6 +88,54 @@ func TestLabelCannotSwallowAmountOrPayee(t *testing.T) {
 	}
 }
 
+func TestOnlyALabelThatCouldContinueTheAmountIsRefused(t *testing.T) {
+	tests := []struct {
+		unit, row string
+		want      Sat // 0 if the row is refused
+	}{
+		{"sats", "600,000", 0},
+		{"sats", "600, 250", 0},
+		{"sats", "600,000.00", 0},
+		{"sats", "600,000 sats", 0},
+		{"sats", "1500,000", 0},
+		{"btc", "1,5", 0},
+		{"btc", "1,5 BTC", 0},
+		{"btc", "1,5E-05", 0},
+		{"mbtc", "1,250.5", 0},
+		{"mbtc", "1.250,50", 0},
+		{"bits", "600,25", 0},
+		{"sats", "600,42", 600},
+		{"sats", "600,1042", 600},
+		{"sats", "250000,101", 250_000},
+		{"sats", "600,#000", 600},
+		{"sats", "600,100 chairs", 600},
+		{"btc", "0.125,1042", 12_500_000},
+		{"btc", "1,2027-01-05", 100_000_000},
+		{"btc", "1,123456789", 100_000_000},
+		{"btc", "1,btc", 100_000_000},
+		{"bits", "600,1042", 60_000},
+	}
+
+	for _, test := range tests {
+		list, err := ParseList(Regtest, "f", withPayees(t, "address,"+test.unit+",label\n<a>,"+test.row))
+		if list.Total() != test.want || errors.Is(err, ErrFormat) != (test.want == 0) {
+			t.Errorf("%q in %s pays %d (error: %v), want %d", test.row, test.unit, list.Total(), err, test.want)
+		}
+	}
+}
+
+func TestListCannotHideARow(t *testing.T) {
+	for _, file := range []string{
+		"address,sats,label\n<a>,1000,rent\r<b>\n",
+		"{\n\"<a>\": 0.1,\r\"<b>\": 0.2}",
+	} {
+		got := problemsOf(t, withPayees(t, file))
+		if len(got) != 1 || got[0].Line != 2 || !strings.Contains(got[0].Err.Error(), "U+000D") {
+			t.Errorf("problems of %q = %v, want the carriage return in line 2", file, got)
+		}
+	}
+}
+
 func TestAllProblemsOfAListAreReported(t *testing.T) {
 	type problem struct {
 		line int
@@ -123,7 +171,7 @@ func TestAllProblemsOfAListAreReported(t *testing.T) {
 }
 
 func TestProblemsOfAListAreBounded(t *testing.T) {
-	row := strings.Repeat("\x01", 500) + ",x\n"
+	row := strings.Repeat("\u200b", 160) + ",x\n"
 	_, err := ParseList(Regtest, "f", []byte("address,sats\n"+strings.Repeat(row, 2000)))
 	want := fmt.Sprintf("stopped reading after %d problems", MaxListProblems)
 	if err == nil || len(err.Error()) > 32<<10 || !strings.Contains(err.Error(), want) {

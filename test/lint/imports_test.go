@@ -18,7 +18,7 @@ type layer struct {
 
 // anywhere lists the packages that even pure layers may import. The other layers may import all of internal/base.
 const anywhere = "internal/base/codec internal/base/hint internal/base/redact internal/base/release " +
-	"internal/base/xslices"
+	"internal/base/visible internal/base/xslices"
 
 // signingModules and fundsModules list the named modules of each half.
 func signingModules(names string) string { return inDir("internal/modules", names) }

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/redact"
 	"github.com/frostfed/frostfed/internal/base/textfile"
+	"github.com/frostfed/frostfed/internal/base/visible"
 )
 
 // ErrTooLarge means that a file exceeds the limit passed to [App.ReadFile].
@@ -45,6 +46,7 @@ func (a *App) ReadFile(name string, limit int64) ([]byte, error) {
 }
 
 // ReadText is like ReadFile for a hand-edited text file. It accepts the encodings that common editors produce.
+// People read a file before they vote on it, so it refuses one whose control characters could disguise it.
 func (a *App) ReadText(name string, limit int64) ([]byte, error) {
 	file, err := a.ReadFile(name, limit)
 	if err != nil {
@@ -52,6 +54,13 @@ func (a *App) ReadText(name string, limit int64) ([]byte, error) {
 	}
 	text, err := textfile.Decode(file)
 	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+
+	if line, err := visible.Check(text); err != nil {
+		return nil, fmt.Errorf("%s:%d: %w", name, line, err)
+	}
+	if err := visible.CheckEncoding(file, text); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return text, nil

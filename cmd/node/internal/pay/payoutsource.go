@@ -12,6 +12,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
@@ -92,7 +93,7 @@ func isUnit(word string) bool {
 	return slices.Contains([]string{"btc", "sat", "sats"}, strings.ToLower(word))
 }
 
-// read returns the payout in the form that the API uses.
+// read returns the payout in the form that the API uses. It prints a list's rows, since a file's layout can mislead.
 func (src *payoutSource) read(a *cli.App, networkName string) (*pb.Proposal_CreatePayout, error) {
 	network, err := bitcoin.ParseNetwork(networkName)
 	if errors.Is(err, bitcoin.ErrNoNetwork) {
@@ -121,6 +122,10 @@ func (src *payoutSource) read(a *cli.App, networkName string) (*pb.Proposal_Crea
 	order, err := orderOf(list)
 	if err != nil {
 		return nil, err
+	}
+	if src.file != "" {
+		vote.PrintOrder(a.Err, order)
+		fmt.Fprintln(a.Err)
 	}
 	return &pb.Proposal_CreatePayout{PayoutId: id, Order: order}, nil
 }
@@ -158,7 +163,6 @@ func (src *payoutSource) readFile(a *cli.App, network bitcoin.Network) (bitcoin.
 		return bitcoin.PayoutList{}, cli.Usage(err, "omit --id, or fix the file")
 	}
 
-	// Quoting a label also exposes a thousands separator: "600,000" parses as the amount 600 with the label "000".
 	if i := slices.IndexFunc(list.Payees, func(p bitcoin.Payee) bool { return p.Label != "" }); i >= 0 {
 		fmt.Fprintf(a.Err, "frostfed: note: labels such as %.40q are ignored; approvers won't see them\n",
 			list.Payees[i].Label)
