@@ -8,10 +8,14 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/recovery"
 )
 
 // ErrNoBonds is returned if the federation doesn't use bonds.
 var ErrNoBonds = errors.New("the federation has no bonds")
+
+// ErrOtherRefund is returned by [Job.CheckRefundAddress].
+var ErrOtherRefund = errors.New("your own recovery file doesn't confirm the refund address")
 
 // Reasons for [Federation.Refunds] to leave out a UTXO, in addition to ErrDust and ErrSigners.
 var (
@@ -108,7 +112,7 @@ func (f *Federation) planRefund(
 	}}
 	outputs := []Output{{Script: reserve}}
 	if inputs[0].hasOwner() {
-		_, refund, err := f.refundScript(lock.Owner)
+		_, refund, err := refundScript(f.File, lock.Owner)
 		if err != nil {
 			return nil, err
 		}
@@ -135,18 +139,33 @@ func (f *Federation) planRefund(
 }
 
 // refundScript returns the name of a bond key's owner and the scriptPubKey of their latest refund address. The address
-// must be signed by the bond key, so a forged recovery file can't redirect a refund.
-func (f *Federation) refundScript(owner [32]byte) (name string, script []byte, err error) {
-	if f.File.Bonds == nil {
+// must be signed by the bond key, so a forger who doesn't have that key can't redirect a refund.
+func refundScript(file *recovery.File, owner [32]byte) (name string, script []byte, err error) {
+	if file == nil || file.Bonds == nil {
 		return "", nil, ErrNoBonds
 	}
-	for _, h := range slices.Backward(f.File.Bonds.Holders) {
+	for _, h := range slices.Backward(file.Bonds.Holders) {
 		if h.BondKey == owner && h.Refund.IsSignedBy(owner) {
-			script, err = bitcoin.ParseAddress(f.File.Network, h.Refund.Address)
+			script, err = bitcoin.ParseAddress(file.Network, h.Refund.Address)
 			return h.Name, script, err
 		}
 	}
 	return "", nil, ErrNoAddress
+}
+
+// CheckRefundAddress rejects a refund unless it pays the owner's latest address in own, which is a recovery file that
+// the signer's node wrote, or nil. Anyone else's file may have an address that was signed with a stolen seed.
+func (j *Job) CheckRefundAddress(own *recovery.File) error {
+	for _, in := range j.Plan.Inputs {
+		if !in.hasOwner() {
+			continue
+		}
+		_, script, err := refundScript(own, in.Owner)
+		if err != nil || !bytes.Equal(j.Plan.Outputs[0].Script, script) {
+			return fmt.Errorf("%s refunds %s, but %w", j.Name, j.Owner, ErrOtherRefund)
+		}
+	}
+	return nil
 }
 
 // checkRefund rejects a job that spends a bond or deposit, unless it pays that UTXO to its owner. It sets j.Owner.
@@ -160,7 +179,7 @@ func (f *Federation) checkRefund(j *Job) error {
 		return nil
 	}
 
-	name, refund, err := f.refundScript(p.Inputs[i].Owner)
+	name, refund, err := refundScript(f.File, p.Inputs[i].Owner)
 	j.Owner = name
 	if err != nil {
 		return err

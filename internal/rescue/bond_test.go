@@ -188,10 +188,53 @@ func TestRefundIgnoresAForgedAddressInAnyPosition(t *testing.T) {
 		b.File.Bonds.Holders = slices.Repeat([]bond.Owner{forged}, 3)
 		b.File.Bonds.Holders[position] = genuine
 
-		_, script, err := b.refundScript(genuine.BondKey)
+		_, script, err := refundScript(b.File, genuine.BondKey)
 		if err != nil || !bytes.Equal(script, walletOf("frank")) {
 			t.Errorf("genuine holder %d: the refund pays %x (error: %v), want frank's address", position, script, err)
 		}
+	}
+}
+
+// Whoever has frank's seed can sign any address, so only the signer's own file tells a thief from a readmission.
+func TestRefundMustMatchTheSignersOwnFile(t *testing.T) {
+	holders := newBonded().File.Bonds.Holders
+	alice, frank := holders[0], holders[1]
+	moved := frank
+	moved.Refund = must.Get(must.Get(memberkey.Derive(seedOf("frank"), 0)).SignRefundAddress(destination, [32]byte{}))
+	renamed := moved
+	renamed.Name = "alice"
+
+	tests := []struct {
+		name       string
+		given, own []bond.Owner
+		want       error
+	}{
+		{"unchanged", holders, holders, nil},
+		{"readmitted", []bond.Owner{frank, moved}, []bond.Owner{frank, moved}, nil},
+		{"replaced", []bond.Owner{moved}, holders, ErrOtherRefund},
+		{"appended", []bond.Owner{frank, moved}, holders, ErrOtherRefund},
+		{"renamed", []bond.Owner{renamed}, holders, ErrOtherRefund},
+		{"rolled back", []bond.Owner{frank}, []bond.Owner{frank, moved}, ErrOtherRefund},
+		{"admitted later", holders, []bond.Owner{alice}, ErrOtherRefund},
+		{"no file", holders, nil, ErrOtherRefund},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			b := newBonded()
+			b.File.Bonds.Holders = test.given
+			var own *recovery.File
+			if test.own != nil {
+				own = newBonded().File
+				own.Bonds.Holders = test.own
+			}
+			jobs := must.Get(b.Refunds(scanOf(b.state, b.frank, b.deposit("frank", bondValue)), order(trio))).Jobs
+
+			for i, want := range []error{nil, test.want, test.want} {
+				if err := jobs[i].CheckRefundAddress(own); !errors.Is(err, want) {
+					t.Errorf("job %d: got %v, want %v", i, err, want)
+				}
+			}
+		})
 	}
 }
 

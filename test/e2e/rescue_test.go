@@ -96,10 +96,10 @@ func (d *drill) destroy() {
 	}
 }
 
-// guide opens a page in a new directory that only contains the recovery file and the named nodes' backups.
+// guide opens a page in a new directory that only contains the recovery file, its copy and the named nodes' backups.
 func (d *drill) guide(page string, names ...string) *guide {
 	g := newGuide(d.t, page, d.t.TempDir(), d.Node, d.Members[0].Dir+".pass")
-	g.run(fmt.Sprintf("cp %s/recovery.json .", d.safe))
+	g.run(fmt.Sprintf("cp %s/recovery.json . && cp recovery.json own.json", d.safe))
 	for _, name := range names {
 		g.run(fmt.Sprintf("cp %s/%s.backup .", d.safe, name))
 	}

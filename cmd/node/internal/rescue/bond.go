@@ -88,8 +88,8 @@ func rescueBondPlanCmd(a *cli.App) *cobra.Command {
 the state output, which holds the fee reserve. This doesn't need any secrets or broadcast
 anything. Continue with 'frostfed rescue sign'.
 
-A bond or deposit can only be sent to its owner's refund address, and each signer verifies
-that the owner signed that address. The transaction fee comes out of the refund and is
+A bond or deposit can only be sent to its owner's refund address, which each signer checks
+against their own recovery file. The transaction fee comes out of the refund and is
 limited to a tenth of the amount, even with --allow-high-fee. No penalties are deducted. Only
 the fee reserve goes to the --to address.
 

@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -25,6 +26,9 @@ type rescuer struct {
 	recoveryFile, backupFile string
 	phrase                   cli.PassphraseFlags
 	seedOnly                 bool
+
+	// own is the recovery file that the operator's node wrote, or nil. It's from --own, or else set by openBackup.
+	own *recovery.File
 }
 
 // Cmd returns the 'frostfed rescue' command.
@@ -107,6 +111,7 @@ func (r *rescuer) openBackup(ctx context.Context) (*backup.Backup, error) {
 	if r.seedOnly {
 		b.Recovery = nil
 	}
+	r.own = cmp.Or(r.own, b.Recovery)
 	if err := b.Update(r.recoveryFile); err != nil {
 		b.Wipe()
 		return nil, cli.Hinted(fmt.Errorf("%s: %w", r.recoveryFile, err),
@@ -189,6 +194,9 @@ var rescueHints = []struct {
 	{rescue.ErrNotSigner, cli.ExitError, "check the backup, or ask the planner to add this name to --signers"},
 	{rescue.ErrUnreadable, cli.ExitError,
 		`have the planner leave out this signer or that key; see "Problems" in docs/operations/rescue.md`},
+	{rescue.ErrOtherRefund, cli.ExitError,
+		"pass --own with the last recovery file that your node wrote. If you did, the plan may pay a thief; " +
+			`see "Return the bonds" in docs/operations/rescue.md`},
 	{rescue.ErrInUse, cli.ExitError, "use a new directory for each attempt"},
 	{rescue.ErrNoBonds, cli.ExitError, "use 'frostfed rescue plan', which covers all of its funds"},
 	{recovery.ErrNoShares, cli.ExitError, "check that the backup is from a member with a key in the recovery file"},

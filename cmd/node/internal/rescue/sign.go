@@ -2,6 +2,7 @@ package rescue
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,7 +19,7 @@ import (
 func rescueSignCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
 	var message messageFlags
-	var to string
+	var to, own string
 	var yes, highFee bool
 	cmd := &cobra.Command{
 		Use:   "sign DIR",
@@ -43,11 +44,18 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 	r.withBackup(cmd)
 	f := cmd.Flags()
 	f.StringVar(&to, "to", "", "only sign plans that pay this `ADDRESS` or refund a bond to its owner")
+	f.StringVar(&own, "own", "", "your node's recovery `FILE`, to confirm refund addresses (default: your backup's)")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or a fee over a tenth of the funds")
 	message.add(cmd)
 	cli.AddYesFlag(cmd, &yes)
 
 	return r.command(cmd, func(ctx context.Context, args []string) error {
+		if own != "" {
+			var err error
+			if r.own, err = parseRecoveryFile(own); err != nil {
+				return err
+			}
+		}
 		federation, operator, err := r.openOperator(ctx)
 		if err != nil {
 			return err
@@ -68,7 +76,7 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 			return r.showSigned(nil, "You've already signed these plans.")
 		}
 
-		jobs, blocked := signable(jobs, operator)
+		jobs, blocked := r.signable(jobs, operator)
 		if len(jobs) == 0 {
 			return blocked
 		}
@@ -80,6 +88,9 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 		// The planner isn't trusted, so each signer checks the message, destination and fees (spec rescue-3, rescue-7).
 		if err := message.check(federation, jobs); err != nil {
 			return err
+		}
+		if message.isSet() { // a terminal may show the file differently
+			fmt.Fprintf(r.Err, "\nThe message is %q.\n", jobs[0].Plan.Message)
 		}
 		if err := checkDestination(federation, jobs, to); err != nil {
 			return err
@@ -117,11 +128,12 @@ func (r *rescuer) warnAboutUnreadableShares(operator *rescue.Operator) {
 	}
 }
 
-// signable returns the jobs that the operator has all the shares for, and an error that explains the others.
-func signable(all []*rescue.Job, operator *rescue.Operator) (jobs []*rescue.Job, blocked error) {
+// signable returns the jobs that the operator can sign, and an error that explains the others. One bad refund address
+// doesn't hold up the other refunds.
+func (r *rescuer) signable(all []*rescue.Job, operator *rescue.Operator) (jobs []*rescue.Job, blocked error) {
 	var problems []error
 	for _, j := range all {
-		if err := operator.CheckShares(j); err != nil {
+		if err := cmp.Or(operator.CheckShares(j), j.CheckRefundAddress(r.own)); err != nil {
 			problems = append(problems, err)
 			continue
 		}
@@ -130,8 +142,8 @@ func signable(all []*rescue.Job, operator *rescue.Operator) (jobs []*rescue.Job,
 	return jobs, hint.Join(problems...)
 }
 
-// checkDestination rejects jobs that pay anything other than address. Refunds are exempt because they can only pay the
-// address their owner signed. If address is empty, nothing is checked.
+// checkDestination rejects jobs that pay anything other than address. Refunds are exempt because signable has checked
+// their addresses. If address is empty, nothing is checked.
 func checkDestination(federation *rescue.Federation, jobs []*rescue.Job, address string) error {
 	if address == "" {
 		return nil

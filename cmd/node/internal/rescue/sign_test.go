@@ -80,6 +80,22 @@ func TestSignerRefusesAnUnexpectedPlanInAnyPosition(t *testing.T) {
 	}
 }
 
+func TestUnconfirmedRefundDoesNotHoldUpOtherPlans(t *testing.T) {
+	payment := paymentJob(agreedAddress)
+	refund := paymentJob(otherAddress)
+	refund.Plan.Inputs[0].Owner = [32]byte{1}
+	refund.Plan.Inputs[0].Delay = 100
+
+	jobs, blocked := new(rescuer).signable([]*rescue.Job{refund, payment}, new(rescue.Operator))
+	if !slices.Equal(jobs, []*rescue.Job{payment}) {
+		t.Errorf("got %d plans to sign, want only the payment", len(jobs))
+	}
+	failure, ok := errors.AsType[*cli.Failure](explainRescue(blocked))
+	if !ok || !strings.Contains(failure.Hint, "--own") {
+		t.Errorf("got %#v, want a hint to pass --own", failure)
+	}
+}
+
 func TestSignerIsWarnedAboutPoolFundsInAnyPosition(t *testing.T) {
 	for plan := range 3 {
 		for input := range 3 {
