@@ -77,7 +77,7 @@ var apiChanges = []string{
 	"proposal reject 7",
 	"proposal reject $ID",
 	"proposal withdraw 7",
-	"sign bitcoind --key orders signtx $PSBT",
+	"sign bitcoind --key orders --state-dir $STATE signtx $PSBT",
 	"sign cancel $ID",
 	"sign message hello --key orders --no-wait",
 	"sign message hello --key orders --out $OUT",
@@ -475,6 +475,7 @@ func newCommandInputs(t *testing.T) commandInputs {
 		"ID":        id,
 		"PSBT":      psbtText,
 		"PSBT_FILE": writeInput(t, psbtText),
+		"STATE":     t.TempDir(),
 	}
 	return commandInputs{vars: vars, before: before, after: after}
 }

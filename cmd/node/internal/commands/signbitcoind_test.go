@@ -70,7 +70,7 @@ func newSignerRig(t *testing.T) *signerRig {
 	must.Do(t, os.WriteFile(tokenFile, []byte(token.stdout), 0o600))
 	r.flags = []string{
 		"--api", address, "--api-cert", filepath.Join(r.Config("member1").Dir, "api.crt"), "--token-file", tokenFile,
-		"sign", "bitcoind", "--key", "shop",
+		"sign", "bitcoind", "--key", "shop", "--state-dir", t.TempDir(),
 	}
 	return r
 }
@@ -190,7 +190,7 @@ func TestBitcoinCoreWalletPaysThroughTheSigner(t *testing.T) {
 	if shown.Address != own {
 		t.Errorf("the signer shows %q, want the wallet's address %q", shown.Address, own)
 	}
-	wallet(new(any), "generatetoaddress", 1, own)
+	wallet(new(any), "generatetoaddress", 2, own)
 	node.Mine(t, 100)
 
 	// confirm mines a transaction and returns the txid of its only input.
@@ -208,6 +208,8 @@ func TestBitcoinCoreWalletPaysThroughTheSigner(t *testing.T) {
 		return mined.Decoded.Vin[0].TxID
 	}
 
+	firstOutput := func(txid string) []any { return []any{map[string]any{"txid": txid, "vout": 0}} }
+
 	// The validators refuse a payment, and the error names an input.
 	script, friend := r.payeeOf(1)
 	outputs := map[string]any{friend: 1.5}
@@ -218,10 +220,23 @@ func TestBitcoinCoreWalletPaysThroughTheSigner(t *testing.T) {
 		t.Fatalf("paying an unknown payee returned %v, want the error to name an input for the retry", err)
 	}
 
-	// The wallet retries with that input, bumps the fee, and then spends the change.
+	// A retry with another input is refused. A payment to someone else isn't, although it has the same change address.
 	r.verdicts.Clear()
+	var coins []struct{ TxID string }
+	wallet(&coins, "listunspent")
+	other := coins[slices.IndexFunc(coins, func(c struct{ TxID string }) bool { return c.TxID != named[1] })]
+	otherInput := map[string]any{"inputs": firstOutput(other.TxID), "change_position": 0}
+	err = node.Call(t.Context(), new(any), "send", outputs, nil, "unset", 2, otherInput)
+	if !strings.Contains(fmt.Sprint(err), "must spend one of its inputs, such as "+named[1]) {
+		t.Fatalf("a retry with another input returned %v, want a refusal that names the first input", err)
+	}
 	var sent, bumped struct{ TxID string }
-	retry := map[string]any{"inputs": []any{map[string]any{"txid": named[1], "vout": 0}}, "add_inputs": true}
+	wallet(&sent, "send", map[string]any{miner: 1}, nil, "unset", 2, otherInput)
+	confirm(sent.TxID)
+	wallet(new(any), "lockunspent", false, firstOutput(sent.TxID))
+
+	// The wallet retries with the named input, bumps the fee, and then spends the change.
+	retry := map[string]any{"inputs": firstOutput(named[1]), "add_inputs": true}
 	wallet(&sent, "send", outputs, nil, "unset", 2, retry)
 	wallet(&bumped, "bumpfee", sent.TxID, map[string]any{"fee_rate": 8})
 	confirm(bumped.TxID)

@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
 
 	"connectrpc.com/connect"
@@ -24,17 +26,9 @@ var ErrMaybeSigned = errors.New("the transaction may have been signed")
 const retryPause = 200 * time.Millisecond
 
 // Sign asks the federation to sign packet within timeout, and returns the signed PSBT in binary form. It keeps waiting
-// if the node restarts. Every error wraps [ErrMaybeSigned] and identifies an input that a retry must spend.
-func (k *Key) Sign(ctx context.Context, packet *bitcoin.PSBT, timeout time.Duration) ([]byte, error) {
-	signed, err := k.sign(ctx, packet, time.Now().Add(timeout))
-	if err != nil {
-		return nil, fmt.Errorf("%w, so a retry must spend one of its inputs, such as %v: %w",
-			ErrMaybeSigned, packet.Tx().TxIn[0].PreviousOutPoint, err)
-	}
-	return signed, nil
-}
-
-func (k *Key) sign(ctx context.Context, packet *bitcoin.PSBT, deadline time.Time) ([]byte, error) {
+// if the node restarts. Once it has asked, every error wraps [ErrMaybeSigned] and identifies an input that a retry must
+// spend. To enforce that, it keeps such transactions below stateDir.
+func (k *Key) Sign(ctx context.Context, packet *bitcoin.PSBT, stateDir string, timeout time.Duration) ([]byte, error) {
 	raw, err := packet.Bytes()
 	if err != nil {
 		return nil, err
@@ -43,6 +37,23 @@ func (k *Key) sign(ctx context.Context, packet *bitcoin.PSBT, deadline time.Time
 		return raw, nil // Core calls once per descriptor, unless it's allowed to finalize
 	}
 
+	settled, err := recordAttempt(filepath.Join(stateDir, k.HexFingerprint()), packet, raw)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrRecords, err)
+	}
+	signed, err := k.sign(ctx, raw, time.Now().Add(timeout))
+	if err != nil {
+		return nil, fmt.Errorf("%w, so a retry must spend one of its inputs, such as %v: %w",
+			ErrMaybeSigned, packet.Tx().TxIn[0].PreviousOutPoint, err)
+	}
+
+	for _, path := range settled {
+		_ = os.Remove(path) // a leftover file only causes a refusal, which names it
+	}
+	return signed, nil
+}
+
+func (k *Key) sign(ctx context.Context, raw []byte, deadline time.Time) ([]byte, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 

@@ -1,10 +1,12 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -19,6 +21,7 @@ import (
 type externalSigner struct {
 	*cli.App
 	key, fingerprint, chain string
+	stateDir                string
 	stdin                   bool
 	timeout                 time.Duration
 }
@@ -65,7 +68,9 @@ The members sign whatever their validators approve, and the wallet broadcasts it
 keys don't have spending limits or a ledger.
 
 The transaction may still be signed after an error (exit code 7). A retry must spend one of
-the same inputs, or both transactions could confirm.
+the same inputs, or both transactions could confirm, so the command records such transactions
+in --state-dir and refuses any other payment to their payees. That directory defaults to
+.frostfed-signer in $STATE_DIRECTORY, which systemd sets, or else in $HOME.
 
 JSON: same as HWI, even without --json. With --json, failures use the usual format instead.`
 	c.Example = `  frostfed sign bitcoind --key shop enumerate    # tests the connection
@@ -85,6 +90,7 @@ JSON: same as HWI, even without --json. With --json, failures use the usual form
 	f.StringVar(&s.chain, "chain", "", "the wallet's chain (passed by Bitcoin Core)")
 	f.Var(cli.Keys.IDFlag(&s.key), "key", "`NAME` of the application key")
 	f.DurationVar(&s.timeout, "timeout", time.Minute, "how long the members have to sign, 1s to 1h")
+	f.StringVar(&s.stateDir, "state-dir", "", "`DIR` for transactions whose outcome is unknown")
 	c.Flags().BoolVar(&s.stdin, "stdin", false, "read the signtx command and its PSBT from standard input")
 	return c
 }
@@ -175,6 +181,9 @@ var signerErrors = []struct {
 	hint   string
 }{
 	{corewallet.ErrMaybeSigned, cli.ReasonOutcomeUnknown, "see 'frostfed sign list'"},
+	{corewallet.ErrMayPayTwice, cli.ReasonInvalidArgument,
+		"if a confirmed transaction has spent one of them, check whether it paid the payee, and delete that file"},
+	{corewallet.ErrRecords, cli.ReasonFileAccess, "pass a --state-dir that bitcoind's user can write to"},
 	{corewallet.ErrNoKey, cli.ReasonNotFound, "see 'frostfed key list'"},
 	{corewallet.ErrNotReady, cli.ReasonNotReady, "try again later"},
 	{corewallet.ErrChain, cli.ReasonInvalidArgument, "use a Bitcoin node on the federation's network"},
@@ -203,12 +212,19 @@ func (s *externalSigner) sign(ctx context.Context, psbt string) error {
 	if err != nil {
 		return err
 	}
+	if s.stateDir == "" {
+		home := cmp.Or(s.Env("STATE_DIRECTORY"), s.Env("HOME"))
+		if home == "" {
+			return cli.Usage(errors.New("HOME is not set"), "pass a --state-dir that bitcoind's user can write to")
+		}
+		s.stateDir = filepath.Join(home, ".frostfed-signer")
+	}
 	key, err := s.findKey(ctx)
 	if err != nil {
 		return err
 	}
 
-	signed, err := key.Sign(ctx, packet, s.timeout)
+	signed, err := key.Sign(ctx, packet, s.stateDir, s.timeout)
 	if err != nil {
 		return err
 	}
