@@ -204,7 +204,7 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	}
 
 	end = w.start("sign @third --backup @alice"+message, "waiting for bob")
-	w.run("y\n", "sign @third --backup @bob"+message).want(t, cli.ExitOK)
+	w.run("y\n", "sign @third --backup @bob"+message).want(t, cli.ExitOK, `^message +"our next key"$`)
 	end(false).want(t, cli.ExitOK)
 	w.run("", "finish @third").want(t, cli.ExitOK, "plan-1.sig")
 	signature, err := os.ReadFile(w.path("third/plan-1.sig"))

@@ -27,8 +27,9 @@ type rescuer struct {
 	phrase                   cli.PassphraseFlags
 	seedOnly                 bool
 
-	// own is the recovery file that the operator's node wrote, or nil. It's from --own, or else set by openBackup.
-	own *recovery.File
+	// own is the recovery file that the operator's node wrote, or nil. It comes from ownFile, or else the backup.
+	own     *recovery.File
+	ownFile string
 }
 
 // Cmd returns the 'frostfed rescue' command.
@@ -137,6 +138,12 @@ func (r *rescuer) warnUnlessCurrent(given, own *recovery.File, ownName string) {
 
 // openOperator uses the backup to decrypt the operator's key shares. The caller must wipe the operator.
 func (r *rescuer) openOperator(ctx context.Context) (*rescue.Federation, *rescue.Operator, error) {
+	if r.ownFile != "" {
+		var err error
+		if r.own, err = parseRecoveryFile(r.ownFile); err != nil {
+			return nil, nil, err
+		}
+	}
 	b, err := r.openBackup(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -253,6 +260,7 @@ type rescuePlan struct {
 	PublicKey     string `json:"publicKey,omitempty"` // key that signs the message
 
 	feeRate bitcoin.SatPerKWU
+	message []byte
 }
 
 type rescueOutput struct {
@@ -272,6 +280,7 @@ func describePlans(jobs []*rescue.Job) []rescuePlan {
 			FeeSat:   j.Fee,
 			Owner:    j.Owner,
 			feeRate:  j.FeeRate(),
+			message:  j.Plan.Message,
 		}
 		if j.Plan.IsMessage() {
 			p.MessageSHA256 = fmt.Sprintf("%x", sha256.Sum256(j.Plan.Message))
@@ -334,6 +343,7 @@ func printPlans(w io.Writer, plans []rescuePlan) {
 		}
 		fmt.Fprintln(w)
 		if p.MessageSHA256 != "" {
+			rows = append(rows, [2]string{"message", fmt.Sprintf("%q", p.message)})
 			rows = append(rows, [2]string{"public key", p.PublicKey})
 			cli.Fields(w, append(rows, [2]string{"signs", "the message with SHA-256 " + p.MessageSHA256}))
 			continue

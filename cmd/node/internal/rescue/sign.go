@@ -19,7 +19,7 @@ import (
 func rescueSignCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
 	var message messageFlags
-	var to, own string
+	var to string
 	var yes, highFee bool
 	cmd := &cobra.Command{
 		Use:   "sign DIR",
@@ -44,18 +44,13 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 	r.withBackup(cmd)
 	f := cmd.Flags()
 	f.StringVar(&to, "to", "", "only sign plans that pay this `ADDRESS` or refund a bond to its owner")
-	f.StringVar(&own, "own", "", "your node's recovery `FILE`, to confirm refund addresses (default: your backup's)")
+	f.StringVar(&r.ownFile, "own", "",
+		"your node's recovery `FILE`, to confirm refund addresses (default: your backup's)")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or a fee over a tenth of the funds")
 	message.add(cmd)
 	cli.AddYesFlag(cmd, &yes)
 
 	return r.command(cmd, func(ctx context.Context, args []string) error {
-		if own != "" {
-			var err error
-			if r.own, err = parseRecoveryFile(own); err != nil {
-				return err
-			}
-		}
 		federation, operator, err := r.openOperator(ctx)
 		if err != nil {
 			return err
@@ -88,9 +83,6 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 		// The planner isn't trusted, so each signer checks the message, destination and fees (spec rescue-3, rescue-7).
 		if err := message.check(federation, jobs); err != nil {
 			return err
-		}
-		if message.isSet() { // a terminal may show the file differently
-			fmt.Fprintf(r.Err, "\nThe message is %q.\n", jobs[0].Plan.Message)
 		}
 		if err := checkDestination(federation, jobs, to); err != nil {
 			return err
