@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"runtime/debug"
 
+	"github.com/frostfed/frostfed/internal/base/logging"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -133,7 +133,7 @@ func (lc LoopContext) RunValidator(
 		defer func() {
 			if value := recover(); value != nil {
 				m.log.Error("validator panicked",
-					"request", target.String(), "panic", value, "stack", string(debug.Stack()))
+					"request", target.String(), "panic", value, "stack", logging.Stack(false))
 			}
 
 			_ = m.do(m.ctx, func(lc LoopContext) error { // fails only if the member has stopped

@@ -3,7 +3,6 @@ package logging
 import (
 	"fmt"
 	"log/slog"
-	"runtime/debug"
 )
 
 // Catch calls f and returns its error. If f panics, Catch logs the stack trace and returns an error prefixed with what.
@@ -12,7 +11,7 @@ func Catch(log *slog.Logger, what string, f func() error) (err error) {
 	defer func() {
 		if value := recover(); value != nil {
 			err = fmt.Errorf("%s panicked: %v", what, value)
-			log.Error("recovered from a panic", "err", err, "stack", string(debug.Stack()))
+			log.Error("recovered from a panic", "err", err, "stack", Stack(false))
 		}
 	}()
 	return f()
