@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -72,7 +73,7 @@ func Create(dir, path string, passphrase []byte, workFactor int) (*Backup, error
 // Restore creates a data directory from the backup, including a [StartedFile]. dir must be empty or not exist yet. The
 // seed is encrypted with the passphrase using an scrypt cost of 2^workFactor.
 func (b *Backup) Restore(dir string, passphrase []byte, workFactor int) error {
-	if err := CheckEmpty(dir); err != nil {
+	if err := cmp.Or(CheckEmpty(dir), keystore.CheckWorkFactor(workFactor)); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {

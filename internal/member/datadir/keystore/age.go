@@ -2,6 +2,7 @@ package keystore
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/fips140"
 	"errors"
 	"fmt"
@@ -25,11 +26,30 @@ func CheckNewPassphrase(passphrase []byte) error {
 		return hint.New("the new passphrase contains control characters or isn't UTF-8, so you might not be able to "+
 			"retype it", "use printable UTF-8 text; at a prompt, type it without pasting, tabs or arrow keys")
 	}
+	if len(bytes.TrimSpace(passphrase)) != len(passphrase) || bytes.ContainsFunc(passphrase, isInvisible) {
+		return hint.New("the new passphrase starts or ends with a space, or contains an invisible character",
+			"remove it, or type the passphrase instead of pasting it")
+	}
 
 	normal := norm.NFC.Append(nil, passphrase...) // unlike Bytes, Append always copies, so it's safe to clear
 	defer clear(normal)
 	if characters := utf8.RuneCount(normal); characters < minPassphrase {
 		return tooShort(characters)
+	}
+	return nil
+}
+
+// isInvisible reports whether r may be displayed as nothing, or as a space without being the ordinary one.
+func isInvisible(r rune) bool {
+	const brailleBlank = '\u2800'
+	isIgnorable := unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector)
+	return !unicode.IsPrint(r) || isIgnorable || r == brailleBlank
+}
+
+// CheckWorkFactor returns an error unless a file that's encrypted with this work factor can be decrypted.
+func CheckWorkFactor(workFactor int) error {
+	if workFactor < 1 || workFactor > WorkMax {
+		return fmt.Errorf("work factor %d is not between 1 and %d", workFactor, WorkMax)
 	}
 	return nil
 }
@@ -51,7 +71,7 @@ func CheckFIPS() error {
 // Encrypt encrypts plain into an armored age file, using the passphrase and an scrypt cost of 2^workFactor. The
 // passphrase is normalized to Unicode NFC, because different systems encode accented letters differently.
 func Encrypt(plain, passphrase []byte, workFactor int) ([]byte, error) {
-	if err := CheckFIPS(); err != nil {
+	if err := cmp.Or(CheckFIPS(), CheckWorkFactor(workFactor)); err != nil {
 		return nil, err
 	}
 
