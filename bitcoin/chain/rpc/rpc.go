@@ -35,6 +35,8 @@ import (
 // busy validating, takes one or two seconds.
 const DefaultTimeout = 15 * time.Second
 
+const defaultMaxTipAge = 2 * time.Hour // see Config.MaxTipAge
+
 // Config specifies the node to connect to and the network that it must be on.
 type Config struct {
 	// URL is the node's RPC address, such as http://127.0.0.1:8332. It must not contain a username or password. The
@@ -61,8 +63,8 @@ type Config struct {
 	Timeout time.Duration
 
 	// MaxTipAge is how old the tip can be before Ready reports [chain.OldTip]. This check is needed because btcd
-	// doesn't report when it's syncing, and a node without peers can't tell that it's behind. About 2 hours works well
-	// on public networks; 0 disables the check.
+	// doesn't report when it's syncing, and a node without peers can't tell that it's behind. 0 means two hours, or no
+	// limit on regtest, where blocks are mined on demand. A negative value disables the check.
 	MaxTipAge time.Duration
 
 	// Now is the clock for MaxTipAge; nil means time.Now.
@@ -104,6 +106,9 @@ func New(cfg Config) (*Client, error) {
 	}
 
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
+	if cfg.MaxTipAge == 0 && cfg.Params.Net != chaincfg.RegressionNetParams.Net {
+		cfg.MaxTipAge = defaultMaxTipAge
+	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -241,7 +246,7 @@ func (c *Client) Ready(ctx context.Context) error {
 	if info.Initial { // Core also reports this if it starts with a tip that's a day old, until the next block
 		return oldTip("initial block download, at block %d", info.Blocks)
 	}
-	if c.cfg.MaxTipAge == 0 {
+	if c.cfg.MaxTipAge <= 0 {
 		return nil
 	}
 

@@ -165,6 +165,32 @@ func TestTipAge(t *testing.T) {
 			t.Errorf("Ready with a tip that is %v old = %v, want an old tip only above MaxTipAge", age, err)
 		}
 	}
+
+	c.cfg.MaxTipAge = -1
+	c.cfg.Now = time.Now
+	if err := c.Ready(t.Context()); err != nil {
+		t.Errorf("Ready with a negative MaxTipAge = %v, want nil", err)
+	}
+}
+
+func TestDefaultMaxTipAge(t *testing.T) {
+	tests := []struct {
+		params      *chaincfg.Params
+		given, want time.Duration
+	}{
+		{params: &chaincfg.MainNetParams, want: 2 * time.Hour},
+		{params: &chaincfg.TestNet4Params, want: 2 * time.Hour},
+		{params: &chaincfg.SigNetParams, want: 2 * time.Hour},
+		{params: &chaincfg.RegressionNetParams},
+		{params: &chaincfg.RegressionNetParams, given: time.Hour, want: time.Hour},
+		{params: &chaincfg.MainNetParams, given: -1, want: -1},
+	}
+	for _, test := range tests {
+		c := must.Get(New(Config{URL: "http://unused.invalid", Params: test.params, MaxTipAge: test.given}))
+		if got := c.cfg.MaxTipAge; got != test.want {
+			t.Errorf("MaxTipAge of %v on %s became %v, want %v", test.given, test.params.Name, got, test.want)
+		}
+	}
 }
 
 type hexWriter struct{ w io.Writer }

@@ -16,13 +16,8 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 )
 
-const (
-	// maxTipAge is the maximum age of the best block on a public network. An older tip suggests the node has no peers.
-	maxTipAge = 2 * time.Hour
-
-	// birthdayMargin is how many blocks another founder's Bitcoin node can lag and still consider the birthday final.
-	birthdayMargin = 6
-)
+// birthdayMargin is how many blocks another founder's Bitcoin node can lag and still consider the birthday final.
+const birthdayMargin = 6
 
 // OpenChain returns the Bitcoin backend configured in f, which must be valid, and a function that closes it. It doesn't
 // contact the Bitcoin node. The backend is nil if no network is set.
@@ -35,14 +30,9 @@ func OpenChain(f config.File) (backend chain.Backend, closeChain func() error, e
 		return nil, nil, err
 	}
 
-	tipAge := maxTipAge
-	if network == bitcoin.Regtest {
-		tipAge = 0 // no limit, because regtest blocks are mined on demand
-	}
 	client, err := rpc.New(rpc.Config{
 		URL:          f.Chain.URL,
 		Params:       network.Params(),
-		MaxTipAge:    tipAge,
 		CookieFile:   f.Chain.CookieFile,
 		User:         f.Chain.User,
 		PasswordFile: f.Chain.PasswordFile,
