@@ -90,14 +90,17 @@ func TestPoolAddressNeedsMostOfTheMirrors(t *testing.T) {
 func TestPoolAddressWarnsInTheSameWayFromBothSources(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)
-	for _, warning := range []string{"", wallet.TheftWarning} {
+	for warning, code := range map[string]int{"": cli.ExitOK, wallet.TheftWarning: cli.ExitError} {
 		f.TheftWarning = warning != ""
 		args := addressArgs(f, newMirror(t, *f, nil))
 		member := responses{"GetPool": &pb.Pool{Address: f.Key.Address(), AddressWarning: warning}}
 
 		for _, format := range []string{"--json=false", "--json"} {
-			want := member.execute(t, "", "pool address "+format).want(t, cli.ExitOK, warning)
-			got := execute(t, "", "", append(args, format)...).want(t, cli.ExitOK)
+			want := member.execute(t, "", "pool address "+format).want(t, code, warning)
+			got := execute(t, "", "", append(args, format)...).want(t, code)
+			if hasAddress := strings.Contains(got.stdout, f.Key.Address()); hasAddress != (warning == "") {
+				t.Errorf("%s printed %q; want an address unless there is a warning", format, got.stdout)
+			}
 			if got.stdout != want.stdout || got.stderr != want.stderr {
 				t.Errorf("%s: mirrors gave %q and %q, but a member gave %q and %q",
 					format, got.stdout, got.stderr, want.stdout, want.stderr)

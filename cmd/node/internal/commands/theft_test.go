@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"context"
+	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/internal/testutil/thief"
@@ -40,12 +43,23 @@ func TestEveryAddressIsWithheldOrFlaggedAfterATheft(t *testing.T) {
 	wantWarnings := func(want bool) {
 		t.Helper()
 		inJSON := map[bool]string{false: `"addressWarning":""`, true: warning}
-		awaitSuccess(t, "", inJSON[want], fromMirrors...)
+		addressCode := map[bool]int{false: cli.ExitOK, true: cli.ExitError}[want]
+		kit.Eventually(t, "the mirrors agree", func(context.Context) error {
+			o := execute(t, "", "", fromMirrors...)
+			if o.code != addressCode || !strings.Contains(o.stdout, inJSON[want]) {
+				return errors.New(o.stdout + o.stderr)
+			}
+			return nil
+		})
 		for _, command := range commands {
-			if got := alice.run(command, cli.ExitOK).stderr; strings.Contains(got, warning) != want {
+			code := cli.ExitOK
+			if command == "pool address" {
+				code = addressCode
+			}
+			if got := alice.run(command, code).stderr; strings.Contains(got, warning) != want {
 				t.Errorf("%s printed %q on stderr, want warning = %t", command, got, want)
 			}
-			if got := alice.run(command+" --json", cli.ExitOK).stdout; strings.Contains(got, warning) != want {
+			if got := alice.run(command+" --json", code).stdout; strings.Contains(got, warning) != want {
 				t.Errorf("%s --json printed %s, want warning = %t", command, got, want)
 			}
 		}

@@ -38,14 +38,19 @@ Without --mirror, the command takes your node's word, so only use a member that 
 fails if the node has left the federation, or if the latest block in its log is two days old
 (except on regtest).
 
-If the federation's keys may be stolen, the command still succeeds, but it prints a warning on
-standard error and sets addressWarning in the JSON. Stop paying the address until that clears.`,
+If the federation's keys may be stolen, the command fails with a warning, which is also in the
+JSON's addressWarning. Stop paying the federation until it succeeds again.`,
 		Example: `  frostfed pool address --federation 9d26fa79... --known-address bc1p... \
       --mirror https://alice.example --mirror https://bob.example --mirror https://carol.example
   frostfed pool address`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			result, err := poolAddress(cmd.Context(), a, mirrors)
 			a.Warn(result.Warning)
+			if err == nil && result.Warning != "" {
+				result.Address = ""
+				err = cli.FailAs(cli.Reason(pb.ErrorInfo_REASON_UNRECOGNIZED_SPEND.String()),
+					errors.New("the pool's address isn't safe to pay"), "stop paying it, and call the operators")
+			}
 			if err == nil {
 				return a.Show(result, func(w io.Writer) { fmt.Fprintln(w, cli.Clean(result.Address)) })
 			}
