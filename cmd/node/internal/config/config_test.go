@@ -301,6 +301,26 @@ func TestLoadNamesTheVariableThatCausedAProblem(t *testing.T) {
 	}
 }
 
+func TestKeysThatOnlyDifferInCaseAreRefused(t *testing.T) {
+	tests := map[string]bool{
+		"policy.daily_limit = '1btc'\nPolicy.Daily_Limit = ''":             true,
+		"policy.daily_limit = '1btc'\npolicy.DAILY_LIMIT = ''":             true,
+		"[policy]\ndaily_limit = '1btc'\n[POLICY]\ndaily_limit = ''":       true,
+		"policy.daily_limit = '1btc'\nPolicy = { daily_limit = '' }":       true,
+		"lan = false\nLAN = true":                                          true,
+		"policy.daily_limit = '1btc'\nPolicy.Spend_Limit = ''\nLAN = true": false,
+	}
+	for text, isRefused := range tests {
+		_, err := load(t, "network = 'regtest'\nchain.cookie_file = '/cookie'\n"+text)
+		if isRefused && (err == nil || !strings.Contains(err.Error(), "are the same setting")) {
+			t.Errorf("Load(%q) = %v, want the repeated key", text, err)
+		}
+		if !isRefused && err != nil {
+			t.Errorf("Load(%q) = %v, want nil", text, err)
+		}
+	}
+}
+
 func TestLoadListsAllProblemsWithTheirSource(t *testing.T) {
 	env := map[string]string{"FROSTFED_METRICS": "nowhere", "FROSTFED_LOG_LEVEL": "debug"}
 	f, err := load(t, "network = 'regtest'\nlog_level = 'loud'\ncolor = 1\npolicy.fee_max = 0",

@@ -152,7 +152,35 @@ func decode(text []byte) (f File, isDecoded bool, err error) {
 		}
 		return File{}, false, fmt.Errorf("line %d, column %d: %w", line, column, err)
 	}
-	return f, err == nil, err
+	if err != nil {
+		return f, false, err
+	}
+
+	var table map[string]any
+	if err := toml.Unmarshal(text, &table); err != nil {
+		return f, false, err
+	}
+	return f, true, checkRepeats(table, "", make(map[string]string))
+}
+
+// checkRepeats returns an error if two keys only differ in case. TOML allows that, but the decoder ignores case, so the
+// second would silently replace the first. seen maps each lowercase key to its spelling.
+func checkRepeats(table map[string]any, prefix string, seen map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(table)) {
+		key := prefix + name
+		if section, ok := table[name].(map[string]any); ok {
+			if err := checkRepeats(section, key+".", seen); err != nil {
+				return err
+			}
+			continue
+		}
+
+		if other, ok := seen[strings.ToLower(key)]; ok {
+			return hint.Add(fmt.Errorf("%q and %q are the same setting", other, key), "remove one of them")
+		}
+		seen[strings.ToLower(key)] = key
+	}
+	return nil
 }
 
 // checkRequired returns an error if text, the source of f, omits a required policy key that applies to this member.
