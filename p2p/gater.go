@@ -54,9 +54,13 @@ func (g gater) InterceptAccept(from network.ConnMultiaddrs) bool {
 }
 
 // InterceptAddrDial decides whether an address may be dialed. It runs after DNS resolution, so any remaining hostname
-// is meant for the proxy, where it could resolve to a private address. Circuit addresses are always allowed because the
-// dial to the relay is checked separately.
+// is meant for the proxy, where it could resolve to a private address. For a circuit, the relay's own address is
+// checked when the relay is dialed.
 func (g gater) InterceptAddrDial(id peer.ID, a ma.Multiaddr) bool {
+	if g.h != nil && !g.h.finder.MayDial(id, a) {
+		return false
+	}
+
 	_, err := manet.ToIP(a)
 	isName := err != nil
 	_, isCircuit := peers.RelayOf(a)

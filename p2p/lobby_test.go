@@ -380,14 +380,14 @@ func TestNonMembersCannotHoldAllCircuitsToTheSetupSession(t *testing.T) {
 
 		circuit := []ma.Multiaddr{ma.StringCast(seed.Addrs()[0] + "/p2p-circuit")}
 		for i := range reach.NonMemberCircuits + 4 {
-			cfg := founderConfig(t, 100+i)
+			cfg := founderConfig(t, 100+i, seed.Addrs()[0])
 			cfg.Reachability = ReachPrivate
 			// It does not matter whether the relay refuses this attacker.
 			_ = start(t, cfg).paths.Dial(t.Context(), peer.AddrInfo{ID: session.self, Addrs: circuit})
 		}
 
 		for i := 1; i <= 4; i++ {
-			founder := start(t, founderConfig(t, i))
+			founder := start(t, founderConfig(t, i, seed.Addrs()[0]))
 			if _, err := founder.Ask(t.Context(), session.ID(), circuit, SetupProtocol, []byte(password)); err != nil {
 				t.Errorf("founder %d asks through the relay: %v, want no error", i, err)
 			}

@@ -6,10 +6,12 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p/internal/discovery"
+	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -143,6 +145,10 @@ type ReachInfo struct {
 	PublicNetwork bool // as configured
 	DHTServers    int  // number of servers in the routing table
 	IsSeedDown    bool // a seed node that isn't a member can't be dialed
+
+	// BehindOtherRelays lists the members whose known relays are all third parties that this node doesn't use. It's
+	// empty if this node is public, because they can dial it instead.
+	BehindOtherRelays []protocols.NodeID
 }
 
 // LacksRelay reports whether missing relays may be what keeps members from reaching this node: it has no reservation
@@ -167,5 +173,17 @@ func (h *Host) Reach() ReachInfo {
 		IsSeedDown:    slices.ContainsFunc(h.finder.Seeds(), isDown),
 		Relays:        xslices.Map(passed, nodeID),
 		FailedRelays:  xslices.Map(failed, nodeID),
+
+		BehindOtherRelays: xslices.Map(slices.DeleteFunc(h.memberIDs(), h.mayHaveRoute), nodeID),
 	}
+}
+
+// mayHaveRoute is the opposite of being listed in ReachInfo.BehindOtherRelays.
+func (h *Host) mayHaveRoute(id peer.ID) bool {
+	circuits := slices.DeleteFunc(h.finder.Addrs(id), func(a ma.Multiaddr) bool {
+		_, isCircuit := peers.RelayOf(a)
+		return !isCircuit
+	})
+	mayDial := func(a ma.Multiaddr) bool { return h.finder.MayDial(id, a) }
+	return len(circuits) == 0 || slices.ContainsFunc(circuits, mayDial) || h.paths.Public()
 }

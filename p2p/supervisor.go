@@ -203,7 +203,9 @@ const guessedRelays = 3
 // by the DHT.
 func (s *supervisor) dialMember(ctx context.Context) error {
 	defer func() { s.away.dialed = time.Now() }()
-	known := s.finder.Addrs(s.link.id)
+	// The gater also checks this, but the application's own host doesn't have one.
+	isForbidden := func(a ma.Multiaddr) bool { return !s.finder.MayDial(s.link.id, a) }
+	known := slices.DeleteFunc(s.finder.Addrs(s.link.id), isForbidden)
 	guesses := s.paths.Circuits(s.link.id)
 
 	// A guess is a circuit through a relay where the member may or may not have a reservation. Guesses and lookups both
@@ -231,7 +233,7 @@ func (s *supervisor) dialMember(ctx context.Context) error {
 
 	s.away.lookedUp = time.Now()
 	found, lookupErr := s.finder.Lookup(ctx, s.link.id)
-	fresh := slices.DeleteFunc(found, func(a ma.Multiaddr) bool { return ma.Contains(known, a) })
+	fresh := slices.DeleteFunc(found, func(a ma.Multiaddr) bool { return ma.Contains(known, a) || isForbidden(a) })
 	switch {
 	case s.paths.Connected(s.link.id):
 		return nil

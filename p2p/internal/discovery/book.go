@@ -212,6 +212,31 @@ func (f *Finder) IsKnownRelayAddr(relay peer.ID, a ma.Multiaddr) bool {
 	})
 }
 
+// MayDial reports whether this node may use a to reach a peer. That's only false for a circuit through a third party,
+// which would learn this node's address and who it's dialing, unless the operator has opted in to the public network.
+// Members, seed nodes, servers of the private DHT and relays on a card or in a seed's address aren't third parties.
+func (f *Finder) MayDial(id peer.ID, a ma.Multiaddr) bool {
+	relay, isCircuit := peers.RelayOf(a)
+	seeds := f.SeedNodes()
+	if !isCircuit || f.cfg.Public || f.remembers(relay) || slices.Contains(seeds, relay) {
+		return true
+	}
+	if served, err := f.host.Peerstore().FirstSupportedProtocol(relay, Protocol); err == nil && served != "" {
+		return true
+	}
+
+	f.book.mu.Lock()
+	defer f.book.mu.Unlock()
+	chosen := f.book.cardAddrs[id]
+	if slices.Contains(seeds, id) { // for other peers, Known includes the relays in an invitation
+		chosen = slices.Concat(chosen, f.cfg.Known[id])
+	}
+	return slices.ContainsFunc(chosen, func(circuit ma.Multiaddr) bool {
+		via, _ := peers.RelayOf(circuit)
+		return via == relay
+	})
+}
+
 // IsKnownSubnet reports whether a member or seed node is known at remote's IP address, based on the configuration, a
 // card or an earlier connection. IPv6 addresses are compared by /56 prefix, because hosts change the remaining bits.
 func (f *Finder) IsKnownSubnet(remote ma.Multiaddr) bool {

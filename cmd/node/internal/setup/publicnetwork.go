@@ -19,7 +19,7 @@ const publicNetworkText = `Nodes behind home routers need help reaching each oth
 On the public network, third parties learn this node's IP address and peer ID, and that it
 runs frostfed. They can see which members it looks up and contacts, when, and how much it sends.
 They can delay connections, but can't read or modify messages or impersonate a member.
-If you answer no but other members answer yes, their public relays will still see your address.
+If you answer no, you may not be able to reach members that answer yes.
 See docs/operations/network.md.
 `
 
