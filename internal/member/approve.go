@@ -31,7 +31,12 @@ func (c Change) hasContent(p replica.Proposal) bool {
 
 // isDecided reports whether c is already reflected in the state.
 func (lc LoopContext) isDecided(c Change) bool {
-	return lc.Core.IsTrusted() && errors.Is(lc.Core.Replica.Check(c.Module, c.Body), module.ErrDecided)
+	return lc.Core.IsTrusted() && errors.Is(lc.check(c), module.ErrDecided)
+}
+
+// check returns the reason that c can't be approved in the current state, or nil.
+func (lc LoopContext) check(c Change) error {
+	return cmp.Or(lc.checkSlash(c), lc.Core.Replica.Check(c.Module, c.Body))
 }
 
 // An Approval is an operator's consent to a change, given either by content or by proposal number.
@@ -247,7 +252,7 @@ func (a *approvalTask) sendByNumber(lc LoopContext) (done bool, err error) {
 	}
 
 	a.Change = Change{Module: p.Module, Body: p.Body}
-	if err := a.checkWeaken(lc); err != nil {
+	if err := cmp.Or(lc.checkSlash(a.Change), a.checkWeaken(lc)); err != nil {
 		return true, err
 	}
 	a.ticket, err = lc.startOp(&lc.queues.ops, func() (replica.Ticket, error) {
@@ -258,7 +263,7 @@ func (a *approvalTask) sendByNumber(lc LoopContext) (done bool, err error) {
 
 // sendChange approves a.Change. The log opens a new proposal unless an identical one is already open.
 func (a *approvalTask) sendChange(lc LoopContext) error {
-	if err := a.checkWeaken(lc); err != nil {
+	if err := cmp.Or(lc.checkSlash(a.Change), a.checkWeaken(lc)); err != nil {
 		return err
 	}
 

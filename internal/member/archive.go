@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -51,7 +52,7 @@ func (ps Proposals) OpenOnce(ctx context.Context, o Opening) (archive.Proposal, 
 // in the log.
 func (lc LoopContext) advanceOpening(o Opening, awaited replica.Ticket) (archive.Receipt, error) {
 	if c, ok := confirmationOf(lc, awaited); ok && c.Err != nil && !errors.Is(c.Err, replica.ErrResultUnknown) {
-		return archive.Receipt{}, c.Err
+		return archive.Receipt{}, cmp.Or(lc.checkSlash(o.Change), c.Err)
 	}
 
 	receipt, err := lc.loop.archive.Receipt(o.RequestID, o.Module, o.Body)
@@ -70,6 +71,9 @@ func (lc LoopContext) advanceOpening(o Opening, awaited replica.Ticket) (archive
 		return receipt, nil
 	}
 
+	if err := lc.checkSlash(o.Change); err != nil {
+		return receipt, err
+	}
 	if id := lc.Core.Replica.Find(o.Module, o.Body); id != 0 && o.ReuseOpen {
 		return archive.Receipt{Proposal: id}, nil
 	}

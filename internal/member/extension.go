@@ -49,6 +49,7 @@ type Reporter interface {
 	PendingSteps(LoopContext, []Wait) []PendingStep // takes all of the member's waits
 	Usage(LoopContext) []Usage
 	Outage(LoopContext, module.MemberID) Outage
+	IsRefundDue(module.MemberID) bool // whether the node's bond has been returned, or is about to be
 
 	DescribeDirectOp(Change) string // for a direct operation that the operator submitted
 	PayoutID(Change) string         // the payout that a proposal creates or cancels
@@ -81,5 +82,6 @@ func (noExtension) Waits(LoopContext) []Wait                       { return nil 
 func (noExtension) PendingSteps(LoopContext, []Wait) []PendingStep { return nil }
 func (noExtension) Usage(LoopContext) []Usage                      { return nil }
 func (noExtension) DescribeDirectOp(Change) string                 { return "" }
+func (noExtension) IsRefundDue(module.MemberID) bool               { return false }
 func (noExtension) PayoutID(Change) string                         { return "" }
 func (noExtension) Outage(LoopContext, module.MemberID) Outage     { return NoOutage }

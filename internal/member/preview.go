@@ -45,7 +45,7 @@ func (m *Member) Preview(ctx context.Context, c Change) (*Preview, error) {
 		if !lc.Core.Replica.Committee().Has(lc.Self) && !lc.isDecided(c) {
 			return nil, ErrNotMember
 		}
-		if err := lc.Core.Replica.Check(c.Module, c.Body); err != nil {
+		if err := lc.check(c); err != nil {
 			return nil, err
 		}
 

@@ -146,6 +146,7 @@ func TestCommandAndLibraryVoteForTheSameSlashing(t *testing.T) {
 
 	c.AwaitDeparture("member3")
 	alice.until("bond status", `^member3 .*0\.00050000`)
+	alice.run("member remove member3 --slash --weaken --yes", cli.ExitOK, "member3 has departed") // a late vote is fine
 }
 
 // TestDepositAddressIsShownOnlyAfterTheAdmission checks rule bonds-1.

@@ -137,6 +137,12 @@ func (s *Status) describe(u bond.UTXO) {
 // maxClaimedDeposits limits the number of unspent deposits that Claims returns, since anyone can pay a deposit address.
 const maxClaimedDeposits = 16
 
+// IsRefundDue reports whether a node is no longer required to keep its bond locked (spec bonds-5).
+func (m *Module) IsRefundDue(id module.MemberID) bool {
+	a := m.active(id)
+	return a == nil || m.isRefundDue(a)
+}
+
 // Claims returns the outputs that the owner of bondKey can spend unilaterally, now or later (spec bonds-10): its 16
 // largest unspent deposits, its unspent bonds, its refunds, and its outputs in every attempt of a bond transaction that
 // isn't final.
