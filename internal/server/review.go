@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // describe writes the review of p and, unless p has ended, its preview. Clients only display them, so they must show
@@ -47,7 +48,8 @@ func (conv converter) describe(p *pb.Proposal, members *member.Preview) {
 		describeRetirement(r, change.RetireKey)
 	case *pb.Proposal_UpgradeModule_:
 		r.Detail("upgrades", "%s to version %d", rpc.Escape(change.UpgradeModule.Module), change.UpgradeModule.Version)
-		r.Effect("Any member whose binary doesn't support this version will stop following the log.")
+		r.Effect("Any node whose binary doesn't support this version will stop following the log. This can't be " +
+			"undone, so no one can go back to such a binary.")
 	default:
 		conv.funds.Describe(r)
 	}
@@ -61,6 +63,7 @@ func (conv converter) describeAdmission(r rpc.Reviewer, admit *pb.Proposal_Admit
 		r.Detail("fingerprint", "%s", card.Fingerprint())
 		r.Literal("peer ID", peer.ID(card.NodeID()).String())
 		r.Detail("addresses", "%s", strings.Join(xslices.Map(card.Addrs, rpc.Escape), " "))
+		r.Warn(conv.namesakes(card)...)
 	}
 	r.Literal("card", admit.Card)
 	r.Detail("note", "anyone can pick any name; over a channel you trust, have the new member's operator read you the "+
@@ -76,9 +79,31 @@ func (conv converter) describeAdmission(r rpc.Reviewer, admit *pb.Proposal_Admit
 		r.Detail("joins as", "a spare")
 		r.Effect("If a member fails, the spare will get its vote and a share of every key.")
 	} else {
-		r.Effect("The new member will get a vote and a share of every key.")
+		conv.handoverEffect(r, "The new member will get a vote and a share of every key.")
 	}
 	r.Detail("valid for", "committee %d only", admit.Committee)
+}
+
+// namesakes returns a warning for each current, pending or recent member that an operator could mistake card for.
+func (conv converter) namesakes(card *membership.Card) []string {
+	var warnings []string
+	for id, name := range conv.Names {
+		if id != card.NodeID() && rpc.Skeleton(name) == rpc.Skeleton(card.Name) {
+			warnings = append(warnings, fmt.Sprintf("The name %q looks like %q, which belongs to a DIFFERENT node.",
+				card.Name, name))
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
+}
+
+// handoverEffect sets the effect of a change that starts a new committee, and adds what that means for the funds.
+func (conv converter) handoverEffect(r rpc.Reviewer, effect string) {
+	if !conv.signingOnly {
+		effect += " The treasury will pay a fee to move its funds to a new key, so give payers and pool software " +
+			"new addresses."
+	}
+	r.Effect(effect)
 }
 
 func (conv converter) describeRemoval(r rpc.Reviewer, remove *pb.Proposal_RemoveMember) {
@@ -90,7 +115,7 @@ func (conv converter) describeRemoval(r rpc.Reviewer, remove *pb.Proposal_Remove
 	r.Detail("valid for", "committee %d only", remove.Committee)
 	// A spare or pending member has no shares to replace.
 	if id, _ := rpc.MemberID(remove.Member); slices.Contains(conv.Staying, id) {
-		r.Effect("The remaining members will get new shares.")
+		conv.handoverEffect(r, "The remaining members will get new shares.")
 	}
 }
 
@@ -105,12 +130,10 @@ func (conv converter) describeRotation(r rpc.Reviewer, rotate *pb.Proposal_Rotat
 	r.Detail("valid for", "committee %d only", rotate.Committee)
 	if conv.signingOnly {
 		r.Title("rotate all key shares")
-		r.Effect("The current members will get new shares of every key.")
 	} else {
 		r.Title("rotate all key shares and generate a new treasury key")
-		r.Effect("The current members will get new shares of every key. The treasury will get a new key, so give " +
-			"payers new addresses.")
 	}
+	conv.handoverEffect(r, "The current members will get new shares of every key.")
 
 	if members == nil {
 		return
@@ -161,7 +184,7 @@ func describeRetirement(r rpc.Reviewer, retire *pb.Proposal_RetireKey) {
 	r.Literal("key", id)
 	if !strings.HasPrefix(id, keys.TreasuryPrefix) {
 		r.Warn("Later committees won't be able to sign with this key. Move its funds first, and treat any later " +
-			"payment to its addresses as lost.")
+			"payment to its addresses as lost. This can't be undone, and the key's name can't be used again.")
 		return
 	}
 	r.Warn("Theft from this key will no longer pause spending. All older treasury keys will be retired too.",
@@ -188,7 +211,7 @@ func (s *service) addDetails(ctx context.Context, conv converter, proposals ...*
 	s.funds.AddDetails(ctx, conv.Roster, proposals...)
 }
 
-// checkUpgrade says whether this binary can run the version that r's proposal upgrades to.
+// checkUpgrade says whether this binary can run the version that r's proposal upgrades to, and which members can't.
 func checkUpgrade(r rpc.Reviewer, read func() (member.Report, error)) {
 	report, err := read()
 	if err != nil {
@@ -204,6 +227,14 @@ func checkUpgrade(r rpc.Reviewer, read func() (member.Report, error)) {
 		r.Detail("your binary", "supports this version")
 	} else {
 		r.Warn("Your binary doesn't support this version.")
+	}
+
+	for _, v := range report.Log.Versions {
+		if v.Name == upgrade.Module && int64(v.Version)+1 == upgrade.Version && len(v.Unready) > 0 {
+			names := xslices.Map(v.Unready, func(id module.MemberID) string { return report.Directory.Names[id] })
+			r.Warn("These members haven't announced support for this version, and will halt until they upgrade: " +
+				strings.Join(names, ", ") + ".")
+		}
 	}
 }
 

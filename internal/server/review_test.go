@@ -16,7 +16,9 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	fundsservice "github.com/frostfed/frostfed/internal/funds/service"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/server/rpc"
+	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -247,5 +249,47 @@ func TestRotationOnlyWarnsOfAbsentMembersThatStay(t *testing.T) {
 
 	if got := p.Preview.GetWarnings(); len(got) != 1 || !strings.HasPrefix(got[0], "dave isn't responding") {
 		t.Errorf("warnings = %q, want only one, about dave", got)
+	}
+}
+
+func TestUpgradeNamesTheMembersThatItWouldHalt(t *testing.T) {
+	var report member.Report
+	report.Directory.Names = map[module.MemberID]string{"c": "carol", "d": "dave"}
+	status := func(name string, unready ...module.MemberID) replica.VersionStatus {
+		active := replica.ModuleVersion{Name: name, Version: 1}
+		return replica.VersionStatus{ModuleVersion: active, Newest: 2, Unready: unready}
+	}
+	report.Log.Versions = []replica.VersionStatus{status("keys", "d"), status("pool", "c", "d"), status("signer")}
+	wantNames := map[string][]string{"keys": {"dave."}, "pool": {"carol, dave."}, "signer": nil}
+
+	for name, want := range wantNames {
+		upgrade := &pb.Proposal_UpgradeModule{Module: name, Version: 2}
+		p := &pb.Proposal{Change: &pb.Proposal_UpgradeModule_{UpgradeModule: upgrade}, Review: new(pb.Review)}
+
+		checkUpgrade(rpc.Reviewer{Proposal: p}, func() (member.Report, error) { return report, nil })
+
+		if got := p.Preview.GetWarnings(); !slices.EqualFunc(got, want, strings.HasSuffix) {
+			t.Errorf("%s: warnings = %q, want them to end with %q", name, got, want)
+		}
+	}
+}
+
+func TestAdmissionWarnsOfAKnownNodeWithASimilarName(t *testing.T) {
+	conv := converter{}
+	conv.Names = map[module.MemberID]string{"a": "alice", "b": "bob", "w": "william"}
+	warningCounts := map[string]int{
+		"aIice": 1, "a1ice": 1, "Alice": 1, "alice.": 1, "b0b": 1, "williarn": 1, "vvilliam": 1,
+		"alice2": 0, "carol": 0,
+	}
+	for name, want := range warningCounts {
+		if got := conv.namesakes(&membership.Card{Name: name}); len(got) != want {
+			t.Errorf("%s: warnings = %q, want %d", name, got, want)
+		}
+	}
+
+	spare := &membership.Card{Name: "erin"}
+	conv.Names[spare.NodeID()] = spare.Name
+	if got := conv.namesakes(spare); len(got) > 0 {
+		t.Errorf("warnings about a spare's own name = %q, want none", got)
 	}
 }

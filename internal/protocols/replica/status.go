@@ -65,6 +65,9 @@ type Status struct {
 type VersionStatus struct {
 	ModuleVersion         // active version
 	Oldest, Newest uint32 // range supported by this release
+
+	// Unready lists the members that haven't announced support for the version after the active one.
+	Unready []module.MemberID
 }
 
 // Status returns the current status. It has no side effects.
@@ -227,7 +230,8 @@ func (r *Replica) logWaits(now protocols.Time) []module.Wait {
 func (s *state) versionStatus() []VersionStatus {
 	return xslices.Map(s.versions.inForce, func(v ModuleVersion) VersionStatus {
 		r := rangeOf(s.installed[v.Name])
-		return VersionStatus{ModuleVersion: v, Oldest: r.oldest, Newest: r.newest}
+		unready := s.versions.notAnnouncing(s.committee, ModuleVersion{Name: v.Name, Version: v.Version + 1})
+		return VersionStatus{ModuleVersion: v, Oldest: r.oldest, Newest: r.newest, Unready: unready}
 	})
 }
 

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -39,6 +40,10 @@ func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 				if got, want := c.wantWait(0, WaitUpgrade).Members, c.founders.Members[i:]; !slices.Equal(got, want) {
 					t.Errorf("members that the upgrade waits for = %q, want %q", got, want)
 				}
+				versions := c.status(0).Versions
+				if got, want := versions[len(versions)-1].Unready, c.founders.Members[i:]; !slices.Equal(got, want) {
+					t.Errorf("Unready = %q, want %q", got, want)
+				}
 			}
 
 			releases[i] = release{version - 1, version}
@@ -57,8 +62,9 @@ func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 		}
 	}
 
-	want := VersionStatus{ModuleVersion: ModuleVersion{vaultName, 3}, Oldest: 2, Newest: 3}
-	if got := c.status(0).Versions; got[0].ModuleVersion != (ModuleVersion{Name, 1}) || got[len(got)-1] != want {
+	want := VersionStatus{ModuleVersion: ModuleVersion{vaultName, 3}, Oldest: 2, Newest: 3, Unready: c.founders.Members}
+	got := c.status(0).Versions
+	if got[0].ModuleVersion != (ModuleVersion{Name, 1}) || !reflect.DeepEqual(got[len(got)-1], want) {
 		t.Errorf("Versions = %v, want the built-in module first and %v last", got, want)
 	}
 

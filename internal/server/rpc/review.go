@@ -109,8 +109,8 @@ func Escape(text string) string {
 	return strconv.QuoteToASCII(text)
 }
 
-// Skeleton maps ASCII strings to the same result if they differ only in case, spacing, punctuation or letters that
-// resemble digits, such as "Week-10" and "week lO".
+// Skeleton maps ASCII strings to the same result if they differ only in case, spacing, punctuation or characters that
+// look alike, such as "Week-10" and "week lO".
 func Skeleton(text string) string {
 	return strings.Map(func(r rune) rune {
 		r = unicode.ToLower(r)
@@ -123,5 +123,8 @@ func Skeleton(text string) string {
 			return r
 		}
 		return -1 // strings.Map drops the character
-	}, text)
+	}, letterPairs.Replace(text))
 }
+
+// letterPairs replaces the pairs of letters that look like a single one.
+var letterPairs = strings.NewReplacer("rn", "m", "vv", "w", "VV", "w")

@@ -78,6 +78,11 @@ func TestAdmissionWarnsOfADifferentNodeWithASimilarName(t *testing.T) {
 	number := alice.proposalOf(first)
 	alice.run(admitTwin, cli.ExitOK, `^WARNING: Proposal `+number+` admits a DIFFERENT node as "carol"`)
 	bob.until("proposal show "+number, `^WARNING: Proposal \d+ admits a DIFFERENT node as "caro1"`)
+
+	// The proposer's prompt shows the same review as the other operators'.
+	prompt := []string{`^WARNING: The name "memberI" looks like "member1"`, "^if approved +The new member will get"}
+	impostor := alice.run("member admit --yes "+newNode(t, "memberI", 9473).cardFile(), cli.ExitOK, prompt...)
+	bob.until("proposal show "+alice.proposalOf(impostor), "^state +open").want(t, cli.ExitOK, prompt...)
 }
 
 func TestARefusalIsUncertainWhileAnyProposalHasThePayoutID(t *testing.T) {

@@ -43,6 +43,7 @@ func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question stri
 		return nil, nil // already decided
 	}
 
+	cli.Fields(s.Err, (&Review{p}).consequences())
 	PrintPreview(s.Err, p.Preview)
 	if !s.noVote {
 		if err := confirmVote(s.App, p.Preview, c, question); err != nil {

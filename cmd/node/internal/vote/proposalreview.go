@@ -35,6 +35,12 @@ func (r *Review) details() [][2]string {
 	})
 }
 
+// consequences returns the rows that every voter sees, including the proposal's author.
+func (r *Review) consequences() [][2]string {
+	return append(r.details(),
+		[2]string{"if approved", r.Review.GetEffect()}, [2]string{"PROBLEM", r.Review.GetProblem()})
+}
+
 // Findings returns the JSON for the proposal's details, problem and warnings.
 func (r *Review) Findings() cli.JSONParts {
 	return cli.JSONParts{
@@ -56,8 +62,7 @@ func (r *Review) Print(w io.Writer) {
 		rows = append(rows, [2]string{"expires", cli.When(r.ExpireTime)})
 	}
 	rows = append(rows, tallyFields(r.Proposal)...)
-	rows = append(rows, r.details()...)
-	rows = append(rows, [2]string{"if approved", r.Review.GetEffect()}, [2]string{"PROBLEM", r.Review.GetProblem()})
+	rows = append(rows, r.consequences()...)
 	cli.Fields(w, rows)
 
 	header := strings.ToUpper(cli.Clean(strings.Join(r.Review.GetColumns(), " ")))
