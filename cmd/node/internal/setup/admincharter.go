@@ -31,6 +31,7 @@ type charterView struct {
 	Founders   []string        `json:"founders"`
 	Threshold  int             `json:"threshold"`
 	Birthday   *bitcoin.Height `json:"birthday,omitempty"` // nil for a signing-only federation
+	GapLimit   uint32          `json:"gapLimit,omitempty"` // 0 for the default
 	Bonds      *bondTermsView  `json:"bonds,omitempty"`
 	Pool       *poolTermsView  `json:"pool,omitempty"`
 }
@@ -83,9 +84,15 @@ func viewSummary(s frostfed.Summary) (charterView, error) {
 		return view, err
 	}
 
-	view.Birthday = &terms.Birthday
+	return view.withTerms(terms), nil
+}
+
+// withTerms adds every term to the view, because founders agree to whatever the charter says.
+func (v charterView) withTerms(terms funds.Terms) charterView {
+	v.Birthday = &terms.Birthday
+	v.GapLimit = terms.GapLimit
 	if b := terms.Bonds; b != nil {
-		view.Bonds = &bondTermsView{
+		v.Bonds = &bondTermsView{
 			AmountSat:    int64(b.Amount),
 			EntryFeeSat:  int64(b.EntryFee),
 			ExitDelay:    b.Delay,
@@ -97,7 +104,7 @@ func viewSummary(s frostfed.Summary) (charterView, error) {
 	}
 
 	if p := terms.Pool; p != nil {
-		view.Pool = &poolTermsView{
+		v.Pool = &poolTermsView{
 			PaydayEvery:   p.PaydayEvery,
 			Renewal:       p.RenewAfter,
 			FallbackDelay: p.FallbackDelay,
@@ -107,13 +114,13 @@ func viewSummary(s frostfed.Summary) (charterView, error) {
 			MinCredit:     int64(p.MinCredit),
 		}
 		feeScript := p.FederationFee.Script
-		if network, err := bitcoin.ParseNetwork(s.Network); err == nil && len(feeScript) > 0 {
-			if view.Pool.FederationFeeAddress, err = bitcoin.EncodeAddress(network, feeScript); err != nil {
-				view.Pool.FederationFeeAddress = fmt.Sprintf("script %x", feeScript)
+		if network, err := bitcoin.ParseNetwork(v.Network); err == nil && len(feeScript) > 0 {
+			if v.Pool.FederationFeeAddress, err = bitcoin.EncodeAddress(network, feeScript); err != nil {
+				v.Pool.FederationFeeAddress = fmt.Sprintf("script %x", feeScript)
 			}
 		}
 	}
-	return view, nil
+	return v
 }
 
 // rows formats the charter for display, using the threshold for a committee of n members.
@@ -143,6 +150,9 @@ func (v charterView) rows(n int) [][2]string {
 	add := func(name, format string, args ...any) {
 		rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
 	}
+	if v.GapLimit != 0 {
+		add("gap limit", "members watch %d unused addresses", v.GapLimit)
+	}
 	if b := v.Bonds; b != nil {
 		add("bond", "at least %s, plus an entry fee of %s", cli.Amount(b.AmountSat), cli.Amount(b.EntryFeeSat))
 		add("exit", "after %d blocks for a bond, %d for a deposit; bonds are renewed after %d",
@@ -155,8 +165,9 @@ func (v charterView) rows(n int) [][2]string {
 		add("pool", "a payday every %d blocks; UTXOs are renewed after %d", p.PaydayEvery, p.Renewal)
 		add("fallback payouts", "valid after %d blocks, with a higher fee tier every %d blocks after that",
 			p.FallbackDelay, p.FeeTierDelay)
-		add("accounts", "opened by a credit of at least %d sat", p.MinCredit)
-		if p.FederationFee > 0 {
+		add("accounts", "opened by a credit of at least %d sat; small ones are paid after %d idle blocks",
+			p.MinCredit, p.IdleAfter)
+		if p.FederationFee > 0 || p.FederationFeeAddress != "" {
 			add("federation fee", "%s of each reward, to %s", percent(p.FederationFee), p.FederationFeeAddress)
 		}
 	}
@@ -183,7 +194,8 @@ func CharterCmd(a *cli.App) *cobra.Command {
 FILE, including the federation ID, founders and terms. The charter never changes; use
 'frostfed member list' to see the current members.
 
-JSON: an object with federation, name, network, founders, threshold, birthday, bonds and pool.`,
+JSON: an object with federation, name, network, founders, threshold, birthday, gapLimit (unless
+it's the default), bonds and pool.`,
 		Example: "  frostfed admin charter\n  frostfed admin charter charter.toml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
