@@ -1450,7 +1450,7 @@ type Reward struct {
 	BalanceTableId string `protobuf:"bytes,6,opt,name=balance_table_id,json=balanceTableId,proto3" json:"balance_table_id,omitempty"`
 	// How many balance tables have been decided for this reward. 0 once it can no longer be corrected.
 	Revision int32 `protobuf:"varint,7,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The members' reports on the next balance table.
+	// The members' reports on the next balance table. If a provisional reward has any, its table is disputed.
 	Reports []*Reward_Report `protobuf:"bytes,8,rep,name=reports,proto3" json:"reports,omitempty"`
 	// A detailed explanation of why this member doesn't have a balance table, or empty.
 	OwnProblem string `protobuf:"bytes,9,opt,name=own_problem,json=ownProblem,proto3" json:"own_problem,omitempty"`
@@ -1972,9 +1972,13 @@ type ListBalanceTableRowsRequest struct {
 	Parent string `protobuf:"bytes,4,opt,name=parent,proto3" json:"parent,omitempty"`
 	// If true, lists the balance table that would result from the weights reported by this member's pool node. Only
 	// applies to rewards for which this member reports PROBLEM_MISMATCH.
-	Mismatched    bool `protobuf:"varint,5,opt,name=mismatched,proto3" json:"mismatched,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Mismatched bool `protobuf:"varint,5,opt,name=mismatched,proto3" json:"mismatched,omitempty"`
+	// If set, lists the balance table with this ID, from one of the parent reward's reports. This member downloads it
+	// from the members that support it. If that takes over 20 seconds, the call fails with REASON_NOT_READY, and can be
+	// repeated. To vote for the table, pass its rows to CorrectReward. Can't be combined with mismatched.
+	BalanceTableId string `protobuf:"bytes,6,opt,name=balance_table_id,json=balanceTableId,proto3" json:"balance_table_id,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListBalanceTableRowsRequest) Reset() {
@@ -2040,6 +2044,13 @@ func (x *ListBalanceTableRowsRequest) GetMismatched() bool {
 		return x.Mismatched
 	}
 	return false
+}
+
+func (x *ListBalanceTableRowsRequest) GetBalanceTableId() string {
+	if x != nil {
+		return x.BalanceTableId
+	}
+	return ""
 }
 
 // Response message for ListBalanceTableRows.
@@ -2652,7 +2663,7 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x13ListRewardsResponse\x12-\n" +
 	"\arewards\x18\x01 \x03(\v2\x13.frostfed.v1.RewardR\arewards\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x125\n" +
-	"\ahistory\x18\x03 \x01(\v2\x1b.frostfed.v1.PaymentHistoryR\ahistory\"\xa9\x01\n" +
+	"\ahistory\x18\x03 \x01(\v2\x1b.frostfed.v1.PaymentHistoryR\ahistory\"\xd3\x01\n" +
 	"\x1bListBalanceTableRowsRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
@@ -2661,7 +2672,8 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x06parent\x18\x04 \x01(\tR\x06parent\x12\x1e\n" +
 	"\n" +
 	"mismatched\x18\x05 \x01(\bR\n" +
-	"mismatched\"\x92\x01\n" +
+	"mismatched\x12(\n" +
+	"\x10balance_table_id\x18\x06 \x01(\tR\x0ebalanceTableId\"\x92\x01\n" +
 	"\x1cListBalanceTableRowsResponse\x12J\n" +
 	"\x12balance_table_rows\x18\x01 \x03(\v2\x1c.frostfed.v1.BalanceTableRowR\x10balanceTableRows\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xa8\x01\n" +

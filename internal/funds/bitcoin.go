@@ -73,6 +73,10 @@ func (c Config) Extend(ctx context.Context, base member.Config, charter *members
 		if err != nil {
 			return nil, err
 		}
+		f.wiring.Pool.Corrections, err = loadCorrections(base.Dir.CorrectionsPath())
+		if err != nil {
+			return nil, err
+		}
 	}
 	f.ledgerFile, err = base.Dir.OpenLedger()
 	if err != nil {

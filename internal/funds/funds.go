@@ -23,6 +23,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/internal/funds/pool/history"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/core"
@@ -96,6 +97,8 @@ type hooks struct {
 	fetcher        *ledger.Fetcher
 	claimsAreStale bool // whether the claims may have changed since saveClaims last stored them
 
+	savedCorrections []*poolstate.Correction // the contents of the corrections file
+
 	memberCtx context.Context // done once the member stops
 	workers   sync.WaitGroup  // the goroutines that maintain the history
 }
@@ -107,6 +110,7 @@ func (h *hooks) Attach(inner *member.Member) core.Extension {
 	h.fetcher = ledger.NewFetcher(h.journal, h.mayReadLedger)
 	h.wiring.Ledger = h.fetcher
 	h.b = wiring.New(h.wiring)
+	h.savedCorrections = h.wiring.Pool.Corrections
 	if h.hasPool {
 		h.history = history.New(history.Config{
 			Dir:     h.dir.HistoryPath(),
@@ -139,5 +143,6 @@ func (h *hooks) Close() error {
 func (h *hooks) Save(lc member.LoopContext, events []module.Event) error {
 	ledgerErr := h.saveLedger(lc, events)
 	claimsErr := h.saveClaims(lc, events)
-	return errors.Join(ledgerErr, claimsErr)
+	correctionsErr := h.saveCorrections()
+	return errors.Join(ledgerErr, claimsErr, correctionsErr)
 }

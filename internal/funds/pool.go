@@ -54,7 +54,11 @@ type PoolStatus struct {
 	// ProposedPayday is the payday awaiting votes, or nil.
 	ProposedPayday *poolstate.Payday
 
-	IsClosing bool
+	// ProposedRewards lists that payday's rewards that can still be corrected.
+	ProposedRewards []wire.OutPoint
+
+	NeedsApproval bool // see [poolstate.Module.NeedsApproval]
+	IsClosing     bool
 
 	// Statement is the latest statement published by this process, or nil. The caller must not modify it.
 	Statement *pool.Statement
@@ -66,7 +70,12 @@ type PoolStatus struct {
 // Status returns the current state of the pool.
 func (pl Pool) Status(ctx context.Context) (PoolStatus, error) {
 	return queryPool(ctx, pl.f, func(lc loopContext, m *poolstate.Module) (PoolStatus, error) {
-		p := PoolStatus{Params: m.Params(), IsClosing: m.IsClosing()}
+		p := PoolStatus{
+			Params:          m.Params(),
+			ProposedRewards: m.ProposedRewards(),
+			NeedsApproval:   m.NeedsApproval(),
+			IsClosing:       m.IsClosing(),
+		}
 		p.Address, p.AddressErr = lc.poolAddress()
 		p.AddressWarning = lc.addressWarning()
 		p.Statement, _ = lc.Bitcoin.PoolReactor.Statement()
@@ -134,7 +143,7 @@ func (pl Pool) PaydayPayees(ctx context.Context, proposal module.ProposalID) (po
 // (see [poolstate.Reactor.Correct]). If a quorum supports the table at that point, it also waits for the decision. It
 // does nothing if the reward already has that table.
 //
-// Until there's a decision, the vote stands unless [Pool.WithdrawCorrection] is called or this process exits.
+// Until there's a decision, the vote stands unless [Pool.WithdrawCorrection] is called.
 func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.BalanceTable) error {
 	if !pl.f.hasPool {
 		return cmp.Or(pl.f.Err(), ErrNoPool)
@@ -207,8 +216,8 @@ func (pl Pool) WithdrawCorrection(ctx context.Context, reward wire.OutPoint) err
 			return nil
 		})
 	})
-	if isWithdrawn {
-		return nil // nothing needs persisting, so it doesn't matter if ctx is now done
+	if isWithdrawn && err != nil { // Unless the change was stored, a restart brings the vote back.
+		return &member.UnknownOutcomeError{Err: err}
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -338,7 +339,7 @@ func (s *Service) ListBalanceTableRows(
 	if err != nil {
 		return nil, err
 	}
-	table, err := s.balanceTable(ctx, request.GetParent(), request.GetMismatched())
+	table, err := s.balanceTable(ctx, request)
 	if err != nil {
 		return nil, err
 	}
@@ -363,8 +364,14 @@ func (s *Service) ListBalanceTableRows(
 
 // balanceTable returns the balance table for a payday, reward or UTXO. It's empty if the reward or UTXO is undecided,
 // except that a reward whose payday was canceled shows the canceled table.
-func (s *Service) balanceTable(ctx context.Context, parent string, isMismatched bool) (pool.BalanceTable, error) {
-	if isMismatched {
+func (s *Service) balanceTable(
+	ctx context.Context, request *pb.ListBalanceTableRowsRequest,
+) (pool.BalanceTable, error) {
+	parent := request.GetParent()
+	if request.GetBalanceTableId() != "" {
+		return s.reportedBalanceTable(ctx, request)
+	}
+	if request.GetMismatched() {
 		return s.mismatchedBalanceTable(ctx, parent)
 	}
 	if id, err := rpc.ProposalID(parent); err == nil {
@@ -393,6 +400,20 @@ func (s *Service) balanceTable(ctx context.Context, parent string, isMismatched 
 		return s.funds.Pool().PastBalanceTable(ctx, asReward)
 	}
 	return table, err
+}
+
+func (s *Service) reportedBalanceTable(
+	ctx context.Context, request *pb.ListBalanceTableRowsRequest,
+) (pool.BalanceTable, error) {
+	reward, err := outPointID(rpc.RewardCollection, request.Parent)
+	if err != nil {
+		return nil, err
+	}
+	id, err := hex.DecodeString(request.BalanceTableId)
+	if err != nil || len(id) != len(module.Hash{}) || request.Mismatched {
+		return nil, rpc.Invalid("balance_table_id must be 64 hex digits, and can't be combined with mismatched")
+	}
+	return s.funds.Pool().ReportedBalanceTable(ctx, reward, module.Hash(id))
 }
 
 func (s *Service) mismatchedBalanceTable(ctx context.Context, name string) (pool.BalanceTable, error) {

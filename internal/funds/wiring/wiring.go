@@ -61,6 +61,7 @@ type PoolConfig struct {
 	Publisher    poolstate.Publisher // required
 	MaxAccounts  int
 	PublishDelay protocols.Time
+	Corrections  []*poolstate.Correction
 }
 
 // Bitcoin holds the Bitcoin modules and this member's reactors for them. Once set, the fields never change.
@@ -89,9 +90,10 @@ type Bitcoin struct {
 	// BondKey is the compressed public key that can withdraw this member's bond. It's zero if Bonds is nil.
 	BondKey bitcoin.PublicKey
 
-	// Pool and PoolReactor are nil unless the charter includes the pool module.
+	// Pool, PoolReactor and PoolTables are nil unless the charter includes the pool module.
 	Pool        *poolstate.Module
 	PoolReactor *poolstate.Reactor
+	PoolTables  *poolstate.TableService
 }
 
 // BitcoinModules returns the modules that follow [core.BuiltinModules] in the charter of a federation that holds
@@ -218,7 +220,9 @@ func (b *Bitcoin) poolModule(c core.Base) ([]module.Instance, error) {
 		Publisher:    pool.Publisher,
 		MaxAccounts:  pool.MaxAccounts,
 		PublishDelay: pool.PublishDelay,
+		Corrections:  pool.Corrections,
 	})
+	b.PoolTables = poolstate.NewTableService(b.PoolReactor)
 	return []module.Instance{{Module: b.Pool, Reactor: b.PoolReactor}}, nil
 }
 
@@ -240,6 +244,10 @@ func (b *Bitcoin) Services() []core.Service {
 	services := []core.Service{{Module: chainstate.Name, Name: "outages", Service: b.Outages}}
 	if b.cfg.Ledger != nil {
 		services = append(services, core.Service{Module: wallet.Name, Name: "ledger", Service: b.cfg.Ledger})
+	}
+	if b.Pool != nil {
+		tables := core.Service{Module: poolstate.Name, Name: poolstate.TableServiceName, Service: b.PoolTables}
+		services = append(services, tables)
 	}
 	return services
 }

@@ -266,6 +266,9 @@ func (d Dir) PublicPath() string { return d.path(publicDir) }
 // HistoryPath returns the directory for a pool's payment history.
 func (d Dir) HistoryPath() string { return d.path(historyDir) }
 
+// CorrectionsPath returns the path of the operator's standing votes for a pool's balance tables.
+func (d Dir) CorrectionsPath() string { return d.path("corrections.bin") }
+
 // UnneededPath returns the path of the list of public files awaiting deletion.
 func (d Dir) UnneededPath() string { return d.path(unneededFile) }
 

@@ -23,6 +23,7 @@
 //	evidence/*.pem    proofs of misbehavior, which anyone can verify
 //	claims.bin        bonds only: outputs the member can spend unilaterally with Exit; contains no secrets
 //	public/           pools only: statements, balance tables and fallback payouts, unless configured to go elsewhere
+//	corrections.bin   pools only: the operator's standing votes for balance tables
 //	unneeded.json     pools only: public files awaiting deletion
 //	history/          pools only: recent transactions for the payment history; fetched again if they're lost
 //	api.sock          API socket, while the member is serving it

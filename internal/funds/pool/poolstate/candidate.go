@@ -43,9 +43,9 @@ type candidate struct {
 	// answer is nil until the first job finishes.
 	answer *answer
 
-	// fromOperator is true if the operator supplied the table through Reactor.Correct. In that case, the pool node
-	// isn't queried.
-	fromOperator bool
+	// vote is set if the operator supplied the table through Reactor.Correct. In that case, the pool node isn't
+	// queried.
+	vote *Correction
 
 	askAt    protocols.Time // when the next job starts, or protocols.Never
 	retries  int            // failures since the last block
@@ -107,6 +107,11 @@ func (r *Reactor) current(c *candidate) (reward, bool) {
 // that they can't crowd out the jobs that compute and publish fallback payouts (spec pool-5).
 func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 	r.candidates = slices.DeleteFunc(r.candidates, func(c *candidate) bool {
+		if c.vote != nil {
+			// An operator's vote can't be recomputed, so keep it through a reorg, or while the state is catching up.
+			w, isKnown := r.state.reward(c.reward)
+			return !isKnown || w.revision > c.revision
+		}
 		_, isCurrent := r.current(c)
 		return !isCurrent
 	})
@@ -171,7 +176,7 @@ func (r *Reactor) advanceCandidates(now protocols.Time, out *module.Effects) pro
 			out.Out = append(out.Out, missing)
 		}
 
-		if !w.isAutomatic() || c.fromOperator || c.isAsking {
+		if !w.isAutomatic() || c.vote != nil || c.isAsking {
 			continue
 		}
 		if now < c.askAt {
@@ -196,7 +201,7 @@ func (r *Reactor) scheduleSlowRetry() {
 	var failed []*candidate
 	for _, c := range r.candidates {
 		w, ok := r.current(c)
-		if !ok || !w.isAutomatic() || c.fromOperator {
+		if !ok || !w.isAutomatic() || c.vote != nil {
 			continue
 		}
 		if c.isAsking || c.askAt != protocols.Never {
@@ -325,8 +330,8 @@ func tooLargeError(table pool.BalanceTable, limit int) error {
 // pool-6). It takes effect once a quorum of operators have supplied the same table. The amounts must add up to
 // [Reward.Value], and the heights are ignored. An empty table removes the current one.
 //
-// The member discards the table when it restarts, or when any table is decided for the reward. Errors wrap ErrFinal,
-// ErrLimit, ErrStale or pool.ErrBalanceTable. The driver must call Advance afterward.
+// The vote stands until any table is decided for the reward, and the member doesn't approve the reward's payday in the
+// meantime. Errors wrap ErrFinal, ErrLimit, ErrStale or pool.ErrBalanceTable. The driver must call Advance afterward.
 func (r *Reactor) Correct(reward wire.OutPoint, table pool.BalanceTable) error {
 	w, err := r.state.openReward(reward)
 	if err != nil {
@@ -346,12 +351,13 @@ func (r *Reactor) Correct(reward wire.OutPoint, table pool.BalanceTable) error {
 	for i := range table {
 		table[i].Credited = w.height
 	}
-	a := newAnswer(reward, w.revision, table)
-	if a.table == w.table {
+	vote := &Correction{reward: reward, revision: w.revision, table: table}
+	c := vote.candidate()
+	if c.answer.table == w.table {
 		return fmt.Errorf("%w: the reward's balance table would not change", ErrStale)
 	}
 
-	r.setCandidate(&candidate{reward: reward, revision: w.revision, answer: a, fromOperator: true})
+	r.setCandidate(c)
 	return nil
 }
 
@@ -359,7 +365,7 @@ func (r *Reactor) Correct(reward wire.OutPoint, table pool.BalanceTable) error {
 // fewer than threshold members do.
 func (r *Reactor) AwaitsOperators(reward wire.OutPoint, self module.MemberID, threshold int) bool {
 	i, found := r.findCandidate(reward)
-	if !found || !r.candidates[i].fromOperator {
+	if !found || r.candidates[i].vote == nil {
 		return false
 	}
 	c := r.candidates[i]
@@ -379,7 +385,7 @@ func (a *answer) agrees(report Report) bool {
 // WithdrawCorrection retracts this member's vote for a table passed to [Reactor.Correct]. The driver must call Advance
 // afterward.
 func (r *Reactor) WithdrawCorrection(reward wire.OutPoint) {
-	if i, found := r.findCandidate(reward); found && r.candidates[i].fromOperator {
+	if i, found := r.findCandidate(reward); found && r.candidates[i].vote != nil {
 		r.setCandidate(&candidate{reward: reward, revision: r.candidates[i].revision})
 	}
 }

@@ -59,6 +59,8 @@ type site struct {
 
 	// source, if set, replaces shares.
 	source func(block chainhash.Hash) (pool.Shares, error)
+
+	corrections []*poolstate.Correction
 }
 
 var errNoWeights = errors.New("no weights for this block")
@@ -189,6 +191,7 @@ func newWorld(t testing.TB, s setup) *world {
 			Source:      site,
 			Publisher:   site.dir,
 			MaxAccounts: s.maxAccounts,
+			Corrections: site.corrections,
 			Sign: func(preimage []byte) ([64]byte, error) {
 				return [64]byte(ed25519.Sign(base.Secrets.Identity, preimage)), nil
 			},

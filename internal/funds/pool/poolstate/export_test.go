@@ -139,8 +139,6 @@ func ChunkedCredits(reward wire.OutPoint, revision int, chunks ...pool.BalanceTa
 
 var ChunkID = chunkID
 
-func (m *Module) NeedsApproval() bool { return m.needsApproval }
-
 func BareCredit(reward wire.OutPoint, revision int, table module.Hash, chunk []byte) []byte {
 	return encode(&credit{reward: reward, revision: revision, table: table, chunk: chunk})
 }
@@ -161,4 +159,22 @@ func (m *Module) KeyChainOp(generation int, id ed25519.PrivateKey, certify func(
 	previous, _ := m.chain.Key(m.keys[generation-1].treasury) // Treasury keys are never removed from the state.
 	task := must(newTasks(previous, message))[0]
 	return encode(&certificate{generation, [64]byte(certify(task.Items[0]))})
+}
+
+// TableRequest returns the message that asks for a chunk.
+func TableRequest(id module.Hash) []byte { return codec.Write((&tableMessage{data: id[:]}).layout) }
+
+// TableAnswers returns the ID of a table with the given chunks, which may be invalid, and the messages that send it.
+func TableAnswers(chunks ...pool.BalanceTable) (id module.Hash, answers [][]byte) {
+	for _, rows := range slices.Backward(chunks) {
+		answer := tableMessage{isAnswer: true, data: chunk{next: id, rows: rows}.encode()}
+		id = chunkID(answer.data)
+		answers = slices.Insert(answers, 0, codec.Write(answer.layout))
+	}
+	return id, answers
+}
+
+// Support makes a member report a table that it doesn't have, as the replacement for a reward's first one.
+func (r *Reactor) Support(reward wire.OutPoint, table module.Hash) {
+	r.setCandidate(&candidate{reward: reward, revision: 1, answer: &answer{table: table}})
 }

@@ -87,10 +87,13 @@ type ReactorConfig struct {
 	// signing the transaction. Watchtowers, which copy the fallback payouts, must poll more often than this. Zero means
 	// DefaultPublishDelay.
 	PublishDelay protocols.Time
+
+	// Corrections is the last result of [Reactor.Corrections] before the member restarted.
+	Corrections []*Correction
 }
 
-// A Reactor is a member's local counterpart to the [Module]. It doesn't persist anything. On startup, it recomputes all
-// fallback payouts and either fetches their signatures from the other members or signs them again.
+// A Reactor is a member's local counterpart to the [Module]. It doesn't persist any records. On startup, it recomputes
+// all fallback payouts and either fetches their signatures from the other members or signs them again.
 type Reactor struct {
 	module.Passive
 
@@ -129,6 +132,9 @@ type Reactor struct {
 	spend         policy.Spend
 	spendProposal module.ProposalID
 
+	// votesForPayday is true if the log showed this member's yes vote for the open payday when Desired last ran.
+	votesForPayday bool
+
 	// isDirty is true if an input has arrived since the last Advance, and deadline is what that Advance returned.
 	isDirty  bool
 	deadline protocols.Time
@@ -145,6 +151,9 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	cfg.MaxAccounts = cmp.Or(cfg.MaxAccounts, DefaultMaxAccounts)
 	cfg.PublishDelay = cmp.Or(cfg.PublishDelay, DefaultPublishDelay)
 	r := &Reactor{state: state, cfg: cfg, signer: newSigner(), isDirty: true}
+	for _, vote := range cfg.Corrections {
+		r.setCandidate(vote.candidate())
+	}
 	cfg.Wallet.SetHold(Name, r.checkFallbacksPublished)
 	cfg.Policy.AddQueue(state.Queued)
 	return r
@@ -217,6 +226,9 @@ func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte)
 	r.cfg.Policy.CountVotes(local, r.spendOfPayday) // toward this member's daily limit
 
 	self := local.Self()
+	r.votesForPayday = slices.ContainsFunc(local.Proposals(), func(p module.OpenProposal) bool {
+		return p.ID == r.state.openProposal && slices.Contains(p.Yes, self)
+	})
 	directOps = slices.Concat(r.keyChainOps(self), r.reports(self), r.limitOps(self))
 
 	if len(r.renewals) > 0 && r.cfg.Chain.Ready() == nil {
@@ -233,12 +245,20 @@ func (r *Reactor) Desired(local module.Local) (directOps, observations [][]byte)
 	return directOps, observations
 }
 
-// Review checks a payday against this member's limits and validator (spec pool-9).
+// Review checks a payday against this member's disputes, limits and validator (spec pool-6, pool-9).
 func (r *Reactor) Review(local module.Local, proposal module.Motion) error {
-	if spend, ok := r.spendOfPayday(proposal); ok {
-		return r.cfg.Policy.ReviewSpend(local, proposal, spend)
+	spend, ok := r.spendOfPayday(proposal)
+	if !ok {
+		return module.ErrUndecided
 	}
-	return module.ErrUndecided
+	if reward, isDisputed := r.disputedReward(); isDisputed {
+		return r.cfg.Policy.Delay(proposal.ID, module.Wait{
+			Reason:  WaitCorrection,
+			Until:   fmt.Sprintf("reward %v is corrected, or the operator withdraws the vote to correct it", reward),
+			Members: []module.MemberID{local.Self()},
+		})
+	}
+	return r.cfg.Policy.ReviewSpend(local, proposal, spend)
 }
 
 // spendOfPayday describes the proposed payday to the policy module. All fees come out of the payees' balances, so the

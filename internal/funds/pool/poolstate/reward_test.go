@@ -363,9 +363,9 @@ func TestTableCanBeCorrectedUntilItsPayday(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestRestartRetractsACorrection checks rule pool-5: a vote doesn't survive a restart, so its report must not make the
-// next voter wait for a decision.
-func TestRestartRetractsACorrection(t *testing.T) {
+// TestLostCorrectionIsRetracted checks rule pool-5: if a member restarts without its stored vote, its report must not
+// make the next voter wait for a decision.
+func TestLostCorrectionIsRetracted(t *testing.T) {
 	w := newWorld(t, setup{})
 	op := w.reward(btc, weights{"mallory": 1})
 	w.correct(op, weights{"alice": 1e8}.table(), 0)

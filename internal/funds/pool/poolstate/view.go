@@ -127,6 +127,9 @@ func (m *Module) ProposedPayday() (Payday, bool) {
 	return p.export(), ok
 }
 
+// NeedsApproval reports whether paydays wait for the operators, because an earlier one was refused or canceled.
+func (m *Module) NeedsApproval() bool { return m.needsApproval }
+
 // Payees returns a copy of the payees of the proposed payday or a recent one, with their balances before fees.
 func (m *Module) Payees(proposal module.ProposalID) pool.BalanceTable {
 	p, _ := m.payday(proposal) // An unknown payday yields the empty table.

@@ -79,10 +79,9 @@ func (r *Reactor) rewardWaits(local module.Local, l *waitList) {
 	slices.SortStableFunc(rewards, func(a, b Reward) int { return cmp.Compare(b.Value, a.Value) })
 	for _, w := range rewards {
 		describe := func() (string, []module.MemberID) { return r.describeReward(local, w) }
-		i, found := r.findCandidate(w.OutPoint)
 		if w.BalanceTable == noTable {
 			l.add(WaitUndecided, describe)
-		} else if found && r.candidates[i].fromOperator {
+		} else if len(w.Reports) > 0 {
 			l.add(WaitCorrection, describe)
 		}
 	}
@@ -105,6 +104,9 @@ func (r *Reactor) describeReward(local module.Local, w Reward) (until string, ot
 		answer := report.Problem.String()
 		if report.Problem == NoProblem {
 			answer = fmt.Sprintf("reports table %.8s", report.BalanceTable)
+		}
+		if report.Problem == NoProblem && report.BalanceTable == noTable {
+			answer = "votes to remove the table"
 		}
 		if supporters[answer] == nil {
 			answers = append(answers, answer)

@@ -25,6 +25,7 @@ const TONES = {
 const stateBadge = item => badge(enumText(item.state), TONES[item.state]);
 
 const isUndecided = reward => reward.state === 'STATE_UNDECIDED';
+const isDisputed = reward => reward.state === 'STATE_PROVISIONAL' && reward.reports.length > 0;
 
 /** Returns the height at which a payday can first spend a reward. An imported reward has no block hash. */
 const maturesAt = reward => reward.blockHash ? reward.height + COINBASE_MATURITY - 1 : reward.height;
@@ -96,6 +97,15 @@ function undecidedNote(undecided) {
     <p><a href=${UNDECIDED_GUIDE} target="_blank">What to do if a reward stays undecided</a></p></div>`;
 }
 
+function disputeNote(disputed) {
+  if (!disputed.length) return '';
+  const subject = disputed.length === 1 ? 'A reward is' : `${int(disputed.length)} rewards are`;
+  return html`<div class="note warn-box"><h3>${subject} disputed</h3>
+    <p>An operator is voting to correct how ${btc(sum(disputed.map(r => r.valueSat)))} is divided. Unless enough members
+      object, a payday will make the current division final. To review the correction, run
+      <code>frostfed pool rewards ${disputed[0].height}</code></p></div>`;
+}
+
 function redistribution({ noAddressSat = 0, belowMinimumSat = 0 } = {}) {
   const line = (sat, from) => Number(sat) ? html`<p>${btc(sat)} from ${from} went to the other miners.</p>` : '';
   return html`${line(noAddressSat, 'logins without a valid address')}
@@ -108,6 +118,8 @@ function reward(r) {
   return html`<li class="payout">
     <div class="title"><span class="grow"><b>Block ${int(r.height)}</b> ${stateBadge(r)}</span>${btc(r.valueSat)}</div>
     ${isUndecided(r) && r.ownProblem ? html`<p>On this node: ${foreign(r.ownProblem)}</p>` : ''}
+    ${isDisputed(r) ? html`<p class="warn">Disputed by
+      ${foreign(r.reports.map(report => report.member.displayName).join(', '))}.</p>` : ''}
     ${isMaturing ? html`<p>Matures in ${plural(blocksLeft, 'block')}.</p>` : ''}
     ${r.state === 'STATE_ORPHANED' ? html`<p>A reorganization removed this block, so its reward is lost.</p>`
     : redistribution(r.redistribution)}</li>`;
@@ -116,9 +128,9 @@ function reward(r) {
 function rewards(newestFirst) {
   if (!newestFirst.length) return html`<p class="none">${noneKnown('recent rewards', 'No recent rewards.')}</p>`;
 
-  // Newer rewards mustn't push an undecided one off the list.
-  const undecided = newestFirst.filter(isUndecided).slice(0, ROWS);
-  const shown = newestFirst.filter((r, i) => i < ROWS || undecided.includes(r));
+  // Newer rewards mustn't push an undecided or disputed one off the list.
+  const unsettled = newestFirst.filter(r => isUndecided(r) || isDisputed(r)).slice(0, ROWS);
+  const shown = newestFirst.filter((r, i) => i < ROWS || unsettled.includes(r));
   return html`<ul>${shown.map(reward)}</ul>
     ${shown.length < newestFirst.length ? html`<p class="foot">For more, run <code>frostfed pool rewards</code></p>`
     : ''}`;
@@ -160,6 +172,7 @@ export function miningPool() {
     <div class="head"><h2 id="pool-title">Mining pool ${pool.closing ? badge('closed', 'warn') : ''}</h2></div>
     ${outOfDateNote()}
     ${undecidedNote(newestFirst.filter(isUndecided))}
+    ${disputeNote(newestFirst.filter(isDisputed))}
     <div class="card summary">
       ${owed(pool)}
       <div><h3>Next payday</h3>${nextPayday(pool)}

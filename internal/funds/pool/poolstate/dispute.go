@@ -1,0 +1,107 @@
+package poolstate
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// This file keeps a member from approving a payday while its operator is voting to correct one of the payday's rewards.
+// Approving it would make the disputed table final (spec pool-6).
+
+// A Correction is an operator's standing vote for a reward's next balance table.
+type Correction struct {
+	reward   wire.OutPoint
+	revision int
+	table    pool.BalanceTable
+}
+
+func (c *Correction) candidate() *candidate {
+	return &candidate{reward: c.reward, revision: c.revision, answer: newAnswer(c.reward, c.revision, c.table), vote: c}
+}
+
+func layoutCorrections(c *codec.Codec, list *[]*Correction) {
+	codec.Items(c, list, func(item **Correction) {
+		vote := codec.New(c, item)
+		bitcoin.LayoutOutPoint(c, &vote.reward)
+		codec.Int(c, 4, &vote.revision)
+		codec.List(c, 4, (*[]pool.Account)(&vote.table), func(a *pool.Account) {
+			codec.Bytes(c, 1, &a.ID)
+			codec.Int(c, 8, &a.Amount)
+			codec.Int(c, 4, &a.Credited)
+		})
+	})
+}
+
+// Corrections returns the operator's standing votes. They're immutable, so the driver can compare the pointers to
+// detect a change. It must store a change before it sends any more messages.
+func (r *Reactor) Corrections() []*Correction {
+	var list []*Correction
+	for _, c := range r.candidates {
+		if c.vote != nil {
+			list = append(list, c.vote)
+		}
+	}
+	return list
+}
+
+// EncodeCorrections serializes corrections, preceded by a checksum.
+func EncodeCorrections(list []*Correction) []byte {
+	body := codec.Write(func(c *codec.Codec) { layoutCorrections(c, &list) })
+	sum := sha256.Sum256(body)
+	return slices.Concat(sum[:], body)
+}
+
+// DecodeCorrections decodes the output of [EncodeCorrections].
+func DecodeCorrections(data []byte) ([]*Correction, error) {
+	body := data[min(len(data), sha256.Size):]
+	if sum := sha256.Sum256(body); !bytes.HasPrefix(data, sum[:]) {
+		return nil, errors.New("wrong checksum")
+	}
+
+	var list []*Correction
+	err := codec.Parse(body, func(c *codec.Codec) { layoutCorrections(c, &list) })
+	return list, err
+}
+
+// ProposedRewards returns the open payday proposal's rewards whose tables can still change.
+func (m *Module) ProposedRewards() []wire.OutPoint {
+	var rewards []wire.OutPoint
+	proposed, _ := m.payday(m.openProposal) // With no open proposal, we get the zero payday, which has no inputs.
+	for _, op := range proposed.inputs {
+		if input, ok := m.record(op); ok && input.state == pool.Provisional {
+			rewards = append(rewards, input.reward)
+		}
+	}
+	return rewards
+}
+
+// disputedReward returns a reward in the proposed payday that this member's operator is voting to correct.
+func (r *Reactor) disputedReward() (wire.OutPoint, bool) {
+	for _, op := range r.state.ProposedRewards() {
+		i, found := r.findCandidate(op)
+		if !found || r.candidates[i].vote == nil {
+			continue
+		}
+		if _, isCurrent := r.current(r.candidates[i]); isCurrent {
+			return op, true
+		}
+	}
+	return noOutPoint, false
+}
+
+// Retractions takes back a yes vote that this member cast before its operator disputed one of the payday's rewards.
+func (r *Reactor) Retractions() []module.ProposalID {
+	if _, isDisputed := r.disputedReward(); isDisputed && r.votesForPayday {
+		return []module.ProposalID{r.state.openProposal}
+	}
+	return nil
+}
