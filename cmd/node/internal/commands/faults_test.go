@@ -70,7 +70,7 @@ var apiChanges = []string{
 	"payout create --id rent --to $ADDRESS --amount 1btc",
 	"payout create --id rent --to $ADDRESS --amount 1btc --wait",
 	"pool close --yes --wait",
-	"pool correct 100 --remove",
+	"pool correct 100 --remove --yes",
 	"pool correct 100 --withdraw",
 	"proposal approve 7 --yes",
 	"proposal approve $ID --yes",

@@ -74,9 +74,9 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	execute(t, one, "", "pool", "correct", block).want(t, cli.ExitUsage, "exactly one of")
 	execute(t, one, "", "pool", "rewards", "999").want(t, cli.ExitError, "see 'frostfed pool rewards'")
 	execute(t, one, "", "pool", "correct", block, "--withdraw").want(t, cli.ExitOK)
-	execute(t, one, owners, "pool", "correct", block, "-").
+	execute(t, one, owners, "pool", "correct", block, "-", "--yes").
 		want(t, cli.ExitOK, `^revision +1$`, "^member1", "once a quorum")
-	execute(t, two, owners, "pool", "correct", block, "-").
+	execute(t, two, owners, "pool", "correct", block, "-", "--yes").
 		want(t, cli.ExitOK, `^revision +2$`, `^redistributed +unknown, because your node has no record`)
 	execute(t, two, "", "pool", "rewards", "--balances", block).want(t, cli.ExitOK, "^"+benTheMiner+",2000000000$")
 
@@ -92,8 +92,8 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 		append([]string{"verify", "balance", benTheMiner}, files...)...)
 
 	// The operators can supply a reward's first table too.
-	execute(t, one, owners, "pool", "correct", unknown, "-").want(t, cli.ExitOK)
-	execute(t, two, owners, "pool", "correct", unknown, "-").
+	execute(t, one, owners, "pool", "correct", unknown, "-", "--yes").want(t, cli.ExitOK)
+	execute(t, two, owners, "pool", "correct", unknown, "-", "--yes").
 		want(t, cli.ExitOK, `^revision +1$`, `^redistributed +unknown, because your node has no record`)
 }
 
