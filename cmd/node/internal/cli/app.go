@@ -121,7 +121,7 @@ func (a *App) LoadConfig(flags ...func(*config.File)) (string, config.File, erro
 	overrides := append([]func(*config.File){a.ApplyEnv}, flags...)
 	file, err := config.Load(dir, overrides...)
 	writersErr := filemode.CheckWriters(config.Path(dir))
-	return dir, file, hint.Join(err, writersErr)
+	return dir, file, hint.Join(err, writersErr, config.CheckVariables(a.Env))
 }
 
 // ApplyEnv overrides settings with their environment variables.

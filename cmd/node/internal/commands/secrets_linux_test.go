@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
@@ -52,5 +53,24 @@ func TestDaemonHidesItsMemory(t *testing.T) {
 	if memory.Uid == process.Uid && memory.Gid == process.Gid {
 		t.Errorf("the daemon's memory belongs to its own user and group, %d:%d", memory.Uid, memory.Gid)
 	}
+	d.stop(p)
+}
+
+func TestDaemonReportsVariablesThatHaveNoEffect(t *testing.T) {
+	t.Parallel()
+	d := deploy(t)
+	for _, command := range []string{"run", "doctor", "doctor --preflight", "admin config", "relay"} {
+		cmd := d.command("frostfed", strings.Fields(command)...)
+		cmd.Env = append(cmd.Env, "FROSTFED_POLICY_SPEND_LIMIT=1btc", "FROSTFED_LISTEN=127.0.0.1:0")
+		got := d.finish(cmd)
+		if got.code == cli.ExitOK || !strings.Contains(got.stdout, "$FROSTFED_POLICY_SPEND_LIMIT has no effect") {
+			t.Errorf("%s exited with %d, want it to refuse the variable:\n%s", command, got.code, got.stdout)
+		}
+	}
+
+	d.env = append(d.env, "FROSTFED_CHAINURL=http://127.0.0.1:1")
+	p := d.start(d.command("frostfed", "run"))
+	d.awaitLog("$FROSTFED_CHAINURL has no effect")
+	d.awaitState("READY=1")
 	d.stop(p)
 }

@@ -111,6 +111,7 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 	o := daemon.RelayOptions{Dir: filepath.Join(dir, "relay"), File: file}
 
 	problems := []error{dirErr, filemode.CheckRoot(o.Dir), file.Validate(), file.CheckPorts(false /* isRunning */)}
+	problems = append(problems, config.CheckVariables(a.Env))
 	for _, path := range f.charters {
 		charter, err := cli.ReadCharterFile(a, path)
 		problems = append(problems, err)

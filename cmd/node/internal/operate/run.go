@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -94,9 +96,18 @@ func runMember(ctx context.Context, a *cli.App, env daemon.Env, flags cli.Passph
 	return err
 }
 
-// preflight calls daemon.Preflight with the environment applied, and warns if other users can read the passphrase file.
+// preflight calls daemon.Preflight with the environment applied. It also checks for variables that have no effect, and
+// warns if other users can read the passphrase file.
 func preflight(a *cli.App, dir string, flags cli.PassphraseFlags) (daemon.Report, error) {
 	report, err := daemon.Preflight(dir, a.ApplyEnv)
+	err = hint.Join(err, config.CheckVariables(a.Env))
+	for _, entry := range os.Environ() {
+		if name, _, _ := strings.Cut(entry, "="); config.IsUnknownVariable(name) && a.Env(name) != "" {
+			report.Warnings = append(report.Warnings, hint.Add(fmt.Errorf("$%s has no effect", name),
+				"check its spelling in docs/operations/reference.md"))
+		}
+	}
+
 	file := a.PassphraseFile(flags)
 	isCredential := filepath.Dir(file) == a.Env("CREDENTIALS_DIRECTORY") // systemd's ACL looks like group access
 	if !isCredential && filemode.Exposed(file) {
