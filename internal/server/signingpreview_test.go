@@ -9,6 +9,51 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
+func TestFeeRateIsOnlyShownForAFixedFee(t *testing.T) {
+	type inputs = []*pb.DecodedPayload_Input
+	const caveat = " if each input only needs one Taproot signature, and less if they're larger"
+
+	// With one Taproot output, a key-path spend has 111 vB, and 169 vB with a second input.
+	cases := []struct {
+		name        string
+		own, others inputs
+		want        string
+	}{
+		{name: "key path", own: inputs{{AmountSat: 2110}}, want: "about 10.0 sat/vB"},
+		{name: "no fee", own: inputs{{AmountSat: 1000}}, want: "about 0.0 sat/vB"},
+		{name: "two inputs", own: inputs{{AmountSat: 1000}, {Index: 1, AmountSat: 338}}, want: "about 2.0 sat/vB"},
+		{
+			name: "two signatures for one input",
+			own:  inputs{{AmountSat: 2110}, {AmountSat: 2110, Leaf: []byte{txscript.OP_TRUE}}},
+			want: "about 10.0 sat/vB" + caveat,
+		},
+		{
+			name:   "someone else's input",
+			own:    inputs{{AmountSat: 1000}},
+			others: inputs{{Index: 1, AmountSat: 338}},
+			want:   "about 2.0 sat/vB" + caveat,
+		},
+		{name: "overspent", own: inputs{{AmountSat: 999}}},
+		{name: "not fixed", own: inputs{{AmountSat: 2110, SighashType: uint32(txscript.SigHashNone)}}},
+	}
+	for _, c := range cases {
+		outputs := []*pb.DecodedPayload_Output{{AmountSat: 1000, Script: make([]byte, 34)}}
+		p := signingPreview{new(pb.Preview)}
+
+		p.addFee(&pb.DecodedPayload{Inputs: c.own, OtherInputs: c.others, Outputs: outputs})
+
+		var got string
+		for _, fact := range p.Facts {
+			if fact.Label == "fee rate" {
+				got = fact.Text
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s: fee rate = %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
 // TestEverySighashTypeHasItsWarnings checks rule signer-13 for the seven types in BIP 341, with each one in every
 // position among ordinary inputs.
 func TestEverySighashTypeHasItsWarnings(t *testing.T) {
