@@ -155,6 +155,33 @@ func (p page) awaitHeadings(want ...string) {
 	})
 }
 
+// awaitDialog waits until the open dialog contains all of the texts.
+func (p page) awaitDialog(texts ...string) {
+	p.t.Helper()
+	const shown = `document.querySelector('dialog[open]')?.innerText.replace(/\s+/g, ' ')`
+	for _, text := range texts {
+		p.await(fmt.Sprintf(`%s.includes(%q)`, shown, text))
+	}
+}
+
+// wantDialogButtons checks the labels of the dialog's last row of buttons.
+func (p page) wantDialogButtons(want ...string) {
+	p.t.Helper()
+	got := browser.Eval[[]string](p.Browser,
+		`[...document.querySelectorAll('dialog[open] > .row button')].map(b => b.innerText.trim())`)
+	if !slices.Equal(got, want) {
+		p.t.Errorf("the dialog has the buttons %q, want %q: %s", got, want, p.Text())
+	}
+}
+
+// clickOnCard waits for a button on the card of a proposal or signing request, and presses it.
+func (p page) clickOnCard(name, button string) {
+	p.t.Helper()
+	id := strings.NewReplacer("proposals/", "proposal-", "signingRequests/", "request-").Replace(name)
+	p.await(fmt.Sprintf(`(b => { b?.click(); return b; })(
+		[...document.querySelectorAll('#%s button')].find(b => b.innerText.startsWith(%q)))`, id, button))
+}
+
 // confirm presses a dialog button and waits for the dialog to close.
 func (p page) confirm(button string) {
 	p.t.Helper()

@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -34,6 +35,13 @@ func TestOperatorReceivesAndPays(t *testing.T) {
 		paidListIsNotPaidAgain,
 		listsWithOnePayoutIDShowTheirDifference,
 		onlyAnOverrideApprovesBeyondTheLimit,
+		aCorrectedListTakesBackTheFirst,
+		aCorrectionRejectsWhatItCannotWithdraw,
+		aDialogFollowsItsProposal,
+		approvingChecksForChangesFirst,
+		theFormDoesNotReopenAList,
+		anApprovalDuringAPauseIsShown,
+		theFormShowsEveryRowInOrder,
 		pauseAndResume,
 		downloadIsTheFileOfTheCommand,
 		readOnlySessionOffersNoChange,
@@ -53,7 +61,7 @@ func TestOperatorCancelsASweep(t *testing.T) {
 	p.AwaitText("Sweep of 2 UTXOs")
 	p.run(`document.querySelector('#sweeps summary').click()`)
 	p.Click("Cancel the sweep")
-	p.AwaitText("at risk from former members")
+	p.awaitDialog("at risk from former members", "Transaction", "Fee 0.0000")
 	p.confirm("Propose cancellation")
 	p.AwaitText("Cancel payment 1")
 	p.approve(p.openProposals()[0].Name, "bob", "carol")
@@ -111,15 +119,22 @@ func badListIsNotProposed(p page) {
 	}
 }
 
+// chooseFile selects a file in the payout form. Like a browser, it doesn't report one that's already selected.
+func (p page) chooseFile(content string) {
+	p.t.Helper()
+	p.run(`const chosen = new DataTransfer(), field = document.querySelector('input[type=file]');
+		chosen.items.add(new File([%q], 'list.csv'));
+		const isSame = field.files[0]?.name === 'list.csv';
+		field.files = chosen.files;
+		if (!isSame) field.dispatchEvent(new Event('change'))`, content)
+	p.await(fmt.Sprintf(`document.querySelector('textarea').value === %q`, content))
+}
+
 // checkFile selects a file in the payout form and submits it for checking.
 func (p page) checkFile(content string) {
 	p.t.Helper()
 	p.Click("Pay a list")
-	p.run(`const chosen = new DataTransfer(), field = document.querySelector('input[type=file]');
-		chosen.items.add(new File([%q], 'list.csv'));
-		field.files = chosen.files;
-		field.dispatchEvent(new Event('change'))`, content)
-	p.await(`document.querySelector('textarea').value`)
+	p.chooseFile(content)
 	p.Click("Check the list")
 }
 
@@ -207,7 +222,9 @@ func listsWithOnePayoutIDShowTheirDifference(p page) {
 	p.Press(browser.Escape)
 	focusOn("Review and approve")
 	p.AwaitText("2 proposals waiting for you.")
-	p.Press(browser.Enter, browser.Tab)
+	p.Press(browser.Enter)
+	p.awaitDialog("Approve proposal")
+	p.Press(browser.Tab)
 	focusOn("Approve")
 	p.Press(browser.Enter)
 	p.cluster.AwaitBroadcast()
@@ -216,9 +233,23 @@ func listsWithOnePayoutIDShowTheirDifference(p page) {
 }
 
 func onlyAnOverrideApprovesBeyondTheLimit(p page) {
-	large := p.propose("bob", payout(p.t, "bonus", 900_000_000))
-	p.approve(large, "carol")
+	// If the author has already voted for the payout, this node abstains.
+	bob := p.cluster.Server("bob").Client()
+	override := &pb.ApproveRequest{Proposal: payout(p.t, "gift", 800_000_000), OverridePolicy: true}
+	gift, err := bob.Approve(p.t.Context(), override)
+	p.check("override", err)
+	p.AwaitText("the operator overrides or rejects")
+	p.clickOnCard(gift.Name, "Approve anyway")
+	p.confirm("Override and approve")
+	p.AwaitText("2 of 3 approvals")
+	p.clearProposals()
+
+	create := &pb.CreateProposalRequest{Proposal: payout(p.t, "bonus", 900_000_000)}
+	large, err := bob.CreateProposal(p.t.Context(), create)
+	p.check("propose", err)
 	p.AwaitText("This node voted no automatically")
+	p.approve(large.Name, "bob", "carol")
+	p.AwaitText("2 of 3 approvals")
 	p.WantNoText("Review and approve")
 	p.CheckLayout("refused")
 	p.Click("Approve anyway")
@@ -228,9 +259,15 @@ func onlyAnOverrideApprovesBeyondTheLimit(p page) {
 	p.CheckLayout("queued")
 
 	p.Click("Cancel")
+	p.awaitDialog(address(p.t, 0), "9.00000000 BTC to 1 address")
+	p.CheckLayout("cancel")
 	p.confirm("Propose cancellation")
 	p.AwaitText(`Cancel payout "bonus"`)
-	p.approve(p.openProposals()[0].Name, "bob", "carol")
+	cancellation := p.openProposals()[0].Name
+	p.clickOnCard(cancellation, "Reject")
+	p.awaitDialog(address(p.t, 0), "9.00000000 BTC to 1 address")
+	p.confirm("Close")
+	p.approve(cancellation, "bob", "carol")
 	p.AwaitText("bonus Canceled")
 }
 

@@ -135,6 +135,8 @@ func TestOperatorCancelsAPayday(t *testing.T) {
 
 	p.AwaitText("3 miners Paying", "Cancel…")
 	p.Click("Cancel…")
+	p.awaitDialog("50.00000000 BTC to 3 miners", "25.00000000")
+	p.CheckLayout("cancel-payday")
 	p.confirm("Propose cancellation")
 	p.AwaitText("Cancel payment 1")
 	p.approve(p.openProposals()[0].Name, "bob", "carol")

@@ -41,7 +41,7 @@ func TestReviewOfALateRivalShowsTheRowsThatDiffer(t *testing.T) {
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
 	p.AwaitText("6 proposals waiting for you.")
 	p.Click("Review and approve") // the last proposal
-	p.AwaitText("Approve: Pay")
+	p.awaitDialog("Approve: Pay", "Differs from")
 
 	dialog := browser.Eval[string](p.Browser, `document.querySelector('dialog').innerText`)
 	for _, want := range []string{"0.00001005", "0.00001004"} {

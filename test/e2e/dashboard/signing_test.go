@@ -67,6 +67,7 @@ func TestOperatorAnswersSigningRequests(t *testing.T) {
 
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
 	p.AwaitText("0.49990000 BTC to "+address(t, 1), "0.00010000 BTC", "This is a raw hash.", `<b>order 12</b>\u202e`)
+	p.AwaitText("Fee rate about 101.0 sat/vB")
 	p.CheckLayout("requests")
 	p.Click("Review and approve")
 	p.CheckLayout("request")
@@ -79,23 +80,75 @@ func TestOperatorAnswersSigningRequests(t *testing.T) {
 	p.await(`!document.querySelector('#inbox').innerText.includes('Sign a transaction')`)
 	p.AwaitText("1 request waiting for you.")
 	p.Click("Reject")
-	p.AwaitText("Reject: Sign a raw hash", "A signature may already exist")
+	p.awaitDialog("Reject: Sign a raw hash", strings.Repeat("00", 32), "A signature may already exist")
 	p.confirm("Reject")
 	p.AwaitText("No pending approvals.")
 
 	aProposerHidesNothing(p)
 	pauseAndResume(p)
+
+	// With Carol paused as well, a request stays open whatever Alice answers.
+	_, err = p.cluster.Member("carol").Pause(ctx, "audit")
+	p.check("pause", err)
+	everyRequestCanBeAnsweredAgain(p)
 }
 
-// ask opens a request for the key releases.
-func (p page) ask(member string, message []byte, claim string) {
+func everyRequestCanBeAnsweredAgain(p page) {
+	var last string
+	for i := range 5 {
+		last = p.ask("bob", fmt.Appendf(nil, "v1.%d", i), "")
+	}
+	awaitOnCard := func(text string) {
+		p.t.Helper()
+		id := strings.Replace(last, "signingRequests/", "request-", 1)
+		p.await(fmt.Sprintf(`document.getElementById(%q)?.innerText.includes(%q)`, id, text))
+	}
+
+	p.AwaitText("5 requests waiting for you.", "Show more signing requests (2 not shown)")
+	p.Click("Show more signing requests")
+	p.clickOnCard(last, "Review and approve")
+	p.awaitDialog("v1.4")
+	p.confirm("Approve")
+	awaitOnCard("You approved")
+
+	// A pause drops the approval, and says so before, during and after.
+	p.Click("Pause signing")
+	p.awaitDialog("Pausing drops your approval of 1 signing request")
+	p.confirm("Pause")
+	awaitOnCard("drops any earlier approval")
+	p.WantNoText("You approved", "Review and approve")
+	p.Click("Resume signing")
+	p.confirm("Resume")
+	awaitOnCard("Your earlier approval no longer counts")
+
+	// A rejected request can still be reached in a new session, although four others are waiting.
+	p.clickOnCard(last, "Reject")
+	p.confirm("Reject")
+	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
+	awaitOnCard("You rejected")
+	p.CheckLayout("answered-requests")
+	p.clickOnCard(last, "Undo rejection")
+	p.confirm("Undo rejection")
+	p.clickOnCard(last, "Review and approve")
+	p.awaitDialog("It may be signed immediately")
+
+	cancel := &pb.CancelSigningRequestRequest{Name: last}
+	_, err := p.cluster.Server("bob").Client().CancelSigningRequest(p.t.Context(), cancel)
+	p.check("cancel the request", err)
+	p.awaitDialog("This request has ended", "v1.4")
+	p.wantDialogButtons("Close")
+}
+
+// ask opens a request for the key releases, and returns its name.
+func (p page) ask(member string, message []byte, claim string) string {
 	r := &pb.SigningRequest{
 		Key: "keys/releases", Context: []byte(claim),
 		Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: message}},
 	}
 	create := &pb.CreateSigningRequestRequest{SigningRequest: r}
-	_, err := p.cluster.Server(member).Client().CreateSigningRequest(p.t.Context(), create)
+	created, err := p.cluster.Server(member).Client().CreateSigningRequest(p.t.Context(), create)
 	p.check("open a request", err)
+	return created.Name
 }
 
 // aProposerHidesNothing checks rule signer-13.
@@ -111,4 +164,5 @@ func aProposerHidesNothing(p page) {
 	}
 	p.CheckLayout("long-request")
 	p.confirm("Approve")
+	p.await(`!document.querySelector('#inbox').innerText.includes('Sign a message')`)
 }

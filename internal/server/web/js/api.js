@@ -85,7 +85,7 @@ function service(prefix) {
   /** Calls a method. Throws a CallError on failure. */
   function call(method, message = {}, seconds = TIMEOUT_SECONDS) {
     const answer = post(prefix + method, message, seconds);
-    if (!READS.test(method)) changes.push(answer.then(() => true, e => !isRefusal(e)));
+    if (!READS.test(method) && !message.previewOnly) changes.push(answer.then(() => true, e => !isRefusal(e)));
     return answer;
   }
 

@@ -1,9 +1,11 @@
 // Canceling payouts, sweeps and paydays. The status labels match cmd/node/internal/pay/cancel.go.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { call, may } from '../api.js';
+import { btc, plural } from '../format.js';
+import { call, fundsService, may } from '../api.js';
 import { isMember, state } from './state.js';
-import { badge, enumText } from './parts.js';
-import { confirm } from './dialog.js';
+import { badge, enumText, facts, mono, orderAmount, payeeTable } from './parts.js';
+import { decide, obstacleNote } from './dialog.js';
+import { miners, warnings } from './review.js';
 
 const CANCELLATIONS = {
   CANCELLATION_PENDING: ['being canceled, but may still be paid', 'warn'],
@@ -48,10 +50,53 @@ export function mayCancel(p) {
   return may('ACCESS_LEVEL_APPROVE') && isMember() && !cancellation(p) && !isProposed && !isPaid;
 }
 
-export const proposeCancellation = (p, subject, warning) => confirm({
-  title: html`Cancel ${subject}?`,
-  verb: 'Propose cancellation',
-  style: 'danger',
-  body: html`<p class="soft">${state.status.committee.threshold} members must approve. ${warning}</p>`,
-  change: () => call('Approve', { proposal: { cancel: { target: p.name } } }),
-});
+/** Loads the payout or payment with the given name. Returns null for a payment that has ended. */
+export const loadTarget = async name => name.startsWith('payouts/') ? fundsService.call('GetPayout', { name })
+  : state.payments.find(p => p.name === name) ?? null;
+
+/** Shows who the target of a cancellation pays, and how much. */
+export function targetView(target) {
+  if (target?.order) {
+    const { order } = target;
+    return html`${payeeTable('Payees', order.payees, order.restAddress)}${facts(['Amount', orderAmount(order)])}`;
+  }
+  if (!target?.attempts) return '';
+
+  const payday = state.pool?.recentPaydays.find(p => p.payment === target.name);
+  const { txid, feeSat } = target.attempts.at(-1);
+  return html`${payday ? miners({ name: payday.proposal }) : ''}${facts(
+    payday && ['Amount', html`<b>${btc(payday.amountSat)}</b> to ${plural(payday.payeeCount, 'miner')}`],
+    ['Transaction', mono(txid)],
+    !payday && ['Fee', btc(feeSat)])}`;
+}
+
+export function proposeCancellation({ name }, subject, warning) {
+  const proposal = { cancel: { target: name } };
+
+  async function load() {
+    const target = await loadTarget(name);
+    // The preview only adds warnings. If the node refuses it, then it will also refuse the proposal, and say why.
+    const { preview } = await call('CreateProposal', { proposal, previewOnly: true }).catch(e => {
+      if (!e.reason) throw e;
+      return {};
+    });
+    return { target, preview };
+  }
+
+  function obstacle(target) {
+    if (!target || target.ended) return obstacleNote('It has ended, so it can’t be canceled');
+    if (cancellation(target)) return obstacleNote('The members have already approved a cancellation');
+  }
+
+  const describe = ({ target, preview }) => ({
+    verb: 'Propose cancellation',
+    style: 'danger',
+    body: html`${targetView(target)}
+      ${target ? html`<p>${badge(enumText(target.state))} ${nodeBadge(target)}</p>` : ''}
+      ${preview?.warnings.length ? html`<div class="note warn-box">${warnings(preview.warnings)}</div>` : ''}
+      <p class="soft">${state.status.committee.threshold} members must approve. ${warning}</p>`,
+    obstacle: obstacle(target),
+    change: () => call('Approve', { proposal }),
+  });
+  decide({ title: html`Cancel ${subject}?`, load, describe });
+}

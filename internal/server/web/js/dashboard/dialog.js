@@ -6,41 +6,52 @@ import { CallError, watchChanges } from '../api.js';
 import { isUnresponsive, refresh, state } from './state.js';
 import { asOf, mayBeOutOfDate } from './outofdate.js';
 
+const SETTLE_MS = 500; // how long a new view ignores the pointer
+
 const dialog = document.getElementById('dialog');
 let current = null; // the open dialog's view
-let redrawCurrent; // redraws that view
-let drawnWarnings; // the result of warnings when it was last drawn
+let updateCurrent; // brings that view up to date
+let shownAt = 0; // when that view, or its submit button, appeared
 
-const warnings = () => JSON.stringify([mayBeOutOfDate(), state.wallet?.addressWarning]);
+// A button can appear under the pointer, where it would get a click that was meant for whatever was there before. The
+// detail counts consecutive clicks, and is 0 for the keyboard.
+dialog.addEventListener('click', event => {
+  const isStray = event.detail > 1 || (event.detail === 1 && performance.now() - shownAt < SETTLE_MS);
+  if (isStray && event.target.closest('button')) event.stopPropagation();
+}, { capture: true });
+
+const focusDefault = () => dialog.querySelector('[autofocus]')?.focus();
 
 /**
  * Opens the dialog with a view and returns a function that redraws it, unless it has since been replaced. Set usesLog
- * to false if nothing in the view can be out of date.
+ * to false if nothing in the view can be out of date. reload, if given, is called whenever the page updates.
  */
-export function show(title, view, { usesLog = true } = {}) {
-  // A dialog doesn't reload its figures, so it keeps its date, and stays marked even if the node recovers.
-  const note = asOf(state.wallet);
-  let isMarked = false;
+export function show(title, view, { usesLog = true, reload } = {}) {
+  // A dialog that doesn't reload its figures keeps its date, and stays marked even if the node recovers.
+  const firstNote = asOf(state.wallet);
+  let note = '';
 
   const redraw = () => {
     if (current !== view) return;
-    isMarked ||= usesLog && mayBeOutOfDate();
-    drawnWarnings = warnings();
-    render(html`<h2 id="dialog-title">${title}</h2>${isMarked ? note : ''}${view(redraw)}`, dialog);
+    if (usesLog && mayBeOutOfDate()) note = reload ? asOf(state.wallet) : firstNote;
+    render(html`<h2 id="dialog-title">${title}</h2>${note}${view(redraw)}`, dialog);
   };
   current = view;
-  redrawCurrent = redraw;
+  updateCurrent = () => {
+    redraw();
+    reload?.();
+  };
+  shownAt = performance.now();
 
   render(null, dialog); // clear any input left over from the previous dialog
-  redraw();
+  updateCurrent();
   if (!dialog.open) dialog.showModal();
-  dialog.querySelector('[autofocus]')?.focus();
+  focusDefault();
   return redraw;
 }
 
-/** Redraws the open dialog if the node's warnings have changed. */
 export function updateDialog() {
-  if (dialog.open && warnings() !== drawnWarnings) redrawCurrent();
+  if (dialog.open) updateCurrent();
 }
 
 /** Whether the dialog is open with this view. */
@@ -101,18 +112,120 @@ export class Attempt {
 
 export const closeButton = (focus = true) => html`<button ?autofocus=${focus} @click=${close}>Close</button>`;
 
-/** Asks the operator to confirm a change. */
-export function confirm({ title, body, verb, style, change, usesLog }) {
-  const attempt = new Attempt();
-  const view = redraw => html`${body}${attempt.view()}
-    <div class="row">${closeButton()}${attempt.button(verb, () => attempt.run(redraw, run), style)}</div>`;
+/** Returns a note that explains why a dialog doesn't offer its change. */
+export const obstacleNote = (heading, text = '', tone = '') =>
+  html`<div class="note ${tone}" role="status"><h3>${heading}</h3>${text ? html`<p>${text}</p>` : ''}</div>`;
 
-  async function run() {
+/**
+ * Asks the operator to decide about a subject, such as a proposal, that can change while the dialog is open. load
+ * returns its latest version, and subject is the one to show until then, if any. describe turns it into an offer:
+ *
+ * - body, and the submit button's verb, style and change.
+ * - obstacle: a note that replaces the submit button.
+ * - concerns: a list of { key, text } that could change the operator's mind. If it's set, the subject is loaded again
+ *   just before the change. A key that appears after the dialog opened holds the change until it's acknowledged.
+ *
+ * back adds a button that calls it, and advice is for Attempt.view.
+ */
+export function decide({ title, subject, load, describe, back, advice, usesLog }) {
+  const attempt = new Attempt();
+  let offer; // what's on screen; written by view
+  let read; // the keys of the concerns that were there at first or have been acknowledged
+  let failure = null; // the last load's error
+  let latest = null; // the newest load that's still running; older ones are discarded
+
+  const unread = ({ concerns = [] }) => concerns.filter(c => !read.has(c.key));
+
+  async function reload() {
+    const loading = load(subject);
+    latest = loading;
+    try {
+      const loaded = await loading;
+      if (latest !== loading) return;
+      subject = loaded;
+      failure = null;
+    } finally {
+      if (latest === loading) latest = null;
+    }
+  }
+
+  async function poll() {
+    if (latest || attempt.busy) return;
+
+    const before = offer;
+    await reload().catch(e => failure = e);
+    if (!isShown(view)) return;
+    redraw();
+    if (!offer) return;
+
+    if (offer.verb !== before?.verb) shownAt = performance.now();
+    const hasNews = !before || unread(offer).length > unread(before).length || (offer.obstacle && !before.obstacle);
+    if (hasNews) showButtons();
+  }
+
+  /** Scrolls to the end of the dialog, where the news is, and keeps a click or key that's under way from acting. */
+  function showButtons() {
+    shownAt = performance.now();
+    focusDefault();
+    dialog.scrollTop = dialog.scrollHeight;
+  }
+
+  function acknowledge() {
+    for (const { key } of offer.concerns) read.add(key);
+    redraw();
+    showButtons();
+  }
+
+  // After an unknown outcome, the obstacle may be our own change, and only a retry can confirm that.
+  const isBlocked = ({ obstacle }) => obstacle && !attempt.uncertain;
+
+  async function submit() {
+    const { change, concerns } = offer;
+    if (concerns) {
+      await reload();
+      redraw();
+      if (current !== view) return;
+      if (isBlocked(offer) || unread(offer).length) return showButtons();
+    }
+
     await change();
     if (current !== view) return; // Another view replaced this one and must stay open.
     close();
     document.getElementById('inbox')?.focus(); // the button that had focus is about to disappear
   }
 
-  show(title, view, { usesLog });
+  function view() {
+    const problem = failure ? html`<p class="bad">Couldn’t get the latest from the node.
+      ${sentence(failure.message)}</p>` : '';
+    if (subject) {
+      offer = describe(subject);
+      read ??= new Set(offer.concerns?.map(c => c.key));
+    }
+
+    const news = offer && !isBlocked(offer) ? unread(offer) : [];
+    let button = '';
+    if (news.length) {
+      button = html`<button @click=${acknowledge}>I’ve read this</button>`;
+    } else if (offer?.verb && !isBlocked(offer)) {
+      button = attempt.button(offer.verb, () => attempt.run(redraw, submit), offer.style);
+    }
+
+    return html`${offer?.body ?? (failure ? '' : html`<p class="soft">Loading…</p>`)}${problem}${offer?.obstacle}
+      ${news.length ? html`<div class="note warn-box" role="alert"><h3>This changed while the dialog was open</h3>
+        <ul>${news.map(c => html`<li>${c.text}</li>`)}</ul></div>` : ''}
+      ${attempt.view(advice)}
+      <div class="row">${back && !attempt.busy && !attempt.uncertain ? html`<button @click=${back}>Back</button>` : ''}
+        ${closeButton()}${button}</div>`;
+  }
+
+  const redraw = show(title, view, { usesLog, reload: poll });
 }
+
+/** Asks the operator to confirm a change that only depends on the page's state. body is a function of that state. */
+export const confirm = ({ title, body, usesLog, ...offer }) => decide({
+  title,
+  usesLog,
+  subject: state,
+  load: async () => state,
+  describe: () => ({ ...offer, body: body() }),
+});

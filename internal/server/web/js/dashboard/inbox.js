@@ -1,16 +1,27 @@
 // Notices about members, and open proposals. Proposals waiting for the operator come first.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, dateTime, pips, plural, sentence } from '../format.js';
-import { call, may } from '../api.js';
+import { call, listAll, may } from '../api.js';
 import { isMember, state } from './state.js';
-import { badge, foreign, idOf, mono, scrolling, until, who } from './parts.js';
-import { closeButton, confirm, show } from './dialog.js';
-import { summary, table, titleOf } from './review.js';
+import { badge, enumText, foreign, idOf, mono, scrolling, until, who } from './parts.js';
+import { decide, obstacleNote } from './dialog.js';
+import { isApprovalHeld, summary, table, titleOf, warningConcerns } from './review.js';
+import { loadTarget, targetView } from './cancel.js';
 import { signingRequests } from './signing.js';
 import { outOfDateNote } from './outofdate.js';
 
 export const inbox = () => state.proposals.filter(p => p.awaitsOperator);
 export const notices = () => state.status.notices.filter(n => n.due);
+
+export const hasOwnApproval = p => p.ownVote === 'VOTE_YES' || isApprovalHeld(p);
+
+/** Says how this node voted on a rival, to follow its name in a heading. */
+function ownPart(name) {
+  const rival = state.proposals.find(p => p.name === name);
+  if (!rival) return '';
+  if (hasOwnApproval(rival)) return ', which you approved';
+  return rival.ownVote === 'VOTE_NO' ? ', which you rejected' : '';
+}
 
 /** Shows the rows that differ from another order with the same payout ID. */
 export function conflict(c) {
@@ -26,7 +37,7 @@ export function conflict(c) {
     <td data-column="Other list">${cell(r.otherAmountSat, r.otherRest)}</td></tr>`;
 
   return html`<div class="note warn-box">
-    <h3>Differs from ${other}${c.otherAuthor ? html` by ${who([c.otherAuthor])}` : ''}</h3>
+    <h3>Differs from ${other}${c.otherAuthor ? html` by ${who([c.otherAuthor])}` : ''}${ownPart(c.other)}</h3>
     <p>${foreign(sentence(c.description))} A payout ID is paid at most once.</p>
     ${rows.length ? scrolling(`Differences from ${other}`, html`<table class="table stacked">
       <thead><tr><th scope="col">Address</th><th scope="col">This list (BTC)</th><th scope="col">Other list</th></tr>
@@ -38,11 +49,15 @@ const author = p => p.author ? who([p.author]) : `the ${p.module} module`;
 const origin = p => html`<p class="soft">Proposal ${idOf(p.name)} by ${author(p)}${p.expireTime
     ? `, open until ${dateTime(p.expireTime)}` : ''}</p>`;
 
-function tally(p) {
+/** Lists with the same payout ID can have the same title, so theirs include the proposal's number. */
+const heading = p => html`${titleOf(p)}${p.conflicts.length ? ` (proposal ${idOf(p.name)})` : ''}`;
+
+export function tally(p) {
   const { threshold, members } = state.status.committee;
   const yes = p.yesVoters;
   const no = p.noVoters;
-  const isDecisive = p.ownVote !== 'VOTE_YES' && yes.length + 1 === threshold;
+  const isDecisive = p.state === 'STATE_OPEN' && !['VOTE_YES', 'VOTE_NO'].includes(p.ownVote) &&
+    yes.length + 1 === threshold;
   return html`<p>${pips(yes.length, no.length, members.length, threshold)}
     ${yes.length} of ${threshold} approvals${yes.length ? html`: ${who(yes)}` : ''}.
     ${no.length ? html`Rejected by ${who(no)}.` : ''}
@@ -52,18 +67,99 @@ function tally(p) {
 /** Whether this node's vote is waiting for something other than the operator. */
 const waitsForMember = p => p.ownWait && p.ownWait.reason !== 'REASON_OPERATOR';
 
-// The dialog captures the proposal as it was when the button was clicked. A proposal's content never changes, so the
-// vote is for exactly what the operator read, even if the cards move in the meantime.
-async function approve(p, overridePolicy) {
-  if (p.conflicts.some(c => c.rowCount && !c.rows.length)) { // the list left out the rows that differ
-    try {
-      p = await call('GetProposal', { name: p.name });
-    } catch (e) {
-      show('Couldn’t load the proposal', () => html`<p class="bad">${sentence(e.message)}</p>${closeButton()}`);
-      return;
-    }
+export const heldNote = (wait, isApproving = true) => html`<p class="warn">This node can’t vote right away.
+  ${until(wait)} ${isApproving ? 'It will keep your approval, and can then vote without asking you again.' : ''}</p>`;
+
+/** Returns a note if a proposal has ended. */
+export function endedNote(p) {
+  if (p.state === 'STATE_OPEN') return;
+  return obstacleNote(`Proposal ${idOf(p.name)} has ended as “${enumText(p.state)}”`, foreign(sentence(p.failure)));
+}
+
+/** Loads the open proposals that have this node's approval for a payout ID, other than the named one. */
+export async function loadApprovedRivals(payoutId, name, conflicts) {
+  if (!conflicts.length) return [];
+
+  // Any member can fill the list of conflicts with its own proposals, so look at all of them.
+  const open = await listAll('ListProposals', 'proposals', { filter: 'state = STATE_OPEN' });
+  return open.filter(p => p.createPayout?.payoutId === payoutId && p.name !== name && hasOwnApproval(p));
+}
+
+/** Explains what retract will do. */
+export const retractionNote = rival => html`<div class="note warn-box">
+  <h3>This takes back your approval of proposal ${idOf(rival.name)}</h3>
+  <p>That’s a different list with the same payout ID. It will be withdrawn if it’s yours and no other operator has
+    approved it. Otherwise you’ll reject it, but the others can still pass it, so ask them to reject it too.</p></div>`;
+
+/** Takes back this node's approval of other lists, so that its vote can't help one of them to be paid instead. */
+export async function retract(rivals) {
+  const unless = (...reasons) => e => {
+    if (!reasons.includes(e.reason)) throw e;
+  };
+  for (const { name, author } of rivals) {
+    // If the rival has ended and was paid, the node will refuse the new list.
+    const isOwn = author?.name === state.status.self.name;
+    const withdrawn = isOwn &&
+      await call('WithdrawProposal', { name }).catch(unless('REASON_HAS_APPROVALS', 'REASON_ENDED'));
+    if (!withdrawn) await call('RejectProposal', { name }).catch(unless('REASON_ENDED'));
+  }
+}
+
+/** Lists what an operator must see before approving. There's one key per member, so none can keep adding more. */
+export const concernsOf = ({ conflicts, noVoters = [], warnings = [], rivals }) => [
+  ...conflicts.map(c => ({
+    key: `rival ${c.otherAuthor?.name}`,
+    text: html`${c.otherAuthor ? who([c.otherAuthor]) : 'Someone'} proposed a different list with this payout ID.`,
+  })),
+  ...noVoters.map(m => ({ key: `no ${m.name}`, text: html`${who([m])} voted no.` })),
+  ...rivals.map(p => ({ key: p.name, text: `You approved proposal ${idOf(p.name)}, which this would take back.` })),
+  ...warningConcerns(warnings),
+];
+
+/** Opens a dialog that follows a proposal. offer gets its latest version, and the rivals that this node approved. */
+function decideOn(listed, action, offer) {
+  async function load(previous) {
+    const p = await call('GetProposal', { name: listed.name });
+    const rivals = await loadApprovedRivals(p.createPayout?.payoutId, p.name, p.conflicts);
+    const target = p.cancel && await loadTarget(p.cancel.target);
+    const review = p.state === 'STATE_OPEN' ? p.review : (previous?.p ?? listed).review; // the node may drop the rows
+    return { p: { ...p, review }, rivals, target };
   }
 
+  // The dialog opens scrolled to its buttons, so the rows go first, where they can't hide the rest.
+  function describe({ p, rivals, target }) {
+    const { body, obstacle, ...rest } = offer(p, rivals);
+    const ended = endedNote(p);
+    return {
+      ...rest,
+      body: html`${origin(p)}${table(p)}${targetView(target)}${summary(p)}${p.conflicts.map(conflict)}${tally(p)}
+        ${ended || obstacle ? '' : body}`,
+      obstacle: ended ?? obstacle,
+    };
+  }
+
+  // An approval has to wait for anything that the list of proposals leaves out.
+  const mustLoad = action === 'Approve' && (listed.conflicts.length > 0 || Boolean(listed.cancel));
+  const subject = mustLoad ? undefined : { p: listed, rivals: [] };
+  decide({ title: html`${action}: ${heading(listed)}`, subject, load, describe });
+}
+
+/** Whether only an override can make this node vote for a spend. */
+export const needsOverride = p => p.spend &&
+  (p.ownVote === 'VOTE_NO' || p.ownObjection !== '' || p.ownWait?.reason === 'REASON_OVERRIDE');
+
+/** Whether approving a proposal again wouldn't change anything. */
+const isApproved = p => p.ownVote === 'VOTE_YES' || (isApprovalHeld(p) && !needsOverride(p));
+
+function approvalObstacle(p, overridePolicy) {
+  if (isApproved(p)) return obstacleNote('You already approved this');
+  if (p.review.problem) return obstacleNote('You can’t approve this here');
+  if (needsOverride(p) && !overridePolicy) {
+    return obstacleNote('This now needs an override', 'Use “Approve anyway” on the proposal’s card.');
+  }
+}
+
+const approve = (listed, overridePolicy) => decideOn(listed, 'Approve', (p, rivals) => {
   const held = p.spend && !overridePolicy && waitsForMember(p);
   const weaken = !overridePolicy && Boolean(p.preview?.weakens);
 
@@ -71,41 +167,46 @@ async function approve(p, overridePolicy) {
   if (overridePolicy) verb = 'Override and approve';
   if (weaken) verb = 'Weaken and approve';
 
-  confirm({
-    title: html`Approve: ${titleOf(p)}`,
+  const concerns = concernsOf({ ...p, warnings: p.preview?.warnings, rivals });
+  if (weaken) concerns.push({ key: 'weakens', text: 'This would now weaken the federation.' });
+
+  return {
     verb,
     style: overridePolicy || weaken ? 'danger' : 'main',
-    body: html`${origin(p)}${summary(p)}${table(p)}${p.conflicts.map(conflict)}${tally(p)}
+    body: html`${rivals.map(retractionNote)}
       ${p.review.effect ? html`<p class="soft">${foreign(p.review.effect)}</p>` : ''}
-      ${held ? html`<p class="warn">This node can’t vote right away. ${until(p.ownWait)}</p>` : ''}
+      ${held ? heldNote(p.ownWait) : ''}
       ${overridePolicy ? html`<p class="warn">This vote bypasses your limits, pause and validator.</p>` : ''}
       <p>Approve proposal ${idOf(p.name)} (${titleOf(p)}) from ${author(p)}?</p>`,
-    change: () => call('Approve', { name: p.name, overridePolicy, weaken }),
-  });
-}
+    obstacle: approvalObstacle(p, overridePolicy),
+    concerns,
+    async change() {
+      await retract(rivals);
+      await call('Approve', { name: p.name, kind: p.kind, overridePolicy, weaken });
+    },
+  };
+});
 
-const reject = p => confirm({
-  title: html`Reject: ${titleOf(p)}`,
+const reject = listed => decideOn(listed, 'Reject', p => ({
   verb: 'Reject',
   style: 'danger',
   body: html`<p class="soft">The other members can still approve proposal ${idOf(p.name)} if
     ${state.status.committee.threshold} of them agree.</p>`,
   change: () => call('RejectProposal', { name: p.name }),
-});
+}));
 
-const withdraw = p => confirm({
-  title: html`Withdraw: ${titleOf(p)}`,
+const withdraw = listed => decideOn(listed, 'Withdraw', p => ({
   verb: 'Withdraw',
   style: 'danger',
   body: html`<p class="soft">This will close proposal ${idOf(p.name)}, unless another operator has approved it.</p>`,
   change: () => call('WithdrawProposal', { name: p.name }),
-});
+}));
 
 function actions(p) {
   if (!isMember() || !may('ACCESS_LEVEL_APPROVE')) return '';
 
-  const override = p.spend && (p.ownVote === 'VOTE_NO' || p.ownObjection !== '');
-  const isDue = p.ownVote !== 'VOTE_YES' && !p.review.problem;
+  const override = needsOverride(p);
+  const isDue = !isApproved(p) && !p.review.problem;
   const needsAdmin = override || !(p.spend || p.cancel);
   const mayApprove = may('ACCESS_LEVEL_ADMIN') || !needsAdmin;
 
@@ -119,23 +220,25 @@ function actions(p) {
     ${isDue && !mayApprove ? html`<p class="soft">You need a session with admin access to approve this.</p>` : ''}`;
 }
 
-function voteBadge(vote) {
-  if (vote === 'VOTE_YES') return badge('you approved', 'good');
-  if (vote === 'VOTE_NO') return badge('you rejected', 'warn');
-  return '';
+function voteBadge(p) {
+  if (p.ownVote === 'VOTE_YES') return badge('you approved', 'good');
+  if (p.ownVote === 'VOTE_NO') return badge('you rejected', 'warn');
+  return isApprovalHeld(p) ? badge('you approved, vote on hold', 'act') : '';
 }
 
 function card(p) {
   const rows = table(p);
   return html`<article class="card ${p.awaitsOperator ? 'yours' : ''}" id="proposal-${idOf(p.name)}">
-    <header><div class="head"><h2>${titleOf(p)}</h2>
-      ${voteBadge(p.ownVote)}</div>
+    <header><div class="head"><h2>${heading(p)}</h2>
+      ${voteBadge(p)}</div>
       ${origin(p)}</header>
     ${summary(p)}
     ${rows ? html`<details><summary>All rows</summary>${rows}</details>` : ''}
     ${p.conflicts.map(conflict)}
     ${p.ownObjection ? html`<p class="warn">This node voted no automatically: ${foreign(p.ownObjection)}.</p>` : ''}
     ${waitsForMember(p) ? html`<p class="soft">This node hasn’t voted yet. ${until(p.ownWait)}</p>` : ''}
+    ${isApprovalHeld(p) ? html`<p>Your approval can become a vote without asking you again. To take it back, reject
+      the proposal.</p>` : ''}
     ${tally(p)}${actions(p)}</article>`;
 }
 

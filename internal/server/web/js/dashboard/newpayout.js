@@ -1,13 +1,16 @@
 // The payout forms. The node parses and checks the list, and then the operator confirms the result. A payment to a
 // single address is sent as a one-row list, so both forms share everything after the input.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { btc, plural, sentence } from '../format.js';
+import { btc, sentence } from '../format.js';
 import { call, fundsService, may, newRequestId } from '../api.js';
 import { state } from './state.js';
-import { enumText, facts, foreign, idOf, payeeTable, quoted, sum, until } from './parts.js';
-import { Attempt, closeButton, isShown, show } from './dialog.js';
+import { enumText, facts, foreign, idOf, orderAmount, payeeTable, quoted } from './parts.js';
+import { closeButton, decide, isShown, obstacleNote, show } from './dialog.js';
 import { warnings } from './review.js';
-import { conflict } from './inbox.js';
+import {
+  concernsOf, conflict, endedNote, hasOwnApproval, heldNote, loadApprovedRivals, needsOverride, retract, retractionNote,
+  tally,
+} from './inbox.js';
 
 const MAX_FILE = 1 << 20; // bitcoin.MaxListFile
 const EXAMPLE = 'id,week 47\naddress,btc\nbc1q…,0.25';
@@ -36,6 +39,14 @@ const readText = file => new Promise((resolve, reject) => {
   reader.readAsText(file);
 });
 
+/** Returns an order with its payees in the same order as in the list's text. The node sorts them by script. */
+function inListOrder(order, text) {
+  const words = text.toLowerCase().match(/[a-z\d]+/g) ?? [];
+  const positions = new Map(words.map((word, i) => [word, i]));
+  const positionOf = payee => positions.get(payee.address.toLowerCase()) ?? words.length;
+  return { ...order, payees: [...order.payees].sort((a, b) => positionOf(a) - positionOf(b)) };
+}
+
 /** Opens the payout form. kind is 'address' or 'list'. */
 export const newPayout = kind => edit({ kind, payoutId: '', text: '', address: '', amount: '' });
 
@@ -44,19 +55,27 @@ function edit(draft) {
   const isList = draft.kind === 'list';
   let problems = [];
   let busy = false;
+  let fileName = ''; // the last file that was read
 
-  async function read(event) {
-    const [file] = event.target.files;
+  async function read({ target: field }) {
+    const [file] = field.files;
     if (!file) return;
+    field.value = ''; // or the browser wouldn't report a corrected file with the same name
 
-    if (file.size > MAX_FILE) {
-      problems = [{ description: 'the file is too large for a payout list' }];
-      draft.text = '';
-    } else {
-      problems = [];
+    busy = true;
+    problems = [];
+    try {
+      if (file.size > MAX_FILE) throw new Error('the file is too large for a payout list');
       draft.text = await readText(file);
+      fileName = file.name;
+    } catch (e) {
+      problems = [{ description: e.message }];
+      draft.text = '';
+      fileName = '';
     }
-    document.getElementById('list-text').value = draft.text;
+
+    busy = false;
+    if (isShown(view)) document.getElementById('list-text').value = draft.text;
     redraw();
   }
 
@@ -78,10 +97,11 @@ function edit(draft) {
       }
 
       if (!problems.length) {
-        const checked = await fundsService.call('CheckPayout', { payoutId, order });
+        const createPayout = { payoutId, order };
+        const standing = await loadStanding(createPayout);
         // The operator may have closed the form during the calls.
         const isStillOpen = isShown(view);
-        if (isStillOpen) review(draft, { payoutId, order }, checked);
+        if (isStillOpen) review(draft, createPayout, standing);
       }
     } catch (e) {
       problems = [{ description: e.message }];
@@ -100,7 +120,9 @@ function edit(draft) {
     <label>List <small>CSV or JSON. Paste it or choose a file. Labels are ignored.</small>
       <textarea id="list-text" rows="7" spellcheck="false" placeholder=${EXAMPLE} .value=${draft.text}
         @input=${e => draft.text = e.target.value}></textarea></label>
-    <input type="file" aria-label="Payout list file" accept=".csv,.json,.txt" @change=${read}>`;
+    <p><button @click=${() => document.getElementById('list-file').click()}>Choose a file…</button>
+      <span class="soft" role="status">${fileName ? html`Read ${quoted(fileName)}` : ''}</span>
+      <input id="list-file" type="file" hidden accept=".csv,.json,.txt" @change=${read}></p>`;
   const addressFields = () => html`
     <label>Address
       <input id="payee-address" autofocus autocomplete="off" autocapitalize="off" spellcheck="false"
@@ -121,40 +143,58 @@ function edit(draft) {
   const redraw = show(isList ? 'Pay a list' : 'Pay an address', view, { usesLog: false });
 }
 
+/**
+ * Loads how a list stands: the CheckPayout response, the proposal with the same list, and the rivals that this node
+ * approved. Once there's a proposal, the review sticks to it, so that approving can't reopen one that has ended.
+ */
+async function loadStanding(createPayout, previous) {
+  const checked = await fundsService.call('CheckPayout', createPayout);
+  const name = previous?.proposal?.name ?? checked.proposal;
+  const proposal = name ? await call('GetProposal', { name }) : undefined;
+  const rivals = await loadApprovedRivals(createPayout.payoutId, checked.proposal, checked.conflicts);
+  return { checked, proposal, rivals };
+}
+
 /** Explains why the list can't be proposed or doesn't need to be. Returns undefined otherwise. */
-function obstacle(checked) {
-  const open = state.proposals.find(p => p.name === checked.proposal);
+function obstacle({ checked, proposal }) {
   if (checked.outcome === 'OUTCOME_ACCEPTED') {
-    return html`<div class="note" role="status"><h3>The members already approved this list</h3>
-      <p>Its state is “${enumText(checked.payout.state)}”. It won’t be paid again.</p></div>`;
+    return obstacleNote('The members already approved this list',
+      `Its state is “${enumText(checked.payout.state)}”. It won’t be paid again.`);
   }
   if (checked.refusal) {
     const heading = checked.payout ? 'This payout ID is already in use' : 'This node refuses the list';
     return html`<div class="note bad-box" role="alert"><h3>${heading}</h3>
       <p>${foreign(sentence(checked.refusal))}</p><p>${sentence(checked.refusalInfo.hint)}</p></div>`;
   }
-  if (open?.ownVote === 'VOTE_YES') {
-    return html`<div class="note" role="status"><h3>You already approved this list</h3>
-      <p>Proposal ${idOf(open.name)} is waiting for the other members.</p></div>`;
+  if (!proposal) return;
+
+  const number = idOf(proposal.name);
+  if (proposal.state !== 'STATE_OPEN') return endedNote(proposal);
+  if (needsOverride(proposal)) {
+    const heading = proposal.ownVote === 'VOTE_NO' ? 'This node has voted against this list' : 'This needs an override';
+    return obstacleNote(heading, `To approve it, use “Approve anyway” on the card for proposal ${number}.`, 'warn-box');
+  }
+  if (hasOwnApproval(proposal)) {
+    return obstacleNote('You already approved this list', `Proposal ${number} is still open.`);
   }
 }
 
-/** Shows the list as the node parsed it, and offers to submit it. checked is the CheckPayout response. */
-function review(draft, createPayout, checked) {
-  const { payoutId, order } = createPayout;
-  const payees = checked.payees ?? order.payees ?? [];
-  const total = sum(payees.map(p => p.amountSat));
-  const attempt = new Attempt();
+/** Shows the list as the node parsed it, and offers to submit it. standing is the result of loadStanding. */
+function review(draft, createPayout, standing) {
+  const { payoutId } = createPayout;
+  const order = inListOrder(createPayout.order, draft.text);
   const requestId = newRequestId();
-  const blocked = obstacle(checked);
   const votes = may('ACCESS_LEVEL_APPROVE');
-  const canSend = !blocked && (votes || !checked.proposal);
-  const proposeVerb = votes ? 'Propose and approve' : 'Propose';
-  const verb = checked.proposal ? 'Approve' : proposeVerb;
 
-  async function send() {
-    const proposal = votes ? await call('Approve', { proposal: { createPayout } })
-      : await call('CreateProposal', { proposal: { createPayout }, requestId });
+  async function submit({ proposal, rivals }) {
+    if (!votes) return call('CreateProposal', { proposal: { createPayout }, requestId });
+
+    await retract(rivals);
+    return call('Approve', proposal ? { name: proposal.name, kind: proposal.kind } : { proposal: { createPayout } });
+  }
+
+  async function send(shown) {
+    const proposal = await submit(shown);
 
     const outcome = proposal.state === 'STATE_OPEN'
       ? `is open and will be paid once ${state.status.committee.threshold} members approve it`
@@ -162,29 +202,52 @@ function review(draft, createPayout, checked) {
     // Another proposal can pay the same ID. The call above succeeded, so this one must not make it look failed.
     const now = proposal.state === 'STATE_OPEN' ? {}
       : await fundsService.call('CheckPayout', createPayout).catch(() => ({}));
+    const stillOpen = shown.rivals.filter(rival => proposal.conflicts.some(c => c.other === rival.name));
     show(html`Payout ${quoted(payoutId)}`, () => html`
       <p role="status">${proposal.name ? `Proposal ${idOf(proposal.name)}` : 'An earlier proposal'} ${outcome}.
         ${foreign(proposal.failure ?? '')}</p>
       ${now.outcomeDescription ? html`<p>${sentence(now.outcomeDescription)}</p>` : ''}
+      ${stillOpen.map(rival => html`<p class="warn">Proposal ${idOf(rival.name)} is still open, and could be paid
+        instead. Ask the operators to reject it.</p>`)}
       <div class="row">${closeButton()}</div>`);
   }
 
-  show(html`Pay ${quoted(payoutId)}?`, redraw => html`
-    ${facts(
-      ['Amount', html`<b>${btc(total)}</b>
-        to ${plural(payees.length, 'address', 'addresses')}`],
-      order.restAddress && ['Plus', html`<b class="warn">the rest of the treasury</b>`],
-      !blocked && Number(checked.feeSat) &&
-        ['Fee', html`about ${btc(checked.feeSat)} initially, paid by the federation`])}
-    ${payeeTable('Payees', payees, order.restAddress)}
-    ${checked.conflicts.map(conflict)}
-    ${blocked ?? html`
-      ${checked.proposal ? html`<p>Proposal ${idOf(checked.proposal)} contains exactly the same list.</p>` : ''}
-      ${checked.warnings.length ? html`<div class="note warn-box">${warnings(checked.warnings)}</div>` : ''}
-      ${checked.ownWait ? html`<p class="warn">This node can’t vote right away. ${until(checked.ownWait)}</p>` : ''}`}
-    ${attempt.view('It’s safe to try again. Never send this list under another payout ID: both could be paid.')}
-    <div class="row">
-      ${attempt.busy || attempt.uncertain ? '' : html`<button @click=${() => edit(draft)}>Back</button>`}
-      ${closeButton()}
-      ${canSend ? attempt.button(verb, () => attempt.run(redraw, send)) : ''}</div>`);
+  const rivalNote = rival => votes ? retractionNote(rival) : html`<p class="warn">This node’s approval of proposal
+    ${idOf(rival.name)} still counts. You need a session with approve access to take it back.</p>`;
+
+  // The dialog opens scrolled to its buttons, so the rows go first, where they can't hide the rest.
+  function describe(shown) {
+    const { checked, proposal, rivals } = shown;
+    const blocked = obstacle(shown);
+    let verb = proposal ? 'Approve' : 'Propose and approve';
+    if (!votes) verb = proposal ? undefined : 'Propose';
+
+    return {
+      verb,
+      body: html`${payeeTable('Payees', order.payees, order.restAddress)}
+        ${facts(
+          ['Payout ID', foreign(payoutId)],
+          ['Amount', orderAmount(order)],
+          !blocked && Number(checked.feeSat) &&
+            ['Fee', html`about ${btc(checked.feeSat)} initially, paid by the federation`])}
+        ${checked.conflicts.map(conflict)}
+        ${proposal ? html`<p>Proposal ${idOf(proposal.name)} contains exactly the same list.</p>
+          ${tally(proposal)}` : ''}
+        ${blocked ? '' : html`${rivals.map(rivalNote)}
+          ${checked.warnings.length ? html`<div class="note warn-box">${warnings(checked.warnings)}</div>` : ''}
+          ${checked.ownWait ? heldNote(checked.ownWait, votes) : ''}`}`,
+      obstacle: blocked,
+      concerns: concernsOf({ ...checked, noVoters: proposal?.noVoters, rivals }),
+      change: () => send(shown),
+    };
+  }
+
+  decide({
+    title: html`Pay ${quoted(payoutId)}?`,
+    subject: standing,
+    load: previous => loadStanding(createPayout, previous),
+    describe,
+    back: () => edit(draft),
+    advice: 'It’s safe to try again. Never send this list under another payout ID: both could be paid.',
+  });
 }

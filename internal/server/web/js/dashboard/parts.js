@@ -1,7 +1,7 @@
 // Small views shared by several sections. Text from other members is only ever bound as text, inside <bdi>, so it can't
 // turn into markup or reorder the words around it.
 import { html, svg } from '../../third_party/lit-html/lit-html.js';
-import { btc, capital } from '../format.js';
+import { btc, capital, plural } from '../format.js';
 import { MAX_PAGE_SIZE } from '../api.js';
 
 /** Turns "payouts/week 47" into "week 47". */
@@ -47,12 +47,24 @@ export function until({ subject, endingEvent, members }) {
 export const scrolling = (label, table) =>
   html`<div class="rows" tabindex="0" role="group" aria-label=${label}>${table}</div>`;
 
+/** Like scrolling, but shows every row, for a table that the operator has to check. */
+export const whole = (label, table) =>
+  html`<div class="rows whole" tabindex="0" role="group" aria-label=${label}>${table}</div>`;
+
 /** Lists all payees with their full addresses, because an attacker can match both ends of a shortened one. */
-export const payeeTable = (label, payees, restAddress) => scrolling(label, html`<table class="table">
+export const payeeTable = (label, payees, restAddress) => whole(label, html`<table class="table">
   <thead><tr><th scope="col">Address</th><th scope="col">BTC</th></tr></thead>
   <tbody>${payees.map(p => html`<tr><th scope="row">${mono(p.address)}</th><td>${btc(p.amountSat, false)}</td></tr>`)}
     ${restAddress ? html`<tr><th scope="row">${mono(restAddress)}</th><td class="warn">the rest</td></tr>` : ''}
   </tbody></table>`);
+
+/** Describes the total of a payout order. */
+export function orderAmount({ payees, restAddress }) {
+  const rest = html`<b class="warn">all remaining funds</b> to 1 address`;
+  if (!payees.length) return rest;
+  return html`<b>${btc(sum(payees.map(p => p.amountSat)))}</b>
+    to ${plural(payees.length, 'address', 'addresses')}${restAddress ? html`, and ${rest}` : ''}`;
+}
 
 /** Returns a "Show more" button or, once the API's maximum page size is reached, the command that lists all rows. */
 export const moreButton = (shown, command, raise) => shown >= MAX_PAGE_SIZE

@@ -4,12 +4,22 @@ import { html } from '../../third_party/lit-html/lit-html.js';
 import { capital } from '../format.js';
 import { fundsService } from '../api.js';
 import { refresh, state } from './state.js';
-import { facts, foreign, mono, payeeTable, scrolling } from './parts.js';
+import { facts, foreign, mono, payeeTable, scrolling, whole } from './parts.js';
 
 const LONG_TEXT = 400; // characters; longer text could push the rest of a review out of view
 const LONG_CELL = 40; // characters; a longer cell is a key, which has to wrap
 
 export const titleOf = p => foreign(capital(p.review.title));
+
+/** Whether the operator has approved a proposal, but this node's policy hasn't cast the vote yet. */
+export const isApprovalHeld = p => p.operatorApproved && !['VOTE_YES', 'VOTE_NO'].includes(p.ownVote);
+
+/**
+ * Turns warnings into concerns for a dialog. The keys leave out figures and quoted text, so that a faulty member can't
+ * hold up an approval forever by varying them.
+ */
+export const warningConcerns = texts =>
+  texts.map(text => ({ key: text.replace(/".*"|\d+/g, ''), text: foreign(text) }));
 
 export const warnings = texts => texts.map(text => html`<p><b>${foreign(text)}</b></p>`);
 
@@ -37,9 +47,9 @@ const LOOKUP_INTERVAL_MS = 60000;
 const lookups = new Map(); // proposal name -> the lookup's latest view and start time
 
 /** Shows a payday's miners, which are too many to include in the proposal. They're reloaded every minute. */
-function miners({ name }) {
-  for (const known of lookups.keys()) {
-    if (!state.proposals.some(p => p.name === known)) lookups.delete(known);
+export function miners({ name }) {
+  for (const [known, { began }] of lookups) {
+    if (known !== name && Date.now() - began > 2 * LOOKUP_INTERVAL_MS) lookups.delete(known);
   }
 
   const entry = lookups.get(name) ?? { view: html`<span class="soft">Loading…</span>`, began: 0 };
@@ -66,7 +76,7 @@ export function table(p) {
 
   const row = ({ cells: [first, ...others] }) => html`<tr><th scope="row">${mono(foreign(first))}</th>
     ${others.map(cell => html`<td>${cell.length > LONG_CELL ? mono(foreign(cell)) : foreign(cell)}</td>`)}</tr>`;
-  return scrolling(`Rows of ${p.name}`, html`<table class="table">
+  return whole(`Rows of ${p.name}`, html`<table class="table">
     <thead><tr>${columns.map(column => html`<th scope="col">${column}</th>`)}</tr></thead>
     <tbody>${rows.map(row)}</tbody></table>`);
 }

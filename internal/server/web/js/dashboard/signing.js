@@ -2,9 +2,9 @@
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { capital, dateTime, plural } from '../format.js';
 import { call, may } from '../api.js';
-import { state } from './state.js';
-import { badge, facts, foreign, idOf, quoted, scrolling, who } from './parts.js';
-import { confirm } from './dialog.js';
+import { isPaused, ownVerdict, refresh, state } from './state.js';
+import { badge, enumText, facts, foreign, idOf, quoted, scrolling, who } from './parts.js';
+import { decide, obstacleNote } from './dialog.js';
 
 function kind(r) {
   if (r.psbt) return 'a transaction';
@@ -21,66 +21,139 @@ const origin = r => html`<p class="soft">Request ${idOf(r.name).slice(0, 12)} by
 const warnings = r => (r.preview?.warnings ?? []).map(text =>
   html`<div class="note warn-box"><p><b>${foreign(text)}</b></p></div>`);
 
-const content = ({ preview }) => !preview ? html`<p class="soft">This session isn’t allowed to read the request.</p>`
-  : facts(...preview.facts.map(f => [capital(f.label), foreign(f.text)]));
+function content(r) {
+  if (r.preview) return facts(...r.preview.facts.map(f => [capital(f.label), foreign(f.text)]));
+  return html`<p class="soft">${kind(r) ? 'This node hasn’t confirmed that the request is valid.'
+    : 'This session isn’t allowed to read the request.'}</p>`;
+}
+
+const refusals = r => r.verdicts.filter(v => v.answer === 'ANSWER_REFUSE');
+const isRejected = r => refusals(r).includes(ownVerdict(r)) && ownVerdict(r).cause === 'CAUSE_OPERATOR';
 
 // The name is a hash of the whole request, so the answer applies to exactly what the operator read.
-const answer = (r, verdict) => call('AnswerSigningRequest', { name: r.name, answer: verdict });
+const answer = (r, verdict, overridePolicy) =>
+  call('AnswerSigningRequest', { name: r.name, answer: verdict, overridePolicy });
 
-// The dialog opens scrolled to its buttons, so the warnings and the question go last, where long content can't hide
-// them.
-const approve = r => confirm({
-  title: html`Approve: ${requestTitle(r)}`,
+/** Opens a dialog that follows a request. offer gets its latest version. */
+function decideOn(listed, action, offer) {
+  async function load(previous) {
+    try {
+      const r = await call('GetSigningRequest', { name: listed.name });
+      return { ...r, preview: r.preview ?? previous.preview };
+    } catch (e) {
+      if (e.reason !== 'REASON_NOT_FOUND') throw e;
+      return { ...previous, state: undefined }; // only the proposer keeps a request that has ended
+    }
+  }
+
+  function ended(r) {
+    if (r.state === 'STATE_OPEN') return;
+    if (r.state) return obstacleNote(`This request has ended as “${enumText(r.state)}”`);
+    return obstacleNote('This request has ended', 'It may have been signed. Only its proposer knows the outcome.');
+  }
+
+  // The dialog opens scrolled to its buttons, so the warnings and the question go last, where long content can't hide
+  // them.
+  function describe(r) {
+    const { body, obstacle, ...rest } = offer(r);
+    const blocked = ended(r) ?? obstacle;
+    return {
+      ...rest,
+      body: html`${origin(r)}${content(r)}${warnings(r)}${tally(r)}${blocked ? '' : body}`,
+      obstacle: blocked,
+    };
+  }
+
+  decide({ title: html`${action}: ${requestTitle(listed)}`, subject: listed, load, describe });
+}
+
+function approvalObstacle(r) {
+  if (r.operatorApproved) return obstacleNote('You already approved this request');
+  if (isRejected(r)) return obstacleNote('You rejected this request');
+  if (isPaused()) return obstacleNote('This node is paused', 'You can approve the request after you resume.');
+}
+
+const approve = listed => decideOn(listed, 'Approve', r => ({
   verb: 'Approve',
   style: warnings(r).length ? 'danger' : 'main',
-  body: html`${origin(r)}${content(r)}${warnings(r)}
-    <p>It may be signed immediately. Approve this request from ${who([r.proposer])} for key
+  body: html`<p>It may be signed immediately. Approve this request from ${who([r.proposer])} for key
     ${quoted(idOf(r.key))}?</p>`,
+  obstacle: approvalObstacle(r),
+  concerns: refusals(r).map(({ member }) => ({ key: member.name, text: html`${who([member])} refused it.` })),
   change: () => answer(r, 'ANSWER_APPROVE'),
-});
+}));
 
-const reject = r => confirm({
-  title: html`Reject: ${requestTitle(r)}`,
+const reject = listed => decideOn(listed, 'Reject', r => ({
   verb: 'Reject',
   style: 'danger',
-  body: html`${origin(r)}
-    <p class="soft">This also rejects every request for the same signature. A signature may already exist, and
+  body: html`<p class="soft">This also rejects every request for the same signature. A signature may already exist, and
     the other members can still sign without you. If the payload is bound to its reference, they will, unless they also
-    reject it or pause.</p>
-    <p class="soft">To undo this, run <code>frostfed proposal approve --override ${idOf(r.name)}</code>.</p>
+    reject it or pause. Undoing this needs a session with admin access.</p>
     <p class="soft">A malicious proposer can ask again in a different form, for example by submitting a transaction
       one input at a time. Pause this node to prevent that too.</p>`,
   change: () => answer(r, 'ANSWER_REFUSE'),
-});
+}));
+
+const undoRejection = listed => decideOn(listed, 'Undo rejection', r => ({
+  verb: 'Undo rejection',
+  style: 'danger',
+  body: html`<p>This lifts your rejection of every request for the same signature, and you’ll be asked again. If this
+    node has a validator, or the payload is bound to its reference, it may be signed without asking you.</p>`,
+  change: () => answer(r, 'ANSWER_APPROVE', true),
+}));
 
 /** A request can have thousands of outputs, which must not bury the rest of the inbox. */
 const isLong = r => JSON.stringify(r.preview ?? '').length > 2000;
 
 /**
- * Shows the approvals this node knows about. There may be more: members only send their verdicts to the proposer, and a
+ * Shows the verdicts this node knows about. There may be more: members only send their verdicts to the proposer, and a
  * request doesn't show that its proposer approved it.
  */
-function approvals(r) {
-  const members = r.verdicts.filter(v => v.answer === 'ANSWER_APPROVE').map(v => v.member);
-  return members.length ? html`${plural(members.length, 'known approval')}: ${who(members)}` : 'No known approvals';
+function tally(r) {
+  const yes = r.verdicts.filter(v => v.answer === 'ANSWER_APPROVE').map(v => v.member);
+  const no = refusals(r).map(v => v.member);
+  return html`<p>${yes.length ? html`${plural(yes.length, 'known approval')}: ${who(yes)}` : 'No known approvals'}.
+    ${no.length ? html`Refused by ${who(no)}.` : ''}</p>`;
 }
 
 function actions(r) {
-  if (!r.preview || !may('ACCESS_LEVEL_APPROVE')) return '';
-  return html`<div class="row">
-    ${r.awaitsOperator ? html`<button class="main" @click=${() => approve(r)}>Review and approve…</button>` : ''}
-    <button @click=${() => reject(r)}>Reject…</button></div>`;
+  if (!may('ACCESS_LEVEL_APPROVE')) return '';
+
+  const button = (text, act, style = '') => html`<button class=${style} @click=${() => act(r)}>${text}…</button>`;
+  if (!isRejected(r)) {
+    const isDue = r.awaitsOperator && r.preview && !isPaused();
+    return html`<div class="row">${isDue ? button('Review and approve', approve, 'main') : ''}
+      ${button('Reject', reject)}</div>`;
+  }
+  if (!may('ACCESS_LEVEL_ADMIN')) return html`<p class="soft">You need a session with admin access to undo this.</p>`;
+  return isPaused() ? '' : html`<div class="row">${button('Undo rejection', undoRejection)}</div>`;
 }
 
-const card = r => html`<article class="card ${r.awaitsOperator ? 'yours' : ''}">
-  <header><div class="head"><h2>${requestTitle(r)}</h2>${r.awaitsOperator ? '' : badge('you approved', 'good')}</div>
+function answerBadge(r) {
+  if (isRejected(r)) return badge('you rejected', 'warn');
+  return r.operatorApproved ? badge('you approved', 'good') : '';
+}
+
+function pauseNote(r) {
+  if (isPaused()) {
+    return html`<p class="warn">This node is paused, which drops any earlier approval of this request. Until you resume,
+      it can only be rejected.</p>`;
+  }
+  return r.wasApproved && r.awaitsOperator ? html`<p class="warn">Your earlier approval no longer counts.</p>` : '';
+}
+
+const card = r => html`<article class="card ${r.awaitsOperator ? 'yours' : ''}" id="request-${idOf(r.name)}">
+  <header><div class="head"><h2>${requestTitle(r)}</h2>${answerBadge(r)}</div>
     ${origin(r)}</header>
   ${warnings(r)}${isLong(r) ? scrolling('Request details', content(r)) : content(r)}
-  <p>${approvals(r)}.</p>
+  ${tally(r)}${pauseNote(r)}
   ${actions(r)}</article>`;
 
-export function signingRequests() {
-  const more = state.requestCount - state.requests.filter(r => r.awaitsOperator).length;
-  return html`${state.requests.map(card)}
-    ${more ? html`<p class="foot">And ${plural(more, 'more request')}: <code>frostfed proposal list</code></p>` : ''}`;
+function showMore() {
+  state.requestCards *= 4;
+  refresh();
 }
+
+export const signingRequests = () => html`${state.requests.map(card)}
+  ${state.hiddenRequestCount ? html`<button class="link more" @click=${showMore}>
+    Show more signing requests (${state.hiddenRequestCount} not shown)</button>` : ''}`;

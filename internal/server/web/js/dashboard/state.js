@@ -6,7 +6,7 @@ const UNRESPONSIVE_MS = 15000; // GetStatus may spend five seconds probing the l
 const LOAD_GAP_MS = 500; // minimum time between loads
 const RECONNECT_MS = 2000; // delay before reopening the event stream
 const ROWS = 8; // initial number of rows in the payout, ledger and activity lists
-const CARDS = 3; // signing requests shown per proposer, so that one proposer can't crowd out the others
+const CARDS = 3; // initial number of signing requests per proposer, so that one can't crowd out the others
 const OVERTAKING_PROPOSALS = 50; // extra proposals to load, in case an older one finished after newer ones
 
 export const state = {
@@ -17,6 +17,8 @@ export const state = {
   proposals: [],
   requests: [], // the signing requests to show
   requestCount: 0, // number of requests waiting for the operator, including those not shown
+  approvedRequestCount: 0, // number of open requests that the operator has approved, including those not shown
+  hiddenRequestCount: 0, // number of open requests that aren't shown
   ownRequestCount: 0, // number of open requests made by this node
   wallet: null, // null without bitcoin
   balance: null, // null without bitcoin
@@ -34,6 +36,7 @@ export const state = {
   payoutRows: ROWS,
   ledgerRows: ROWS,
   activityRows: ROWS,
+  requestCards: CARDS, // per proposer
 
   // The result of the last load, written by refresh. A failed login also sets denied.
   loaded: Date.now(), // when the responses arrived
@@ -86,33 +89,50 @@ async function loadFunds() {
   return { wallet, balance, openPayouts, payments, payouts, ledger, bondStatus, bonds, pool, rewards };
 }
 
-/** Returns a request with its preview, reusing the one from the previous load if possible. */
-async function withPreview(r) {
-  const known = state.requests.find(other => other.name === r.name && other.preview);
-  const { preview } = known ?? await call('GetSigningRequest', { name: r.name });
-  return { ...r, preview };
+/** Returns this node's verdict on a signing request, if it has one. */
+export const ownVerdict = (r, self = state.status.self) => r.verdicts.find(v => v.member.name === self.name);
+
+/** Adds a request's preview, and whether the operator ever approved it. known is the previous load's result, if any. */
+async function withPreview(r, known) {
+  const { preview } = known?.preview ? known : await call('GetSigningRequest', { name: r.name });
+  return { ...r, preview, wasApproved: r.operatorApproved || Boolean(known?.wasApproved) };
 }
 
-/** Loads the open requests: first those waiting for the operator, then those the operator has approved. */
-async function loadRequests() {
+/** Loads the open requests, starting with those that are waiting for the operator. */
+async function loadRequests(self) {
   const open = await listAll('ListSigningRequests', 'signingRequests', { filter: 'state = STATE_OPEN' });
   const waiting = open.filter(r => r.awaitsOperator);
-  const approved = open.filter(r => r.operatorApproved);
+
+  // A validator's requests come and go too quickly to show unless the operator asks for them.
+  const concernsOperator = r => r.awaitsOperator || r.operatorApproved ||
+    ['CAUSE_OPERATOR', 'CAUSE_UNAVAILABLE'].includes(ownVerdict(r, self)?.cause);
 
   const requests = [];
-  for (const r of [...waiting, ...approved]) {
-    const fromProposer = requests.filter(other => other.proposer.name === r.proposer.name);
-    if (fromProposer.length >= CARDS) continue;
+  let hiddenRequestCount = 0;
+  for (const r of [...waiting, ...open.filter(r => !r.awaitsOperator)]) {
+    const known = state.requests.find(other => other.name === r.name); // a card stays until its request ends
+    const alike = requests.filter(o => o.proposer.name === r.proposer.name && o.awaitsOperator === r.awaitsOperator);
+    const hasRoom = alike.length < state.requestCards && (concernsOperator(r) || state.requestCards > CARDS);
+    if (!known && !hasRoom) {
+      hiddenRequestCount++;
+      continue;
+    }
 
     try {
-      requests.push(await withPreview(r));
+      requests.push(await withPreview(r, known));
     } catch (e) {
       // If the request wasn't found, it ended after we listed it.
       if (e.reason !== 'REASON_NOT_FOUND') throw e;
     }
   }
 
-  return { requests, requestCount: waiting.length, ownRequestCount: open.filter(r => r.createTime).length };
+  return {
+    requests,
+    hiddenRequestCount,
+    requestCount: waiting.length,
+    approvedRequestCount: open.filter(r => r.operatorApproved).length,
+    ownRequestCount: open.filter(r => r.createTime).length,
+  };
 }
 
 /**
@@ -161,7 +181,7 @@ async function load() {
     listAll('ListMembers', 'members'),
     isOld ? [] : loadKeys(),
     listAll('ListProposals', 'proposals', { filter: 'state = STATE_OPEN' }),
-    loadRequests(),
+    loadRequests(status.self),
     loadFunds(),
   ]);
 

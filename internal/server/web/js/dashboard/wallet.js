@@ -3,8 +3,9 @@ import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural } from '../format.js';
 import { call, may } from '../api.js';
 import { isMember, isPaused, state } from './state.js';
-import { bar, foreign } from './parts.js';
+import { bar, foreign, idOf } from './parts.js';
 import { confirm } from './dialog.js';
+import { isApprovalHeld, titleOf } from './review.js';
 import { outOfDateNote } from './outofdate.js';
 
 export const ACCOUNTS = { treasury: 'Treasury', bonds: 'Bonds and their fee reserve', pool: 'Mining pool' };
@@ -45,12 +46,21 @@ function pause() {
     verb: 'Pause',
     usesLog: false,
     change: () => call('Pause', { reason }),
-    body: html`<p class="soft">While paused, this node won’t sign payments or requests, or vote for spends, even after
-        a restart. The other members can still sign if enough of them agree. A signature for an open request may already
-        exist, and transactions that are already signed can still confirm.</p>
+    body: () => html`<p class="soft">While paused, this node won’t sign payments or requests, or vote for spends, even
+        after a restart. The other members can still sign if enough of them agree. A signature for an open request may
+        already exist, and transactions that are already signed can still confirm.</p>
+      ${state.approvedRequestCount ? html`<p class="warn">Pausing drops your approval of
+        ${plural(state.approvedRequestCount, 'signing request')}. You’ll be asked again after you resume.</p>` : ''}
       <label>Reason <small>Optional. All members can see it.</small>
         <input maxlength="200" @input=${e => reason = e.target.value}></label>`,
   });
+}
+
+function heldApprovals() {
+  const held = state.proposals.filter(isApprovalHeld);
+  return !held.length ? '' : html`<div class="note warn-box"><h3>Your earlier approvals can then become votes</h3>
+    <ul>${held.map(p => html`<li>Proposal ${idOf(p.name)}: ${titleOf(p)}</li>`)}</ul>
+    <p>To take one back, reject it before you resume.</p></div>`;
 }
 
 const resume = () => confirm({
@@ -58,8 +68,8 @@ const resume = () => confirm({
   verb: 'Resume',
   usesLog: false,
   change: () => call('Resume'),
-  body: html`<p class="soft">This node will start signing and voting again, including on spends and requests proposed
-    during the pause.</p>`,
+  body: () => html`<p class="soft">This node will start signing and voting again, including on spends and requests
+    proposed during the pause.</p>${heldApprovals()}`,
 });
 
 /** Returns the pause or resume button, or null if the session's access level is too low. */
