@@ -61,7 +61,7 @@ func TestOperatorCancelsASweep(t *testing.T) {
 	p.AwaitText("Sweep of 2 UTXOs")
 	p.run(`document.querySelector('#sweeps summary').click()`)
 	p.Click("Cancel the sweep")
-	p.awaitDialog("at risk from former members", "Transaction", "Fee 0.0000")
+	p.awaitDialog("at risk from former members", "Fee 0.0000", "may still confirm")
 	p.confirm("Propose cancellation")
 	p.AwaitText("Cancel payment 1")
 	p.approve(p.openProposals()[0].Name, "bob", "carol")
@@ -259,7 +259,7 @@ func onlyAnOverrideApprovesBeyondTheLimit(p page) {
 	p.CheckLayout("queued")
 
 	p.Click("Cancel")
-	p.awaitDialog(address(p.t, 0), "9.00000000 BTC to 1 address")
+	p.awaitDialog(address(p.t, 0), "9.00000000 BTC to 1 address", "may still be paid")
 	p.CheckLayout("cancel")
 	p.confirm("Propose cancellation")
 	p.AwaitText(`Cancel payout "bonus"`)

@@ -3,9 +3,9 @@ import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, plural } from '../format.js';
 import { call, fundsService, may } from '../api.js';
 import { isMember, state } from './state.js';
-import { badge, enumText, facts, mono, orderAmount, payeeTable } from './parts.js';
+import { badge, enumText, facts, foreign, mono, orderAmount, payeeTable } from './parts.js';
 import { decide, obstacleNote } from './dialog.js';
-import { miners, warnings } from './review.js';
+import { miners, summary } from './review.js';
 
 const CANCELLATIONS = {
   CANCELLATION_PENDING: ['being canceled, but may still be paid', 'warn'],
@@ -70,17 +70,17 @@ export function targetView(target) {
     !payday && ['Fee', btc(feeSat)])}`;
 }
 
-export function proposeCancellation({ name }, subject, warning) {
+export function proposeCancellation({ name }, subject, advice) {
   const proposal = { cancel: { target: name } };
 
   async function load() {
     const target = await loadTarget(name);
-    // The preview only adds warnings. If the node refuses it, then it will also refuse the proposal, and say why.
-    const { preview } = await call('CreateProposal', { proposal, previewOnly: true }).catch(e => {
+    // If the node refuses the preview, then it will also refuse the proposal, and say why.
+    const { review, preview } = await call('CreateProposal', { proposal, previewOnly: true }).catch(e => {
       if (!e.reason) throw e;
       return {};
     });
-    return { target, preview };
+    return { target, review, preview };
   }
 
   function obstacle(target) {
@@ -88,13 +88,13 @@ export function proposeCancellation({ name }, subject, warning) {
     if (cancellation(target)) return obstacleNote('The members have already approved a cancellation');
   }
 
-  const describe = ({ target, preview }) => ({
+  const describe = ({ target, review, preview }) => ({
     verb: 'Propose cancellation',
     style: 'danger',
     body: html`${targetView(target)}
-      ${target ? html`<p>${badge(enumText(target.state))} ${nodeBadge(target)}</p>` : ''}
-      ${preview?.warnings.length ? html`<div class="note warn-box">${warnings(preview.warnings)}</div>` : ''}
-      <p class="soft">${state.status.committee.threshold} members must approve. ${warning}</p>`,
+      ${review ? summary({ review, preview }) : ''}
+      <p class="soft">${state.status.committee.threshold} members must approve. ${foreign(review?.effect)}
+        ${advice}</p>`,
     obstacle: obstacle(target),
     change: () => call('Approve', { proposal }),
   });

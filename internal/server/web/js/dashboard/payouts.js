@@ -42,8 +42,8 @@ function part(x) {
 }
 
 export function cancelButton(p) {
-  const cancel = () => proposeCancellation(p, p.purpose || quoted(idOf(p.name)), `Payees that are already in a
-    transaction may still be paid, so don’t pay them again until the cancellation is final.`);
+  const cancel = () => proposeCancellation(p, p.purpose || quoted(idOf(p.name)),
+    'Don’t pay anyone again until the cancellation is final.');
   return html`<button class="link" @click=${cancel}>Cancel…</button>`;
 }
 

@@ -10,8 +10,7 @@ import { outOfDateNote } from './outofdate.js';
 const isSweep = p => p.account === 'treasury' && Boolean(p.purpose);
 
 const cancel = p => proposeCancellation(p, `the ${p.purpose}`, `You rarely need to cancel a sweep. Funds that stay at
-  an old key are at risk from former members, and later sweeps will need the operators’ approval. The original
-  transaction may still confirm.`);
+  an old key are at risk from former members, and later sweeps will need the operators’ approval.`);
 
 function transaction(p) {
   const mined = p.confirmedTxid || p.nodeConfirmation?.txid;
