@@ -61,7 +61,7 @@ type PoolConfig struct {
 	Publisher    poolstate.Publisher // required
 	MaxAccounts  int
 	PublishDelay protocols.Time
-	Corrections  []*poolstate.Correction
+	Corrections  []*poolstate.Correction // see poolstate.Reactor.RestoreCorrections
 }
 
 // Bitcoin holds the Bitcoin modules and this member's reactors for them. Once set, the fields never change.
@@ -220,9 +220,7 @@ func (b *Bitcoin) poolModule(c core.Base) ([]module.Instance, error) {
 		Publisher:    pool.Publisher,
 		MaxAccounts:  pool.MaxAccounts,
 		PublishDelay: pool.PublishDelay,
-		Corrections:  pool.Corrections,
 	})
-	b.PoolTables = poolstate.NewTableService(b.PoolReactor)
 	return []module.Instance{{Module: b.Pool, Reactor: b.PoolReactor}}, nil
 }
 
@@ -239,13 +237,15 @@ func ParamsOf[P any](specs []membership.ModuleSpec, name string, decode func([]b
 	return &params, nil
 }
 
-// Services implements [core.Extension].
+// Services implements [core.Extension]. The core calls it once, before it starts the reactors.
 func (b *Bitcoin) Services() []core.Service {
 	services := []core.Service{{Module: chainstate.Name, Name: "outages", Service: b.Outages}}
 	if b.cfg.Ledger != nil {
 		services = append(services, core.Service{Module: wallet.Name, Name: "ledger", Service: b.cfg.Ledger})
 	}
 	if b.Pool != nil {
+		b.PoolReactor.RestoreCorrections(b.cfg.Pool.Corrections)
+		b.PoolTables = poolstate.NewTableService(b.PoolReactor)
 		tables := core.Service{Module: poolstate.Name, Name: poolstate.TableServiceName, Service: b.PoolTables}
 		services = append(services, tables)
 	}

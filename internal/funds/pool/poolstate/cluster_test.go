@@ -191,11 +191,11 @@ func newWorld(t testing.TB, s setup) *world {
 			Source:      site,
 			Publisher:   site.dir,
 			MaxAccounts: s.maxAccounts,
-			Corrections: site.corrections,
 			Sign: func(preimage []byte) ([64]byte, error) {
 				return [64]byte(ed25519.Sign(base.Secrets.Identity, preimage)), nil
 			},
 		})
+		a.reactor.RestoreCorrections(site.corrections)
 		a.reader = reader
 
 		instance := module.Instance{Module: a.pool, Reactor: a.reactor}

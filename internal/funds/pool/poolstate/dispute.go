@@ -53,6 +53,13 @@ func (r *Reactor) Corrections() []*Correction {
 	return list
 }
 
+// RestoreCorrections takes the last result of [Reactor.Corrections] before a restart. Call it before Start.
+func (r *Reactor) RestoreCorrections(list []*Correction) {
+	for _, vote := range list {
+		r.setCandidate(vote.candidate())
+	}
+}
+
 // EncodeCorrections serializes corrections, preceded by a checksum.
 func EncodeCorrections(list []*Correction) []byte {
 	body := codec.Write(func(c *codec.Codec) { layoutCorrections(c, &list) })

@@ -87,9 +87,6 @@ type ReactorConfig struct {
 	// signing the transaction. Watchtowers, which copy the fallback payouts, must poll more often than this. Zero means
 	// DefaultPublishDelay.
 	PublishDelay protocols.Time
-
-	// Corrections is the last result of [Reactor.Corrections] before the member restarted.
-	Corrections []*Correction
 }
 
 // A Reactor is a member's local counterpart to the [Module]. It doesn't persist any records. On startup, it recomputes
@@ -151,9 +148,6 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	cfg.MaxAccounts = cmp.Or(cfg.MaxAccounts, DefaultMaxAccounts)
 	cfg.PublishDelay = cmp.Or(cfg.PublishDelay, DefaultPublishDelay)
 	r := &Reactor{state: state, cfg: cfg, signer: newSigner(), isDirty: true}
-	for _, vote := range cfg.Corrections {
-		r.setCandidate(vote.candidate())
-	}
 	cfg.Wallet.SetHold(Name, r.checkFallbacksPublished)
 	cfg.Policy.AddQueue(state.Queued)
 	return r
