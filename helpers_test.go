@@ -68,7 +68,7 @@ func vote(t *testing.T, c *frostfedtest.Cluster, name string, p *pb.Proposal, vo
 	t.Helper()
 	var err error
 	if vote == pb.Vote_VOTE_YES {
-		_, err = c.Server(name).Client().Approve(libtest.Context(t), &pb.ApproveRequest{Name: p.Name})
+		_, err = c.Server(name).Client().Approve(libtest.Context(t), &pb.ApproveRequest{Name: p.Name, Kind: p.Kind})
 	} else {
 		_, err = c.Server(name).Client().RejectProposal(libtest.Context(t), &pb.RejectProposalRequest{Name: p.Name})
 	}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/btcsuite/btcd/btcutil/v2/hdkeychain"
 	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
@@ -35,7 +36,7 @@ import (
 func TestKeys(t *testing.T) {
 	t.Parallel()
 	var seen sync.Map // the last request that member2 approved, by kind
-	c := frostfedtest.NewCluster(t, 2, validators(func(name string) frostfed.Validator {
+	c := frostfedtest.NewCluster(t, 2, libtest.Allow("bridge:raw"), validators(func(name string) frostfed.Validator {
 		return func(_ context.Context, r frostfed.Request) error {
 			if name == "member2" {
 				seen.Store(r.Kind, r)
@@ -460,18 +461,22 @@ func TestValidatorSeesWhichOutputsAreChange(t *testing.T) {
 	key := frostfedtest.NewCluster(t, 2, frostfedtest.WithValidator(record)).EnsureKey("vault")
 	packet, _ := libtest.NewSpend(t, key.PublicKey()) // its one output doesn't claim to be change
 
+	descriptor := must.Get(key.Descriptor())
+	xpub := must.Get(hdkeychain.NewKeyFromString(descriptor[len("tr("):strings.Index(descriptor, "/")]))
 	claims := []struct {
-		index uint32 // of the receiving address that the output pays
-		claim []uint32
+		branch, index uint32 // of the address that the output pays
+		claim         []uint32
 	}{
-		{7, []uint32{0, 7}},
-		{1999, []uint32{86 | 1<<31, 0, 1999}}, // with a made-up origin
-		{2000, []uint32{0, 2000}},
-		{7, []uint32{1, 7}},
-		{7, []uint32{7}},
+		{1, 7, []uint32{1, 7}},
+		{1, 1999, []uint32{86 | 1<<31, 1, 1999}}, // with a made-up origin
+		{1, 2000, []uint32{1, 2000}},
+		{0, 7, []uint32{0, 7}},
+		{0, 8, []uint32{1, 8}},
+		{1, 9, []uint32{9}},
 	}
 	for _, c := range claims {
-		script := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, must.Get(key.Address(c.index))))
+		child := must.Get(must.Get(must.Get(xpub.Derive(c.branch)).Derive(c.index)).ECPubKey())
+		script := must.Get(txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(child)))
 		packet.UnsignedTx.AddTxOut(wire.NewTxOut(1, script))
 		derivation := &psbt.TaprootBip32Derivation{XOnlyPubKey: key.PublicKey(), Bip32Path: c.claim}
 		packet.Outputs = append(packet.Outputs,
@@ -479,5 +484,5 @@ func TestValidatorSeesWhichOutputsAreChange(t *testing.T) {
 	}
 	must.Get(key.SignPSBT(libtest.Context(t), packet))
 
-	wantEqual(t, "OwnPaths", fmt.Sprint(<-seen), "[[] [0 7] [0 1999] [] [] []]")
+	wantEqual(t, "OwnPaths", fmt.Sprint(<-seen), "[[] [1 7] [1 1999] [] [] [] []]")
 }

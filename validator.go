@@ -16,6 +16,10 @@ import (
 // made itself. Return nil to approve, [RetryLater] to be asked again, or any other error to refuse. The error text is
 // sent to the proposer.
 //
+// Check the request's kind and key, and compare what it signs with an order in your own records. For a PSBT, that's the
+// payees and the fee. Use a key [WithDoubleSignProtection] for PSBTs, or the order can be paid again from other coins.
+// The member itself refuses anything else that can move bitcoin; see [Config.Allow].
+//
 // Calls run concurrently, and ctx is canceled when the answer is no longer needed. The same request may be validated
 // more than once, for example after a restart. If a validator hangs or panics, only its own member's approval is
 // delayed.
@@ -34,8 +38,6 @@ type Request struct {
 	Key      string // key name
 
 	// Kind identifies the method the proposer called.
-	//
-	// Warning: always check Kind. A raw hash could be the sighash of a transaction you would refuse as a PSBT.
 	Kind Kind
 
 	// Reference is the value the proposer passed to [WithReference]. It's set if and only if the key has double-sign
@@ -58,12 +60,10 @@ type Request struct {
 	PSBT  *psbt.Packet
 	Slots []bitcoin.Slot
 
-	// OwnPaths identifies the PSBT's change, with one entry for each output. It's [branch, index] if the PSBT claims
-	// that derivation and this member has verified that the output pays the key's own address there, and otherwise nil.
-	// For now, only the first 32 claims are checked, and the index must be below 2,000 so that a rescue will find it.
-	//
-	// Warning: check that your wallet watches that branch and index, or a proposer can hide change from it. Unless
-	// every slot's SighashType is 0 or 1, a proposer may also be able to replace these outputs after they're signed.
+	// OwnPaths identifies the PSBT's change, with one entry for each output. It's [1, index] if the PSBT claims that
+	// derivation and this member has verified that the output pays the key's change address there. It's nil for every
+	// other output, so those are the payees. For now, only the first 32 claims are checked, and the index must be below
+	// 2,000 so that a rescue will find it.
 	OwnPaths [][]uint32
 
 	// Context is the data the proposer passed to [WithContextData]. It isn't signed.

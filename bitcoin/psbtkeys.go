@@ -200,8 +200,9 @@ const maxChangeChecks = 32
 const maxOwnAddresses = 2000
 
 // OwnPaths verifies a PSBT's first 32 claims that an output is change. For each output, it returns the branch and index
-// of r's address that the output pays. The path is nil if the claim is missing or false, or the index is 2,000 or more.
-// The packet must be well formed, like one from [DecodePSBT].
+// of r's change address that the output pays. The path is nil if the claim is missing or false, or the index is 2,000
+// or more. A receiving address isn't change, because an application may credit a customer for payments to it. The
+// packet must be well formed, like one from [DecodePSBT].
 func (r Root) OwnPaths(packet *psbt.Packet) [][]uint32 {
 	paths := make([][]uint32, len(packet.UnsignedTx.TxOut))
 	checks := 0
@@ -217,7 +218,7 @@ func (r Root) OwnPaths(packet *psbt.Packet) [][]uint32 {
 // ownPath returns the branch and index at the end of claim if they lead to script, and otherwise nil.
 func (r Root) ownPath(claim []uint32, script []byte) []uint32 {
 	path := claim[max(0, len(claim)-2):]
-	if len(path) != 2 || path[0] > uint32(Change) || path[1] >= maxOwnAddresses {
+	if len(path) != 2 || path[0] != uint32(Change) || path[1] >= maxOwnAddresses {
 		return nil
 	}
 

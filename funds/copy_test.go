@@ -161,7 +161,7 @@ func TestSpendKeepsEveryField(t *testing.T) {
 		Rest:      addresses[0],
 		Fee:       2,
 		Context:   []byte("why"),
-		Payees:    []Payee{{addresses[1], 3}, {addresses[2], 4}},
+		Payees:    []Payee{{addresses[1], 3}, {addresses[2], 4}, {addresses[0], bitcoin.MaxMoney}},
 	})
 }
 

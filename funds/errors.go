@@ -37,6 +37,7 @@ var (
 	ErrSpendLimit = policy.ErrSpendLimit // the total exceeds Limits.Spend
 	ErrDailyLimit = policy.ErrDailyLimit // this order's total alone exceeds Limits.Daily
 	ErrNotAllowed = policy.ErrNotAllowed // an address is not in Limits.Allowed
+	ErrRest       = policy.ErrRest       // the order sets Rest, and frostfed.Config.Allow doesn't list "rest"
 )
 
 // Bond and pool errors.

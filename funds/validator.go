@@ -27,10 +27,11 @@ type Spend struct {
 	// Reference identifies the spend in the ledger. For a payout, it's the payout ID.
 	Reference string
 
-	// Payees lists all outputs except change.
+	// Payees lists all outputs except change. If Rest is set, it's the last payee, with the amount [bitcoin.MaxMoney].
 	Payees []Payee
 
-	// Rest is the address that receives the wallet's remaining balance, if any. It isn't included in Payees.
+	// Rest is the address that receives the wallet's remaining balance, if any. The member refuses such a payout
+	// unless [frostfed.Config.Allow] lists "rest".
 	Rest string
 
 	// Fee is the estimated fee for a sweep. It's 0 for payouts, whose fee follows the market, and for paydays, whose
@@ -89,6 +90,9 @@ func newSpend(v policy.Validate, proposer string, network bitcoin.Network) Spend
 	}
 	for _, payee := range s.Payees {
 		spend.Payees = append(spend.Payees, Payee{Address: address(payee.Script), Amount: payee.Amount})
+	}
+	if s.Rest != nil { // so that a check of the payees can't miss it
+		spend.Payees = append(spend.Payees, Payee{Address: spend.Rest, Amount: bitcoin.MaxMoney})
 	}
 	return spend
 }

@@ -55,7 +55,6 @@ type order struct {
 // order number.
 func validator(lookUp func(number string) (order, bool)) frostfed.Validator {
 	return func(_ context.Context, r frostfed.Request) error {
-		// A raw hash could be the sighash of any transaction.
 		if !series.MatchString(r.Key) || r.Kind != frostfed.KindPSBT {
 			return errors.New("this bridge only signs withdrawals")
 		}
@@ -84,9 +83,6 @@ func (o order) check(r frostfed.Request) error {
 		return errors.New("transaction cannot be mined immediately")
 	}
 
-	if len(r.Slots) != 1 || r.Slots[0].SighashType != txscript.SigHashDefault {
-		return errors.New("signature must cover the whole transaction")
-	}
 	if !psbt.TxOutsEqual(&r.Slots[0].Spent, o.deposit.output) {
 		return errors.New("PSBT misstates the deposit, so the signature would be invalid")
 	}
@@ -110,6 +106,7 @@ func run(ctx context.Context, out io.Writer, node *bitcoind) error {
 	var books books
 	withValidators := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		cfg.Validator = validator(books.of(name))
+		cfg.Allow = []string{"bridge:script_path"} // a successor, such as bridge/2, needs its own entry
 	})
 
 	return frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {

@@ -80,6 +80,7 @@ func TestUserGetsARefundOnlyAfterTheDelay(t *testing.T) {
 func TestValidators(t *testing.T) {
 	var books books
 	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		cfg.Allow = []string{"bridge:script_path"}
 		validate := validator(books.of(name))
 		cfg.Validator = func(ctx context.Context, r frostfed.Request) error {
 			err := validate(ctx, r)
@@ -106,7 +107,7 @@ func TestValidators(t *testing.T) {
 		"a false amount": {func(p *psbt.Packet) {
 			p.Inputs[0].WitnessUtxo = wire.NewTxOut(60_000, d.output.PkScript)
 		}, "misstates"},
-		"SIGHASH_NONE": {func(p *psbt.Packet) { p.Inputs[0].SighashType = txscript.SigHashNone }, "must cover"},
+		"SIGHASH_NONE": {func(p *psbt.Packet) { p.Inputs[0].SighashType = txscript.SigHashNone }, "partial_sighash"},
 	}
 	for name, test := range tests {
 		t.Run(name+" is refused", func(t *testing.T) {

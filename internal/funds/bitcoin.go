@@ -3,6 +3,7 @@ package funds
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -38,6 +39,7 @@ func (c Config) Extend(ctx context.Context, base member.Config, charter *members
 	if err != nil {
 		return nil, err
 	}
+	limits.NoRest = !slices.Contains(base.Allow, member.AllowRest)
 	card, err := base.Dir.Card()
 	if err != nil {
 		return nil, err

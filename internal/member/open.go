@@ -156,6 +156,7 @@ func (r *resources) newLoop(
 			Keys:         keys,
 			Invitation:   invitation,
 			HasValidator: cfg.Validator != nil,
+			Allow:        cfg.Allow,
 			Rand:         rand.Reader,
 			Date:         func() protocols.UnixMilli { return time.Now().UnixMilli() },
 			Restored:     cfg.Dir.IsRestored(),

@@ -41,11 +41,19 @@ func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.
 	}
 
 	given := request.GetProposal()
+	if a.Proposal != 0 {
+		stored, err := s.member.Proposals().Get(ctx, a.Proposal)
+		if err != nil {
+			return nil, err
+		}
+		given = conv.proposal(stored, s.self())
+		if err := checkKind(given, request.GetKind()); err != nil {
+			return nil, err
+		}
+	}
+
 	a.IsRestricted = access.IsRestricted(ctx)
 	a.Credential = access.Credential(ctx)
-	if a.Credential != "" && a.Proposal != 0 {
-		given, _ = s.proposal(ctx, a.Proposal) // Approve reports unknown proposals below
-	}
 	if given.GetCancel() != nil {
 		// Revoking a credential retracts its approvals. That must not undo a cancellation, since it stops a spend.
 		a.Credential = ""
@@ -64,6 +72,25 @@ func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.
 	}
 	out, err := s.proposal(ctx, id)
 	return out, rpc.ExplainOutcome(rpc.AsUnknownOutcome(err, id), rpc.ProposalCollection, rpc.NoRequestID)
+}
+
+// checkKind returns an error if p is open and isn't what its approver expects. A program that only compares payees
+// would otherwise approve every proposal that doesn't have any (spec policy-4).
+func checkKind(p *pb.Proposal, expected string) error {
+	isSpend := p.Kind == "create_payout" || p.Kind == "sweep" || p.Kind == "payday"
+	if p.Kind == expected || (expected == "" && isSpend) || p.State != pb.Proposal_STATE_OPEN {
+		return nil
+	}
+	return rpc.Invalid("the kind of %s is %q; set kind to that if you mean to approve it", p.Name, p.Kind)
+}
+
+// kindOf returns the value for p's kind field.
+func kindOf(p *pb.Proposal) string {
+	m := p.ProtoReflect()
+	if change := m.WhichOneof(m.Descriptor().Oneofs().ByName("change")); change != nil {
+		return string(change.Name())
+	}
+	return "unknown"
 }
 
 // alreadyApproved returns the response for a change that has already taken effect.
@@ -253,6 +280,7 @@ func (conv converter) proposal(p member.Proposal, self module.MemberID) *pb.Prop
 	if p.HasBody {
 		conv.setChange(out, p.Module, p.Body)
 	}
+	out.Kind = kindOf(out)
 
 	isSelf := func(n archive.Node) bool { return n.ID == self }
 	if slices.ContainsFunc(p.Yes, isSelf) {

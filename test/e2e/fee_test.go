@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
@@ -158,7 +159,7 @@ func TestFeeBumpsOutbidPayeesPin(t *testing.T) {
 func TestConsolidationFeeLetsSmallUTXOsPay(t *testing.T) {
 	const small = 10_000
 	count := level.Pick(200, 200, 600)
-	w := newWorld(newMarket(t), 4)
+	w := newWorld(newMarket(t), 4, libtest.Allow("rest"))
 	address, err := w.wallet().Address(t.Context(), "tips")
 	w.check("reserve an address", err)
 	script := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, address))
@@ -191,7 +192,7 @@ func TestConsolidationFeeLetsSmallUTXOsPay(t *testing.T) {
 // TestFederationOnBtcdPays checks rule chain-7 on a real node: btcd doesn't relay version 3, so the members use
 // version 2.
 func TestFederationOnBtcdPays(t *testing.T) {
-	w := newWorld(newBtcdMarket(t), 4)
+	w := newWorld(newBtcdMarket(t), 4, libtest.Allow("rest"))
 	w.Fund(10_000_000)
 	alice, bob := w.outsider("alice"), w.outsider("bob")
 	w.order(orderFor("first", alice, 1_000_000))

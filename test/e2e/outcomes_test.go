@@ -33,6 +33,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/internal/testutil/rpctest"
 	"github.com/frostfed/frostfed/server"
@@ -129,7 +130,7 @@ func newShop(t *testing.T, r *reader) *shop {
 		}
 		return nil
 	}
-	s.Cluster = frostfedtest.NewCluster(t, 2, frostfedtest.WithDir(s.dir),
+	s.Cluster = frostfedtest.NewCluster(t, 2, frostfedtest.WithDir(s.dir), libtest.Allow("rest"),
 		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) { cfg.Validator = validate }),
 		frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true }))
 

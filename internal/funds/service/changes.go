@@ -156,6 +156,9 @@ func (r roster) setTreasuryChange(p *pb.Proposal, parsed treasury.Proposal) {
 	case treasury.PayList:
 		order := r.order(parsed.List)
 		order.Context = parsed.Context
+		if order.RestAddress != "" && p.State != pb.Proposal_STATE_APPROVED {
+			order.Payees = append(order.Payees, restPayee(order))
+		}
 		change := &pb.Proposal_CreatePayout{PayoutId: parsed.PayoutID, Order: order}
 		p.Change = &pb.Proposal_CreatePayout_{CreatePayout: change}
 	case treasury.Cancel:

@@ -88,7 +88,8 @@ func TestChangesSurviveTheirEncoding(t *testing.T) {
 	cases := []string{
 		`{"createPayout": {"payoutId": "a", "order": {"context": "AQ==", "restAddress": ` + address(4) + `, "payees": [
 			{"address": ` + address(1) + `, "amountSat": 1000}, {"address": ` + address(2) + `, "amountSat": 2000},
-			{"address": ` + address(3) + `, "amountSat": 3000}]}}}`,
+			{"address": ` + address(3) + `, "amountSat": 3000},
+			{"address": ` + address(4) + `, "amountSat": 2100000000000000}]}}}`,
 		`{"cancel": {"target": "payouts/7"}}`,
 		`{"cancel": {"target": "payments/7"}}`,
 		`{"abandonPayment": {"payment": "payments/7"}}`,

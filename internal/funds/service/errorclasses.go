@@ -125,6 +125,12 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 		},
 		rpc.Class{
 			Code:   connect.CodeFailedPrecondition,
+			Reason: pb.ErrorInfo_REASON_REST_NOT_ALLOWED,
+			Hint:   `to empty the treasury, approve with an override, or add "rest" to policy.allow and restart`,
+			Errors: []error{policy.ErrRest},
+		},
+		rpc.Class{
+			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_VALIDATOR_REFUSED,
 			Hint:   "check the spend against this member's validator rules",
 			Errors: []error{policy.ErrValidator},

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -28,7 +29,7 @@ func (r roster) encodeOrder(id string, o *pb.PayoutOrder) ([]byte, error) {
 		return nil, rpc.Invalid("context exceeds %d bytes", treasury.MaxContext)
 	}
 
-	rows := xslices.Map(o.GetPayees(), func(p *pb.Payee) bitcoin.Row {
+	rows := xslices.Map(FixedPayees(o), func(p *pb.Payee) bitcoin.Row {
 		return bitcoin.Row{Address: p.GetAddress(), Amount: bitcoin.Sat(p.GetAmountSat())}
 	})
 	list, err := bitcoin.ParseOrder(r.network, id, rows, o.GetRestAddress())
@@ -40,6 +41,22 @@ func (r roster) encodeOrder(id string, o *pb.PayoutOrder) ([]byte, error) {
 
 func (r roster) order(list bitcoin.PayoutList) *pb.PayoutOrder {
 	return &pb.PayoutOrder{Payees: xslices.Map(list.Payees, r.payee), RestAddress: r.address(list.Rest)}
+}
+
+// restPayee returns the row that stands for an order's rest_address among a proposal's payees, so that an approver that
+// only checks the payees can't miss it (spec policy-4).
+func restPayee(o *pb.PayoutOrder) *pb.Payee {
+	return &pb.Payee{Address: o.GetRestAddress(), AmountSat: int64(bitcoin.MaxMoney)}
+}
+
+// FixedPayees returns an order's payees, without the row that a proposal adds for its rest_address.
+func FixedPayees(o *pb.PayoutOrder) []*pb.Payee {
+	payees := o.GetPayees()
+	last := len(payees) - 1
+	if last >= 0 && o.RestAddress != "" && proto.Equal(payees[last], restPayee(o)) {
+		return payees[:last]
+	}
+	return payees
 }
 
 func (s *Service) GetPayout(ctx context.Context, request *pb.GetPayoutRequest) (*pb.Payout, error) {

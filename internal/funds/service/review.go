@@ -96,10 +96,10 @@ func describePayout(r rpc.Reviewer, payout *pb.Proposal_CreatePayout) {
 	r.Effect("A payment can't be reversed once it's signed.")
 
 	r.Review.Columns = []string{"Address", "BTC"}
-	for _, payee := range order.GetPayees() {
+	for _, payee := range FixedPayees(order) {
 		r.Row(rpc.Escape(payee.Address), bitcoin.Sat(payee.AmountSat).BTC())
 	}
-	if len(order.GetPayees()) > 1 {
+	if len(FixedPayees(order)) > 1 {
 		r.Row("total", orderTotal(order).BTC())
 	}
 	if order.GetRestAddress() != "" {
@@ -110,15 +110,15 @@ func describePayout(r rpc.Reviewer, payout *pb.Proposal_CreatePayout) {
 // OrderSummary describes a payout order in one line.
 func OrderSummary(order *pb.PayoutOrder) string {
 	rest := "ALL REMAINING FUNDS to " + rpc.Escape(order.GetRestAddress())
-	if len(order.GetPayees()) == 0 && order.GetRestAddress() != "" {
+	if len(FixedPayees(order)) == 0 && order.GetRestAddress() != "" {
 		return rest
 	}
 
 	noun := "addresses"
-	if len(order.GetPayees()) == 1 {
+	if len(FixedPayees(order)) == 1 {
 		noun = "address"
 	}
-	text := fmt.Sprintf("%s to %d %s", btc(orderTotal(order)), len(order.GetPayees()), noun)
+	text := fmt.Sprintf("%s to %d %s", btc(orderTotal(order)), len(FixedPayees(order)), noun)
 	if order.GetRestAddress() != "" {
 		text += ", and " + rest
 	}
@@ -127,7 +127,7 @@ func OrderSummary(order *pb.PayoutOrder) string {
 
 func orderTotal(order *pb.PayoutOrder) bitcoin.Sat {
 	var total bitcoin.Sat
-	for _, payee := range order.GetPayees() {
+	for _, payee := range FixedPayees(order) {
 		total += bitcoin.Sat(payee.AmountSat)
 	}
 	return total

@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/internal/testutil/rpctest"
 )
@@ -403,7 +404,8 @@ func (b *bank) testRest(t *testing.T) {
 func TestReviewsShowThatAPayoutTakesTheRest(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	b := &bank{Federation: rpctest.Federation{Cluster: frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())}}
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(), libtest.Allow("rest"))
+	b := &bank{Federation: rpctest.Federation{Cluster: c}}
 	b.one, b.two = b.Client("member1"), b.Client("member2")
 	propose := func(p *pb.Proposal) *pb.Proposal {
 		return rpctest.Call(t, b.one.Approve, &pb.ApproveRequest{Proposal: p})

@@ -30,6 +30,9 @@ type Config struct {
 	// HasValidator is true if the application has a validator for signing requests; see signer.Config.
 	HasValidator bool
 
+	// Allow lists the features that signing requests may use; see signer.Config.
+	Allow []string
+
 	// LazyRecords reads the lazily loaded records. If it's nil, the signer can't look up finished requests.
 	LazyRecords protocols.LazyRecords
 

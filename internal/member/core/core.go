@@ -202,6 +202,7 @@ func (c *Core) builtinModules() []module.Instance {
 		Keys:         c.Keys,
 		PauseOf:      c.Pauses.Of,
 		HasValidator: c.cfg.HasValidator,
+		Allow:        c.cfg.Allow,
 		LazyRecords:  c.cfg.LazyRecords,
 		IsCatchingUp: c.IsCatchingUp,
 		PauseSerial:  c.Pauses.Serial,

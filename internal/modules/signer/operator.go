@@ -82,6 +82,9 @@ func (r *Reactor) approve(local module.Local, fx *module.Effects, id module.Hash
 	if req.review.plan == nil {
 		return fmt.Errorf("%w: this member has not confirmed that it is valid", ErrInvalid)
 	}
+	if err := r.checkAllowed(req.review.plan); err != nil {
+		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
 
 	r.answers.Put(fx, r.newAnswer(req, p))
 	return nil

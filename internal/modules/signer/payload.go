@@ -12,13 +12,12 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
-// A Kind determines the format of a [Payload] and its result. Validators must check the kind, because the same
-// signature can be requested using different kinds (spec signer-13).
+// A Kind determines the format of a [Payload] and its result. If a new kind or field can move bitcoin, add it to
+// [Features] (spec signer-13).
 type Kind uint8
 
 const (
-	// BIP340 signs 32 raw bytes with a Bitcoin key. The result is the 64-byte signature. The bytes could be the sighash
-	// of any transaction, so only approve a hash that you computed yourself.
+	// BIP340 signs 32 raw bytes with a Bitcoin key. The result is the 64-byte signature.
 	BIP340 Kind = iota + 1
 
 	// BIP322 signs a message with a Bitcoin key, for the Taproot address whose internal key is at Path. The result is a

@@ -39,6 +39,7 @@ func TestRawMessageIsSignedByTheChosenKey(t *testing.T) {
 	child := must.Get(must.Get(must.Get(extended.Derive(7)).Derive(9)).ECPubKey())
 	root := bytes.Repeat([]byte{3}, 32)
 	c := newCluster(t, 4, 4)
+	c.allow("app:raw")
 	for _, test := range []struct {
 		name    string
 		payload Payload
@@ -209,9 +210,10 @@ func TestValidatorSeesWhatWillBeSigned(t *testing.T) {
 }
 
 // TestRawHashCanSpendFunds checks rule signer-13: a sighash approved as a raw message is as good as an approved PSBT.
-// Only the kind tells the validator which one it's being asked to approve.
+// Once a member allows such hashes, only the kind tells its validator which one it's being asked to approve.
 func TestRawHashCanSpendFunds(t *testing.T) {
 	c := newCluster(t, 4, 4)
+	c.allow("app:raw")
 	data, spent := keyPathPSBT(1)
 	packet := must.Get(bitcoin.DecodePSBT(data))
 	slots := must.Get(packet.Slots(must.Get(bitcoin.NewRoot(walletKey().PublicKey(), appChainCode))))

@@ -36,7 +36,8 @@ type plan struct {
 	kind  Kind
 	items []module.SigningItem
 
-	digest module.Hash // see digestOf
+	digest   module.Hash // see digestOf
+	features []string    // those that the payload itself uses; see Features
 
 	signingKey []byte         // public key that the signature verifies under; unused for PSBT
 	root       bitcoin.Root   // PSBT only
@@ -60,6 +61,9 @@ func newPlan(key keys.Key, payload Payload) (*plan, error) {
 	}
 
 	p := &plan{key: key, kind: payload.Kind}
+	if isDerivedHash {
+		p.features = []string{featureRaw}
+	}
 	if payload.Kind == RFC9591 {
 		p.signingKey = key.Public
 		p.items = []module.SigningItem{{Message: payload.Data}}
@@ -117,6 +121,7 @@ func (p *plan) addPSBT(root bitcoin.Root, data []byte) error {
 	for _, slot := range p.slots {
 		p.addItem(slot.Key, slot.Sighash)
 	}
+	p.features = psbtFeatures(p.packet.Tx(), p.slots)
 
 	// Signatures add fields, which can push the PSBT over the decoder's limits. A protected key would then use up a
 	// reference on a result that can't be decoded, so do a dry run with placeholders first (spec signer-12).

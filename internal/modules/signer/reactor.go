@@ -31,6 +31,9 @@ type Config struct {
 	// HasValidator is true if the application has a validator. Otherwise, the operator decides (spec signer-18).
 	HasValidator bool
 
+	// Allow lists the [Features] that the operator permits, each as "KEY:FEATURE". Other entries are ignored.
+	Allow []string
+
 	// NoNetwork is true if the charter doesn't specify a Bitcoin network (spec signer-12).
 	NoNetwork bool
 

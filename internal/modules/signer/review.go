@@ -148,6 +148,11 @@ func (r *Reactor) advanceReview(local *frozenLocal, fx *module.Effects, req *tra
 		return // The payload still has to be decoded by a job.
 	}
 
+	// This comes after followBinding, so that a member still helps to sign what t members have approved.
+	if err := r.checkAllowed(v.plan); err != nil {
+		setVerdict(fx, req, Verdict{Vote: Refuse, Cause: CauseInvalid, Reason: err.Error()})
+		return
+	}
 	if !r.cfg.HasValidator && byOperator.Vote != Approve {
 		r.askOperator(fx, req)
 		return

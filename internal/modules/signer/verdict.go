@@ -75,7 +75,7 @@ const (
 	CauseValidatorFailed              // the validator panicked or its program failed
 	CauseOperator                     // the operator answered or, with RetryLater, hasn't answered yet
 	CauseDeadline                     // the deadline is out of range by this member's clock (spec signer-5)
-	CauseInvalid                      // the request is malformed or isn't valid for its key (spec signer-2)
+	CauseInvalid                      // the request is malformed, or isn't valid or allowed for its key (spec signer-2)
 	CauseBinding                      // the log has already bound the reference (spec signer-16)
 	CauseUnavailable                  // the member is paused or behind, its quota is full, or its disk is failing
 )

@@ -19,6 +19,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
@@ -52,6 +53,11 @@ func NewConfig(t *testing.T) frostfed.Config {
 		Listen:     []string{"/ip4/127.0.0.1/tcp/0"},
 		Validator:  func(context.Context, frostfed.Request) error { return nil },
 	}
+}
+
+// Allow sets Config.Allow on every member of a cluster.
+func Allow(entries ...string) frostfedtest.Option {
+	return frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Allow = entries })
 }
 
 // InitMembers initializes a data directory for each name.

@@ -41,7 +41,7 @@ func (f Federation) Vote(t *testing.T, p *pb.Proposal, vote pb.Vote, names ...st
 	for _, name := range names {
 		f.CatchUp(t, name)
 		if vote == pb.Vote_VOTE_YES {
-			Call(t, f.Client(name).Approve, &pb.ApproveRequest{Name: p.Name})
+			Call(t, f.Client(name).Approve, &pb.ApproveRequest{Name: p.Name, Kind: p.Kind})
 		} else {
 			Call(t, f.Client(name).RejectProposal, &pb.RejectProposalRequest{Name: p.Name})
 		}

@@ -104,8 +104,12 @@ func (p page) approve(proposal string, members ...string) {
 	p.t.Helper()
 	for _, member := range members {
 		kit.Eventually(p.t, member+" approves "+proposal, func(ctx context.Context) error {
-			request := &pb.ApproveRequest{Name: proposal, Weaken: true}
-			_, err := p.cluster.Server(member).Client().Approve(ctx, request)
+			api := p.cluster.Server(member).Client()
+			shown, err := api.GetProposal(ctx, &pb.GetProposalRequest{Name: proposal})
+			if err != nil {
+				return err
+			}
+			_, err = api.Approve(ctx, &pb.ApproveRequest{Name: proposal, Kind: shown.Kind, Weaken: true})
 			return err
 		})
 	}

@@ -225,7 +225,7 @@ func vote(ctx context.Context, m *daemons.Member, p *pb.Proposal) error {
 		<-tick
 	}
 
-	_, err := m.API.Approve(ctx, &pb.ApproveRequest{Name: p.Name})
+	_, err := m.API.Approve(ctx, &pb.ApproveRequest{Name: p.Name, Kind: p.Kind})
 	return err
 }
 

@@ -94,6 +94,7 @@ var exitCodes = map[Reason]int{
 	reasonOf(pb.ErrorInfo_REASON_DAILY_LIMIT):       ExitRefused,
 	reasonOf(pb.ErrorInfo_REASON_PAYEE_LIMIT):       ExitRefused,
 	reasonOf(pb.ErrorInfo_REASON_PAYEE_NOT_ALLOWED): ExitRefused,
+	reasonOf(pb.ErrorInfo_REASON_REST_NOT_ALLOWED):  ExitRefused,
 	reasonOf(pb.ErrorInfo_REASON_SPEND_LIMIT):       ExitRefused,
 	reasonOf(pb.ErrorInfo_REASON_VALIDATOR_REFUSED): ExitRefused,
 
@@ -133,5 +134,5 @@ func (r Reason) withExitCode(code int) Reason {
 func IsPolicyRefusal(err error) bool {
 	return HasReason(err, pb.ErrorInfo_REASON_POLICY, pb.ErrorInfo_REASON_VALIDATOR_REFUSED,
 		pb.ErrorInfo_REASON_PAYEE_LIMIT, pb.ErrorInfo_REASON_SPEND_LIMIT, pb.ErrorInfo_REASON_DAILY_LIMIT,
-		pb.ErrorInfo_REASON_PAYEE_NOT_ALLOWED)
+		pb.ErrorInfo_REASON_PAYEE_NOT_ALLOWED, pb.ErrorInfo_REASON_REST_NOT_ALLOWED)
 }

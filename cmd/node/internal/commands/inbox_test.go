@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
@@ -24,7 +25,7 @@ import (
 // rules signer-17, signer-18 and signer-20.
 func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 	level.Need(t, level.CI)
-	c := newCluster(t, 2, frostfedtest.WithValidator(nil))
+	c := newCluster(t, 2, frostfedtest.WithValidator(nil), libtest.Allow("bridge:any_output", "orders:any_output"))
 	c.EnsureKey("bridge")
 	all := terminalsOf(t, c)
 	alice, bob := all[0], all[1]
@@ -41,7 +42,7 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 		return id
 	}
 
-	// Both outputs claim to belong to the key, but only the second does.
+	// Both outputs claim to be change. The second belongs to the key, but it's a receiving address.
 	address := alice.capture(alice.run("key show bridge --addresses 4", cli.ExitOK).stdout, `^address 3 +(\w+)`)
 	own, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
 	must.Do(t, err)
@@ -73,8 +74,8 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 
 	// The review shows what he would sign. Approving takes a confirmation, or --yes with the full ID.
 	bob.run("proposal show "+id[:12], cli.ExitOK, "^input 0 +0.00001000 BTC .* key m/0/3, SIGHASH_DEFAULT$",
-		"^output 0 +0.00000500 BTC to the script 51$", "^output 1 .*"+address+", this key's own address m/0/3$",
-		"^all outputs +2, totaling 0.00000500 BTC",
+		"^output 0 +0.00000500 BTC to the script 51$", "^output 1 .*"+address+"$",
+		"^all outputs +2, totaling 0.00000900 BTC",
 		"^fee +0.00000100 BTC", "WARNING: The fee is", `^context \(unverified\) +`+regexp.QuoteMeta(`"\x1b[2J"`))
 	alice.run("sign show "+id, cli.ExitOK, "ask member1.* run 'frostfed proposal approve "+id[:12])
 	bob.run("proposal approve "+id[:12], cli.ExitError, "not confirmed")

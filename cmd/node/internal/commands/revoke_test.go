@@ -54,8 +54,8 @@ func TestRevokeListsWhatATokenLeftOpenWithCommandsThatWork(t *testing.T) {
 	request(alice, "c")
 
 	awaitOutput(t, c.Config("member2").Dir, "bobs", "proposal", "list")
-	must.Get(bob.Approve(ctx, &pb.ApproveRequest{Name: approvedByBob}))
-	must.Get(alice.Approve(ctx, &pb.ApproveRequest{Name: approvedByAlice}))
+	must.Get(bob.Approve(ctx, &pb.ApproveRequest{Name: approvedByBob, Kind: "create_key"}))
+	must.Get(alice.Approve(ctx, &pb.ApproveRequest{Name: approvedByAlice, Kind: "create_key"}))
 	yes := &pb.AnswerSigningRequestRequest{Name: approvedRequest, Answer: pb.Verdict_ANSWER_APPROVE}
 	must.Get(alice.AnswerSigningRequest(ctx, yes))
 	c.Settle()

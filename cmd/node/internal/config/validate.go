@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/server"
@@ -158,6 +159,7 @@ func (p Policy) check(network bitcoin.Network, allowed []string) error {
 		amount("policy.spend_limit", p.SpendLimit),
 		amount("policy.daily_limit", p.DailyLimit),
 		checkRange("policy.allow_list: number of addresses", len(allowed), 0, maxAllowList),
+		withKey("policy.allow", member.CheckAllow(p.Allow)),
 		checkRange("policy.validator_timeout", p.ValidatorTimeout, 1, 600),
 	}
 

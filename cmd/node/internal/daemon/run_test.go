@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/chaintest"
 	"github.com/frostfed/frostfed/internal/testutil/kit"
 	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
@@ -24,7 +25,7 @@ func TestConfiguredValidatorDecidesRequestsAndSpends(t *testing.T) {
 	level.Need(t, level.CI)
 	dir := must.Get(os.MkdirTemp("", "")) // t.TempDir is too long for a socket path
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithDir(dir), frostfedtest.WithBitcoin())
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithDir(dir), frostfedtest.WithBitcoin(), libtest.Allow("rest"))
 	key := c.EnsureKey("k")
 
 	// member2 comes back as a daemon whose validator program refuses everything.
@@ -36,6 +37,7 @@ func TestConfiguredValidatorDecidesRequestsAndSpends(t *testing.T) {
 	f.Chain.URL = chaintest.Serve(t, c.Regtest())
 	f.Policy.Validator = []string{"/bin/sh", "-c", `echo '{"allow":false}'`}
 	f.Policy.ValidatorSpends = true
+	f.Policy.Allow = cfg.Allow
 
 	ctx, stop := context.WithTimeout(t.Context(), kit.WaitTimeout)
 	var running sync.WaitGroup

@@ -284,7 +284,8 @@ of the result).`,
 
 		ctx, cancel := s.AfterPrompt()
 		defer cancel()
-		p, err := s.Member.Approve(ctx, &pb.ApproveRequest{Name: r.Name, OverridePolicy: override, Weaken: c.Weaken})
+		approval := &pb.ApproveRequest{Name: r.Name, Kind: r.Kind, OverridePolicy: override, Weaken: c.Weaken}
+		p, err := s.Member.Approve(ctx, approval)
 		if cli.IsPolicyRefusal(err) {
 			return cli.WithHint(err, "the other members can still approve it. To override this node's vote, "+
 				"run 'frostfed proposal approve %s --override'", cli.IDOf(r.Name))

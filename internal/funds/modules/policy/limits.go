@@ -15,6 +15,7 @@ var (
 	ErrSpendLimit = errors.New("above this member's per-spend limit")
 	ErrDailyLimit = errors.New("above this member's daily limit")
 	ErrNotAllowed = errors.New("not on this member's payee allowlist")
+	ErrRest       = errors.New(`this member only pays the remaining balance if its policy.allow lists "rest"`)
 	ErrValidator  = errors.New("refused by this member's validator")
 )
 
@@ -33,6 +34,9 @@ type Limits struct {
 	// Allowed lists the scriptPubKeys that a member's proposal may pay. If it's empty, all scripts are allowed. It
 	// doesn't apply to paydays, whose payees are determined by the pool's accounts.
 	Allowed [][]byte
+
+	// NoRest refuses payouts of the remaining balance.
+	NoRest bool
 }
 
 // Validate returns an error if an amount is negative or exceeds bitcoin.MaxMoney.
@@ -64,7 +68,13 @@ func (l Limits) check(network bitcoin.Network, s Spend) error {
 	if err := checkTotal(s, l.Spend, ErrSpendLimit); err != nil {
 		return err
 	}
-	return checkTotal(s, l.Daily, ErrDailyLimit)
+	if err := checkTotal(s, l.Daily, ErrDailyLimit); err != nil {
+		return err
+	}
+	if s.Rest != nil && l.NoRest {
+		return ErrRest
+	}
+	return nil
 }
 
 // checkTotal returns an error wrapping errLimit if s could take more than limit out of the federation.

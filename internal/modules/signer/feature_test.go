@@ -1,0 +1,69 @@
+package signer
+
+import (
+	"errors"
+	"strings"
+	"testing"
+)
+
+// allow sets every node's Config.Allow.
+func (c *cluster) allow(entries ...string) {
+	for _, n := range c.nodes {
+		n.cfg.Allow = entries
+		n.restart()
+	}
+	c.run(2 * hop)
+}
+
+// TestRawHashesNeedTheirOwnEntry checks rule signer-13: an entry only applies to its own key and feature, and a key that
+// may spend scripts doesn't sign plain hashes by default.
+func TestRawHashesNeedTheirOwnEntry(t *testing.T) {
+	tests := []struct {
+		allow     []string
+		isTweaked bool
+		want      State
+	}{
+		{nil, false, Signed},
+		{nil, true, Refused},
+		{[]string{"app:raw"}, true, Signed},
+		{[]string{"raw", "app/2:raw", "ap:raw", "app:any_output", "app:partial_sighash"}, true, Refused},
+		{[]string{"app:script_path"}, false, Refused},
+		{[]string{"app:script_path", "app:raw"}, false, Signed},
+		{[]string{"app/2:script_path"}, false, Signed},
+	}
+	for _, test := range tests {
+		c := newCluster(t, 4, 4)
+		c.allow(test.allow...)
+		p := hashRequest("a sighash")
+		p.Payload.Taproot = test.isTweaked
+
+		id := c.nodes[0].propose(p)
+		c.run(5 * hop)
+
+		c.nodes[0].wantState(id, test.want)
+		if wasAsked := len(c.nodes[1].asked) > 0; wasAsked != (test.want == Signed) {
+			t.Errorf("%+v: validator asked = %v, want %v", test, wasAsked, !wasAsked)
+		}
+	}
+}
+
+// TestOperatorCannotApproveAMissingFeature checks rule signer-13 on a member without a validator.
+func TestOperatorCannotApproveAMissingFeature(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	c.allow("app:raw")
+	setValidators(hang, c.nodes...)
+	strict := c.nodes[1]
+	strict.cfg.Allow = nil
+	strict.cfg.HasValidator = false
+	strict.restart()
+	p := hashRequest("a sighash")
+	p.Payload.Taproot = true
+	id := c.nodes[0].propose(p)
+	c.run(5 * hop)
+
+	_, err := strict.reactor.Answer(strict, id, AnswerParams{Verdict: Verdict{Vote: Approve}})
+
+	if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), `"app:raw"`) {
+		t.Errorf("Answer = %v, want ErrInvalid that names the entry", err)
+	}
+}
