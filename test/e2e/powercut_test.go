@@ -24,6 +24,7 @@ func (r *reader) testPowerCut(t *testing.T) {
 	defer cancel()
 	member := r.names.Replace("127.0.0.1:9472")
 
+	invoices := map[string]string{"validator.py": "invoice 43", "validator.mts": "invoice 44"}
 	var validators []*exec.Cmd
 	for file, interpreter := range map[string]string{"validator.py": "python3", "validator.mts": "node --import tsx"} {
 		link := newCable(t, member)
@@ -37,7 +38,7 @@ func (r *reader) testPowerCut(t *testing.T) {
 		validators = append(validators, validator)
 
 		// The signature needs this validator's approval, which shows that its stream is open.
-		r.run(t, "fed alice sign message 'invoice "+file+"' --key invoices --token-file shop.token")
+		r.run(t, "fed alice sign message '"+invoices[file]+"' --key invoices --token-file shop.token")
 		link.isCut.Store(true)
 	}
 

@@ -1,0 +1,62 @@
+package hooks
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/testutil/docblock"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+)
+
+// TestGuidesValidatorFollowsTheContract changes each part of the contract in turn.
+func TestGuidesValidatorFollowsTheContract(t *testing.T) {
+	level.Need(t, level.CI)
+	source := docblock.Read(t, "../../../../docs/operations/integrating.md", "check")
+	program := New(Config{
+		Command: []string{"/usr/bin/python3", "-c", strings.Trim(strings.TrimPrefix(source, "```python"), "`")},
+		Timeout: time.Minute,
+		Log:     slog.New(slog.DiscardHandler),
+		Dir:     t.TempDir(),
+	})
+	defer program.Close()
+
+	to := func(address string, amount bitcoin.Sat) []output {
+		return []output{{Address: address, AmountSat: amount}}
+	}
+	withChange := append(to(payee, 900), output{Address: thief, AmountSat: 5, OwnPath: []uint32{1, 0}})
+	withdrawal := request{Kind: "psbt", Key: "shop", Reference: "1042", Outputs: withChange, FeeSat: 5_000}
+	payout := request{Kind: "spend", Spend: "payout", Reference: "week 50", Outputs: to(payee, 250_000)}
+	tests := []struct {
+		name      string
+		request   request
+		change    func(*request)
+		isAllowed bool
+	}{
+		{"a withdrawal", withdrawal, func(*request) {}, true},
+		{"another kind", withdrawal, func(r *request) { r.Kind = "raw" }, false},
+		{"another key", withdrawal, func(r *request) { r.Key = "vault" }, false},
+		{"no order ID", withdrawal, func(r *request) { r.Reference = "" }, false},
+		{"another payee", withdrawal, func(r *request) { r.Outputs = to(thief, 900) }, false},
+		{"a higher fee", withdrawal, func(r *request) { r.FeeSat++ }, false},
+		{"an unknown fee", withdrawal, func(r *request) { r.FeeSat = 0 }, false},
+		{"a payout", payout, func(*request) {}, true},
+		{"another payout ID", payout, func(r *request) { r.Reference = "week 51" }, false},
+		{"another amount", payout, func(r *request) { r.Outputs = to(payee, 250_001) }, false},
+		{"a sweep", request{Kind: "spend", Spend: "sweep"}, func(*request) {}, true},
+		{"a payday", request{Kind: "spend", Spend: "payday", Outputs: to(thief, 1)}, func(*request) {}, true},
+		{"a future kind of spend", request{Kind: "spend", Spend: "loan"}, func(*request) {}, false},
+	}
+	for _, test := range tests {
+		test.change(&test.request)
+		want := "refuse: not in our records"
+		if test.isAllowed {
+			want = "approve"
+		}
+		if got := verdictText(program.ask(t.Context(), test.request)); got != want {
+			t.Errorf("%s: verdict = %q, want %q", test.name, got, want)
+		}
+	}
+}
