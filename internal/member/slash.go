@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -24,6 +23,6 @@ func (lc LoopContext) checkSlash(c Change) error {
 	if !nodes[i].Departing && !lc.ext.IsRefundDue(p.Remove) {
 		return nil
 	}
-	return hint.Add(fmt.Errorf("%s was not slashed for downtime, and it's too late now: %w", nodes[i].Card.Name,
-		membership.ErrDeparting), "if it still has a seat, remove it without slashing")
+	return fmt.Errorf("%s was not slashed for downtime, and can now only be removed without that penalty: %w",
+		nodes[i].Card.Name, membership.ErrDeparting)
 }
