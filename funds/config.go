@@ -18,8 +18,9 @@ type Config struct {
 	// [frostfed.CreateFederation], [frostfed.Open] and [Exit]. The member never closes it.
 	Chain chain.Backend
 
-	// Terms is only used by founders that write the charter, with [frostfed.ByCards] or [frostfed.ByNewCode]. It must
-	// stay the same for as long as you pass ByCards. Other calls use the terms in the charter; see [ParseTerms].
+	// Terms go into the charter with [frostfed.ByCards] or [frostfed.ByNewCode], and must stay the same for as long as
+	// you pass ByCards. Other ways to create or join a federation fail with [frostfed.ErrFundsConfig] if its charter has
+	// different terms. For them, a zero Birthday matches any, and the zero Terms accept any charter; see [ParseTerms].
 	Terms Terms
 
 	// RefundAddress is an address in the operator's own wallet. It's required if the federation has bonds. The member's

@@ -175,6 +175,9 @@ func newPoolTerms(p poolstate.Params) PoolTerms {
 }
 
 func (t PoolTerms) params() poolstate.Params {
+	if len(t.FederationFee.Script) == 0 {
+		t.FederationFee.Script = nil // as in a decoded charter, so that the two compare equal
+	}
 	return poolstate.Params{
 		PaydayEvery:   t.PaydayEvery,
 		RenewAfter:    t.RenewAfter,

@@ -1,10 +1,13 @@
 package funds
 
 import (
+	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
@@ -12,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -25,6 +29,32 @@ func (Config) HasModule(name string) bool {
 func (c Config) HasTerms(modules []membership.ModuleSpec) bool {
 	terms, err := TermsOf(modules)
 	return err == nil && reflect.DeepEqual(terms, &c.Terms)
+}
+
+// CheckTerms implements [member.Funds]. The zero Terms accept any charter. So does a zero birthday, which doesn't
+// affect who gets paid and is usually only known to the charter's author.
+func (c Config) CheckTerms(modules []membership.ModuleSpec) error {
+	theirs, err := TermsOf(modules)
+	if theirs == nil || c.Terms == (Terms{}) {
+		return err
+	}
+
+	own := c.Terms
+	var field string
+	switch {
+	case own.Birthday != 0 && own.Birthday != theirs.Birthday:
+		field = "Birthday"
+	case cmp.Or(own.GapLimit, chainstate.DefaultGapLimit) != cmp.Or(theirs.GapLimit, chainstate.DefaultGapLimit):
+		field = "GapLimit"
+	case !reflect.DeepEqual(own.Bonds, theirs.Bonds):
+		field = "Bonds"
+	case !reflect.DeepEqual(own.Pool, theirs.Pool):
+		field = "Pool"
+	default:
+		return nil
+	}
+	return hint.Add(fmt.Errorf("%w, whose charter has a different Terms.%s", member.ErrFundsConfig, field),
+		"read the charter's terms with funds.ParseTerms and, if you agree to them, use them in funds.Config.Terms")
 }
 
 // Terms are the Bitcoin settings that the founders agree on. See the public funds package for field documentation.

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrFundsConfig means that Config.Funds is set in a signing-only federation, or missing in one that holds bitcoin.
-// It's also used when a server doesn't have the funds service.
+// It's also used when a new member's terms differ from the charter's, or a server doesn't have the funds service.
 var ErrFundsConfig = errors.New("the configuration doesn't match the federation")
 
 // CheckModules verifies that this configuration can run a federation with the given modules.

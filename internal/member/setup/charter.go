@@ -87,6 +87,11 @@ func Join(c member.Config, invitation *membership.Invitation) error {
 	if err != nil {
 		return err
 	}
+	if c.Funds != nil && !hasCharter {
+		if err := c.Funds.CheckTerms(invitation.Charter.Modules); err != nil {
+			return err
+		}
+	}
 	old, _ := c.Dir.Invitation() // A damaged invitation will be replaced.
 	if hasCharter && old != nil && old.String() == invitation.String() {
 		return nil
@@ -117,7 +122,7 @@ func checkPlan(ctx context.Context, c member.Config, plan membership.Plan, cards
 		return nil
 	}
 
-	if err := c.Funds.CheckSettings(plan.Network); err != nil {
+	if err := cmp.Or(c.Funds.CheckSettings(plan.Network), c.Funds.CheckTerms(plan.Modules)); err != nil {
 		return err
 	}
 	if err := c.Funds.CheckBirthday(ctx, plan); err != nil {
