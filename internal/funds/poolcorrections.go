@@ -22,8 +22,7 @@ import (
 const tableTimeout = 20 * time.Second
 
 // ErrTableNotFetched is returned if a reported balance table didn't arrive in time.
-var ErrTableNotFetched = hint.New("the balance table hasn't arrived from the members that support it",
-	"try again to resume the download; if they're offline or run version 0.2.0, ask their operators for the file")
+var ErrTableNotFetched = errors.New("the balance table hasn't arrived from the members that support it")
 
 // ReportedBalanceTable returns a reward's current table, or one that a member supports as its next, which it downloads
 // if necessary. The caller must not modify it.

@@ -30,7 +30,7 @@ func extendClasses(cs rpc.Classes) rpc.Classes {
 	)
 	cs = cs.Extend(rpc.ClassNotFound,
 		treasury.ErrUnknown, wallet.ErrUnknownPayment, funds.ErrUnknownBondTransaction, funds.ErrUnknownUTXO,
-		poolstate.ErrFinal, history.ErrNoTable, chainstate.ErrUnknown,
+		poolstate.ErrFinal, history.ErrNoTable, chainstate.ErrUnknown, poolstate.ErrUnknownTable,
 	)
 	cs = cs.Extend(rpc.ClassNotApproved, funds.ErrOtherBalanceTable)
 	cs = cs.Extend(rpc.ClassPaused, wallet.ErrPaused)
@@ -62,6 +62,12 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 			Reason: pb.ErrorInfo_REASON_LEDGER_INCOMPLETE,
 			Hint:   "try again later, or try another member",
 			Errors: []error{ledger.ErrIncomplete},
+		},
+		rpc.Class{
+			Code:   connect.CodeUnavailable,
+			Reason: pb.ErrorInfo_REASON_NOT_READY,
+			Hint:   "try again to resume the download; if they're offline or run 0.2.0, ask them for the file",
+			Errors: []error{funds.ErrTableNotFetched},
 		},
 	)
 

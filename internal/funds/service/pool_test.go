@@ -76,6 +76,11 @@ func (b *bank) testPool(t *testing.T) {
 		&pb.ListBalanceTableRowsRequest{Parent: reward.Name, PageSize: 1})
 	rpctest.WantEqual(t, "the first row", first.BalanceTableRows[0], weighed[0])
 
+	byID := &pb.ListBalanceTableRowsRequest{Parent: reward.Name, BalanceTableId: "00"}
+	rpctest.RefuseInvalid(t, b.one.ListBalanceTableRows, byID)
+	byID.BalanceTableId = strings.Repeat("11", 32)
+	rpctest.RefuseNotFound(t, b.one.ListBalanceTableRows, byID)
+
 	// A vote that was withdrawn doesn't count.
 	removal := &pb.CorrectRewardRequest{Name: reward.Name, RemoveBalanceTable: true}
 	for _, name := range b.Names() {

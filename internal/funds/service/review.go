@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 )
 
@@ -174,6 +175,8 @@ func (s *Service) AddDetails(ctx context.Context, r rpc.Roster, proposals ...*pb
 			err = s.addBumpedPayment(ctx, reviewer, readUnfinished)
 		case p.GetAbandonPayment() != nil:
 			err = s.addAbandonedPayment(ctx, reviewer, readUnfinished)
+		case p.GetPayday() != nil:
+			err = s.addPaydayDetails(ctx, roster{r, s.info.Network}, reviewer)
 		case p.GetRaiseAddressQuota() != nil:
 			err = s.addCurrentQuota(ctx, reviewer)
 		case p.GetCloseFederation() != nil:
@@ -215,6 +218,11 @@ func (s *Service) addCancellationTarget(ctx context.Context, r rpc.Reviewer) err
 	}
 	r.Detail("payment", "%s, %v", cmp.Or(payment.Purpose, "in account "+payment.Account), payment.State)
 	r.Detail("Bitcoin node", "%s", nodeConfirmation(payment.Confirmation).GetDescription())
+	if payment.Owner == poolstate.Name && payment.Purpose != "" {
+		r.Warn("Canceling a payday erases the balance tables of all its rewards. They won't be paid or get a new " +
+			"fallback payout until a quorum supplies each one again with 'frostfed pool correct'. The miners who own " +
+			"its largest input pay the cancellation's fee.")
+	}
 	return nil
 }
 
@@ -247,6 +255,9 @@ func (s *Service) addBumpedPayment(
 	r.Detail("Bitcoin node", "%s", nodeConfirmation(payment.Confirmation).GetDescription())
 	r.Detail("current fee", "%s, %s", btc(fee), rateText(fee*1000/size))
 	r.Detail("new fee", "about %s, or more if fee rates have risen", btc(bumpedFee(fee, size, bump.FeeRateSatPerKvb)))
+	if payment.Owner == poolstate.Name {
+		r.Warn("The miners pay this fee out of their balances.")
+	}
 	return addPaidPayouts(r, payment, readUnfinished)
 }
 
