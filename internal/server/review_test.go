@@ -293,3 +293,42 @@ func TestAdmissionWarnsOfAKnownNodeWithASimilarName(t *testing.T) {
 		t.Errorf("warnings about a spare's own name = %q, want none", got)
 	}
 }
+
+// A new kind of change fails this test until it's listed.
+func TestEveryKindOfChangeNamesItsSideEffects(t *testing.T) {
+	const newKey = "pay a fee to move its funds to a new key"
+	effects := map[protoreflect.Name]string{
+		"admit_member":        newKey,
+		"remove_member":       newKey,
+		"rotate_shares":       newKey,
+		"create_key":          "will sign whatever",
+		"retire_key":          "name can't be used again",
+		"upgrade_module":      "can't be undone",
+		"create_payout":       "can't be reversed",
+		"cancel":              "ID can't be used again",
+		"bump_fee":            "at least 50%",
+		"abandon_payment":     "paid twice",
+		"resume_spending":     "releases every approved payout",
+		"import_outputs":      "credit them as deposits",
+		"raise_address_quota": "never be lowered",
+		"sweep":               "only the fee",
+		"payday":              "can't be corrected",
+		"close_pool":          "can't be undone",
+		"close_federation":    "stop issuing addresses",
+	}
+	conv := converter{funds: new(fundsservice.Service)}
+	conv.Staying = []module.MemberID{""} // the sample name of the member to remove doesn't parse
+
+	forEachField(t, 1, func(p *pb.Proposal, path changeField) {
+		if len(path) > 1 || p.State != pb.Proposal_STATE_OPEN {
+			return
+		}
+		conv.describe(p, nil)
+
+		kind := path.leaf().Name()
+		want, isListed := effects[kind]
+		if got := fmt.Sprint(p.Review, p.Preview); !isListed || !strings.Contains(got, want) {
+			t.Errorf("%s is described as {%s}, want a listed side effect (%q)", kind, got, want)
+		}
+	})
+}

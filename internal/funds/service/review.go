@@ -48,23 +48,28 @@ func (*Service) Describe(r rpc.Reviewer) {
 		for _, o := range change.ImportOutputs.Outputs {
 			r.Row(rpc.Escape(o.Outpoint), fmt.Sprintf("/%d/%d", o.Branch, o.Index), fmt.Sprintf("%x", o.TreasuryKey))
 		}
-		r.Effect("Each member will look up the outputs on its own Bitcoin node. Nothing is spent.")
+		r.Effect("Each member will look up the outputs on its own Bitcoin node. Any that are unspent will be " +
+			"added to the balance and the ledger, so your application may credit them as deposits.")
 	case *pb.Proposal_RaiseAddressQuota:
 		r.Detail("gap limit", "%d", change.RaiseAddressQuota.GapLimit)
 		r.Detail("unpaid per member", "%d", change.RaiseAddressQuota.Unpaid)
+		r.Effect("These limits can never be lowered. A higher gap limit costs every member startup time and memory " +
+			"for each later treasury key, and slows down a rescue.")
 	case *pb.Proposal_Sweep_:
 		describeSweep(r, change.Sweep)
 	case *pb.Proposal_Payday_:
 		r.Title("payday: %s to %d miners", btc(change.Payday.AmountSat), change.Payday.PayeeCount)
 		r.Detail("amount", "%s, including all fees", btc(change.Payday.AmountSat))
 		r.Detail("proposed at", "block %d", change.Payday.Height)
+		r.Effect("Once a payday has paid any part of a reward, that reward's balance table can't be corrected.")
 	case *pb.Proposal_ClosePool_:
 		r.Effect("All future paydays will also pay out small balances.")
 		r.Warn("Small miners will be paid from now on, even if it costs about 15% of their balances. This can't be " +
 			"undone, so stop mining first.")
 	case *pb.Proposal_CloseFederation_:
 		r.Literal("fee reserve goes to", change.CloseFederation.ReserveAddress)
-		r.Effect("A final transaction will refund all bonds.")
+		r.Effect("A final transaction will refund all bonds, less any penalties. The treasury will stop issuing " +
+			"addresses.")
 		r.Warn("All bonds will be returned to their owners, and no one can be admitted afterward. This can't be " +
 			"undone.")
 	}
@@ -137,11 +142,13 @@ func orderTotal(order *pb.PayoutOrder) bitcoin.Sat {
 func describeCancellation(r rpc.Reviewer, target string) {
 	if number, ok := strings.CutPrefix(target, rpc.PaymentCollection); ok {
 		r.Title("cancel payment %s", rpc.Escape(number))
-		r.Effect("The original transaction may still confirm.")
+		r.Effect("The original transaction may still confirm. Replacing it costs a fee, and the next sweep or payday " +
+			"may need the operators' approval.")
 		return
 	}
 	r.Title("cancel payout %q", strings.TrimPrefix(target, rpc.PayoutCollection))
-	r.Effect("Payees that are already in a transaction may still be paid.")
+	r.Effect("Payees that are already in a transaction may still be paid. Replacing that transaction costs a fee, " +
+		"which can exceed fee_max. The payout ID can't be used again.")
 }
 
 func describeSweep(r rpc.Reviewer, sweep *pb.Proposal_Sweep) {

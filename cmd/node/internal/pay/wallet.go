@@ -324,7 +324,7 @@ func walletWatchCmd(a *cli.App) *cobra.Command {
 		Use:   "watch",
 		Short: "Vote to watch or allow more receiving addresses",
 		Long: `Vote to increase how many receiving addresses the federation watches, or how many each member
-can reserve.
+can reserve. Neither limit can be lowered again.
 
 --gap-limit is how many addresses the federation watches beyond the reserved ones. Raise it if
 members need to reserve more addresses between one block and the next. --unpaid is how many
