@@ -31,7 +31,7 @@ type charterView struct {
 	Founders   []string        `json:"founders"`
 	Threshold  int             `json:"threshold"`
 	Birthday   *bitcoin.Height `json:"birthday,omitempty"` // nil for a signing-only federation
-	GapLimit   uint32          `json:"gapLimit,omitempty"` // 0 for the default
+	GapLimit   uint32          `json:"gapLimit"`           // 0 for the default
 	Bonds      *bondTermsView  `json:"bonds,omitempty"`
 	Pool       *poolTermsView  `json:"pool,omitempty"`
 }
@@ -194,8 +194,8 @@ func CharterCmd(a *cli.App) *cobra.Command {
 FILE, including the federation ID, founders and terms. The charter never changes; use
 'frostfed member list' to see the current members.
 
-JSON: an object with federation, name, network, founders, threshold, birthday, gapLimit (unless
-it's the default), bonds and pool.`,
+JSON: an object with federation, name, network, founders, threshold, birthday, gapLimit (0 for
+the default), bonds and pool.`,
 		Example: "  frostfed admin charter\n  frostfed admin charter charter.toml",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
