@@ -8,11 +8,12 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/testutil/browser"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
 	"github.com/frostfed/frostfed/internal/testutil/payoutcases"
 )
 
 func TestPayoutFormChecksInputLikeTheCLI(t *testing.T) {
-	p := newPage(t, frostfedtest.WithBitcoin())
+	p := newPage(t, frostfedtest.WithBitcoin(), libtest.Allow("rest"))
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
 	p.AwaitText("Pay an address")
 
