@@ -36,3 +36,18 @@ func TestAQuorumOverridesItsLimitsOneOperatorAtATime(t *testing.T) {
 	carol.run(create+" --override", cli.ExitOK)
 	alice.until("payout show cold", "^state +queued")
 }
+
+func TestAQuorumOverridesTheRefusalOfARestRow(t *testing.T) {
+	t.Parallel()
+	all := terminalsOf(t, newCluster(t, 4, frostfedtest.WithBitcoin()))
+	alice, bob, carol := all[0], all[1], all[2]
+	create := "payout create --id last " + alice.file("address,sats\n"+firstPayee+",rest\n")
+
+	alice.run(create, cli.ExitRefused, "policy.allow")
+	number := alice.proposalOf(alice.run(create+" --override", cli.ExitOK))
+	bob.until("proposal show "+number, "^your vote waits +until the operator overrides")
+
+	bob.run(create+" --override", cli.ExitOK)
+	carol.run(create+" --override", cli.ExitOK)
+	alice.until("payout show last", "^state +queued")
+}
