@@ -19,8 +19,9 @@ type Config struct {
 	Chain chain.Backend
 
 	// Terms go into the charter with [frostfed.ByCards] or [frostfed.ByNewCode], and must stay the same for as long as
-	// you pass ByCards. Other ways to create or join a federation fail with [frostfed.ErrFundsConfig] if its charter has
-	// different terms. For them, a zero Birthday matches any, and the zero Terms accept any charter; see [ParseTerms].
+	// you pass ByCards. Other ways to create or join a federation fail with [frostfed.ErrFundsConfig] if its charter
+	// has different terms. For them, a zero Birthday matches any, and the zero Terms accept any charter; see
+	// [ParseTerms].
 	Terms Terms
 
 	// RefundAddress is an address in the operator's own wallet. It's required if the federation has bonds. The member's

@@ -31,8 +31,9 @@ var secretDirs = append([]string{
 // publicNames are the names of parameters, fields and types that never hold a secret, in lowercase. The randomness in
 // aux is always hashed with a secret key, and is useless without it.
 var publicNames = strings.Fields(`
-	aux auxrand bodyhash bondkey ceremony chaincode challenge committee context digest federation hash hostkey hostpubkey
-	id keyid label plan psig public publicshare ref request session sessionid sig signature subject threshpk tweak`)
+	aux auxrand bodyhash bondkey ceremony chaincode challenge committee context digest federation hash hostkey
+	hostpubkey id keyid label plan psig public publicshare ref request session sessionid sig signature subject
+	threshpk tweak`)
 
 // publicArrays are public too, although their names could be a secret's.
 var publicArrays = strings.Fields(`

@@ -45,7 +45,8 @@ func TestFundsService(t *testing.T) {
 	t.Parallel()
 	terms := funds.DefaultPoolTerms()
 	terms.PaydayEvery = 10
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(bondAmount)), libtest.Allow("rest"),
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(bondAmount)),
+		libtest.Allow("rest"),
 		frostfedtest.WithPool(terms), frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
 			cfg.Pool.Shares = func(context.Context, chainhash.Hash) (pool.Shares, error) {
 				return pool.Shares{Weights: map[string]uint64{address("ann"): 3, address("ben") + ".rig1": 1}}, nil

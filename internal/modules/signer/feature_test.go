@@ -15,8 +15,8 @@ func (c *cluster) allow(entries ...string) {
 	c.run(2 * hop)
 }
 
-// TestRawHashesNeedTheirOwnEntry checks rule signer-13: an entry only applies to its own key and feature, and a key that
-// may spend scripts doesn't sign plain hashes by default.
+// TestRawHashesNeedTheirOwnEntry checks rule signer-13: an entry only applies to its own key and feature, and a key
+// that may spend scripts doesn't sign plain hashes by default.
 func TestRawHashesNeedTheirOwnEntry(t *testing.T) {
 	tests := []struct {
 		allow     []string

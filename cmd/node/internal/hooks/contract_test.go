@@ -118,7 +118,8 @@ var attempts = []attempt{
 
 	// These signatures can't spend from an address: the first is by the root key, and the second is for a transaction
 	// whose parent can't exist. The third needs a key that isn't for Bitcoin.
-	{"a plain hash", "Kind.bip340 SigningRequest.bip340 Bip340.message", signingHash(new(pb.SigningRequest_Bip340)), passes},
+	{"a plain hash", "Kind.bip340 SigningRequest.bip340 Bip340.message",
+		signingHash(new(pb.SigningRequest_Bip340)), passes},
 	{"a message", "Kind.bip322 SigningRequest.bip322 Bip322.message Bip322.path Bip322.merkle_root",
 		signing(&pb.SigningRequest{Payload: &pb.SigningRequest_Bip322_{
 			Bip322: &pb.SigningRequest_Bip322{Message: []byte("hello"), Path: []uint32{0, 0}},

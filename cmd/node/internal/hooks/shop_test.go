@@ -216,7 +216,7 @@ func (s *shop) spendLeaf(p *psbt.Packet) {
 	}
 }
 
-// spending requests signatures for the order's transaction, after changing it. Its outputs are the payee and the change.
+// spending requests signatures for the order's transaction, after editing it. Its outputs are the payee and the change.
 func spending(change func(*shop, *psbt.Packet)) func(*shop) outcome {
 	return func(s *shop) outcome {
 		outputs := []*wire.TxOut{wire.NewTxOut(price, payeeScript), {Value: coin - price - maxFee/2}}
