@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -409,11 +408,11 @@ func (s *Service) reportedBalanceTable(
 	if err != nil {
 		return nil, err
 	}
-	id, err := hex.DecodeString(request.BalanceTableId)
-	if err != nil || len(id) != len(module.Hash{}) || request.Mismatched {
+	id, err := rpc.HashID("", request.BalanceTableId)
+	if err != nil || request.Mismatched {
 		return nil, rpc.Invalid("balance_table_id must be 64 hex digits, and can't be combined with mismatched")
 	}
-	return s.funds.Pool().ReportedBalanceTable(ctx, reward, module.Hash(id))
+	return s.funds.Pool().ReportedBalanceTable(ctx, reward, id)
 }
 
 func (s *Service) mismatchedBalanceTable(ctx context.Context, name string) (pool.BalanceTable, error) {

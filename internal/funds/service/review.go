@@ -115,16 +115,17 @@ func describePayout(r rpc.Reviewer, payout *pb.Proposal_CreatePayout) {
 
 // OrderSummary describes a payout order in one line.
 func OrderSummary(order *pb.PayoutOrder) string {
+	payees := len(FixedPayees(order))
 	rest := "ALL REMAINING FUNDS to " + rpc.Escape(order.GetRestAddress())
-	if len(FixedPayees(order)) == 0 && order.GetRestAddress() != "" {
+	if payees == 0 && order.GetRestAddress() != "" {
 		return rest
 	}
 
 	noun := "addresses"
-	if len(FixedPayees(order)) == 1 {
+	if payees == 1 {
 		noun = "address"
 	}
-	text := fmt.Sprintf("%s to %d %s", btc(orderTotal(order)), len(FixedPayees(order)), noun)
+	text := fmt.Sprintf("%s to %d %s", btc(orderTotal(order)), payees, noun)
 	if order.GetRestAddress() != "" {
 		text += ", and " + rest
 	}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -152,12 +153,9 @@ func decode(text []byte) (f File, isDecoded bool, err error) {
 		}
 		return File{}, false, fmt.Errorf("line %d, column %d: %w", line, column, err)
 	}
-	if err != nil {
-		return f, false, err
-	}
 
 	var table map[string]any
-	if err := toml.Unmarshal(text, &table); err != nil {
+	if err := cmp.Or(err, toml.Unmarshal(text, &table)); err != nil {
 		return f, false, err
 	}
 	return f, true, checkRepeats(table, "", make(map[string]string))

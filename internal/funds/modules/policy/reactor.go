@@ -262,6 +262,17 @@ func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend 
 	return nil
 }
 
+// Delay is the alternative to [Reactor.ReviewSpend] for a module that has its own reason not to vote on a spend yet.
+// The policy reports that reason, and doesn't ask the validator. The result wraps module.ErrUndecided.
+func (r *Reactor) Delay(id module.ProposalID, wait module.Wait) error {
+	if rev := r.find(id); rev != nil {
+		rev.wait = wait
+		rev.validation.wanted = false
+		rev.requested = 0
+	}
+	return &undecidedError{wait}
+}
+
 // obstacle returns the reason this member can't yet approve a spend that's within its limits. It returns false if
 // nothing is in the way, apart from this member's votes for newer spends.
 func (r *Reactor) obstacle(local module.Local, rev *review) (module.Wait, bool) {

@@ -3,7 +3,6 @@ package poolstate
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -151,13 +150,12 @@ func (s *TableService) localChunk(id module.Hash) ([]byte, bool) {
 	if c, ok := s.reactor.state.tables.Get(string(id[:])); ok {
 		return c.encode(), true
 	}
-	i := slices.IndexFunc(s.reactor.candidates, func(c *candidate) bool {
-		return c.answer != nil && c.answer.observations[id] != nil
-	})
-	if i < 0 {
-		return nil, false
+	for _, c := range s.reactor.candidates {
+		if c.answer != nil && c.answer.observations[id] != nil {
+			return decode(c.answer.observations[id]).(*credit).chunk, true
+		}
 	}
-	return decode(s.reactor.candidates[i].answer.observations[id]).(*credit).chunk, true
+	return nil, false
 }
 
 // Handle implements [module.Service]. It ignores unwanted chunks, because every source answers each request.
