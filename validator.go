@@ -63,7 +63,7 @@ type Request struct {
 	// OwnPaths identifies the PSBT's change, with one entry for each output. It's [1, index] if the PSBT claims that
 	// derivation and this member has verified that the output pays the key's change address there. It's nil for every
 	// other output, so those are the payees. For now, only the first 32 claims are checked, and the index must be below
-	// 2,000 so that a rescue will find it.
+	// 2,000 so that a rescue will find it. Your wallet must watch all of those addresses.
 	OwnPaths [][]uint32
 
 	// Context is the data the proposer passed to [WithContextData]. It isn't signed.

@@ -178,7 +178,7 @@ func (h *Host) Reach() ReachInfo {
 	}
 }
 
-// mayHaveRoute is the opposite of being listed in ReachInfo.BehindOtherRelays.
+// mayHaveRoute is false if this node is private, and the peer has relays but none that this node may use.
 func (h *Host) mayHaveRoute(id peer.ID) bool {
 	circuits := slices.DeleteFunc(h.finder.Addrs(id), func(a ma.Multiaddr) bool {
 		_, isCircuit := peers.RelayOf(a)

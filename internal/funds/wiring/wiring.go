@@ -237,7 +237,7 @@ func ParamsOf[P any](specs []membership.ModuleSpec, name string, decode func([]b
 	return &params, nil
 }
 
-// Services implements [core.Extension]. The core calls it once, before it starts the reactors.
+// Services implements [core.Extension]. It also restores the pool's corrections, since it runs before reactors start.
 func (b *Bitcoin) Services() []core.Service {
 	services := []core.Service{{Module: chainstate.Name, Name: "outages", Service: b.Outages}}
 	if b.cfg.Ledger != nil {
