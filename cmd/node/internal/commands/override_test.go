@@ -32,7 +32,7 @@ func TestAQuorumOverridesItsLimitsOneOperatorAtATime(t *testing.T) {
 	bob.until("status", "exceeds this node's limits")
 	bob.run(approve+" --yes", cli.ExitOK, "^yes +member1$", "^your vote waits +until the operator overrides")
 
-	bob.run(approve+" --yes --override", cli.ExitOK, "^yes +.*member2")
+	bob.run(approve+" --yes --override", cli.ExitOK, "^yes +.*member2", "bypasses .* validator")
 	carol.run(create+" --override", cli.ExitOK)
 	alice.until("payout show cold", "^state +queued")
 }

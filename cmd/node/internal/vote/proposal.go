@@ -277,6 +277,9 @@ of the result).`,
 			return cli.FailAs(cli.ReasonPolicy, errors.New(problem),
 				"ask its author, or vote against it with 'frostfed proposal reject %s'", cli.IDOf(r.Name))
 		}
+		if override && r.Spend {
+			fmt.Fprintln(a.Err, "\nWARNING: This vote bypasses your limits, pause and validator.")
+		}
 		if err := confirmVote(a, r.Preview, c, "Approve "+r.summary()+"?"); err != nil {
 			return err
 		}
