@@ -67,3 +67,45 @@ func TestOperatorCannotApproveAMissingFeature(t *testing.T) {
 		t.Errorf("Answer = %v, want ErrInvalid that names the entry", err)
 	}
 }
+
+// TestStoredApprovalDoesNotOutliveItsEntry checks rule signer-13.
+func TestStoredApprovalDoesNotOutliveItsEntry(t *testing.T) {
+	c := newManualCluster(t)
+	c.allow("app:raw")
+	p := hashRequest("a sighash")
+	p.Payload.Taproot = true
+	id := c.nodes[0].propose(p)
+	c.run(5 * hop)
+	n := c.nodes[1]
+	n.answer(id, Approve, nil)
+	c.run(5 * hop)
+
+	for _, allow := range [][]string{{"app:raw"}, nil} {
+		n.cfg.Allow = allow
+		n.restart()
+		c.run(minute)
+		if want := allow != nil; n.tasks[id] != want {
+			t.Errorf("allowing %q: signing = %v, want %v", allow, n.tasks[id], want)
+		}
+	}
+}
+
+// TestBindingReplacesTheRefusalOfAFeature checks rules signer-13 and signer-16 with members whose settings differ.
+func TestBindingReplacesTheRefusalOfAFeature(t *testing.T) {
+	c := newProtectedCluster(t, 4)
+	proposer, strict := c.nodes[0], c.nodes[1]
+	strict.cfg.Allow = []string{"app:script_path"}
+	strict.restart()
+	id := proposer.propose(order("7", "a"))
+	c.run(minute)
+	motion := proposer.motion()
+	if strict.reactor.Review(strict, motion) == nil {
+		t.Error("the member votes to bind a request that it doesn't allow")
+	}
+
+	c.nodes[3].disconnect() // so that the signature needs the strict member
+	c.decide(motion, c.nodes[:3]...)
+	c.run(minute)
+
+	proposer.wantSignature(id)
+}

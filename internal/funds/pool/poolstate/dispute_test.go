@@ -44,6 +44,21 @@ func TestDisputeHoldsTheVoteOnItsPayday(t *testing.T) {
 			w.correct(reward, right, 0)
 			w.Members[2].Resume()
 		},
+		"after an override": func(w *world, reward wire.OutPoint) {
+			w.correct(reward, right, 0)
+			w.pause(2)
+			w.skip(99)
+			w.Members[0].Vote(w.SystemProposals(poolstate.Name)[0], true)
+			w.sync()
+			w.Members[2].Resume()
+		},
+		"after a reorg": func(w *world, reward wire.OutPoint) {
+			w.correct(reward, right, 0)
+			w.skip(99)
+			w.mine(1)
+			w.reorg(3)
+			w.mine(4)
+		},
 		"after a restart": func(w *world, reward wire.OutPoint) {
 			w.correct(reward, right, 0)
 			w.restartWithCorrections(0)
@@ -79,6 +94,27 @@ func TestDisputeHoldsTheVoteOnItsPayday(t *testing.T) {
 			w.wantState(reward, pool.Carry)
 		})
 	}
+}
+
+// TestHeldPaydayPaysTheCorrectedTable checks rule pool-6 for a dispute that outlasts a renewal of the reward.
+func TestHeldPaydayPaysTheCorrectedTable(t *testing.T) {
+	w := newWorld(t, setup{})
+	reward := w.reward(btc, weights{"mallory": 1})
+	right := weights{"alice": 1e8}.table()
+	w.correct(reward, right, 0, 1)
+	w.skip(int(testParams.RenewAfter))
+	w.mine(2)
+	w.skip(int(testParams.PaydayEvery))
+	if w.pool().UTXOs()[0].OutPoint == reward || len(w.pool().ProposedRewards()) != 1 {
+		t.Fatalf("UTXOs = %+v, want a renewal in a proposed payday", w.pool().UTXOs())
+	}
+
+	w.correct(reward, right, 2)
+	w.skip(int(testParams.PaydayEvery))
+	w.mine(3)
+
+	w.wantUnpaid("mallory")
+	w.wantPaid("alice", btc, 1)
 }
 
 // TestDisputeDoesNotHoldOtherPaydays checks rule pool-6.
