@@ -75,6 +75,9 @@ type Approval struct {
 func (ps Proposals) Approve(ctx context.Context, given Approval) (module.ProposalID, error) {
 	done := ps.m.inFlight.add(given.Change)
 	defer done()
+	if err := ps.retractRivals(ctx, given); err != nil {
+		return 0, err
+	}
 
 	a := &approvalTask{Approval: given, m: ps.m}
 	var isDone bool

@@ -4,6 +4,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -36,6 +37,9 @@ type SpendPolicy interface {
 
 	// CheckLimits returns an error if a spend, taken on its own, exceeds one of this member's limits.
 	CheckLimits(Change) error
+
+	// Rivals returns the proposals that would pay a change's payout ID to other payees.
+	Rivals(Change, []replica.Proposal) []replica.Proposal
 
 	// Review returns the policy's assessment of an open spend proposal.
 	Review(archive.Proposal) SpendReview
@@ -85,3 +89,5 @@ func (noExtension) DescribeDirectOp(Change) string                 { return "" }
 func (noExtension) IsRefundDue(module.MemberID) bool               { return false }
 func (noExtension) PayoutID(Change) string                         { return "" }
 func (noExtension) Outage(LoopContext, module.MemberID) Outage     { return NoOutage }
+
+func (noExtension) Rivals(Change, []replica.Proposal) []replica.Proposal { return nil }

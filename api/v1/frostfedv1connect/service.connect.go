@@ -239,6 +239,8 @@ type MemberServiceClient interface {
 	//
 	// For a spend, the member votes as soon as its limits, pause and validator allow, even after a restart.
 	// Proposal.own_wait explains any delay. If wait isn't set, the call still fails if the member votes no right away.
+	//
+	// For a payout, the member first takes back its approval of any proposal with the same ID and other payees.
 	Approve(context.Context, *v1.ApproveRequest) (*v1.Proposal, error)
 	// Proposes a change without approving it, and returns once the proposal is committed to the log.
 	CreateProposal(context.Context, *v1.CreateProposalRequest) (*v1.Proposal, error)
@@ -873,6 +875,8 @@ type MemberServiceHandler interface {
 	//
 	// For a spend, the member votes as soon as its limits, pause and validator allow, even after a restart.
 	// Proposal.own_wait explains any delay. If wait isn't set, the call still fails if the member votes no right away.
+	//
+	// For a payout, the member first takes back its approval of any proposal with the same ID and other payees.
 	Approve(context.Context, *v1.ApproveRequest) (*v1.Proposal, error)
 	// Proposes a change without approving it, and returns once the proposal is committed to the log.
 	CreateProposal(context.Context, *v1.CreateProposalRequest) (*v1.Proposal, error)

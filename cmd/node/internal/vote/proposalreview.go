@@ -111,6 +111,9 @@ func PrintConflicts(w io.Writer, conflicts []*pb.OrderConflict) {
 		fmt.Fprintf(w, "\nWARNING: %s from %s has the same payout ID, and each ID is paid only once.\n",
 			other, cli.Clean(conflict.OtherAuthor.GetDisplayName()))
 		fmt.Fprintf(w, "Difference: %s\n", cli.Clean(conflict.Description))
+		if conflict.RowCount > 0 && !strings.HasPrefix(conflict.Other, "payouts/") {
+			fmt.Fprintln(w, "Approving this list takes back any approval that you gave to that one.")
+		}
 
 		var rows [][]string
 		for _, row := range conflict.Rows {

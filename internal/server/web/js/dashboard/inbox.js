@@ -82,28 +82,16 @@ export async function loadApprovedRivals(payoutId, name, conflicts) {
 
   // Any member can fill the list of conflicts with its own proposals, so look at all of them.
   const open = await listAll('ListProposals', 'proposals', { filter: 'state = STATE_OPEN' });
-  return open.filter(p => p.createPayout?.payoutId === payoutId && p.name !== name && hasOwnApproval(p));
+  const hasSameRows = p => conflicts.some(c => c.other === p.name && !c.rowCount);
+  return open.filter(p => p.createPayout?.payoutId === payoutId && p.name !== name && hasOwnApproval(p) &&
+    !hasSameRows(p));
 }
 
-/** Explains what retract will do. */
+/** Explains what the node does with a rival when it approves another list. */
 export const retractionNote = rival => html`<div class="note warn-box">
   <h3>This takes back your approval of proposal ${idOf(rival.name)}</h3>
   <p>That’s a different list with the same payout ID. It will be withdrawn if it’s yours and no other operator has
     approved it. Otherwise you’ll reject it, but the others can still pass it, so ask them to reject it too.</p></div>`;
-
-/** Takes back this node's approval of other lists, so that its vote can't help one of them to be paid instead. */
-export async function retract(rivals) {
-  const unless = (...reasons) => e => {
-    if (!reasons.includes(e.reason)) throw e;
-  };
-  for (const { name, author } of rivals) {
-    // If the rival has ended and was paid, the node will refuse the new list.
-    const isOwn = author?.name === state.status.self.name;
-    const withdrawn = isOwn &&
-      await call('WithdrawProposal', { name }).catch(unless('REASON_HAS_APPROVALS', 'REASON_ENDED'));
-    if (!withdrawn) await call('RejectProposal', { name }).catch(unless('REASON_ENDED'));
-  }
-}
 
 /** Lists what an operator must see before approving. There's one key per member, so none can keep adding more. */
 export const concernsOf = ({ conflicts, noVoters = [], warnings = [], rivals }) => [
@@ -180,10 +168,7 @@ const approve = (listed, overridePolicy) => decideOn(listed, 'Approve', (p, riva
       <p>Approve proposal ${idOf(p.name)} (${titleOf(p)}) from ${author(p)}?</p>`,
     obstacle: approvalObstacle(p, overridePolicy),
     concerns,
-    async change() {
-      await retract(rivals);
-      await call('Approve', { name: p.name, kind: p.kind, overridePolicy, weaken });
-    },
+    change: () => call('Approve', { name: p.name, kind: p.kind, overridePolicy, weaken }),
   };
 });
 

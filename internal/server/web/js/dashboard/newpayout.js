@@ -8,8 +8,7 @@ import { enumText, facts, foreign, idOf, orderAmount, payeeTable, quoted } from 
 import { closeButton, decide, isShown, obstacleNote, show } from './dialog.js';
 import { warnings } from './review.js';
 import {
-  concernsOf, conflict, endedNote, hasOwnApproval, heldNote, loadApprovedRivals, needsOverride, retract, retractionNote,
-  tally,
+  concernsOf, conflict, endedNote, hasOwnApproval, heldNote, loadApprovedRivals, needsOverride, retractionNote, tally,
 } from './inbox.js';
 
 const MAX_FILE = 1 << 20; // bitcoin.MaxListFile
@@ -186,10 +185,8 @@ function review(draft, createPayout, standing) {
   const requestId = newRequestId();
   const votes = may('ACCESS_LEVEL_APPROVE');
 
-  async function submit({ proposal, rivals }) {
+  function submit({ proposal }) {
     if (!votes) return call('CreateProposal', { proposal: { createPayout }, requestId });
-
-    await retract(rivals);
     return call('Approve', proposal ? { name: proposal.name, kind: proposal.kind } : { proposal: { createPayout } });
   }
 
