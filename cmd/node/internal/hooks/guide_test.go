@@ -40,6 +40,7 @@ func TestGuidesValidatorFollowsTheContract(t *testing.T) {
 		{"another key", withdrawal, func(r *request) { r.Key = "vault" }, false},
 		{"no order ID", withdrawal, func(r *request) { r.Reference = "" }, false},
 		{"another payee", withdrawal, func(r *request) { r.Outputs = to(thief, 900) }, false},
+		{"the payee twice", withdrawal, func(r *request) { r.Outputs = append(to(payee, 99), r.Outputs...) }, false},
 		{"a higher fee", withdrawal, func(r *request) { r.FeeSat++ }, false},
 		{"an unknown fee", withdrawal, func(r *request) { r.FeeSat = 0 }, false},
 		{"a payout", payout, func(*request) {}, true},
