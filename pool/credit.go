@@ -95,7 +95,7 @@ var ErrShares = errors.New("unusable shares")
 // node didn't report a pool fee, or took the weights from the wrong share window.
 type MismatchError struct {
 	// Total is the sum of the differences between what the coinbase pays each script and what the weights say it's due.
-	// It exceeds Limit, which is 0.1% of the block reward.
+	// It exceeds Limit, which is 0.1% of what the coinbase pays the federation, plus 2 sat per miner for rounding.
 	Total, Limit bitcoin.Sat
 
 	// Account is the printable address with the largest difference. The coinbase pays it Paid instead of Due.
@@ -343,7 +343,11 @@ func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat, miners []
 // compare measures how far the coinbase's direct payments differ from what the accounts are owed. The result is never
 // nil, and is only a mismatch if Total exceeds Limit.
 func (c coinbase) compare(network bitcoin.Network, ids []AccountID, due []bitcoin.Sat) *MismatchError {
-	result := &MismatchError{Limit: c.total / 1000}
+	// The differences come out of the federation's output, so the limit is relative to that. A pool may also round each
+	// miner's part down and pay the remainder to one of them, so each lost sat counts twice (spec pool-3).
+	rounding := 2 * bitcoin.Sat(len(ids))
+	result := &MismatchError{Limit: c.held/1000 + rounding}
+
 	var largest bitcoin.Sat
 	var worst AccountID
 	for _, id := range slices.Sorted(maps.Keys(c.direct)) {

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math"
 	"os"
 	"slices"
@@ -253,12 +254,88 @@ func TestFeeAddressThatMinesNeedsAnAmount(t *testing.T) {
 	}
 }
 
-func TestCoinbaseMayDifferFromTheWeightsByOneThousandth(t *testing.T) {
-	shares := Shares{Weights: map[string]uint64{address(miner(0)): 1, address(miner(1)): 1}}
-	for extra, allowed := range map[bitcoin.Sat]bool{1000: true, -1000: true, 1001: false, -1001: false} {
-		_, err := rewardOf(500_000-extra, Account{ID: miner(0), Amount: 500_000 + extra}).Credit(shares)
-		if (err == nil) != allowed {
-			t.Errorf("a direct payment that is off by %d of 1,000,000 sat: %v, want allowed = %t", extra, err, allowed)
+// TestToleranceFollowsTheFederationsOutput checks rule pool-3 at its limit, with two miners.
+func TestToleranceFollowsTheFederationsOutput(t *testing.T) {
+	const total = 312_500_000
+	large, small := miner(0), miner(1)
+	limits := map[bitcoin.Sat]bitcoin.Sat{330: 4, 625_000: 629, 300_000_000: 300_004} // by the federation's output
+
+	for held, limit := range limits {
+		r := rewardOf(held, Account{ID: large, Amount: total - held})
+		for excess, wantMismatch := range map[bitcoin.Sat]bool{
+			limit: false, -limit: false, limit + 1: true, -limit - 1: true,
+		} {
+			weights := map[string]uint64{
+				address(large): uint64(total - held - excess),
+				address(small): uint64(held + excess),
+			}
+
+			_, err := r.Credit(Shares{Weights: weights})
+
+			if _, got := errors.AsType[*MismatchError](err); got != wantMismatch {
+				t.Errorf("%v held, direct payment off by %v: %v, want mismatch = %t", held, excess, err, wantMismatch)
+			}
+		}
+	}
+}
+
+// TestSmallUndeclaredFeeIsAMismatch checks rule pool-3. The fee is under 0.05% of the coinbase, but would cost the
+// small miner 19% of its earnings.
+func TestSmallUndeclaredFeeIsAMismatch(t *testing.T) {
+	const fee, held, direct = 150_000, 625_000, 311_725_000
+	large, small, operator := miner(0), miner(1), miner(2)
+	r := rewardOf(held, Account{ID: large, Amount: direct}, Account{ID: operator, Amount: fee})
+	weights := map[string]uint64{address(large): direct, address(small): held}
+	for i := range 1000 { // Neither workers nor idle miners may widen the tolerance.
+		weights[fmt.Sprint(address(large), ".rig", i)] = 1
+		weights[address(large)]--
+		weights[address(miner(3+i))] = 0
+	}
+
+	split, err := r.Credit(Shares{Weights: weights})
+
+	mismatch, ok := errors.AsType[*MismatchError](err)
+	if !ok {
+		t.Fatalf("Credit = %v, and the small miner gets %v; want a mismatch", err, split.Balances.Find(small).Amount)
+	}
+	if mismatch.Limit != 629 {
+		t.Errorf("the limit is %v, want 629 sat", mismatch.Limit)
+	}
+}
+
+// TestRoundingIsNotAMismatch checks rule pool-3 with a pool that rounds every miner's part down, which leaves almost
+// 1 sat per miner. The federation's output is too small for 0.1% of it to cover that.
+func TestRoundingIsNotAMismatch(t *testing.T) {
+	const miners, paidDirectly = 300, 20
+	operator := miner(miners)
+	shares := Shares{Weights: make(map[string]uint64), Fees: map[string]bitcoin.Sat{address(operator): AllPaid}}
+	var held bitcoin.Sat
+	var direct []Account
+	for i := range miners {
+		part := bitcoin.Sat(100)
+		if i < paidDirectly {
+			part = 15_000_000
+			direct = append(direct, Account{ID: miner(i), Amount: part})
+		} else {
+			held += part
+		}
+		shares.Weights[address(miner(i))] = uint64(part)*100 + 99 // in hundredths of a satoshi
+	}
+
+	const remainder = miners * 99 / 100
+	withRemainder := func(id AccountID) Reward {
+		return rewardOf(held, append(slices.Clip(direct), Account{ID: id, Amount: remainder})...)
+	}
+	rewards := map[string]Reward{
+		"the federation": rewardOf(held+remainder, direct...),
+		"a large miner":  withRemainder(miner(0)),
+		"the operator":   withRemainder(operator),
+		"nobody":         rewardOf(held, direct...),
+	}
+
+	for recipient, r := range rewards {
+		if _, err := r.Credit(shares); err != nil {
+			t.Errorf("the remainder goes to %s: %v", recipient, err)
 		}
 	}
 }

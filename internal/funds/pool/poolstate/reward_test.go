@@ -171,6 +171,28 @@ func TestUnnamedPoolFeeIsNotTakenFromSmallMiners(t *testing.T) {
 	w.wantBalance("whale", poolstate.Balance{})
 }
 
+// TestMembersMayDisagreeAboutAMismatch checks rules pool-3 and pool-5. Releases differ in their tolerance, so only some
+// members may see a mismatch. The others get final amounts here, which aren't checked.
+func TestMembersMayDisagreeAboutAMismatch(t *testing.T) {
+	const held, direct, fee = 625_000, 311_725_000, 150_000
+	w := newWorld(t, setup{})
+	op, block := w.mineReward(held,
+		market.Output(market.Script("whale"), direct), market.Output(market.Script("operator"), fee))
+	unchecked := pool.Shares{Credits: map[string]uint64{market.Address("alice"): held}}
+	w.setShares(block, weights{"whale": direct, "alice": held}.shares())
+
+	w.setShares(block, unchecked, 0, 1)
+	w.sync()
+	w.wantState(op, pool.Undecided)
+
+	w.setShares(block, unchecked, 2)
+	w.mine(2)
+	w.wantBalance("alice", poolstate.Balance{Provisional: held})
+	if err := w.Members[3].App.reactor.Problem(op); err != nil {
+		t.Errorf("the outvoted member still reports %v", err)
+	}
+}
+
 // TestForgedCoinbaseGetsNoVote checks rule pool-3: the coinbase must have the txid that the state knows.
 func TestForgedCoinbaseGetsNoVote(t *testing.T) {
 	w := newWorld(t, setup{})
