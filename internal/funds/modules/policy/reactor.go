@@ -39,8 +39,8 @@ const WaitRefused = "system_proposal_refused"
 
 // A Wallet reports how much the federation has spent recently. It's implemented by *wallet.Module.
 type Wallet interface {
-	// Outflow returns the amount leaving the federation through unconfirmed payments and those in the last 144 blocks,
-	// including fees.
+	// Outflow returns the amount leaving the federation through unconfirmed or conflicted payments and those in the
+	// last 144 blocks, including fees.
 	Outflow() bitcoin.Sat
 }
 

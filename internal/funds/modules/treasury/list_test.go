@@ -507,6 +507,45 @@ func TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock(t *testing.T) {
 	w.wantState("second", treasury.Paying)
 }
 
+// TestConflictedPayoutKeepsItsShareOfTheDailyLimit checks rule policy-3. The payout is queued again without a vote, so
+// it must count the whole time, but only once.
+func TestConflictedPayoutKeepsItsShareOfTheDailyLimit(t *testing.T) {
+	w := newWorld(t, options{limits: policy.Limits{Daily: 1_000_000}, validate: always(policy.Approve)})
+	w.fund(btc)
+	w.pay(list("parent", 10_000))
+	original := w.payment("parent").Newest()
+	w.MustDecide(wallet.Name, wallet.BumpProposal(1, perVByte(20)))
+	w.mine(1)
+	w.pay(list("child", 600_000)) // spends the change of the parent's fee bump
+	conflicted := w.payment("child").ID
+
+	must.Do(t, w.market.Reorg(1, w.market.Trust(original.Tx)))
+	w.sync()
+	if state := w.payment("child").State; state != wallet.Conflicted {
+		t.Fatalf("after the reorg, the child's payment is %v, want conflicted", state)
+	}
+	later := w.Members[0].Open(treasury.Name, proposal(list("later", 600_000)))
+
+	wantCountedOnce := func(when string) {
+		t.Helper()
+		if !later.IsOpen() {
+			t.Fatalf("%s: the later payout has the outcome %q, want it to wait", when, later.Outcome)
+		}
+		want := 10_000 + original.Fee() + 600_000 + w.payment("child").Newest().Fee()
+		if got := w.node().policy.Used(); got != want {
+			t.Errorf("%s: %v of the limit is used, want %v", when, got, want)
+		}
+	}
+	wantCountedOnce("at depth 2")
+	w.mine(wallet.FinalDepth - 3)
+	wantCountedOnce("at depth 99")
+	w.mine(1)
+	if w.payment("child").ID == conflicted {
+		t.Fatal("at depth 100, the child has no new payment")
+	}
+	wantCountedOnce("in a new payment")
+}
+
 // TestBalanceDividesUpAllUTXOs checks rule treasury-12.
 func TestBalanceDividesUpAllUTXOs(t *testing.T) {
 	w := newWorld(t, options{})

@@ -202,7 +202,7 @@ func (w *reorgWorld) outflow(owner string) bitcoin.Sat {
 		case b.Owner != owner || b.Exempt:
 		case isMined && b.height+144 > w.MaxHeight:
 			sum += cost(mined)
-		case b.state.IsUnconfirmed():
+		case b.state.IsUnconfirmed() || b.state == wallet.Conflicted:
 			sum += slices.Max(xslices.Map(b.versions, cost))
 		}
 	}

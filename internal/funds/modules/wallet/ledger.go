@@ -239,8 +239,8 @@ type blockOutflow struct {
 }
 
 // Outflow returns the amount that recently left the federation or is about to, including fees. It counts the payments
-// in the last OutflowBlocks blocks, plus the most expensive attempt of each unconfirmed payment. Payments with
-// Terms.Exempt are ignored.
+// in the last OutflowBlocks blocks, plus the most expensive attempt of each unconfirmed or conflicted payment. Payments
+// with Terms.Exempt are ignored.
 func (m *Module) Outflow() bitcoin.Sat { return m.OutflowOf(allOwners) }
 
 // OutflowOf returns one owner's share of the Outflow.
@@ -251,8 +251,11 @@ func (m *Module) OutflowOf(owner string) bitcoin.Sat {
 			total += block.cost
 		}
 	}
-	for _, p := range m.Unconfirmed(owner) {
-		if !p.Exempt {
+
+	// A conflicted payment may still be paid without another vote, after a reorg or because its owner queues it
+	// again. The owner only does that once the payment has ended, so it never counts twice (spec policy-3).
+	for _, p := range m.payments.All() {
+		if p.State != Confirmed && !p.Exempt && (owner == allOwners || p.Owner == owner) {
 			total += slices.Max(xslices.Map(p.Attempts, Attempt.cost))
 		}
 	}
