@@ -175,3 +175,45 @@ func TestShrinkKeepsThePreviousTransactionsOfLegacyInputsLongest(t *testing.T) {
 		t.Errorf("Shrink(100): error %v, want an ErrPSBT that says to spend fewer inputs", err)
 	}
 }
+
+// Another decoder might pick the other value. btcd never sees some of these fields, so it can't notice the duplicate.
+func TestDuplicateFieldsAreRefused(t *testing.T) {
+	spent := []byte{byte(psbt.WitnessUtxoType)}
+	otherOutput := slices.Concat(le32(1), le32(0), []byte{34}, p2tr([32]byte{1}))
+	twice := func(key ...byte) psbtMap { return psbtMap{{key, le32(1)}, {key, le32(2)}} }
+	tests := map[string]struct {
+		place  int
+		fields psbtMap
+	}{
+		"spent output": {place: 1, fields: psbtMap{{spent, otherOutput}}}, // The input already has one.
+		"odd xpub":     {place: 0, fields: twice(1, 0)},
+		"wide type":    {place: 3, fields: twice(0xfd, 3, 1)},
+	}
+
+	for name, test := range tests {
+		data := editedPSBT(func(m []psbtMap) { m[test.place] = append(m[test.place], test.fields...) })
+
+		_, err := DecodePSBT(data)
+
+		if err == nil || !strings.Contains(err.Error(), "duplicate field") {
+			t.Errorf("%s: error %v, want a duplicate field", name, err)
+		}
+	}
+}
+
+// A proposer could use any other branch to hide change from the wallet, or to have it credited to a customer.
+func TestOnlyChangeAddressesAreOwnPaths(t *testing.T) {
+	for branch := range Pool + 2 {
+		path := []uint32{uint32(branch), 0}
+		child, claim := derivation(path...)
+		packet := mustPacket(t, encodePSBT(taprootInput(rootPublic)))
+		packet.UnsignedTx.TxOut[0] = taprootInput(child).WitnessUtxo
+		packet.Outputs[0].TaprootBip32Derivation = claim
+
+		got := testRoot().OwnPaths(packet)[0]
+
+		if want := branch == Change; slices.Equal(got, path) != want {
+			t.Errorf("branch %d: path %v, want it accepted = %t", branch, got, want)
+		}
+	}
+}

@@ -139,6 +139,31 @@ func TestLocateTakesOutputsFromBlocksNotFromTheNode(t *testing.T) {
 	}
 }
 
+// reorging is a backend that disconnects its tip after it has served a block.
+type reorging struct{ *regtest.Chain }
+
+func (r reorging) Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock, error) {
+	block, err := r.Chain.Block(ctx, hash)
+	if err != nil {
+		return nil, err
+	}
+	tip := must.Get(r.Tip(ctx))
+	return block, r.Invalidate(tip.Hash)
+}
+
+func TestLocateNoticesAReorgDuringTheLookup(t *testing.T) {
+	c := newChain(t, 3)
+	tip := must.Get(c.Tip(t.Context()))
+	block := must.Get(c.Block(t.Context(), tip.Hash))
+	coinbase := wire.OutPoint{Hash: block.Transactions[0].TxHash()}
+
+	got, err := chain.Locate(t.Context(), reorging{c}, tip, []chain.Wanted{{OutPoint: coinbase}})
+
+	if !errors.Is(err, chain.ErrFork) {
+		t.Errorf("Locate = %v, %v; want ErrFork, because the output's block is gone", got, err)
+	}
+}
+
 func newChain(t *testing.T, blocks int) *regtest.Chain {
 	t.Helper()
 	c, err := regtest.Open("")

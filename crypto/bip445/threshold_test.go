@@ -33,6 +33,7 @@ func TestSignerSetRules(t *testing.T) {
 		"too many":              {d.group, []int{0, 1, 2, 3, 3}, false},
 		"twice":                 {d.group, []int{0, 0}, false},
 		"twice among others":    {d.group, []int{0, 1, 1}, false},
+		"twice, not adjacent":   {d.group, []int{1, 0, 1}, false},
 		"id n":                  {d.group, []int{0, 4}, false},
 		"negative":              {d.group, []int{-1, 0}, false},
 		"huge":                  {d.group, []int{1 << 40, 0}, false},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -41,6 +42,7 @@ func (f *federation) setClock(n *testNode, skew int64) {
 
 // TestWhichClocksAreConfirmedAndReported checks rules timing-5 and timing-6 on member 0.
 func TestWhichClocksAreConfirmedAndReported(t *testing.T) {
+	const absent = math.MinInt64 // in place of a skew, for a member that isn't connected
 	tests := map[string]struct {
 		n           int
 		skews       []int64 // in minutes, for member 0 and its peers; indexes from n up aren't members
@@ -58,6 +60,7 @@ func TestWhichClocksAreConfirmedAndReported(t *testing.T) {
 		"one of three":                {3, []int64{0, 0, 9}, true, "peer_clock[2]"},
 		"one of two":                  {2, []int64{0, 9}, false, "own_clock[]peer_clock[1]"},
 		"pending members ignored":     {2, []int64{0, 0, 9, 9, 9}, true, ""},
+		"only pending members agree":  {4, []int64{9, absent, absent, absent, 9, 9}, false, ""},
 	}
 	for name, test := range tests {
 		date := func(i int) int64 { return 1000*days + test.skews[i]*minutes }
@@ -71,7 +74,9 @@ func TestWhichClocksAreConfirmedAndReported(t *testing.T) {
 			committee.Members = append(committee.Members, module.MemberID(fmt.Sprint(i)))
 		}
 		for i := 1; i < len(test.skews); i++ {
-			c.peers[module.MemberID(fmt.Sprint(i))] = date(i) - int64(connectTime)
+			if test.skews[i] != absent {
+				c.peers[module.MemberID(fmt.Sprint(i))] = date(i) - int64(connectTime)
+			}
 		}
 
 		c.confirm(committee)

@@ -219,6 +219,21 @@ func TestReadersNeverSkipAMissingRow(t *testing.T) {
 	h.wantRows(t, j, Query{After: 300}, func(r Row) bool { return r.Number > 300 })
 }
 
+// TestReversalWaitsForItsOriginal checks rule wallet-22. Without Reverses, a reader can't tell which row to undo.
+func TestReversalWaitsForItsOriginal(t *testing.T) {
+	h := newHistory(450, 1) // the last row reverses the one before it
+	withoutOriginal := NewJournal(new(memory))
+	h.apply(t, withoutOriginal, 449, 450)
+	withOriginal := NewJournal(new(memory))
+	h.apply(t, withOriginal, 448, 450)
+
+	rows, _, err := withoutOriginal.Rows(t.Context(), Query{After: 449})
+	if !errors.Is(err, ErrIncomplete) {
+		t.Errorf("without the original, Rows = %+v, %v; want ErrIncomplete", rows, err)
+	}
+	h.wantRows(t, withOriginal, Query{After: 449}, func(r Row) bool { return r.Reverses == 449 })
+}
+
 // TestRowsOfAnotherHistoryAreIgnored checks rules replica-11 and wallet-22, for a batch in which a snapshot replaces a
 // forged state.
 func TestRowsOfAnotherHistoryAreIgnored(t *testing.T) {

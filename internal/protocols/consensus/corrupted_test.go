@@ -204,6 +204,28 @@ func TestBadVotesCostBoundedChecks(t *testing.T) {
 	}
 }
 
+// TestVoteThatIsNotRememberedDoesNotCount checks rule consensus-10. If a vote counted without being kept as its
+// sender's latest, we couldn't show it to the sender after a rollback.
+func TestVoteThatIsNotRememberedDoesNotCount(t *testing.T) {
+	for _, bad := range []int{maxBadVotes - 1, maxBadVotes} {
+		n := alone(t)
+		for i := range uint64(bad) {
+			n.receive(3, &message{vote: vote{kind: kindPrevote, slot: 1<<40 + i}})
+		}
+		lock := signed(3, kindPrecommit, 0, 0, entryA.hash)
+
+		n.receive(3, &message{vote: lock})
+
+		want := bad < maxBadVotes
+		if counts := n.M.ballots[0][3].precommit.vote == lock; counts != want {
+			t.Errorf("after %d bad votes, the lock counts = %t, want %t", bad, counts, want)
+		}
+		if isKept := n.M.peers[3].latest.vote == lock; isKept != want {
+			t.Errorf("after %d bad votes, the lock is kept = %t, want %t", bad, isKept, want)
+		}
+	}
+}
+
 // TestCorruptedStoredVoteIsNotTrusted checks rule consensus-10 with a record from a release that didn't verify votes.
 // The vote may have displaced a lock, so it's still shown, which makes the peer ignore the status message.
 func TestCorruptedStoredVoteIsNotTrusted(t *testing.T) {

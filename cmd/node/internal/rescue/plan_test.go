@@ -26,3 +26,25 @@ func TestImmatureCoinbasesShareOneRow(t *testing.T) {
 		t.Errorf("got %q, want a match of %q", out.String(), want)
 	}
 }
+
+func TestEveryPlansFeeIsChecked(t *testing.T) {
+	cheap := &rescue.Job{Plan: new(rescue.Plan), Total: 1e8, Fee: 1000, Weight: 400}
+	costly := map[string]*rescue.Job{
+		"a high fee rate":  {Plan: new(rescue.Plan), Total: 1e8, Fee: 1e6, Weight: 400},
+		"90% of its total": {Plan: new(rescue.Plan), Total: 1000, Fee: 900, Weight: 400},
+	}
+	if err := checkRescueFees([]*rescue.Job{cheap, cheap, cheap}, false); err != nil {
+		t.Fatalf("three cheap plans: %v", err)
+	}
+
+	for fee, job := range costly {
+		for i := range 3 {
+			jobs := []*rescue.Job{cheap, cheap, cheap}
+			jobs[i] = job
+
+			if err := checkRescueFees(jobs, false); err == nil {
+				t.Errorf("plan %d of 3 pays %s, but was accepted", i+1, fee)
+			}
+		}
+	}
+}
