@@ -369,7 +369,8 @@ type PayoutOrder struct {
 	// Up to 3,225 payees with distinct addresses. Each one receives its exact amount, since the federation pays the fee.
 	// In responses, payees are sorted by output script.
 	Payees []*Payee `protobuf:"bytes,1,rep,name=payees,proto3" json:"payees,omitempty"`
-	// An optional address that receives whatever balance is left after the payees and fees.
+	// An optional address that receives whatever balance is left after the payees and fees. Members only vote for
+	// such an order with ApproveRequest.override_policy, or if their policy.allow lists "rest".
 	RestAddress string `protobuf:"bytes,2,opt,name=rest_address,json=restAddress,proto3" json:"rest_address,omitempty"`
 	// Up to 16 KiB of data to pass to the members' validators.
 	Context       []byte `protobuf:"bytes,3,opt,name=context,proto3" json:"context,omitempty"`

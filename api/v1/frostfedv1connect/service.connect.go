@@ -1423,8 +1423,8 @@ type FundsServiceClient interface {
 	// Votes for a balance table that divides a reward among miners, either as its first table or as a replacement.
 	// Returns once the log shows the vote, along with the decision if a quorum supports the table.
 	//
-	// Until there's a decision, the vote stands unless it's withdrawn, the members agree on any table, or this member
-	// stops.
+	// Until there's a decision, the vote stands unless it's withdrawn or the members agree on any table. It survives
+	// restarts, and keeps this member from approving any payday that includes the reward.
 	CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error)
 	// Withdraws a vote that this member cast with CorrectReward. The vote may still be counted until this member's next
 	// command is committed to the log.
@@ -1975,8 +1975,8 @@ type FundsServiceHandler interface {
 	// Votes for a balance table that divides a reward among miners, either as its first table or as a replacement.
 	// Returns once the log shows the vote, along with the decision if a quorum supports the table.
 	//
-	// Until there's a decision, the vote stands unless it's withdrawn, the members agree on any table, or this member
-	// stops.
+	// Until there's a decision, the vote stands unless it's withdrawn or the members agree on any table. It survives
+	// restarts, and keeps this member from approving any payday that includes the reward.
 	CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error)
 	// Withdraws a vote that this member cast with CorrectReward. The vote may still be counted until this member's next
 	// command is committed to the log.
