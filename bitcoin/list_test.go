@@ -233,3 +233,12 @@ func TestDecodePayoutListRefuses(t *testing.T) {
 		}
 	}
 }
+
+func TestListWithoutHeaderSaysToMoveTheUnitIntoOne(t *testing.T) {
+	for _, amount := range []string{"20000sat", "20000 sats", "0.01btc", "0.01000000 BTC", "5 mBTC", "900 bits"} {
+		_, err := ParseList(Regtest, "pay.csv", []byte(testAddress(t, 2)+","+amount+"\n"))
+		if !errors.Is(err, ErrAmount) || !strings.Contains(err.Error(), "belongs in a header") {
+			t.Errorf("%s: error = %v, want one that asks for a header", amount, err)
+		}
+	}
+}

@@ -139,6 +139,13 @@ func (c *csvList) rowAmount(line int, text string) Sat {
 		return c.amount(line, c.unit, text)
 	}
 
+	if trailingUnit.MatchString(text) {
+		err := fmt.Errorf("%w: %s has a unit, which belongs in a header", ErrAmount, quote(text))
+		c.fail(line, hint.Add(err, `add the header "address,btc" or "address,sats", and convert all amounts to that `+
+			"unit, as plain numbers"))
+		return invalidAmount
+	}
+
 	plain := withoutExponent(text)
 	whole, decimals, _ := strings.Cut(plain, ".")
 	if isDigits(whole+decimals) && (len(decimals) != unitBTC.decimals || plain != text) {
