@@ -54,7 +54,7 @@ func TestPaydayPromptsNameTheirSideEffects(t *testing.T) {
 	terms.PaydayEvery = 10
 	c := newCluster(t, 2, frostfedtest.WithPool(terms))
 	one, two := c.Config("member1").Dir, c.Config("member2").Dir
-	c.MineReward(map[string]uint64{annTheMiner: 1})
+	block := c.MineReward(map[string]uint64{annTheMiner: 1}).String()
 	awaitSuccess(t, one, `^provisional +50.00000000 BTC`, "pool", "miner", annTheMiner)
 	must.Get(c.Member("member1").Pause(t.Context(), ""))
 	c.Mine(99)
@@ -77,4 +77,17 @@ func TestPaydayPromptsNameTheirSideEffects(t *testing.T) {
 	awaitSuccess(t, two, "cancel payment", "proposal", "show", "4")
 	execute(t, two, "n\n", "proposal", "approve", "3").want(t, cli.ExitError, "The miners pay")
 	execute(t, two, "n\n", "proposal", "approve", "4").want(t, cli.ExitError, "erases the balance tables")
+
+	// The erased table can be restored with only the commands on the screen.
+	execute(t, two, "y\n", "proposal", "approve", "4").want(t, cli.ExitOK)
+	shown := awaitSuccess(t, one, "payday was canceled", "pool", "rewards", block)
+	export := regexp.MustCompile(`'frostfed (pool rewards --balances \S+)'`).FindStringSubmatch(shown.stdout)
+	if export == nil {
+		t.Fatalf("the reward doesn't say where to get its old table:\n%s", shown.stdout)
+	}
+	old := execute(t, one, "", strings.Fields(export[1])...).want(t, cli.ExitOK, "^"+annTheMiner+",5000000000$")
+	execute(t, one, old.stdout, "pool", "correct", block, "-", "--yes").want(t, cli.ExitOK)
+	shown = awaitSuccess(t, two, "--table TABLE", "pool", "rewards", block)
+	table := regexp.MustCompile(`(?m)^member1 +(\w+)`).FindStringSubmatch(shown.stdout)[1]
+	execute(t, two, "y\n", "pool", "correct", block, "--table", table).want(t, cli.ExitOK, `^state +provisional$`)
 }
