@@ -132,7 +132,7 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 		rpc.Class{
 			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_REST_NOT_ALLOWED,
-			Hint:   `to empty the treasury, approve with an override, or add "rest" to policy.allow and restart`,
+			Hint:   `to empty the treasury, a quorum must override this, or add "rest" to policy.allow and restart`,
 			Errors: []error{policy.ErrRest},
 		},
 		rpc.Class{

@@ -62,3 +62,14 @@ func TestPayoutFormReadsUTF16AndWarnsOfLookAlikes(t *testing.T) {
 	p.AwaitText("Pay “Week-47”?")
 	p.await(`document.querySelector('dialog').innerText.includes('BOTH can be paid')`)
 }
+
+func TestPayoutFormSaysWhereToOverrideARefusal(t *testing.T) {
+	p := newPage(t, frostfedtest.WithBitcoin())
+	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
+	p.AwaitText("Pay an address")
+
+	p.checkPayment("last", address(t, 1), "rest")
+	p.AwaitText("This node refuses the list")
+	p.AwaitText("a quorum must override this")
+	p.AwaitText("frostfed payout create --override")
+}

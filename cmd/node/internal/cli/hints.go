@@ -37,6 +37,7 @@ var reasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_SPEND_LIMIT:       "send less, or raise policy.spend_limit" + seeLimits,
 	pb.ErrorInfo_REASON_DAILY_LIMIT:       "send less, or raise policy.daily_limit" + seeLimits,
 	pb.ErrorInfo_REASON_PAYEE_NOT_ALLOWED: "check the address, or add it to policy.allow_list" + seeLimits,
+	pb.ErrorInfo_REASON_REST_NOT_ALLOWED:  "to empty the treasury, have a quorum pass --override",
 
 	pb.ErrorInfo_REASON_WEAKENS_FEDERATION: "review the preview, then pass --weaken to confirm",
 	pb.ErrorInfo_REASON_ALREADY_REFUSED:    "to override the refusal, run 'frostfed proposal approve --override ID'",

@@ -30,7 +30,8 @@ func TestAQuorumOverridesItsLimitsOneOperatorAtATime(t *testing.T) {
 	approve := "proposal approve " + number
 	bob.until("proposal show "+number, "^Vote with 'frostfed "+approve+" --override'")
 	bob.until("status", "exceeds this node's limits")
-	bob.run(approve+" --yes", cli.ExitOK, "^yes +member1$", "^your vote waits +until the operator overrides")
+	bob.run(approve+" --yes", cli.ExitOK, "^yes +member1$", "^your vote waits +until the operator overrides",
+		"^You haven't voted yet.*'frostfed "+approve+" --override'")
 
 	bob.run(approve+" --yes --override", cli.ExitOK, "^yes +.*member2", "bypasses .* validator")
 	carol.run(create+" --override", cli.ExitOK)
@@ -43,7 +44,7 @@ func TestAQuorumOverridesTheRefusalOfARestRow(t *testing.T) {
 	alice, bob, carol := all[0], all[1], all[2]
 	create := "payout create --id last " + alice.file("address,sats\n"+firstPayee+",rest\n")
 
-	alice.run(create, cli.ExitRefused, "policy.allow")
+	alice.run(create, cli.ExitRefused, "policy.allow", "hint: .*--override")
 	number := alice.proposalOf(alice.run(create+" --override", cli.ExitOK))
 	bob.until("proposal show "+number, "^your vote waits +until the operator overrides")
 

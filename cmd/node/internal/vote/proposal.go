@@ -310,6 +310,9 @@ func (s *Session) showVote(p *pb.Proposal, err error) error {
 			return
 		}
 		printVotes(w, p)
+		if p.OwnWait.GetReason() == pb.Wait_REASON_OVERRIDE {
+			fmt.Fprintf(w, "\nYou haven't voted yet. To approve it anyway, run '%s'.\n", approveCommand(p))
+		}
 	})
 }
 

@@ -13,6 +13,7 @@ import {
 
 const MAX_FILE = 1 << 20; // bitcoin.MaxListFile
 const EXAMPLE = 'id,week 47\naddress,btc\nbc1q…,0.25';
+const OVERRIDABLE = /^REASON_((PAYEE|SPEND|DAILY)_LIMIT|(PAYEE|REST)_NOT_ALLOWED)$/;
 
 /** Builds a one-row list from an address and an amount with a unit. Throws if either is missing. */
 function oneRowList({ address, amount }) {
@@ -163,7 +164,10 @@ function obstacle({ checked, proposal }) {
   if (checked.refusal) {
     const heading = checked.payout ? 'This payout ID is already in use' : 'This node refuses the list';
     return html`<div class="note bad-box" role="alert"><h3>${heading}</h3>
-      <p>${foreign(sentence(checked.refusal))}</p><p>${sentence(checked.refusalInfo.hint)}</p></div>`;
+      <p>${foreign(sentence(checked.refusal))}</p><p>${sentence(checked.refusalInfo.hint)}</p>
+      ${OVERRIDABLE.test(checked.refusalInfo.reason) ? html`<p>This form can’t override the refusal. Propose the payout
+        with <code>frostfed payout create --override</code>; the others can then use “Approve anyway”.</p>` : ''}
+      </div>`;
   }
   if (!proposal) return;
 
