@@ -456,6 +456,7 @@ func transcript(t testing.TB) [][]byte {
 	return messages
 }
 
+// If the messages change, raise p2p.SetupProtocol and use its new value here. Otherwise, leave this label alone.
 func TestWireFormatIsStable(t *testing.T) {
 	refused := answer{plan: planFor(2), refusal: refusal{ErrTaken, "bob"}}
 	toBob := route{isAnswer: true, from: "host", to: "bob"}
