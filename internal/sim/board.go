@@ -34,6 +34,9 @@ type board struct {
 	// release is the latest version this process can run. It isn't part of the state.
 	release uint32
 
+	// version is the active version. Only SetVersion writes it.
+	version uint32
+
 	// height is the number of decided news items. news lists the blobs of the most recent ones.
 	height uint64
 	news   []module.Hash
@@ -59,11 +62,12 @@ func (b *board) EndEntry(module.Env)                             {}
 func (b *board) Blobs() []module.Hash                            { return b.news }
 func (b *board) Snapshot() []byte                                { return codec.Write(b.layout) }
 
-func (b *board) Versions() (oldest, newest uint32) { return max(1, b.release-1), b.release }
-func (b *board) Upgrade(env module.Env)            { b.absorb([]byte{byte(env.Version())}) }
+func (b *board) NewestVersion() uint32 { return b.release }
+func (b *board) SetVersion(v uint32)   { b.version = v }
+func (b *board) Upgrade(module.Env)    { b.absorb([]byte{byte(b.version)}) }
 
 func (b *board) Restore(snapshot []byte) error {
-	*b = board{release: b.release}
+	*b = board{release: b.release, version: b.version}
 	return codec.Parse(snapshot, b.layout)
 }
 

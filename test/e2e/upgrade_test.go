@@ -109,7 +109,7 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 		t.Error("the older binary changed the records")
 	}
 
-	// Bob restarts from a version 2 snapshot, which contains the minimum. Without alice, each payout needs his vote.
+	// Bob restarts from a version 2 snapshot, so Upgrade doesn't run. Without alice, each payout needs his vote.
 	if !hasSnapshotV2(t, stale) {
 		t.Error("bob did not store a version 2 snapshot")
 	}
@@ -154,7 +154,7 @@ func upgradePrograms(t *testing.T, dir string) (older, newer string) {
 	const wiring = "../../internal/funds/wiring/"
 	source := patched(t, wiring+"wiring.go",
 		patch{"Module: b.Treasury,", "Module: &treasuryV2{Module: b.Treasury},"},
-		patch{"new(treasury.Module)", "&treasuryV2{Module: new(treasury.Module)}"},
+		patch{"policy.Module{}, new(treasury.Module)", "policy.Module{}, new(treasuryV2)"},
 	)
 	return older, buildNewer(t, dir, map[string]string{
 		wiring + "wiring.go":     source,

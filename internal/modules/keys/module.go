@@ -197,8 +197,11 @@ func (m *Module) OnHandover(env module.Env) {
 	m.finish(env)
 }
 
-// Versions implements [module.Versioned]. This release supports only version 1.
-func (m *Module) Versions() (oldest, newest uint32) { return 1, 1 }
+// NewestVersion implements [module.Versioned].
+func (m *Module) NewestVersion() uint32 { return 1 }
+
+// SetVersion implements [module.Versioned]. There's only one version, so there's nothing to remember.
+func (m *Module) SetVersion(uint32) {}
 
 // Upgrade abandons an incomplete ceremony so that it doesn't mix two versions. EndEntry then restarts it, with nobody
 // skipped (spec upgrades-2, keys-12).

@@ -70,7 +70,7 @@ type roster struct {
 
 func (roster) Name() string { return membership.Name }
 
-// Apply upgrades the keys module, since a recorder has no call for that.
+// Apply calls the keys module's Upgrade without changing its version.
 func (r roster) Apply(env module.Env, _ module.MemberID, _ []byte) error {
 	r.stage.state.Upgrade(env)
 	return nil

@@ -111,7 +111,6 @@ func (sc *script) newStage(tb testing.TB) *stage {
 }
 
 func (s *stage) Committee() module.Committee   { return s.committee }
-func (s *stage) Version() uint32               { return 1 }
 func (s *stage) IsOpen(module.ProposalID) bool { return true }
 func (s *stage) Emit(event module.Event)       { s.events = append(s.events, event) }
 func (s *stage) OpenSystemProposal([]byte) module.ProposalID {

@@ -33,7 +33,7 @@ func (r *Replica) queueEntries() {
 // applyEntries applies committed entries until there are none left or a decided observation is missing
 // (spec replica-5).
 func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
-	for len(r.unapplied) > 0 && r.stopErr == nil && r.downloader.outdated == nil {
+	for len(r.unapplied) > 0 && r.stopErr == nil {
 		entry := r.unapplied[0]
 		// Only the state's own committee may extend it, because former members can certify a false history
 		// (spec replica-11).
@@ -96,9 +96,9 @@ func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) err
 // checkpoint stores a snapshot if one is due and prunes the history (spec replica-9). A state is only stored after the
 // next committed entry has confirmed its hash, so a member never restarts from a diverged state.
 //
-// All members take snapshots at the same slots. There's an extra one after each upgrade, because a later release may
-// not be able to replay the entries before it. There's also one after each handover, because a joining node can only
-// start from a snapshot certified by a recent committee (spec replica-11).
+// All members take snapshots at the same slots. There's an extra one after each upgrade, so that later restarts don't
+// repeat the conversion. There's also one after each handover, because a joining node can only start from a snapshot
+// certified by a recent committee (spec replica-11).
 func (r *Replica) checkpoint(out *Effects) {
 	slot := r.state.slot
 	interval := max(1, r.cfg.KeepEntries/4)
@@ -127,11 +127,7 @@ func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
 
 	before := r.state.logState
 	versionsBefore := r.state.versions.inForce
-	err := r.state.restore(d.root, d.blobs)
-	if asOutdated(err) != nil {
-		return // The peer is behind or faulty.
-	}
-	if err != nil {
+	if err := r.state.restore(d.root, d.blobs); err != nil {
 		r.state.logState = before
 		r.stop(err, out)
 		return
@@ -142,7 +138,6 @@ func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
 		r.state.saveVersions(out)
 	}
 	r.queueEntries()
-	r.downloader.outdated = nil
 	r.follower.missing = nil
 	r.reconcileAt = 0
 	out.Out = append(out.Out, Gap{From: before.slot, To: d.slot})
@@ -169,14 +164,6 @@ func (r *Replica) installSnapshot(now protocols.Time, out *Effects) {
 	if r.seat != nil {
 		r.handleConsensus(r.seat.consensus.Learn(now, d.slot, d.proof), out)
 	}
-}
-
-// asOutdated returns err if it reports a version that's too old for this release, or nil otherwise.
-func asOutdated(err error) *VersionError {
-	if e, ok := errors.AsType[*VersionError](err); ok && e.Version < e.Oldest {
-		return e
-	}
-	return nil
 }
 
 // changeCommittee discards everything that was signed for the previous committee.

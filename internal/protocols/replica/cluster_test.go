@@ -141,7 +141,7 @@ func (c *cluster) config(i int) Config {
 	m := c.members[i]
 	m.roster = newToyRoster(c.founders.Members)
 	m.chain = newToyChain()
-	m.vault = &toyVault{oldest: 1, newest: 1}
+	m.vault = &toyVault{newest: 1}
 	m.vaultReactor = &vaultReactor{}
 	payouts := newToyPayouts(m.chain)
 	m.events = nil

@@ -48,7 +48,7 @@ func (s *state) checkStoredVersions(records []protocols.Record) error {
 		return err
 	}
 	for _, v := range stored {
-		if err := checkSupported(s.installed, v); err != nil && asOutdated(err) == nil {
+		if err := checkSupported(s.installed, v); err != nil {
 			return err
 		}
 	}
@@ -57,7 +57,7 @@ func (s *state) checkStoredVersions(records []protocols.Record) error {
 
 // CompareVersions compares each version in inForce with the range that a binary containing the given modules supports.
 // The built-in module comes first, and has version 1 unless inForce lists it. CompareVersions only calls the modules'
-// Name and Versions methods.
+// Name and NewestVersion methods.
 func CompareVersions(inForce []ModuleVersion, modules []module.Module) ([]VersionStatus, error) {
 	table, err := newVersionTable(inForce)
 	if err != nil {
@@ -69,6 +69,6 @@ func CompareVersions(inForce []ModuleVersion, modules []module.Module) ([]Versio
 		ranges[m.Name()] = rangeOf(m)
 	}
 	return xslices.Map(table.inForce, func(v ModuleVersion) VersionStatus {
-		return VersionStatus{ModuleVersion: v, Oldest: ranges[v.Name].oldest, Newest: ranges[v.Name].newest}
+		return VersionStatus{ModuleVersion: v, Newest: ranges[v.Name].newest}
 	}), nil
 }

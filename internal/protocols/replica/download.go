@@ -38,10 +38,6 @@ type downloader struct {
 	recent        module.Committee                    // Config.Recent
 	claimed       map[module.MemberID]*committeeChain // the chain as extended by each peer's offers; not persisted
 
-	// outdated is set while the next entry needs a version that's too old for this release (spec upgrades-3). Entries
-	// aren't applied until a snapshot replaces the state.
-	outdated *VersionError
-
 	offerFetch fetch
 	downloads  map[module.MemberID]*download // keyed by serving peer; each is for a later slot than the state's
 }
@@ -89,7 +85,7 @@ func (d *download) add(source blobSet) bool {
 
 // sources returns the peers that can only get us past slot by sending a snapshot.
 func (d *downloader) sources(slot uint64) []module.MemberID {
-	if d.outdated != nil || d.isJoiningNode() {
+	if d.isJoiningNode() {
 		return d.peers.reachable(anyPeer)
 	}
 	return d.peers.reachable(func(id module.MemberID) bool { return d.peers[id].first > slot })

@@ -50,8 +50,8 @@ var (
 
 // A VersionError reports that this release doesn't support a module's active version (spec upgrades-3).
 type VersionError struct {
-	ModuleVersion         // active version
-	Oldest, Newest uint32 // range supported by this release; 0 if it doesn't have the module
+	ModuleVersion        // active version
+	Newest        uint32 // newest version supported by this release; 0 if it doesn't have the module
 }
 
 // ErrVersion matches every [*VersionError].
@@ -64,12 +64,12 @@ func (e *VersionError) Error() string {
 	if e.Newest == 0 {
 		return fmt.Sprintf("the federation runs module %q, which this binary doesn't include", e.Name)
 	}
-	if e.Oldest == e.Newest {
+	if e.Newest == 1 {
 		return fmt.Sprintf("the federation runs version %d of module %q, but this binary only supports version %d",
 			e.Version, e.Name, e.Newest)
 	}
-	return fmt.Sprintf("the federation runs version %d of module %q, but this binary supports versions %d to %d",
-		e.Version, e.Name, e.Oldest, e.Newest)
+	return fmt.Sprintf("the federation runs version %d of module %q, but this binary supports versions 1 to %d",
+		e.Version, e.Name, e.Newest)
 }
 
 // catchPanic calls f, converting a panic into an error that wraps ErrPanic.

@@ -298,6 +298,7 @@ func (x *execution) upgrade() error {
 
 		m := s.installed[v.Name]
 		if versioned, ok := m.(module.Versioned); ok {
+			versioned.SetVersion(v.Version)
 			versioned.Upgrade(x.env(m))
 		}
 	}

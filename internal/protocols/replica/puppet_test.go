@@ -36,7 +36,7 @@ func newPuppetState(setup recording.Setup) (*state, error) {
 		}
 		charter = append(charter, v)
 
-		p := &puppet{name: v.Name, trace: trace}
+		p := &puppet{name: v.Name, version: v.Version, trace: trace}
 		switch {
 		case v.Name == "replica":
 		case v.Name == "roster":
@@ -78,7 +78,8 @@ func puppetSign(id module.MemberID, preimage []byte) signature {
 // A puppet is a module that does what it's told. Each direct operation or motion is a verb, optionally followed by a
 // space and an argument; see Check and obey. It accepts and ignores any other verb.
 type puppet struct {
-	name string
+	name    string
+	version uint32
 
 	// trace hashes every successful call, with its arguments and what its Env shows. A log's puppets share it, so it
 	// also covers the order in which they're called.
@@ -200,7 +201,7 @@ func (p *puppet) extendTrace(view module.View, motion module.Motion, numbers ...
 			open |= 1 << id
 		}
 	}
-	numbers = append(numbers, open, uint64(view.Version()))
+	numbers = append(numbers, open, uint64(p.version))
 	numbers = append(numbers, uint64(motion.Kind), uint64(motion.ID), uint64(motion.Deadline))
 
 	committee := view.Committee().ID
@@ -222,10 +223,11 @@ func (p *puppet) extendTrace(view module.View, motion module.Motion, numbers ...
 // A fullPuppet implements every optional interface except for Automatic and Reconfigurer.
 type fullPuppet struct{ *puppet }
 
-func (p fullPuppet) Versions() (oldest, newest uint32) { return 1, 1000 }
-func (p fullPuppet) Upgrade(env module.Env)            { p.notify(env, "Upgrade") }
-func (p fullPuppet) IsGuest(id module.MemberID) bool   { return !p.isClosed && id != "stranger" }
-func (p fullPuppet) Blobs() []module.Hash              { return slices.Concat(p.blobs, p.stored) }
+func (p fullPuppet) NewestVersion() uint32           { return 1000 }
+func (p fullPuppet) SetVersion(version uint32)       { p.version = version }
+func (p fullPuppet) Upgrade(env module.Env)          { p.notify(env, "Upgrade") }
+func (p fullPuppet) IsGuest(id module.MemberID) bool { return !p.isClosed && id != "stranger" }
+func (p fullPuppet) Blobs() []module.Hash            { return slices.Concat(p.blobs, p.stored) }
 
 func (p fullPuppet) OnHandover(env module.Env) {
 	p.next = nil

@@ -141,7 +141,6 @@ func TestOvertakenSnapshotIsNotInstalled(t *testing.T) {
 		"an earlier closing": {func(r *Replica) {
 			r.committeeChain.append(succession{members: c.founders.Members})
 		}, 0, 1},
-		"a newer release": {func(*Replica) { c.members[3].vault.oldest, c.members[3].vault.newest = 2, 2 }, 0, 0},
 	}
 	for name, test := range tests {
 		r, _ := c.newReplica(3, nil)

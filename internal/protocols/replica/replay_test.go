@@ -76,6 +76,8 @@ func replayWorld(log *recording.Log) error {
 
 // A board is a copy of the simulator's module of the same name, so that the original is free to change.
 type board struct {
+	version uint32 // not in the snapshot
+
 	height uint64
 	news   []module.Hash
 	digest module.Hash
@@ -93,8 +95,9 @@ func (b *board) EndEntry(module.Env)                             {}
 func (b *board) Blobs() []module.Hash                            { return b.news }
 func (b *board) Snapshot() []byte                                { return codec.Write(b.layout) }
 func (b *board) Restore(snapshot []byte) error                   { return codec.Parse(snapshot, b.layout) }
-func (b *board) Versions() (oldest, newest uint32)               { return 1, 100 }
-func (b *board) Upgrade(env module.Env)                          { b.absorb([]byte{byte(env.Version())}) }
+func (b *board) NewestVersion() uint32                           { return 100 }
+func (b *board) SetVersion(version uint32)                       { b.version = version }
+func (b *board) Upgrade(module.Env)                              { b.absorb([]byte{byte(b.version)}) }
 
 func (b *board) absorb(data []byte) { b.digest = module.Sum("board", slices.Concat(b.digest[:], data)) }
 

@@ -194,21 +194,15 @@ func (r *Replica) resume(records []protocols.Record) error {
 	return nil
 }
 
-// begin initializes the state for an empty log. If this release no longer supports the charter's versions, the node
-// waits for a snapshot instead (spec upgrades-3).
+// begin initializes the state for an empty log.
 func (r *Replica) begin() error {
 	for _, v := range r.state.versions.inForce {
-		err := checkSupported(r.state.installed, v)
-		if outdated := asOutdated(err); outdated != nil {
-			r.downloader.outdated = outdated
-		} else if err != nil {
+		if err := checkSupported(r.state.installed, v); err != nil {
 			return err
 		}
+		module.SetVersion(r.state.installed[v.Name], v.Version)
 	}
 
-	if r.downloader.outdated != nil {
-		return nil
-	}
 	return catchPanic(func() error {
 		r.state.seal()
 		return nil
@@ -390,7 +384,7 @@ func (r *Replica) ForceVoting(now protocols.Time) (Effects, error) {
 // UpToDate reports whether the state reflects every entry this node has and the replica hasn't stopped. Peers may still
 // have later entries.
 func (r *Replica) UpToDate() bool {
-	return len(r.unapplied) == 0 && r.stopErr == nil && r.downloader.outdated == nil
+	return len(r.unapplied) == 0 && r.stopErr == nil
 }
 
 // Slot returns the number of entries reflected in the state.

@@ -36,8 +36,7 @@ type seat struct {
 	// joined holds the members that have sent a message for this committee, and so must know about the handover.
 	joined map[module.MemberID]bool
 
-	// resentTo holds the members whose msgJoined we've answered since they last came up and since the last entry. A
-	// member that gives up its seat to wait for a snapshot will ask a second time (spec upgrades-3).
+	// resentTo holds the members whose msgJoined we've answered since they last came up and since the last entry.
 	resentTo map[module.MemberID]bool
 }
 

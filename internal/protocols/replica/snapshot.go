@@ -181,6 +181,7 @@ func (s *state) restore(hash module.Hash, blobs blobSet) error {
 // restoreModules restores each module from its snapshot and blobs, and checks that the snapshot round-trips.
 func (s *state) restoreModules(images []moduleImage) error {
 	for _, m := range images {
+		module.SetVersion(s.installed[m.Name], m.Version)
 		if err := s.installed[m.Name].Restore(m.snapshot); err != nil {
 			return fmt.Errorf("restore module %q: %w", m.Name, err)
 		}

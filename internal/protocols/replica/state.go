@@ -259,7 +259,6 @@ type view struct {
 }
 
 func (v view) Committee() module.Committee      { return v.state.committee }
-func (v view) Version() uint32                  { return v.state.versions.of(v.name) }
 func (v view) IsOpen(id module.ProposalID) bool { return v.state.proposals.find(id) != nil }
 
 func (v view) Blob(hash module.Hash) []byte {

@@ -17,7 +17,7 @@ func newTestState(tb testing.TB) *state {
 	tb.Helper()
 	blocks := newToyChain()
 	founders := newCommittee(4)
-	vault := &toyVault{oldest: 1, newest: 1}
+	vault := &toyVault{newest: 1, version: 1}
 	modules := []module.Module{newToyRoster(founders.Members), blocks, newToyPayouts(blocks), vault}
 	s, err := newState(founders, testCharter, modules, drivetest.Verify)
 	if err != nil {

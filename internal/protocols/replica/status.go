@@ -63,8 +63,8 @@ type Status struct {
 
 // A VersionStatus compares a module's active version with the versions that this release supports.
 type VersionStatus struct {
-	ModuleVersion         // active version
-	Oldest, Newest uint32 // range supported by this release
+	ModuleVersion        // active version
+	Newest        uint32 // newest version supported by this release
 
 	// Unready lists the members that haven't announced support for the version after the active one.
 	Unready []module.MemberID
@@ -110,9 +110,7 @@ func (r *Replica) Status(now protocols.Time) Status {
 	case r.seat == nil || !r.UpToDate():
 		status.NotVoting = ErrBehind
 	}
-	if r.downloader.outdated == nil {
-		status.Waits = slices.Concat(status.Waits, r.logWaits(now), r.problems.waits(), r.reactors.waits(now))
-	}
+	status.Waits = slices.Concat(status.Waits, r.logWaits(now), r.problems.waits(), r.reactors.waits(now))
 	return status
 }
 
@@ -155,20 +153,17 @@ func (r *Replica) catchUpWaits() []module.Wait {
 	if !r.isTrusted {
 		waits = append(waits, r.trustWait())
 	}
-	if r.isJoiningNode() && r.downloader.outdated == nil {
+	if r.isJoiningNode() {
 		return waits
 	}
 
 	// Anyone can claim to have pruned a slot. We believe it if an honest member says so or an offer proves it.
 	sources := r.downloader.sources(r.state.slot)
-	outdated := r.downloader.outdated
 	committee := r.committeeChain.newest()
 	isPruned := xslices.Count(sources, committee.Has) > committee.MaxFaulty()
-	if isPruned || len(r.downloader.downloads) > 0 || outdated != nil {
+	if isPruned || len(r.downloader.downloads) > 0 {
 		until := "a peer sends a snapshot"
-		if outdated != nil {
-			until += fmt.Sprintf(" in which module %q has at least version %d", outdated.Name, outdated.Oldest)
-		} else if !slices.ContainsFunc(sources, r.peers.mayOffer) {
+		if !slices.ContainsFunc(sources, r.peers.mayOffer) {
 			until += "; peers are refusing, so ask their operators whether this node was removed"
 		}
 		waits = append(waits, module.Wait{Reason: WaitSnapshot, Until: until, Members: sources})
@@ -229,9 +224,9 @@ func (r *Replica) logWaits(now protocols.Time) []module.Wait {
 
 func (s *state) versionStatus() []VersionStatus {
 	return xslices.Map(s.versions.inForce, func(v ModuleVersion) VersionStatus {
-		r := rangeOf(s.installed[v.Name])
+		newest := module.NewestVersion(s.installed[v.Name])
 		unready := s.versions.notAnnouncing(s.committee, ModuleVersion{Name: v.Name, Version: v.Version + 1})
-		return VersionStatus{ModuleVersion: v, Oldest: r.oldest, Newest: r.newest, Unready: unready}
+		return VersionStatus{ModuleVersion: v, Newest: newest, Unready: unready}
 	})
 }
 

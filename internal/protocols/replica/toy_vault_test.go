@@ -37,7 +37,8 @@ type decided struct {
 }
 
 type toyVault struct {
-	oldest, newest uint32 // the versions of this release
+	newest  uint32 // the newest version of this release
+	version uint32 // the active version
 
 	blobs    []module.Hash
 	upgrades uint32 // number of calls of Upgrade
@@ -45,16 +46,19 @@ type toyVault struct {
 	withdraw module.ProposalID // 0 between entries
 }
 
-func (v *toyVault) Name() string                      { return vaultName }
-func (v *toyVault) Blobs() []module.Hash              { return v.blobs }
-func (v *toyVault) Versions() (oldest, newest uint32) { return v.oldest, v.newest }
-func (v *toyVault) Upgrade(module.Env)                { v.upgrades++ }
-func (v *toyVault) Snapshot() []byte                  { return codec.Write(v.layout) }
-func (v *toyVault) Restore(snapshot []byte) error     { return codec.Parse(snapshot, v.layout) }
+func (v *toyVault) Name() string                  { return vaultName }
+func (v *toyVault) Blobs() []module.Hash          { return v.blobs }
+func (v *toyVault) NewestVersion() uint32         { return v.newest }
+func (v *toyVault) SetVersion(version uint32)     { v.version = version }
+func (v *toyVault) Upgrade(module.Env)            { v.upgrades++ }
+func (v *toyVault) Snapshot() []byte              { return codec.Write(v.layout) }
+func (v *toyVault) Restore(snapshot []byte) error { return codec.Parse(snapshot, v.layout) }
 
 func (v *toyVault) layout(c *codec.Codec) {
 	hashesLayout(c, 4, &v.blobs)
-	codec.Int(c, 4, &v.upgrades)
+	if v.version >= 2 { // A vault that's told the wrong version therefore fails to restore, or diverges.
+		codec.Int(c, 4, &v.upgrades)
+	}
 }
 
 func (v *toyVault) Apply(env module.Env, _ module.MemberID, directOp []byte) error {
@@ -97,7 +101,7 @@ func (v *toyVault) Decide(env module.Env, p module.Motion) error {
 	if p.Kind != module.Proposal || string(p.Body) == badProposal || string(p.Body) == panicProposal {
 		return errVault
 	}
-	env.Emit(decided{body: string(p.Body), version: env.Version()})
+	env.Emit(decided{body: string(p.Body), version: v.version})
 	return nil
 }
 

@@ -52,7 +52,8 @@ func ParseUpgradeProposal(body []byte) (ModuleVersion, error) {
 	return v, nil
 }
 
-// A versionRange is the range of versions of one module that a release supports.
+// A versionRange is the range of versions of one module that a release supports. Our releases always announce 1 as the
+// oldest, but the field is part of the announcement's format.
 type versionRange struct {
 	name           string
 	oldest, newest uint32
@@ -60,11 +61,7 @@ type versionRange struct {
 
 // rangeOf returns the versions that m supports.
 func rangeOf(m module.Module) versionRange {
-	r := versionRange{name: m.Name(), oldest: 1, newest: 1}
-	if versioned, ok := m.(module.Versioned); ok {
-		r.oldest, r.newest = versioned.Versions()
-	}
-	return r
+	return versionRange{name: m.Name(), oldest: 1, newest: module.NewestVersion(m)}
 }
 
 func (r versionRange) includes(v ModuleVersion) bool {
@@ -78,7 +75,7 @@ func checkSupported(installed map[string]module.Module, v ModuleVersion) error {
 		r = rangeOf(m)
 	}
 	if !r.includes(v) {
-		return &VersionError{ModuleVersion: v, Oldest: r.oldest, Newest: r.newest}
+		return &VersionError{ModuleVersion: v, Newest: r.newest}
 	}
 	return nil
 }

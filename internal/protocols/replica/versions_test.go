@@ -11,25 +11,23 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A release is the range of the vault's versions that a node can run.
-type release struct{ oldest, newest uint32 }
+// A release is the newest version of the vault that a node can run.
+type release = uint32
 
 // newReleaseCluster returns four running founders whose nodes run the releases in the map, by index.
 func newReleaseCluster(tb testing.TB, releases map[int]release) *cluster {
 	c := newCluster(tb, 4, 1)
-	c.configure = func(i int, _ *Config) {
-		c.members[i].vault.oldest, c.members[i].vault.newest = releases[i].oldest, releases[i].newest
-	}
+	c.configure = func(i int, _ *Config) { c.members[i].vault.newest = releases[i] }
 	c.startAll()
 	return c
 }
 
-func (c *cluster) vaultVersion(i int) uint32 { return c.Nodes[i].M.Local(c.Now, vaultName).Version() }
+func (c *cluster) vaultVersion(i int) uint32 { return c.members[i].vault.version }
 
 // TestUpgradeFollowsLastAnnouncement checks rules upgrades-1 and upgrades-2: a version takes effect without any
 // operator once all members run it, and the next release can take over from there.
 func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
-	releases := map[int]release{0: {1, 1}, 1: {1, 1}, 2: {1, 1}, 3: {1, 1}}
+	releases := map[int]release{0: 1, 1: 1, 2: 1, 3: 1}
 	c := newReleaseCluster(t, releases)
 	for version := uint32(2); version <= 3; version++ {
 		for i := range 4 {
@@ -46,7 +44,7 @@ func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 				}
 			}
 
-			releases[i] = release{version - 1, version}
+			releases[i] = version
 			c.start(i)
 			c.waitIdle()
 		}
@@ -62,16 +60,15 @@ func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 		}
 	}
 
-	want := VersionStatus{ModuleVersion: ModuleVersion{vaultName, 3}, Oldest: 2, Newest: 3, Unready: c.founders.Members}
+	want := VersionStatus{ModuleVersion: ModuleVersion{vaultName, 3}, Newest: 3, Unready: c.founders.Members}
 	got := c.status(0).Versions
 	if got[0].ModuleVersion != (ModuleVersion{Name, 1}) || !reflect.DeepEqual(got[len(got)-1], want) {
 		t.Errorf("Versions = %v, want the built-in module first and %v last", got, want)
 	}
 
-	// A new node can no longer run the charter's version, although all entries are still there.
-	releases[4] = release{2, 3}
+	// A new node catches up, although the charter's version is two releases old.
+	releases[4] = 3
 	joiner := c.addPendingMember(0)
-	c.wantWait(joiner, WaitSnapshot)
 	c.waitCaughtUp()
 	if got := c.vaultVersion(joiner); got != 3 {
 		t.Errorf("version at the new node = %d, want 3", got)
@@ -82,12 +79,12 @@ func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 // run it. The remaining member stops, says why, and resumes with the new release.
 func TestMemberWithoutVersionStops(t *testing.T) {
 	const behind = 3
-	older, newer := release{1, 1}, release{1, 2}
+	const older, newer = 1, 2
 	releases := map[int]release{0: newer, 1: newer, 2: older, behind: older}
 	c := newReleaseCluster(t, releases)
 	c.faulty[behind] = true
 
-	v := ModuleVersion{vaultName, newer.newest}
+	v := ModuleVersion{vaultName, newer}
 	r := c.Nodes[0].M
 	if _, err := r.Open(c.Now, Name, UpgradeProposal(v), OpenOptions{}); !errors.Is(err, ErrNotAnnounced) {
 		t.Fatalf("Open(upgrade) with two new releases = %v, want %v", err, ErrNotAnnounced)
@@ -215,14 +212,14 @@ func TestUpgradeNeedsAnnouncements(t *testing.T) {
 // TestFaultyMemberCannotFakeAnUpgrade checks rule upgrades-2: a member on the older release reports an upgrade only
 // after more than f members have announced it.
 func TestFaultyMemberCannotFakeAnUpgrade(t *testing.T) {
-	releases := map[int]release{0: {1, 1}, 1: {1, 1}, 2: {1, 1}, 3: {1, 2}}
+	releases := map[int]release{0: 1, 1: 1, 2: 1, 3: 2}
 	c := newReleaseCluster(t, releases)
 	c.waitIdle()
 	if got := c.reasons(0); slices.Contains(got, WaitUpgrade) {
 		t.Errorf("waits after one announcement = %q, want no upgrade among them", got)
 	}
 
-	releases[2] = release{1, 2}
+	releases[2] = 2
 	c.start(2)
 	c.waitIdle()
 	c.wantWait(0, WaitUpgrade)

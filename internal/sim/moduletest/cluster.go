@@ -2,6 +2,7 @@ package moduletest
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"testing"
 
@@ -31,8 +32,8 @@ type Config struct {
 	// Founders is the size of the first committee. The default is 4.
 	Founders int
 
-	// Modules lists the charter's modules after membership and keys. Only the build function reads it: the cluster runs
-	// whatever that function returns. The charter's network is regtest.
+	// Modules lists the charter's modules after membership and keys, which it may also list. The cluster runs whatever
+	// the build function returns, starting at the version listed here, or else at 1. The charter's network is regtest.
 	Modules []membership.ModuleSpec
 
 	// Timeouts determine when members consider another node overdue.
@@ -162,6 +163,11 @@ func New[T any](t testing.TB, cfg Config, build Build[T]) *Cluster[T] {
 	}
 
 	specs := []membership.ModuleSpec{{Name: membership.Name, Version: 1}, {Name: keys.Name, Version: 1}}
+	versions := make(map[string]uint32)
+	for _, spec := range cfg.Modules {
+		versions[spec.Name] = spec.Version
+	}
+	specs = slices.DeleteFunc(specs, func(spec membership.ModuleSpec) bool { return versions[spec.Name] != 0 })
 	cards := xslices.Map(c.Members, func(m *Member[T]) *membership.Card { return m.Card })
 	c.Charter = charter(cards, append(specs, cfg.Modules...))
 
@@ -173,12 +179,14 @@ func New[T any](t testing.TB, cfg Config, build Build[T]) *Cluster[T] {
 	}
 
 	if setup := cfg.Recording; setup.Name != "" {
+		setup.Versions = versions
 		setup.Params = slices.Insert(setup.Params, 0, c.Charter.Bytes())
 		modules := func() []module.Module { return c.recorded.modules() }
 		c.recorder = recording.NewRecorder(t, setup, modules, func(hash module.Hash) []byte { return c.blobs[hash] })
 	}
 
 	c.saved.committee = c.Charter.Committee()
+	c.saved.versions = versions
 	c.Together(func() {
 		for _, m := range c.Members {
 			m.Start()
@@ -214,11 +222,19 @@ func (c *Cluster[T]) newState(base *Base) (T, *state) {
 		{Module: modules[1], Reactor: keysReactor{state: base.Keys, holds: &c.Holds}},
 		{Module: modules[2], Reactor: base.Pauses},
 	}
-	return app, &state{
-		logState:  logState{committee: c.Charter.Committee()},
+	s := &state{
+		logState:  logState{committee: c.Charter.Committee(), versions: maps.Clone(c.saved.versions)},
 		blobs:     c.blobs,
 		instances: append(builtIn, instances...),
 	}
+	for _, m := range s.modules() {
+		version := s.versionOf(m)
+		if version > module.NewestVersion(m) {
+			c.t.Fatalf("module %q has no version %d", m.Name(), version)
+		}
+		module.SetVersion(m, version)
+	}
+	return app, s
 }
 
 // recorderFor returns the recorder, for calls to the modules of s.
@@ -293,6 +309,16 @@ func (c *Cluster[T]) Remove(m *Member[T]) {
 func (c *Cluster[T]) Rotate() {
 	c.t.Helper()
 	c.MustDecide(membership.Name, membership.RotateProposal(c.Committee().Number))
+}
+
+// Upgrade activates a module's next version in an entry of its own, and settles.
+func (c *Cluster[T]) Upgrade(name string) {
+	c.t.Helper()
+	instance, ok := c.anyRunning().process.instance(name)
+	if !ok || c.saved.versionOf(instance.Module) == module.NewestVersion(instance.Module) {
+		c.t.Fatalf("module %q has no further version", name)
+	}
+	c.Together(func() { c.commit(entry{upgrade: name}) })
 }
 
 // Only returns the events of type E, in order.

@@ -18,6 +18,8 @@
 // Every mutating method returns once the cluster has settled, meaning that nothing more will happen until time
 // advances. After changing something external, such as a fake Bitcoin node, a test must call [Cluster.Settle] itself.
 //
+// Modules start at version 1 unless [Config.Modules] lists another. [Cluster.Upgrade] activates the next one.
+//
 // # Checks
 //
 // Each entry must leave all members with the same snapshots and events. Check must agree with Decide. A reactor must

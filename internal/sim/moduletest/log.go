@@ -50,6 +50,8 @@ func (o op) isAnswer() bool { return o.kind >= opYes }
 type entry struct {
 	ops  []op // the observations are applied last
 	next []module.MemberID
+
+	upgrade string // the module whose next version takes effect at the end of the entry, if any
 }
 
 // An outcome is everything that applying an entry produces, apart from the state.
@@ -82,9 +84,13 @@ type logState struct {
 	committee    module.Committee
 	proposals    []*proposal // oldest first
 	lastProposal module.ProposalID
+	versions     map[string]uint32 // by module; see versionOf
 }
 
+func (s *logState) versionOf(m module.Module) uint32 { return cmp.Or(s.versions[m.Name()], 1) }
+
 func (s logState) clone() logState {
+	s.versions = maps.Clone(s.versions)
 	s.proposals = slices.Clone(s.proposals)
 	for i, r := range s.proposals {
 		clone := *r
@@ -155,6 +161,7 @@ func (s *state) snapshots() [][]byte {
 func (s *state) restore(from snapshot) error {
 	s.logState = from.clone()
 	for i, instance := range s.instances {
+		module.SetVersion(instance.Module, s.versionOf(instance.Module))
 		if err := instance.Module.Restore(bytes.Clone(from.modules[i])); err != nil {
 			return fmt.Errorf("restore module %q: %w", instance.Module.Name(), err)
 		}
@@ -227,6 +234,10 @@ func (x *execution) run(e entry) {
 	x.endProposals()
 	for _, instance := range x.instances {
 		x.recorder.EndEntry(instance.Module, x.env(instance.Module))
+	}
+	if instance, ok := x.instance(e.upgrade); ok {
+		x.versions[e.upgrade] = x.versionOf(instance.Module) + 1
+		x.recorder.Upgrade(instance.Module, x.env(instance.Module), x.versions[e.upgrade])
 	}
 	x.endProposals()
 
@@ -402,7 +413,6 @@ type view struct {
 }
 
 func (v view) Committee() module.Committee      { return v.state.committee }
-func (v view) Version() uint32                  { return 1 }
 func (v view) IsOpen(id module.ProposalID) bool { return v.state.find(id) != nil }
 
 func (v view) Blob(hash module.Hash) []byte {

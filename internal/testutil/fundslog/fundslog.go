@@ -4,6 +4,7 @@
 package fundslog
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -60,15 +61,17 @@ type Log struct {
 	// Recorder makes the calls to the modules. It may be nil.
 	Recorder *recording.Recorder
 
-	client  Client
-	modules []Module
-	events  []module.Event
-	blobs   map[module.Hash][]byte // shared with forks
+	client   Client
+	modules  []Module
+	versions map[string]uint32 // by module; 1 if missing
+	events   []module.Event
+	blobs    map[module.Hash][]byte // shared with forks
 }
 
 // New returns a log without keys or a fee rate.
 func New(client Client) *Log {
 	l := &Log{client: client, Proposals: make(map[module.ProposalID][]byte), blobs: make(map[module.Hash][]byte)}
+	l.versions = make(map[string]uint32)
 	l.build()
 	return l
 }
@@ -77,7 +80,12 @@ func (l *Log) build() {
 	l.Chain = chainstate.New(l, bitcoin.Regtest, chainstate.Params{})
 	l.Wallet = wallet.New(l.Chain)
 	l.modules = append([]Module{l.Chain, l.Wallet}, l.client.Build(l.Chain, l.Wallet)...)
+	for _, m := range l.modules {
+		module.SetVersion(m, l.versionOf(m))
+	}
 }
+
+func (l *Log) versionOf(m module.Module) uint32 { return cmp.Or(l.versions[m.Name()], 1) }
 
 // Restart replaces the modules with new ones that are restored from snapshots.
 func (l *Log) Restart() {
@@ -99,6 +107,7 @@ func (l *Log) Fork(client Client) *Log {
 	fork.Txs = slices.Clone(l.Txs)
 	fork.Treasury = slices.Clone(l.Treasury)
 	fork.Proposals = maps.Clone(l.Proposals)
+	fork.versions = maps.Clone(l.versions)
 	fork.Restart()
 	return &fork
 }
@@ -115,6 +124,20 @@ func (l *Log) Entry(apply func()) {
 	for _, m := range l.modules {
 		l.Recorder.EndEntry(m, l)
 	}
+	l.finishEntry()
+}
+
+// Upgrade applies an entry that activates a module's next version.
+func (l *Log) Upgrade(upgraded module.Module) {
+	for _, m := range l.modules {
+		l.Recorder.EndEntry(m, l)
+	}
+	l.versions[upgraded.Name()] = l.versionOf(upgraded) + 1
+	l.Recorder.Upgrade(upgraded, l, l.versionOf(upgraded))
+	l.finishEntry()
+}
+
+func (l *Log) finishEntry() {
 	if l.Recorder != nil {
 		for _, m := range l.modules {
 			l.Recorder.Store(m, l)
@@ -274,7 +297,6 @@ func (l *Log) Keys() []keys.Key { return l.Treasury }
 // The remaining methods implement [module.Env].
 
 func (*Log) Committee() module.Committee        { return committee }
-func (*Log) Version() uint32                    { return 1 }
 func (*Log) Slot() uint64                       { return 0 }
 func (l *Log) Emit(event module.Event)          { l.events = append(l.events, event) }
 func (l *Log) Blob(hash module.Hash) []byte     { return l.blobs[hash] }

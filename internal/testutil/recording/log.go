@@ -42,6 +42,9 @@ type Setup struct {
 
 	// BlobTag is the tag with which the test hashes blobs, or empty for plain SHA-256. Entries don't use it.
 	BlobTag string
+
+	// Versions holds the modules' first versions, by name. The default is 1. Entries don't use it.
+	Versions map[string]uint32
 }
 
 // An Entry is an encoded log entry and its result.
@@ -63,6 +66,8 @@ type Step struct {
 	Proposal module.ProposalID
 	Author   module.MemberID
 	Voters   []module.MemberID
+
+	Version uint32 // for Upgrade
 
 	// What the modules learned from their environment.
 	Committee *module.Committee   // nil if it hasn't changed
@@ -92,6 +97,7 @@ const (
 	IsGuest
 	Restore
 	Compare
+	Upgrade
 )
 
 // A Verdict is the part of a call's result that the log acts on.

@@ -17,7 +17,8 @@ import (
 // A Recorder calls a test's modules and records the calls. A nil Recorder only makes the calls.
 //
 // A test may change or restore the modules behind the recorder's back, but only before the first call or right after
-// [Recorder.Compare]. The recorder then saves their snapshots, and the replay continues from those.
+// [Recorder.Compare]. The recorder then saves their snapshots, and the replay continues from those. Versions may only
+// change through [Recorder.Upgrade].
 type Recorder struct {
 	log     *Log
 	modules func() []module.Module
@@ -65,6 +66,11 @@ func (r *Recorder) EndEntry(m module.Module, env module.Env) { r.notify(m, env, 
 
 // OnHandover calls m.OnHandover, if m has that method.
 func (r *Recorder) OnHandover(m module.Module, env module.Env) { r.notify(m, env, OnHandover) }
+
+// Upgrade calls m.SetVersion and m.Upgrade. m must be a [module.Versioned].
+func (r *Recorder) Upgrade(m module.Module, env module.Env, version uint32) {
+	_ = r.call(m, env, Step{Call: Upgrade, Version: version}) // This call can't fail.
+}
 
 // Store calls m.Store, if m has that method.
 func (r *Recorder) Store(m module.Module, env module.Env) { r.notify(m, env, Store) }
@@ -172,6 +178,9 @@ func (s *Step) perform(m module.Module, env module.Env) error {
 		if observer, ok := m.(module.HandoverObserver); ok {
 			observer.OnHandover(env)
 		}
+	case Upgrade:
+		module.SetVersion(m, s.Version)
+		m.(module.Versioned).Upgrade(env)
 	case Store:
 		if cache, ok := m.(module.BlobCache); ok {
 			cache.Store(env)

@@ -2,10 +2,12 @@ package recording
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"hash"
+	"maps"
 	"slices"
 
 	"github.com/frostfed/frostfed/protocols/module"
@@ -19,12 +21,16 @@ const ReloadEvery = 16
 // differs.
 func (l *Log) Replay(build func(params [][]byte) []module.Module) error {
 	p := &player{
-		setup:   l.Setup,
-		build:   build,
-		modules: build(l.Setup.Params),
-		blobs:   make(map[module.Hash][]byte),
-		effects: sha256.New(),
+		setup:    l.Setup,
+		build:    build,
+		modules:  build(l.Setup.Params),
+		blobs:    make(map[module.Hash][]byte),
+		effects:  sha256.New(),
+		versions: make(map[string]uint32),
 	}
+	maps.Copy(p.versions, l.Setup.Versions)
+	p.setVersions()
+
 	for i := range l.Steps {
 		if err := p.play(&l.Steps[i]); err != nil {
 			return fmt.Errorf("step %d of %d: %w", i, len(l.Steps), err)
@@ -40,6 +46,7 @@ type player struct {
 	modules []module.Module
 
 	committee module.Committee
+	versions  map[string]uint32 // by module; 1 if missing
 	blobs     map[module.Hash][]byte
 	effects   hash.Hash // see digest
 
@@ -71,6 +78,9 @@ func (p *player) play(step *Step) error {
 
 	for _, index := range step.Modules {
 		m := p.modules[index]
+		if step.Call == Upgrade {
+			p.versions[m.Name()] = step.Version
+		}
 		err := step.perform(m, env{p, m})
 		if got := verdictOf(err); got != step.Verdict {
 			return errors.Join(fmt.Errorf("module %q %v what the release %v", m.Name(), got, step.Verdict), err)
@@ -111,7 +121,14 @@ func (p *player) reload(snapshots [][]byte) error {
 	return p.restore(snapshots)
 }
 
+func (p *player) setVersions() {
+	for _, m := range p.modules {
+		module.SetVersion(m, cmp.Or(p.versions[m.Name()], 1))
+	}
+}
+
 func (p *player) restore(snapshots [][]byte) error {
+	p.setVersions()
 	for i, m := range p.modules {
 		if err := m.Restore(bytes.Clone(snapshots[i])); err != nil {
 			return fmt.Errorf("restore module %q: %w", m.Name(), err)
@@ -146,7 +163,6 @@ type env struct {
 }
 
 func (e env) Committee() module.Committee        { return e.committee }
-func (e env) Version() uint32                    { return 1 }
 func (e env) Slot() uint64                       { return e.step.Slot }
 func (e env) IsOpen(id module.ProposalID) bool   { return slices.Contains(e.step.Open, id) }
 func (e env) Emit(module.Event)                  {}

@@ -50,7 +50,6 @@ type fakeEnv struct {
 }
 
 func (e *fakeEnv) Committee() module.Committee   { return e.committee }
-func (e *fakeEnv) Version() uint32               { return 1 }
 func (e *fakeEnv) IsOpen(module.ProposalID) bool { return false }
 func (e *fakeEnv) Blob(hash module.Hash) []byte  { return e.blobs[hash] }
 func (e *fakeEnv) Emit(event module.Event)       { e.events = append(e.events, event) }
