@@ -34,13 +34,13 @@ func (c Config) Modules(ctx context.Context, network string) ([]membership.Modul
 
 	specs := wiring.BitcoinModules(params)
 	if terms.Bonds != nil {
-		specs = append(specs, membership.ModuleSpec{Name: bonds.Name, Version: 1, Params: terms.Bonds.Encode()})
+		specs = append(specs, membership.NewModuleSpec(new(bonds.Module), terms.Bonds.Encode()))
 	}
 	if terms.Pool != nil {
 		if err := terms.Pool.Validate(); err != nil { // before Encode, which can't handle an overlong script
 			return nil, err
 		}
-		specs = append(specs, membership.ModuleSpec{Name: poolstate.Name, Version: 1, Params: terms.Pool.Encode()})
+		specs = append(specs, membership.NewModuleSpec(new(poolstate.Module), terms.Pool.Encode()))
 	}
 
 	_, err = TermsOf(specs) // never write a charter that Open would reject

@@ -69,6 +69,11 @@ type ModuleSpec struct {
 	Params []byte
 }
 
+// NewModuleSpec returns a spec that starts m at its newest version. m may be the module's zero value.
+func NewModuleSpec(m module.Module, params []byte) ModuleSpec {
+	return ModuleSpec{Name: m.Name(), Version: module.NewestVersion(m), Params: params}
+}
+
 // NewCharter validates its arguments and returns a charter. The founders may be in any order. Errors wrap [ErrCharter].
 func NewCharter(name, network string, founders []*Card, modules []ModuleSpec) (*Charter, error) {
 	c := &Charter{Name: name, Network: network, Founders: slices.Clone(founders), Modules: slices.Clone(modules)}

@@ -140,6 +140,28 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	f.audit(oldAddress.Address)
 }
 
+// A federation that the newer release creates never upgrades, but must follow the new rules from the start
+// (upgrades-1).
+func TestNewCharterStartsUnderTheNewRules(t *testing.T) {
+	level.Need(t, level.CI)
+	f := newFederation(t)
+	_, newer := upgradePrograms(t, f.dir)
+	for _, name := range []string{"alice", "bob"} {
+		m := daemons.NewMember(t, newer, name, filepath.Join(f.dir, name))
+		m.Init(f.Node, f.Node.Addr, "--listen", freeMultiaddr(t))
+		f.Members = append(f.Members, m)
+	}
+	f.CreateByFiles()
+	f.Start()
+	f.AwaitHealth()
+
+	err := orderAt(t.Context(), f.Members[0], "small", belowMinimum)
+
+	if want := "minimum of 10000 sat, which has applied since slot 0"; !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("a small payout: %v, want a refusal that mentions the %s", err, want)
+	}
+}
+
 // upgradePrograms returns the previous release, and a build of this tree with version 2 of the treasury.
 func upgradePrograms(t *testing.T, dir string) (older, newer string) {
 	t.Helper()
@@ -155,6 +177,7 @@ func upgradePrograms(t *testing.T, dir string) (older, newer string) {
 	source := patched(t, wiring+"wiring.go",
 		patch{"Module: b.Treasury,", "Module: &treasuryV2{Module: b.Treasury},"},
 		patch{"policy.Module{}, new(treasury.Module)", "policy.Module{}, new(treasuryV2)"},
+		patch{"NewModuleSpec(new(treasury.Module)", "NewModuleSpec(new(treasuryV2)"},
 	)
 	return older, buildNewer(t, dir, map[string]string{
 		wiring + "wiring.go":     source,

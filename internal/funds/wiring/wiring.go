@@ -100,10 +100,10 @@ type Bitcoin struct {
 // bitcoin. The bonds and pool modules may come next, in that order.
 func BitcoinModules(params chainstate.Params) []membership.ModuleSpec {
 	return []membership.ModuleSpec{
-		{Name: chainstate.Name, Version: 1, Params: params.Encode()},
-		{Name: wallet.Name, Version: 1},
-		{Name: policy.Name, Version: 1},
-		{Name: treasury.Name, Version: 1},
+		membership.NewModuleSpec(new(chainstate.Module), params.Encode()),
+		membership.NewModuleSpec(new(wallet.Module), nil),
+		membership.NewModuleSpec(policy.Module{}, nil),
+		membership.NewModuleSpec(new(treasury.Module), nil),
 	}
 }
 

@@ -94,9 +94,9 @@ type Tuning struct {
 // BuiltinModules returns the modules that every charter lists first.
 func BuiltinModules() []membership.ModuleSpec {
 	return []membership.ModuleSpec{
-		{Name: membership.Name, Version: 1},
-		{Name: keys.Name, Version: 1},
-		{Name: pause.Name, Version: 1},
-		{Name: signer.Name, Version: 1},
+		membership.NewModuleSpec(new(membership.Module), nil),
+		membership.NewModuleSpec(new(keys.Module), nil),
+		membership.NewModuleSpec(new(pause.Module), nil),
+		membership.NewModuleSpec(new(signer.Module), nil),
 	}
 }
