@@ -279,7 +279,8 @@ func (r *versionReactor) Waits(local module.Local) []module.Wait {
 		v := ModuleVersion{Name: current.Name, Version: current.Version + 1}
 		missing := r.table.notAnnouncing(local.Committee(), v)
 		announcers := len(local.Committee().Members) - len(missing)
-		if announcers <= local.Committee().MaxFaulty() && !slices.Contains(r.available(), v) {
+		isCredible := announcers > local.Committee().MaxFaulty() || slices.Contains(r.available(), v)
+		if !isCredible || len(missing) == 0 {
 			continue
 		}
 

@@ -224,3 +224,20 @@ func TestFaultyMemberCannotFakeAnUpgrade(t *testing.T) {
 	c.waitIdle()
 	c.wantWait(0, WaitUpgrade)
 }
+
+// TestUpgradeWaitAlwaysNamesAMember checks that no one is told to install a release once everyone has announced it.
+func TestUpgradeWaitAlwaysNamesAMember(t *testing.T) {
+	releases := map[int]release{0: 2, 1: 2, 2: 2, 3: 1}
+	c := newReleaseCluster(t, releases)
+	releases[3] = 2
+	c.start(3)
+
+	c.waitFor("the upgrade", func(m *member) bool {
+		for _, wait := range c.status(0).Waits {
+			if wait.Reason == WaitUpgrade && len(wait.Members) == 0 {
+				t.Fatalf("wait = %+v, want it to name a member", wait)
+			}
+		}
+		return m.vault.version == 2
+	})
+}
