@@ -67,7 +67,7 @@ func loadCorrections(path string) ([]*poolstate.Correction, error) {
 	corrections, err := poolstate.DecodeCorrections(data)
 	if err != nil {
 		return nil, hint.Add(fmt.Errorf("read %s: %w", path, err), "run 'frostfed admin pause' and delete the file; "+
-			"after starting, repeat any undecided 'frostfed pool correct' before you resume")
+			"after starting, repeat any undecided 'frostfed pool correct REWARD FILE' before you resume")
 	}
 	return corrections, nil
 }

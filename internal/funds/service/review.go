@@ -228,8 +228,8 @@ func (s *Service) addCancellationTarget(ctx context.Context, r rpc.Reviewer) err
 	r.Detail("Bitcoin node", "%s", nodeConfirmation(payment.Confirmation).GetDescription())
 	if payment.Owner == poolstate.Name && payment.Purpose != "" {
 		r.Warn("Canceling a payday erases the balance tables of all its rewards. They won't be paid or get a new " +
-			"fallback payout until a quorum supplies each one again with 'frostfed pool correct'. The miners who own " +
-			"its largest input pay the cancellation's fee.")
+			"fallback payout until a quorum supplies each one again with 'frostfed pool correct REWARD FILE'. The " +
+			"miners who own its largest input pay the cancellation's fee.")
 	}
 	return nil
 }
