@@ -60,7 +60,7 @@ var trials sync.Map
 
 // Record adds a proof and the result of verifying it to the test's log. The setup's [Func] must return the same result.
 func Record(t testing.TB, setup recording.Setup, proof []byte, err error, verdict ...any) {
-	key := trialKey{t, fmt.Sprintf("%q", setup)}
+	key := trialKey{t, fmt.Sprintf("%#v", setup)}
 	value, exists := trials.LoadOrStore(key, new(trial))
 	tr := value.(*trial)
 	if !exists {

@@ -35,7 +35,11 @@ func TestReviewOfALateRivalShowsTheRowsThatDiffer(t *testing.T) {
 	for i := range int64(6) {
 		order := &pb.PayoutOrder{Payees: []*pb.Payee{{Address: address(t, 1), AmountSat: 1000 + i}}}
 		payout := &pb.Proposal_CreatePayout{PayoutId: "rent", Order: order}
-		p.propose("bob", &pb.Proposal{Change: &pb.Proposal_CreatePayout_{CreatePayout: payout}})
+		request := &pb.CreateProposalRequest{Proposal: &pb.Proposal{
+			Change: &pb.Proposal_CreatePayout_{CreatePayout: payout},
+		}}
+		_, err := p.cluster.Server("bob").Client().CreateProposal(t.Context(), request) // approving would withdraw one
+		p.check("propose", err)
 	}
 
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)

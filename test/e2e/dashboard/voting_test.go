@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/testutil/browser"
 	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/rpctest"
 )
 
 // This file has the steps of TestOperatorReceivesAndPays in which something changes around a vote. Each one starts and
@@ -22,6 +26,14 @@ func (p page) proposal(name string) *pb.Proposal {
 	got, err := p.cluster.Server("alice").Client().GetProposal(p.t.Context(), &pb.GetProposalRequest{Name: name})
 	p.check("get "+name, err)
 	return got
+}
+
+// catchUp returns once Alice has applied every entry that another member has.
+func (p page) catchUp() {
+	p.t.Helper()
+	request := &pb.CheckHealthRequest{Timeout: durationpb.New(time.Minute)}
+	hasCommitted := func(health *pb.CheckHealthResponse) bool { return health.Latency != nil }
+	rpctest.Until(p.t, p.cluster.Server("alice").Client().CheckHealth, request, hasCommitted)
 }
 
 // reject has members vote against a proposal as soon as it reaches them.
@@ -48,7 +60,7 @@ func (p page) clearProposals() {
 		for _, member := range []string{"carol", "dave"} {
 			if p.proposal(open.Name).State == pb.Proposal_STATE_OPEN {
 				p.reject(open.Name, member)
-				p.cluster.Settle()
+				p.catchUp()
 			}
 		}
 	}
@@ -121,13 +133,13 @@ func aCorrectedListTakesBackTheFirst(p page) {
 func aCorrectionRejectsWhatItCannotWithdraw(p page) {
 	wrong := p.proposeFile(p.oneRow("rent", 8))
 	p.approve(wrong, "bob")
-	p.cluster.Settle()
+	p.catchUp()
 
 	right := p.proposeFile(p.oneRow("rent", 9), "This takes back your approval")
 	p.awaitDialog("is still open, and could be paid instead")
 	p.confirm("Close")
 	p.approve(wrong, "carol")
-	p.cluster.Settle()
+	p.catchUp()
 
 	if got := p.proposal(wrong); got.State != pb.Proposal_STATE_OPEN || got.OwnVote != pb.Vote_VOTE_NO {
 		p.t.Fatalf("the wrong list is in %v with Alice's %v, want it open and rejected", got.State, got.OwnVote)
@@ -179,7 +191,7 @@ func approvingChecksForChangesFirst(p page) {
 	p.run(`const real = fetch, held = new Promise(resolve => window.release = resolve);
 		window.fetch = (url, options) => held.then(() => real(url, options))`)
 	p.reject(name, "dave")
-	p.cluster.Settle()
+	p.catchUp()
 
 	p.Click("Approve")
 	p.run(`window.release()`)
@@ -196,7 +208,7 @@ func approvingChecksForChangesFirst(p page) {
 
 func theFormDoesNotReopenAList(p page) {
 	name := p.propose("bob", payout(p.t, "audit", 84_000))
-	p.cluster.Settle()
+	p.catchUp()
 	p.checkFile(list(p.t, "audit", 84_000))
 	p.awaitDialog("contains exactly the same list")
 
@@ -205,7 +217,7 @@ func theFormDoesNotReopenAList(p page) {
 	p.Click("Approve")
 	p.await(`window.releaseApproval`)
 	p.withdraw(name, "bob")
-	p.cluster.Settle()
+	p.catchUp()
 	p.run(`window.releaseApproval()`)
 
 	p.awaitDialog(nothingChanged, "has ended as “withdrawn”")

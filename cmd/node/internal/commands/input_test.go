@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/libtest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/internal/testutil/payoutcases"
 )
@@ -50,7 +51,7 @@ func TestEveryEntryPointChecksAPayoutAlike(t *testing.T) {
 	approveAll := frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
 		cfg.Validator = func(context.Context, funds.Spend) error { return nil }
 	})
-	c := newCluster(t, 2, approveAll)
+	c := newCluster(t, 2, approveAll, libtest.Allow("rest"))
 	alice := terminalsOf(t, c)[0]
 	api := c.Server("member1").Client()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

@@ -159,7 +159,7 @@ func TestWaitSucceedsIfAnotherProposalMakesTheChange(t *testing.T) {
 	create := &pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: key}}}
 	duplicate, err := c.Server(c.Names()[1]).Client().CreateProposal(t.Context(), create)
 	must.Do(t, err)
-	vote := &pb.ApproveRequest{Name: duplicate.Name}
+	vote := &pb.ApproveRequest{Name: duplicate.Name, Kind: duplicate.Kind}
 	for _, name := range c.Names()[1:] {
 		if _, err := c.Server(name).Client().Approve(t.Context(), vote); err != nil {
 			t.Error(err)

@@ -381,7 +381,7 @@ func TestEveryReviewOfALateRivalShowsTheRowsThatDiffer(t *testing.T) {
 	alice := terminalsOf(t, newCluster(t, 2, frostfedtest.WithBitcoin()))[0]
 	var last string
 	for i := range 6 {
-		last = alice.proposalOf(alice.run("payout create --id rent "+alice.list(1000+i, 1000), cli.ExitOK))
+		last = alice.proposalOf(alice.run("payout create --no-vote --id rent "+alice.list(1000+i, 1000), cli.ExitOK))
 	}
 
 	difference := firstPayee + " +0.00001005 +0.00001000"

@@ -297,6 +297,9 @@ func (s *shop) cancelPayout() outcome {
 		s.t.Fatalf("the payout to cancel: %s, want %s", got, passes)
 	}
 	change := &pb.Proposal_Cancel{Target: fmt.Sprint("payouts/order", s.payouts)}
+	rpctest.Until(s.t, s.faulty.GetPayout, &pb.GetPayoutRequest{Name: change.Target}, func(p *pb.Payout) bool {
+		return p.Outcome == pb.Payout_OUTCOME_ACCEPTED
+	})
 	return proposing(&pb.Proposal{Change: &pb.Proposal_Cancel_{Cancel: change}})(s)
 }
 
