@@ -80,7 +80,7 @@ func TestUserGetsARefundOnlyAfterTheDelay(t *testing.T) {
 func TestValidators(t *testing.T) {
 	var books books
 	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-		cfg.Allow = []string{"bridge:script_path"}
+		cfg.Allow = []string{"bridge:script_path", "bridge/2:script_path"}
 		validate := validator(books.of(name))
 		cfg.Validator = func(ctx context.Context, r frostfed.Request) error {
 			err := validate(ctx, r)
