@@ -206,8 +206,12 @@ func (a *audit) checkMined(tx *wire.MsgTx, id chainhash.Hash) {
 		}
 	}
 
-	if mined := a.attempts[id]; mined != nil && mined.payment.wait == 0 {
+	mined := a.attempts[id]
+	if mined != nil && mined.payment.wait == 0 {
 		mined.payment.wait = int(a.market.Height() - mined.payment.begunAt)
+	}
+	if mined != nil && len(mined.payees) > 0 {
+		a.clients.checkDailyLimit()
 	}
 }
 

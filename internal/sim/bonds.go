@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/testutil/must"
@@ -51,6 +52,10 @@ type escrow struct {
 
 	// causes records why nodes were removed.
 	causes []cause
+
+	// convictions lists the proofs of cheating in the log. known contains those that preceded each bond transaction.
+	convictions []conviction
+	known       map[wallet.PaymentID][]conviction
 
 	// isClosing is true once the operators have proposed to close the federation.
 	isClosing bool
@@ -166,11 +171,11 @@ func (s *escrow) record(event module.Event) {
 			s.requireBonds()
 		}
 	case membership.Departing:
-		s.causes = append(s.causes, cause{w.byID[event.Card.NodeID()], event.Cause.Reason})
+		s.recordCause(event.Card, event.Cause)
 	case membership.DepartureWaiting:
-		s.causes = append(s.causes, cause{w.byID[event.Card.NodeID()], event.Cause.Reason})
+		s.recordCause(event.Card, event.Cause)
 	case membership.Dropped:
-		s.causes = append(s.causes, cause{w.byID[event.Card.NodeID()], event.Cause.Reason})
+		s.recordCause(event.Card, event.Cause)
 		s.requireRefund(w.byID[event.Card.NodeID()])
 	case membership.Departed:
 		s.requireRefund(w.byID[event.Card.NodeID()])
@@ -179,7 +184,11 @@ func (s *escrow) record(event module.Event) {
 		outputs := s.federation().Outputs(&event.State)
 		s.claims = append(s.claims, outputs...)
 		s.refunds = append(s.refunds, outputs[1+len(event.Descriptor.Bonds):]...)
-		w.After(0, func() { s.checkBondTx(event.State) }) // The wallet's event for the attempt may come later.
+		if _, hasBegun := s.known[event.Payment]; !hasBegun {
+			s.known[event.Payment] = s.convictions
+		}
+		// The wallet's event for the attempt may come later.
+		w.After(0, func() { s.checkBondTx(event.State, s.known[event.Payment]) })
 	}
 }
 
@@ -272,9 +281,8 @@ func (s *escrow) checkTargetCommittee(targetCommittee []module.MemberID) {
 }
 
 // checkBondTx checks that each node gets back what it puts in, either as a bond or, once it has left, as a refund. It
-// only loses the entry fee and any penalty for cheating, which the ledger has already checked (S6). The operators never
-// vote to slash.
-func (s *escrow) checkBondTx(state bond.State) {
+// only loses the entry fee and exactly the penalty for its convictions (S6).
+func (s *escrow) checkBondTx(state bond.State, convictions []conviction) {
 	w := s.world
 	tx := s.audit.attempts[state.TxID].tx
 	params := bondParams()
@@ -303,12 +311,9 @@ func (s *escrow) checkBondTx(state bond.State) {
 			}
 		}
 
-		var penalty bitcoin.Sat
-		if s.hasCause(n, membership.Cheated) {
-			penalty = due
-		}
-		if got < due-penalty || got > due {
-			w.failf("S6: bond transaction %v took %v from %v, but returned %v", state.TxID, due, n, got)
+		if want := penalties(n, state.Descriptor.Refunds, convictions); !slices.Contains(want, due-got) {
+			w.failf("S6: bond transaction %v took %v from %v and returned %v, want a penalty of %v",
+				state.TxID, due, n, got, want)
 		}
 	}
 }

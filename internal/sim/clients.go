@@ -53,6 +53,10 @@ type clients struct {
 
 	// abandoning contains the operators' latest proposal to abandon each payment.
 	abandoning map[*payment]*Proposal
+
+	// decisions lists the spends that have passed. fanOut is the first payment of the latest payday.
+	decisions []*decision
+	fanOut    wallet.PaymentID
 }
 
 func newClients(e *economy) clients {
@@ -332,6 +336,8 @@ func (c *clients) tend() {
 
 // record processes an event from the latest entry.
 func (c *clients) record(event module.Event) {
+	c.recordDecision(event)
+
 	w := c.world
 	switch event := event.(type) {
 	case replica.Opened:

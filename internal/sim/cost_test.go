@@ -44,3 +44,23 @@ func TestLimitsAndACancellationOnlyDelayMiners(t *testing.T) {
 		t.Error("the miner has nothing, want it paid after the cancellation")
 	}
 }
+
+// TestDailyLimitHoldsAPayoutForADay checks rule policy-3 with a payday and a payout that together exceed the limit.
+func TestDailyLimitHoldsAPayoutForADay(t *testing.T) {
+	needMockCrypto(t)
+	w := funded(t, Config{Founders: 4}, Funds{Pool: true, Limits: policy.Limits{Daily: 3 * BTC}})
+	w.MineReward()
+	w.Settle()
+	w.Mine(chainstate.FinalDepth)
+	w.Settle()
+
+	payout := w.Pay(1, BTC)
+	w.Run(3 * blockInterval)
+	w.Mine(blocksPerDay - 20)
+	w.Run(3 * blockInterval)
+	if payout.State != 0 {
+		t.Fatalf("within a day of the payday the payout is %v, want it not yet accepted", payout.State)
+	}
+
+	wantPaid(t, w, payout)
+}

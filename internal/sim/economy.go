@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/bonds"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
@@ -110,7 +111,12 @@ func newEconomy(w *World, cfg Funds) *economy {
 		e.moveFees()
 	}
 	if cfg.Bonds {
-		e.escrow = &escrow{economy: e, deposits: make(map[*Node]wire.OutPoint), admissions: make(map[*Node]uint64)}
+		e.escrow = &escrow{
+			economy:    e,
+			deposits:   make(map[*Node]wire.OutPoint),
+			admissions: make(map[*Node]uint64),
+			known:      make(map[wallet.PaymentID][]conviction),
+		}
 	}
 	if cfg.Pool {
 		e.pool = &miningPool{economy: e, unattended: make(map[chainhash.Hash]bool)}

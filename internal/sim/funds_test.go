@@ -342,6 +342,29 @@ func TestMemberThatRefusesEverythingIsVotedOutAndRefunded(t *testing.T) {
 	}
 }
 
+// TestCheatersPayThePenaltyForTheirOffense checks rule bonds-5. The world checks the amounts to the satoshi.
+func TestCheatersPayThePenaltyForTheirOffense(t *testing.T) {
+	needMockCrypto(t)
+	for _, c := range []struct {
+		tactic Tactic
+		refund bitcoin.Sat
+	}{{SignBadly, BTC * 8 / 10}, {BroadcastTwice, 0}} {
+		t.Run(c.tactic.Name, func(t *testing.T) {
+			w := funded(t, Config{Founders: 5}, Funds{Bonds: true})
+			cheater := w.Nodes[0]
+			w.Corrupt(cheater, c.tactic)
+
+			w.Rotate()
+			w.Until("the cheater has lost its bond", Hour, func() bool { return !w.economy.escrow.hasBond(cheater) })
+			w.Settle()
+
+			if got := w.economy.received(walletScript(cheater)); got > c.refund || got < c.refund-1000 {
+				t.Errorf("the refund is %v, want %v less a fee", got, c.refund)
+			}
+		})
+	}
+}
+
 // TestPausesStopPaydaysAndPayoutsButNoRenewal checks that pausing two of four members stops all spending even though
 // the faulty member approves and signs, and that fallback payouts don't unlock in the meantime.
 func TestPausesStopPaydaysAndPayoutsButNoRenewal(t *testing.T) {

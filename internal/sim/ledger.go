@@ -224,6 +224,7 @@ func (l *ledger) recordCommands(e entry) {
 			l.recordAnnouncement(author, op)
 			if e := l.world.economy; e != nil {
 				e.audit.recordOp(author, op)
+				e.escrow.recordOp(op)
 			}
 			s, ok := parseKeysOp(op)
 			if ok && s.kind == keysDealing && s.ceremony == l.ceremony.Number && s.session == 0 {

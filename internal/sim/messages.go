@@ -153,6 +153,20 @@ const (
 	membershipProof = 6
 )
 
+// A proofOp accuses a node of cheating.
+type proofOp struct {
+	culprit  module.MemberID
+	offense  string
+	evidence []byte
+}
+
+func (p *proofOp) layout(c *codec.Codec) {
+	c.Const(membershipProof)
+	codec.Bytes(c, 1, &p.culprit)
+	codec.Bytes(c, 1, &p.offense)
+	c.Rest(&p.evidence)
+}
+
 // A keysOp is a step of a resharing.
 type keysOp struct {
 	kind      uint8

@@ -294,6 +294,23 @@ var mutants = []struct {
 		From: "hold != nil {",
 		To:   "hold != nil && false {",
 	}}},
+	{"bonds-5 any cheater loses its whole bond", "TestCheatersPayThePenaltyForTheirOffense", "S6: .* want a penalty",
+		[]mutant.Patch{{
+			File: "internal/funds/modules/bonds/account.go",
+			From: "return bond.Fault",
+			To:   "return bond.Equivocation",
+		}}},
+	{"pool-14 a fallback payout burns a fifth", "TestWatchtowerPaysTheMinersWheneverAllMembersDie", "pool-14:",
+		[]mutant.Patch{{
+			File: "pool/fallback.go",
+			From: "min(bitcoin.PerVByte(splitFeeRate).Fee(weight), maxFee)",
+			To:   "20 * maxFee",
+		}}},
+	{"policy-3 there is no daily limit", "TestDailyLimitHoldsAPayoutForADay", "policy-3:", []mutant.Patch{{
+		File: "internal/funds/modules/policy/daily.go",
+		From: "used+spend.Leaving() <= limit",
+		To:   "true",
+	}}},
 	{"a pending member needs no bond", "TestBankedSignaturesHoldUpNoBondTxAndPayNothingTwice", "no deep bond",
 		[]mutant.Patch{{
 			File: "protocols/membership/admission.go",

@@ -335,6 +335,7 @@ func (p *miningPool) sendFallbacks() {
 
 	for _, tx := range txs {
 		utxo, _ := p.market.TXO(tx.TxIn[0].PreviousOutPoint)
+		p.checkFallbackFee(tx, utxo.Value)
 		if p.mayUnlock(utxo.OutPoint) {
 			p.unattended[tx.TxHash()] = true
 		} else if utxo.Value >= largeUTXO {
