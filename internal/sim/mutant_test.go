@@ -174,6 +174,11 @@ var mutants = []struct {
 		From: "unproven: invalid.Dealers",
 		To:   "unproven: invalid.Dealers[:0]",
 	}}},
+	{"a signer reuses its nonces", "TestForwardedSessionsUseFreshNonces", "nonce in a forwarded", []mutant.Patch{{
+		File: "protocols/frost/sign/signer.go",
+		From: "return generateNonces(targets, random)",
+		To:   "return generateNonces(targets, slices.Repeat([]byte{byte(coordinator + 1)}, len(random)))",
+	}}},
 	{"signer-3 a member signs without a verdict", "TestMessagesThatFewApproveAreNotSigned", "S2:", []mutant.Patch{{
 		File: "internal/modules/signer/review.go",
 		From: "return req.review.verdict.Vote == Approve &&",

@@ -418,6 +418,7 @@ func (n *Node) carryOut(batch core.Effects) {
 		w.After(p.downtime, n.Start)
 		return
 	}
+	n.checkForwardedSigning(batch.Send)
 
 	for _, job := range batch.Work {
 		n.after(n.slowness(w.cfg.Jobs), func() {

@@ -95,6 +95,20 @@ func TestSigningAndChangesOnALineOfForwarders(t *testing.T) {
 	}
 }
 
+// TestForwardedSessionsUseFreshNonces has a faulty member spoil the first session, so that the second needs new nonces.
+// The coordinator's only honest neighbor doesn't approve, so all the honest signers' messages are forwarded.
+func TestForwardedSessionsUseFreshNonces(t *testing.T) {
+	needMockCrypto(t)
+	w := createFederation(t, Config{Founders: 7, Line: true})
+	w.Corrupt(w.Nodes[6], WithholdSignatures)
+	w.Run(Minute)
+
+	const neighbor = 1 << 1
+	s := w.propose(w.Nodes[0], "k", w.newMessage(everybody&^neighbor))
+
+	w.Until("the message is signed", Minute, func() bool { return s.State == signer.Signed })
+}
+
 // TestSameKeySignsAfterEveryFounderIsReplaced checks rules keys-3 and keys-9: keys are inherited, and a former member's
 // seed can't open records created after it left.
 func TestSameKeySignsAfterEveryFounderIsReplaced(t *testing.T) {

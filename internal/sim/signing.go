@@ -40,8 +40,8 @@ type Signing struct {
 	// requests lists the IDs of the requests opened so far. There can be several if the proposer lost its disk.
 	requests []module.Hash
 
-	// hasPartial is set when an honest node sends a partial signature over a direct link. It's only tracked for keys
-	// with double-sign protection.
+	// hasPartial is set when an honest node sends a partial signature. It's only tracked for keys with double-sign
+	// protection.
 	hasPartial bool
 }
 
@@ -221,20 +221,25 @@ func (w *World) checkSignature(s *Signing) {
 	}
 }
 
-// checkSigningFrame checks that an honest node never reuses a nonce, which would give its share away, and never helps
-// sign two rivals. It only sees messages on direct links, because the others are encrypted.
+// checkSigningFrame checks the signing messages in a frame for a direct link.
 func (n *Node) checkSigningFrame(frame protocols.Envelope) {
 	if frame.Protocol != protocols.Sign {
 		return
 	}
 	for _, message := range acked.Messages(frame.Body) {
-		err := n.world.nonces.Observe(n.ID, 0, frame.To, message[min(len(message), committeeSize):])
-		if err != nil && n.IsHonest() && !errors.Is(err, wiretap.ErrFormat) && !errors.Is(err, wiretap.ErrNoSign) {
-			n.world.failf("%v reused a nonce, which reveals its share: %v", n, err)
-		}
-		if m, ok := parseSigning(frame.Protocol, message); ok && m.kind == wiretap.PSig && n.IsHonest() {
-			n.checkPartial(module.Hash(m.batch))
-		}
+		n.checkSigningMessage(frame.To, message, "direct")
+	}
+}
+
+// checkSigningMessage checks that an honest node never reuses a nonce, which would give its share away, and never helps
+// sign two rivals. It's fine to check a message more than once.
+func (n *Node) checkSigningMessage(to module.MemberID, message []byte, path string) {
+	err := n.world.nonces.Observe(n.ID, 0, to, message[min(len(message), committeeSize):])
+	if err != nil && n.IsHonest() && !errors.Is(err, wiretap.ErrFormat) && !errors.Is(err, wiretap.ErrNoSign) {
+		n.world.failf("%v reused a nonce in a %s message, which reveals its share: %v", n, path, err)
+	}
+	if m, ok := parseSigning(protocols.Sign, message); ok && m.kind == wiretap.PSig && n.IsHonest() {
+		n.checkPartial(module.Hash(m.batch))
 	}
 }
 
