@@ -55,6 +55,9 @@ type audit struct {
 	reports           map[*Node]bitcoin.SatPerKWU
 	lowRate, highRate bitcoin.SatPerKWU
 
+	// lowRates and highRates contain those bounds as of when the state connected each block.
+	lowRates, highRates rateHistory
+
 	// cancelsNext is set by CancelNextSystemPayment and cleared when a sweep or payday starts.
 	cancelsNext bool
 
@@ -105,9 +108,11 @@ func (a *audit) record(event module.Event) {
 		if !a.blocks[event.Hash] {
 			w.failf("S2: the state connected block %d, which no honest node has seen", event.Height)
 		}
+		a.boundRate()
+		a.lowRates.record(a.height, event.Height, a.lowRate)
+		a.highRates.record(a.height, event.Height, a.highRate)
 		a.tip = event.Hash
 		a.height = event.Height
-		a.boundRate()
 	case chainstate.Rewound:
 		a.tip = event.Hash
 		a.height = event.Height
@@ -237,6 +242,9 @@ func (a *audit) recordOp(author *Node, op replica.Op) {
 		return
 	}
 
+	if report.rate != 0 && !a.estimates[report.rate] {
+		a.world.failf("I4: %v reported a fee rate of %v, which the market has never estimated", author, report.rate)
+	}
 	a.reports[author] = report.rate
 	if a.tip == a.market.BlockAt(0).BlockHash() {
 		a.boundRate() // The state sets its first fee rate without waiting for a block.

@@ -18,19 +18,10 @@ import (
 // checkBid checks that an attempt either pays the market rate or pays no more than is needed for relay. During a spike
 // below fee_max, it may bid the highest rate that doesn't count as a spike (spec wallet-13).
 func (a *audit) checkBid(t *attempt) {
-	// A spike can start in the entry that adds the attempt, which only one node has applied so far. Use that node's
-	// state even if it's faulty, because checkOutcome compares it with everyone else's.
-	witnesses := filter(a.world.Members(), (*Node).seesSpike)
-	if first := a.world.ledger.firstToApply; wiring.Of(first.Core).Wallet.IsSpike() {
-		witnesses = append(witnesses, first)
-	}
-
 	size := market.Size(t.tx)
 	rate := bitcoin.MinFeeRate
-	for _, n := range witnesses {
-		if a.lowRate <= chainstate.DefaultFeeMax {
-			rate = max(rate, 5*wiring.Of(n.Core).Wallet.BaselineRate(), bitcoin.PerVByte(10))
-		}
+	if a.isSpike() && a.lowRate <= chainstate.DefaultFeeMax {
+		rate = a.highRates.spikeAbove(a.highRate)
 	}
 
 	// idle is the most an attempt may pay while it waits for lower fees. Change that would be dust is added to the fee.
@@ -77,11 +68,4 @@ func (e *economy) hasPolicyAlert() bool {
 	return slices.ContainsFunc(e.world.Members(), func(n *Node) bool {
 		return n.isCorrect() && n.process != nil && n.waitsFor(policy.WaitDailyLimit, poolstate.WaitLimit)
 	})
-}
-
-// isSpike reports whether an honest member's state shows a fee spike.
-func (e *economy) isSpike() bool { return slices.ContainsFunc(e.world.Members(), (*Node).seesSpike) }
-
-func (n *Node) seesSpike() bool {
-	return n.isCorrect() && n.process != nil && wiring.Of(n.Core).Wallet.IsSpike()
 }

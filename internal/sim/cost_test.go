@@ -64,3 +64,16 @@ func TestDailyLimitHoldsAPayoutForADay(t *testing.T) {
 
 	wantPaid(t, w, payout)
 }
+
+// TestLastingRateStopsBeingASpike checks rule wallet-13: a payout waits out a spike, but not for more than 36 blocks.
+func TestLastingRateStopsBeingASpike(t *testing.T) {
+	needMockCrypto(t)
+	w := funded(t, Config{Founders: 4}, Funds{})
+	w.SetFeeRate(bitcoin.PerVByte(60))
+	w.Mine(1)
+	w.Settle()
+
+	if blocks := wantPaid(t, w, w.Pay(1, BTC)); blocks < 30 {
+		t.Errorf("the payout took %d blocks, want it to wait for the spike to end", blocks)
+	}
+}

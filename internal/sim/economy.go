@@ -70,6 +70,9 @@ type economy struct {
 	jammed int
 	jam    bitcoin.SatPerKWU
 
+	// estimates is the set of fee rates that the Bitcoin nodes have ever recommended.
+	estimates map[bitcoin.SatPerKWU]bool
+
 	// txs contains every transaction that has ever been in a block. paidTo indexes their outputs by script.
 	txs    map[chainhash.Hash]*minedTx
 	paidTo map[string][]wire.OutPoint
@@ -104,6 +107,7 @@ func newEconomy(w *World, cfg Funds) *economy {
 	e.audit = newAudit(e)
 	e.clients = newClients(e)
 	e.fees = e.market.Fees()
+	e.estimates = map[bitcoin.SatPerKWU]bool{e.fees.Estimate: true}
 	e.outsiders = newOutsiders(e)
 
 	if cfg.SpikeInterval > 0 {
@@ -457,6 +461,7 @@ func (e *economy) applyFees() {
 		fees.Estimate = e.jam
 	}
 	e.market.SetFees(fees)
+	e.estimates[max(fees.Estimate, fees.Floor)] = true
 }
 
 // SetFeeRate makes the market steady at a fee rate.

@@ -28,8 +28,6 @@ type ledger struct {
 	// entries contains the committed entries by slot, and outcomes the results of applying them.
 	entries  []entry
 	outcomes []outcome
-	// firstToApply is the node that was first to apply the last entry in outcomes. It may be faulty.
-	firstToApply *Node
 
 	// The following fields reflect all entries in outcomes.
 	committee       module.Committee
@@ -199,7 +197,6 @@ func (l *ledger) checkOutcome(n *Node, applied replica.Applied, events []module.
 
 	// This node is the first to apply the entry, so the world learns the entry's effects from it.
 	l.outcomes = append(l.outcomes, got)
-	l.firstToApply = n
 	l.recorder.add(l.entries[applied.Slot], applied.State, events)
 	l.world.checkFairness(l.entries[applied.Slot])
 	l.recordCommands(l.entries[applied.Slot])

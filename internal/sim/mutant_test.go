@@ -316,6 +316,11 @@ var mutants = []struct {
 		From: "used+spend.Leaving() <= limit",
 		To:   "true",
 	}}},
+	{"wallet-13 a spike never ends", "TestLastingRateStopsBeingASpike", "wallet-13:|16 fair blocks", []mutant.Patch{{
+		File: "internal/funds/modules/wallet/spike.go",
+		From: "r[int(height)%len(r)] = rate",
+		To:   "",
+	}}},
 	{"a pending member needs no bond", "TestBankedSignaturesHoldUpNoBondTxAndPayNothingTwice", "no deep bond",
 		[]mutant.Patch{{
 			File: "protocols/membership/admission.go",

@@ -132,7 +132,7 @@ func (e *economy) isFair() bool {
 	}
 
 	clearing := e.market.Fees().Clearing
-	if max(clearing, e.audit.highRate) > chainstate.DefaultFeeMax || e.isSpike() {
+	if max(clearing, e.audit.highRate) > chainstate.DefaultFeeMax || e.audit.isSpike() {
 		return false
 	}
 	return clearing <= max(e.audit.lowRate, e.market.Fees().Floor) && e.audit.blocksToFinality() == 0
