@@ -432,6 +432,29 @@ func TestWatchtowerPaysTheMinersWheneverAllMembersDie(t *testing.T) {
 	}
 }
 
+// TestSmallCarryHasNoFallbackPayout shows a limit of rule pool-14. A reward's fallback payout pays a small miner, but
+// once a payday has paid the larger ones, the carry is too small for a root transaction.
+func TestSmallCarryHasNoFallbackPayout(t *testing.T) {
+	needMockCrypto(t)
+	for name, hasPayday := range map[string]bool{"before the payday": false, "after the payday": true} {
+		t.Run(name, func(t *testing.T) {
+			w := funded(t, Config{Founders: 4}, Funds{Pool: true})
+			w.MineReward()
+			w.Settle()
+			if hasPayday {
+				w.Mine(chainstate.FinalDepth)
+				w.Settle()
+			}
+
+			w.StopForever()
+
+			if got := w.economy.received(market.Script("small")); (got == 0) != hasPayday {
+				t.Errorf("the miner with 5,000 sat received %v", got)
+			}
+		})
+	}
+}
+
 // TestMembersReturnAfterFallbacksAndAnExit checks that members who were offline until all time locks expired read the
 // chain before signing, don't pause needlessly, and accept a new deposit from the member that exited.
 func TestMembersReturnAfterFallbacksAndAnExit(t *testing.T) {

@@ -34,6 +34,10 @@ const (
 
 	// largeUTXO is a value at or above which a pool UTXO has a fallback payout and is worth renewing in any market.
 	largeUTXO = BTC / 10
+
+	// smallUTXO is a value below which a pool UTXO may have no fallback payout, because 1% of it doesn't pay 1 sat/vB
+	// for a root transaction with a carry (spec pool-14).
+	smallUTXO = 18_000
 )
 
 func poolParams() poolstate.Params {
@@ -75,7 +79,7 @@ type reward struct {
 }
 
 // MineReward mines a block whose coinbase pays one of the federation's pool addresses, possibly an older key's. The
-// reward is shared by two regular miners, a tiny miner, and a one-time miner. It returns the one-time miner's script.
+// reward is shared by six regular miners of all sizes and a one-time miner. It returns the one-time miner's script.
 func (w *World) MineReward() []byte {
 	p := w.economy.pool
 	own := fmt.Sprint("miner of reward ", len(p.rewards))
@@ -83,6 +87,9 @@ func (w *World) MineReward() []byte {
 		market.Address(own):              uint64(BTC),
 		market.Address("alice") + ".rig": uint64(BTC) + w.random.Uint64N(1000),
 		market.Address("bob"):            uint64(BTC) / 2,
+		market.Address("ordinary"):       500_000,
+		market.Address("modest"):         50_000,
+		market.Address("small"):          5000,
 		market.Address("tiny"):           700,
 	}}
 	var value bitcoin.Sat
@@ -189,8 +196,8 @@ func (p *miningPool) record(event module.Event) {
 }
 
 // checkAccounts checks that each balance table adds up to its UTXO (I6) and that no funds have changed owner (I7): what
-// a miner has been paid plus what it still owns is at most its credit. Any shortfall therefore went to fees, which may
-// cost a miner at most 30%. The carry only pays fees for renewals and fallback payouts.
+// a miner has been paid plus what it still owns is at most its credit. Any shortfall must be covered by its share of
+// the fees on the chain, which may cost it at most 30%. The carry only pays fees for renewals and fallback payouts.
 func (p *miningPool) checkAccounts(n *Node) {
 	if p == nil {
 		return
@@ -217,15 +224,16 @@ func (p *miningPool) checkAccounts(n *Node) {
 		id := pool.ParseAccount(bitcoin.Regtest, miner)
 		credit := p.credit(miner)
 		has := owned[id] + p.received(scriptOf(miner))
-		least := credit * 7 / 10
+		least := credit - p.mostFees(miner)
+		hasOnlyPaydays := len(p.unattended) == 0 && len(p.renewals) == 0
 		switch {
-		case len(p.unattended) > 0 && credit < largeUTXO:
-			least = 0 // A fallback payout adds a carry below the dust limit to its fee.
-		case p.received(scriptOf(miner)) == 0 && credit < smallestPayout && len(p.renewals) == 0:
+		case hasOnlyPaydays && p.received(scriptOf(miner)) == 0 && credit < smallestPayout:
 			least = credit
+		case hasOnlyPaydays || credit >= largeUTXO:
+			least = max(least, credit*7/10)
 		}
 		if has > credit || has < least {
-			w.failf("I6: miner %q earned %v, but received or owns %v", miner, credit, has)
+			w.failf("I6: miner %q earned %v, but received or owns %v, want at least %v", miner, credit, has, least)
 		}
 		delete(owned, id)
 	}
@@ -345,7 +353,8 @@ func (p *miningPool) sendFallbacks() {
 	}
 }
 
-// checkFallbacks checks that, once the federation is gone, the watchtower has paid every large miner on its own (I10).
+// checkFallbacks checks that, once the federation is gone, the watchtower has paid every miner on its own (I10),
+// except for fees and what it may own of the UTXOs that are too small for a fallback payout.
 func (p *miningPool) checkFallbacks() {
 	if p == nil {
 		return
@@ -357,14 +366,25 @@ func (p *miningPool) checkFallbacks() {
 		return p.requirements.isSuspended && r.hasTable && p.isUnspent(r.outpoint) && !r.hadFallback
 	})
 
+	var stranded bitcoin.Sat
+	for _, utxo := range p.audit.unspent(poolstate.Name) {
+		if utxo.Value < smallUTXO {
+			stranded += utxo.Value
+		}
+	}
+
 	for _, miner := range p.miners {
 		credit := p.credit(miner)
 		for _, r := range uncovered {
 			credit -= bitcoin.Sat(r.weights[miner])
 		}
 		paid := p.received(scriptOf(miner))
-		if paid > credit || (credit >= largeUTXO && paid < credit*7/10) {
-			p.world.failf("I10: miner %q earned %v, but received %v", miner, credit, paid)
+		least := credit - p.mostFees(miner) - stranded
+		if credit >= largeUTXO {
+			least = max(least, credit*7/10)
+		}
+		if paid > credit || paid < least {
+			p.world.failf("I10: miner %q earned %v, but received %v, want at least %v", miner, credit, paid, least)
 		}
 	}
 }
