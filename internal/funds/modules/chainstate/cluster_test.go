@@ -56,7 +56,8 @@ func (e *fakeEnv) Emit(event module.Event)       { e.events = append(e.events, e
 func (e *fakeEnv) OpenSystemProposal([]byte) module.ProposalID {
 	panic("the chain module doesn't open system proposals")
 }
-func (e *fakeEnv) Slot() uint64 { panic("the chain module doesn't read the slot") }
+func (e *fakeEnv) Slot() uint64           { panic("the chain module doesn't read the slot") }
+func (e *fakeEnv) EntryHash() module.Hash { panic("the chain module doesn't read the entry's hash") }
 func (e *fakeEnv) Withdraw(module.ProposalID) {
 	panic("the chain module doesn't open system proposals")
 }
