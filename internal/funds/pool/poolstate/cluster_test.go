@@ -1,6 +1,7 @@
 package poolstate_test
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
@@ -25,6 +26,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -115,8 +117,9 @@ func (f *memDir) Remove(name string) error {
 	return nil
 }
 
-// A setup describes a world. The zero value has four members without limits.
+// A setup describes a world. The zero value has four members without limits, who run the newest version.
 type setup struct {
+	version      uint32
 	founders     int
 	params       poolstate.Params
 	limits       policy.Limits
@@ -214,8 +217,10 @@ func newWorld(t testing.TB, s setup) *world {
 		return a, instances
 	}
 
+	version := cmp.Or(s.version, new(poolstate.Module).NewestVersion())
 	cfg := moduletest.Config{
 		Founders:  s.founders,
+		Modules:   []membership.ModuleSpec{{Name: poolstate.Name, Version: version}},
 		Holds:     s.holds,
 		Unchecked: s.unchecked,
 		Recording: recording.Setup{Name: "pool", Params: [][]byte{chainParams.Encode(), s.params.Encode()}},

@@ -443,12 +443,12 @@ func TestCorrectionSurvivesAReorganizedRenewal(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestOnlyTheMinimumCreditOpensAnAccount checks rule pool-7: tiny amounts of work don't earn a row, but an existing
-// account doesn't lose anything.
+// TestOnlyTheMinimumCreditOpensAnAccount checks version 1 of rule pool-7: tiny amounts of work don't earn a row, but
+// an existing account doesn't lose anything.
 func TestOnlyTheMinimumCreditOpensAnAccount(t *testing.T) {
 	params := testParams
 	params.MinCredit = 100
-	w := newWorld(t, setup{params: params})
+	w := newWorld(t, setup{version: 1, params: params})
 	w.reward(btc, weights{"alice": 1e8 - 199, "bob": 100, "carol": 99})
 
 	crumbs := equalMiners(1000)
