@@ -3,6 +3,7 @@ package bonds_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -30,8 +31,14 @@ import (
 // newWired returns a federation with wiredSetup whose founders haven't paid yet.
 func newWired(t *testing.T, founders int, change ...func(*bonds.Params)) *world {
 	t.Helper()
+	return newWiredAt(t, new(bonds.Module).NewestVersion(), founders, change...)
+}
+
+// newWiredAt is like newWired, but takes the module version that the charter lists.
+func newWiredAt(t *testing.T, version uint32, founders int, change ...func(*bonds.Params)) *world {
+	t.Helper()
 	level.Need(t, level.CI)
-	w := newWorldFor(t, wiredSetup, founders, change...)
+	w := newWorldAt(t, version, wiredSetup, founders, change...)
 	w.Unchecked = !level.AtLeast(level.Long)
 	return w
 }
@@ -169,22 +176,40 @@ func TestDonationMustBeWorthItsFee(t *testing.T) {
 	}
 }
 
-// TestBumpKeepsEarlierDonations checks rule bonds-9. A bump only adds donations while there's room, even if the new
-// ones are far larger.
-func TestBumpKeepsEarlierDonations(t *testing.T) {
-	for earlier, want := range map[int]string{14: "xx", 15: "-x", 16: "--", 18: "--"} {
-		w := newWired(t, 2)
-		for range earlier {
-			w.donate(2000)
-		}
-		w.depositAll()
-		later := []wire.OutPoint{w.donate(500_000), w.donate(600_000)}
-		w.mineTx(w.market.Tx(later[0].Hash), w.market.Tx(later[1].Hash))
-		w.idle(5)
-		w.bump(8)
-		w.wantReserved(want, later...)
-		w.mineRounds(8) // The renewal takes the rest.
-		w.wantReserved("xx", later...)
+// TestBumpChoosesDonations checks rule bonds-9. Version 1 only adds donations while there's room. Version 2 also
+// replaces smaller ones.
+func TestBumpChoosesDonations(t *testing.T) {
+	tests := []struct {
+		version uint32
+		earlier int         // the number of 2,000 sat donations that the first attempt can choose from
+		later   bitcoin.Sat // the smaller of two donations that arrive before the bump
+		want    string
+	}{
+		{version: 1, earlier: 14, later: 500_000, want: "xx"},
+		{version: 1, earlier: 15, later: 500_000, want: "-x"},
+		{version: 1, earlier: 16, later: 500_000, want: "--"},
+		{version: 1, earlier: 18, later: 500_000, want: "--"},
+		{version: 2, earlier: 14, later: 1999, want: "xx"},
+		{version: 2, earlier: 15, later: 2000, want: "-x"},
+		{version: 2, earlier: 16, later: 2000, want: "-x"},
+		{version: 2, earlier: 16, later: 2001, want: "xx"},
+		{version: 2, earlier: 18, later: 500_000, want: "xx"},
+	}
+	for _, test := range tests {
+		t.Run(fmt.Sprintf("v%d, %d earlier, %d sat", test.version, test.earlier, test.later), func(t *testing.T) {
+			w := newWiredAt(t, test.version, 2)
+			w.donateMany(test.earlier, 2000)
+			w.depositAll()
+			later := []wire.OutPoint{w.donate(test.later), w.donate(600_000)}
+			w.mineTx(w.market.Tx(later[0].Hash), w.market.Tx(later[1].Hash))
+			w.idle(5)
+
+			w.bump(8)
+
+			w.wantReserved(test.want, later...)
+			w.mineRounds(8) // The renewal takes the rest.
+			w.wantReserved("xx", later...)
+		})
 	}
 }
 
@@ -263,12 +288,12 @@ func TestLowReserveRenewsBeforeTheExits(t *testing.T) {
 	w.unconfirmed(1)
 }
 
-// TestFirstBondTxKeepsItsConflictInput pins a known flaw. The oldest input becomes the conflict input, even if it's a
-// donation. If the founders then withdraw their deposits, the payment can't be rebuilt or ended, and no other first
-// bond transaction can start.
+// TestFirstBondTxKeepsItsConflictInput pins a flaw of version 1. The oldest input becomes the conflict input, even if
+// it's a donation. If the founders then withdraw their deposits, the payment can't be rebuilt or ended, and no other
+// first bond transaction can start.
 func TestFirstBondTxKeepsItsConflictInput(t *testing.T) {
 	for _, withdrawn := range []int{1, 2} {
-		w := newWired(t, 2)
+		w := newWiredAt(t, 1, 2)
 		donation := w.donate(5000)
 		w.mine(1)
 		deposits := w.depositAll()
