@@ -7,7 +7,7 @@ is impossible under the rule.
 """
 from z3 import And, AtLeast, Consts, Distinct, ForAll, FreshConst, Not, Or, sat, unsat
 
-from voting_proof import INTERSECTION, R, V, counting, expect, m, obligations, q, r, v
+from voting_proof import INTERSECTION, R, V, completing, counting, expect, m, obligations, q, r, v
 from voting_rules import START, Member, steps, valid
 
 # Examples are easier to find among 2 honest members, 2 quorums, 2 entries and 4 rounds. The proof has no such bounds.
@@ -97,6 +97,10 @@ def main():
 
     premises, claim = counting(missing_votes=1)["two quorums share an honest member"]
     expect(sat, "with quorums of t-1 members the proof fails", *premises, Not(claim))
+    named, claim = completing()
+    for rule in named:
+        others = [premise for name, premise in named.items() if name != rule]
+        expect(sat, f"without '{rule}' the proof fails", *others, Not(claim))
     for rule, (obligation, violation, script) in MUTANTS.items():
         premises, claim = obligations(without=rule)[obligation]
         expect(sat, f"without '{rule}' the proof fails", *SMALL, *premises, Not(claim))

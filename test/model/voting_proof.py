@@ -13,8 +13,8 @@ A later certificate contains a prevote from an honest member of Q, which would h
 """
 import sys
 
-from z3 import (And, BoolSort, Const, Consts, DeclareSort, Exists, ForAll, FreshConst, Function, Implies, Ints, Not, Or,
-                Solver, unsat)
+from z3 import (And, BoolRef, Bools, BoolSort, Const, Consts, DeclareSort, Exists, ForAll, FreshConst, Function, If,
+                Implies, Ints, Not, Or, Solver, unsat)
 
 from voting_rules import ANY, NONE, START, ZERO, Entry, Member, Round, le, lt, order_axioms, steps, valid
 
@@ -45,6 +45,34 @@ def counting(missing_votes=0):
         "f is less than 2t-n": ([n >= 1], f < 2*t - n),
         "two quorums share an honest member": ([*two_quorums, 0 <= malicious, malicious < 2*t - n], shared > malicious),
     }
+
+
+def completing() -> tuple[dict[str, BoolRef], BoolRef]:
+    """Returns named premises, and the claim that INTERSECTION survives votes by restored members (consensus-11).
+
+    Call such a vote a *copy*. A certificate's *basis* is its signers if it has no copy, or else the t-1 peers that
+    backed the first copy of that vote, so a basis has no copies. Delete all copies from a run, and stop each member at
+    its first restore. What remains is a run of the model whose quorums are the bases. Z3 checks that two bases share an
+    honest member, but not this reduction.
+    """
+    n, malicious, shared, only_first, only_second = Ints("n malicious shared only_first only_second")
+    t, f = (2*n + 2) / 3, (n - 1) / 3
+
+    # Adding the member that made the first copy, if any, to each basis gives two sets of t. Only those two members can
+    # be in both sets without being in both bases, and they only count twice if each is in the other's basis.
+    first_backs_second, second_backs_first = Bools("first_backs_second second_backs_first")
+    copiers = If(And(first_backs_second, second_backs_first), 2, 1)
+    first_restore, second_restore = Ints("first_restore second_restore")
+    return {
+        "each set has t members": And(
+            shared + only_first >= t, shared + only_second >= t, shared + only_first + only_second <= n),
+        "at most f members are malicious": And(0 <= malicious, malicious <= f),
+        "there are 3f+2 members": n - t + f + 1 < t,  # Machine.mayCompleteQuorum
+        # A backer sent its vote before its own restore, to a process that had already started.
+        "a restored member resends no votes": And(
+            Implies(first_backs_second, second_restore < first_restore),
+            Implies(second_backs_first, first_restore < second_restore)),
+    }, shared - copiers > malicious
 
 
 def by_quorum(votes, at, entry):
@@ -90,6 +118,8 @@ HYPOTHESIS = [*invariant(ANY, ACTOR).values(), *invariant(ANY, ANYONE).values(),
 def obligations(without=None):
     """Returns {name: (premises, claim)}. The theorem holds if every claim follows from its premises."""
     result = counting()
+    premises, claim = completing()
+    result["two bases share an honest member"] = list(premises.values()), claim
     for name, lemma in LEMMAS.items():
         result[name] = [INTERSECTION, invariant(ANY, ANYONE)["prevotes are unique"]], lemma
 
