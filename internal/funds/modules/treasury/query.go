@@ -27,12 +27,12 @@ func (p *payout) class() Class {
 	}
 
 	switch {
+	case paid == 0:
+		class.Final = Canceled
 	case paid == p.rows():
 		class.Final = Paid
-	case paid > 0:
-		class.Final = PartlyPaid
 	default:
-		class.Final = Canceled
+		class.Final = PartlyPaid
 	}
 	return class
 }
