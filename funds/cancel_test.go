@@ -46,3 +46,22 @@ func TestCancelSaysWhetherItWorked(t *testing.T) {
 		t.Errorf("after a block, CancelPayout = %q, %v, want success", got, err)
 	}
 }
+
+func TestCanceledIDCannotBeOrdered(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())
+
+	var calls sync.WaitGroup
+	for _, m := range c.Members() {
+		calls.Go(func() {
+			got, err := funds.WalletOf(m).CancelPayoutID(testContext(t), "paid by hand")
+			if got != funds.CancellationSucceeded {
+				t.Errorf("CancelPayoutID = %q, %v, want it to succeed", got, err)
+			}
+		})
+	}
+	calls.Wait()
+
+	_, err := funds.WalletOf(c.Member("member1")).Pay(testContext(t), order("paid by hand", 50_000))
+	wantError(t, "Pay", err, funds.ErrPayoutCanceled)
+}

@@ -306,6 +306,7 @@ func TestEveryKindOfChangeNamesItsSideEffects(t *testing.T) {
 		"upgrade_module":      "can't be undone",
 		"create_payout":       "can't be reversed",
 		"cancel":              "ID can't be used again",
+		"cancel_payout_id":    "ID can't be used again",
 		"bump_fee":            "at least 50%",
 		"abandon_payment":     "paid twice",
 		"resume_spending":     "releases every approved payout",

@@ -41,6 +41,10 @@ func (s *Service) EncodeChange(p *pb.Proposal) (moduleName string, body []byte, 
 		body, err = treasury.CancelProposal(id)
 		return treasury.Name, body, err
 
+	case *pb.Proposal_CancelPayoutId_:
+		body, err = treasury.CancelIDProposal(change.CancelPayoutId.GetPayoutId())
+		return treasury.Name, body, err
+
 	case *pb.Proposal_CloseFederation_:
 		if !s.info.HasBonds {
 			return "", nil, funds.ErrNoBonds
@@ -164,6 +168,8 @@ func (r roster) setTreasuryChange(p *pb.Proposal, parsed treasury.Proposal) {
 	case treasury.Cancel:
 		change := &pb.Proposal_Cancel{Target: rpc.PayoutCollection + parsed.PayoutID}
 		p.Change = &pb.Proposal_Cancel_{Cancel: change}
+	case treasury.CancelID:
+		p.Change = &pb.Proposal_CancelPayoutId_{CancelPayoutId: &pb.Proposal_CancelPayoutId{PayoutId: parsed.PayoutID}}
 	case treasury.Watch:
 		p.Change = &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: newQuota(parsed.Quota)}
 	case treasury.Sweep:

@@ -92,6 +92,7 @@ func TestChangesSurviveTheirEncoding(t *testing.T) {
 			{"address": ` + address(4) + `, "amountSat": 2100000000000000}]}}}`,
 		`{"cancel": {"target": "payouts/7"}}`,
 		`{"cancel": {"target": "payments/7"}}`,
+		`{"cancelPayoutId": {"payoutId": "week-47"}}`,
 		`{"abandonPayment": {"payment": "payments/7"}}`,
 		`{"bumpFee": {"payment": "payments/7", "feeRateSatPerKvb": 12000}}`,
 		`{"resumeSpending": {"txid": "` + txid + `"}}`,

@@ -78,6 +78,12 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 			Hint:   "bonds or a pool can't be added to an existing federation; create a new one with what you need",
 			Errors: []error{bonds.ErrNoBonds, funds.ErrNoPool},
 		},
+		rpc.Class{
+			Code:   connect.CodeFailedPrecondition,
+			Reason: pb.ErrorInfo_REASON_REJECTED,
+			Hint:   "'frostfed status' names the members that must upgrade first; until then, " + payAnotherWayHint,
+			Errors: []error{treasury.ErrVersion},
+		},
 	)
 
 	cs = cs.InsertBefore(rpc.ClassPolicy,

@@ -129,6 +129,13 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	carol.run("payout cancel --payment 1", cli.ExitError, "cancel a payout by its ID")
 	carol.run(large, cli.ExitPayoutCanceled)
 
+	// An ID that was never approved can be canceled too, but only on purpose.
+	alice.run("payout cancel owed", cli.ExitError, "no payout", "'frostfed payout cancel --unknown owed'")
+	number = alice.proposalOf(alice.run("payout cancel --unknown owed", cli.ExitOK, "^Pending: nothing is canceled"))
+	bob.approve(number, `cancel payout ID "owed"`, "hasn't seen one approved")
+	carol.run("payout cancel --unknown owed --wait", cli.ExitOK, "^state +canceled", "^In force, and final")
+	carol.run("payout create --id owed "+good, cli.ExitPayoutCanceled)
+
 	together(all[:3], "wallet watch --gap-limit 4000 --wait", "approved")
 	alice.run("wallet watch --gap-limit 4000", cli.ExitOK, "4000 for --gap-limit")
 	alice.run("wallet watch --gap-limit 0", cli.ExitUsage)
