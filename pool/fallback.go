@@ -74,8 +74,8 @@ type FallbackTx struct {
 type fallbackNode struct {
 	payment *Payment
 
-	// forfeited holds the unpayable accounts if even their total is below the dust limit. The root transaction can't
-	// have a carry output in that case, so their total is added to its fee.
+	// forfeited holds the unpayable accounts if even their total is below the dust limit. There can't be a carry
+	// output in that case, so their total is added to the fee.
 	forfeited BalanceTable
 
 	// first and count locate the node's transactions in FallbackPayout.Txs.
@@ -131,6 +131,34 @@ func NewBatchFallbackPayout(batch UTXO, terms Terms) (*FallbackPayout, error) {
 	return f, nil
 }
 
+// NewSmallFallbackPayout builds the fallback payout for a reward or carry for which [NewFallbackPayout] returns
+// [ErrNoFallbackPayout]. Its fee tiers spend the UTXO directly, like a batch output's, and return the unpayable
+// accounts to the pool. It returns the same errors as NewFallbackPayout. Version 1 of the pool module doesn't use it.
+func NewSmallFallbackPayout(u UTXO, terms Terms) (*FallbackPayout, error) {
+	if err := errors.Join(terms.Validate(), u.checkTable()); err != nil {
+		return nil, err
+	}
+	payees := NewBalanceTable(largestFirst(u.Balances, Account.Payable))
+	if len(payees) == 0 {
+		return nil, ErrNoFallbackPayout
+	}
+
+	// Only the payees are charged, so the budget is that of a batch output with just their balances.
+	p, err := PayBatch(UTXO{Value: payees.Sum(), Balances: payees})
+	if err != nil {
+		return nil, err
+	}
+	p.inputs = []UTXO{u}
+	p.script = u.Script
+
+	f := new(FallbackPayout)
+	f.root, err = f.addLeaf(p, without(u.Balances, payees), terms.FallbackDelay, terms)
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
 // addSplit adds the root or branch transaction that splits u into batch outputs, followed by its descendants. rest
 // holds the unpayable accounts, and lock is the transaction's relative timelock.
 func (f *FallbackPayout) addSplit(
@@ -151,13 +179,7 @@ func (f *FallbackPayout) addSplit(
 		}
 	}
 	children := len(p.outputs)
-
-	if rest.Sum() >= poolDust {
-		p.outputs = append(p.outputs, Output{OutputCarry, rest})
-	} else {
-		node.forfeited = rest
-	}
-	p.outputs = append(p.outputs, Output{Kind: OutputAnchor})
+	node.addLastOutputs(rest)
 
 	// The fee can be up to 1% of what the payees keep. If they have x after paying for the anchor, then fee <=
 	// (x-fee)/100, or equivalently fee <= x/101.
@@ -190,6 +212,17 @@ func (f *FallbackPayout) addSplit(
 	return node, nil
 }
 
+// addLastOutputs adds the carry for the unpayable accounts in rest, unless it would be dust, and then the anchor.
+func (n *fallbackNode) addLastOutputs(rest BalanceTable) {
+	p := n.payment
+	if rest.Sum() >= poolDust {
+		p.outputs = append(p.outputs, Output{OutputCarry, rest})
+	} else {
+		n.forfeited = rest
+	}
+	p.outputs = append(p.outputs, Output{Kind: OutputAnchor})
+}
+
 // afterFee returns a copy of batches with each account's amount taken from t.
 func afterFee(batches []BalanceTable, t BalanceTable) []BalanceTable {
 	result := make([]BalanceTable, len(batches))
@@ -209,8 +242,13 @@ func (f *FallbackPayout) addFeeTiers(batch UTXO, lock uint16, terms Terms) (*fal
 	if err != nil {
 		return nil, err
 	}
-	p.outputs = append(p.outputs, Output{Kind: OutputAnchor})
+	return f.addLeaf(p, nil, lock, terms)
+}
+
+// addLeaf adds the fee tiers of p, which has an output for each payee. rest holds its input's unpayable accounts.
+func (f *FallbackPayout) addLeaf(p *Payment, rest BalanceTable, lock uint16, terms Terms) (*fallbackNode, error) {
 	node := &fallbackNode{payment: p, first: len(f.Txs)}
+	node.addLastOutputs(rest)
 
 	weight := p.Weight()
 	for i, rate := range feeTierRates {
@@ -218,7 +256,7 @@ func (f *FallbackPayout) addFeeTiers(batch UTXO, lock uint16, terms Terms) (*fal
 		if fee+AnchorValue > p.budget {
 			break
 		}
-		if _, err := f.add(node, lock+uint16(i)*terms.FeeTierDelay, fee); err != nil {
+		if _, err := f.add(node, lock+uint16(i)*terms.FeeTierDelay, fee+node.forfeited.Sum()); err != nil {
 			return nil, err
 		}
 	}

@@ -110,6 +110,76 @@ func TestRootTxPaysAtMostOnePercentAndLeavesTheCarryAlone(t *testing.T) {
 	}
 }
 
+// TestSmallFallbackPaysTheMinersDirectly checks rule pool-14 at each amount where the result changes.
+func TestSmallFallbackPaysTheMinersDirectly(t *testing.T) {
+	cases := []struct {
+		payable, rest bitcoin.Sat
+		fees          []bitcoin.Sat // none if there's no fallback payout
+		carry         bitcoin.Sat
+	}{
+		{payable: 440},
+		{payable: 1407},
+		{payable: 1408, fees: []bitcoin.Sat{112}},
+		{payable: 1408, rest: 329, fees: []bitcoin.Sat{112 + 329}},
+		{payable: 1579, rest: 330},
+		{payable: 1580, rest: 330, fees: []bitcoin.Sat{155}, carry: 330},
+		{payable: 5000, fees: []bitcoin.Sat{112, 448}},
+		{payable: 12_763, fees: []bitcoin.Sat{112, 448, 1792}},
+		{payable: 17_106, rest: 440, fees: []bitcoin.Sat{155, 620, 2480}, carry: 440},
+	}
+
+	for _, c := range cases {
+		u := utxoOf(1, NewBalanceTable([]Account{{miner(0), c.payable, 1}, {tiny, c.rest, 1}}))
+		if _, err := NewFallbackPayout(u, testTerms); !errors.Is(err, ErrNoFallbackPayout) {
+			t.Errorf("%+v: NewFallbackPayout returned %v, want ErrNoFallbackPayout", c, err)
+		}
+
+		fallback, err := NewSmallFallbackPayout(u, testTerms)
+		if c.fees == nil && errors.Is(err, ErrNoFallbackPayout) {
+			continue
+		}
+		if err != nil || len(fallback.Txs) != len(c.fees) {
+			t.Fatalf("%+v: got %+v and the error %v", c, fallback, err)
+		}
+
+		for i, summary := range fallback.Txs {
+			tx := fallback.Transaction(i)
+			audit(t, tx, u)
+			if lock := uint16(200 + 10*i); summary.Spends != u.OutPoint || summary.Lock != lock || tx.Fee != c.fees[i] {
+				t.Errorf("%+v: tier %d is %+v, want it to spend the UTXO after %d blocks", c, i, summary, lock)
+			}
+			paid := bitcoin.Sat(tx.Tx.TxOut[0].Value)
+			if want := u.Value - c.carry - c.fees[i] - AnchorValue; paid != want {
+				t.Errorf("%+v: tier %d pays the miner %v, want %v", c, i, paid, want)
+			}
+			if c.carry > 0 && (tx.UTXO(1).Value != c.carry || !slices.Equal(tx.UTXO(1).Script, u.Script)) {
+				t.Errorf("%+v: tier %d has the carry %+v", c, i, tx.UTXO(1))
+			}
+		}
+	}
+}
+
+// TestAnyPayableTotalAboveTheLimitHasAFallback checks rule pool-14 for tables of barely payable accounts, which are the
+// most expensive to pay.
+func TestAnyPayableTotalAboveTheLimitHasAFallback(t *testing.T) {
+	for accounts := 1; accounts <= 2*BatchSize+1; accounts++ {
+		table := tableOf(accounts, func(i int) bitcoin.Sat { return (3*miner(i).dustLimit() + 1) / 2 })
+		u := utxoOf(1, Join(table, BalanceTable{{tiny, 400, 1}}))
+
+		fallback, err := NewFallbackPayout(u, testTerms)
+		if errors.Is(err, ErrNoFallbackPayout) {
+			fallback, err = NewSmallFallbackPayout(u, testTerms)
+		}
+
+		switch {
+		case err == nil:
+			audit(t, fallback.Transaction(0), u)
+		case !errors.Is(err, ErrNoFallbackPayout) || table.Sum() >= 2200:
+			t.Errorf("%d payable accounts with %v have no fallback payout: %v", accounts, table.Sum(), err)
+		}
+	}
+}
+
 func TestFallbackWithMoreThan200BatchesHasTwoLevels(t *testing.T) {
 	level.Need(t, level.CI)
 	const n = BatchSize*BatchSize + 1

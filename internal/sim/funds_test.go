@@ -432,9 +432,9 @@ func TestWatchtowerPaysTheMinersWheneverAllMembersDie(t *testing.T) {
 	}
 }
 
-// TestSmallCarryHasNoFallbackPayout shows a limit of rule pool-14. A reward's fallback payout pays a small miner, but
-// once a payday has paid the larger ones, the carry is too small for a root transaction.
-func TestSmallCarryHasNoFallbackPayout(t *testing.T) {
+// TestFallbackPayoutPaysASmallMiner checks rule pool-14. Once a payday has paid the larger miners, the carry is too
+// small for a root transaction.
+func TestFallbackPayoutPaysASmallMiner(t *testing.T) {
 	needMockCrypto(t)
 	for name, hasPayday := range map[string]bool{"before the payday": false, "after the payday": true} {
 		t.Run(name, func(t *testing.T) {
@@ -448,8 +448,8 @@ func TestSmallCarryHasNoFallbackPayout(t *testing.T) {
 
 			w.StopForever()
 
-			if got := w.economy.received(market.Script("small")); (got == 0) != hasPayday {
-				t.Errorf("the miner with 5,000 sat received %v", got)
+			if got := w.economy.received(market.Script("small")); got < 4500 {
+				t.Errorf("the miner with 5,000 sat received %v, want at least 4,500", got)
 			}
 		})
 	}

@@ -2,6 +2,7 @@ package poolstate
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -119,7 +120,7 @@ func (m *Module) recognizeFallback(r record, txid chainhash.Hash) (fallbackSpend
 	recognized := false
 	tables := append(slices.Clip(r.replaced), r.table)
 	for _, table := range slices.Backward(tables) { // newest first, because an output keeps its first record
-		fallback, err := newFallback(r.withTable(m.tables.get(table)), r.state, m.params.Terms)
+		fallback, err := newFallback(r.withTable(m.tables.get(table)), r.state, m.params.Terms, m.version)
 		if err != nil {
 			continue // The members didn't sign a fallback payout for this table.
 		}
@@ -132,12 +133,18 @@ func (m *Module) recognizeFallback(r record, txid chainhash.Hash) (fallbackSpend
 	return spend, recognized
 }
 
-// newFallback builds the fallback payout for a UTXO in the given state.
-func newFallback(utxo pool.UTXO, state pool.State, terms pool.Terms) (*pool.FallbackPayout, error) {
+// newFallback builds the fallback payout for a UTXO in the given state. Version 2 only differs where version 1 has
+// none, so it still recognizes everything that was signed before the upgrade.
+func newFallback(utxo pool.UTXO, state pool.State, terms pool.Terms, version uint32) (*pool.FallbackPayout, error) {
 	if state == pool.Batch {
 		return pool.NewBatchFallbackPayout(utxo, terms)
 	}
-	return pool.NewFallbackPayout(utxo, terms)
+
+	fallback, err := pool.NewFallbackPayout(utxo, terms)
+	if errors.Is(err, pool.ErrNoFallbackPayout) && version >= version2 {
+		return pool.NewSmallFallbackPayout(utxo, terms)
+	}
+	return fallback, err
 }
 
 // recordFallback creates records for all of a fallback payout's outputs that stay in the pool, and notes which of its
@@ -154,7 +161,8 @@ func (m *Module) recordFallback(fallback *pool.FallbackPayout, key bitcoin.Publi
 		r, _ := m.record(tx.Spends)
 		r.fallbackSpends = append(slices.Clip(r.fallbackSpends), fallbackSpend{tx.ID, tx.Fee})
 		m.putRecord(r)
-		if isParent[tx.ID] {
+		mayHaveCarry := tx.Spends == fallback.Txs[0].Spends
+		if isParent[tx.ID] || mayHaveCarry {
 			m.addOutputs(fallback.Transaction(i), record{key: key, parent: tx.Spends})
 		}
 	}

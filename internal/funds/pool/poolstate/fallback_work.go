@@ -22,8 +22,10 @@ type fallbackWork struct {
 	table  module.Hash
 	isLate bool
 
-	// isStarted is set when advanceFallbacks starts the job that computes the fallback payout.
+	// isStarted is set when advanceFallbacks starts the job that computes the fallback payout, and version is the
+	// module's version at the time.
 	isStarted bool
+	version   uint32
 
 	// fallbackFiles is zero until the first job finishes.
 	fallbackFiles
@@ -41,6 +43,9 @@ type fallbackFiles struct {
 	index, fallback pool.Hash
 	tasks           []module.SigningTask
 
+	// hasRoot is true if there's a fallback payout and it starts with a root transaction.
+	hasRoot bool
+
 	// unsigned and files use far more memory than the other fields, so they're dropped after publication.
 	unsigned *pool.FallbackPayout
 	files    []pool.File
@@ -51,11 +56,18 @@ type fallbackFiles struct {
 
 func (w *fallbackWork) isComputed() bool { return w.index != pool.Hash{} }
 
+// isCurrent reports whether w still applies to an output. An upgrade can only add a fallback payout, so it doesn't
+// interrupt the work on an existing one.
+func (w *fallbackWork) isCurrent(output record, version uint32) bool {
+	mayGainFallback := w.version < version && w.fallback == pool.Hash{}
+	return w.table == output.table && w.isLate == output.isLate && !mayGainFallback
+}
+
 // updateFallbacks keeps one fallbackWork for each listed output that has a table.
 func (r *Reactor) updateFallbacks() {
 	fallbacks := make(map[wire.OutPoint]*fallbackWork)
 	for _, l := range r.listing {
-		if work := r.fallbacks[l.outPoint]; work != nil && work.table == l.table && work.isLate == l.isLate {
+		if work := r.fallbacks[l.outPoint]; work != nil && work.isCurrent(l.record, r.state.version) {
 			fallbacks[l.outPoint] = work
 		} else if l.table != noTable {
 			fallbacks[l.outPoint] = &fallbackWork{table: l.table, isLate: l.isLate, listedAt: protocols.Never}
@@ -77,6 +89,7 @@ func (r *Reactor) advanceFallbacks(now protocols.Time, out *module.Effects) prot
 		switch {
 		case !work.isStarted:
 			work.isStarted = true
+			work.version = r.state.version
 			store := func(_ protocols.Time, computed fallbackFiles) { work.fallbackFiles = computed }
 			startJob(&r.jobs, out, r.fallbackJob(l.record), store)
 		case work.publication.isDone:
@@ -98,11 +111,12 @@ func (r *Reactor) fallbackJob(output record) func() fallbackFiles {
 	key, isLive := r.state.chain.Key(output.key)
 	rowsByChunk := r.state.tables.rowsByChunk(output.table)
 	terms := r.state.params.Terms
+	version := r.state.version
 
 	return func() fallbackFiles {
 		var result fallbackFiles
 		table := slices.Concat(rowsByChunk...)
-		fallback, err := newFallback(output.withTable(table), output.state, terms)
+		fallback, err := newFallback(output.withTable(table), output.state, terms, version)
 		switch {
 		case errors.Is(err, pool.ErrNoFallbackPayout) || !isLive || output.isLate:
 			// Publish the table without a fallback payout.
@@ -115,6 +129,7 @@ func (r *Reactor) fallbackJob(output record) func() fallbackFiles {
 			}
 			result.unsigned = fallback
 			result.fallback = fallback.ID()
+			result.hasRoot = fallback.Transaction(0).Outputs[0].Kind != pool.OutputPayee
 		}
 
 		result.index, result.files = pool.BalanceTableFiles(table, result.unsigned)

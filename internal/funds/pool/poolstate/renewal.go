@@ -17,9 +17,9 @@ import (
 // federation prevents this by renewing the UTXO in time. Spending it to the pool's current address invalidates the
 // fallback payout and restarts the timelock (spec pool-13).
 
-// isRenewalDue reports whether r's output is free and should be renewed (spec pool-13). hasFallback is false if the
-// output is too small for a fallback payout.
-func (m *Module) isRenewalDue(r record, hasFallback bool) bool {
+// isRenewalDue reports whether r's output is free and should be renewed (spec pool-13). hasRoot is false if the
+// output has no fallback payout, or is too small for one with a root transaction.
+func (m *Module) isRenewalDue(r record, hasRoot bool) bool {
 	utxo, exists := m.chain.Output(r.outPoint)
 	if !exists || r.state == pool.Batch || !m.wallet.IsFree(utxo) {
 		return false
@@ -39,7 +39,7 @@ func (m *Module) isRenewalDue(r record, hasFallback bool) bool {
 	}
 
 	isAtOlderKey := r.key != m.keys[len(m.keys)-1].treasury
-	return m.isOld(utxo) && (hasFallback || isAtOlderKey)
+	return m.isOld(utxo) && (hasRoot || isAtOlderKey)
 }
 
 // isOld reports whether an output has reached renewal age.
@@ -49,7 +49,7 @@ func (m *Module) isOld(utxo chainstate.Output) bool {
 
 // planRenewal builds the first attempt of a renewal, or returns an error explaining why it can't start.
 //
-// It assumes that every output with a balance table has a fallback payout, even though some are too small for one. It
+// It assumes that every output with a balance table has a root transaction, even though some are too small for one. It
 // may only read the replicated state, which doesn't include fallback payouts. Each member computes those in background
 // jobs.
 func (m *Module) planRenewal(op wire.OutPoint) (wallet.Attempt, error) {

@@ -116,7 +116,11 @@ func (k *walk) collectTxs() {
 	}
 	table := k.pool().BalanceTable(u.OutPoint)
 	utxo := pool.UTXO{OutPoint: u.OutPoint, Value: u.Value, Script: u.Script, Balances: table}
-	if fallback, err := build(utxo, k.terms); err == nil {
+	fallback, err := build(utxo, k.terms)
+	if err != nil && u.State != pool.Batch {
+		fallback, err = pool.NewSmallFallbackPayout(utxo, k.terms)
+	}
+	if err == nil {
 		add(fallback.Transaction(0).Tx)
 		add(fallback.Transaction(k.IntN(len(fallback.Txs))).Tx)
 	}
