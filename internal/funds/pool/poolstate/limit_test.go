@@ -3,6 +3,8 @@ package poolstate_test
 import (
 	"testing"
 
+	"github.com/btcsuite/btcd/wire/v2"
+
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
@@ -150,4 +152,61 @@ func TestRaisedLimitPaysTheRestOnce(t *testing.T) {
 	}
 	w.wantExactAccounts()
 	w.wantIdle()
+}
+
+// TestConflictedPaydayCountsTowardTheDailyLimit checks rule policy-3. A reorg can revive the fan-out, which then pays
+// without another vote.
+func TestConflictedPaydayCountsTowardTheDailyLimit(t *testing.T) {
+	cases := map[string]struct {
+		version uint32
+		upgrade bool
+		counts  bool
+	}{
+		"version 1": {version: 1},
+		"version 2": {version: 2, counts: true},
+		"upgrade":   {version: 1, upgrade: true, counts: true},
+	}
+
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, setup{version: c.version, limits: policy.Limits{Daily: 3 * btc}})
+			fanOut := w.conflictPayday()
+			if c.upgrade {
+				w.Upgrade(poolstate.Name)
+				w.Members[0].Restart()
+			}
+			w.mine(1)
+
+			// The fallback payout's batch output always counts, and it's worth less than 1 BTC.
+			if used := w.Members[0].App.policy.Used(); (used > 2*btc) != c.counts {
+				t.Errorf("%v of the limit is used, want the payday's 2 BTC to count: %t", used, c.counts)
+			}
+
+			w.reorg(2, fanOut)
+			w.mine(3)
+			w.wantPaid("bob", btc, 1)
+			if used := w.Members[0].App.policy.Used(); used < 2*btc || used > 2*btc+10_000 {
+				t.Errorf("%v of the limit is used after the reorg, want the payday once", used)
+			}
+		})
+	}
+}
+
+// conflictPayday decides a payday of 2 BTC, and then has a fallback payout take its conflict input. It returns the
+// signed fan-out.
+func (w *world) conflictPayday() *wire.MsgTx {
+	taken := w.reward(btc, weights{"alice": 1})
+	w.reward(btc, weights{"bob": 1})
+	wt := w.newWatchtower()
+	wt.poll()
+	rootTx := wt.rootTxOf(taken)
+	w.skip(100)
+	fanOut := w.market.Mempool()[0]
+	w.market.MineEmpty(100)
+
+	if _, err := w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{rootTx}, IgnoreMempool: true}); err != nil {
+		w.t.Fatal(err)
+	}
+	w.sync()
+	return fanOut
 }
