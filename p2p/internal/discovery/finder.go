@@ -1,7 +1,7 @@
 // Package discovery finds peer addresses. A member learns the other members' addresses from its configuration, from
 // earlier connections and from the signed address records that members gossip. A node that only knows a seed node
 // queries a Kademlia DHT. Addresses are only hints; the Noise handshake authenticates whichever peer answers. The
-// formats and limits are specified in docs/spec/transport.md.
+// formats are specified in docs/spec/transport.md.
 //
 //   - book.go stores members' addresses and persists them across restarts.
 //   - gossip.go gossips addresses between members.
