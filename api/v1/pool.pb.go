@@ -606,7 +606,7 @@ type Pool struct {
 	FederationFeeBasisPoints int32 `protobuf:"varint,8,opt,name=federation_fee_basis_points,json=federationFeeBasisPoints,proto3" json:"federation_fee_basis_points,omitempty"`
 	// The address that receives the federation fee, if any.
 	FederationFeeAddress string `protobuf:"bytes,9,opt,name=federation_fee_address,json=federationFeeAddress,proto3" json:"federation_fee_address,omitempty"`
-	// The smallest share of a reward that opens an account, in satoshis. Smaller shares go to the other miners.
+	// The smallest share of a reward that always opens an account, in satoshis. Smaller ones may go to other miners.
 	MinCreditSat int64 `protobuf:"varint,10,opt,name=min_credit_sat,json=minCreditSat,proto3" json:"min_credit_sat,omitempty"`
 	// The value of the UTXOs that haven't been divided among miners yet. This and the next three amounts don't overlap,
 	// and add up to the total owed to miners. See Miner for their meanings.
@@ -2393,7 +2393,7 @@ type Reward_Redistribution struct {
 	NoAddressPercent float64 `protobuf:"fixed64,1,opt,name=no_address_percent,json=noAddressPercent,proto3" json:"no_address_percent,omitempty"`
 	// What those logins would have been credited, in satoshis.
 	NoAddressSat int64 `protobuf:"varint,2,opt,name=no_address_sat,json=noAddressSat,proto3" json:"no_address_sat,omitempty"`
-	// The share of the total weight that belongs to miners who earned too little to open an account, from 0 to 100.
+	// The share of the total weight that belongs to miners whose shares didn't open an account, from 0 to 100.
 	BelowMinimumPercent float64 `protobuf:"fixed64,3,opt,name=below_minimum_percent,json=belowMinimumPercent,proto3" json:"below_minimum_percent,omitempty"`
 	// What those miners would have been credited, in satoshis.
 	BelowMinimumSat int64 `protobuf:"varint,4,opt,name=below_minimum_sat,json=belowMinimumSat,proto3" json:"below_minimum_sat,omitempty"`

@@ -72,7 +72,7 @@ func (t *termFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&t.feeAddress, "federation-fee-address", "",
 		"`address` that receives the federation fee")
 	flags.StringVar(&t.minCredit, "min-credit", fmt.Sprintf("%dsat", p.MinCredit),
-		"minimum `amount` a miner must earn from one block to get an account")
+		"`amount` from one block that always opens an account; less has a proportional chance")
 	cmd.MarkFlagsRequiredTogether("federation-fee", "federation-fee-address")
 	cmd.SetUsageFunc(groupedUsage)
 }

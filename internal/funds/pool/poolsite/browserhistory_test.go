@@ -230,7 +230,7 @@ func TestThePageSaysWhatTheHistoryCovers(t *testing.T) {
 	s.Publish(s.entries[:3]...)
 	s.respond(http.StatusOK, asUnknown(historyAt(hoursAgo(5))))
 	s.visit(stranger)
-	s.AwaitText(unknownMiner, "only cover blocks that paid this federation", "earn 0.00000100 BTC", oldHistory)
+	s.AwaitText(unknownMiner, "only cover blocks that paid this federation", "than 0.00000100 BTC", oldHistory)
 	s.WantNoText("you mine to", "you’ll be credited")
 	s.CheckLayout("miner-no-records")
 }

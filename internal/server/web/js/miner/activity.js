@@ -69,8 +69,8 @@ function noRecords({ history, report, statement }) {
   const isEmpty = !history.inFlight && !history.activity.length;
   if (!isUnknown) return isEmpty ? note('No activity in this server’s records.') : '';
 
-  const minimum = note(html`A new address normally needs to earn ${btc(statement.minCredit)} from a single block to be
-    credited. Smaller amounts go to the other miners.`);
+  const minimum = note(html`A new address that earns less than ${btc(statement.minCredit)} from a block isn’t always
+    credited. If it isn’t, the amount goes to the other miners.`);
   return html`<p class="note">This server has no record of a credit or payment for this address.</p>
     ${note(`Its records only cover blocks that paid this federation, including their coinbase payments, and the
       federation’s own payments. They don’t cover mining shares.`)}
