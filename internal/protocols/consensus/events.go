@@ -28,8 +28,8 @@ type Ahead struct {
 // MissingVote reports that a peer has a vote signed by this member that isn't in this member's records.
 //
 // If Copied is false, the database is probably an older copy, and the member abstains until Slot is decided. If Copied
-// is true, a second process is running with the same identity, and the member abstains until [Machine.ForceVoting] is
-// called.
+// is true, a second process is running with the same identity, and the member abstains until it's started with
+// [Config].Restored or [Machine.ForceVoting] is called.
 type MissingVote struct {
 	Slot   uint64 // slot of the missing vote
 	Copied bool

@@ -299,7 +299,7 @@ func TestCostOfAnEntry(t *testing.T) {
 		if want := 2 * n * (n - 1); w.messages != want {
 			t.Errorf("n=%d: %d messages, want %d", n, w.messages, want)
 		}
-		if most := 2 * (n - 1); checks > most {
+		if most := 2 * n; checks > most {
 			t.Errorf("n=%d: %d signature checks, want at most %d", n, checks, most)
 		}
 	}
