@@ -16,7 +16,8 @@ import (
 func TestTheAmountOfAPayoutIncludesItsRest(t *testing.T) {
 	order := &pb.PayoutOrder{RestAddress: "address"}
 	payouts := map[string]*pb.Payout{
-		"the rest":                    {},
+		"0.00000000 BTC":              {}, // an ID that was canceled before any list was approved
+		"the rest":                    {RowCount: 1},
 		"0.00000005 BTC and the rest": {AmountSat: 5, QueuedSat: 5, Order: order},
 		"0.00000070 BTC":              {Order: order, Parts: []*pb.Payout_Part{{AmountSat: 70}}},
 		"0.00000075 BTC":              {AmountSat: 5, Parts: []*pb.Payout_Part{{AmountSat: 5}, {AmountSat: 70}}},
