@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/sim/moduletest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
@@ -88,6 +89,42 @@ func TestCancelIDSurvivesLosingTheRace(t *testing.T) {
 	w.wantState("a", treasury.Canceled)
 }
 
+// TestCancelIDAndListInOneEntry checks rules treasury-3 and treasury-8 for both orders. The entry also accepts an
+// unrelated payout, which a waiting one joins.
+func TestCancelIDAndListInOneEntry(t *testing.T) {
+	l := list("a", 50_000)
+	orders := map[string][][]byte{
+		"list first":         {proposal(l), cancelID("a")},
+		"cancellation first": {cancelID("a"), proposal(l)},
+	}
+	for name, bodies := range orders {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, options{})
+			w.fund(btc)
+			w.setRate(10)
+			small, other := w.pay(list("small", 2000)), list("other", 50_000)
+			var open []*moduletest.Proposal
+			for _, body := range append(bodies, proposal(other)) {
+				open = append(open, w.Members[1].Open(treasury.Name, body))
+			}
+			w.Together(func() {
+				for _, r := range open {
+					for _, m := range w.Members {
+						m.Vote(r, true)
+					}
+				}
+			})
+
+			w.Members[0].Restart()
+			w.step(2)
+			w.wantState("a", treasury.Canceled)
+			w.wantUnpaid(l)
+			w.wantPaid(small)
+			w.wantPaid(other)
+		})
+	}
+}
+
 func TestCancelIDIsTooLateForAConfirmedPayout(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc)
@@ -134,4 +171,25 @@ func TestSmallPayoutJoinsALaterOne(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestCancelingAPayoutKeepsItsJoiner checks rules treasury-5 and treasury-8 when a payment's payouts are out of order.
+func TestCancelingAPayoutKeepsItsJoiner(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(btc)
+	w.setRate(10)
+	small, later := w.pay(list("small", 2000)), w.pay(list("later", btc/2))
+	if a, b := w.payment("small").ID, w.payment("later").ID; a != b {
+		t.Fatalf("the payouts are in payments %d and %d, want one", a, b)
+	}
+
+	w.MustDecide(treasury.Name, cancelID("later"))
+	w.Members[0].Restart()
+	w.step(4)
+	w.mine(wallet.FinalDepth)
+
+	w.wantState("later", treasury.Canceled)
+	w.wantUnpaid(later)
+	w.wantState("small", treasury.Paid)
+	w.wantPaid(small)
 }
