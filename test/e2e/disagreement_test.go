@@ -82,8 +82,7 @@ func TestMembersThatDisagreeAboutARuleAreToldAndRecover(t *testing.T) {
 func buildStricter(t *testing.T, dir string) (program string) {
 	t.Helper()
 	const path = "../../internal/modules/keys/proposal.go"
-	stricter := patched(t, path, patch{`case name == "" ||`, `case strings.Contains(name, "..") || name == "" ||`})
-	return buildNewer(t, dir, map[string]string{path: stricter})
+	return buildPatched(t, dir, path, `case name == "" ||`, `case strings.Contains(name, "..") || name == "" ||`)
 }
 
 // checkDisagreement returns an error unless a member's status fails with the given cause and refers to the guide.

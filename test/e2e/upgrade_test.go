@@ -1,61 +1,60 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/testutil/daemons"
 	"github.com/frostfed/frostfed/internal/testutil/kit"
-	"github.com/frostfed/frostfed/internal/testutil/level"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 var previousRelease = flag.String("previous", "",
-	"absolute path of the frostfed binary from which the upgrade test starts (default: a build of this tree)")
+	"absolute path of the frostfed binary from which the upgrade test starts (default: this tree, at version 1)")
 
-// These constants describe version 2 of the treasury in testdata/treasuryv2.go.
-const (
-	belowMinimum  = 5_000 // satoshis; version 2 refuses to pay this amount
-	snapshotTagV2 = "\xff\xff\xff\xfftreasury 2"
-)
+// olderProgram returns the previous release, or a build of this tree that only supports version 1 of each module.
+func olderProgram(t *testing.T, dir string) string {
+	t.Helper()
+	if *previousRelease != "" {
+		return *previousRelease
+	}
+	const newest = "versioned.NewestVersion()"
+	return buildPatched(t, dir, "../../protocols/module/module.go", newest, "min("+newest+", 1)")
+}
 
 // The test follows docs/operations/upgrade.md, and checks rules upgrades-2 and upgrades-3 with real processes.
 func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
-	level.Need(t, level.CI)
 	const alice, bob, carol, dave = 0, 1, 2, 3
 	f := &upgradingFederation{federation: newFederation(t)}
-	older, newer := upgradePrograms(t, f.dir)
-	for _, name := range []string{"alice", "bob", "carol", "dave"} {
-		m := daemons.NewMember(t, older, name, filepath.Join(f.dir, name))
-		m.Init(f.Node, f.Node.Addr, "--listen", freeMultiaddr(t))
-		f.Members = append(f.Members, m)
-	}
-	f.CreateByFiles()
-	f.Start()
-	f.AwaitHealth()
+	older, newer := olderProgram(t, f.dir), must.Get(program())
+	f.create(older, "alice", "bob", "carol", "dave")
 
-	oldAddress, err := f.Members[alice].API.CreateReceivingAddress(t.Context(),
-		&pb.CreateReceivingAddressRequest{ReceivingAddress: new(pb.ReceivingAddress)})
-	if err != nil {
-		t.Fatal(err)
+	// The older release locks bonds, divides a reward, uses a reference, queues a payout and makes backups.
+	oldAddress := must.Get(f.Members[alice].API.CreateReceivingAddress(t.Context(),
+		&pb.CreateReceivingAddressRequest{ReceivingAddress: new(pb.ReceivingAddress)})).Address
+	for _, m := range f.Members {
+		f.deposit(m.Await(`^pay to +(\S+)`, "bond", "status")[1], bondDeposit, 1)
 	}
-	f.FundAt(oldAddress.Address, 3)
+	f.findBlock()
+	f.deposit(oldAddress, daemons.Reward, 3)
+	f.Mine(100)
+	f.awaitTransaction(len(f.Members), "") // the first bond transaction
+	f.Mine(bond.Confirmations)
+	f.createOrdersKey()
+	f.sign("pay Ann", "7")
+	must.Do(t, f.order(underfunded, 3*daemons.Reward+daemons.PayeeAmount))
+	for _, m := range f.Members {
+		m.Run("backup", "create", m.Dir+".backup", "--work-factor", "10")
+	}
 
 	f.replace(alice, newer, "new rules", "ok", "version 2 of module treasury")
 	f.replace(bob, newer, "quorum", "ok", "3 other members are responding")
@@ -70,8 +69,13 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	f.Members[dave].Await(`an upgrade is waiting for dave:`, "status")
 
 	// Three members run the newer binary, but the rules and the stored layout are still version 1.
-	if err := f.order("small-before", belowMinimum); err != nil {
-		t.Fatalf("a small payout under version 1: %v, want it accepted", err)
+	f.awaitVersions(1)
+	if _, err := f.Members[alice].Try(cancelUnknown("early")...); !strings.Contains(fmt.Sprint(err), "version 2") {
+		t.Errorf("canceling an unknown ID under version 1: %v, want a refusal that mentions version 2", err)
+	}
+	f.findBlock()
+	if got := f.smallMinersBalance(); got != 0 {
+		t.Errorf("the small miners have %d sat under version 1, want 0", got)
 	}
 	f.stop(alice)
 	if hasSnapshotV2(t, f.Members[alice]) {
@@ -85,9 +89,10 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 
 	f.replace(dave, newer, "new rules", "warning", "the last member")
 	f.awaitUpgradeWaitsFor()
-	for _, m := range f.Members {
-		m.Await(`"module":"treasury","current":"2"`, "status", "--json")
-	}
+	f.awaitVersions(2)
+	f.awaitState(f.orders[len(f.orders)-1].payoutID, pb.Payout_STATE_PAYING)
+	f.awaitState(underfunded, pb.Payout_STATE_QUEUED)
+	f.settle()
 
 	// The older binary is refused whether or not the daemon is running, and leaves the records untouched.
 	stale := f.Members[bob].Using(older)
@@ -109,333 +114,108 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 		t.Error("the older binary changed the records")
 	}
 
-	// Bob restarts from a version 2 snapshot, so Upgrade doesn't run. Without alice, each payout needs his vote.
+	// Bob restarts from a version 2 snapshot, so Upgrade doesn't run. Without alice, each decision needs his vote.
 	if !hasSnapshotV2(t, stale) {
 		t.Error("bob did not store a version 2 snapshot")
 	}
 	f.Members[bob].Start()
 	f.AwaitHealth()
 	f.stop(alice)
-	for _, m := range f.Running() {
-		err := orderAt(t.Context(), m, "small-after", belowMinimum)
-		if err == nil || !strings.Contains(err.Error(), "minimum of 10000 sat") {
-			t.Errorf("%s: a small payout under version 2: %v, want a refusal that mentions the minimum", m.Name, err)
-		}
+	f.wantUnknownIDCanBeCanceled()
+	f.findBlock()
+	if f.smallMinersBalance() == 0 {
+		t.Error("the small miners have nothing under version 2")
 	}
 
-	// This payout is large enough to need both a new deposit to the old address and the outputs from before the
-	// upgrade.
-	f.settle()
-	f.FundAt(oldAddress.Address, 1)
-	balance, err := f.Members[bob].API.GetBalance(t.Context(), new(pb.GetBalanceRequest))
-	if err == nil {
-		err = f.order("nearly-all", balance.SpendableSat-daemons.PayeeAmount)
+	// The older release's backups are still good, and alice replaces her data directory with hers.
+	for _, m := range f.Members {
+		m.Run("backup", "check", m.Dir+".backup", "--recovery", f.Members[bob].Dir+"/recovery.json")
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	f.Members[alice].Start()
+	restored := f.Members[alice]
+	must.Do(t, os.RemoveAll(restored.Dir))
+	restored.Run("backup", "restore", restored.Dir+".backup", "--work-factor", "10")
+	restored.Rejoin(f.Members[bob])
+	restored.Start()
 	f.AwaitHealth()
+
+	// The queued payout needs both a new deposit to the old address and the outputs from before the upgrade.
+	f.deposit(oldAddress, daemons.Reward, 1)
+	f.Mine(100)
+	f.confirm(underfunded)
+	balance := must.Get(f.Members[bob].API.GetBalance(t.Context(), new(pb.GetBalanceRequest)))
+	must.Do(t, f.order("nearly-all", balance.SpendableSat-daemons.PayeeAmount))
 	f.settle()
-	f.audit(oldAddress.Address)
+	f.awaitPaydays()
+	f.wantLargeDonationReplacesASmallOne()
+	f.audit()
+
+	// Without dave, a signature takes the share that alice restored.
+	f.stop(dave)
+	for _, m := range f.Running() {
+		_, err := m.Try(signOrder("pay Ben", "7")...)
+		if !strings.Contains(fmt.Sprint(err), "exit status 4") {
+			t.Errorf("%s: reusing the reference: %v, want exit code 4", m.Name, err)
+		}
+	}
+	f.sign("pay Ben", "8")
 }
 
 // A federation that the newer release creates never upgrades, but must follow the new rules from the start
 // (upgrades-1).
 func TestNewCharterStartsUnderTheNewRules(t *testing.T) {
-	level.Need(t, level.CI)
-	f := newFederation(t)
-	_, newer := upgradePrograms(t, f.dir)
-	for _, name := range []string{"alice", "bob"} {
-		m := daemons.NewMember(t, newer, name, filepath.Join(f.dir, name))
-		m.Init(f.Node, f.Node.Addr, "--listen", freeMultiaddr(t))
-		f.Members = append(f.Members, m)
-	}
-	f.CreateByFiles()
-	f.Start()
-	f.AwaitHealth()
+	f := &upgradingFederation{federation: newFederation(t)}
 
-	err := orderAt(t.Context(), f.Members[0], "small", belowMinimum)
+	f.create(must.Get(program()), "alice", "bob")
 
-	if want := "minimum of 10000 sat, which has applied since slot 0"; !strings.Contains(fmt.Sprint(err), want) {
-		t.Errorf("a small payout: %v, want a refusal that mentions the %s", err, want)
+	f.awaitVersions(2)
+	f.wantUnknownIDCanBeCanceled()
+	f.stop(0)
+	if versions := must.Get(replica.StoredVersions(storedRecords(t, f.Members[0]))); versions != nil {
+		t.Errorf("the federation has upgraded to %v, want it to start there", versions)
 	}
 }
 
-// upgradePrograms returns the previous release, and a build of this tree with version 2 of the treasury.
-func upgradePrograms(t *testing.T, dir string) (older, newer string) {
-	t.Helper()
-	older, err := program()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if *previousRelease != "" {
-		older = *previousRelease
-	}
-
-	const wiring = "../../internal/funds/wiring/"
-	source := patched(t, wiring+"wiring.go",
-		patch{"Module: b.Treasury,", "Module: &treasuryV2{Module: b.Treasury},"},
-		patch{"policy.Module{}, new(treasury.Module)", "policy.Module{}, new(treasuryV2)"},
-		patch{"NewModuleSpec(new(treasury.Module)", "NewModuleSpec(new(treasuryV2)"},
-	)
-	return older, buildNewer(t, dir, map[string]string{
-		wiring + "wiring.go":     source,
-		wiring + "treasuryv2.go": patched(t, "testdata/treasuryv2.go"),
-	})
+func cancelUnknown(payoutID string) []string {
+	return []string{"payout", "cancel", "--unknown", payoutID}
 }
 
-// buildNewer builds this tree into dir, with each file in replace swapped for the one that it maps to.
-func buildNewer(t *testing.T, dir string, replace map[string]string) (program string) {
-	t.Helper()
-	content, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		t.Fatal(err)
-	}
-	overlay := filepath.Join(t.TempDir(), "overlay.json")
-	if err := os.WriteFile(overlay, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
-
-	program = filepath.Join(dir, "frostfed-newer")
-	build := exec.Command("go", "build", "-overlay", overlay, "-ldflags=-s -w", "-o", program, "../../cmd/node")
-	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the newer binary: %v\n%s", err, output)
-	}
-	return program
-}
-
-type patch struct{ from, to string }
-
-// patched returns the path of a modified copy of a source file.
-func patched(t *testing.T, path string, patches ...patch) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	source := string(content)
-	for _, p := range patches {
-		if n := strings.Count(source, p.from); n != 1 {
-			t.Fatalf("%s contains %q %d times, want once", path, p.from, n)
-		}
-		source = strings.Replace(source, p.from, p.to, 1)
-	}
-
-	copied := filepath.Join(t.TempDir(), filepath.Base(path))
-	if err := os.WriteFile(copied, []byte(source), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return copied
-}
-
-// An upgradingFederation remembers the payouts that its members have approved.
-type upgradingFederation struct {
-	*federation
-	orders []approvedOrder
-}
-
-type approvedOrder struct {
-	payoutID string
-	amount   int64
-}
-
-// replace swaps a member's binary as the guide describes, once the check reports the given finding. One payout is in
-// progress when the member stops, and the others sign a second payout without it.
-func (f *upgradingFederation) replace(i int, program, check, verdict, seen string) {
+// wantUnknownIDCanBeCanceled checks version 2 of rule treasury-8.
+func (f *upgradingFederation) wantUnknownIDCanBeCanceled() {
 	f.T.Helper()
-	kit.Eventually(f.T, f.Members[i].Name+" passes the upgrade check", func(context.Context) error {
-		return checkUpgrade(f.Members[i].Using(program), check, verdict, seen)
-	})
-	pay := func() {
-		if err := f.order(fmt.Sprint("payout-", len(f.orders)), daemons.PayeeAmount); err != nil {
-			f.T.Fatalf("payout while replacing %s's binary: %v", f.Members[i].Name, err)
+	const payoutID = "paid-by-hand"
+	for _, m := range f.Running() {
+		m.Run(cancelUnknown(payoutID)...)
+	}
+
+	f.awaitState(payoutID, pb.Payout_STATE_CANCELED)
+	for _, m := range f.Running() {
+		err := orderAt(f.T.Context(), m, payoutID, daemons.PayeeAmount)
+		if !strings.Contains(fmt.Sprint(err), "cancel") {
+			f.T.Errorf("%s: ordering a canceled ID: %v, want a refusal that says so", m.Name, err)
 		}
 	}
-	pay()
-	f.stop(i)
-	pay()
-	f.settle()
-	pay() // This payout is still unconfirmed when the last member starts and activates the new rules.
-	f.Members[i] = f.Members[i].Using(program)
-	f.Members[i].Start()
-	f.AwaitHealth()
 }
 
-func (f *upgradingFederation) stop(i int) {
+// wantLargeDonationReplacesASmallOne checks version 2 of rule bonds-9. It makes a bond transaction due by rotating the
+// treasury key, which also runs a ceremony under version 2 of the keys module.
+func (f *upgradingFederation) wantLargeDonationReplacesASmallOne() {
 	f.T.Helper()
-	m := f.Members[i]
-	if code := m.Process.Terminate(f.T); code != 0 {
-		f.T.Fatalf("%s: exit code after SIGTERM = %d, want 0", m.Name, code)
-	}
-	m.Process = nil
-}
+	address := f.bondStatus().ReserveAddress
+	f.deposit(address, smallDonation, bond.MaxDonations)
+	f.Mine(1)
+	f.deposit(address, daemons.Reward, 1)
+	f.Mine(97) // Only the small donations are mature.
 
-// order has all running members approve a payout. It doesn't wait for the payment.
-func (f *upgradingFederation) order(payoutID string, amount int64) error {
-	running := f.Running()
-	errs := make([]error, len(running))
-	var callers sync.WaitGroup
-	for i, m := range running {
-		callers.Go(func() { errs[i] = orderAt(f.T.Context(), m, payoutID, amount) })
+	for _, m := range f.Members[:3] {
+		m.Run("key", "rotate")
 	}
-	callers.Wait()
-	f.orders = append(f.orders, approvedOrder{payoutID, amount})
-	return errors.Join(errs...)
-}
+	inputs := 1 + len(f.Members) + bond.MaxDonations
+	first := f.awaitTransaction(inputs, "")
+	f.MineTo(daemons.Payee("miner"), 0, wallet.BumpAge)
+	f.awaitTransaction(inputs, first)
+	f.Mine(bond.Confirmations)
 
-func orderAt(ctx context.Context, m *daemons.Member, payoutID string, amount int64) error {
-	ctx, cancel := context.WithTimeout(ctx, kit.WaitTimeout)
-	defer cancel()
-	order := &pb.PayoutOrder{Payees: []*pb.Payee{{Address: daemons.Payee(payoutID), AmountSat: amount}}}
-	_, err := m.API.Approve(ctx, daemons.PayoutApproval(payoutID, order))
-	return err
-}
-
-// settle mines the federation's transactions until all approved payouts are confirmed.
-func (f *upgradingFederation) settle() {
-	f.T.Helper()
-	for _, order := range f.orders {
-		kit.Eventually(f.T, order.payoutID+" is confirmed", func(ctx context.Context) error {
-			payout, err := f.Running()[0].API.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + order.payoutID})
-			if err != nil || payout.State == pb.Payout_STATE_CONFIRMED || payout.State == pb.Payout_STATE_PAID {
-				return err
-			}
-			if len(payout.Parts) > 0 && f.Node.InMempool(ctx, payout.Parts[0].Txid) == nil {
-				f.Mine(1)
-			}
-			return fmt.Errorf("the payout is %v", payout)
-		})
+	if got := f.bondStatus().ReserveSat; got < daemons.Reward {
+		f.T.Errorf("the fee reserve is %d sat, want it to include the donation of %d", got, daemons.Reward)
 	}
-}
-
-// awaitUpgradeWaitsFor waits until every member reports that the upgrade is waiting for exactly the named members.
-func (f *upgradingFederation) awaitUpgradeWaitsFor(want ...string) {
-	f.T.Helper()
-	f.Await(fmt.Sprint("the upgrade waits for ", want), func(ctx context.Context, m *daemons.Member) error {
-		status, err := m.API.GetStatus(ctx, new(pb.GetStatusRequest))
-		var got []string
-		for _, wait := range status.GetWaits() {
-			if wait.Reason == pb.Wait_REASON_UPGRADE {
-				got = append(got, xslices.Map(wait.Members, (*pb.MemberRef).GetDisplayName)...)
-			}
-		}
-		slices.Sort(got)
-		if err == nil && !slices.Equal(slices.Compact(got), want) {
-			err = fmt.Errorf("waiting for %v", got)
-		}
-		return err
-	})
-}
-
-// audit compares the chain with the approved payouts and each member's ledger. All deposits went to oldAddress, and the
-// last payout must have spent nearly all funds.
-func (f *upgradingFederation) audit(oldAddress string) {
-	t := f.T
-	t.Helper()
-	call := func(result any, method string, params ...any) {
-		if err := f.Node.Call(t.Context(), result, method, params...); err != nil {
-			t.Fatalf("call %s on the Bitcoin node: %v", method, err)
-		}
-	}
-	type output struct {
-		txid  string
-		index uint32
-	}
-
-	var height int
-	call(&height, "getblockcount")
-	scriptOf := func(address string) string {
-		script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(script)
-	}
-	received := make(map[string][]int64) // by script
-	for _, order := range f.orders {
-		received[scriptOf(daemons.Payee(order.payoutID))] = nil
-	}
-
-	owned := make(map[output]int64)
-	oldScript := scriptOf(oldAddress)
-	for h := range height {
-		var hash string
-		call(&hash, "getblockhash", h+1)
-		for i, tx := range f.Node.Block(t, hash).Transactions {
-			for _, in := range tx.TxIn {
-				delete(owned, output{in.PreviousOutPoint.Hash.String(), in.PreviousOutPoint.Index})
-			}
-			// Only the federation sends transactions, so every output is either a payee's or change.
-			for index, out := range tx.TxOut {
-				script := string(out.PkScript)
-				if amounts, isPayee := received[script]; isPayee {
-					received[script] = append(amounts, out.Value)
-				} else if i > 0 || script == oldScript {
-					owned[output{tx.TxID(), uint32(index)}] = out.Value
-				}
-			}
-		}
-	}
-
-	for _, order := range f.orders {
-		if got := received[scriptOf(daemons.Payee(order.payoutID))]; !slices.Equal(got, []int64{order.amount}) {
-			t.Errorf("the chain paid %v sat for %s, want %d once", got, order.payoutID, order.amount)
-		}
-	}
-
-	var onChain int64
-	for _, value := range owned {
-		onChain += value
-	}
-	if onChain > daemons.PayeeAmount {
-		t.Errorf("the federation still holds %d sat, want at most %d", onChain, daemons.PayeeAmount)
-	}
-
-	f.Await("the ledger equals the chain", func(ctx context.Context, m *daemons.Member) error {
-		ledger, err := m.API.ListLedgerEntries(ctx, &pb.ListLedgerEntriesRequest{PageSize: 500})
-		var sum int64
-		for _, entry := range ledger.GetLedgerEntries() {
-			sum += entry.InSat - entry.OutSat - entry.FeeSat
-		}
-		if err == nil && sum != onChain {
-			err = fmt.Errorf("the ledger sums to %d sat, but the chain has %d", sum, onChain)
-		}
-		return err
-	})
-}
-
-// checkUpgrade runs 'frostfed doctor --preflight' with the member's binary. It returns an error unless the report has
-// the given finding and the command fails if and only if that finding is a problem.
-func checkUpgrade(m *daemons.Member, name, verdict, seen string) error {
-	output, runErr := m.Try("doctor", "--preflight", "--json")
-	type check struct{ Name, Verdict, Seen string }
-	var report struct{ Checks []check }
-	if err := json.Unmarshal([]byte(output), &report); err != nil {
-		return errors.Join(runErr, err)
-	}
-	isWanted := func(c check) bool { return c.Name == name && c.Verdict == verdict && strings.Contains(c.Seen, seen) }
-	if !slices.ContainsFunc(report.Checks, isWanted) || (runErr != nil) != (verdict == "problem") {
-		return errors.Join(runErr,
-			fmt.Errorf("%s: want the verdict %s for %q with %q, got:\n%s", m.Name, verdict, name, seen, output))
-	}
-	return nil
-}
-
-// storedRecords returns a stopped member's records.
-func storedRecords(t *testing.T, m *daemons.Member) []protocols.Record {
-	t.Helper()
-	contents, err := store.Read(filepath.Join(m.Dir, "state"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return contents.Records
-}
-
-func hasSnapshotV2(t *testing.T, m *daemons.Member) bool {
-	t.Helper()
-	return slices.ContainsFunc(storedRecords(t, m), func(r protocols.Record) bool {
-		return bytes.Contains(r.Value, []byte(snapshotTagV2))
-	})
 }

@@ -167,7 +167,7 @@ func (f *Federation) Fund(count int) {
 // FundAt is like Fund, but pays the given address.
 func (f *Federation) FundAt(address string, count int) {
 	f.T.Helper()
-	mineTo(f.T, f.Node, address, count)
+	f.MineTo(address, Reward, count)
 	f.Mine(100)
 	f.blocks = nil
 }

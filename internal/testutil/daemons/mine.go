@@ -4,22 +4,21 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
-	"testing"
 	"time"
 
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/testutil/kit"
 )
 
-// reward is what each block from mineTo pays, in satoshis. The regtest subsidy is higher for the first 900 blocks.
-const reward = 100_000_000
+// Reward is what each block from Fund pays, in satoshis. The regtest subsidy is higher for the first 900 blocks.
+const Reward = 100_000_000
 
-// mineTo adds n blocks containing only a coinbase that pays an address. It builds them itself, because btcd's own miner
-// has a fixed address.
-func mineTo(t testing.TB, b *kit.Bitcoin, address string, n int) {
+// MineTo adds n blocks containing only a coinbase that pays sat to an address, and doesn't wait for the members. It
+// builds the blocks itself, because btcd's own miner has a fixed address.
+func (f *Federation) MineTo(address string, sat int64, n int) {
+	t, b := f.T, f.Node
 	t.Helper()
 	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
 	if err != nil {
@@ -37,7 +36,7 @@ func mineTo(t testing.TB, b *kit.Bitcoin, address string, n int) {
 		height, _ := txscript.NewScriptBuilder().AddInt64(tip.Blocks + 1).AddInt64(0).Script() // BIP 34; it is short
 		coinbase := wire.NewMsgTx(2)
 		coinbase.AddTxIn(wire.NewTxIn(&wire.OutPoint{Index: wire.MaxPrevOutIndex}, height, nil))
-		coinbase.AddTxOut(wire.NewTxOut(reward, script))
+		coinbase.AddTxOut(wire.NewTxOut(sat, script))
 		block := wire.MsgBlock{Transactions: []*wire.MsgTx{coinbase}, Header: wire.BlockHeader{
 			Version: 4, PrevBlock: parent.BlockHash(), MerkleRoot: coinbase.TxHash(), Bits: parent.Bits,
 			Timestamp: parent.Timestamp.Add(time.Second),
