@@ -4,6 +4,7 @@
 package wiretap
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -50,11 +51,21 @@ type Nonces struct {
 	made  map[string]purpose    // by signer and public nonce
 	asked map[[32]byte][32]byte // SIGN by hash -> hash of the nonces that it asks for
 	used  map[pairs]answer
+
+	offered map[pairs]purpose
+
+	// FromStock counts the nonces that have signed for a request other than the one they were offered for.
+	FromStock int
 }
 
 // NewNonces returns an empty Nonces.
 func NewNonces() *Nonces {
-	return &Nonces{made: make(map[string]purpose), asked: make(map[[32]byte][32]byte), used: make(map[pairs]answer)}
+	return &Nonces{
+		made:    make(map[string]purpose),
+		asked:   make(map[[32]byte][32]byte),
+		used:    make(map[pairs]answer),
+		offered: make(map[pairs]purpose),
+	}
 }
 
 // Errors from Observe that don't necessarily indicate nonce reuse.
@@ -79,6 +90,7 @@ func (n *Nonces) Observe(from protocols.NodeID, process int, to protocols.NodeID
 		if !ok {
 			return ErrFormat
 		}
+		n.offered[pairs{from, sha256.Sum256(bytes.Join(nonces, nil))}] = of
 		for _, nonce := range nonces {
 			name := string(from) + string(nonce)
 			if before, known := n.made[name]; known && before != of {
@@ -109,6 +121,14 @@ func (n *Nonces) Observe(from protocols.NodeID, process int, to protocols.NodeID
 		if before, known := n.used[p]; known && before != a {
 			return fmt.Errorf("the nonces %x are used twice: for the SIGN %x and for %x",
 				ref[:4], before.question[:4], a.question[:4])
+		}
+
+		offer, isOffered := n.offered[p]
+		if isOffered && offer.coordinator != to {
+			return fmt.Errorf("the nonces %x sign for a coordinator that they weren't offered to", ref[:4])
+		}
+		if _, isRepeat := n.used[p]; isOffered && !isRepeat && offer.request != of.request {
+			n.FromStock++
 		}
 		n.used[p] = a
 	}

@@ -94,6 +94,10 @@ type Key struct {
 	ID           [32]byte
 	Participants []protocols.NodeID
 	Share        Share
+
+	// UsesStock lets unused nonces outlive their request by 30 s, so that its designated coordinator can get its next
+	// one signed in one round trip. It only affects requests that have one item and aren't prepared.
+	UsesStock bool
 }
 
 // A Share is a key's public part along with this member's secret share. It's a [BitcoinShare] or a [SuiteShare].
@@ -109,6 +113,8 @@ type key struct {
 	self    int      // this member's signer ID
 	info    []byte   // public part of the key, from encodeInfo
 	group   [32]byte // hash of info; see statement
+
+	allowsStock bool // Key.UsesStock
 }
 
 // signerID returns a member's signer ID, or false if it doesn't have a share of the key.
@@ -150,6 +156,8 @@ func (m *Machine) AddKey(k Key) error {
 		self:    self,
 		info:    info,
 		group:   memberkey.Hash(groupTag, info),
+
+		allowsStock: k.UsesStock,
 	}
 
 	return nil
