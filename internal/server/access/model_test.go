@@ -158,6 +158,7 @@ func (m *model) start() {
 			<-r.Context().Done()
 			fmt.Fprint(w, "interrupted")
 		}),
+		Ready: func(context.Context) error { return nil },
 		Revoke: func(_ context.Context, credential string) error {
 			m.lastRevoked = credential
 			if m.isLogSlow {
