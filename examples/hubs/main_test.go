@@ -176,7 +176,7 @@ func TestHubsSignReplaceAndRestore(t *testing.T) {
 	metrics, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	must(t, metrics.Close())
-	lost.start("-founders", lost.path("founders"), "-metrics", metrics.Addr().String())
+	lost.start("-resume", "-founders", lost.path("founders"), "-metrics", metrics.Addr().String())
 	lost.read(key)
 	lost.wantSignature(key)
 	awaitReady(t, metrics.Addr().String())

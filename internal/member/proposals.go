@@ -73,7 +73,10 @@ func (lc LoopContext) proposal(id module.ProposalID) (archive.Proposal, error) {
 
 // Reject votes against a proposal, retracting any earlier approval. It returns once the vote is committed.
 func (ps Proposals) Reject(ctx context.Context, id module.ProposalID) error {
-	vote := func(lc LoopContext) (replica.Ticket, error) { return lc.Core.Replica.Vote(lc.Now, id, false) } // no
+	vote := func(lc LoopContext) (replica.Ticket, error) {
+		lc.LeaveTrace()
+		return lc.Core.Replica.Vote(lc.Now, id, false) // no
+	}
 	op := &pendingOp{proposal: id, start: vote}
 	return ps.m.perform(ctx, op, op.step)
 }

@@ -28,6 +28,12 @@ type Submission struct {
 // submissions returns the oldest pending operations other than probes, and how many more there are. Unless the log is
 // stalled, it leaves out those that are still within their normal time.
 func (lc LoopContext) submissions(isStalled bool) (listed []Submission, omitted int) {
+	if since := lc.loop.decidedAt; since != 0 && (isStalled || lc.Now-since >= probeTimeout) {
+		const text = "record a pause, rejection, revocation or limit that an old disk could still undo"
+		date := lc.Local(replica.Name).Date() - int64(lc.Now-since)
+		listed = append(listed, Submission{Description: text, Time: date})
+	}
+
 	// Describing a large payout list means decoding it, so keep the results for the next report.
 	described := make(map[replica.Ticket]Submission)
 	for _, call := range lc.Core.Replica.Pending() {

@@ -84,6 +84,7 @@ func TestMemberSignsAgainAfterItsDirWasRestored(t *testing.T) {
 	}
 	bob.Rejoin(f.Members[0])
 	bob.Start()
+	bob.Resume()
 	f.AwaitHealth()
 	f.Members[3].Kill()
 	f.Pay("needs-bob")

@@ -131,6 +131,7 @@ func TestSystemd(t *testing.T) {
 	alice.write("/srv/frostfed/fresh-invitation.txt", bob.Run("member", "invite"))
 	alice.want(example(t, "recover.md", `frostfed join --restored \S+`)+" --yes", startHint)
 	alice.run(start)
+	alice.await(example(t, "recover.md", `frostfed admin resume`) + " --yes")
 	alice.await("curl -f http://" + metrics + "/readyz")
 
 	t.Log("reboot without the drive, and pay")

@@ -230,6 +230,7 @@ func (w *restoreWorld) rejoin(writes int) {
 		w.isDeclared = true
 		w.mustStart = w.isComplete
 	}
+	w.isPaused = w.isPaused || isDone || w.files.has("node/paused.txt") // A crash may come before or after the pause.
 }
 
 func (w *restoreWorld) pause(writes int) {
@@ -259,6 +260,8 @@ func (w *restoreWorld) start() {
 		w.fatalf("the restored member started with its old API tokens")
 	case w.files.has("node/restored.txt"):
 		w.fatalf("the member could lose its database again without having to rejoin")
+	case o.isRestored && !o.isPaused:
+		w.fatalf("the restored member started without a pause")
 	case o.isPaused != w.isPaused:
 		w.fatalf("the member started with paused = %t, want %t", o.isPaused, w.isPaused)
 	case o.isUnconfirmed != w.isFromBackup:

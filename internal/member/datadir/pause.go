@@ -1,10 +1,12 @@
 package datadir
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/member/store"
@@ -12,11 +14,30 @@ import (
 
 const pausedFile = "paused.txt"
 
+// restoredReason starts the reason for the pause that follows a restore.
+const restoredReason = "restored; check its validator and limits, and repeat any rejections"
+
 // A PauseMark is a copy of the member's pause setting. It's stored outside the database so that losing the database
 // doesn't unpause the member (spec signer-17).
 type PauseMark struct {
 	Paused bool
 	Reason string // unvalidated, so it may be corrupt
+}
+
+// IsRestore reports whether the pause was set by [Dir.Rejoin].
+func (m PauseMark) IsRestore() bool { return strings.HasPrefix(m.Reason, restoredReason) }
+
+// pauseRestored pauses a restored member. It keeps an earlier reason, which may warn against resuming.
+func (d Dir) pauseRestored() error {
+	old := d.PauseMark()
+	if old.IsRestore() {
+		return nil
+	}
+	reason := restoredReason
+	if old.Paused {
+		reason += "; it was already paused: " + cmp.Or(old.Reason, "no reason given")
+	}
+	return d.SavePauseMark(PauseMark{Paused: true, Reason: reason})
 }
 
 // PauseMark reads the pause file. If the file exists, the member is paused regardless of its contents.

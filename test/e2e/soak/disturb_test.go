@@ -77,6 +77,7 @@ func (s *soak) restoreCopy() {
 	s.check("put the copy back", errors.Join(os.RemoveAll(m.Dir), os.Rename(m.Dir+".copy", m.Dir)))
 	m.Rejoin(s.Running()[0])
 	m.Start()
+	m.Resume()
 }
 
 // restoreBackup deletes a member's directory and restores it from a backup, which doesn't include the database.
@@ -91,6 +92,7 @@ func (s *soak) restoreBackup() {
 	m.Run("backup", "restore", backup)
 	m.Rejoin(s.Running()[0])
 	m.Start()
+	m.Resume()
 }
 
 // partition splits the members into two groups. The larger one may or may not have a quorum. A member applies its
