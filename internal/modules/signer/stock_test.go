@@ -86,7 +86,8 @@ func (w *stockWalk) askForFastSignature(id module.Hash) {
 		if o.request != id {
 			ref := sha256.Sum256(o.nonce)
 			signers := []byte{3, 0, 1, 2}
-			body := slices.Concat([]byte{wiretap.Sign}, id[:], make([]byte, 4), ref[:], signers, []byte{1, 0, 66}, o.nonce)
+			header := slices.Concat([]byte{wiretap.Sign}, id[:], make([]byte, 4))
+			body := slices.Concat(header, ref[:], signers, []byte{1, 0, 66}, o.nonce)
 			must.Do(w.cluster, w.nonces.Observe(w.faulty, 0, w.id, body))
 			w.watch(w.machine.Step(w.Now(), w.faulty, body))
 			return

@@ -16,6 +16,9 @@ const unnoticed = 12
 // measure runs the selected cases. If whileIdle is nil, idle traffic isn't measured. Otherwise, whileIdle is called
 // during the first idle window.
 func (f *federation) measure(whileIdle func()) {
+	if wanted("warm") {
+		f.measureWarm()
+	}
 	if wanted("protected") {
 		f.measureProtected()
 	}

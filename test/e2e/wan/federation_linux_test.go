@@ -14,7 +14,6 @@ import (
 	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/testutil/daemons"
 	"github.com/frostfed/frostfed/internal/testutil/kit"
@@ -52,7 +51,11 @@ func newFederation(t *testing.T, n int, results *table) *federation {
 
 	scratch, err := os.MkdirTemp(os.Getenv(scratchEnv), "")
 	must.Do(f.T, err)
-	f.lab, err = natlab.New(filepath.Base(scratch)[:4], rtt/2, sites...)
+	oneWay := rtt / 2
+	if *noDelay {
+		oneWay = 0
+	}
+	f.lab, err = natlab.New(filepath.Base(scratch)[:4], oneWay, sites...)
 	must.Do(f.T, err)
 	t.Cleanup(func() { must.Do(f.T, f.lab.Close()) })
 
@@ -237,9 +240,14 @@ func (f *federation) rest() { <-time.After(2 * rtt) }
 // and when the key is usable there.
 func (f *federation) newKey(isProtected bool) (recorded, usable time.Duration) {
 	f.T.Helper()
+	return f.newKeyOf(pb.Suite_SUITE_BITCOIN, isProtected)
+}
+
+func (f *federation) newKeyOf(suite pb.Suite, isProtected bool) (recorded, usable time.Duration) {
+	f.T.Helper()
 	f.serial++
 	id := fmt.Sprint("key", f.serial)
-	create := &pb.Proposal_CreateKey{KeyId: id, Suite: pb.Suite_SUITE_BITCOIN, DoubleSignProtection: isProtected}
+	create := &pb.Proposal_CreateKey{KeyId: id, Suite: suite, DoubleSignProtection: isProtected}
 	b := f.open(&pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: create}})[0]
 
 	must.Do(f.T, vote(f.context(), b.last, b.proposal))
@@ -268,26 +276,8 @@ func (f *federation) newKey(isProtected bool) (recorded, usable time.Duration) {
 func (f *federation) sign() time.Duration {
 	f.T.Helper()
 	f.serial++
-	ctx := f.context()
-	m := f.Members[f.serial%f.threshold]
-	message := fmt.Appendf(nil, "message %24d", f.serial)
-	payload := &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: message}}
-	request := &pb.SigningRequest{Key: f.key.Name, Payload: payload}
-	if f.key.DoubleSignProtection {
-		request.Reference = fmt.Sprint(f.serial)
-	}
-
-	begin := time.Now()
-	request, err := m.API.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{SigningRequest: request})
-	for err == nil && request.State == pb.SigningRequest_STATE_OPEN {
-		request, err = m.API.WaitSigningRequest(ctx, &pb.WaitSigningRequestRequest{Name: request.Name})
-	}
-	took := time.Since(begin)
-
-	compressed := append([]byte{2}, f.key.PublicKey...)
-	if err != nil || !memberkey.Verify(compressed, message, request.Result) {
-		f.T.Fatalf("%s requested a signature and got %v, %v; want a valid signature", m.Name, request, err)
-	}
+	took, err := f.signAt(f.Members[f.serial%f.threshold], f.serial)
+	must.Do(f.T, err)
 	return took
 }
 

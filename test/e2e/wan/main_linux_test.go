@@ -20,8 +20,10 @@ var (
 	measure = flag.Bool("measure", false, "measure, with the settings of the flags below")
 
 	sizes = flag.String("sizes", "5,16", "numbers of members")
-	cases = flag.String("cases", "key,protected,healthy,idle,slow,dead,life", "the cases to run")
+	cases = flag.String("cases", "key,warm,protected,healthy,idle,slow,dead,life", "the cases to run")
 	idle  = flag.Duration("idle", 45*time.Second, "least time for which idle traffic is counted")
+
+	noDelay = flag.Bool("nodelay", false, "don't delay packets; only meaningful for the warm case")
 )
 
 const (
@@ -31,7 +33,7 @@ const (
 
 // Measurement sizes. TestMeasure reduces them unless it runs with -measure.
 var (
-	messages = 100              // in the slow and dead cases; the healthy case uses a quarter
+	messages = 100              // in the warm, slow and dead cases; the healthy case uses a quarter
 	payouts  = 16               // likewise
 	keys     = 3                // in the key case
 	settle   = 15 * time.Second // pause before idle traffic is counted

@@ -1,0 +1,94 @@
+package library
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/base/opaque"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/internal/testutil/cputime"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/virtualnet"
+)
+
+// BenchmarkLatency measures Key.Sign in real time, with complete members and their databases in one process. They're
+// connected over loopback, or over a virtual TCP with 100 ms round trips. One member proposes everything.
+//
+// It reports the key's first signature, the median of the warm ones, and all members' CPU time for each warm one. Run
+// it with a count, such as -benchtime 100x.
+func BenchmarkLatency(b *testing.B) {
+	for _, setting := range []struct {
+		network string
+		members int
+	}{{"loopback", 5}, {"wan", 5}, {"wan", 16}} {
+		b.Run(fmt.Sprintf("%s/members=%d", setting.network, setting.members), func(b *testing.B) {
+			var options []frostfedtest.Option
+			if setting.network == "wan" {
+				options = append(options, withVirtualWAN(b))
+			}
+			cluster := frostfedtest.NewCluster(b, setting.members, options...)
+
+			for _, suite := range []frostfed.Suite{frostfed.Bitcoin, frostfed.Ed25519} {
+				key := cluster.EnsureKey(suite.String(), frostfed.WithSuite(suite))
+				cluster.Settle()
+				first := signConcurrently(b, key, 1, 1)[0]
+				for _, callers := range []int{1, 8} {
+					b.Run(fmt.Sprintf("%v/callers=%d", suite, callers), func(b *testing.B) {
+						signConcurrently(b, key, callers, 3*callers)
+						b.ResetTimer()
+						before := cputime.Used()
+						took := signConcurrently(b, key, callers, b.N)
+						b.ReportMetric((cputime.Used()-before).Seconds()*1000/float64(b.N), "cpu-ms/op")
+						b.ReportMetric(took[b.N/2].Seconds()*1000, "median-ms")
+						b.ReportMetric(first.Seconds()*1000, "first-ms")
+					})
+				}
+			}
+		})
+	}
+}
+
+// withVirtualWAN gives each member its own address on a network with 100 ms round trips.
+func withVirtualWAN(b *testing.B) frostfedtest.Option {
+	reserved, err := net.Listen("tcp", "127.0.0.1:0") // see TestScale
+	must.Do(b, err)
+	b.Cleanup(func() { must.Do(b, reserved.Close()) })
+	port := reserved.Addr().(*net.TCPAddr).Port
+
+	internet := virtualnet.New(roundTrip / 2)
+	return frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		cfg.Listen = []string{fmt.Sprintf("/ip4/127.%s.0.1/tcp/%d", strings.TrimPrefix(name, "member"), port)}
+		cfg.Seeds = nil
+		opaque.Set(cfg, member.Overrides{Network: peering.Overrides{Transport: internet.Transport()}})
+	})
+}
+
+// signConcurrently has several callers request a total of count signatures, and returns their durations, sorted.
+func signConcurrently(b *testing.B, key *frostfed.Key, callers, count int) []time.Duration {
+	took := make([]time.Duration, count)
+	var started atomic.Int64
+	var wg sync.WaitGroup
+	for range callers {
+		wg.Go(func() {
+			for i := started.Add(1) - 1; i < int64(count); i = started.Add(1) - 1 {
+				began := time.Now()
+				if _, err := key.Sign(b.Context(), fmt.Appendf(nil, "%32d", began.UnixNano()+i)); err != nil {
+					b.Error(err)
+				}
+				took[i] = time.Since(began)
+			}
+		})
+	}
+	wg.Wait()
+	slices.Sort(took)
+	return took
+}
