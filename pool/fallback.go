@@ -118,44 +118,31 @@ func NewFallbackPayout(u UTXO, terms Terms) (*FallbackPayout, error) {
 // output's fee tiers, the first of which becomes valid after terms.FallbackDelay blocks. It returns the same errors as
 // [NewFallbackPayout].
 func NewBatchFallbackPayout(batch UTXO, terms Terms) (*FallbackPayout, error) {
-	if err := terms.Validate(); err != nil {
-		return nil, err
-	}
-
-	f := new(FallbackPayout)
-	root, err := f.addFeeTiers(batch, terms.FallbackDelay, terms)
-	if err != nil {
-		return nil, err
-	}
-	f.root = root
-	return f, nil
+	return newLeafPayout(batch, nil, terms)
 }
 
 // NewSmallFallbackPayout builds the fallback payout for a reward or carry for which [NewFallbackPayout] returns
 // [ErrNoFallbackPayout]. Its fee tiers spend the UTXO directly, like a batch output's, and return the unpayable
 // accounts to the pool. It returns the same errors as NewFallbackPayout. Version 1 of the pool module doesn't use it.
 func NewSmallFallbackPayout(u UTXO, terms Terms) (*FallbackPayout, error) {
-	if err := errors.Join(terms.Validate(), u.checkTable()); err != nil {
-		return nil, err
-	}
-	payees := NewBalanceTable(largestFirst(u.Balances, Account.Payable))
+	payees := largestFirst(u.Balances, Account.Payable)
 	if len(payees) == 0 {
 		return nil, ErrNoFallbackPayout
 	}
+	return newLeafPayout(u, without(u.Balances, payees), terms)
+}
 
-	// Only the payees are charged, so the budget is that of a batch output with just their balances.
-	p, err := PayBatch(UTXO{Value: payees.Sum(), Balances: payees})
-	if err != nil {
+func newLeafPayout(u UTXO, rest BalanceTable, terms Terms) (*FallbackPayout, error) {
+	if err := terms.Validate(); err != nil {
 		return nil, err
 	}
-	p.inputs = []UTXO{u}
-	p.script = u.Script
 
 	f := new(FallbackPayout)
-	f.root, err = f.addLeaf(p, without(u.Balances, payees), terms.FallbackDelay, terms)
+	root, err := f.addFeeTiers(u, rest, terms.FallbackDelay, terms)
 	if err != nil {
 		return nil, err
 	}
+	f.root = root
 	return f, nil
 }
 
@@ -199,7 +186,7 @@ func (f *FallbackPayout) addSplit(
 		var child *fallbackNode
 		out := split.utxo(wire.OutPoint{Hash: txid, Index: uint32(i)})
 		if branches == nil {
-			child, err = f.addFeeTiers(out, 0, terms)
+			child, err = f.addFeeTiers(out, nil, 0, terms)
 		} else {
 			child, err = f.addSplit(out, afterFee(branches[i], out.Balances), nil, 0, terms)
 		}
@@ -235,18 +222,15 @@ func afterFee(batches []BalanceTable, t BalanceTable) []BalanceTable {
 	return result
 }
 
-// addFeeTiers adds the transactions that pay a batch output, one per fee rate. lock is the first one's relative
-// timelock.
-func (f *FallbackPayout) addFeeTiers(batch UTXO, lock uint16, terms Terms) (*fallbackNode, error) {
-	p, err := PayBatch(batch)
+// addFeeTiers adds the transactions that pay u's owners, one per fee rate. rest holds the unpayable accounts, which
+// don't add to the fee budget, and lock is the first transaction's relative timelock.
+func (f *FallbackPayout) addFeeTiers(u UTXO, rest BalanceTable, lock uint16, terms Terms) (*fallbackNode, error) {
+	p, err := PayBatch(UTXO{OutPoint: u.OutPoint, Value: u.Value - rest.Sum(), Balances: without(u.Balances, rest)})
 	if err != nil {
 		return nil, err
 	}
-	return f.addLeaf(p, nil, lock, terms)
-}
-
-// addLeaf adds the fee tiers of p, which has an output for each payee. rest holds its input's unpayable accounts.
-func (f *FallbackPayout) addLeaf(p *Payment, rest BalanceTable, lock uint16, terms Terms) (*fallbackNode, error) {
+	p.inputs = []UTXO{u}
+	p.script = u.Script
 	node := &fallbackNode{payment: p, first: len(f.Txs)}
 	node.addLastOutputs(rest)
 

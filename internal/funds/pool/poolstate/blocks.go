@@ -161,8 +161,7 @@ func (m *Module) recordFallback(fallback *pool.FallbackPayout, key bitcoin.Publi
 		r, _ := m.record(tx.Spends)
 		r.fallbackSpends = append(slices.Clip(r.fallbackSpends), fallbackSpend{tx.ID, tx.Fee})
 		m.putRecord(r)
-		mayHaveCarry := tx.Spends == fallback.Txs[0].Spends
-		if isParent[tx.ID] || mayHaveCarry {
+		if isParent[tx.ID] || tx.Spends == fallback.Txs[0].Spends { // A small UTXO's fee tiers may have a carry.
 			m.addOutputs(fallback.Transaction(i), record{key: key, parent: tx.Spends})
 		}
 	}

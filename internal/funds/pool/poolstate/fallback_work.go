@@ -22,8 +22,7 @@ type fallbackWork struct {
 	table  module.Hash
 	isLate bool
 
-	// isStarted is set when advanceFallbacks starts the job that computes the fallback payout, and version is the
-	// module's version at the time.
+	// isStarted is set when advanceFallbacks starts the job that computes the fallback payout under version's rules.
 	isStarted bool
 	version   uint32
 
@@ -42,9 +41,7 @@ type fallbackFiles struct {
 	// a fallback payout, or if record.isLate is set.
 	index, fallback pool.Hash
 	tasks           []module.SigningTask
-
-	// hasRoot is true if there's a fallback payout and it starts with a root transaction.
-	hasRoot bool
+	hasRoot         bool // whether there's a fallback payout that starts with a root transaction
 
 	// unsigned and files use far more memory than the other fields, so they're dropped after publication.
 	unsigned *pool.FallbackPayout
@@ -56,18 +53,14 @@ type fallbackFiles struct {
 
 func (w *fallbackWork) isComputed() bool { return w.index != pool.Hash{} }
 
-// isCurrent reports whether w still applies to an output. An upgrade can only add a fallback payout, so it doesn't
-// interrupt the work on an existing one.
-func (w *fallbackWork) isCurrent(output record, version uint32) bool {
-	mayGainFallback := w.version < version && w.fallback == pool.Hash{}
-	return w.table == output.table && w.isLate == output.isLate && !mayGainFallback
-}
-
 // updateFallbacks keeps one fallbackWork for each listed output that has a table.
 func (r *Reactor) updateFallbacks() {
 	fallbacks := make(map[wire.OutPoint]*fallbackWork)
 	for _, l := range r.listing {
-		if work := r.fallbacks[l.outPoint]; work != nil && work.isCurrent(l.record, r.state.version) {
+		// An upgrade can only add a fallback payout, so it doesn't interrupt the work on an existing one.
+		work := r.fallbacks[l.outPoint]
+		isUsable := work != nil && (work.version == r.state.version || work.fallback != pool.Hash{})
+		if isUsable && work.table == l.table && work.isLate == l.isLate {
 			fallbacks[l.outPoint] = work
 		} else if l.table != noTable {
 			fallbacks[l.outPoint] = &fallbackWork{table: l.table, isLate: l.isLate, listedAt: protocols.Never}
