@@ -178,7 +178,8 @@ type BondStatus struct {
 	FaultPenaltySat int64 `protobuf:"varint,8,opt,name=fault_penalty_sat,json=faultPenaltySat,proto3" json:"fault_penalty_sat,omitempty"`
 	// The penalty for OFFENSE_EQUIVOCATION on a minimum-size bond, in satoshis.
 	EquivocationPenaltySat int64 `protobuf:"varint,9,opt,name=equivocation_penalty_sat,json=equivocationPenaltySat,proto3" json:"equivocation_penalty_sat,omitempty"`
-	// The address for donations to the fee reserve. Empty until setup is complete.
+	// The address for donations to the fee reserve. Empty until setup is complete, and while the node is cut off, halted
+	// or catching up.
 	ReserveAddress string `protobuf:"bytes,10,opt,name=reserve_address,json=reserveAddress,proto3" json:"reserve_address,omitempty"`
 	// A warning to display next to reserve_address. Only set while spending is paused after an unrecognized spend,
 	// or if this node has left the federation.
@@ -404,7 +405,8 @@ type Bond struct {
 	// The address where the node must pay its bond plus the entry fee, in a single output.
 	//
 	// Only set in STAGE_MISSING, once setup is complete. A node only reports its own deposit address, and only if
-	// refund_address matches the address on its own card. Empty while BondStatus.address_warning is set.
+	// refund_address matches the address on its own card. Empty while BondStatus.address_warning is set, or the node is
+	// cut off, halted or catching up.
 	DepositAddress string `protobuf:"bytes,12,opt,name=deposit_address,json=depositAddress,proto3" json:"deposit_address,omitempty"`
 	// The deposit address and amount as a BIP 21 payment URI.
 	DepositUri    string `protobuf:"bytes,13,opt,name=deposit_uri,json=depositUri,proto3" json:"deposit_uri,omitempty"`

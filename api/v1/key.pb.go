@@ -219,7 +219,8 @@ type Key struct {
 	State Key_State `protobuf:"varint,4,opt,name=state,proto3,enum=frostfed.v1.Key_State" json:"state,omitempty"`
 	// The public key: 32 bytes as in BIP 340 for SUITE_BITCOIN, or the RFC 9591 encoding for other suites.
 	PublicKey []byte `protobuf:"bytes,5,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
-	// The output descriptor, "tr(xpub/<0;1>/*)#checksum". Only set for application keys with SUITE_BITCOIN.
+	// The output descriptor, "tr(xpub/<0;1>/*)#checksum". Only set for application keys with SUITE_BITCOIN. Except
+	// for a majority key, it's empty while the member is cut off, halted or catching up.
 	OutputDescriptor string `protobuf:"bytes,6,opt,name=output_descriptor,json=outputDescriptor,proto3" json:"output_descriptor,omitempty"`
 	// The number of the first committee that held the key. A threshold of members from that committee, or from any later
 	// one, can sign with the key forever if they keep their shares.

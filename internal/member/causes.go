@@ -49,9 +49,9 @@ func (lc LoopContext) causes() []Wait {
 }
 
 // keyCauses is like causes, but for a call that's waiting to use the keys after startup. Unless the member was
-// restored, that doesn't take a quorum (spec keys-11).
+// restored, catching up doesn't take a quorum (spec keys-11).
 func (lc LoopContext) keyCauses() []Wait {
-	if !lc.isSeated() || lc.Core.Replica.IsRestored() {
+	if !lc.isSeated() || lc.Core.Replica.IsRestored() || !lc.Core.IsCatchingUp() {
 		return lc.causes()
 	}
 	const until = "this member has caught up, or has seen no new log entries for five seconds"

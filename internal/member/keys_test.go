@@ -13,15 +13,16 @@ import (
 
 // TestEnsureFindsAnExistingKeyWheneverGetDoes checks rule keys-11 on a member that restarts without a quorum.
 func TestEnsureFindsAnExistingKeyWheneverGetDoes(t *testing.T) {
+	majority := KeySpec{Options: keys.Options{Majority: true}}
 	calls := map[string]func(context.Context, Keys) (keys.Key, error){
 		"Get":    func(ctx context.Context, ks Keys) (keys.Key, error) { return ks.Get(ctx, "key") },
-		"Ensure": func(ctx context.Context, ks Keys) (keys.Key, error) { return ks.Ensure(ctx, "key", KeySpec{}) },
+		"Ensure": func(ctx context.Context, ks Keys) (keys.Key, error) { return ks.Ensure(ctx, "key", majority) },
 	}
 	for name, call := range calls {
 		t.Run(name, func(t *testing.T) {
 			inFederation(t, func(t *testing.T, f *federation) {
 				f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-					_, err := n.Keys().Ensure(ctx, "key", KeySpec{})
+					_, err := n.Keys().Ensure(ctx, "key", majority)
 					return err
 				})
 				for _, n := range f.nodes[:4] {

@@ -4,7 +4,6 @@ import (
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -42,16 +41,7 @@ func (m *Monitor) Handle(event module.Event) {
 }
 
 // Probe submits a no-op like [Member.Probe]. The driver must then let the core run for a few seconds.
-func (m *Monitor) Probe() {
-	lc := m.loopContext()
-	if m.prober.pending != 0 || !lc.isSeated() {
-		return
-	}
-
-	// Ignore the error: Report will show that no command was committed.
-	m.prober.pending, _ = lc.Core.Replica.Submit(lc.Now, membership.Name, membership.ProbeOp())
-	m.prober.submitted = lc.Now
-}
+func (m *Monitor) Probe() { m.prober.submit(m.loopContext()) }
 
 // Report returns the current report. A wait reason only counts as stuck after it has appeared in reports for a minute.
 func (m *Monitor) Report() Report {

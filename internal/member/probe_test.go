@@ -96,6 +96,46 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 	})
 }
 
+// TestReconnectedMemberIsOnlyCurrentAfterAProbe checks rule replica-14.
+func TestReconnectedMemberIsOnlyCurrentAfterAProbe(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		self, peers := f.nodes[0], f.nodes[2:4]
+		want := func(when string, want error) {
+			t.Helper()
+			f.pass()
+			if got := self.do(f.context(), LoopContext.CheckCurrent); !errors.Is(got, want) {
+				t.Errorf("%s: CheckCurrent = %v, want %v", when, got, want)
+			}
+		}
+		want("at first", nil)
+
+		for _, n := range peers {
+			n.Set(func() { n.IsMute = true })
+			self.Incoming <- p2p.PeerDown{ID: n.Card.NodeID()}
+		}
+		want("without a quorum", ErrNotCurrent)
+
+		reconnected := make(chan error)
+		go func() {
+			reconnected <- self.Await(f.context(), func(lc LoopContext) (bool, error) {
+				if lc.lacksQuorum() {
+					return false, nil
+				}
+				return true, lc.CheckCurrent()
+			})
+		}()
+		f.pass()
+		for _, n := range peers {
+			n.Set(func() { n.IsMute = false })
+			self.Incoming <- p2p.PeerUp{ID: n.Card.NodeID()}
+		}
+		if err := <-reconnected; !errors.Is(err, ErrNotCurrent) {
+			t.Errorf("as the quorum returns: CheckCurrent = %v, want %v", err, ErrNotCurrent)
+		}
+		want("once the log has advanced", nil)
+	})
+}
+
 func TestReportWithoutProbeTellsAnIdleLogFromAStalledOne(t *testing.T) {
 	level.Need(t, level.CI)
 	inFederation(t, func(t *testing.T, f *federation) {

@@ -256,12 +256,14 @@ type MemberServiceClient interface {
 	WithdrawProposal(context.Context, *v1.WithdrawProposalRequest) (*v1.Proposal, error)
 	// Waits for a proposal to end and returns it. If the timeout expires first, returns the still-open proposal.
 	WaitProposal(context.Context, *v1.WaitProposalRequest) (*v1.Proposal, error)
-	// Returns a key. Keys are created and retired through proposals.
+	// Returns a key. Keys are created and retired through proposals. A member that may have missed a retirement fails
+	// with REASON_NOT_READY, except for a majority key.
 	GetKey(context.Context, *v1.GetKeyRequest) (*v1.Key, error)
 	// Lists keys by name, including approved keys that are still being generated.
 	ListKeys(context.Context, *v1.ListKeysRequest) (*v1.ListKeysResponse, error)
 	// Derives a key's Taproot addresses, ordered by index, without reserving them. Fails with REASON_WRONG_KEY unless the
-	// key is an application key with SUITE_BITCOIN, and with REASON_NOT_READY until it's usable.
+	// key is an application key with SUITE_BITCOIN, and with REASON_NOT_READY until it's usable, or if the member may
+	// have missed its retirement.
 	ListAddresses(context.Context, *v1.ListAddressesRequest) (*v1.ListAddressesResponse, error)
 	// Requests a signature, and returns once the request is stored on this member's disk. Use WaitSigningRequest to get
 	// the result. Each member's validator (the application's validation callback) must approve or refuse the request.
@@ -892,12 +894,14 @@ type MemberServiceHandler interface {
 	WithdrawProposal(context.Context, *v1.WithdrawProposalRequest) (*v1.Proposal, error)
 	// Waits for a proposal to end and returns it. If the timeout expires first, returns the still-open proposal.
 	WaitProposal(context.Context, *v1.WaitProposalRequest) (*v1.Proposal, error)
-	// Returns a key. Keys are created and retired through proposals.
+	// Returns a key. Keys are created and retired through proposals. A member that may have missed a retirement fails
+	// with REASON_NOT_READY, except for a majority key.
 	GetKey(context.Context, *v1.GetKeyRequest) (*v1.Key, error)
 	// Lists keys by name, including approved keys that are still being generated.
 	ListKeys(context.Context, *v1.ListKeysRequest) (*v1.ListKeysResponse, error)
 	// Derives a key's Taproot addresses, ordered by index, without reserving them. Fails with REASON_WRONG_KEY unless the
-	// key is an application key with SUITE_BITCOIN, and with REASON_NOT_READY until it's usable.
+	// key is an application key with SUITE_BITCOIN, and with REASON_NOT_READY until it's usable, or if the member may
+	// have missed its retirement.
 	ListAddresses(context.Context, *v1.ListAddressesRequest) (*v1.ListAddressesResponse, error)
 	// Requests a signature, and returns once the request is stored on this member's disk. Use WaitSigningRequest to get
 	// the result. Each member's validator (the application's validation callback) must approve or refuse the request.
@@ -1362,7 +1366,8 @@ type FundsServiceClient interface {
 	// approval is needed. A repeated call may wait for the log too, to check that the address's key hasn't been
 	// replaced.
 	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
-	// Lists the receiving addresses reserved by all members, oldest first.
+	// Lists the receiving addresses reserved by all members, oldest first. Fails with REASON_NOT_READY while the member
+	// is cut off, halted or catching up.
 	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
 	// Lists an account's UTXOs, ordered by outpoint.
 	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)
@@ -1914,7 +1919,8 @@ type FundsServiceHandler interface {
 	// approval is needed. A repeated call may wait for the log too, to check that the address's key hasn't been
 	// replaced.
 	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
-	// Lists the receiving addresses reserved by all members, oldest first.
+	// Lists the receiving addresses reserved by all members, oldest first. Fails with REASON_NOT_READY while the member
+	// is cut off, halted or catching up.
 	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
 	// Lists an account's UTXOs, ordered by outpoint.
 	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)

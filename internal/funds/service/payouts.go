@@ -143,7 +143,7 @@ func (s *Service) WaitPayout(ctx context.Context, request *pb.WaitPayoutRequest)
 	}
 
 	p, err := s.funds.Payouts().Payout(ctx, id)
-	if errors.Is(err, funds.ErrUnknownPayout) {
+	if errors.Is(err, funds.ErrUnknownPayout) || errors.Is(err, member.ErrNotCurrent) {
 		p = funds.UnapprovedPayout(id)
 	} else if err != nil {
 		return nil, err

@@ -143,6 +143,7 @@ func TestHaltedMemberMarksEverythingThatComesFromTheLog(t *testing.T) {
 			t.Errorf("the page has no section %q, so this test needs to make it appear", label)
 		}
 	}
+	dialogs[0].text = "Couldn’t load the addresses" // a halted member doesn't list them
 	for _, d := range dialogs {
 		var want string
 		if d.usesLog {

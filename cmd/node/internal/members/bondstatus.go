@@ -122,7 +122,7 @@ func (v bondsView) printDeposit(w io.Writer) bool {
 		fmt.Fprintf(w, "Don't pay a deposit: %s.\n\n", cli.Clean(v.status.AddressWarning))
 		return true
 	case own.DepositAddress == "":
-		fmt.Fprint(w, "Your deposit address will appear here once the founders have generated their key.\n\n")
+		fmt.Fprint(w, "Your deposit address will appear here once setup is complete and this node is up to date.\n\n")
 		return true
 	}
 
