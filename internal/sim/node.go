@@ -118,6 +118,8 @@ type process struct {
 	machine machine
 	started Time // world time at which the process's own clock reads zero
 
+	versionLimits map[string]uint32 // see Node.versionLimits
+
 	// processor is nil if computation takes no virtual time.
 	processor *processor
 
@@ -166,6 +168,9 @@ func (w *World) addNode() *Node {
 	n.ID = n.Card.NodeID()
 	w.Nodes = append(w.Nodes, n)
 	w.byID[n.ID] = n
+	for _, r := range filter(w.rollouts, func(r *rollout) bool { return r.steps > 0 }) {
+		r.old = append(r.old, n)
+	}
 	return n
 }
 
@@ -202,7 +207,9 @@ func (n *Node) Start() {
 	}
 
 	w.logf("%v starts", n)
-	notices := &board{release: n.release}
+	notices := new(board)
+	tuning := w.cfg.Tuning
+	tuning.VersionLimits = n.versionLimits()
 	c, effects, err := core.New(0, core.Config{
 		Charter:      cmp.Or(n.charter, w.Charter),
 		Keys:         n.keys,
@@ -214,7 +221,7 @@ func (n *Node) Start() {
 		Rand:         rand.NewChaCha8([32]byte(n.randomBytes(32))),
 		Date:         n.readClock,
 		Restored:     n.isRestored,
-		Tuning:       w.cfg.Tuning,
+		Tuning:       tuning,
 	}, n.disk.Shuffled(n.random))
 	if err != nil {
 		w.failf("%v failed to start from its own disk: %v", n, err)
@@ -223,10 +230,11 @@ func (n *Node) Start() {
 	n.Core = c
 	n.applied = 0
 	n.process = &process{
-		machine:  c,
-		started:  w.Now(),
-		retries:  make(map[replica.Ticket]func()),
-		openings: make(map[replica.Ticket]*Proposal),
+		machine:       c,
+		versionLimits: tuning.VersionLimits,
+		started:       w.Now(),
+		retries:       make(map[replica.Ticket]func()),
+		openings:      make(map[replica.Ticket]*Proposal),
 	}
 	if n.agent != nil {
 		n.process.machine, effects = newProxy(n.agent, c, effects)

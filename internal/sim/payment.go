@@ -189,6 +189,9 @@ func (a *audit) checkPayee(t *attempt, out *wire.TxOut) {
 	if !isRequested || !r.payout.isApproved() {
 		w.failf("S2: attempt %v of %v pays %d sat that no one approved", t.id, t.payment, out.Value)
 	}
+	if r.payout.isVoid {
+		w.failf("treasury-8: attempt %v pays %q, whose ID was canceled", t.id, r.payout.ID)
+	}
 
 	for _, other := range r.attempts {
 		isShared := func(in *wire.TxIn) bool { return spends(t.tx, in.PreviousOutPoint) }

@@ -33,6 +33,7 @@ func RandomConfig(seed uint64) Config {
 		Detection: Range{0, Time(random.intN(2)) * 10 * Second},
 		Jobs:      Range{0, Time(random.intN(3)) * Second},
 		Tuning:    core.Tuning{KeepEntries: 8 << random.intN(3), KeepTime: 1},
+		Upgrades:  true,
 	}
 
 	if !cfg.Line && random.chance(6) {
@@ -83,6 +84,7 @@ func Play(t testing.TB, cfg Config) *World {
 		}
 	}
 
+	s.finishRollouts()
 	s.Settle()
 	if n := s.fragile; n != nil {
 		s.Until("the sleeper is back", 365*Day, func() bool { return !n.isAsleep })

@@ -58,6 +58,9 @@ func PlayFunds(t testing.TB, cfg Config, episodes int) *World {
 	s.Fund()
 
 	for range episodes {
+		if random := s.nextStream("canceled ID"); random.chance(8) {
+			s.withStream(random, func() { s.CancelID(s.draw(Range{0, 2 * blockInterval})) })
+		}
 		s.restartStream()
 		episode := pick(s, s.episodes())
 		episode()
@@ -71,6 +74,7 @@ func PlayFunds(t testing.TB, cfg Config, episodes int) *World {
 	}
 
 	s.pay()
+	s.finishRollouts()
 	s.PayEveryAddress()
 	s.Consolidate()
 	if l := cfg.Funds.Limits; l.Payee+l.Spend+l.Daily == 0 { // any limit would block paying out the rest

@@ -22,6 +22,7 @@ func TestRandomWorlds(t *testing.T) {
 			w := Play(t, cfg)
 			t.Logf("%d founders, line: %v, %d Mbit/s, %d committees, %d entries, %d frames, %v",
 				cfg.Founders, cfg.Line, cfg.Uplink/Mbit, w.Committee().Number, w.Entries(), w.Frames, duration(w.Now()))
+			checkUpgrades(t, w)
 		})
 	}
 }
@@ -55,7 +56,7 @@ func TestRandomWorldsWithOutages(t *testing.T) {
 			w.restartStream()
 			if hasRecovered {
 				wantSignature(t, w.Author(), "k")
-				w.Until("the upgrade takes effect", 2*logLimit, func() bool { return w.ledger.version == w.release })
+				w.Until("the upgrade takes effect", 2*logLimit, w.hasUpgradedBoard)
 				w.checkBareQuorum()
 			}
 			if cfg.Funds != nil {
@@ -74,21 +75,27 @@ func TestRandomWorldsWithFunds(t *testing.T) {
 	for seed := *start; seed < *start+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			cfg := RandomFundsConfig(seed)
-			cfg.Trace = *trace
-			episodes := 2 * scenarioLength
-			if seed == 1 { // the only one that CI plays on the real curve
-				episodes = 4
-				cfg.Funds.Bonds = true
-				cfg.Funds.Pool = true
-			}
-
-			w := PlayFunds(t, cfg, episodes)
-			t.Logf("%d founders, line: %v, %+v, %d committees, %d entries, %d blocks, %d payments with %d attempts, %v",
-				cfg.Founders, cfg.Line, *cfg.Funds, w.Committee().Number, w.Entries(), w.Market().Height(),
-				len(w.economy.audit.payments), len(w.economy.audit.attempts), duration(w.Now()))
+			playFundsSeed(t, seed)
 		})
 	}
+}
+
+func playFundsSeed(t *testing.T, seed uint64) {
+	t.Helper()
+	cfg := RandomFundsConfig(seed)
+	cfg.Trace = *trace
+	episodes := 2 * scenarioLength
+	if seed == 1 { // the only one that CI plays on the real curve
+		episodes = 4
+		cfg.Funds.Bonds = true
+		cfg.Funds.Pool = true
+	}
+
+	w := PlayFunds(t, cfg, episodes)
+	t.Logf("%d founders, line: %v, %+v, %d committees, %d entries, %d blocks, %d payments with %d attempts, %v",
+		cfg.Founders, cfg.Line, *cfg.Funds, w.Committee().Number, w.Entries(), w.Market().Height(),
+		len(w.economy.audit.payments), len(w.economy.audit.attempts), duration(w.Now()))
+	busyUpgrades.Store(seed, checkUpgrades(t, w))
 }
 
 // needMockCrypto marks a ci-level test that only runs at that level with the exponents tag. Repeating it on the real

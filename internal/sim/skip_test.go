@@ -501,7 +501,7 @@ func TestKeySurvivesRestartsAtEveryStep(t *testing.T) {
 				restart(w, dealer)
 				wantKey(t, w, 0)
 
-				w.Until("any upgrade is in force", Hour, func() bool { return w.release == 1 || w.ledger.version == 2 })
+				w.Until("any upgrade is in force", Hour, w.hasUpgradedBoard)
 				away.Start()
 				w.Nodes[2].SwitchOff()
 				wantSignature(t, away, "new")

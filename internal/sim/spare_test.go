@@ -129,7 +129,7 @@ func (u *unattended) upgradeWithout(old *Node) {
 	if old.IsMember() { // It doesn't announce the new version, so the operators must decide (upgrades-2).
 		u.Propose(u.Author(), replica.Name, replica.UpgradeProposal(replica.ModuleVersion{Name: boardName, Version: 2}))
 	}
-	u.Until("the upgrade is in force", 2*shortDay, func() bool { return u.ledger.version == 2 })
+	u.Until("the upgrade is in force", 2*shortDay, func() bool { return u.ledger.versions[boardName] == 2 })
 }
 
 // ignore is the tactic of sending nothing to one node, by any route.
