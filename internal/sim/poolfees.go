@@ -30,6 +30,12 @@ func (p *miningPool) checkFallbackFee(tx *wire.MsgTx, input bitcoin.Sat) {
 		tier := tx.TxIn[0].Sequence % lockTime / uint32(poolParams().Terms.FeeTierDelay)
 		least = feeFor(bitcoin.PerVByte(1<<(2*tier)), size) // 1, 4, 16, 64 or 256 sat/vB
 		most = min(least, input/4-anchorValue)
+
+		// A small UTXO's tiers spend it directly, so they take over the root transaction's carry and timelock.
+		hasCarry := !p.isMiner(tx.TxOut[len(tx.TxOut)-2].PkScript)
+		if p.hasSmallFallbacks() && input < smallUTXO && tx.TxIn[0].Sequence >= lockTime && !hasCarry {
+			most += bitcoin.P2TR.Dust() - 1
+		}
 	} else {
 		batch := bitcoin.Sat(tx.TxOut[0].Value)
 		atFullRate := feeFor(bitcoin.PerVByte(100), size)
