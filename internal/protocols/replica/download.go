@@ -40,6 +40,10 @@ type downloader struct {
 
 	offerFetch fetch
 	downloads  map[module.MemberID]*download // keyed by serving peer; each is for a later slot than the state's
+
+	// certified is the length of the log that the offers have proved, by the ID of the certifying committee. It outlasts
+	// the downloads, since a peer can prove an entry and then withhold the snapshot.
+	certified map[module.Hash]uint64
 }
 
 // A download is a snapshot being fetched from one peer.
@@ -183,6 +187,9 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 		d.blame(from, "snapshot", out)
 		return true
 	}
+
+	committee := chain.at(o.slot).ID
+	d.certified[committee] = max(d.certified[committee], o.slot+1)
 
 	dl := &download{
 		from:           from,
