@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -57,8 +58,8 @@ type Node struct {
 	// isRestored is set when a backup is restored and cleared once a process commits its first batch.
 	isRestored bool
 
-	// hadOldDisk is set by Restore, and excuses double votes, detected rollbacks and a failure to forward (see
-	// awaitsFirstEntry). Scenarios may override it.
+	// hadOldDisk is set by an undeclared restore or forced voting. It excuses double votes, detected rollbacks and a
+	// failure to forward (see awaitsFirstEntry). Scenarios may override it.
 	hadOldDisk bool
 
 	// hadSecondCopy is set by scenarios that resume a process after another has run. It excuses bad acknowledgements.
@@ -315,7 +316,7 @@ func (n *Node) Restore(backup drive.Disk, isDeclared bool) {
 	n.world.logf("%v gets an old disk (declared: %v)", n, isDeclared)
 	n.disk = maps.Clone(backup)
 	n.isRestored = isDeclared
-	n.hadOldDisk = true
+	n.hadOldDisk = n.hadOldDisk || !isDeclared
 	if isDeclared {
 		n.invitation = n.nextIssuer().invite()
 	}
@@ -501,10 +502,15 @@ func (n *Node) handle(event module.Event) {
 	}
 }
 
-// forceVoting assures the process that no other process is running with its identity.
+// forceVoting assures the process that no other process is running with its identity. If the process is behind, its
+// operator tries again later.
 func (n *Node) forceVoting() {
+	n.hadOldDisk = true // consensus-11 accepts one double vote, but no fork and no conviction.
 	n.Do(func(now Time) core.Effects {
-		effects, _ := n.Core.ForceVoting(now) // An error means it has no seat, so it isn't abstaining.
+		effects, err := n.Core.ForceVoting(now)
+		if errors.Is(err, replica.ErrBehind) {
+			n.after(Second, n.forceVoting)
+		}
 		return effects
 	})
 }
