@@ -224,7 +224,8 @@ func (a *App) explainNoDaemon(dir string) Explanation {
 
 	next := fmt.Sprintf("start it with '%s'; it responds once it has decrypted the master seed", a.StartCommand())
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-		next = "that directory doesn't exist; specify your data directory with --dir, or run 'frostfed init'"
+		next = "that directory doesn't exist; specify your data directory with --dir, or run 'frostfed init'; " +
+			"if you've lost the disk, run 'frostfed backup restore FILE' instead"
 	} else if needsFederation(datadir.Dir(dir)) {
 		next = fmt.Sprintf("this node isn't in a federation yet; run '%s' or '%s' first",
 			a.Next("create"), a.Next("join"))
