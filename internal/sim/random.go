@@ -73,6 +73,9 @@ func Play(t testing.TB, cfg Config) *World {
 		if s.chance(3) {
 			s.race() // so that the episode hits mid-race
 		}
+		if key, ok := s.Key("k"); ok && s.chance(2) {
+			s.signSeveral(s.Author(), key) // so that the episode hits fast sessions
+		}
 		episode := pick(s, append(s.episodes(), s.addSuccessor, s.addSuccessor))
 		episode()
 
@@ -211,8 +214,24 @@ func (s *scenario) sleep() {
 func (s *scenario) sign() {
 	for range 1 + s.intN(3) {
 		if appKeys := s.applicationKeys(); len(appKeys) > 0 {
-			s.Sign(s.Author(), pick(s, appKeys).Name)
+			s.signSeveral(s.Author(), pick(s, appKeys))
 		}
+	}
+}
+
+// signSeveral has one member request signatures in quick succession, so that the later ones use stock nonces. They run
+// in the background, where the next episodes can disturb them.
+func (s *scenario) signSeveral(proposer *Node, key keys.Key) {
+	s.Sign(proposer, key.Name)
+	if key.DoubleSignProtection {
+		return
+	}
+
+	var delay Time
+	for range 3 {
+		delay += s.draw(Range{0, 12 * s.cfg.Latency.Max})
+		message := s.newMessage(everybody)
+		s.After(delay, func() { s.expectEnd(s.ask(proposer, key, 0, message)) })
 	}
 }
 
