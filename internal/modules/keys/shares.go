@@ -45,7 +45,8 @@ func (r *Reactor) Share(public []byte) (sign.Key, bool) {
 		return sign.Key{}, false // Only a faulty member can cause an unusable share, and only its own.
 	}
 	id := module.Sum(tagShareID, slices.Concat(key.Record[:], key.Public))
-	return sign.Key{ID: id, Participants: slices.Clone(set.committee.Members), Share: share}, true
+	usesStock := key.Kind == Application && !key.DoubleSignProtection
+	return sign.Key{ID: id, Participants: slices.Clone(set.committee.Members), Share: share, UsesStock: usesStock}, true
 }
 
 func (set *shareSet) share(key Key) (sign.Share, error) {

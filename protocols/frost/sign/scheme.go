@@ -113,8 +113,7 @@ type key struct {
 	self    int      // this member's signer ID
 	info    []byte   // public part of the key, from encodeInfo
 	group   [32]byte // hash of info; see statement
-
-	allowsStock bool // Key.UsesStock
+	stocks  bool     // Key.UsesStock
 }
 
 // signerID returns a member's signer ID, or false if it doesn't have a share of the key.
@@ -156,8 +155,7 @@ func (m *Machine) AddKey(k Key) error {
 		self:    self,
 		info:    info,
 		group:   memberkey.Hash(groupTag, info),
-
-		allowsStock: k.UsesStock,
+		stocks:  k.UsesStock,
 	}
 
 	return nil
