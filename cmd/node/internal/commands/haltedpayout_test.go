@@ -98,6 +98,7 @@ func TestOnlyAConclusiveConfirmationStopsACancellationOrBump(t *testing.T) {
 
 		for line, want := range map[string]string{
 			"payout cancel a":                       c.cancel,
+			"payout cancel --unknown a":             c.cancel,
 			"payout cancel --payment 12":            c.cancel,
 			"payout bump a --fee-rate 9":            c.bump,
 			"payout bump --payment 12 --fee-rate 9": c.bump,
