@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/sim/drivetest"
@@ -21,7 +22,9 @@ func newKeysReplica(charter *membership.Charter) *replica.Replica {
 	r, _, err := replica.New(replica.Config{
 		Self:     "outsider",
 		Founders: charter.Committee(),
-		Charter:  []replica.ModuleVersion{{Name: membership.Name, Version: 1}, {Name: keys.Name, Version: 1}},
+		Charter: xslices.Map(charter.Modules, func(spec membership.ModuleSpec) replica.ModuleVersion {
+			return replica.ModuleVersion{Name: spec.Name, Version: spec.Version}
+		}),
 		Modules: []module.Instance{
 			{Module: members, Reactor: module.Passive{}},
 			{Module: keys.New(members, drivetest.Verify), Reactor: module.Passive{}},
