@@ -41,8 +41,8 @@ type downloader struct {
 	offerFetch fetch
 	downloads  map[module.MemberID]*download // keyed by serving peer; each is for a later slot than the state's
 
-	// certified is the length of the log that the offers have proved, by the ID of the certifying committee. It outlasts
-	// the downloads, since a peer can prove an entry and then withhold the snapshot.
+	// certified is the length of the log that the offers have proved, by the ID of the certifying committee. It
+	// outlasts the downloads, since a peer can prove an entry and then withhold the snapshot.
 	certified map[module.Hash]uint64
 }
 
