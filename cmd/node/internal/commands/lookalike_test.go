@@ -41,7 +41,7 @@ func TestACopyOfAPayoutUnderAnotherPayoutIDGetsAWarning(t *testing.T) {
 	for i := range cli.RecentPayouts {
 		approve(create(fmt.Sprint("other ", i), 7000+i))
 	}
-	similar := alice.proposalOf(alice.run(create("Week  1O", 5001), cli.ExitOK))
+	similar := alice.proposalOf(alice.run(create("Week  1O", 5001), cli.ExitOK, "The canceled payout"))
 
 	// Anyone who submits a copy gets a warning instead of the suggestion to approve.
 	original := alice.run(create("week 11", 6000), cli.ExitOK, "proposal approve")
@@ -54,6 +54,7 @@ func TestACopyOfAPayoutUnderAnotherPayoutIDGetsAWarning(t *testing.T) {
 
 	want := []string{
 		`WARNING: The approved payout "wages" has the same amount`,
+		`WARNING: The canceled payout "week-10" has a similar payout ID`,
 		`WARNING: In proposal ` + similar + `, the payout "Week ␣1O" has a similar payout ID`,
 	}
 	for _, text := range []string{copied.stderr, shown.stdout} {
