@@ -96,7 +96,7 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 		rpc.Class{
 			Code:   connect.CodeAlreadyExists,
 			Reason: pb.ErrorInfo_REASON_PAYOUT_CANCELED,
-			Hint:   payAnotherWayHint,
+			Hint:   "before you pay another way, ask the operators whether they already have",
 			Errors: []error{treasury.ErrCanceled},
 		},
 		rpc.Class{

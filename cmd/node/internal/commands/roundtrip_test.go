@@ -104,7 +104,7 @@ func TestListOutputIsAcceptedByShow(t *testing.T) {
 	alice.run("payout show week-48", cli.ExitOK, `pay "week-48"`)
 	alice.run("proposal approve --yes "+proposal, cli.ExitOK)
 	alice.run("proposal withdraw "+proposal, cli.ExitOK, "^state +withdrawn")
-	alice.run("proposal reject "+proposal, cli.ExitOK, "can never take effect")
+	alice.run("proposal reject "+proposal, cli.ExitOK, "can never take effect", "cancel --unknown")
 	alice.run("proposal reject "+request, cli.ExitOK, "You rejected")
 	alice.run("proposal approve --yes --override "+request, cli.ExitOK, "rejection was lifted")
 	alice.run(`payout cancel "payouts/week 47"`, cli.ExitOK, `cancel payout "week 47"`)

@@ -26,7 +26,8 @@ func outcomeError(p *pb.Payout) error {
 
 	switch p.GetOutcome() {
 	case pb.Payout_OUTCOME_CANCELED:
-		return cli.NoEffect(cli.ReasonPayoutCanceled, err, "see %s; %s", show, payAnotherWayHint)
+		return cli.NoEffect(cli.ReasonPayoutCanceled, err,
+			"see %s; before you pay another way, ask the operators whether they already have", show)
 	case pb.Payout_OUTCOME_NEEDS_REVIEW:
 		return cli.NoEffect(cli.ReasonPayoutNeedsReview, err, "see %s; %s", show, payAnotherWayHint)
 	default:

@@ -376,6 +376,9 @@ func (s *Session) showRejection(p *pb.Proposal) error {
 	}
 
 	switch {
+	case p.GetCreatePayout() != nil:
+		effect += "\nAny member can propose the payout again, unless a quorum runs " +
+			"'frostfed payout cancel --unknown ID'."
 	case p.GetPayday() != nil:
 		effect += "\nTomorrow's payday will use the same balance tables unless you change them with " +
 			"'frostfed pool correct REWARD FILE'."
