@@ -123,7 +123,7 @@ var knownErrors = []struct {
 		"restore that file from your backup; see Disk in docs/operations/troubleshooting.md"},
 	{frostfed.ErrInitialized, ReasonAlreadyExists, "choose a different directory with --dir"},
 	{frostfed.ErrNotInitialized, ReasonNotInitialized,
-		"run 'frostfed init', or point --dir at an existing data directory"},
+		config.MissingHint},
 	{frostfed.ErrNoFederation, ReasonNotReady, "run 'frostfed create' or 'frostfed join' first"},
 	{frostfed.ErrAlreadyInFederation, ReasonAlreadyExists, "set up a separate node with 'frostfed init --dir NEW'"},
 	{frostfed.ErrDatabaseLost, reasonInvalidConfig,
