@@ -36,7 +36,7 @@ func (m *Monitor) Handle(event module.Event) {
 	case replica.Applied:
 		m.prober.applied = m.view.clock.now()
 	case replica.Confirmed:
-		m.prober.confirm(e.Ticket)
+		m.prober.confirm(e)
 	}
 }
 

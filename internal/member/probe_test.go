@@ -235,3 +235,31 @@ func TestKeyUsageExcludesTreasuryKeys(t *testing.T) {
 		}
 	})
 }
+
+// TestAbandonedProbeProvesNothing checks rule replica-14. A member that skips a handover by installing a snapshot
+// abandons its probe, and may still be behind.
+func TestAbandonedProbeProvesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t)
+		p.settle()
+		p.setOffline(true)
+		p.settle()
+
+		delivered, held := p.alice.Incoming, make(chan p2p.Event, cap(p.alice.Incoming))
+		p.alice.Set(func() { p.alice.Incoming = held })
+		p.setOffline(false)
+		var probe replica.Ticket
+		for probe == 0 {
+			delivered <- <-held
+			synctest.Wait()
+			p.inspect(p.alice, func(lc LoopContext) { probe = lc.loop.prober.pending })
+		}
+
+		p.inspect(p.alice, func(lc LoopContext) {
+			lc.loop.handle(replica.Confirmed{Ticket: probe, Err: replica.ErrResultUnknown}, false)
+			if err := lc.CheckCurrent(); !errors.Is(err, ErrNotCurrent) {
+				t.Errorf("CheckCurrent = %v, want ErrNotCurrent", err)
+			}
+		})
+	})
+}
