@@ -263,3 +263,18 @@ func TestAbandonedProbeProvesNothing(t *testing.T) {
 		})
 	})
 }
+
+// TestOnlyCommitteeMembersWaitToBeCurrent checks rule keys-11. API tokens from before the start depend on this wait.
+func TestOnlyCommitteeMembersWaitToBeCurrent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newStoppedFederation(t, nil, nil)
+		f.start(0, nil)
+		if _, err := f.nodes[0].AwaitCurrent(f.context()); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("AwaitCurrent on a founder without a quorum = %v, want a timeout", err)
+		}
+		f.start(4, nil)
+		if isCurrent, err := f.nodes[4].AwaitCurrent(f.context()); isCurrent || err != nil {
+			t.Errorf("AwaitCurrent outside the committee = %t, %v; want false, nil", isCurrent, err)
+		}
+	})
+}

@@ -34,14 +34,14 @@ func TestOldTokensOnlyStopThingsUntilTheMemberIsCurrent(t *testing.T) {
 	oldToken := earlier.token("old", admin)
 	must.Do(t, earlier.Close())
 
-	var isCurrent atomic.Bool
+	var isCurrent, isSpare atomic.Bool
 	f, handlers := newFixture(t, earlier.cfg)
 	handlers.Member = namedKeys{handlers.Member}
-	handlers.Ready = func(context.Context) error {
-		if !isCurrent.Load() {
-			return errors.New("no quorum")
+	handlers.Ready = func(context.Context) (bool, error) {
+		if !isCurrent.Load() && !isSpare.Load() {
+			return false, errors.New("no quorum")
 		}
-		return nil
+		return isCurrent.Load(), nil
 	}
 	must.Do(t, f.Start(handlers))
 	f.operator = f.dial(client.Target{Address: f.cfg.path(client.SocketName)})
@@ -72,6 +72,12 @@ func TestOldTokensOnlyStopThingsUntilTheMemberIsCurrent(t *testing.T) {
 		_, response := f.post(url, body, "Authorization", "Bearer "+token)
 		return strings.Contains(response, connect.CodeUnavailable.String())
 	}
+
+	isSpare.Store(true)
+	if isHeld(oldToken, "Resume", `{}`) {
+		t.Error("Resume was held on a spare, which can't become current")
+	}
+	isSpare.Store(false) // It has taken a seat.
 
 	for _, test := range tests {
 		if got := isHeld(oldToken, test.method, test.body); got != test.isHeld {

@@ -158,7 +158,7 @@ func (m *model) start() {
 			<-r.Context().Done()
 			fmt.Fprint(w, "interrupted")
 		}),
-		Ready: func(context.Context) error { return nil },
+		Ready: func(context.Context) (bool, error) { return true, nil },
 		Revoke: func(_ context.Context, credential string) error {
 			m.lastRevoked = credential
 			if m.isLogSlow {
