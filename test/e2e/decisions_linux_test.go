@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"os"
 	"os/exec"
@@ -44,16 +46,6 @@ var decisions = []decision{
 		holds: func(d *decider) bool { return !d.prints("admin token list", `^shop .*valid`) },
 	},
 	{
-		name:  "rejection",
-		make:  func(d *decider) error { return d.try("proposal reject " + d.request) },
-		holds: func(d *decider) bool { return d.prints("sign show --json "+d.request, "ANSWER_REFUSE") },
-	},
-	{
-		name:  "pause",
-		make:  func(d *decider) error { return d.try("admin pause") },
-		holds: (*decider).isPaused,
-	},
-	{
 		name: "validator change",
 		make: func(d *decider) error {
 			d.alice.Configure("policy.validator", `["/bin/false"]`)
@@ -77,27 +69,42 @@ var decisions = []decision{
 		make:  func(d *decider) error { return d.try("pool correct --yes " + d.reward + " " + d.dir + "/owners.csv") },
 		holds: func(d *decider) bool { return d.prints("pool rewards "+d.reward, `^alice`) },
 	},
+	{
+		name:  "rejection",
+		make:  func(d *decider) error { return d.try("proposal reject " + d.request) },
+		holds: func(d *decider) bool { return d.prints("sign show --json "+d.request, "ANSWER_REFUSE") },
+	},
+	{
+		name:  "pause",
+		make:  func(d *decider) error { return d.try("admin pause") },
+		holds: (*decider).isPaused,
+	},
 }
 
 // TestNoRestoreUndoesADecision checks rule signer-23 for each decision and each kind of restore. The cases share a
 // federation, because starting one is slow.
 func TestNoRestoreUndoesADecision(t *testing.T) {
-	restores := []struct {
-		name string
-		run  func(*decider, decision)
-	}{
-		{"restart with a full disk", (*decider).restartWithFullDisk},
-		{"undeclared rollback", (*decider).rollBack},
-		{"restore from a backup", (*decider).restoreBackup},
-		{"restore from the seed", (*decider).restoreSeed},
-	}
 	d := newDecider(t)
-	for _, restore := range restores {
+	for _, decision := range decisions {
+		t.Logf("%s, then a restart with a full disk", decision.name)
+		d.prepare()
+		d.restartWithFullDisk(decision)
+
+		t.Logf("%s, then an undeclared rollback", decision.name)
+		d.prepare()
+		d.rollBack(decision)
+	}
+
+	// A declared restore is slow, and loses all decisions at once.
+	for source, restore := range map[string]func(){"a backup": d.restoreBackup, "the seed": d.restoreSeed} {
+		t.Logf("every decision, then a restore from %s", source)
+		d.prepare()
 		for _, decision := range decisions {
-			t.Logf("%s, then %s", decision.name, restore.name)
-			d.prepare(decision.name + restore.name)
-			restore.run(d, decision)
+			d.decide(decision)
 		}
+		d.alice.Kill()
+		restore()
+		d.rejoin()
 	}
 }
 
@@ -126,17 +133,19 @@ func newDecider(t *testing.T) *decider {
 	return d
 }
 
-// prepare takes back the previous decision.
-func (d *decider) prepare(message string) {
-	must.Do(d.T, os.WriteFile(filepath.Join(d.alice.Dir, "config.toml"), d.config, 0o600))
-	d.restart()
+// prepare takes back the previous decisions.
+func (d *decider) prepare() {
+	if path := filepath.Join(d.alice.Dir, "config.toml"); !bytes.Equal(must.Get(os.ReadFile(path)), d.config) {
+		must.Do(d.T, os.WriteFile(path, d.config, 0o600))
+		d.restart()
+	}
 	d.alice.Resume()
 	d.alice.Await("", "pool", "correct", d.reward, "--withdraw")
 	if !d.prints("admin token list", `^shop .*valid`) {
 		d.alice.Run("admin", "token", "create", "shop", "--access", "admin")
 	}
 
-	opened := d.bob.Run("sign", "message", message, "--key", "k", "--no-wait", "--json")
+	opened := d.bob.Run("sign", "message", rand.Text(), "--key", "k", "--no-wait", "--json")
 	d.request = regexp.MustCompile(`signingRequests/\w+`).FindString(opened)
 	d.alice.Await("", "proposal", "approve", d.request, "--yes")
 }
@@ -156,7 +165,10 @@ func (d *decider) prints(command, pattern string) bool {
 	return regexp.MustCompile("(?m)" + pattern).MatchString(d.alice.Run(strings.Fields(command)...))
 }
 
-func (d *decider) isPaused() bool { return d.prints("status", `^paused +alice`) }
+func (d *decider) isPaused() bool {
+	status, _ := d.alice.Try("status") // It exits with an error while her validator is failing.
+	return regexp.MustCompile(`(?m)^paused +alice`).MatchString(status)
+}
 
 // decide makes a decision with a working disk.
 func (d *decider) decide(decision decision) {
@@ -185,7 +197,7 @@ func (d *decider) restartWithFullDisk(decision decision) {
 	}
 }
 
-// rollBack puts back a snapshot of the running member. The handover erases her votes, so only a trace can expose it.
+// rollBack puts back a snapshot of the running member after a handover. Either a trace or a later vote exposes it.
 func (d *decider) rollBack(decision decision) {
 	dir := d.alice.Dir
 	must.Do(d.T, d.alice.Process.Cmd.Process.Signal(syscall.SIGSTOP))
@@ -203,6 +215,7 @@ func (d *decider) rollBack(decision decision) {
 	}
 	must.Do(d.T, errors.Join(os.RemoveAll(dir), os.Rename(dir+".new", dir)))
 	d.alice.Start()
+	d.AwaitHealth()
 }
 
 func (d *decider) rotate() {
@@ -212,27 +225,21 @@ func (d *decider) rotate() {
 	d.AwaitHealth()
 }
 
-func (d *decider) restoreBackup(decision decision) {
-	d.decide(decision)
-	d.alice.Kill()
+func (d *decider) restoreBackup() {
 	must.Do(d.T, os.RemoveAll(d.alice.Dir))
 	d.alice.Run("backup", "restore", d.alice.Dir+".backup", "--work-factor", "10")
-	d.rejoin(decision)
 }
 
 // restoreSeed leaves only the master seed, and the files that setup wrote.
-func (d *decider) restoreSeed(decision decision) {
-	d.decide(decision)
-	d.alice.Kill()
+func (d *decider) restoreSeed() {
 	for _, name := range []string{"state", "recovery.json", "corrections.bin", "paused.txt", "tokens.json"} {
 		must.Do(d.T, os.RemoveAll(filepath.Join(d.alice.Dir, name)))
 	}
 	must.Do(d.T, os.WriteFile(filepath.Join(d.alice.Dir, "config.toml"), d.config, 0o600))
-	d.rejoin(decision)
 }
 
 // rejoin declares a restore, and checks that Alice sees her old settings and can't sign.
-func (d *decider) rejoin(decision decision) {
+func (d *decider) rejoin() {
 	shown := d.alice.Run("join", "--restored", "--yes", d.bob.Await(`frostinvite1:\S+`, "member", "invite")[0])
 	for _, want := range []string{"policy.validator = []", `policy.spend_limit = ""`, "disputes", "admin resume"} {
 		if !strings.Contains(shown, want) {
@@ -243,12 +250,12 @@ func (d *decider) rejoin(decision decision) {
 	d.AwaitHealth()
 
 	if !d.prints("status", `frostfed admin resume(.*\n)+paused +alice: "restored`) {
-		d.T.Errorf("after the %s, the status doesn't show the pause and how to end it", decision.name)
+		d.T.Error("the status doesn't show the restore's pause and how to end it")
 	}
 	if err := d.try("sign message hello --key k --no-wait"); err == nil || !strings.Contains(err.Error(), "paused") {
-		d.T.Errorf("after the %s, signing returned %v, want an error about the pause", decision.name, err)
+		d.T.Errorf("signing returned %v, want an error about the pause", err)
 	}
 	if d.prints("admin token list", `^shop`) {
-		d.T.Errorf("after the %s, an old token is back", decision.name)
+		d.T.Error("an old token is back")
 	}
 }
