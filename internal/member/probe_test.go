@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -92,6 +93,26 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 		start = time.Now()
 		if err := f.nodes[0].ProbeNow(f.context()); !errors.Is(err, errNoQuorum) || time.Since(start) > 0 {
 			t.Errorf("ProbeNow without a quorum = %v after %v, want an immediate failure", err, time.Since(start))
+		}
+	})
+}
+
+// TestMemberThatSawAForkIsNeverCurrent checks rule replica-14: the operators may give up its branch.
+func TestMemberThatSawAForkIsNeverCurrent(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		n := f.nodes[3]
+		n.stopLoop()
+		forkedGuard := slices.Concat([]byte{1}, make([]byte, 18), []byte{1}) // see consensus/records.go
+		for _, record := range n.Disk.Records() {
+			if prefix, ok := strings.CutSuffix(record.Key, "/ballot"); ok {
+				n.Disk[prefix+"/guard"] = forkedGuard
+			}
+		}
+		f.start(3, nil)
+		f.pass()
+
+		if got := n.do(f.context(), LoopContext.CheckCurrent); !errors.Is(got, ErrNotCurrent) {
+			t.Errorf("CheckCurrent = %v, want %v", got, ErrNotCurrent)
 		}
 	})
 }
