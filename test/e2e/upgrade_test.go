@@ -136,6 +136,7 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	restored.Run("backup", "restore", restored.Dir+".backup", "--work-factor", "10")
 	restored.Rejoin(f.Members[bob])
 	restored.Start()
+	restored.Resume()
 	f.AwaitHealth()
 
 	// The queued payout needs both a new deposit to the old address and the outputs from before the upgrade.
