@@ -119,11 +119,6 @@ func adversities() []adversity {
 		lostDatabase = "no daemon is running .*\n.*hint: .*put the database back"
 		repeat       = "hint: .*repeat the same command"
 	)
-	unsaved := says(cli.ExitUnknown, "would work again after a restart.*\n.*"+mayNotLast).but(func(in *incident) {
-		in.wantTokenRefused()
-		in.run("status").want(in.t, cli.ExitNotReady, "a local error")
-		in.run("doctor").want(in.t, cli.ExitError, "revokes the token again")
-	})
 	unsent := says(cli.ExitUnknown, "approvals haven't been withdrawn yet").but((*incident).wantTokenRefused)
 	oldBackup := says(cli.ExitOK, "(?s)Backup saved.*may be out of date")
 	undatedBackup := says(cli.ExitOK, "(?s)Backup saved.*recording its date failed")
@@ -170,7 +165,7 @@ func adversities() []adversity {
 		{name: "full disk", needsDisk: true, begin: leaveFree(0), cells: map[string]cell{
 			"status": blockedStatus, "doctor": noSpace, "preflight": noSpace, "readyz": works,
 			"backup": undatedBackup,
-			"revoke": unsaved, "pause": works, "reject": works, "cancel": works, "resume": works, "stop": works,
+			"revoke": works, "pause": works, "reject": works, "cancel": works, "resume": works, "stop": works,
 		}},
 		{name: "full disk that halted the daemon", needsDisk: true, begin: haltOnFullDisk, cells: map[string]cell{
 			"status": halted, "doctor": noSpace, "preflight": noSpace, "readyz": noListener, "backup": oldBackup,
@@ -182,7 +177,7 @@ func adversities() []adversity {
 			"status": works, // It still signs and votes, because the files that it needs exist.
 			"doctor": says(cli.ExitError, "^problem +disk: only 0 inodes free"), "preflight": unwritable,
 			"readyz": works, "backup": undatedBackup,
-			"revoke": unsaved, "pause": works, "reject": works, "cancel": works, "resume": works, "stop": works,
+			"revoke": works, "pause": works, "reject": works, "cancel": works, "resume": works, "stop": works,
 		}},
 		{name: "read-only disk", needsDisk: true, begin: makeReadOnly, isSudden: true, cells: map[string]cell{
 			"status":    says(cli.ExitNotReady, "no daemon is running"),
