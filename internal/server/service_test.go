@@ -69,9 +69,9 @@ func testStatus(t *testing.T, f federation) {
 		t.Errorf("the log = {%v}, want an applied command of this member", s.Log)
 	}
 
-	isKeys := func(v *pb.ModuleVersion) bool { return v.Module == "keys" && v.Current == 1 }
+	isKeys := func(v *pb.ModuleVersion) bool { return v.Module == "keys" && v.Current == 2 }
 	if !slices.ContainsFunc(s.Modules, isKeys) {
-		t.Errorf("modules = %v, want version 1 of keys", s.Modules)
+		t.Errorf("modules = %v, want version 2 of keys", s.Modules)
 	}
 	if want := int(pb.Usage_BOUND_OPEN_SIGNING_BYTES); len(s.Usage) != want || s.Usage[0].Used != 4 {
 		t.Errorf("usage = %v, want %d bounds and 4 members", s.Usage, want)
