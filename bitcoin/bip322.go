@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -20,9 +21,12 @@ const BIP322Prefix = "smp"
 const maxBIP322Script = 3600
 
 // ErrBIP322 is wrapped by errors from [VerifyBIP322].
-var ErrBIP322 = errors.New("invalid BIP 322 signature")
+var ErrBIP322 = errors.New("verify BIP 322 signature")
 
 var errSighashType = errors.New("sighash type is neither SIGHASH_DEFAULT nor SIGHASH_ALL")
+
+// legacySignature matches the output of Bitcoin Core's signmessage (BIP 137): 65 bytes that start with 27 to 42.
+var legacySignature = regexp.MustCompile(`^[G-K][[:alnum:]+/]{86}=$`)
 
 // BIP322Sighash returns the SIGHASH_DEFAULT hash that a Taproot output key signs in order to sign a message for its
 // address. script is the address's scriptPubKey.
@@ -43,11 +47,15 @@ func EncodeBIP322(signature [64]byte) string {
 }
 
 // VerifyBIP322 verifies a BIP 322 "simple" signature, with or without its prefix. script is the address's scriptPubKey;
-// see [ParseAddress]. Only Taproot key paths, P2WPKH and P2WSH multisig are supported, and any other kind of signature
-// is an error.
+// see [ParseAddress]. Only Taproot key paths, P2WPKH and P2WSH multisig are supported. For any other kind of signature,
+// which may be valid, the error also wraps [errors.ErrUnsupported].
 func VerifyBIP322(script, message []byte, signature string) error {
 	if strings.HasPrefix(signature, "ful") || strings.HasPrefix(signature, "pof") {
-		return fmt.Errorf("%w: variant %q is not supported, only %q", ErrBIP322, signature[:3], BIP322Prefix)
+		return fmt.Errorf("%w: %w: variant %q is not supported, only %q",
+			ErrBIP322, errors.ErrUnsupported, signature[:3], BIP322Prefix)
+	}
+	if legacySignature.MatchString(signature) {
+		return fmt.Errorf("%w: %w: this is a legacy signature (BIP 137)", ErrBIP322, errors.ErrUnsupported)
 	}
 	witness, ok := parseWitness(strings.TrimPrefix(signature, BIP322Prefix))
 	if !ok {
@@ -81,7 +89,7 @@ func checkSignsAll(script []byte, witness wire.TxWitness) error {
 		txscript.GetScriptClass(witness[last]) == txscript.MultiSigTy:
 		signatures = witness[1:last] // between the dummy element and the script
 	default:
-		return errors.New("only Taproot key paths, P2WPKH and P2WSH multisig are supported")
+		return fmt.Errorf("%w: only Taproot key paths, P2WPKH and P2WSH multisig are supported", errors.ErrUnsupported)
 	}
 
 	for _, signature := range signatures {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/textfile"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -101,7 +102,7 @@ func (f *Files) ensureCharter(dir string) error {
 
 func readCharter(dir string) (*membership.Charter, error) {
 	path := filepath.Join(dir, charterFile)
-	text, err := durable.Read(path, maxCharterSize)
+	text, err := textfile.Read(path, maxCharterSize)
 	if err != nil {
 		return nil, err
 	}

@@ -53,17 +53,19 @@ func bip340(publicKey, message, signature []byte) error {
 }
 
 // Message verifies a BIP 322 "simple" signature, with or without the "smp" prefix, for an address on any network. It
-// supports Taproot key paths, P2WPKH and P2WSH multisig.
+// supports Taproot key paths, P2WPKH and P2WSH multisig. Other kinds of signature may be valid, so their error wraps
+// [errors.ErrUnsupported] instead of [ErrSignature].
 func Message(address string, message []byte, signature string) error {
 	for _, network := range []bitcoin.Network{bitcoin.Mainnet, bitcoin.Signet, bitcoin.Regtest} {
 		script, ok := bitcoin.TryParseAddress(network, address) // signet and the testnets share an address format
 		if !ok {
 			continue
 		}
-		if err := bitcoin.VerifyBIP322(script, message, signature); err != nil {
+		err := bitcoin.VerifyBIP322(script, message, signature)
+		if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return fmt.Errorf("%w: %w", ErrSignature, err)
 		}
-		return nil
+		return err
 	}
 	return fmt.Errorf("%w: %q", bitcoin.ErrAddress, address)
 }
