@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/visible"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 )
@@ -95,5 +96,5 @@ func resourceName(subject member.Subject) string {
 }
 
 func newEvent(typ pb.Event_Type, resource, description string) *pb.Event {
-	return &pb.Event{Type: typ, Resource: rpc.Printable(resource), Description: rpc.Printable(description)}
+	return &pb.Event{Type: typ, Resource: visible.Printable(resource), Description: visible.Printable(description)}
 }

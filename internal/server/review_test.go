@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/visible"
 	fundsservice "github.com/frostfed/frostfed/internal/funds/service"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
@@ -208,7 +209,7 @@ func TestDescriptionEscapesEveryField(t *testing.T) {
 
 				all := strings.Join(description(p), " ")
 				escaped := strings.TrimPrefix(strconv.Quote(attack), `"`)
-				if all != rpc.Printable(all) {
+				if all != visible.Printable(all) {
 					t.Errorf("%s in %s: the description isn't printable: %q", name, f.FullName(), all)
 				}
 				if strings.Contains(quotation.ReplaceAllString(all, ""), marker) {

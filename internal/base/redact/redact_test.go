@@ -34,14 +34,14 @@ func TestTextHidesSecretsAndIsSafeToLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	secrets := append(InURL(u), `pass"word`, "bare-key-longer")
-	long := strings.Repeat("x", maxText-4)
+	long := strings.Repeat("x", maxText-7)
 	for text, want := range map[string]string{
 		"POST " + u.RequestURI():  "POST /v1/[hidden]?[hidden]=[hidden]&[hidden]",
 		"path key, query+key":     "[hidden], [hidden]",
 		`pass"word "pass\"word"`:  `[hidden] "[hidden]"`,
 		"bare-key-longer":         "[hidden]",
-		"one\nline\x1b[0m\xff":    "one line [0m",
-		long + "bare-key and all": long + "[hid…",
+		"one\nline\x1b[0m\xff":    "one line�[0m�",
+		long + "bare-key and all": long + "[hid...",
 	} {
 		if got := secrets.Text(text); got != want {
 			t.Errorf("Text(%q) = %q, want %q", text, got, want)

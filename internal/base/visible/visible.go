@@ -1,4 +1,5 @@
-// Package visible rejects text that a terminal or an editor could show differently from how a program reads it.
+// Package visible rejects or replaces text that a terminal or an editor could show differently from how a program reads
+// it.
 package visible
 
 import (
@@ -10,6 +11,35 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
+
+// Printable makes text safe for one line of a terminal or log. White space becomes plain spaces, and invalid UTF-8,
+// control characters and invisible ones become U+FFFD. It keeps a joiner that follows a non-ASCII character, because
+// Persian and emoji need them.
+//
+// The result depends on Go's Unicode tables, so the log's rules must use module.IsPlainText instead.
+func Printable(text string) string {
+	canJoin := false
+	return strings.Map(func(r rune) rune {
+		joins := canJoin && unicode.Is(unicode.Join_Control, r)
+		canJoin = r > unicode.MaxASCII && unicode.IsPrint(r)
+		switch {
+		case unicode.IsPrint(r) || joins:
+			return r
+		case unicode.IsSpace(r):
+			return ' '
+		}
+		return unicode.ReplacementChar
+	}, text)
+}
+
+// Clip is like [Printable], but returns at most limit bytes. It ends with "..." if it had to cut the text.
+func Clip(text string, limit int) string {
+	text = Printable(text)
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit-len("...")], "") + "..."
+}
 
 // Check returns an error and its line number if UTF-8 text has a character that can hide or reorder other text. For
 // example, whatever follows a carriage return overwrites the start of its line. Tabs and CRLF line endings are allowed.

@@ -58,3 +58,40 @@ func TestUTF16CannotSmuggleControlBytes(t *testing.T) {
 		}
 	}
 }
+
+func TestPrintableReplacesOnlyWhatCanMislead(t *testing.T) {
+	for _, text := range []string{"", "a  b", "José €", "می\u200cخواهم", "👩\u200d💻", "❤\ufe0f\u200d🔥", "അവന്\u200d"} {
+		if got := Printable(text); got != text {
+			t.Errorf("Printable(%+q) = %+q, want no change", text, got)
+		}
+	}
+
+	shown := map[string]string{
+		"a\tb\r\nc\u00a0d\u2028":   "a b  c d ",
+		"\x00\x1b[2J\u009b\x7f":    "��[2J��",
+		"é\u202eé\u2066é\u200f":    "é�é�é�",
+		"é\u200bé\ufeff\U000e0067": "é�é��",
+		"\xff\xc2":                 "��",
+		"\u200dab\u200cc":          "�ab�c",
+		"é\u200d\u200d\u200d":      "é\u200d��",
+	}
+	for text, want := range shown {
+		if got := Printable(text); got != want {
+			t.Errorf("Printable(%+q) = %+q, want %+q", text, got, want)
+		}
+	}
+}
+
+func TestClipKeepsWithinItsLimit(t *testing.T) {
+	clipped := map[string]string{
+		"12345678":     "12345678",
+		"123456789":    "12345...",
+		"ééééé":        "éé...",
+		"\x00\x00\x00": "�...", // replacements are longer
+	}
+	for text, want := range clipped {
+		if got := Clip(text, 8); got != want {
+			t.Errorf("Clip(%+q, 8) = %+q, want %+q", text, got, want)
+		}
+	}
+}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/base/visible"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 )
 
@@ -60,7 +61,11 @@ func isAudited(procedure string, request any) bool {
 
 // newEntry describes a call. request is nil if unknown.
 func newEntry(c caller, procedure string, request any) entry {
-	e := entry{caller: clip(c.Name, maxSubject), method: clip(path.Base(procedure), maxSubject), peer: "socket"}
+	e := entry{
+		caller: visible.Clip(c.Name, maxSubject),
+		method: visible.Clip(path.Base(procedure), maxSubject),
+		peer:   "socket",
+	}
 	if m, ok := request.(proto.Message); ok {
 		e.subjects = subjectsOf(m.ProtoReflect())
 		slices.Sort(e.subjects)
@@ -151,7 +156,7 @@ func subject(field protoreflect.FieldDescriptor, value protoreflect.Value) strin
 // pair returns "name=value". The value may be caller-controlled, so it's escaped to prevent injecting extra pairs or
 // lines.
 func pair(name, value string) string {
-	value = clip(value, maxSubject)
+	value = visible.Clip(value, maxSubject)
 	if strings.ContainsAny(value, ` "=`) {
 		value = strconv.Quote(value)
 	}

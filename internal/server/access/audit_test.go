@@ -45,7 +45,7 @@ func TestAuditLogRecordsTheTokenOfEachCall(t *testing.T) {
 
 	const want = `caller="operator socket" peer=socket method=CreateToken access_level=ACCESS_LEVEL_APPROVE name=voter
 caller="operator socket" peer=socket method=CreateToken access_level=ACCESS_LEVEL_READ name=reader
-caller=voter peer=127.0.0.1 method=Approve name="proposals/7\" a=b???" forwarded_for=192.0.2.1
+caller=voter peer=127.0.0.1 method=Approve name="proposals/7\" a=b � " forwarded_for=192.0.2.1
 `
 	if got := <-during; got != want {
 		t.Errorf("audit log during the vote:\n%s\nwant\n%s", got, want)

@@ -8,6 +8,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/base/visible"
 )
 
 // Access levels, in ascending order. A caller may make any call that requires its level or a lower one.
@@ -140,7 +141,7 @@ var signingMethods = []string{
 func (g *grant) checkMethod(procedure string) error {
 	need := requiredAccess(procedure)
 	if g.AccessLevel < need {
-		return errAccess(clip(path.Base(procedure), maxSubject), need)
+		return errAccess(visible.Clip(path.Base(procedure), maxSubject), need)
 	}
 	if len(g.SigningKeys) > 0 && need > read && !slices.Contains(signingMethods, procedure) {
 		return refuse(insufficientAccess, "use a token that isn't restricted to keys",

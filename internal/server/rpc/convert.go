@@ -46,16 +46,6 @@ func replaceControls(text string) string {
 	}, text)
 }
 
-// Printable replaces invalid UTF-8, control characters and invisible ones with U+FFFD. It's for text that people read.
-func Printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, text)
-}
-
 // lastDate is the latest valid protobuf timestamp, the end of the year 9999, in Unix milliseconds.
 const lastDate = 253402300799999
 

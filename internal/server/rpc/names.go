@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/frostfed/frostfed/internal/base/visible"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -97,7 +98,7 @@ func RequestID(given string) (string, error) {
 	if given == "" {
 		return rand.Text(), nil
 	}
-	if len(given) > archive.MaxRequestID || given != Printable(given) {
+	if len(given) > archive.MaxRequestID || given != visible.Printable(given) {
 		return "", Invalid("request_id must be printable text of at most %d bytes", archive.MaxRequestID)
 	}
 	return given, nil

@@ -34,6 +34,8 @@ func TestCleanExposesInvisibleCharacters(t *testing.T) {
 		"a\u3000 b": "a␣␣b",
 		"a\u200cb":  "a\ufffdb",
 		"\ufeffa":   "\ufffda",
+
+		"a\u0301\u0301\u200d\u0301": "a\u0301\u0301\u200d\ufffd",
 	}
 	for text, want := range shown {
 		if got := cli.Clean(text); got != want {
@@ -43,7 +45,10 @@ func TestCleanExposesInvisibleCharacters(t *testing.T) {
 }
 
 func TestCleanKeepsOrdinaryTextAndCommands(t *testing.T) {
-	for _, text := range []string{"cafe\u0301 No. 5", "リリース 1.4", "हिंदी में", "릴리스", cli.QuoteCommand("a   b")} {
+	texts := []string{
+		"cafe\u0301 No. 5", "リリース 1.4", "हिंदी में", "릴리스", "می\u200cخواهم", "👩\u200d💻", cli.QuoteCommand("a   b"),
+	}
+	for _, text := range texts {
 		if got := cli.Clean(text); got != text {
 			t.Errorf("Clean(%q) = %q, want no change", text, got)
 		}

@@ -89,7 +89,8 @@ func (term terminal) wantListed(line, path string, want []string) {
 
 	isUnprintable := func(r rune) bool { return r != '\n' && !unicode.IsPrint(r) }
 	for _, o := range []outcome{asJSON, term.run(line, cli.ExitOK)} {
-		if strings.ContainsFunc(o.stdout, isUnprintable) {
+		joined := strings.NewReplacer("\u200c", "", "\u200d", "").Replace(o.stdout) // scripts and emoji need joiners
+		if strings.ContainsFunc(joined, isUnprintable) {
 			t.Errorf("frostfed %v printed unprintable characters: %+q", o.args, o.stdout)
 		}
 	}
