@@ -28,7 +28,7 @@ func (a *App) Attach(root *cobra.Command) {
 
 // Execute runs the command selected by args, prints any error, and returns the exit code.
 func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) int {
-	root.SetArgs(joinOptionalValues(root, args))
+	root.SetArgs(args)
 
 	// Cobra doesn't validate arguments when asked for help. Given a nonexistent command, it would print the parent's
 	// help and exit successfully.

@@ -32,7 +32,7 @@ func TestUnknownCommandsGetSuggestions(t *testing.T) {
 	}
 }
 
-func TestWaitTakesItsValueAfterASpace(t *testing.T) {
+func TestWaitTakesItsValueAfterAnEqualsSign(t *testing.T) {
 	// The payout was sent but never confirms, so waiting for a confirmation times out.
 	part := &pb.Payout_Part{State: pb.Payout_STATE_PAYING, RowCount: 1}
 	r := responses{"GetPayout": &pb.Payout{State: pb.Payout_STATE_PAYING, RowCount: 1, Parts: []*pb.Payout_Part{part}}}
@@ -40,12 +40,12 @@ func TestWaitTakesItsValueAfterASpace(t *testing.T) {
 	tests := map[string]int{
 		"a --wait":                        cli.ExitOK,
 		"--wait a":                        cli.ExitOK,
-		"a --wait sent":                   cli.ExitOK,
+		"a --wait=sent":                   cli.ExitOK,
 		"confirmed --wait":                cli.ExitOK, // a payout with this ID
-		"a --wait confirmed --timeout 1s": cli.ExitUnknown,
-		"--wait confirmed a --timeout 1s": cli.ExitUnknown,
+		"a --wait confirmed":              cli.ExitUsage,
+		"--wait confirmed a":              cli.ExitUsage,
 		"a --wait=confirmed --timeout 1s": cli.ExitUnknown,
-		"a --wait mined":                  cli.ExitUsage,
+		"a --wait=mined":                  cli.ExitUsage,
 	}
 	for args, code := range tests {
 		t.Run(args, func(t *testing.T) {
