@@ -7,6 +7,8 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/errno"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 const refundAddressHint = "ask the card's owner to run 'frostfed admin card --refund-address ADDRESS' with an " +
@@ -136,15 +138,5 @@ func (a *App) withPauseHint(err error, e Explanation) string {
 
 // QuoteCommand formats a command for use in a hint, shell-quoting any words with spaces or special characters.
 func QuoteCommand(words ...string) string {
-	escaper := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "$", `\$`, "`", "\\`", "!", `"\!"`)
-	for i, w := range words {
-		if w == "" || strings.ContainsAny(w, " \"'\\$`!#&()*;<>?[]{}|~") {
-			words[i] = `"` + escaper.Replace(w) + `"`
-			// Clean would mangle consecutive spaces, so separate them with quotes, which the shell removes.
-			for strings.Contains(words[i], "  ") {
-				words[i] = strings.ReplaceAll(words[i], "  ", ` "" `)
-			}
-		}
-	}
-	return "'" + strings.Join(words, " ") + "'"
+	return "'" + strings.Join(xslices.Map(words, hint.Quote), " ") + "'"
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/store"
 	"github.com/frostfed/frostfed/internal/server/access"
@@ -45,25 +46,25 @@ func (dc *doctorContext) checkFiles(context.Context) []Check {
 	var checks []Check
 	if mode := info.Mode().Perm(); mode&groupAndOtherBits != 0 {
 		seen := fmt.Sprintf("other users can access the data directory (mode %04o)", mode)
-		action := "unless they need to reach a socket, run: chmod 700 " + dc.Dir
+		action := "unless they need to reach a socket, run: chmod 700 " + hint.Quote(dc.Dir)
 		checks = append(checks, warning(name, seen, action).about(dc.Dir))
 	}
 
 	for _, file := range []string{".", config.Name, "charter.toml", "invitation.txt", "state", access.TokenFile} {
 		path := filepath.Join(dc.Dir, file)
-		checks = append(checks, failed(name, filemode.CheckWriters(path), "chmod go-w "+path)...)
+		checks = append(checks, failed(name, filemode.CheckWriters(path), "chmod go-w "+hint.Quote(path))...)
 		// CheckWriters allows write access for the daemon's own groups. We can't tell who else is in those groups, so
 		// warn about it here.
 		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&(groupWrite|otherWrite) == groupWrite {
 			seen := fmt.Sprintf("writable by its group (mode %04o)", info.Mode().Perm())
-			action := "unless no other user is in that group, as in a container, run: chmod g-w " + path
+			action := "unless no other user is in that group, as in a container, run: chmod g-w " + hint.Quote(path)
 			checks = append(checks, warning(name, seen, action).about(path))
 		}
 	}
 
 	for _, secret := range []string{filepath.Join(dc.stateDir(), store.File), filepath.Join(dc.Dir, access.KeyFile)} {
 		if _, err := os.Stat(secret); err == nil {
-			checks = append(checks, failed(name, filemode.CheckPrivate(secret), "chmod 600 "+secret)...)
+			checks = append(checks, failed(name, filemode.CheckPrivate(secret), "chmod 600 "+hint.Quote(secret))...)
 		}
 	}
 	if dc.config != nil {
@@ -87,7 +88,7 @@ func checkNamedFiles(f config.File) []Check {
 	for _, path := range secrets {
 		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&otherRead != 0 {
 			seen := fmt.Sprintf("this secret is world-readable (mode %04o)", info.Mode().Perm())
-			checks = append(checks, warning(name, seen, "chmod o= "+path).about(path))
+			checks = append(checks, warning(name, seen, "chmod o= "+hint.Quote(path)).about(path))
 		}
 	}
 
@@ -96,7 +97,7 @@ func checkNamedFiles(f config.File) []Check {
 		checks = append(checks, failed("validator", err, "fix policy.validator; nothing is approved until you do")...)
 	}
 	for _, path := range daemon.Programs(f) {
-		checks = append(checks, failed(name, filemode.CheckProgram(path), "chmod go-w "+path)...)
+		checks = append(checks, failed(name, filemode.CheckProgram(path), "chmod go-w "+hint.Quote(path))...)
 	}
 	return checks
 }

@@ -252,6 +252,7 @@ func exportBonds(ctx context.Context, a *cli.App, c cli.MemberClient, v bondsVie
 	}
 	return a.Show(result, func(w io.Writer) {
 		fmt.Fprintf(w, "exported the charter and all bond transaction proofs to %s\n", cli.Clean(dir))
-		fmt.Fprintf(w, "next: anyone can run 'frostfed verify federation %s --federation %s'\n", cli.Clean(dir), id)
+		fmt.Fprintf(w, "next: anyone can run 'frostfed verify federation %s --federation %s'\n",
+			cli.Clean(cli.QuotePath(dir)), id)
 	})
 }

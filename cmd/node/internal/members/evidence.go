@@ -110,6 +110,6 @@ func exportEvidence(ctx context.Context, a *cli.App, c cli.MemberClient, all []*
 	return a.Show(evidenceJSON(e), func(w io.Writer) {
 		fmt.Fprintf(w, "wrote the evidence against %s to %s\n", cli.Clean(e.Culprit.GetDisplayName()), cli.Clean(out))
 		fmt.Fprintf(w, "next: anyone can run 'frostfed verify evidence %s --charter charter.toml --peer %s'\n",
-			cli.Clean(out), cli.Clean(cli.IDOf(e.Culprit.GetName())))
+			cli.Clean(cli.QuotePath(out)), cli.Clean(cli.IDOf(e.Culprit.GetName())))
 	})
 }

@@ -222,7 +222,7 @@ paths).`,
 			}
 			for _, tx := range done {
 				fmt.Fprintf(w, "%s is signed and has txid %s. Broadcast it with:\n", tx.Plan, tx.TxID)
-				fmt.Fprintf(w, "  bitcoin-cli -stdin sendrawtransaction < %s\n", cli.Clean(tx.File))
+				fmt.Fprintf(w, "  bitcoin-cli -stdin sendrawtransaction < %s\n", cli.Clean(cli.QuotePath(tx.File)))
 			}
 		})
 		return hint.Join(append(problems, err)...)

@@ -134,6 +134,6 @@ func showLocalnet(a *cli.App, net daemon.Localnet) error {
 	return a.Show(view, func(w io.Writer) {
 		cli.Fields(w, view.rows(len(view.Founders)))
 		fmt.Fprintf(w, "\nNext, on each member's host:\n  frostfed run --dir %s --passphrase-file %s\n",
-			cli.Clean(first), cli.Clean(filepath.Join(first, daemon.LocalnetPassphrase)))
+			cli.Clean(cli.QuotePath(first)), cli.Clean(cli.QuotePath(filepath.Join(first, daemon.LocalnetPassphrase))))
 	})
 }
