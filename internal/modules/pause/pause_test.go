@@ -107,14 +107,18 @@ func TestReasonDoesNotDependOnTheGoRelease(t *testing.T) {
 func TestAnyReasonPausesTheMember(t *testing.T) {
 	longest := strings.Repeat("x", pause.MaxReasonSize)
 	tests := map[string]string{
-		"":                "",
-		"two\nlines":      "two lines",
-		"\x1b[2J":         " [2J",
-		"a\u202eb":        "a b",
-		"vol\xe9":         "vol\ufffd",
-		longest:           longest,
-		longest + "x":     longest,
-		longest[1:] + "é": longest[1:],
+		"":            "",
+		"two\nlines":  "two lines",
+		"\x1b[2J":     " [2J",
+		"a\u202eb":    "a b",
+		"vol\xe9":     "vol\ufffd",
+		longest:       longest,
+		longest + "x": longest[3:] + "…",
+
+		longest[4:] + "ééé":         longest[4:] + "…",
+		longest[9:] + " unfinished": longest[9:] + "…",
+		longest[3:] + " next":       longest[3:] + "…",
+		"a " + longest:              "a " + longest[5:] + "…",
 	}
 	for reason, want := range tests {
 		c := newCluster(t)
