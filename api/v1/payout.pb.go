@@ -1627,7 +1627,9 @@ type ListPaymentsRequest struct {
 	// The next_page_token from the previous response. Leave empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// Filter expression. Supports the fields account and state.
-	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	// If true, only lists the payments that have a purpose: sweeps and the first transactions of paydays.
+	PurposeOnly   bool `protobuf:"varint,4,opt,name=purpose_only,json=purposeOnly,proto3" json:"purpose_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1681,6 +1683,13 @@ func (x *ListPaymentsRequest) GetFilter() string {
 		return x.Filter
 	}
 	return ""
+}
+
+func (x *ListPaymentsRequest) GetPurposeOnly() bool {
+	if x != nil {
+		return x.PurposeOnly
+	}
+	return false
 }
 
 // Response message for ListPayments.
@@ -2183,12 +2192,13 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12/\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x19.frostfed.v1.Payout.StateR\x05state\"'\n" +
 	"\x11GetPaymentRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"i\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x8c\x01\n" +
 	"\x13ListPaymentsRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x16\n" +
-	"\x06filter\x18\x03 \x01(\tR\x06filter\"p\n" +
+	"\x06filter\x18\x03 \x01(\tR\x06filter\x12!\n" +
+	"\fpurpose_only\x18\x04 \x01(\bR\vpurposeOnly\"p\n" +
 	"\x14ListPaymentsResponse\x120\n" +
 	"\bpayments\x18\x01 \x03(\v2\x14.frostfed.v1.PaymentR\bpayments\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken*\x95\x01\n" +

@@ -977,7 +977,7 @@ func (x *PaymentHistory) GetOld() bool {
 // A payday and its progress.
 type RecentPayday struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The payday's proposal, as "proposals/{number}".
+	// The payday's proposal, as "proposals/{number}". The payday has the same number.
 	Proposal string `protobuf:"bytes,1,opt,name=proposal,proto3" json:"proposal,omitempty"`
 	// The payday's current state.
 	State RecentPayday_State `protobuf:"varint,2,opt,name=state,proto3,enum=frostfed.v1.RecentPayday_State" json:"state,omitempty"`
@@ -992,7 +992,11 @@ type RecentPayday struct {
 	Txids []string `protobuf:"bytes,6,rep,name=txids,proto3" json:"txids,omitempty"`
 	// The payment for the first transaction, as "payments/{number}". It's what Proposal.Cancel targets, and it shows
 	// whether a cancellation is pending. Empty before the payday is approved and after it's paid.
-	Payment       string `protobuf:"bytes,7,opt,name=payment,proto3" json:"payment,omitempty"`
+	Payment string `protobuf:"bytes,7,opt,name=payment,proto3" json:"payment,omitempty"`
+	// The timestamp of the block at height. Unset if the first transaction hasn't confirmed.
+	BlockTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=block_time,json=blockTime,proto3" json:"block_time,omitempty"`
+	// The portion of amount_sat that the payday's confirmed transactions paid in fees.
+	FeeSat        int64 `protobuf:"varint,9,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1074,6 +1078,20 @@ func (x *RecentPayday) GetPayment() string {
 		return x.Payment
 	}
 	return ""
+}
+
+func (x *RecentPayday) GetBlockTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.BlockTime
+	}
+	return nil
+}
+
+func (x *RecentPayday) GetFeeSat() int64 {
+	if x != nil {
+		return x.FeeSat
+	}
+	return 0
 }
 
 // A credit or a confirmed payment to a miner.
@@ -2530,7 +2548,7 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x06height\x18\x02 \x01(\x05R\x06height\x129\n" +
 	"\n" +
 	"block_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tblockTime\x12\x10\n" +
-	"\x03old\x18\x04 \x01(\bR\x03old\"\xd3\x02\n" +
+	"\x03old\x18\x04 \x01(\bR\x03old\"\xa7\x03\n" +
 	"\fRecentPayday\x12\x1a\n" +
 	"\bproposal\x18\x01 \x01(\tR\bproposal\x125\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1f.frostfed.v1.RecentPayday.StateR\x05state\x12\x16\n" +
@@ -2540,7 +2558,10 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\n" +
 	"amount_sat\x18\x05 \x01(\x03R\tamountSat\x12\x14\n" +
 	"\x05txids\x18\x06 \x03(\tR\x05txids\x12\x18\n" +
-	"\apayment\x18\a \x01(\tR\apayment\"h\n" +
+	"\apayment\x18\a \x01(\tR\apayment\x129\n" +
+	"\n" +
+	"block_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\tblockTime\x12\x17\n" +
+	"\afee_sat\x18\t \x01(\x03R\x06feeSat\"h\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eSTATE_PROPOSED\x10\x01\x12\x10\n" +
@@ -2744,29 +2765,30 @@ var file_frostfed_v1_pool_proto_depIdxs = []int32{
 	1,  // 5: frostfed.v1.NextPayday.reason:type_name -> frostfed.v1.NextPayday.Reason
 	31, // 6: frostfed.v1.PaymentHistory.block_time:type_name -> google.protobuf.Timestamp
 	2,  // 7: frostfed.v1.RecentPayday.state:type_name -> frostfed.v1.RecentPayday.State
-	3,  // 8: frostfed.v1.MinerActivity.kind:type_name -> frostfed.v1.MinerActivity.Kind
-	4,  // 9: frostfed.v1.MinerActivity.unknown:type_name -> frostfed.v1.MinerActivity.Unknown
-	31, // 10: frostfed.v1.MinerActivity.block_time:type_name -> google.protobuf.Timestamp
-	9,  // 11: frostfed.v1.Miner.next_payday:type_name -> frostfed.v1.NextPayday
-	12, // 12: frostfed.v1.Miner.activity:type_name -> frostfed.v1.MinerActivity
-	10, // 13: frostfed.v1.Miner.history:type_name -> frostfed.v1.PaymentHistory
-	5,  // 14: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
-	6,  // 15: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
-	29, // 16: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
-	30, // 17: frostfed.v1.Reward.redistribution:type_name -> frostfed.v1.Reward.Redistribution
-	14, // 18: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
-	15, // 19: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
-	10, // 20: frostfed.v1.ListRewardsResponse.history:type_name -> frostfed.v1.PaymentHistory
-	16, // 21: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	16, // 22: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
-	32, // 23: frostfed.v1.Pool.NoAddress.reason:type_name -> frostfed.v1.ErrorInfo.Reason
-	33, // 24: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
-	7,  // 25: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	31, // 8: frostfed.v1.RecentPayday.block_time:type_name -> google.protobuf.Timestamp
+	3,  // 9: frostfed.v1.MinerActivity.kind:type_name -> frostfed.v1.MinerActivity.Kind
+	4,  // 10: frostfed.v1.MinerActivity.unknown:type_name -> frostfed.v1.MinerActivity.Unknown
+	31, // 11: frostfed.v1.MinerActivity.block_time:type_name -> google.protobuf.Timestamp
+	9,  // 12: frostfed.v1.Miner.next_payday:type_name -> frostfed.v1.NextPayday
+	12, // 13: frostfed.v1.Miner.activity:type_name -> frostfed.v1.MinerActivity
+	10, // 14: frostfed.v1.Miner.history:type_name -> frostfed.v1.PaymentHistory
+	5,  // 15: frostfed.v1.PoolUtxo.state:type_name -> frostfed.v1.PoolUtxo.State
+	6,  // 16: frostfed.v1.Reward.state:type_name -> frostfed.v1.Reward.State
+	29, // 17: frostfed.v1.Reward.reports:type_name -> frostfed.v1.Reward.Report
+	30, // 18: frostfed.v1.Reward.redistribution:type_name -> frostfed.v1.Reward.Redistribution
+	14, // 19: frostfed.v1.ListPoolUtxosResponse.pool_utxos:type_name -> frostfed.v1.PoolUtxo
+	15, // 20: frostfed.v1.ListRewardsResponse.rewards:type_name -> frostfed.v1.Reward
+	10, // 21: frostfed.v1.ListRewardsResponse.history:type_name -> frostfed.v1.PaymentHistory
+	16, // 22: frostfed.v1.ListBalanceTableRowsResponse.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	16, // 23: frostfed.v1.CorrectRewardRequest.balance_table_rows:type_name -> frostfed.v1.BalanceTableRow
+	32, // 24: frostfed.v1.Pool.NoAddress.reason:type_name -> frostfed.v1.ErrorInfo.Reason
+	33, // 25: frostfed.v1.Reward.Report.member:type_name -> frostfed.v1.MemberRef
+	7,  // 26: frostfed.v1.Reward.Report.problem:type_name -> frostfed.v1.Reward.Problem
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_pool_proto_init() }

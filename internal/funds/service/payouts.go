@@ -319,7 +319,7 @@ func (s *Service) ListPayments(
 
 	for _, payment := range payments {
 		id := uint64(payment.ID)
-		if id < from {
+		if id < from || (request.GetPurposeOnly() && payment.Purpose == "") {
 			continue
 		}
 		if !p.Add(rpc.PositionCursor(id), r.payment(payment)) {
