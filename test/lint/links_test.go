@@ -61,8 +61,10 @@ var (
 	link    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	heading = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	fence   = regexp.MustCompile("(?ms)^```.*?^```")
-	// pointer matches a reference to the docs in a hint or comment: "see Restore in docs/operations/recover.md".
-	pointer = regexp.MustCompile(`(?:[Ss]ee (?:"([^"\n]+)"|([A-Z][\w ]*?)) in )?\b(docs/[\w/.-]+\.md)`)
+	// pointer matches a reference to the docs in a hint or comment: "see Restore in docs/operations/recover.md", or
+	// the same with any verb and a quoted heading.
+	pointer = regexp.MustCompile(
+		`(?:(?:["']([A-Z][^"'\n]+)["']|[Ss]ee (?:step \d of )?([A-Z][\w ]*?)) in )?\b(docs/[\w/.-]+\.md)`)
 	symbol  = regexp.MustCompile(`[^\w\- ]`)
 	// file matches the path of a source file in the docs, relative to the root.
 	file = regexp.MustCompile("`((?:[\\w.-]+/)+[\\w-]+\\.(?:go|txt|proto|yml|yaml|pml|targets))`")
