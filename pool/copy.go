@@ -27,7 +27,24 @@ const maxCopyErrors = 3
 // failure, Copy moves on to the next fallback payout or table. Calling it again fetches only what's still missing.
 //
 // Calls for different mirrors may run concurrently if the store supports it.
-func Copy(from Mirror, to Store, entries []Entry) error {
+func Copy(from Mirror, to Store, entries []Entry) error { return CopyWith(from, to, entries, inOrder) }
+
+// A Loop calls step for each number from 0 to n-1, in any order or concurrently, and returns once no call is running.
+// If any call fails, it returns one of the errors, and may skip other calls.
+type Loop func(n int, step func(i int) error) error
+
+func inOrder(n int, step func(int) error) error {
+	for i := range n {
+		if err := step(i); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CopyWith is like [Copy], but leaves it to loop to schedule the downloads of a table's shards and of a fallback
+// payout's leaves, which can number in the hundreds. Only one loop runs at a time.
+func CopyWith(from Mirror, to Store, entries []Entry, loop Loop) error {
 	var failures []error
 	count := 0
 	addFailure := func(err error) {
@@ -41,12 +58,12 @@ func Copy(from Mirror, to Store, entries []Entry) error {
 
 	for _, e := range entries {
 		if e.Fallback != (Hash{}) {
-			addFailure(copyPart(from, to, e.rootRef()))
+			addFailure(copyPart(from, to, e.rootRef(), loop))
 		}
 	}
 	for _, e := range entries {
 		if e.Index != (Hash{}) {
-			addFailure(copyTable(from, to, e))
+			addFailure(copyTable(from, to, e, loop))
 		}
 	}
 
@@ -58,7 +75,7 @@ func Copy(from Mirror, to Store, entries []Entry) error {
 }
 
 // copyPart stores a part after all of its descendants, so if the store has a part, it has the whole subtree.
-func copyPart(from Mirror, to Store, ref partRef) error {
+func copyPart(from Mirror, to Store, ref partRef, loop Loop) error {
 	if has, err := to.Has(ref.name); has || err != nil {
 		return err
 	}
@@ -67,16 +84,19 @@ func copyPart(from Mirror, to Store, ref partRef) error {
 		return err
 	}
 
-	for i := range p.children {
-		if err := copyPart(from, to, ref.child(p, i)); err != nil {
-			return err
-		}
+	here, below := loop, Loop(inOrder)
+	if p.level > 1 { // The children are branches, and nested loops would multiply the number of requests.
+		here, below = below, here
+	}
+	err = here(len(p.children), func(i int) error { return copyPart(from, to, ref.child(p, i), below) })
+	if err != nil {
+		return err
 	}
 	return to.Put(file)
 }
 
 // copyTable stores a balance table's shards, followed by its index.
-func copyTable(from Mirror, to Store, e Entry) error {
+func copyTable(from Mirror, to Store, e Entry, loop Loop) error {
 	if has, err := to.Has(indexName(e.Index)); has || err != nil {
 		return err
 	}
@@ -85,22 +105,18 @@ func copyTable(from Mirror, to Store, e Entry) error {
 		return err
 	}
 
-	for n := range x {
-		has, err := to.Has(shardName(e.Index, n))
-		if err != nil {
+	err = loop(len(x), func(n int) error {
+		if has, err := to.Has(shardName(e.Index, n)); has || err != nil || x[n].size == 0 {
 			return err
 		}
-		if has || x[n].size == 0 {
-			continue
-		}
-
 		_, file, err := x.fetchShard(from, e.Index, n)
 		if err != nil {
 			return err
 		}
-		if err := to.Put(file); err != nil {
-			return err
-		}
+		return to.Put(file)
+	})
+	if err != nil {
+		return err
 	}
 	return to.Put(indexFile)
 }

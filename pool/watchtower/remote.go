@@ -1,6 +1,7 @@
 package watchtower
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/btcsuite/btcd/wire/v2"
@@ -19,6 +22,10 @@ import (
 
 const (
 	maxRedirects = 3
+
+	// maxDownloads limits the concurrent requests to one mirror. It's well below a member's 128 anonymous connections,
+	// and the burst of 100 requests that the documented proxy queues for each client.
+	maxDownloads = 16
 
 	// maxHeaderSize limits a response's header, in bytes. The default is 10 MiB, all of which can end up in an error.
 	maxHeaderSize = 32 << 10
@@ -38,6 +45,7 @@ var mirrorClient = &http.Client{
 	Transport: &http.Transport{
 		Proxy:                  http.ProxyFromEnvironment,
 		ForceAttemptHTTP2:      true,
+		MaxIdleConnsPerHost:    maxDownloads,
 		IdleConnTimeout:        90 * time.Second,
 		TLSHandshakeTimeout:    10 * time.Second,
 		MaxResponseHeaderBytes: maxHeaderSize,
@@ -93,6 +101,27 @@ func (m httpMirror) Fetch(name string, limit int) ([]byte, error) {
 		return nil, fmt.Errorf("%w: larger than %d bytes", pool.ErrInvalid, limit)
 	}
 	return data, nil
+}
+
+// concurrently is a [pool.Loop]. A failure only stops one worker, so a mirror that allows fewer connections is left with
+// as many as it accepts.
+func concurrently(n int, step func(int) error) error {
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	errs := make([]error, min(n, maxDownloads))
+	for w := range errs {
+		workers.Go(func() {
+			for errs[w] == nil {
+				i := int(next.Add(1)) - 1
+				if i >= n {
+					return
+				}
+				errs[w] = step(i)
+			}
+		})
+	}
+	workers.Wait()
+	return cmp.Or(errs...)
 }
 
 // Node adapts a backend to [pool.Node], for use with [pool.Check].
