@@ -42,7 +42,7 @@ func Command(path string) Source {
 			return pool.Shares{}, hint.Add(fmt.Errorf("%s failed: %w%s", path, err, stderr.line()),
 				"run it manually with the argument %v", block)
 		}
-		return sharesOf(block, stdout.kept)
+		return sharesOf(ctx, block, stdout.kept)
 	}
 }
 

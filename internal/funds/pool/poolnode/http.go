@@ -62,7 +62,7 @@ func HTTP(pattern string) (Source, error) {
 		if err != nil {
 			return pool.Shares{}, err
 		}
-		return sharesOf(block, body)
+		return sharesOf(ctx, block, body)
 	}, nil
 }
 

@@ -2,6 +2,7 @@ package poolnode
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,14 +36,15 @@ const maxRows = 4_000_000
 // and only their ratios matter. A pool with its own payout rules sends credits instead of weights and fees (see
 // [pool.Shares]). Miner names are interpreted by [pool.ParseAccount], so any name is accepted.
 //
-// Parse rejects unknown fields, duplicate names and sums of 2^63 or more. Every error includes a hint.
-func Parse(data []byte) (Answer, error) {
+// Parse rejects unknown fields, duplicate names and sums of 2^63 or more. It gives up once ctx is done, so that retries
+// don't pile up. Every error includes a hint.
+func Parse(ctx context.Context, data []byte) (Answer, error) {
 	if len(data) > maxAnswer {
 		return Answer{}, tooLarge()
 	}
 
 	data = bytes.TrimPrefix(data, []byte("\ufeff")) // some tools write a byte order mark
-	r := &jsonReader{data: data, dec: json.NewDecoder(bytes.NewReader(data))}
+	r := &jsonReader{ctx: ctx, data: data, dec: json.NewDecoder(bytes.NewReader(data))}
 	r.dec.UseNumber() // float64 can't represent every weight
 
 	var answer Answer
@@ -129,6 +131,7 @@ func parseNumber(s string) (uint64, error) {
 // A jsonReader parses JSON token by token, because decoding into a map would silently keep the last duplicate key and
 // wouldn't report line numbers. It stops reading after the first error.
 type jsonReader struct {
+	ctx  context.Context
 	data []byte
 	dec  *json.Decoder
 	err  error
@@ -142,6 +145,9 @@ func (r *jsonReader) fail(err error) {
 }
 
 func (r *jsonReader) token() json.Token {
+	if err := r.ctx.Err(); err != nil {
+		r.fail(hint.Add(fmt.Errorf("parse the pool's response: %w", err), "combine each miner's workers"))
+	}
 	if r.err != nil {
 		return nil
 	}

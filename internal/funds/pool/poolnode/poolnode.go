@@ -46,8 +46,8 @@ type Answer struct {
 }
 
 // sharesOf parses a response, rejecting it if it's for a different block.
-func sharesOf(block chainhash.Hash, data []byte) (pool.Shares, error) {
-	answer, err := Parse(data)
+func sharesOf(ctx context.Context, block chainhash.Hash, data []byte) (pool.Shares, error) {
+	answer, err := Parse(ctx, data)
 	if err == nil && answer.Block != block && answer.Block != (chainhash.Hash{}) {
 		err = fmt.Errorf("got weights for a different block (%v)", answer.Block)
 		return pool.Shares{}, hint.Add(err, "return the weights for block %v", block)

@@ -124,6 +124,61 @@ func TestHTTPAsksForTheBlockAndKeepsTheKeyOutOfErrors(t *testing.T) {
 	wantError(t.Context(), t, at("ok"), false, "query the pool node")
 }
 
+// A member retries a query that timed out, so parses that carried on would pile up.
+func TestAbandonedParseStops(t *testing.T) {
+	for _, data := range [][]byte{
+		largeAnswer("weights", 50_000),
+		largeAnswer("credits", 50_000),
+		[]byte(`{"fees": [` + strings.Repeat(`{"address": "a", "sat": 1},`, 50_000)),
+	} {
+		alloc.Limit(t, 0, 0, 0, func() {
+			_, err := Parse(&expiring{Context: t.Context(), checks: 100}, data)
+			if !errors.Is(err, context.DeadlineExceeded) || hint.Of(err) == "" {
+				t.Errorf("Parse(%.30s…) = %v, want a timeout with a hint", data, err)
+			}
+		})
+	}
+}
+
+// An expiring context reports a timeout once it has been checked a number of times.
+type expiring struct {
+	context.Context
+	checks int
+}
+
+func (e *expiring) Err() error {
+	e.checks--
+	if e.checks < 0 {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+func largeAnswer(field string, rows int) []byte {
+	data := fmt.Appendf(nil, `{"version": 1, %q: {"": 1`, field)
+	for i := range rows - 1 {
+		data = fmt.Appendf(data, `, "bc1q%038d": 1000`, i)
+	}
+	return append(data, "}}"...)
+}
+
+// BenchmarkAbandonedQuery fetches 1,000,000 miners with a timeout of 300 ms, and waits for the source to return.
+func BenchmarkAbandonedQuery(b *testing.B) {
+	data := largeAnswer("weights", 1_000_000)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(data)
+	}))
+	defer server.Close()
+	source := must.Get(HTTP(server.URL + "/{block}"))
+
+	b.ReportAllocs()
+	for b.Loop() {
+		ctx, cancel := context.WithTimeout(b.Context(), 300*time.Millisecond)
+		_, _ = source(ctx, block) // A fast machine may finish in time.
+		cancel()
+	}
+}
+
 func TestUnusableSettingsAreRefusedWithAHint(t *testing.T) {
 	for _, url := range []string{
 		"127.0.0.1:46884/{block}", "http://127.0.0.1/weights", "http://me:secret@127.0.0.1/{block}",
@@ -136,7 +191,7 @@ func TestUnusableSettingsAreRefusedWithAHint(t *testing.T) {
 
 func TestEveryNameOfAMinerIsAccepted(t *testing.T) {
 	long := strings.Repeat("x", 500)
-	got, err := Parse([]byte("\ufeff" + `{"version": 1, "weights": {"bc1qa": 3, "": 4, "` + long + `": 5}}`))
+	got, err := Parse(t.Context(), []byte("\ufeff"+`{"version": 1, "weights": {"bc1qa": 3, "": 4, "`+long+`": 5}}`))
 	if want := map[string]uint64{"bc1qa": 3, "": 4, long: 5}; err != nil || !maps.Equal(got.Weights, want) {
 		t.Errorf("weights = %v, %v; want %v", got.Weights, err, want)
 	}
@@ -164,7 +219,7 @@ func TestErrorsInAnAnswerNameTheLineAndTheRemedy(t *testing.T) {
 		{`{"version": 1, "fees": [{"sat": 1}], "weights": {"a": 1}}`, "a fee needs an address"},
 		{`{"version": 1, "fees": [], "credits": {"a": 1}}`, "both credits and fees"},
 	} {
-		_, err := Parse([]byte(c.text))
+		_, err := Parse(t.Context(), []byte(c.text))
 		if err == nil || !strings.Contains(err.Error(), c.want) || hint.Of(err) == "" {
 			t.Errorf("Parse(%q) = %v with the hint %q, want %q and a hint", c.text, err, hint.Of(err), c.want)
 		}
@@ -177,7 +232,7 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var w Answer
 		var err error
-		alloc.Limit(t, len(data), 256, 1<<20, func() { w, err = Parse(data) })
+		alloc.Limit(t, len(data), 256, 1<<20, func() { w, err = Parse(t.Context(), data) })
 		if err != nil {
 			if hint.Of(err) == "" || len(err.Error()) > 1000 {
 				t.Fatalf("error = %v, want a short error with a hint", err)
@@ -200,7 +255,7 @@ func FuzzParse(f *testing.F) {
 }
 
 func TestFeeNeedsOnlyItsAddress(t *testing.T) {
-	got, err := Parse([]byte(`{"version": 1, "fees": [{"address": "bc1qfee"}], "weights": {"a": 1}}`))
+	got, err := Parse(t.Context(), []byte(`{"version": 1, "fees": [{"address": "bc1qfee"}], "weights": {"a": 1}}`))
 	if err != nil || got.Fees["bc1qfee"] != pool.AllPaid {
 		t.Errorf("Parse = %+v, %v; want a fee of all that the address is paid", got, err)
 	}
