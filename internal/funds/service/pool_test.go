@@ -76,6 +76,14 @@ func (b *bank) testPool(t *testing.T) {
 		&pb.ListBalanceTableRowsRequest{Parent: reward.Name, PageSize: 1})
 	rpctest.WantEqual(t, "the first row", first.BalanceTableRows[0], weighed[0])
 
+	// The member keeps a listing's table, which must not be used for another parent, or after a correction.
+	rpctest.RefuseNotFound(t, b.one.ListBalanceTableRows,
+		&pb.ListBalanceTableRowsRequest{Parent: "rewards/" + wire.OutPoint{}.String(), PageToken: first.NextPageToken})
+	second := rpctest.Call(t, b.one.ListBalanceTableRows,
+		&pb.ListBalanceTableRowsRequest{Parent: reward.Name, PageSize: 1, PageToken: first.NextPageToken})
+	rpctest.WantEqual(t, "the second row", second.BalanceTableRows[0], weighed[1])
+	rpctest.Call(t, b.one.ListBalanceTableRows, &pb.ListBalanceTableRowsRequest{Parent: reward.Name, PageSize: 1})
+
 	byID := &pb.ListBalanceTableRowsRequest{Parent: reward.Name, BalanceTableId: "00"}
 	rpctest.RefuseInvalid(t, b.one.ListBalanceTableRows, byID)
 	byID.BalanceTableId = strings.Repeat("11", 32)
