@@ -14,8 +14,8 @@ type Row struct {
 }
 
 // ParseOrder validates a payout that was given as separate values rather than as a file. It applies the same checks as
-// [ParseList], but also requires a payout ID. rest is the address for [PayoutList.Rest], or empty. Errors identify a
-// payee by its position, starting at 1.
+// [ParseList], but also requires a payout ID. rest is the address for [PayoutList.Rest], or empty. The error lists up
+// to [MaxListProblems] bad payees by their position, starting at 1.
 func ParseOrder(network Network, id string, rows []Row, rest string) (PayoutList, error) {
 	if id == "" {
 		return PayoutList{}, fmt.Errorf("%w: missing payout ID", ErrFormat)
@@ -26,21 +26,28 @@ func ParseOrder(network Network, id string, rows []Row, rest string) (PayoutList
 
 	payees := make([]Payee, len(rows))
 	numbers := make(map[string]int, len(rows)) // by script
+	var problems []error
 	for i, row := range rows {
+		if len(problems) == MaxListProblems {
+			problems = append(problems, fmt.Errorf("stopped reading after %d problems", MaxListProblems))
+			break
+		}
+
 		number := i + 1
 		script, err := ParseAddress(network, row.Address)
 		if err != nil {
-			return PayoutList{}, fmt.Errorf("payee %d: %w", number, err)
-		}
-		if err := checkPayee(script, row.Amount); err != nil {
-			return PayoutList{}, fmt.Errorf("payee %d, %s: %w", number, row.Address, err)
-		}
-		if first, seen := numbers[string(script)]; seen {
-			return PayoutList{}, fmt.Errorf("%w: payees %d and %d are both %s; combine their amounts",
-				ErrDuplicatePayee, first, number, row.Address)
+			problems = append(problems, fmt.Errorf("payee %d: %w", number, err))
+		} else if first, seen := numbers[string(script)]; seen {
+			problems = append(problems, fmt.Errorf("%w: payees %d and %d are both %s; combine their amounts",
+				ErrDuplicatePayee, first, number, row.Address))
+		} else if err := checkPayee(script, row.Amount); err != nil {
+			problems = append(problems, fmt.Errorf("payee %d, %s: %w", number, row.Address, err))
 		}
 		numbers[string(script)] = number
 		payees[i] = Payee{Script: script, Amount: row.Amount}
+	}
+	if len(problems) > 0 {
+		return PayoutList{}, hint.Join(problems...)
 	}
 
 	if rest == "" {

@@ -35,3 +35,18 @@ func TestParseOrderFindsABadPayeeInAnyPosition(t *testing.T) {
 		}
 	}
 }
+
+func TestParseOrderReportsEveryBadPayeeUpToALimit(t *testing.T) {
+	good := Row{testAddress(t, 0), 1000}
+	_, err := ParseOrder(Regtest, "rent", []Row{{"nonsense", 1000}, good, {testAddress(t, 4), 1}, good}, "")
+	for _, want := range []string{"payee 1:", "payee 3,", "payees 2 and 4"} {
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("error = %v, want %q in it", err, want)
+		}
+	}
+
+	_, err = ParseOrder(Regtest, "rent", slices.Repeat([]Row{{strings.Repeat("x", 500), 1000}}, MaxPayees), "")
+	if err == nil || len(err.Error()) > 16<<10 || !strings.HasSuffix(err.Error(), "stopped reading after 50 problems") {
+		t.Errorf("error = %.200v..., want at most 16 KiB that end by saying that there may be more", err)
+	}
+}
