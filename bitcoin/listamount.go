@@ -3,6 +3,7 @@ package bitcoin
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -29,12 +30,15 @@ var columnUnits = map[string]unit{
 	"bits": {"bits", 2},
 	"sats": unitSat,
 	"sat":  unitSat,
+
+	"satoshi":  unitSat,
+	"satoshis": unitSat,
 }
 
 // parse converts a decimal number in unit u to satoshis without using floating point. The number must be a whole number
 // of satoshis. Errors wrap ErrAmount.
 func (u unit) parse(s string) (Sat, error) {
-	if strings.HasSuffix(s, "!") {
+	if strings.TrimLeft(s, "0123456789") == "!" { // but not a spreadsheet's #REF!
 		err := fmt.Errorf("%w: %s is Electrum's shorthand for the remaining balance", ErrAmount, quote(s))
 		return 0, hint.Add(err, `specify an amount, or use "rest" if you mean to empty the wallet`)
 	}
@@ -65,6 +69,31 @@ func (u unit) parse(s string) (Sat, error) {
 		return 0, fmt.Errorf("%w: %s is %w", ErrAmount, quote(s), errZero)
 	}
 	return Sat(v), nil
+}
+
+var (
+	twoReadings = regexp.MustCompile(`^[1-9]\d{0,2}[.,]\d{3}$`)
+
+	// thousands matches 1,234.5, 1.234,5 and 1 234,5. Only one group matches, and it captures the thousands separator.
+	thousands = regexp.MustCompile(
+		`^[1-9]\d{0,2}(?:(?:(,)\d{3})+(?:\.\d+)?|(?:(\.)\d{3})+(?:,\d+)?|(?:([\p{Zs}'’])\d{3})+(?:[.,]\d+)?)$`)
+)
+
+// plainNumber removes a cell's thousands separators and replaces its decimal comma. separator is the one between cells.
+func (u unit) plainNumber(s string, separator rune) (string, error) {
+	// Commas between cells imply a decimal point. Even so, only satoshis are sure not to have a decimal comma.
+	if separator == ',' && !strings.Contains(s, ",") && strings.Count(s, ".") == 1 {
+		return s, nil
+	}
+	if twoReadings.MatchString(s) && (separator != ',' || u != unitSat) {
+		err := fmt.Errorf("%w: %s could be a decimal or have a thousands separator", ErrAmount, quote(s))
+		return "", hint.Add(err, "remove the thousands separator, or add a zero to the decimals")
+	}
+
+	if match := thousands.FindStringSubmatch(s); match != nil {
+		s = strings.ReplaceAll(s, strings.Join(match[1:], ""), "")
+	}
+	return strings.Replace(s, ",", ".", 1), nil
 }
 
 func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }

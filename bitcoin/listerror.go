@@ -83,8 +83,8 @@ var fixes = []struct {
 	{ErrRest, `use "rest" for only one address, and specify amounts for the others`},
 	{ErrNoPayees, "add at least one payee"},
 	{ErrTooManyPayees, "split the list"},
-	{ErrFormat, `use CSV with the header "address,sats" or "address,btc" (plus an optional "label"), ` +
-		`or JSON {"payouts":[{"address":"...","sats":1000}]}`},
+	{ErrFormat, `use CSV with the header "address,sats" or "address,btc", ` +
+		`or for a payout, JSON {"payouts":[{"address":"...","sats":1000}]}`},
 }
 
 // fixFor returns err's hint, falling back to the default advice for its kind.

@@ -44,6 +44,10 @@ func Clip(text string, limit int) string {
 // Check returns an error and its line number if UTF-8 text has a character that can hide or reorder other text. For
 // example, whatever follows a carriage return overwrites the start of its line. Tabs and CRLF line endings are allowed.
 func Check(text []byte) (line int, err error) {
+	if bytes.HasPrefix(text, []byte("PK\x03\x04")) {
+		return 1, hint.New("this is a workbook or another ZIP archive, not text", "save a workbook as CSV")
+	}
+
 	for content := range bytes.Lines(text) {
 		line++
 		for _, r := range string(bytes.Trim(content, "\r\n")) {

@@ -117,12 +117,12 @@ function edit(draft) {
         @input=${e => draft.payoutId = e.target.value}></label>`;
   const listFields = () => html`
     ${idField('You can also put it in the list.')}
-    <label>List <small>CSV or JSON. Paste it or choose a file. Labels are ignored.</small>
+    <label>List <small>Spreadsheet cells, CSV or JSON. Only addresses and amounts are used.</small>
       <textarea id="list-text" rows="7" spellcheck="false" placeholder=${EXAMPLE} .value=${draft.text}
         @input=${e => draft.text = e.target.value}></textarea></label>
     <p><button @click=${() => document.getElementById('list-file').click()}>Choose a file…</button>
       <span class="soft" role="status">${fileName ? html`Read ${quoted(fileName)}` : ''}</span>
-      <input id="list-file" type="file" hidden accept=".csv,.json,.txt" @change=${read}></p>`;
+      <input id="list-file" type="file" hidden accept=".csv,.tsv,.json,.txt" @change=${read}></p>`;
   const addressFields = () => html`
     <label>Address
       <input id="payee-address" autofocus autocomplete="off" autocapitalize="off" spellcheck="false"
