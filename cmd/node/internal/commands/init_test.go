@@ -219,8 +219,14 @@ func TestFailedInitRerunChangesNothing(t *testing.T) {
 		{name: "stale refund address", first: "--refund-address " + regtestRefund, rerun: "--network signet",
 			code: cli.ExitUsage, want: "pass a new one with --refund-address"},
 		{name: "unknown key", prepare: misspell, rerun: "--name bob", code: cli.ExitConfig, want: "unknown key"},
-		{name: "federation", first: signingOnly, prepare: federate, code: cli.ExitError, want: "federation test"},
-		{name: "restored", first: signingOnly, prepare: restore, code: cli.ExitError, want: "federation test"},
+		{name: "federation", first: signingOnly, prepare: federate, rerun: "--lan=false",
+			code: cli.ExitError, want: "federation test"},
+		{name: "renamed in a federation", first: signingOnly, prepare: federate, rerun: "--name bob",
+			code: cli.ExitError, want: "federation test"},
+		{name: "wrong passphrase in a federation", first: signingOnly, prepare: federate,
+			rerun: "--passphrase-file ~/wrong", code: cli.ExitError, want: "use its pass"},
+		{name: "restored", first: signingOnly, prepare: restore, rerun: "--lan=false",
+			code: cli.ExitError, want: "federation test"},
 		{name: "lost charter", first: signingOnly, prepare: loseCharter, code: cli.ExitError, want: "charter.toml"},
 	}
 	for _, test := range tests {
@@ -237,6 +243,27 @@ func TestFailedInitRerunChangesNothing(t *testing.T) {
 			n.run("init "+test.rerun).want(t, test.code, test.want, "hint: ")
 		})
 	}
+}
+
+func TestIdenticalSetupCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	node := must.Get(regtest.Open(""))
+	t.Cleanup(func() { must.Do(t, node.Close()) })
+	flags := "--lan --listen 127.0.0.1:9470 --chain-url " + chaintest.Serve(t, node)
+	n := newFreshNode(t, flags)
+	delete(n.env, "FROSTFED_CHAIN_URL")
+	create := "create --name test --pool --cards " + newNode(t, "bob", 9471).cardFile()
+	n.run(create).want(t, cli.ExitOK)
+	must.Get(node.Mine(120, []byte{0x51})) // changes the default birthday
+
+	keepUntouched(t, n.dir)
+	n.run("init --name alice --network regtest --work-factor 10 "+flags).want(t, cli.ExitOK, "card didn't change")
+	n.run(create).want(t, cli.ExitOK)
+
+	for _, other := range []string{"--name other", "--payday-every 100", "--birthday 7"} {
+		n.run(create+" "+other).want(t, cli.ExitError, "already belongs to another federation")
+	}
+	n.run("init --refund-address "+regtestRefund).want(t, cli.ExitError, "already belongs to federation test")
 }
 
 func TestInitOnlyWarnsAboutRealFundsOnMainnet(t *testing.T) {

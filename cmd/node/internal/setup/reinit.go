@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -42,9 +43,23 @@ func (r *initRun) update(ctx context.Context) error {
 		return err
 	}
 
+	// Once there's a federation, only accept a rerun that has nothing to change, as provisioning tools expect.
+	if err := r.checkNoFederation(); err != nil {
+		saved, loadErr := config.Load(r.dir)
+		isSame := loadErr == nil && bytes.Equal(saved.Text(), file.Text()) &&
+			r.name == old.Name && r.refund == old.Refund.Address
+		if !isSame || r.Explain(err).Reason != cli.ReasonAlreadyExists {
+			return err
+		}
+		r.hasFederation = true
+	}
+
 	keys, err := r.unlock(ctx)
 	if err != nil {
 		return err
+	}
+	if r.hasFederation {
+		return r.show(ctx, initResult{Rerun: true}, old, file)
 	}
 
 	// The addresses can change without a flag, for example if config.toml was edited by hand.
