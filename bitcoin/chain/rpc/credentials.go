@@ -10,6 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/redact"
+	"github.com/frostfed/frostfed/internal/base/textfile"
 )
 
 // maxSecretFile limits how many bytes of a cookie or password file are read, in case the path points to a large file by
@@ -55,7 +56,7 @@ func (c *Client) secrets(l login) redact.Secrets {
 	return append(redact.InURL(c.url), l.password, basic)
 }
 
-// readSecret reads the first line of a small file, skipping the byte order mark that some editors add.
+// readSecret reads the first line of a small text file, which may be a pipe.
 func readSecret(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -66,6 +67,7 @@ func readSecret(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	line, _, _ := strings.Cut(strings.TrimPrefix(string(content), "\ufeff"), "\n")
-	return strings.TrimSuffix(line, "\r"), nil
+	text, err := textfile.Decode(content)
+	line, _, _ := strings.Cut(string(text), "\n")
+	return strings.TrimSuffix(line, "\r"), err
 }
