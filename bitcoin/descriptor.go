@@ -1,14 +1,35 @@
 package bitcoin
 
 import (
+	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/btcsuite/btcd/btcutil/v2/hdkeychain"
 )
 
 // Descriptor returns the output descriptor for the receive and change addresses, in the form tr(xpub/<0;1>/*)#checksum
 // (BIP 380, 386, 389). A descriptor wallet can import it to watch the federation's UTXOs.
 func (k Key) Descriptor() string {
 	return k.descriptor(fmt.Sprintf("<%d;%d>", Receive, Change))
+}
+
+// ParseDescriptor is the inverse of [Key.Descriptor]. It refuses any other descriptor.
+func ParseDescriptor(network Network, descriptor string) (Key, error) {
+	text, _, _ := strings.Cut(strings.TrimPrefix(descriptor, "tr("), "/")
+	xpub, err := hdkeychain.NewKeyFromString(text)
+	if err != nil {
+		return Key{}, fmt.Errorf("parse descriptor: %w", err)
+	}
+	public, err := xpub.ECPubKey()
+	if err != nil {
+		return Key{}, fmt.Errorf("parse descriptor: %w", err)
+	}
+	key, err := NewKey(network, PublicKey(public.SerializeCompressed()), [32]byte(xpub.ChainCode()))
+	if err == nil && key.Descriptor() != descriptor {
+		return Key{}, errors.New("parse descriptor: expected tr(XPUB/<0;1>/*)#CHECKSUM")
+	}
+	return key, err
 }
 
 // BranchDescriptor returns the output descriptor for a single branch, such as tr(xpub/0/*)#checksum. Use it with

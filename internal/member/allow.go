@@ -17,9 +17,9 @@ func CheckAllow(entries []string) error {
 	for _, entry := range entries {
 		key, feature, _ := strings.Cut(entry, ":")
 		isFeature := keys.CheckName(key) == nil && slices.Contains(signer.Features, feature)
-		if !isFeature && entry != AllowRest {
-			return fmt.Errorf("%q is neither %q nor a key's name followed by a colon and one of: %s",
-				entry, AllowRest, strings.Join(signer.Features, ", "))
+		if !isFeature && entry != AllowRest && entry != signer.AllowReserves {
+			return fmt.Errorf("%q is not %q, %q or a key's name followed by a colon and one of: %s",
+				entry, AllowRest, signer.AllowReserves, strings.Join(signer.Features, ", "))
 		}
 	}
 	return nil

@@ -48,6 +48,12 @@ func (o newOperator) do(stdin string, args ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
+// configure appends a setting to the configuration file.
+func (o newOperator) configure(line string) {
+	path := filepath.Join(o.dir, "config.toml")
+	must.Do(o.t, os.WriteFile(path, append(must.Get(os.ReadFile(path)), line+"\n"...), 0o600))
+}
+
 // start runs a command in the background. Its output goes to a file that awaitOutput reads.
 func (o newOperator) start(stdin string, args ...string) *kit.Process {
 	return kit.Start(o.t, o.dir+"."+args[0], o.command(stdin, args...), nil)
@@ -103,6 +109,10 @@ func TestFiveOperatorsCreateAFederationByCodeAndPayBesideBitcoind(t *testing.T) 
 			"--chain-url", "http://"+node.Addr,
 			"--chain-user", kit.RPCUser, "--chain-password-file", node.PasswordFile())
 		all = append(all, o)
+		if name != "erin" {
+			o.configure(`policy.allow = ["reserves"]`)
+			o.configure(`policy.cold_addresses = ["` + payee + `"]`)
+		}
 	}
 
 	// Alice starts the setup, and the others enter her code.
@@ -133,6 +143,8 @@ func TestFiveOperatorsCreateAFederationByCodeAndPayBesideBitcoind(t *testing.T) 
 	alice.await(`"spendableSat":"5000000000"`, "wallet", "balance", "--json")
 	alice.do("", "status")
 
+	wantProofOfReserves(t, node, alice, all[4])
+
 	// Erin lowers a limit, which applies as soon as her daemon has reloaded its settings.
 	list := "address,sats\n" + payee + ",250000\n"
 	erin := all[4]
@@ -160,6 +172,8 @@ func TestFiveOperatorsCreateAFederationByCodeAndPayBesideBitcoind(t *testing.T) 
 		}
 		return errors.New("the mempool is empty")
 	})
+
+	alice.await(`"dailyUsedSat":"\d{3,4}"`, "wallet", "limits", "--json") // only the fee, since the payee is cold
 
 	must.Do(t, bitcoind.Cmd.Process.Signal(syscall.SIGTERM))
 	t.Log(alice.awaitOutput("run", `(?s)^.*the Bitcoin node is unreachable.*`))

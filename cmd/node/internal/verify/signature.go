@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/verify"
 )
@@ -21,7 +22,7 @@ type signatureResult struct {
 }
 
 func verifySignatureCmd(a *cli.App) *cobra.Command {
-	var address, suite, text, file string
+	var address, descriptor, suite, text, file string
 	var key publicKeyFlag
 	var raw []byte
 	cmd := &cobra.Command{
@@ -31,6 +32,7 @@ func verifySignatureCmd(a *cli.App) *cobra.Command {
 the signature is valid.
 
 With --address, SIGNATURE is a BIP 322 "simple" signature, with or without the "smp" prefix.
+With --descriptor, it's the same for the descriptor's first address, as in a proof of reserves.
 With --public-key, SIGNATURE covers the raw message. The bitcoin suite follows BIP 340 and
 requires a 32-byte message; all other suites follow RFC 9591.
 
@@ -50,9 +52,15 @@ JSON: an object with one boolean field, valid.`,
 				}
 			}
 
-			if cmd.Flags().Changed("address") {
+			conclusion := "the signature is valid"
+			switch {
+			case cmd.Flags().Changed("descriptor"):
+				proof := bitcoin.ReserveProof{Message: string(message), Descriptor: descriptor, Signature: args[0]}
+				err = proof.Verify()
+				conclusion = "the descriptor's key signed this message; its owner and balance were NOT checked"
+			case cmd.Flags().Changed("address"):
 				err = verify.Message(address, message, bip322Signature(args[0]))
-			} else {
+			default:
 				signature, parseErr := cli.ParseBytes(args[0])
 				if parseErr != nil {
 					return cli.Usage(fmt.Errorf("the signature is %w", parseErr), "for BIP 322, pass --address")
@@ -63,7 +71,7 @@ JSON: an object with one boolean field, valid.`,
 				suite = strings.TrimPrefix(strings.ToLower(suite), "suite_")
 				err = verify.Signature(suite, key.raw, message, signature)
 			}
-			if errors.Is(err, verify.ErrSignature) {
+			if errors.Is(err, verify.ErrSignature) || errors.Is(err, bitcoin.ErrBIP322) {
 				return cli.FailAs(cli.ReasonCheckFailed, err,
 					"check the key and the suite; the message must match byte for byte")
 			}
@@ -72,21 +80,22 @@ JSON: an object with one boolean field, valid.`,
 			}
 
 			result := signatureResult{Valid: true}
-			return a.Show(result, func(w io.Writer) { fmt.Fprintln(w, "the signature is valid") })
+			return a.Show(result, func(w io.Writer) { fmt.Fprintln(w, conclusion) })
 		},
 	}
 
 	f := cmd.Flags()
 	f.StringVar(&address, "address", "", "Taproot address the message was signed for")
+	f.StringVar(&descriptor, "descriptor", "", "the key's descriptor, tr(XPUB/<0;1>/*)#CHECKSUM")
 	f.Var(&key, "public-key", "the public `KEY` in hex, base64, OpenSSH or PEM format")
 	f.StringVar(&suite, "suite", "bitcoin", "the key's suite: bitcoin, ed25519, ristretto255, p256 or secp256k1")
 	f.StringVar(&text, "text", "", "the message as text")
 	f.BytesHexVar(&raw, "hex", nil, "the message in hexadecimal")
 	f.StringVar(&file, "file", "", "file containing the message (- for standard input)")
 
-	cmd.MarkFlagsOneRequired("address", "public-key")
-	cmd.MarkFlagsMutuallyExclusive("address", "public-key")
-	cmd.MarkFlagsMutuallyExclusive("address", "suite")
+	cmd.MarkFlagsOneRequired("address", "descriptor", "public-key")
+	cmd.MarkFlagsMutuallyExclusive("address", "descriptor", "public-key")
+	cmd.MarkFlagsMutuallyExclusive("address", "descriptor", "suite")
 	cmd.MarkFlagsOneRequired("text", "hex", "file")
 	cmd.MarkFlagsMutuallyExclusive("text", "hex", "file")
 	return cmd
