@@ -303,3 +303,52 @@ tests:
               summary: 'b reports that a spare joined the committee (0 left). Also, keys are exposed'
           - exp_labels: {severity: warning, instance: a}
             exp_annotations: {summary: 'a reports that a spare joined the committee (2 left).'}
+  # Events before the first scrape: a was down for two hours, b restarted and reached its old count, and c's are old.
+  - interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{instance="a"}', values: '0x10 _x120 7800x60'}
+      - {series: 'process_start_time_seconds{instance="b"}', values: '0x130 7800x60'}
+      - {series: 'process_start_time_seconds{instance="c"}', values: '0x190'}
+      - {series: 'frostfed_spares{instance="a"}', values: '2x190'}
+      - {series: 'frostfed_events_total{instance="a", type="problem"}', values: '0x10 _x120 1x60'}
+      - {series: 'frostfed_events_total{instance="a", type="retired_key_used"}', values: '0x10 _x120 1x60'}
+      - {series: 'frostfed_events_total{instance="a", type="spare_dropped"}', values: '0x10 _x120 1x60'}
+      - {series: 'frostfed_events_total{instance="a", type="spare_seated"}', values: '0x10 _x120 1x60'}
+      - {series: 'frostfed_spares{instance="b"}', values: '2x190'}
+      - {series: 'frostfed_events_total{instance="b", type="problem"}', values: '1x190'}
+      - {series: 'frostfed_events_total{instance="b", type="retired_key_used"}', values: '1x190'}
+      - {series: 'frostfed_events_total{instance="b", type="spare_dropped"}', values: '1x190'}
+      - {series: 'frostfed_events_total{instance="b", type="spare_seated"}', values: '1x190'}
+      - {series: 'frostfed_events_total{instance="c", type="problem"}', values: '1x190'}
+      - {series: 'frostfed_events_total{instance="c", type="retired_key_used"}', values: '1x190'}
+      - {series: 'frostfed_events_total{instance="c", type="spare_dropped"}', values: '1x190'}
+      - {series: 'frostfed_events_total{instance="c", type="spare_seated"}', values: '1x190'}
+    alert_rule_test:
+      - eval_time: 150m
+        alertname: FrostfedFault
+        exp_alerts:
+          - exp_labels: {severity: critical, type: problem, instance: a}
+            exp_annotations: {summary: 'a detected a fault: problem'}
+          - exp_labels: {severity: critical, type: problem, instance: b}
+            exp_annotations: {summary: 'b detected a fault: problem'}
+      - eval_time: 150m
+        alertname: FrostfedRetiredKeyUsed
+        exp_alerts:
+          - exp_labels: {severity: warning, type: retired_key_used, instance: a}
+            exp_annotations: {summary: 'a detected a payment to or theft from a retired key'}
+          - exp_labels: {severity: warning, type: retired_key_used, instance: b}
+            exp_annotations: {summary: 'b detected a payment to or theft from a retired key'}
+      - eval_time: 150m
+        alertname: FrostfedSpareDropped
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: 'a reports that a spare was dropped (2 left)'}
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations: {summary: 'b reports that a spare was dropped (2 left)'}
+      - eval_time: 150m
+        alertname: FrostfedSpareSeated
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: 'a reports that a spare joined the committee (2 left).'}
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations: {summary: 'b reports that a spare joined the committee (2 left).'}

@@ -24,7 +24,10 @@ func TestAlertsAndDashboardUseRealMetricsAndAlertsHaveRunbooks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	known := map[string][]string{"up": nil, "process_resident_memory_bytes": nil, "process_cpu_seconds_total": nil}
+	known := map[string][]string{
+		"up": nil, "process_resident_memory_bytes": nil, "process_cpu_seconds_total": nil,
+		"process_start_time_seconds": nil,
+	}
 	for _, m := range row.FindAllStringSubmatch(string(page), -1) {
 		labels := strings.Split(strings.ReplaceAll(m[2], "`", ""), ", ")
 		known[m[1]] = labels
