@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -93,7 +92,7 @@ func checkNamedFiles(f config.File) []Check {
 	}
 
 	if len(f.Policy.Validator) > 0 {
-		_, err := exec.LookPath(f.Policy.Validator[0])
+		err := daemon.CheckStartable(f.Policy.Validator[0])
 		checks = append(checks, failed("validator", err, "fix policy.validator; nothing is approved until you do")...)
 	}
 	for _, path := range daemon.Programs(f) {
