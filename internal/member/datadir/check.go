@@ -27,11 +27,11 @@ func (d Dir) Check() (*membership.Charter, error) {
 		seedErr = hint.Add(seedErr, "restore the backup into an empty directory; see docs/operations/recover.md")
 	}
 	return charter, hint.Join(
-		d.CheckWriters(), charterErr, cardErr, invitationErr, seedErr, d.checkWritable(), d.CheckDatabase())
+		d.CheckWriters(), charterErr, cardErr, invitationErr, seedErr, d.CheckWritable(), d.CheckDatabase())
 }
 
-// checkWritable checks that the database is private, and that this process can write to both it and the directory.
-func (d Dir) checkWritable() error {
+// CheckWritable checks that the database is private, and that this process can write to both it and the directory.
+func (d Dir) CheckWritable() error {
 	database := filepath.Join(d.path(stateDir), store.File)
 	probe := func(dir string) error {
 		f, err := os.CreateTemp(dir, durable.Unfinished)

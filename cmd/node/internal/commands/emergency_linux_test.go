@@ -180,7 +180,7 @@ func adversities() []adversity {
 			"revoke": works, "pause": works, "reject": works, "cancel": works, "resume": works, "stop": works,
 		}},
 		{name: "read-only disk", needsDisk: true, begin: makeReadOnly, isSudden: true, cells: map[string]cell{
-			"status":    says(cli.ExitNotReady, "no daemon is running"),
+			"status":    says(cli.ExitHalted, "no daemon is running .*disk is read-only or failing"),
 			"doctor":    says(cli.ExitError, "^problem +disk speed: .*read-only file system\n.*remount"),
 			"preflight": unwritable,
 			"readyz":    noListener,

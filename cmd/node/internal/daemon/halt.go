@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/internal/base/hint"
@@ -34,8 +35,8 @@ func recordHalt(dir string, reason error) {
 
 func clearHalt(dir string) { _ = os.Remove(filepath.Join(dir, haltFile)) }
 
-// WhyDown returns an error with a hint if the daemon in dir is down because the member halted or lost its database. It
-// returns nil if the operator only needs to start the daemon.
+// WhyDown returns an error with a hint if the daemon in dir is down because the member halted, or lost its database or
+// disk. It returns nil if the operator only needs to start the daemon.
 func WhyDown(dir string) error {
 	if datadir.Dir(dir).IsRolledBack() {
 		return fmt.Errorf("the node halted: %w", datadir.ErrRolledBack)
@@ -49,6 +50,12 @@ func WhyDown(dir string) error {
 	}
 	if text, err := os.ReadFile(filepath.Join(dir, haltFile)); err == nil {
 		return explainHalt(string(text))
+	}
+
+	// A disk that has failed can't record the halt that it caused.
+	if err := datadir.Dir(dir).CheckWritable(); errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EIO) {
+		return hint.New("its disk is read-only or failing",
+			"look for disk errors in the kernel's log, and repair or remount the disk before you start the node")
 	}
 	return nil
 }
