@@ -80,6 +80,11 @@ func TestEveryAddressIsWithheldOrFlaggedAfterATheft(t *testing.T) {
 	alice.until("wallet address", "^bcrt1")
 	alice.run("status", cli.ExitOK)
 	wantWarnings(false)
+
+	for _, late := range []string{theft.TxID(), cli.Short(theft.TxID())} {
+		alice.run("admin resume --yes --after "+late, cli.ExitOK, "already voted to resume")
+	}
+	alice.run("admin resume --yes --after "+strings.Repeat("ab", 32), cli.ExitError, "nothing to resume")
 }
 
 // The log keeps working after a theft, so the health check alone would pass.
