@@ -62,7 +62,8 @@ func signBitcoindCmd(a *cli.App) *cobra.Command {
 	c := cli.Group("bitcoind", "Act as a Bitcoin Core wallet's external signer", enumerate, describe, display, sign)
 	c.Long = `Let a Bitcoin Core wallet spend funds held by an application key. bitcoind runs this command
 as its external signer, the same way it runs HWI for a hardware wallet. A token with propose
-access is enough; see docs/operations/bitcoin-core-wallet.md.
+access is enough; see docs/operations/bitcoin-core-wallet.md. Use a separate bitcoind for the
+wallet, because it stops following the chain while it waits for signatures.
 
 The members sign whatever their validators approve, and the wallet broadcasts it. Application
 keys don't have spending limits or a ledger.
@@ -74,8 +75,9 @@ in --state-dir and refuses any other payment to their payees. That directory def
 
 JSON: same as HWI, even without --json. With --json, failures use the usual format instead.`
 	c.Example = `  frostfed sign bitcoind --key shop enumerate    # tests the connection
-  bitcoind -signer="$(command -v frostfed) sign bitcoind --key shop"
-  bitcoin-cli -named createwallet wallet_name=shop disable_private_keys=true external_signer=true`
+  bitcoind -conf=/etc/bitcoin/shop.conf -signer="$(command -v frostfed) sign bitcoind --key shop"
+  bitcoin-cli -conf=/etc/bitcoin/shop.conf -named createwallet wallet_name=shop \
+    disable_private_keys=true external_signer=true`
 
 	needsCommand := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
