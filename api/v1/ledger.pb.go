@@ -177,7 +177,10 @@ type LedgerEntry struct {
 	// The number of the entry that reversed this one, or 0. This and retired are the only fields that can change.
 	ReversedBy int64 `protobuf:"varint,19,opt,name=reversed_by,json=reversedBy,proto3" json:"reversed_by,omitempty"`
 	// Whether the key for address is currently retired. If so, don't give any new credit for the deposit.
-	Retired       bool `protobuf:"varint,20,opt,name=retired,proto3" json:"retired,omitempty"`
+	Retired bool `protobuf:"varint,20,opt,name=retired,proto3" json:"retired,omitempty"`
+	// The output that a deposit or mining reward created, as "txid:index". It stays the same if the deposit confirms
+	// again after a reorg. Empty for a spend.
+	Outpoint      string `protobuf:"bytes,21,opt,name=outpoint,proto3" json:"outpoint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -343,6 +346,13 @@ func (x *LedgerEntry) GetRetired() bool {
 		return x.Retired
 	}
 	return false
+}
+
+func (x *LedgerEntry) GetOutpoint() string {
+	if x != nil {
+		return x.Outpoint
+	}
+	return ""
 }
 
 // Request message for ListLedgerEntries.
@@ -583,11 +593,144 @@ func (x *StreamLedgerResponse) GetCaughtUp() bool {
 	return false
 }
 
+// Request message for PollDeposits.
+type PollDepositsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The cursor from the last response that the caller applied, from any member, or 0 to start from the beginning.
+	Cursor        int64 `protobuf:"varint,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PollDepositsRequest) Reset() {
+	*x = PollDepositsRequest{}
+	mi := &file_frostfed_v1_ledger_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PollDepositsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PollDepositsRequest) ProtoMessage() {}
+
+func (x *PollDepositsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_ledger_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PollDepositsRequest.ProtoReflect.Descriptor instead.
+func (*PollDepositsRequest) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_ledger_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *PollDepositsRequest) GetCursor() int64 {
+	if x != nil {
+		return x.Cursor
+	}
+	return 0
+}
+
+// The next part of the deposit feed, covering up to 1,000 ledger entries. Apply undo, then credit and review, and store
+// cursor, all in one database transaction.
+type PollDepositsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The outpoints of deposits that a reorg has removed. Take back any credit or review that you have for them. A
+	// deposit that confirms again is delivered again.
+	Undo []string `protobuf:"bytes,1,rep,name=undo,proto3" json:"undo,omitempty"`
+	// The treasury's deposits with six confirmations, including coinbase outputs. Store each under its outpoint, and skip
+	// those that you already have. You then never credit one twice, even if you ignore undo. Identify the customer by
+	// label, never by address.
+	Credit []*LedgerEntry `protobuf:"bytes,2,rep,name=credit,proto3" json:"credit,omitempty"`
+	// Like credit, but for deposits to keys that are now retired. Former members may have taken them back, so a person
+	// must decide whether to credit them.
+	Review []*LedgerEntry `protobuf:"bytes,3,rep,name=review,proto3" json:"review,omitempty"`
+	// The cursor for the next call.
+	Cursor int64 `protobuf:"varint,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Whether to call again right away.
+	More          bool `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PollDepositsResponse) Reset() {
+	*x = PollDepositsResponse{}
+	mi := &file_frostfed_v1_ledger_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PollDepositsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PollDepositsResponse) ProtoMessage() {}
+
+func (x *PollDepositsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_ledger_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PollDepositsResponse.ProtoReflect.Descriptor instead.
+func (*PollDepositsResponse) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_ledger_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *PollDepositsResponse) GetUndo() []string {
+	if x != nil {
+		return x.Undo
+	}
+	return nil
+}
+
+func (x *PollDepositsResponse) GetCredit() []*LedgerEntry {
+	if x != nil {
+		return x.Credit
+	}
+	return nil
+}
+
+func (x *PollDepositsResponse) GetReview() []*LedgerEntry {
+	if x != nil {
+		return x.Review
+	}
+	return nil
+}
+
+func (x *PollDepositsResponse) GetCursor() int64 {
+	if x != nil {
+		return x.Cursor
+	}
+	return 0
+}
+
+func (x *PollDepositsResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
 var File_frostfed_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb8\a\n" +
+	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd4\a\n" +
 	"\vLedgerEntry\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x121\n" +
@@ -610,7 +753,8 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\breverses\x18\x12 \x01(\x03R\breverses\x12\x1f\n" +
 	"\vreversed_by\x18\x13 \x01(\x03R\n" +
 	"reversedBy\x12\x18\n" +
-	"\aretired\x18\x14 \x01(\bR\aretired\"\xe6\x02\n" +
+	"\aretired\x18\x14 \x01(\bR\aretired\x12\x1a\n" +
+	"\boutpoint\x18\x15 \x01(\tR\boutpoint\"\xe6\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_DEPOSIT\x10\x03\x12\x16\n" +
@@ -643,7 +787,15 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\fafter_number\x18\x01 \x01(\x03R\vafterNumber\"t\n" +
 	"\x14StreamLedgerResponse\x12?\n" +
 	"\x0eledger_entries\x18\x01 \x03(\v2\x18.frostfed.v1.LedgerEntryR\rledgerEntries\x12\x1b\n" +
-	"\tcaught_up\x18\x02 \x01(\bR\bcaughtUpB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
+	"\tcaught_up\x18\x02 \x01(\bR\bcaughtUp\"-\n" +
+	"\x13PollDepositsRequest\x12\x16\n" +
+	"\x06cursor\x18\x01 \x01(\x03R\x06cursor\"\xba\x01\n" +
+	"\x14PollDepositsResponse\x12\x12\n" +
+	"\x04undo\x18\x01 \x03(\tR\x04undo\x120\n" +
+	"\x06credit\x18\x02 \x03(\v2\x18.frostfed.v1.LedgerEntryR\x06credit\x120\n" +
+	"\x06review\x18\x03 \x03(\v2\x18.frostfed.v1.LedgerEntryR\x06review\x12\x16\n" +
+	"\x06cursor\x18\x04 \x01(\x03R\x06cursor\x12\x12\n" +
+	"\x04more\x18\x05 \x01(\bR\x04moreB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
 var (
 	file_frostfed_v1_ledger_proto_rawDescOnce sync.Once
@@ -658,7 +810,7 @@ func file_frostfed_v1_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_frostfed_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_frostfed_v1_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_frostfed_v1_ledger_proto_goTypes = []any{
 	(LedgerEntry_Kind)(0),             // 0: frostfed.v1.LedgerEntry.Kind
 	(*LedgerEntry)(nil),               // 1: frostfed.v1.LedgerEntry
@@ -666,20 +818,24 @@ var file_frostfed_v1_ledger_proto_goTypes = []any{
 	(*ListLedgerEntriesResponse)(nil), // 3: frostfed.v1.ListLedgerEntriesResponse
 	(*StreamLedgerRequest)(nil),       // 4: frostfed.v1.StreamLedgerRequest
 	(*StreamLedgerResponse)(nil),      // 5: frostfed.v1.StreamLedgerResponse
-	(*timestamppb.Timestamp)(nil),     // 6: google.protobuf.Timestamp
-	(*MemberRef)(nil),                 // 7: frostfed.v1.MemberRef
+	(*PollDepositsRequest)(nil),       // 6: frostfed.v1.PollDepositsRequest
+	(*PollDepositsResponse)(nil),      // 7: frostfed.v1.PollDepositsResponse
+	(*timestamppb.Timestamp)(nil),     // 8: google.protobuf.Timestamp
+	(*MemberRef)(nil),                 // 9: frostfed.v1.MemberRef
 }
 var file_frostfed_v1_ledger_proto_depIdxs = []int32{
 	0, // 0: frostfed.v1.LedgerEntry.kind:type_name -> frostfed.v1.LedgerEntry.Kind
-	6, // 1: frostfed.v1.LedgerEntry.block_time:type_name -> google.protobuf.Timestamp
-	7, // 2: frostfed.v1.LedgerEntry.approvers:type_name -> frostfed.v1.MemberRef
+	8, // 1: frostfed.v1.LedgerEntry.block_time:type_name -> google.protobuf.Timestamp
+	9, // 2: frostfed.v1.LedgerEntry.approvers:type_name -> frostfed.v1.MemberRef
 	1, // 3: frostfed.v1.ListLedgerEntriesResponse.ledger_entries:type_name -> frostfed.v1.LedgerEntry
 	1, // 4: frostfed.v1.StreamLedgerResponse.ledger_entries:type_name -> frostfed.v1.LedgerEntry
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	1, // 5: frostfed.v1.PollDepositsResponse.credit:type_name -> frostfed.v1.LedgerEntry
+	1, // 6: frostfed.v1.PollDepositsResponse.review:type_name -> frostfed.v1.LedgerEntry
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_ledger_proto_init() }
@@ -694,7 +850,7 @@ func file_frostfed_v1_ledger_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_ledger_proto_rawDesc), len(file_frostfed_v1_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   5,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -55,7 +55,7 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\fListEvidence\x12 .frostfed.v1.ListEvidenceRequest\x1a!.frostfed.v1.ListEvidenceResponse\"\x03\x90\x02\x01\x12K\n" +
 	"\fStreamEvents\x12 .frostfed.v1.StreamEventsRequest\x1a\x12.frostfed.v1.Event\"\x03\x90\x02\x010\x01\x12C\n" +
 	"\x05Pause\x12\x19.frostfed.v1.PauseRequest\x1a\x1a.frostfed.v1.PauseResponse\"\x03\x90\x02\x02\x12F\n" +
-	"\x06Resume\x12\x1a.frostfed.v1.ResumeRequest\x1a\x1b.frostfed.v1.ResumeResponse\"\x03\x90\x02\x022\xcf\x12\n" +
+	"\x06Resume\x12\x1a.frostfed.v1.ResumeRequest\x1a\x1b.frostfed.v1.ResumeResponse\"\x03\x90\x02\x022\xa9\x13\n" +
 	"\fFundsService\x12G\n" +
 	"\n" +
 	"GetBalance\x12\x1e.frostfed.v1.GetBalanceRequest\x1a\x14.frostfed.v1.Balance\"\x03\x90\x02\x01\x12V\n" +
@@ -64,7 +64,8 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\x16ListReceivingAddresses\x12*.frostfed.v1.ListReceivingAddressesRequest\x1a+.frostfed.v1.ListReceivingAddressesResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\tListUtxos\x12\x1d.frostfed.v1.ListUtxosRequest\x1a\x1e.frostfed.v1.ListUtxosResponse\"\x03\x90\x02\x01\x12g\n" +
 	"\x11ListLedgerEntries\x12%.frostfed.v1.ListLedgerEntriesRequest\x1a&.frostfed.v1.ListLedgerEntriesResponse\"\x03\x90\x02\x01\x12Z\n" +
-	"\fStreamLedger\x12 .frostfed.v1.StreamLedgerRequest\x1a!.frostfed.v1.StreamLedgerResponse\"\x03\x90\x02\x010\x01\x12a\n" +
+	"\fStreamLedger\x12 .frostfed.v1.StreamLedgerRequest\x1a!.frostfed.v1.StreamLedgerResponse\"\x03\x90\x02\x010\x01\x12X\n" +
+	"\fPollDeposits\x12 .frostfed.v1.PollDepositsRequest\x1a!.frostfed.v1.PollDepositsResponse\"\x03\x90\x02\x01\x12a\n" +
 	"\x0fParsePayoutList\x12#.frostfed.v1.ParsePayoutListRequest\x1a$.frostfed.v1.ParsePayoutListResponse\"\x03\x90\x02\x01\x12U\n" +
 	"\vCheckPayout\x12\x1f.frostfed.v1.CheckPayoutRequest\x1a .frostfed.v1.CheckPayoutResponse\"\x03\x90\x02\x01\x12D\n" +
 	"\tGetPayout\x12\x1d.frostfed.v1.GetPayoutRequest\x1a\x13.frostfed.v1.Payout\"\x03\x90\x02\x01\x12U\n" +
@@ -126,73 +127,75 @@ var file_frostfed_v1_service_proto_goTypes = []any{
 	(*ListUtxosRequest)(nil),               // 34: frostfed.v1.ListUtxosRequest
 	(*ListLedgerEntriesRequest)(nil),       // 35: frostfed.v1.ListLedgerEntriesRequest
 	(*StreamLedgerRequest)(nil),            // 36: frostfed.v1.StreamLedgerRequest
-	(*ParsePayoutListRequest)(nil),         // 37: frostfed.v1.ParsePayoutListRequest
-	(*CheckPayoutRequest)(nil),             // 38: frostfed.v1.CheckPayoutRequest
-	(*GetPayoutRequest)(nil),               // 39: frostfed.v1.GetPayoutRequest
-	(*ListPayoutsRequest)(nil),             // 40: frostfed.v1.ListPayoutsRequest
-	(*WaitPayoutRequest)(nil),              // 41: frostfed.v1.WaitPayoutRequest
-	(*GetPaymentRequest)(nil),              // 42: frostfed.v1.GetPaymentRequest
-	(*ListPaymentsRequest)(nil),            // 43: frostfed.v1.ListPaymentsRequest
-	(*GetLimitsRequest)(nil),               // 44: frostfed.v1.GetLimitsRequest
-	(*GetBondStatusRequest)(nil),           // 45: frostfed.v1.GetBondStatusRequest
-	(*ListBondsRequest)(nil),               // 46: frostfed.v1.ListBondsRequest
-	(*GetBondTransactionRequest)(nil),      // 47: frostfed.v1.GetBondTransactionRequest
-	(*ListBondTransactionsRequest)(nil),    // 48: frostfed.v1.ListBondTransactionsRequest
-	(*GetExitDataRequest)(nil),             // 49: frostfed.v1.GetExitDataRequest
-	(*GetPoolRequest)(nil),                 // 50: frostfed.v1.GetPoolRequest
-	(*GetMinerRequest)(nil),                // 51: frostfed.v1.GetMinerRequest
-	(*ListPoolUtxosRequest)(nil),           // 52: frostfed.v1.ListPoolUtxosRequest
-	(*ListRewardsRequest)(nil),             // 53: frostfed.v1.ListRewardsRequest
-	(*ListBalanceTableRowsRequest)(nil),    // 54: frostfed.v1.ListBalanceTableRowsRequest
-	(*CorrectRewardRequest)(nil),           // 55: frostfed.v1.CorrectRewardRequest
-	(*WithdrawCorrectionRequest)(nil),      // 56: frostfed.v1.WithdrawCorrectionRequest
-	(*Status)(nil),                         // 57: frostfed.v1.Status
-	(*CheckHealthResponse)(nil),            // 58: frostfed.v1.CheckHealthResponse
-	(*Member)(nil),                         // 59: frostfed.v1.Member
-	(*ListMembersResponse)(nil),            // 60: frostfed.v1.ListMembersResponse
-	(*ListCommitteesResponse)(nil),         // 61: frostfed.v1.ListCommitteesResponse
-	(*Invitation)(nil),                     // 62: frostfed.v1.Invitation
-	(*LeaveResponse)(nil),                  // 63: frostfed.v1.LeaveResponse
-	(*ForceVotingResponse)(nil),            // 64: frostfed.v1.ForceVotingResponse
-	(*Proposal)(nil),                       // 65: frostfed.v1.Proposal
-	(*ListProposalsResponse)(nil),          // 66: frostfed.v1.ListProposalsResponse
-	(*Key)(nil),                            // 67: frostfed.v1.Key
-	(*ListKeysResponse)(nil),               // 68: frostfed.v1.ListKeysResponse
-	(*ListAddressesResponse)(nil),          // 69: frostfed.v1.ListAddressesResponse
-	(*SigningRequest)(nil),                 // 70: frostfed.v1.SigningRequest
-	(*ListSigningRequestsResponse)(nil),    // 71: frostfed.v1.ListSigningRequestsResponse
-	(*AnswerSigningRequestResponse)(nil),   // 72: frostfed.v1.AnswerSigningRequestResponse
-	(*Evidence)(nil),                       // 73: frostfed.v1.Evidence
-	(*ListEvidenceResponse)(nil),           // 74: frostfed.v1.ListEvidenceResponse
-	(*Event)(nil),                          // 75: frostfed.v1.Event
-	(*PauseResponse)(nil),                  // 76: frostfed.v1.PauseResponse
-	(*ResumeResponse)(nil),                 // 77: frostfed.v1.ResumeResponse
-	(*Balance)(nil),                        // 78: frostfed.v1.Balance
-	(*WalletStatus)(nil),                   // 79: frostfed.v1.WalletStatus
-	(*ReceivingAddress)(nil),               // 80: frostfed.v1.ReceivingAddress
-	(*ListReceivingAddressesResponse)(nil), // 81: frostfed.v1.ListReceivingAddressesResponse
-	(*ListUtxosResponse)(nil),              // 82: frostfed.v1.ListUtxosResponse
-	(*ListLedgerEntriesResponse)(nil),      // 83: frostfed.v1.ListLedgerEntriesResponse
-	(*StreamLedgerResponse)(nil),           // 84: frostfed.v1.StreamLedgerResponse
-	(*ParsePayoutListResponse)(nil),        // 85: frostfed.v1.ParsePayoutListResponse
-	(*CheckPayoutResponse)(nil),            // 86: frostfed.v1.CheckPayoutResponse
-	(*Payout)(nil),                         // 87: frostfed.v1.Payout
-	(*ListPayoutsResponse)(nil),            // 88: frostfed.v1.ListPayoutsResponse
-	(*Payment)(nil),                        // 89: frostfed.v1.Payment
-	(*ListPaymentsResponse)(nil),           // 90: frostfed.v1.ListPaymentsResponse
-	(*Limits)(nil),                         // 91: frostfed.v1.Limits
-	(*BondStatus)(nil),                     // 92: frostfed.v1.BondStatus
-	(*ListBondsResponse)(nil),              // 93: frostfed.v1.ListBondsResponse
-	(*BondTransaction)(nil),                // 94: frostfed.v1.BondTransaction
-	(*ListBondTransactionsResponse)(nil),   // 95: frostfed.v1.ListBondTransactionsResponse
-	(*ExitData)(nil),                       // 96: frostfed.v1.ExitData
-	(*Pool)(nil),                           // 97: frostfed.v1.Pool
-	(*Miner)(nil),                          // 98: frostfed.v1.Miner
-	(*ListPoolUtxosResponse)(nil),          // 99: frostfed.v1.ListPoolUtxosResponse
-	(*ListRewardsResponse)(nil),            // 100: frostfed.v1.ListRewardsResponse
-	(*ListBalanceTableRowsResponse)(nil),   // 101: frostfed.v1.ListBalanceTableRowsResponse
-	(*Reward)(nil),                         // 102: frostfed.v1.Reward
-	(*WithdrawCorrectionResponse)(nil),     // 103: frostfed.v1.WithdrawCorrectionResponse
+	(*PollDepositsRequest)(nil),            // 37: frostfed.v1.PollDepositsRequest
+	(*ParsePayoutListRequest)(nil),         // 38: frostfed.v1.ParsePayoutListRequest
+	(*CheckPayoutRequest)(nil),             // 39: frostfed.v1.CheckPayoutRequest
+	(*GetPayoutRequest)(nil),               // 40: frostfed.v1.GetPayoutRequest
+	(*ListPayoutsRequest)(nil),             // 41: frostfed.v1.ListPayoutsRequest
+	(*WaitPayoutRequest)(nil),              // 42: frostfed.v1.WaitPayoutRequest
+	(*GetPaymentRequest)(nil),              // 43: frostfed.v1.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),            // 44: frostfed.v1.ListPaymentsRequest
+	(*GetLimitsRequest)(nil),               // 45: frostfed.v1.GetLimitsRequest
+	(*GetBondStatusRequest)(nil),           // 46: frostfed.v1.GetBondStatusRequest
+	(*ListBondsRequest)(nil),               // 47: frostfed.v1.ListBondsRequest
+	(*GetBondTransactionRequest)(nil),      // 48: frostfed.v1.GetBondTransactionRequest
+	(*ListBondTransactionsRequest)(nil),    // 49: frostfed.v1.ListBondTransactionsRequest
+	(*GetExitDataRequest)(nil),             // 50: frostfed.v1.GetExitDataRequest
+	(*GetPoolRequest)(nil),                 // 51: frostfed.v1.GetPoolRequest
+	(*GetMinerRequest)(nil),                // 52: frostfed.v1.GetMinerRequest
+	(*ListPoolUtxosRequest)(nil),           // 53: frostfed.v1.ListPoolUtxosRequest
+	(*ListRewardsRequest)(nil),             // 54: frostfed.v1.ListRewardsRequest
+	(*ListBalanceTableRowsRequest)(nil),    // 55: frostfed.v1.ListBalanceTableRowsRequest
+	(*CorrectRewardRequest)(nil),           // 56: frostfed.v1.CorrectRewardRequest
+	(*WithdrawCorrectionRequest)(nil),      // 57: frostfed.v1.WithdrawCorrectionRequest
+	(*Status)(nil),                         // 58: frostfed.v1.Status
+	(*CheckHealthResponse)(nil),            // 59: frostfed.v1.CheckHealthResponse
+	(*Member)(nil),                         // 60: frostfed.v1.Member
+	(*ListMembersResponse)(nil),            // 61: frostfed.v1.ListMembersResponse
+	(*ListCommitteesResponse)(nil),         // 62: frostfed.v1.ListCommitteesResponse
+	(*Invitation)(nil),                     // 63: frostfed.v1.Invitation
+	(*LeaveResponse)(nil),                  // 64: frostfed.v1.LeaveResponse
+	(*ForceVotingResponse)(nil),            // 65: frostfed.v1.ForceVotingResponse
+	(*Proposal)(nil),                       // 66: frostfed.v1.Proposal
+	(*ListProposalsResponse)(nil),          // 67: frostfed.v1.ListProposalsResponse
+	(*Key)(nil),                            // 68: frostfed.v1.Key
+	(*ListKeysResponse)(nil),               // 69: frostfed.v1.ListKeysResponse
+	(*ListAddressesResponse)(nil),          // 70: frostfed.v1.ListAddressesResponse
+	(*SigningRequest)(nil),                 // 71: frostfed.v1.SigningRequest
+	(*ListSigningRequestsResponse)(nil),    // 72: frostfed.v1.ListSigningRequestsResponse
+	(*AnswerSigningRequestResponse)(nil),   // 73: frostfed.v1.AnswerSigningRequestResponse
+	(*Evidence)(nil),                       // 74: frostfed.v1.Evidence
+	(*ListEvidenceResponse)(nil),           // 75: frostfed.v1.ListEvidenceResponse
+	(*Event)(nil),                          // 76: frostfed.v1.Event
+	(*PauseResponse)(nil),                  // 77: frostfed.v1.PauseResponse
+	(*ResumeResponse)(nil),                 // 78: frostfed.v1.ResumeResponse
+	(*Balance)(nil),                        // 79: frostfed.v1.Balance
+	(*WalletStatus)(nil),                   // 80: frostfed.v1.WalletStatus
+	(*ReceivingAddress)(nil),               // 81: frostfed.v1.ReceivingAddress
+	(*ListReceivingAddressesResponse)(nil), // 82: frostfed.v1.ListReceivingAddressesResponse
+	(*ListUtxosResponse)(nil),              // 83: frostfed.v1.ListUtxosResponse
+	(*ListLedgerEntriesResponse)(nil),      // 84: frostfed.v1.ListLedgerEntriesResponse
+	(*StreamLedgerResponse)(nil),           // 85: frostfed.v1.StreamLedgerResponse
+	(*PollDepositsResponse)(nil),           // 86: frostfed.v1.PollDepositsResponse
+	(*ParsePayoutListResponse)(nil),        // 87: frostfed.v1.ParsePayoutListResponse
+	(*CheckPayoutResponse)(nil),            // 88: frostfed.v1.CheckPayoutResponse
+	(*Payout)(nil),                         // 89: frostfed.v1.Payout
+	(*ListPayoutsResponse)(nil),            // 90: frostfed.v1.ListPayoutsResponse
+	(*Payment)(nil),                        // 91: frostfed.v1.Payment
+	(*ListPaymentsResponse)(nil),           // 92: frostfed.v1.ListPaymentsResponse
+	(*Limits)(nil),                         // 93: frostfed.v1.Limits
+	(*BondStatus)(nil),                     // 94: frostfed.v1.BondStatus
+	(*ListBondsResponse)(nil),              // 95: frostfed.v1.ListBondsResponse
+	(*BondTransaction)(nil),                // 96: frostfed.v1.BondTransaction
+	(*ListBondTransactionsResponse)(nil),   // 97: frostfed.v1.ListBondTransactionsResponse
+	(*ExitData)(nil),                       // 98: frostfed.v1.ExitData
+	(*Pool)(nil),                           // 99: frostfed.v1.Pool
+	(*Miner)(nil),                          // 100: frostfed.v1.Miner
+	(*ListPoolUtxosResponse)(nil),          // 101: frostfed.v1.ListPoolUtxosResponse
+	(*ListRewardsResponse)(nil),            // 102: frostfed.v1.ListRewardsResponse
+	(*ListBalanceTableRowsResponse)(nil),   // 103: frostfed.v1.ListBalanceTableRowsResponse
+	(*Reward)(nil),                         // 104: frostfed.v1.Reward
+	(*WithdrawCorrectionResponse)(nil),     // 105: frostfed.v1.WithdrawCorrectionResponse
 }
 var file_frostfed_v1_service_proto_depIdxs = []int32{
 	0,   // 0: frostfed.v1.MemberService.GetStatus:input_type -> frostfed.v1.GetStatusRequest
@@ -232,85 +235,87 @@ var file_frostfed_v1_service_proto_depIdxs = []int32{
 	34,  // 34: frostfed.v1.FundsService.ListUtxos:input_type -> frostfed.v1.ListUtxosRequest
 	35,  // 35: frostfed.v1.FundsService.ListLedgerEntries:input_type -> frostfed.v1.ListLedgerEntriesRequest
 	36,  // 36: frostfed.v1.FundsService.StreamLedger:input_type -> frostfed.v1.StreamLedgerRequest
-	37,  // 37: frostfed.v1.FundsService.ParsePayoutList:input_type -> frostfed.v1.ParsePayoutListRequest
-	38,  // 38: frostfed.v1.FundsService.CheckPayout:input_type -> frostfed.v1.CheckPayoutRequest
-	39,  // 39: frostfed.v1.FundsService.GetPayout:input_type -> frostfed.v1.GetPayoutRequest
-	40,  // 40: frostfed.v1.FundsService.ListPayouts:input_type -> frostfed.v1.ListPayoutsRequest
-	41,  // 41: frostfed.v1.FundsService.WaitPayout:input_type -> frostfed.v1.WaitPayoutRequest
-	42,  // 42: frostfed.v1.FundsService.GetPayment:input_type -> frostfed.v1.GetPaymentRequest
-	43,  // 43: frostfed.v1.FundsService.ListPayments:input_type -> frostfed.v1.ListPaymentsRequest
-	44,  // 44: frostfed.v1.FundsService.GetLimits:input_type -> frostfed.v1.GetLimitsRequest
-	45,  // 45: frostfed.v1.FundsService.GetBondStatus:input_type -> frostfed.v1.GetBondStatusRequest
-	46,  // 46: frostfed.v1.FundsService.ListBonds:input_type -> frostfed.v1.ListBondsRequest
-	47,  // 47: frostfed.v1.FundsService.GetBondTransaction:input_type -> frostfed.v1.GetBondTransactionRequest
-	48,  // 48: frostfed.v1.FundsService.ListBondTransactions:input_type -> frostfed.v1.ListBondTransactionsRequest
-	49,  // 49: frostfed.v1.FundsService.GetExitData:input_type -> frostfed.v1.GetExitDataRequest
-	50,  // 50: frostfed.v1.FundsService.GetPool:input_type -> frostfed.v1.GetPoolRequest
-	51,  // 51: frostfed.v1.FundsService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
-	52,  // 52: frostfed.v1.FundsService.ListPoolUtxos:input_type -> frostfed.v1.ListPoolUtxosRequest
-	53,  // 53: frostfed.v1.FundsService.ListRewards:input_type -> frostfed.v1.ListRewardsRequest
-	54,  // 54: frostfed.v1.FundsService.ListBalanceTableRows:input_type -> frostfed.v1.ListBalanceTableRowsRequest
-	55,  // 55: frostfed.v1.FundsService.CorrectReward:input_type -> frostfed.v1.CorrectRewardRequest
-	56,  // 56: frostfed.v1.FundsService.WithdrawCorrection:input_type -> frostfed.v1.WithdrawCorrectionRequest
-	57,  // 57: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.Status
-	58,  // 58: frostfed.v1.MemberService.CheckHealth:output_type -> frostfed.v1.CheckHealthResponse
-	59,  // 59: frostfed.v1.MemberService.GetMember:output_type -> frostfed.v1.Member
-	60,  // 60: frostfed.v1.MemberService.ListMembers:output_type -> frostfed.v1.ListMembersResponse
-	61,  // 61: frostfed.v1.MemberService.ListCommittees:output_type -> frostfed.v1.ListCommitteesResponse
-	62,  // 62: frostfed.v1.MemberService.GetInvitation:output_type -> frostfed.v1.Invitation
-	63,  // 63: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
-	64,  // 64: frostfed.v1.MemberService.ForceVoting:output_type -> frostfed.v1.ForceVotingResponse
-	65,  // 65: frostfed.v1.MemberService.Approve:output_type -> frostfed.v1.Proposal
-	65,  // 66: frostfed.v1.MemberService.CreateProposal:output_type -> frostfed.v1.Proposal
-	65,  // 67: frostfed.v1.MemberService.GetProposal:output_type -> frostfed.v1.Proposal
-	66,  // 68: frostfed.v1.MemberService.ListProposals:output_type -> frostfed.v1.ListProposalsResponse
-	65,  // 69: frostfed.v1.MemberService.RejectProposal:output_type -> frostfed.v1.Proposal
-	65,  // 70: frostfed.v1.MemberService.WithdrawProposal:output_type -> frostfed.v1.Proposal
-	65,  // 71: frostfed.v1.MemberService.WaitProposal:output_type -> frostfed.v1.Proposal
-	67,  // 72: frostfed.v1.MemberService.GetKey:output_type -> frostfed.v1.Key
-	68,  // 73: frostfed.v1.MemberService.ListKeys:output_type -> frostfed.v1.ListKeysResponse
-	69,  // 74: frostfed.v1.MemberService.ListAddresses:output_type -> frostfed.v1.ListAddressesResponse
-	70,  // 75: frostfed.v1.MemberService.CreateSigningRequest:output_type -> frostfed.v1.SigningRequest
-	70,  // 76: frostfed.v1.MemberService.GetSigningRequest:output_type -> frostfed.v1.SigningRequest
-	71,  // 77: frostfed.v1.MemberService.ListSigningRequests:output_type -> frostfed.v1.ListSigningRequestsResponse
-	70,  // 78: frostfed.v1.MemberService.StreamSigningRequests:output_type -> frostfed.v1.SigningRequest
-	72,  // 79: frostfed.v1.MemberService.AnswerSigningRequest:output_type -> frostfed.v1.AnswerSigningRequestResponse
-	70,  // 80: frostfed.v1.MemberService.CancelSigningRequest:output_type -> frostfed.v1.SigningRequest
-	70,  // 81: frostfed.v1.MemberService.WaitSigningRequest:output_type -> frostfed.v1.SigningRequest
-	73,  // 82: frostfed.v1.MemberService.GetEvidence:output_type -> frostfed.v1.Evidence
-	74,  // 83: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
-	75,  // 84: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.Event
-	76,  // 85: frostfed.v1.MemberService.Pause:output_type -> frostfed.v1.PauseResponse
-	77,  // 86: frostfed.v1.MemberService.Resume:output_type -> frostfed.v1.ResumeResponse
-	78,  // 87: frostfed.v1.FundsService.GetBalance:output_type -> frostfed.v1.Balance
-	79,  // 88: frostfed.v1.FundsService.GetWalletStatus:output_type -> frostfed.v1.WalletStatus
-	80,  // 89: frostfed.v1.FundsService.CreateReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
-	81,  // 90: frostfed.v1.FundsService.ListReceivingAddresses:output_type -> frostfed.v1.ListReceivingAddressesResponse
-	82,  // 91: frostfed.v1.FundsService.ListUtxos:output_type -> frostfed.v1.ListUtxosResponse
-	83,  // 92: frostfed.v1.FundsService.ListLedgerEntries:output_type -> frostfed.v1.ListLedgerEntriesResponse
-	84,  // 93: frostfed.v1.FundsService.StreamLedger:output_type -> frostfed.v1.StreamLedgerResponse
-	85,  // 94: frostfed.v1.FundsService.ParsePayoutList:output_type -> frostfed.v1.ParsePayoutListResponse
-	86,  // 95: frostfed.v1.FundsService.CheckPayout:output_type -> frostfed.v1.CheckPayoutResponse
-	87,  // 96: frostfed.v1.FundsService.GetPayout:output_type -> frostfed.v1.Payout
-	88,  // 97: frostfed.v1.FundsService.ListPayouts:output_type -> frostfed.v1.ListPayoutsResponse
-	87,  // 98: frostfed.v1.FundsService.WaitPayout:output_type -> frostfed.v1.Payout
-	89,  // 99: frostfed.v1.FundsService.GetPayment:output_type -> frostfed.v1.Payment
-	90,  // 100: frostfed.v1.FundsService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
-	91,  // 101: frostfed.v1.FundsService.GetLimits:output_type -> frostfed.v1.Limits
-	92,  // 102: frostfed.v1.FundsService.GetBondStatus:output_type -> frostfed.v1.BondStatus
-	93,  // 103: frostfed.v1.FundsService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
-	94,  // 104: frostfed.v1.FundsService.GetBondTransaction:output_type -> frostfed.v1.BondTransaction
-	95,  // 105: frostfed.v1.FundsService.ListBondTransactions:output_type -> frostfed.v1.ListBondTransactionsResponse
-	96,  // 106: frostfed.v1.FundsService.GetExitData:output_type -> frostfed.v1.ExitData
-	97,  // 107: frostfed.v1.FundsService.GetPool:output_type -> frostfed.v1.Pool
-	98,  // 108: frostfed.v1.FundsService.GetMiner:output_type -> frostfed.v1.Miner
-	99,  // 109: frostfed.v1.FundsService.ListPoolUtxos:output_type -> frostfed.v1.ListPoolUtxosResponse
-	100, // 110: frostfed.v1.FundsService.ListRewards:output_type -> frostfed.v1.ListRewardsResponse
-	101, // 111: frostfed.v1.FundsService.ListBalanceTableRows:output_type -> frostfed.v1.ListBalanceTableRowsResponse
-	102, // 112: frostfed.v1.FundsService.CorrectReward:output_type -> frostfed.v1.Reward
-	103, // 113: frostfed.v1.FundsService.WithdrawCorrection:output_type -> frostfed.v1.WithdrawCorrectionResponse
-	57,  // [57:114] is the sub-list for method output_type
-	0,   // [0:57] is the sub-list for method input_type
+	37,  // 37: frostfed.v1.FundsService.PollDeposits:input_type -> frostfed.v1.PollDepositsRequest
+	38,  // 38: frostfed.v1.FundsService.ParsePayoutList:input_type -> frostfed.v1.ParsePayoutListRequest
+	39,  // 39: frostfed.v1.FundsService.CheckPayout:input_type -> frostfed.v1.CheckPayoutRequest
+	40,  // 40: frostfed.v1.FundsService.GetPayout:input_type -> frostfed.v1.GetPayoutRequest
+	41,  // 41: frostfed.v1.FundsService.ListPayouts:input_type -> frostfed.v1.ListPayoutsRequest
+	42,  // 42: frostfed.v1.FundsService.WaitPayout:input_type -> frostfed.v1.WaitPayoutRequest
+	43,  // 43: frostfed.v1.FundsService.GetPayment:input_type -> frostfed.v1.GetPaymentRequest
+	44,  // 44: frostfed.v1.FundsService.ListPayments:input_type -> frostfed.v1.ListPaymentsRequest
+	45,  // 45: frostfed.v1.FundsService.GetLimits:input_type -> frostfed.v1.GetLimitsRequest
+	46,  // 46: frostfed.v1.FundsService.GetBondStatus:input_type -> frostfed.v1.GetBondStatusRequest
+	47,  // 47: frostfed.v1.FundsService.ListBonds:input_type -> frostfed.v1.ListBondsRequest
+	48,  // 48: frostfed.v1.FundsService.GetBondTransaction:input_type -> frostfed.v1.GetBondTransactionRequest
+	49,  // 49: frostfed.v1.FundsService.ListBondTransactions:input_type -> frostfed.v1.ListBondTransactionsRequest
+	50,  // 50: frostfed.v1.FundsService.GetExitData:input_type -> frostfed.v1.GetExitDataRequest
+	51,  // 51: frostfed.v1.FundsService.GetPool:input_type -> frostfed.v1.GetPoolRequest
+	52,  // 52: frostfed.v1.FundsService.GetMiner:input_type -> frostfed.v1.GetMinerRequest
+	53,  // 53: frostfed.v1.FundsService.ListPoolUtxos:input_type -> frostfed.v1.ListPoolUtxosRequest
+	54,  // 54: frostfed.v1.FundsService.ListRewards:input_type -> frostfed.v1.ListRewardsRequest
+	55,  // 55: frostfed.v1.FundsService.ListBalanceTableRows:input_type -> frostfed.v1.ListBalanceTableRowsRequest
+	56,  // 56: frostfed.v1.FundsService.CorrectReward:input_type -> frostfed.v1.CorrectRewardRequest
+	57,  // 57: frostfed.v1.FundsService.WithdrawCorrection:input_type -> frostfed.v1.WithdrawCorrectionRequest
+	58,  // 58: frostfed.v1.MemberService.GetStatus:output_type -> frostfed.v1.Status
+	59,  // 59: frostfed.v1.MemberService.CheckHealth:output_type -> frostfed.v1.CheckHealthResponse
+	60,  // 60: frostfed.v1.MemberService.GetMember:output_type -> frostfed.v1.Member
+	61,  // 61: frostfed.v1.MemberService.ListMembers:output_type -> frostfed.v1.ListMembersResponse
+	62,  // 62: frostfed.v1.MemberService.ListCommittees:output_type -> frostfed.v1.ListCommitteesResponse
+	63,  // 63: frostfed.v1.MemberService.GetInvitation:output_type -> frostfed.v1.Invitation
+	64,  // 64: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
+	65,  // 65: frostfed.v1.MemberService.ForceVoting:output_type -> frostfed.v1.ForceVotingResponse
+	66,  // 66: frostfed.v1.MemberService.Approve:output_type -> frostfed.v1.Proposal
+	66,  // 67: frostfed.v1.MemberService.CreateProposal:output_type -> frostfed.v1.Proposal
+	66,  // 68: frostfed.v1.MemberService.GetProposal:output_type -> frostfed.v1.Proposal
+	67,  // 69: frostfed.v1.MemberService.ListProposals:output_type -> frostfed.v1.ListProposalsResponse
+	66,  // 70: frostfed.v1.MemberService.RejectProposal:output_type -> frostfed.v1.Proposal
+	66,  // 71: frostfed.v1.MemberService.WithdrawProposal:output_type -> frostfed.v1.Proposal
+	66,  // 72: frostfed.v1.MemberService.WaitProposal:output_type -> frostfed.v1.Proposal
+	68,  // 73: frostfed.v1.MemberService.GetKey:output_type -> frostfed.v1.Key
+	69,  // 74: frostfed.v1.MemberService.ListKeys:output_type -> frostfed.v1.ListKeysResponse
+	70,  // 75: frostfed.v1.MemberService.ListAddresses:output_type -> frostfed.v1.ListAddressesResponse
+	71,  // 76: frostfed.v1.MemberService.CreateSigningRequest:output_type -> frostfed.v1.SigningRequest
+	71,  // 77: frostfed.v1.MemberService.GetSigningRequest:output_type -> frostfed.v1.SigningRequest
+	72,  // 78: frostfed.v1.MemberService.ListSigningRequests:output_type -> frostfed.v1.ListSigningRequestsResponse
+	71,  // 79: frostfed.v1.MemberService.StreamSigningRequests:output_type -> frostfed.v1.SigningRequest
+	73,  // 80: frostfed.v1.MemberService.AnswerSigningRequest:output_type -> frostfed.v1.AnswerSigningRequestResponse
+	71,  // 81: frostfed.v1.MemberService.CancelSigningRequest:output_type -> frostfed.v1.SigningRequest
+	71,  // 82: frostfed.v1.MemberService.WaitSigningRequest:output_type -> frostfed.v1.SigningRequest
+	74,  // 83: frostfed.v1.MemberService.GetEvidence:output_type -> frostfed.v1.Evidence
+	75,  // 84: frostfed.v1.MemberService.ListEvidence:output_type -> frostfed.v1.ListEvidenceResponse
+	76,  // 85: frostfed.v1.MemberService.StreamEvents:output_type -> frostfed.v1.Event
+	77,  // 86: frostfed.v1.MemberService.Pause:output_type -> frostfed.v1.PauseResponse
+	78,  // 87: frostfed.v1.MemberService.Resume:output_type -> frostfed.v1.ResumeResponse
+	79,  // 88: frostfed.v1.FundsService.GetBalance:output_type -> frostfed.v1.Balance
+	80,  // 89: frostfed.v1.FundsService.GetWalletStatus:output_type -> frostfed.v1.WalletStatus
+	81,  // 90: frostfed.v1.FundsService.CreateReceivingAddress:output_type -> frostfed.v1.ReceivingAddress
+	82,  // 91: frostfed.v1.FundsService.ListReceivingAddresses:output_type -> frostfed.v1.ListReceivingAddressesResponse
+	83,  // 92: frostfed.v1.FundsService.ListUtxos:output_type -> frostfed.v1.ListUtxosResponse
+	84,  // 93: frostfed.v1.FundsService.ListLedgerEntries:output_type -> frostfed.v1.ListLedgerEntriesResponse
+	85,  // 94: frostfed.v1.FundsService.StreamLedger:output_type -> frostfed.v1.StreamLedgerResponse
+	86,  // 95: frostfed.v1.FundsService.PollDeposits:output_type -> frostfed.v1.PollDepositsResponse
+	87,  // 96: frostfed.v1.FundsService.ParsePayoutList:output_type -> frostfed.v1.ParsePayoutListResponse
+	88,  // 97: frostfed.v1.FundsService.CheckPayout:output_type -> frostfed.v1.CheckPayoutResponse
+	89,  // 98: frostfed.v1.FundsService.GetPayout:output_type -> frostfed.v1.Payout
+	90,  // 99: frostfed.v1.FundsService.ListPayouts:output_type -> frostfed.v1.ListPayoutsResponse
+	89,  // 100: frostfed.v1.FundsService.WaitPayout:output_type -> frostfed.v1.Payout
+	91,  // 101: frostfed.v1.FundsService.GetPayment:output_type -> frostfed.v1.Payment
+	92,  // 102: frostfed.v1.FundsService.ListPayments:output_type -> frostfed.v1.ListPaymentsResponse
+	93,  // 103: frostfed.v1.FundsService.GetLimits:output_type -> frostfed.v1.Limits
+	94,  // 104: frostfed.v1.FundsService.GetBondStatus:output_type -> frostfed.v1.BondStatus
+	95,  // 105: frostfed.v1.FundsService.ListBonds:output_type -> frostfed.v1.ListBondsResponse
+	96,  // 106: frostfed.v1.FundsService.GetBondTransaction:output_type -> frostfed.v1.BondTransaction
+	97,  // 107: frostfed.v1.FundsService.ListBondTransactions:output_type -> frostfed.v1.ListBondTransactionsResponse
+	98,  // 108: frostfed.v1.FundsService.GetExitData:output_type -> frostfed.v1.ExitData
+	99,  // 109: frostfed.v1.FundsService.GetPool:output_type -> frostfed.v1.Pool
+	100, // 110: frostfed.v1.FundsService.GetMiner:output_type -> frostfed.v1.Miner
+	101, // 111: frostfed.v1.FundsService.ListPoolUtxos:output_type -> frostfed.v1.ListPoolUtxosResponse
+	102, // 112: frostfed.v1.FundsService.ListRewards:output_type -> frostfed.v1.ListRewardsResponse
+	103, // 113: frostfed.v1.FundsService.ListBalanceTableRows:output_type -> frostfed.v1.ListBalanceTableRowsResponse
+	104, // 114: frostfed.v1.FundsService.CorrectReward:output_type -> frostfed.v1.Reward
+	105, // 115: frostfed.v1.FundsService.WithdrawCorrection:output_type -> frostfed.v1.WithdrawCorrectionResponse
+	58,  // [58:116] is the sub-list for method output_type
+	0,   // [0:58] is the sub-list for method input_type
 	0,   // [0:0] is the sub-list for extension type_name
 	0,   // [0:0] is the sub-list for extension extendee
 	0,   // [0:0] is the sub-list for field type_name

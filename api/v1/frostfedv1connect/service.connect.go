@@ -136,6 +136,9 @@ const (
 	// FundsServiceStreamLedgerProcedure is the fully-qualified name of the FundsService's StreamLedger
 	// RPC.
 	FundsServiceStreamLedgerProcedure = "/frostfed.v1.FundsService/StreamLedger"
+	// FundsServicePollDepositsProcedure is the fully-qualified name of the FundsService's PollDeposits
+	// RPC.
+	FundsServicePollDepositsProcedure = "/frostfed.v1.FundsService/PollDeposits"
 	// FundsServiceParsePayoutListProcedure is the fully-qualified name of the FundsService's
 	// ParsePayoutList RPC.
 	FundsServiceParsePayoutListProcedure = "/frostfed.v1.FundsService/ParsePayoutList"
@@ -1378,6 +1381,10 @@ type FundsServiceClient interface {
 	// entry, so a client can rebuild every balance from it alone and can resume after a restart. If the member is still
 	// fetching entries, the stream waits for them.
 	StreamLedger(context.Context, *v1.StreamLedgerRequest) (*connect.ServerStreamForClient[v1.StreamLedgerResponse], error)
+	// Returns the deposits to credit, undo or review since a cursor. Fails with REASON_UNRECOGNIZED_SPEND while the
+	// members are paused after a possible theft, and with REASON_NOT_READY if this member can't confirm within ten
+	// seconds that it's up to date. After any error, retry with the same cursor.
+	PollDeposits(context.Context, *v1.PollDepositsRequest) (*v1.PollDepositsResponse, error)
 	// Parses a payout file into an order, so that clients don't need their own parser. If the list is invalid, the call
 	// still succeeds and returns the problems in its response.
 	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
@@ -1492,6 +1499,13 @@ func NewFundsServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			httpClient,
 			baseURL+FundsServiceStreamLedgerProcedure,
 			connect.WithSchema(fundsServiceMethods.ByName("StreamLedger")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		pollDeposits: connect.NewClient[v1.PollDepositsRequest, v1.PollDepositsResponse](
+			httpClient,
+			baseURL+FundsServicePollDepositsProcedure,
+			connect.WithSchema(fundsServiceMethods.ByName("PollDeposits")),
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
@@ -1647,6 +1661,7 @@ type fundsServiceClient struct {
 	listUtxos              *connect.Client[v1.ListUtxosRequest, v1.ListUtxosResponse]
 	listLedgerEntries      *connect.Client[v1.ListLedgerEntriesRequest, v1.ListLedgerEntriesResponse]
 	streamLedger           *connect.Client[v1.StreamLedgerRequest, v1.StreamLedgerResponse]
+	pollDeposits           *connect.Client[v1.PollDepositsRequest, v1.PollDepositsResponse]
 	parsePayoutList        *connect.Client[v1.ParsePayoutListRequest, v1.ParsePayoutListResponse]
 	checkPayout            *connect.Client[v1.CheckPayoutRequest, v1.CheckPayoutResponse]
 	getPayout              *connect.Client[v1.GetPayoutRequest, v1.Payout]
@@ -1726,6 +1741,15 @@ func (c *fundsServiceClient) ListLedgerEntries(ctx context.Context, req *v1.List
 // StreamLedger calls frostfed.v1.FundsService.StreamLedger.
 func (c *fundsServiceClient) StreamLedger(ctx context.Context, req *v1.StreamLedgerRequest) (*connect.ServerStreamForClient[v1.StreamLedgerResponse], error) {
 	return c.streamLedger.CallServerStream(ctx, connect.NewRequest(req))
+}
+
+// PollDeposits calls frostfed.v1.FundsService.PollDeposits.
+func (c *fundsServiceClient) PollDeposits(ctx context.Context, req *v1.PollDepositsRequest) (*v1.PollDepositsResponse, error) {
+	response, err := c.pollDeposits.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
 }
 
 // ParsePayoutList calls frostfed.v1.FundsService.ParsePayoutList.
@@ -1931,6 +1955,10 @@ type FundsServiceHandler interface {
 	// entry, so a client can rebuild every balance from it alone and can resume after a restart. If the member is still
 	// fetching entries, the stream waits for them.
 	StreamLedger(context.Context, *v1.StreamLedgerRequest, *connect.ServerStream[v1.StreamLedgerResponse]) error
+	// Returns the deposits to credit, undo or review since a cursor. Fails with REASON_UNRECOGNIZED_SPEND while the
+	// members are paused after a possible theft, and with REASON_NOT_READY if this member can't confirm within ten
+	// seconds that it's up to date. After any error, retry with the same cursor.
+	PollDeposits(context.Context, *v1.PollDepositsRequest) (*v1.PollDepositsResponse, error)
 	// Parses a payout file into an order, so that clients don't need their own parser. If the list is invalid, the call
 	// still succeeds and returns the problems in its response.
 	ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error)
@@ -2041,6 +2069,13 @@ func NewFundsServiceHandler(svc FundsServiceHandler, opts ...connect.HandlerOpti
 		FundsServiceStreamLedgerProcedure,
 		svc.StreamLedger,
 		connect.WithSchema(fundsServiceMethods.ByName("StreamLedger")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	fundsServicePollDepositsHandler := connect.NewUnaryHandlerSimple(
+		FundsServicePollDepositsProcedure,
+		svc.PollDeposits,
+		connect.WithSchema(fundsServiceMethods.ByName("PollDeposits")),
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -2200,6 +2235,8 @@ func NewFundsServiceHandler(svc FundsServiceHandler, opts ...connect.HandlerOpti
 			fundsServiceListLedgerEntriesHandler.ServeHTTP(w, r)
 		case FundsServiceStreamLedgerProcedure:
 			fundsServiceStreamLedgerHandler.ServeHTTP(w, r)
+		case FundsServicePollDepositsProcedure:
+			fundsServicePollDepositsHandler.ServeHTTP(w, r)
 		case FundsServiceParsePayoutListProcedure:
 			fundsServiceParsePayoutListHandler.ServeHTTP(w, r)
 		case FundsServiceCheckPayoutProcedure:
@@ -2275,6 +2312,10 @@ func (UnimplementedFundsServiceHandler) ListLedgerEntries(context.Context, *v1.L
 
 func (UnimplementedFundsServiceHandler) StreamLedger(context.Context, *v1.StreamLedgerRequest, *connect.ServerStream[v1.StreamLedgerResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.StreamLedger is not implemented"))
+}
+
+func (UnimplementedFundsServiceHandler) PollDeposits(context.Context, *v1.PollDepositsRequest) (*v1.PollDepositsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.FundsService.PollDeposits is not implemented"))
 }
 
 func (UnimplementedFundsServiceHandler) ParsePayoutList(context.Context, *v1.ParsePayoutListRequest) (*v1.ParsePayoutListResponse, error) {

@@ -16,7 +16,7 @@ import (
 
 var header = []string{
 	"number", "time", "height", "account", "kind", "in_btc", "out_btc", "fee_btc", "reference", "label", "address",
-	"txid", "approved_by", "reversal",
+	"txid", "approved_by", "reversal", "outpoint",
 }
 
 // Write writes a header followed by one row per entry. Times are in UTC, and amounts are in BTC with eight decimal
@@ -48,6 +48,7 @@ func Write(w io.Writer, entries []*pb.LedgerEntry) error {
 			e.Txid,
 			escapeCell(strings.Join(approvers, " ")),
 			strconv.FormatBool(e.Reversal),
+			e.Outpoint,
 		})
 	}
 

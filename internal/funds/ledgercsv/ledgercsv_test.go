@@ -35,8 +35,8 @@ func TestAReversalKeepsItsNegativeAmounts(t *testing.T) {
 		Approvers: []*pb.MemberRef{{DisplayName: "alice"}, {DisplayName: "bob"}},
 	})
 	const want = "number,time,height,account,kind,in_btc,out_btc,fee_btc,reference,label,address,txid,approved_by," +
-		"reversal\n3,1970-01-02T00:00:00Z,7,treasury,payout,0.00000000,-1.50000001,-0.00000200,week 47,,,ab," +
-		"alice bob,true\n"
+		"reversal,outpoint\n3,1970-01-02T00:00:00Z,7,treasury,payout,0.00000000,-1.50000001,-0.00000200,week 47,,," +
+		"ab,alice bob,true,\n"
 	if got != want {
 		t.Errorf("the CSV is\n%s\nwant\n%s", got, want)
 	}

@@ -9,11 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
@@ -69,6 +72,7 @@ func TestAccounting(t *testing.T) {
 		{"reorganizations are reversed in the stream", s.testReorganizations},
 		{"addresses and payouts are created once across a restart", s.testRestart},
 		{"lists are filtered and reversed", s.testLists},
+		{"one call credits 600 deposits, and another takes them back", s.testDepositFeed},
 	}
 	for _, step := range steps {
 		passed := t.Run(step.name, func(t *testing.T) {
@@ -265,6 +269,41 @@ func (s *shop) testReorganizations(t *testing.T) {
 		t.Errorf("reversals = %v, want three of the deposit and three of the payout", got)
 	}
 }
+
+func (s *shop) testDepositFeed(t *testing.T) {
+	s.Mine(6)
+	cursor := rpctest.Call(t, s.one.PollDeposits, new(pb.PollDepositsRequest)).Cursor
+	to := rpctest.Call(t, s.one.CreateReceivingAddress, invoice("many")).Address
+	payee := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, to))
+	tx := wire.NewMsgTx(2)
+	coin := s.Send(must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, anyoneCanSpend)), 1_000_000)
+	tx.AddTxIn(wire.NewTxIn(&coin, nil, wire.TxWitness{{txscript.OP_TRUE}}))
+	for range 600 {
+		tx.AddTxOut(wire.NewTxOut(1_000, payee))
+	}
+	s.Mine(1)
+	block := must.Get(s.Regtest().MineTxs(script("miner"), tx))
+	s.Mine(5)
+
+	page := rpctest.Call(t, s.two.PollDeposits, &pb.PollDepositsRequest{Cursor: cursor})
+	if len(page.Credit) != 600 || page.More || page.Credit[599].Outpoint != tx.TxID()+":599" {
+		t.Fatalf("PollDeposits credits %d deposits (more: %t), want all 600 by outpoint", len(page.Credit), page.More)
+	}
+
+	must.Succeed(t, "remove the block", s.Regtest().Invalidate(block))
+	for range 7 {
+		must.Get(s.Regtest().MineTxs(script("rival")))
+	}
+	s.Sync()
+	page = rpctest.Call(t, s.one.PollDeposits, &pb.PollDepositsRequest{Cursor: page.Cursor})
+	if len(page.Undo) != 600 || len(page.Credit) > 0 {
+		t.Errorf("PollDeposits undoes %d deposits and credits %d, want 600 and 0", len(page.Undo), len(page.Credit))
+	}
+	rpctest.RefuseInvalid(t, s.one.PollDeposits, &pb.PollDepositsRequest{Cursor: -1})
+}
+
+// anyoneCanSpend pays to the witness script OP_TRUE.
+var anyoneCanSpend = append([]byte{txscript.OP_0, txscript.OP_DATA_32}, chainhash.HashB([]byte{txscript.OP_TRUE})...)
 
 func (s *shop) testRestart(t *testing.T) {
 	reserved := rpctest.Call(t, s.one.CreateReceivingAddress, invoice("first"))

@@ -36,7 +36,7 @@ func extendClasses(cs rpc.Classes) rpc.Classes {
 	cs = cs.Extend(rpc.ClassPaused, wallet.ErrPaused)
 	cs = cs.Extend(rpc.ClassNotReady, treasury.ErrNoKey, wallet.ErrNoFeeRate, chainstate.ErrNotReady,
 		chainstate.ErrUnread)
-	cs = cs.Extend(rpc.ClassBusy, treasury.ErrQuota, wallet.ErrTooManyPayments)
+	cs = cs.Extend(rpc.ClassBusy, wallet.ErrTooManyPayments)
 	cs = cs.Extend(rpc.ClassRejected,
 		funds.ErrNoDepositDue, bonds.ErrStale, chainstate.ErrStale, poolstate.ErrStale, poolstate.ErrNotDue,
 		treasury.ErrSweep, wallet.ErrTooManyAttempts, wallet.ErrState, wallet.ErrCannotCancel, wallet.ErrForm,
@@ -62,6 +62,12 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 			Reason: pb.ErrorInfo_REASON_LEDGER_INCOMPLETE,
 			Hint:   "try again later, or try another member",
 			Errors: []error{ledger.ErrIncomplete},
+		},
+		rpc.Class{
+			Code:   connect.CodeUnavailable,
+			Reason: pb.ErrorInfo_REASON_NOT_READY,
+			Hint:   "try again later; if it keeps failing, check that the cursor is from this federation",
+			Errors: []error{funds.ErrCursor},
 		},
 		rpc.Class{
 			Code:   connect.CodeUnavailable,
@@ -184,8 +190,14 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 		rpc.Class{
 			Code:   connect.CodeResourceExhausted,
 			Reason: pb.ErrorInfo_REASON_LIMIT_REACHED,
-			Hint:   "waiting won't help unless one of those addresses is paid",
+			Hint:   "a quorum can raise it with 'frostfed wallet watch --unpaid NUMBER'",
 			Errors: []error{treasury.ErrUnpaid},
+		},
+		rpc.Class{
+			Code:   connect.CodeResourceExhausted,
+			Reason: pb.ErrorInfo_REASON_BUSY,
+			Hint:   "for more addresses per block, a quorum can run 'frostfed wallet watch --gap-limit NUMBER'",
+			Errors: []error{treasury.ErrQuota},
 		},
 	)
 

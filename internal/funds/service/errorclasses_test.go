@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -27,6 +28,7 @@ func TestErrorsThatNeedDifferentReactionsHaveDifferentReasons(t *testing.T) {
 	}{
 		{treasury.ErrQuota, pb.ErrorInfo_REASON_BUSY},
 		{treasury.ErrUnpaid, pb.ErrorInfo_REASON_LIMIT_REACHED},
+		{funds.ErrCursor, pb.ErrorInfo_REASON_NOT_READY},
 		{treasury.ErrNoKey, pb.ErrorInfo_REASON_NOT_READY},
 		{treasury.ErrTooLate, pb.ErrorInfo_REASON_TOO_LATE},
 		{wallet.ErrTooLate, pb.ErrorInfo_REASON_TOO_LATE},
@@ -43,6 +45,15 @@ func TestErrorsThatNeedDifferentReactionsHaveDifferentReasons(t *testing.T) {
 		}
 		if got, _ := errors.AsType[*connect.Error](status); got.Message() != test.err.Error() {
 			t.Errorf("the message is %q, want %q without a hint", got.Message(), test.err)
+		}
+	}
+}
+
+func TestAddressLimitsNameTheCommandThatRaisesThem(t *testing.T) {
+	flags := map[error]string{treasury.ErrQuota: "--gap-limit", treasury.ErrUnpaid: "--unpaid"}
+	for err, flag := range flags {
+		if got := errorClasses.Of(err).Hint; !strings.Contains(got, "frostfed wallet watch "+flag) {
+			t.Errorf("the hint for %q is %q, want it to name 'wallet watch %s'", err, got, flag)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
@@ -103,6 +104,24 @@ func (s *Service) streamLedger(
 	}
 }
 
+func (s *Service) PollDeposits(ctx context.Context, request *pb.PollDepositsRequest) (*pb.PollDepositsResponse, error) {
+	if request.GetCursor() < 0 {
+		return nil, rpc.Invalid("cursor is negative")
+	}
+
+	page, err := s.funds.Ledger().PollDeposits(ctx, uint64(request.GetCursor()))
+	if err != nil {
+		return nil, err
+	}
+	return &pb.PollDepositsResponse{
+		Undo:   page.Undo,
+		Credit: xslices.Map(page.Credit, ledgerEntry),
+		Review: xslices.Map(page.Review, ledgerEntry),
+		Cursor: int64(page.Cursor),
+		More:   page.More,
+	}, nil
+}
+
 func ledgerEntry(row funds.LedgerRow) *pb.LedgerEntry {
 	sign := int64(1)
 	if row.IsReversal {
@@ -119,6 +138,7 @@ func ledgerEntry(row funds.LedgerRow) *pb.LedgerEntry {
 		Txid:       stringOrEmpty(row.TxID),
 		Height:     int32(row.Height),
 		BlockTime:  rpc.Timestamp(1000 * row.Time),
+		Outpoint:   row.Outpoint(),
 		Address:    row.Address,
 		Label:      row.Label,
 		Reference:  row.Reference,

@@ -85,6 +85,7 @@ var accessByMethod = map[string]pb.AccessLevel{
 	frostfedv1connect.FundsServiceListBondTransactionsProcedure:   read,
 	frostfedv1connect.FundsServiceListUtxosProcedure:              read,
 	frostfedv1connect.FundsServiceParsePayoutListProcedure:        read,
+	frostfedv1connect.FundsServicePollDepositsProcedure:           read,
 	frostfedv1connect.FundsServiceStreamLedgerProcedure:           read,
 	frostfedv1connect.FundsServiceWaitPayoutProcedure:             read,
 

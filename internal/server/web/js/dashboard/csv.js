@@ -1,7 +1,7 @@
 // CSV export of the ledger. It matches package ledgercsv byte for byte, which a browser test checks.
 
 const HEADER = ['number', 'time', 'height', 'account', 'kind', 'in_btc', 'out_btc', 'fee_btc', 'reference', 'label',
-  'address', 'txid', 'approved_by', 'reversal'];
+  'address', 'txid', 'approved_by', 'reversal', 'outpoint'];
 
 /** Escapes a cell that another member controls, so that spreadsheets don't evaluate any part of it as a formula. */
 function text(cell) {
@@ -41,6 +41,7 @@ const cells = e => [
   e.txid,
   text(e.approvers.map(m => m.displayName).join(' ')),
   String(e.reversal),
+  e.outpoint,
 ];
 
 /** Quotes the same cells as Go's encoding/csv. */

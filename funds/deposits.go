@@ -1,0 +1,81 @@
+package funds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/base/xslices"
+)
+
+// A DepositPage is the next part of the deposit feed. Apply Undo, then Credit and Review, and store Cursor, all in one
+// database transaction.
+type DepositPage struct {
+	// Undo has the outpoints of deposits that a reorg has removed. Take back any credit or review that you have for
+	// them. A deposit that confirms again is delivered again.
+	Undo []string
+
+	// Credit has the treasury's deposits with six confirmations, including coinbase outputs. Store each under its
+	// Outpoint, and skip those that you already have. You then never credit one twice, even if you ignore Undo.
+	//
+	// Identify the customer by Label, never by Address. A deposit that arrived before its address was reserved has an
+	// empty Label, and doesn't belong to the customer who was given that address later.
+	Credit []LedgerEntry
+
+	// Review is like Credit, but has the deposits to keys that are now retired. Former members may have taken them
+	// back, so a person must decide whether to credit them.
+	Review []LedgerEntry
+
+	Cursor uint64 // for the next call, on any member
+	More   bool   // whether to call again right away
+}
+
+// PollDeposits returns the changes to the treasury's deposits since cursor, which is 0 in the first call. A page covers
+// up to 1,000 ledger entries.
+//
+// It returns [ErrUnrecognizedSpend] while the members are paused after a possible theft, and [frostfed.ErrNotCurrent]
+// if this member can't confirm within ten seconds that it's up to date. After any error, retry with the same cursor.
+func (w Wallet) PollDeposits(ctx context.Context, cursor uint64) (DepositPage, error) {
+	page, err := w.funds.Ledger().PollDeposits(ctx, cursor)
+	if err != nil {
+		return DepositPage{Cursor: cursor}, err
+	}
+	return DepositPage{
+		Undo:   page.Undo,
+		Credit: xslices.Map(page.Credit, newLedgerEntry),
+		Review: xslices.Map(page.Review, newLedgerEntry),
+		Cursor: page.Cursor,
+		More:   page.More,
+	}, nil
+}
+
+// Deposits returns the entries of [DepositPage.Credit], except for coinbase outputs, once they have the given number of
+// confirmations and at least six. It paginates like [Wallet.History], blocks while this member is out of date, and
+// returns nothing during the pause after an unrecognized spend.
+//
+// Deprecated: Use [Wallet.PollDeposits]. Deposits omits payments to retired keys, and doesn't report a deeper reorg,
+// after which it can return an Outpoint again.
+func (w Wallet) Deposits(ctx context.Context, after uint64, confirmations int) ([]LedgerEntry, error) {
+	if confirmations < 1 {
+		return nil, fmt.Errorf("confirmations must be at least 1, got %d", confirmations)
+	}
+
+	for {
+		page, err := w.funds.Ledger().Deposits(ctx, after, confirmations)
+		if errors.Is(err, ErrUnrecognizedSpend) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+
+		// Callers credit coinbase outputs from History, so returning them would credit them twice.
+		entries := xslices.Map(page.Credit, newLedgerEntry)
+		entries = slices.DeleteFunc(entries, func(e LedgerEntry) bool { return e.Kind == EntryMiningReward })
+		if len(entries) > 0 || !page.More {
+			return entries, nil
+		}
+		after = page.Cursor
+	}
+}

@@ -1,0 +1,291 @@
+package funds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/ledger"
+	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/sim/market"
+	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+)
+
+// A booking is what a back end stores under an outpoint.
+type booking struct {
+	label  string
+	amount bitcoin.Sat
+}
+
+// A feedModel knows every payment from the Bitcoin network alone, without the ledger.
+type feedModel struct {
+	*bank
+	random    *rand.Rand
+	addresses []feedAddress
+	payments  map[wire.OutPoint]feedPayment
+	committee uint32 // the current one
+	retired   uint32 // the last one whose key is retired
+}
+
+type feedAddress struct {
+	label     string
+	script    []byte
+	committee uint32
+}
+
+type feedPayment struct {
+	to         feedAddress
+	amount     bitcoin.Sat
+	isCoinbase bool
+}
+
+// A feedReader is a back end that follows the feed.
+type feedReader struct {
+	cursor uint64
+	books  map[string]booking
+}
+
+// TestDepositFeedFollowsTheChain checks rule wallet-18. One reader polls after every step, one now and then, and one
+// only at the end. Each call goes to a random member.
+func TestDepositFeedFollowsTheChain(t *testing.T) {
+	for seed := range level.Seeds(level.Pick(2, 4, 60)) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			inBank(t, nil, nil, func(_ *testing.T, b *bank) {
+				m := &feedModel{
+					bank:      b,
+					random:    rand.New(rand.NewPCG(seed, 0)),
+					payments:  make(map[wire.OutPoint]feedPayment),
+					committee: 1,
+				}
+				m.run()
+			})
+		})
+	}
+}
+
+func (m *feedModel) run() {
+	m.mine(10)
+	m.reserve()
+	newReader := func() *feedReader { return &feedReader{books: make(map[string]booking)} }
+	eager, lazy, late := newReader(), newReader(), newReader()
+
+	steps := []func(){m.pay, m.pay, m.pay, m.reward, m.reorg, m.reorg, m.bury, m.bury, m.restart}
+	for i := range 45 {
+		if i == 15 {
+			m.rotate()
+		} else if i == 30 {
+			m.retire()
+		}
+		steps[m.random.IntN(len(steps))]()
+		m.read(eager)
+		if m.random.IntN(6) == 0 {
+			m.read(lazy)
+		}
+	}
+
+	m.mine(chainstate.SafeDepth)
+	for _, r := range []*feedReader{eager, lazy, late} {
+		m.read(r)
+	}
+}
+
+func (m *feedModel) reserve() {
+	for _, label := range []string{"ann", "ben"} {
+		address := must.Get(m.nodes[0].Wallet().NewAddress(m.context(), "", label))
+		script := m.script(address.Text)
+		m.addresses = append(m.addresses, feedAddress{label: label, script: script, committee: m.committee})
+	}
+}
+
+func (m *feedModel) newPayment() feedPayment {
+	return feedPayment{to: m.addresses[m.random.IntN(len(m.addresses))], amount: 50_000 + bitcoin.Sat(m.random.IntN(3))}
+}
+
+// pay confirms a transaction with up to three deposits, which may be identical.
+func (m *feedModel) pay() {
+	var payments []feedPayment
+	var outputs []*wire.TxOut
+	for range 1 + m.random.IntN(3) {
+		p := m.newPayment()
+		payments = append(payments, p)
+		outputs = append(outputs, market.Output(p.to.script, p.amount))
+	}
+	m.change(func(chain *market.Market) {
+		txid := chain.PayMany(outputs...).TxHash()
+		for i, p := range payments {
+			m.payments[wire.OutPoint{Hash: txid, Index: uint32(i)}] = p
+		}
+		chain.Mine(1)
+	})
+}
+
+func (m *feedModel) reward() {
+	p := m.newPayment()
+	p.isCoinbase = true
+	m.change(func(chain *market.Market) {
+		tx := chain.MineReward(market.Output(p.to.script, p.amount))
+		m.payments[wire.OutPoint{Hash: tx.TxHash()}] = p
+	})
+}
+
+func (m *feedModel) bury() { m.mine(1 + m.random.IntN(6)) }
+
+// reorg replaces up to nine blocks, and may double-spend one of their deposits. The others can confirm again.
+func (m *feedModel) reorg() {
+	depth := 1 + m.random.IntN(9)
+	m.change(func(chain *market.Market) {
+		var rivals []*wire.MsgTx
+		for _, outpoint := range slices.SortedFunc(maps.Keys(m.payments), bitcoin.CompareOutPoints) {
+			isRemoved := chain.Depth(outpoint.Hash) > 0 && chain.Depth(outpoint.Hash) <= depth
+			if isRemoved && !m.payments[outpoint].isCoinbase && len(rivals) == 0 && m.random.IntN(4) == 0 {
+				rivals = append(rivals, chain.DoubleSpend(outpoint.Hash))
+			}
+		}
+		must.Do(m.t, chain.Reorg(depth, rivals...))
+	})
+}
+
+// restart restarts a member, which may have lost its ledger file.
+func (m *feedModel) restart() {
+	n := m.nodes[3]
+	n.stopLoop()
+	if m.random.IntN(2) == 0 {
+		must.Do(m.t, n.ledger.Truncate(0))
+	}
+	m.start(3)
+	m.pass()
+}
+
+func (m *feedModel) rotate() {
+	m.each(m.founders, func(ctx context.Context, n *testNode) error { return n.Members().Rotate(ctx, m.committee) })
+	m.pass()
+	m.committee++
+	m.reserve()
+}
+
+func (m *feedModel) retire() {
+	m.retired++
+	m.each(m.founders, func(ctx context.Context, n *testNode) error { return n.Wallet().RetireKey(ctx, m.retired) })
+	m.pass()
+}
+
+// read applies the feed to r's books, which must then have exactly the payments with six confirmations.
+func (m *feedModel) read(r *feedReader) {
+	t := m.t
+	for hasMore := true; hasMore; {
+		page := must.Get(m.founders[m.random.IntN(4)].Ledger().PollDeposits(m.context(), r.cursor))
+		for _, outpoint := range page.Undo {
+			delete(r.books, outpoint)
+		}
+		for i, row := range slices.Concat(page.Credit, page.Review) {
+			if _, ok := r.books[row.Outpoint()]; ok {
+				t.Fatalf("%s was delivered twice without an undo", row.Outpoint())
+			}
+			r.books[row.Outpoint()] = booking{row.Label, row.In}
+
+			isRetired := m.payments[*must.Get(wire.NewOutPointFromString(row.Outpoint()))].to.committee <= m.retired
+			if isInReview := i >= len(page.Credit); isInReview != isRetired {
+				t.Fatalf("%s: in review = %t, want %t", row.Outpoint(), isInReview, isRetired)
+			}
+		}
+		r.cursor = page.Cursor
+		hasMore = page.More
+	}
+
+	defer m.lock()()
+	want := make(map[string]booking)
+	for outpoint, p := range m.payments {
+		if m.market.Depth(outpoint.Hash) >= chainstate.SafeDepth {
+			want[outpoint.String()] = booking{p.to.label, p.amount}
+		}
+	}
+	if !maps.Equal(r.books, want) {
+		t.Fatalf("at cursor %d, the books are\n%v\nwant\n%v", r.cursor, r.books, want)
+	}
+}
+
+// The first page ends between the removed deposits and their reversals, so it has nothing to deliver.
+func TestDepositFeedContinuesAcrossPages(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		const count = ledger.MaxPage + 1
+		n := b.nodes[0]
+		output := market.Output(b.script(must.Get(n.Wallet().NewAddress(b.context(), "", "ann")).Text), 400)
+		b.change(func(m *market.Market) {
+			m.PayMany(slices.Repeat([]*wire.TxOut{output}, count)...)
+			m.Mine(1)
+		})
+		b.change(func(m *market.Market) { must.Do(t, m.Reorg(1)) })
+		b.mine(chainstate.SafeDepth)
+
+		var credits []int
+		page := DepositPage{More: true}
+		for page.More {
+			page = must.Get(n.Ledger().PollDeposits(b.context(), page.Cursor))
+			credits = append(credits, len(page.Credit))
+		}
+		if want := []int{0, 0, count - 3, 3}; !slices.Equal(credits, want) {
+			t.Errorf("the pages credit %v deposits, want %v", credits, want)
+		}
+		if _, err := n.Ledger().PollDeposits(b.context(), page.Cursor+1); !errors.Is(err, ErrCursor) {
+			t.Errorf("PollDeposits past the end = %v, want ErrCursor", err)
+		}
+	})
+}
+
+// A member that's cut off could have missed the theft of a deposit.
+func TestDepositFeedFailsUntilTheStateIsCurrent(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		b.fund(100_000)
+		dave := b.nodes[3]
+
+		for _, isCut := range []bool{true, false} {
+			dave.Set(func() { dave.IsCut, dave.IsMute = isCut, isCut })
+			b.pass()
+
+			page, err := dave.Ledger().PollDeposits(b.context(), 0)
+			if isCut && (len(page.Credit) > 0 || !errors.Is(err, member.ErrNotCurrent)) {
+				t.Errorf("while cut off: PollDeposits = %+v, %v; want ErrNotCurrent", page, err)
+			}
+			if !isCut && (len(page.Credit) != 1 || err != nil) {
+				t.Errorf("after reconnecting: PollDeposits = %+v, %v; want the deposit", page, err)
+			}
+		}
+	})
+}
+
+// The theft happens while the member is cut off, so it only finds out during the call.
+func TestDepositsSeesATheftWhileCatchingUp(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		utxo := b.fund(100_000)
+		dave := b.nodes[3]
+
+		dave.Set(func() { dave.IsCut, dave.IsMute = true, true })
+		b.change(func(m *market.Market) {
+			theft := m.Spend([]wire.OutPoint{utxo}, market.Output(market.Script("thief"), 99_000))
+			must.Get(m.MineBlock(market.Template{Txs: []*wire.MsgTx{theft}}))
+		})
+		b.pass()
+
+		var call sync.WaitGroup
+		call.Go(func() {
+			page, err := dave.Ledger().Deposits(b.context(), 0, 1)
+			if len(page.Credit) > 0 || !errors.Is(err, wallet.ErrUnrecognizedSpend) {
+				t.Errorf("Deposits = %+v, %v; want ErrUnrecognizedSpend", page, err)
+			}
+		})
+		b.settle()
+		dave.Set(func() { dave.IsCut, dave.IsMute = false, false })
+		call.Wait()
+	})
+}
