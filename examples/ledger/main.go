@@ -1,8 +1,7 @@
 // Command ledger tracks a federation's balances through one member's API. It saves the balances together with its
 // position in the ledger, so each entry is counted exactly once even if this program or the member restarts.
 //
-// It only totals the federation's own accounts. Crediting customers requires additional checks; see
-// docs/library/api.md.
+// It only totals the federation's own accounts. To credit customers, see docs/operations/hot-wallet.md.
 //
 //	go run ./examples/ledger -dir ~/.frostfed -books books.json
 package main
