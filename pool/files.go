@@ -8,8 +8,8 @@ import (
 
 // A File is one of the static files that members publish and anyone can mirror.
 //
-// Its name is a slash-separated relative path. Only [LatestName] is ever replaced; all other files are written once.
-// Two members may have different but equally valid signatures, so an existing file is kept even if its contents differ.
+// Its name is a slash-separated relative path. Only [LatestName] ever changes its meaning, but two valid copies of
+// another file may have different signatures.
 //
 // Functions return files in the order they must be written, with each file after the ones it refers to.
 type File struct {

@@ -1,6 +1,7 @@
 package watchtower
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -60,14 +61,10 @@ func (d Dir) Put(file pool.File) error {
 	return durable.Replace(path, file.Data, 0o644)
 }
 
-// Publish writes files in order, as a member does. It doesn't overwrite existing files, except for [pool.LatestName].
+// Publish writes files in order, as a member does. It skips any that already have the right contents.
 func (d Dir) Publish(files ...pool.File) error {
 	for _, file := range files {
-		exists, err := d.Has(file.Name)
-		if err != nil {
-			return err
-		}
-		if exists && file.Name != pool.LatestName {
+		if old, err := d.Fetch(file.Name, len(file.Data)); err == nil && bytes.Equal(old, file.Data) {
 			continue
 		}
 		if err := d.Put(file); err != nil {
@@ -86,12 +83,12 @@ func (d Dir) Remove(name string) error {
 	return os.RemoveAll(path)
 }
 
-// ServeHTTP serves the published files by name, such as /latest, and nothing else. It allows cross-origin requests, and
-// lets every file except /latest be cached forever.
+// ServeHTTP serves the published files by name, such as /latest, and nothing else. It allows cross-origin requests. It
+// doesn't let caches reuse a file, because it can't tell whether the file is damaged.
 func (d Dir) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	header := w.Header()
 	header.Set("Access-Control-Allow-Origin", "*")
-	header.Set("Cache-Control", "no-cache") // A missing file may appear soon.
+	header.Set("Cache-Control", "no-cache")
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		header.Set("Allow", "GET, HEAD")
 		http.Error(w, "the files are read-only", http.StatusMethodNotAllowed)
@@ -119,7 +116,6 @@ func (d Dir) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		header.Set("Content-Type", "text/plain")
 	} else {
 		header.Set("Content-Type", "application/octet-stream")
-		header.Set("Cache-Control", "public, max-age=31536000, immutable")
 	}
 	http.ServeContent(w, r, "", time.Time{}, file)
 }

@@ -443,27 +443,25 @@ func TestHandlerServesOnlyPublishedFiles(t *testing.T) {
 	for _, c := range []struct {
 		method, path string
 		status       int
-		cached       bool
 	}{
-		{"GET", "/latest", 200, false},
-		{"GET", root, 200, true},
-		{"GET", root + "-7", 404, false},
-		{"PUT", root, 405, false},
-		{"GET", "/watchtower-state", 404, false},
-		{"GET", "/fallbacks/../watchtower-state", 404, false},
-		{"GET", "/fallbacks/", 404, false},
+		{"GET", "/latest", 200},
+		{"GET", root, 200},
+		{"GET", root + "-7", 404},
+		{"PUT", root, 405},
+		{"GET", "/watchtower-state", 404},
+		{"GET", "/fallbacks/../watchtower-state", 404},
+		{"GET", "/fallbacks/", 404},
 	} {
 		response := httptest.NewRecorder()
 		config.Dir.ServeHTTP(response, httptest.NewRequest(c.method, c.path, nil))
-		cached := strings.Contains(response.Header().Get("Cache-Control"), "immutable")
-		if response.Code != c.status || cached != c.cached {
-			t.Errorf("%s %s: status %d, cached %t; want %d, %t", c.method, c.path, response.Code, cached, c.status,
-				c.cached)
+		caching := response.Header().Get("Cache-Control")
+		if response.Code != c.status || caching != "no-cache" {
+			t.Errorf("%s %s: got %d and %q, want %d and no-cache", c.method, c.path, response.Code, caching, c.status)
 		}
 	}
 }
 
-func TestPublishReplacesOnlyThePointer(t *testing.T) {
+func TestPublishReplacesFilesThatDiffer(t *testing.T) {
 	dir := watchtower.Dir(t.TempDir())
 	statement := pool.StatementName(pool.Hash{})
 	for _, text := range []string{"first", "second"} {
@@ -473,7 +471,7 @@ func TestPublishReplacesOnlyThePointer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for name, want := range map[string]string{statement: "first", pool.LatestName: "second"} {
+	for name, want := range map[string]string{statement: "second", pool.LatestName: "second"} {
 		if got := must.Get(dir.Fetch(name, 10)); !bytes.Equal(got, []byte(want)) {
 			t.Errorf("%s contains %q, want %q", name, got, want)
 		}

@@ -12,11 +12,10 @@ import (
 
 	"github.com/frostfed/frostfed/internal/server/web"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/watchtower"
 )
 
 // Handler serves the miners' page at / and the pool's files under their own names.
-func Handler(dir watchtower.Dir) http.Handler {
+func Handler(files http.Handler) http.Handler {
 	page := web.Miner()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
@@ -25,7 +24,7 @@ func Handler(dir watchtower.Dir) http.Handler {
 			return
 		}
 		r.Header.Del("Range") // Thousands of ranges would make the response much larger than the file.
-		dir.ServeHTTP(w, r)
+		files.ServeHTTP(w, r)
 	})
 }
 

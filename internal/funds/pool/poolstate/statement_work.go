@@ -29,6 +29,8 @@ type statementWork struct {
 
 	// published is the latest statement the Publisher has written, or nil.
 	published *pool.Statement
+
+	damage error // see SetDamage
 }
 
 // Statement returns the latest statement published by this process. The caller must not modify it.
@@ -188,7 +190,26 @@ func (r *Reactor) restartMissingFallbacks() {
 
 	r.statement.publication.err = errors.New("files that it refers to disappeared, and are being written again")
 	for _, work := range r.statement.listedFallbacks {
-		kept := fallbackFiles{tasks: work.tasks}
-		*work = fallbackWork{table: work.table, isLate: work.isLate, fallbackFiles: kept, listedAt: protocols.Never}
+		work.restart()
+	}
+}
+
+func (w *fallbackWork) restart() {
+	kept := fallbackFiles{tasks: w.tasks}
+	*w = fallbackWork{table: w.table, isLate: w.isLate, fallbackFiles: kept, listedAt: protocols.Never}
+}
+
+// SetDamage records the result of a check of the published files. After an error, the reactor writes the current
+// statement and all of its files again, which needs no new signatures. Repeated calls don't interrupt that work.
+func (r *Reactor) SetDamage(err error) {
+	r.statement.damage = err
+	if err == nil || !r.FallbacksCurrent() {
+		return
+	}
+
+	r.statement.published = nil
+	r.isDirty = true
+	for _, work := range r.fallbacks {
+		work.restart()
 	}
 }
