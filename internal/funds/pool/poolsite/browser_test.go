@@ -132,6 +132,11 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 		!strings.Contains(hash, s.Key.Address()) {
 		t.Errorf("the link after a check is %s, want the federation's ID and the pool's address in it", hash)
 	}
+	bookmark := browser.Eval[string](s.Browser, "location.href")
+	s.Open(bookmark)
+	s.AwaitText("0.00020000 BTC", unknownFederation)
+	s.Open(strings.Replace(bookmark, s.ID.String(), strings.Repeat("1", 64), 1))
+	s.AwaitText("a different federation")
 
 	s.visit(ann)
 	s.AwaitText(annsBalance, "1.18118677 BTC in rewards is undecided")

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/testutil/browser"
 	"github.com/frostfed/frostfed/internal/testutil/pooltest"
 	"github.com/frostfed/frostfed/pool"
@@ -129,12 +130,18 @@ func TestThePageDescribesEachKindOfActivity(t *testing.T) {
 			"Possible payment Unknown Block 1,200 This server doesn’t have the record.",
 		},
 		{"payday", amountField, "Paid, after fees 0.00052000 BTC Block 1,200" + txid},
+		{
+			"payday", amountField + `, "feeSat": "900"`,
+			"Paid, after fees 0.00052000 BTC Block 1,200 Its payees shared a fee of 0.00000900 BTC" + txid,
+		},
 		{"fallback", amountField, "Fallback payout 0.00052000 BTC Block 1,200" + txid},
 		{"orphaned", amountField, "Orphaned block Lost 0.00052000 BTC Block 1,200" + removed},
 		{"orphaned", "", "Orphaned block Block 1,200" + removed},
 		{"orphaned", `, "unknown": "missing"`, "Orphaned block Block 1,200" + removed},
 	}
+	var kinds []string
 	for _, test := range tests {
+		kinds = append(kinds, test.kind)
 		undated := strings.Replace(itemJSON(test.kind, 1200, test.fields), "1798887879", "0", 1)
 		s.respond(http.StatusOK, historyJSON(undated))
 
@@ -145,25 +152,17 @@ func TestThePageDescribesEachKindOfActivity(t *testing.T) {
 			t.Errorf("%s%s is shown as %q, want %q", test.kind, test.fields, got, test.want)
 		}
 	}
+	wantAll(t, pb.MinerActivity_Kind_name, kinds)
 }
 
-func TestThePageRepeatsTheServersNextPayday(t *testing.T) {
+func TestThePageRepeatsANextPaydayThatItDoesNotKnow(t *testing.T) {
 	s := newSite(t)
-	tones := map[string]string{
-		"none": "", "scheduled": "", "due": "", "held": "warn", "unknown": "warn", "overdue": "bad", "new": "",
-	}
-	for state, tone := range tones {
-		payday := fmt.Sprintf(`{"state": %q, "summary": "<b>soon", "explanation": "any reason"}`, state)
-		s.respond(http.StatusOK, strings.Replace(historyJSON(), scheduled, payday, 1))
+	const payday = `{"state": "new", "summary": "<b>soon", "explanation": "any reason"}`
+	s.respond(http.StatusOK, strings.Replace(historyJSON(), scheduled, payday, 1))
 
-		s.visit(ben)
+	s.visit(ben)
 
-		s.AwaitText(paydayTitle+"<b>soon Any reason.", "below the payout threshold")
-		got := browser.Eval[string](s.Browser, `document.querySelector('.payday .when').classList[1] ?? ''`)
-		if got != tone {
-			t.Errorf("a payday that's %s has the tone %q, want %q", state, got, tone)
-		}
-	}
+	s.AwaitText(paydayTitle+"<b>soon Any reason.", "below the payout threshold")
 }
 
 func TestThePageSaysWhatTheHistoryCovers(t *testing.T) {

@@ -170,6 +170,19 @@ func TestHistoryFollowsAPaydayThroughBumpsAndReorgs(t *testing.T) {
 	w.mine(3)
 	w.skip(wallet.FinalDepth)
 	w.wantProgress(poolstate.StatePaid, history.Paid)
+
+	var fees bitcoin.Sat
+	for name, balance := range map[string]bitcoin.Sat{"alice": 0, "bob": 0, "tiny": 1000} {
+		earnings := w.view().Earnings(account(name))
+		fees += earnings.Fees(balance)
+		earnings.Start = 1
+		if got := earnings.Fees(balance); got != 0 {
+			t.Errorf("with payments missing, %s's fees are %d, want none to be claimed", name, got)
+		}
+	}
+	if fees != w.fees() {
+		t.Errorf("the miners' fees add up to %d sat, want %d", fees, w.fees())
+	}
 }
 
 func TestCanceledPaydayIsNotInFlight(t *testing.T) {
@@ -182,9 +195,15 @@ func TestCanceledPaydayIsNotInFlight(t *testing.T) {
 	w.wantBalance("alice", poolstate.Balance{Undecided: btc})
 	w.mine(1)
 	w.wantProgress(poolstate.StateCanceled)
+	if !w.view().HasCanceled {
+		t.Error("the history doesn't say that the reward's payday was canceled")
+	}
 
 	// The history follows the reward through the cancellation's output.
 	w.correct(reward, w.credited[reward], 0, 1)
+	if w.view().HasCanceled {
+		t.Error("the history still reports the cancellation after the reward was divided again")
+	}
 	w.skip(int(testParams.PaydayEvery))
 	w.mine(4)
 	w.wantProgress(poolstate.StatePaid, history.Paid)

@@ -25,6 +25,9 @@ type Overview struct {
 	Splits   map[wire.OutPoint]Split // by coinbase output
 	Schedule Schedule
 
+	IsClosing   bool // see [Module.IsClosing]
+	HasCanceled bool // a reward is undecided because its payday was canceled
+
 	// Paydays lists the paydays that are proposed, being paid or recently canceled. It leaves out their heights and
 	// confirmed transactions, which are in the ledger.
 	Paydays []RecentPayday
@@ -84,6 +87,7 @@ func (m *Module) overview() Overview {
 		UTXOs:      make(map[wire.OutPoint]pool.State),
 		Splits:     make(map[wire.OutPoint]Split),
 		Schedule:   m.schedule(),
+		IsClosing:  m.closing,
 		Mined:      make(map[chainhash.Hash]*wire.MsgTx),
 	}
 	o.Height, _ = m.chain.Tip()
@@ -92,6 +96,7 @@ func (m *Module) overview() Overview {
 	for _, w := range m.rewards.All() {
 		if split, ok := m.splitOf(w); ok {
 			o.Splits[w.outPoint] = split
+			o.HasCanceled = o.HasCanceled || (split.State == pool.Undecided && w.canceled != noTable)
 		}
 	}
 

@@ -130,9 +130,10 @@ export async function readBody(response, limit) {
 }
 
 /** Fetches a file of at most limit bytes, relative to the page, and passes it to decode, which must consume it all. */
-async function load(name, limit, decode) {
+async function load(name, limit, decode, cache = 'default') {
+  let response;
   try {
-    const response = await fetch(name, { signal: AbortSignal.timeout(60_000) });
+    response = await fetch(name, { cache, signal: AbortSignal.timeout(60_000) });
     if (!response.ok) throw new Error(`server returned status ${response.status}`);
     const data = await readBody(response, limit);
     if (ERROR_PAGE.test(text(data.subarray(0, 1024)))) {
@@ -145,6 +146,8 @@ async function load(name, limit, decode) {
     must(r.done, 'unexpected trailing data');
     return value;
   } catch (e) {
+    // The browser may have cached a damaged copy, which the mirror has repaired since.
+    if (response?.ok && cache === 'default') return load(name, limit, decode, 'reload');
     const message = `${name}: ${e.message}`;
     throw e instanceof Invalid ? new Invalid(message) : new Error(message);
   }
@@ -217,10 +220,10 @@ export const addressIn = login => /[0-9A-Za-z]+/.exec(login)?.[0] ?? '';
 export const accountOf = (network, login) => scriptOf(network, addressIn(login));
 
 /** Returns the minimum balance a payday will pay to a script, given a fee rate in sat/vB. */
-export function threshold(script, rate) {
+export function threshold(script, rate, maxFeePercent = 1) {
   const outputSize = 9 + script.length; // including the amount and script length
   const fee = Math.ceil(rate * outputSize);
-  return Math.max(100 * fee, Math.ceil(1.5 * dustLimit(script))); // The fee can be up to 1% of the balance.
+  return Math.max(100 / maxFeePercent * fee, Math.ceil(1.5 * dustLimit(script)));
 }
 
 // Statement and key chain
@@ -260,7 +263,7 @@ function readStatement(r, id) {
   r.expect(1);
   const federation = r.bytes(32);
   const signer = r.bytes(32);
-  r.bytes(8); // the number
+  const number = r.int(8);
   const height = r.int(4);
   const block = hex(r.bytes(32).toReversed());
   const time = r.int(8);
@@ -279,7 +282,7 @@ function readStatement(r, id) {
   // An entry with height 0 is only expected so far, and its funds are still listed in other entries.
   const confirmed = entries.filter(e => e.height > 0);
   must(sum(confirmed.map(e => e.value)) <= MAX_MONEY, 'total amount is out of range');
-  return { federation, signer, height, block, time, minCredit, theftWarning: theftFlag === 1, entries };
+  return { id, federation, signer, number, height, block, time, minCredit, theftWarning: theftFlag === 1, entries };
 }
 
 const STATES = { 1: 'undecided', 2: 'provisional', 3: 'carry', 4: 'batch' };

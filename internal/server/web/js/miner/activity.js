@@ -3,7 +3,7 @@ import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital, dateTime, groupDigits, int, sentence } from '../format.js';
 import { csvLink, isOld } from '../history.js';
 import { addressIn } from '../poolfiles.js';
-import { age, box, total } from './parts.js';
+import { age, box, isStatementBehind, total } from './parts.js';
 
 /** The number of rows shown at first, and the number that each click adds. */
 const FIRST_ROWS = 5;
@@ -38,7 +38,7 @@ function contents(current, draw) {
     ${unrecognizedSpend(history)}
     ${noRecords(current)}
     ${list(current, draw)}
-    ${note(scope(history))}`;
+    ${note([history.fees ? html`You’ve paid ${btc(history.fees)} in transaction fees so far. ` : '', scope(history)])}`;
 }
 
 /** Shows the member's own wording, so that every client says the same thing. */
@@ -88,11 +88,13 @@ function list(current, draw) {
   };
   const more = html`<button class="plain more" @click=${showMore}>Show older activity</button>`;
 
-  // A coinbase payment is never part of the balance.
-  const isStatementBehind = items.some(i => i.height > current.statement.height && i.amount && i.kind !== 'coinbase');
+  // A pool finds several blocks between paydays, and they mustn't push the last payment out of sight.
+  const lastPayment = items.find(i => i.kind === 'payday' || i.kind === 'fallback');
+  const isHidden = items.indexOf(lastPayment) >= rows;
   return html`
-    ${isStatementBehind ? note('Your balance predates the latest activity, so it may not reflect it yet.') : ''}
-    <ul>${inFlight ? inFlightRow(inFlight) : ''}${items.slice(0, rows).map(itemRow)}</ul>
+    ${isStatementBehind(current) ? note('Your balance predates the latest activity, and may not reflect it yet.') : ''}
+    <ul>${inFlight ? inFlightRow(inFlight) : ''}${items.slice(0, rows).map(itemRow)}
+      ${isHidden ? itemRow({ ...lastPayment, title: 'Last payment' }) : ''}</ul>
     ${items.length > rows ? more : ''}`;
 }
 
@@ -136,8 +138,7 @@ const UNKNOWN_REASONS = {
   missing: 'This server doesn’t have the record.',
 };
 
-function itemRow({ kind, height, time, txid, amount, isProvisional, unknown }) {
-  const title = TITLES[kind];
+function itemRow({ kind, height, time, txid, amount, fee, isProvisional, unknown, title = TITLES[kind] }) {
   const date = time ? ` · ${dateTime(time * 1000)}` : '';
   const block = detail(`Block ${int(height)}${date}${isProvisional ? ' · provisional' : ''}`);
 
@@ -151,5 +152,6 @@ function itemRow({ kind, height, time, txid, amount, isProvisional, unknown }) {
       [block, detail(UNKNOWN_REASONS[unknown])]);
   }
   if (kind === 'credit') return entry('earned', title, html`<span class="amt">+${btc(amount)}</span>`, block);
-  return entry('paid', title, btc(amount), [block, html`<p class="txid mono soft" title="Transaction ID">${txid}</p>`]);
+  return entry('paid', title, btc(amount), [block, fee ? detail(html`Its payees shared a fee of ${btc(fee)}`) : '',
+    html`<p class="txid mono soft" title="Transaction ID">${txid}</p>`]);
 }

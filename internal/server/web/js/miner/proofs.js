@@ -1,7 +1,7 @@
 // The proofs and caveats, which stay collapsed until the visitor asks for them. Since most visitors never do, a check
 // that failed or couldn't run must also be reported outside this section.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { btc, int, plural, short, tick } from '../format.js';
+import { btc, int, plural, tick } from '../format.js';
 import { hasFailed, row, sums, total } from './parts.js';
 
 export const proofs = ({ statement, report, miner }, isFederationInLink) => html`<details class="proofs">
@@ -15,7 +15,7 @@ export const proofs = ({ statement, report, miner }, isFederationInLink) => html
 const breakdown = r => html`<section><h2>What’s in your balance</h2>
   <p class="soft">Unpaid amounts can still change. If a payday is canceled, its rewards become undecided again. Paydays
     skip you if the fee for your output would be more than 1% of your balance, or 10% if you haven’t been credited for a
-    long time (six months by default).</p>
+    long time (six months by default) or the pool is closed.</p>
   <dl class="sums">${sums(r)}${coverage(r)}</dl></section>`;
 
 /** Shows the amount without a fallback payout, apart from any whose fallback payout couldn't be fetched. */
@@ -94,7 +94,7 @@ function utxos(r) {
   if (!shown.length) return '';
   return html`<section><h2>Details for ${plural(shown.length, 'UTXO')}</h2>
     <ul class="utxos">${shown.map(u => html`<li>
-      <p class="line">${short(u.entry.outpoint, 10, 8)}${
+      <p class="line"><span class="mono">${u.entry.outpoint}</span>${
         u.balanceTable === 'passed' ? btc(u.amount) : 'share unknown'}</p>
       <p class="soft">Block ${int(u.entry.height)}, ${u.entry.state}.
         Balance table: ${u.balanceTable}. Fallback payout: ${u.fallback}.</p>
