@@ -3,12 +3,8 @@ package access
 import (
 	"context"
 	"crypto/tls"
-	"fmt"
 	"net"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -21,49 +17,22 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/docblock"
 	"github.com/frostfed/frostfed/internal/testutil/kit"
 	"github.com/frostfed/frostfed/internal/testutil/level"
+	"github.com/frostfed/frostfed/internal/testutil/nginx"
 )
 
 // startNginx runs nginx in front of a server, using the configuration from the guide. It returns the address where
 // nginx serves member.localhost and api.localhost.
 func (f *fixture) startNginx(dashboardURL string) (address string) {
 	t := f.t
-	program, err := exec.LookPath("nginx")
-	if err != nil {
-		program = "/usr/sbin/nginx"
-	}
-
 	cert := f.newCertificate("nginx")
 	wantOK(t, "creating a certificate", errorOf(cert.load()))
-	dir := t.TempDir()
 	address = kit.FreeAddress(t)
 	servers := strings.NewReplacer(
 		"```nginx", "", "```", "", "/etc/ssl/example.org.crt", cert.certFile, "/etc/ssl/example.org.key", cert.keyFile,
 		"example.org", "localhost", "443", address, "/etc/ssl/frostfed.crt", f.cfg.path(CertFile),
 		"https://127.0.0.1:9472", f.apiURL, "https://127.0.0.1:9473", strings.TrimSuffix(dashboardURL, "/"),
-		"/var/cache/frostfed-pool", filepath.Join(dir, "cache"),
 	).Replace(docblock.Read(t, "../../../docs/operations/service.md", "nginx"))
-
-	// The rest of the configuration just confines nginx to one process and one directory.
-	config := "daemon off; master_process off; pid pid; error_log stderr; events {} http { access_log off;\n"
-	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
-		config += fmt.Sprintf("%s_temp_path %s;\n", kind, kind)
-	}
-	wantOK(t, "writing the configuration", os.WriteFile(filepath.Join(dir, "conf"), []byte(config+servers+"}"), 0o600))
-
-	nginx := exec.CommandContext(t.Context(), program, "-p", dir, "-c", "conf", "-e", "stderr")
-	nginx.Stderr = t.Output()
-	if err := nginx.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = nginx.Wait() }) // it's killed when the test ends
-
-	kit.Eventually(t, "nginx listens", func(context.Context) error {
-		c, err := net.Dial("tcp", address)
-		if err != nil {
-			return err
-		}
-		return c.Close()
-	})
+	nginx.Start(t, address, servers)
 	return address
 }
 

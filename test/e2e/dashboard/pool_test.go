@@ -3,11 +3,16 @@ package dashboard
 import (
 	"context"
 	"fmt"
+	"io"
+	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,8 +24,10 @@ import (
 	internalfunds "github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolsite"
 	"github.com/frostfed/frostfed/internal/testutil/browser"
+	"github.com/frostfed/frostfed/internal/testutil/docblock"
 	"github.com/frostfed/frostfed/internal/testutil/kit"
-	"github.com/frostfed/frostfed/pool/watchtower"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/internal/testutil/nginx"
 )
 
 // coinbaseMaturity is how many confirmations a reward needs before a payday can spend it.
@@ -42,19 +49,63 @@ func (p page) mineReward() {
 	p.cluster.MineReward(map[string]uint64{address(p.t, 0): 5, address(p.t, 1): 3, address(p.t, 2): 2})
 }
 
-// minersPage serves alice's public files and payment history as her daemon would, and returns the page's link.
-func (p page) minersPage() string {
+// minersPage serves alice's public files and payment history as her daemon would, behind the guide's caching proxy. It
+// returns the page's link, and the number of requests for a statement that have got past the proxy.
+func (p page) minersPage() (link string, statementRequests *atomic.Int32) {
 	p.t.Helper()
 	alice := p.cluster.Member("alice")
+	pool := internalfunds.Of(opaque.Unwrap(alice)).Pool()
 	site := http.NewServeMux()
-	site.Handle("/", poolsite.Handler(watchtower.Dir(filepath.Join(p.cluster.Config("alice").Dir, "public"))))
-	internalfunds.Of(opaque.Unwrap(alice)).Pool().ServeHistory(site)
+	site.Handle("/", poolsite.Handler(pool.Files()))
+	statementRequests = new(atomic.Int32)
+	site.HandleFunc("/statements/", func(w http.ResponseWriter, r *http.Request) {
+		statementRequests.Add(1)
+		pool.Files().ServeHTTP(w, r)
+	})
+	pool.ServeHistory(site)
 	server := httptest.NewServer(site)
 	p.t.Cleanup(server.Close)
 
+	// Keep the guide's settings and its last server, which is the pool's. The browser wouldn't trust our certificate.
+	guide := strings.Split(docblock.Read(p.t, "../../../docs/operations/service.md", "nginx"), "server {")
+	settings := regexp.MustCompile(`(?m)^.*ssl_.*$`).ReplaceAllString(guide[0], "")
+	proxy := kit.FreeAddress(p.t)
+	names := strings.NewReplacer("```nginx", "", "```", "", "443 ssl", proxy, "http://127.0.0.1:9482", server.URL)
+	nginx.Start(p.t, proxy, names.Replace(settings+"server {"+guide[len(guide)-1]))
+
 	status, err := alice.Status(p.t.Context())
 	p.check("get the status", err)
-	return poolsite.Link(server.Listener.Addr(), status.Federation)
+	return fmt.Sprintf("http://%s/#federation=%x", proxy, status.Federation[:]), statementRequests
+}
+
+// damagePublicFiles flips a bit in each of alice's public files, and fetches it through the proxy at link. It returns
+// once alice has reported the damage.
+func (p page) damagePublicFiles(link string) {
+	p.t.Helper()
+	dir := filepath.Join(p.cluster.Config("alice").Dir, "public")
+	for _, name := range slices.Concat(
+		must.Get(fs.Glob(os.DirFS(dir), "*/*/*")),
+		must.Get(fs.Glob(os.DirFS(dir), "keys/*")),
+		must.Get(fs.Glob(os.DirFS(dir), "statements/*")),
+		[]string{"latest"},
+	) {
+		data := must.Get(os.ReadFile(filepath.Join(dir, name)))
+		data[0] ^= 1
+		p.check("damage "+name, os.WriteFile(filepath.Join(dir, name), data, 0o600))
+		p.download(link, name)
+	}
+	p.AwaitText("public pool files are missing or damaged", "Fallback payouts Not published")
+}
+
+// download fetches a public file without the browser's cache.
+func (p page) download(link, name string) string {
+	p.t.Helper()
+	base, _, _ := strings.Cut(link, "#")
+	request := must.Get(http.NewRequestWithContext(p.t.Context(), http.MethodGet, base+name, nil))
+	response, err := http.DefaultClient.Do(request)
+	p.check("download "+name, err)
+	defer response.Body.Close()
+	return string(must.Get(io.ReadAll(response.Body)))
 }
 
 // lookUp checks a miner's balance until the miners' page shows all of the texts.
@@ -68,7 +119,7 @@ func (p page) lookUp(link, miner string, texts ...string) {
 				continue
 			}
 			if strings.Contains(got, "Reported by the server") && !strings.Contains(got, "Loading") {
-				p.Click("Check") // the page doesn't refresh itself
+				p.Click("Check") // the page only refreshes once a minute
 			}
 			return fmt.Errorf("%q is missing from: %s", text, got)
 		}
@@ -81,13 +132,24 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	p.AwaitText("Owed to miners 0.00000000 BTC", "Not scheduled", poolAddress, "No recent rewards", "No recent paydays")
 	p.awaitHeadings("Healthy.", "Mining pool", "Treasury payouts")
 	p.CheckLayout("pool-empty")
-	link := p.minersPage()
+	link, statementRequests := p.minersPage()
 	miner := address(t, 0)
 
 	p.cluster.Regtest().SetTime(time.Now()) // or miners would be warned of an old statement and history
 	p.mineReward()
 	p.AwaitText("Owed to miners 50.00000000 BTC Provisional 50.00000000", "Block 201 or later", "Up to date")
 	p.CheckLayout("pool-before")
+
+	// The proxy mustn't keep the damaged files, but should keep the repaired ones.
+	p.damagePublicFiles(link)
+	p.AwaitText("Healthy.", "Up to date")
+	statement := "statements/" + strings.TrimSpace(p.download(link, "latest"))
+	before := statementRequests.Load()
+	p.download(link, statement)
+	p.download(link, statement)
+	if got := statementRequests.Load() - before; got != 1 {
+		t.Errorf("%d of two requests for a statement got past the proxy, want 1", got)
+	}
 	p.lookUp(link, miner, "25.00000000 BTC Verified in this browser", "(may not include you) Block",
 		"Block reward +25.00000000 BTC", "provisional")
 	p.CheckLayout("miner-before")
@@ -111,7 +173,7 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	p.lookUp(link, miner, "In flight 24.99", "Approved, but not confirmed")
 	p.cluster.Mine(1)
 	p.lookUp(link, miner, "This address has no unpaid balance", "As of block 203", "Paid, after fees 24.99", txid,
-		"Block reward +25.00000000 BTC")
+		"Block reward +25.00000000 BTC", "Its payees shared a fee of 0.0000", "in transaction fees so far")
 	p.WantNoText("may be missing", "no record of", "In flight", "provisional")
 	p.CheckLayout("miner-after")
 	p.lookUp(link, address(t, 9), "This server has no record of a credit or payment for this address")
@@ -145,6 +207,9 @@ func TestOperatorCancelsAPayday(t *testing.T) {
 	p.cluster.AwaitBroadcast()
 	p.cluster.Mine(1)
 	p.AwaitText("3 miners Canceled Original ruled out")
+
+	link, _ := p.minersPage()
+	p.lookUp(link, address(t, 0), "a payday was canceled", "Nothing is assigned to this address")
 }
 
 func TestPoolSectionShowsWhatNeedsAttention(t *testing.T) {
@@ -174,6 +239,8 @@ func TestPoolSectionShowsWhatNeedsAttention(t *testing.T) {
 	}
 	p.AwaitText("Next payday On hold Too many members are paused", "This node is paused, so it won’t take part")
 	p.CheckLayout("pool-paused")
+	link, _ := p.minersPage()
+	p.lookUp(link, address(t, 0), "the pool is closed", "On hold Too many members are paused")
 
 	p.logIn("carol", pb.AccessLevel_ACCESS_LEVEL_READ)
 	p.overlay("GetStatus", &pb.Status{Diagnoses: []*pb.Diagnosis{{Level: pb.Diagnosis_LEVEL_OK, Kind: "healthy"}}})
