@@ -14,6 +14,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/chaintest"
+	"github.com/frostfed/frostfed/internal/testutil/cputime"
 )
 
 // FuzzDecodeBlock checks that decodeBlock accepts exactly the blocks that btcd decodes without trailing bytes.
@@ -37,6 +38,44 @@ func FuzzDecodeBlock(f *testing.F) {
 			t.Errorf("decodeBlock(%x) = %v, want accepted = %v", raw, err, want)
 		}
 	})
+}
+
+func TestHexResultMustBeAString(t *testing.T) {
+	wantOK := map[string]bool{
+		`"result": "0aFf" `: true, `"result":""`: true,
+		`"result":12`: false, `"result":null`: false, `"result":["00"]`: false, `"result":"0"`: false,
+		`"result":"00\""`: false, `"result":"00`: false, ``: false,
+	}
+	for field, want := range wantOK {
+		if err := decode([]byte("{"+field+"}"), new(hexBytes)); (err == nil) != want {
+			t.Errorf("decode({%s}) = %v, want success = %t", field, err, want)
+		}
+	}
+}
+
+// BenchmarkReadBlock decodes the response for a block of 1 MB.
+func BenchmarkReadBlock(b *testing.B) {
+	tx := wire.NewMsgTx(2)
+	tx.AddTxIn(wire.NewTxIn(new(wire.OutPoint), make([]byte, 107), nil))
+	tx.AddTxOut(wire.NewTxOut(1, make([]byte, 34)))
+	tx.AddTxOut(wire.NewTxOut(1, make([]byte, 34)))
+	var block bytes.Buffer
+	if err := (&wire.MsgBlock{Transactions: slices.Repeat([]*wire.MsgTx{tx}, 4100)}).Serialize(&block); err != nil {
+		b.Fatal(err)
+	}
+	body := []byte(`{"result":"` + hex.EncodeToString(block.Bytes()) + `","error":null,"id":0}`)
+
+	start := cputime.Used()
+	for b.Loop() {
+		var raw hexBytes
+		if err := decode(body, &raw); err != nil {
+			b.Fatal(err)
+		}
+		if _, err := decodeBlock(raw); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric((cputime.Used()-start).Seconds()*1000/float64(b.N), "cpu-ms/op")
 }
 
 func TestResponseAllocationsAreBounded(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"time"
 
 	"github.com/frostfed/frostfed/internal/base/blocking"
+	"github.com/frostfed/frostfed/internal/base/durable"
 )
 
 const (
@@ -22,6 +22,8 @@ const (
 	// connectionLifetime is how long connections are reused. Members poll so often that their connections are never
 	// idle for long, so without this limit, they'd keep using the old address after the node's DNS record changed.
 	connectionLifetime = 5 * time.Minute
+
+	maxCertFile = 1 << 20 // fits a system's whole bundle of roots
 )
 
 // connections is an HTTP client and its pool of connections to the node.
@@ -40,7 +42,8 @@ func (c *Client) connections(ctx context.Context) (*http.Client, error) {
 	var cert []byte
 	if c.cfg.CertFile != "" {
 		var err error
-		cert, err = blocking.Call(ctx, &c.files, func() ([]byte, error) { return os.ReadFile(c.cfg.CertFile) })
+		read := func() ([]byte, error) { return durable.Read(c.cfg.CertFile, maxCertFile) }
+		cert, err = blocking.Call(ctx, &c.files, read)
 		if err != nil {
 			return nil, fmt.Errorf("read node certificate: %w", err)
 		}
@@ -87,7 +90,7 @@ func (c *Client) connections(ctx context.Context) (*http.Client, error) {
 
 // CheckCertFile returns the error that New would return for a nonempty Config.CertFile.
 func CheckCertFile(path string) error {
-	cert, err := os.ReadFile(path)
+	cert, err := durable.Read(path, maxCertFile)
 	if err != nil {
 		return fmt.Errorf("read node certificate: %w", err)
 	}

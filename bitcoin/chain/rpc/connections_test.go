@@ -73,6 +73,23 @@ func TestClientFollowsDNSChange(t *testing.T) {
 	}
 }
 
+func TestOversizedCertificateIsRefused(t *testing.T) {
+	cert, _, err := btcutil.NewTLSCertPair("test", time.Now().Add(time.Hour), nil)
+	must.Do(t, err)
+	path := filepath.Join(t.TempDir(), "rpc.cert")
+	for size, wantOK := range map[int]bool{maxCertFile: true, maxCertFile + 1: false} {
+		write(t, path, string(cert)+string(make([]byte, size-len(cert))))
+
+		if err := CheckCertFile(path); (err == nil) != wantOK {
+			t.Errorf("CheckCertFile with %d bytes = %v, want success = %t", size, err, wantOK)
+		}
+		_, err := New(Config{URL: "https://localhost", Params: &chaincfg.RegressionNetParams, CertFile: path})
+		if (err == nil) != wantOK {
+			t.Errorf("New with %d bytes = %v, want success = %t", size, err, wantOK)
+		}
+	}
+}
+
 func TestReplacedCertificateIsTrusted(t *testing.T) {
 	var current atomic.Pointer[tls.Config]
 	renew := func() (certPEM string) {

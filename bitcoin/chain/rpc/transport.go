@@ -202,7 +202,14 @@ func (e envelope) open(result any) error {
 	if e.Error != nil {
 		return e.Error
 	}
-	if err := json.Unmarshal(e.Result, result); err != nil {
+
+	var err error
+	if raw, ok := result.(*hexBytes); ok {
+		err = raw.UnmarshalJSON(e.Result) // json.Unmarshal would validate a whole block's JSON again
+	} else {
+		err = json.Unmarshal(e.Result, result)
+	}
+	if err != nil {
 		return errors.New("response has an unexpected format") // err may quote the node's bytes
 	}
 	return nil
