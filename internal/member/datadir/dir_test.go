@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,6 +40,36 @@ func TestCardWithAnOutdatedRefundAddressIsNoticed(t *testing.T) {
 	}
 	if err := adopt(own); err != nil {
 		t.Errorf("AdoptCharter with the current card = %v, want nil", err)
+	}
+}
+
+func TestCardHasEveryAnnouncedAddress(t *testing.T) {
+	const phrase, refusal = "a passphrase for a test", "a card only holds 8"
+	passphrase := func() ([]byte, error) { return []byte(phrase), nil }
+	announcing := func(count int) (network peering.Network) {
+		for i := range count {
+			network.Announce = append(network.Announce, fmt.Sprint("/ip4/127.0.0.1/tcp/", 9470+i))
+		}
+		return network
+	}
+	d := Dir(t.TempDir())
+
+	if _, err := d.Init("bob", "", announcing(9), []byte(phrase), 10); !strings.Contains(fmt.Sprint(err), refusal) {
+		t.Errorf("Init with nine addresses = %v, want %q", err, refusal)
+	}
+	card := must.Get(d.Init("bob", "", announcing(8), []byte(phrase), 10))
+	if len(card.Addrs) != 8 {
+		t.Errorf("the card has %q, want eight addresses", card.Addrs)
+	}
+	if _, err := d.RenewCard("", announcing(9), passphrase); !strings.Contains(fmt.Sprint(err), refusal) {
+		t.Errorf("RenewCard with nine addresses = %v, want %q", err, refusal)
+	}
+
+	other := must.Get(Dir(t.TempDir()).Init("alice", "", announcing(1), []byte(phrase), 10))
+	modules := []membership.ModuleSpec{{Name: membership.Name, Version: 1}}
+	must.Do(t, d.AdoptCharter(must.Get(membership.NewCharter("test", "", []*membership.Card{other, card}, modules))))
+	if _, err := d.RenewCard("", announcing(9), passphrase); err != nil {
+		t.Errorf("RenewCard in a federation = %v, want nil, because the card is final", err)
 	}
 }
 

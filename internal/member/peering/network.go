@@ -202,8 +202,8 @@ func tryListen(a ma.Multiaddr) error {
 	return listener.Close()
 }
 
-// CardAddrs returns the addresses for the member's card: Announce if it's set, or else the addresses on this machine
-// that the member will listen on. The list is empty if the OS chooses the port or the member uses a proxy.
+// CardAddrs returns the addresses for the member's card: Announce if it's set, or else the most widely reachable
+// addresses that the member will listen on. The list is empty if the OS chooses the port or the member uses a proxy.
 func (n Network) CardAddrs() ([]string, error) {
 	if n.Proxy.IsSet() {
 		return nil, nil
@@ -212,6 +212,10 @@ func (n Network) CardAddrs() ([]string, error) {
 	addrs, err := ParseAddrs(n.Announce)
 	if err != nil {
 		return nil, err
+	}
+	if len(addrs) > membership.MaxCardAddrs {
+		return nil, hint.Add(fmt.Errorf("announce has %d addresses, but a card only holds %d",
+			len(addrs), membership.MaxCardAddrs), "remove some of them")
 	}
 	if len(addrs) == 0 {
 		own, err := n.ownAddrs()
