@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/server/httpd"
@@ -36,6 +38,26 @@ func TestDeletedSocketComesBackWithItsMode(t *testing.T) {
 	wantOK(t, "Close", f.Close())
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("%s after Close: %v, want it gone", path, err)
+	}
+}
+
+func TestSocketDoesNotCompressResponses(t *testing.T) {
+	f := start(t)
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", f.cfg.path(client.SocketName))
+	}
+	transport := &http.Transport{DialContext: dial, DisableKeepAlives: true}
+	request := jsonRequest(t, frostfedv1connect.MemberServiceGetStatusProcedure, "", "{}")
+	request.Header.Set("Accept-Encoding", "gzip")
+
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+
+	if encoding := response.Header.Get("Content-Encoding"); encoding != "" || response.StatusCode != http.StatusOK {
+		t.Errorf("got status %d and encoding %q, want 200 without one", response.StatusCode, encoding)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/http"
 	"os"
 	"time"
 
@@ -109,4 +110,12 @@ func (s *Server) serveUntilDeleted(server httpd.Server, listener net.Listener, p
 	})
 	s.serve(ctx, server, listener)
 	return ctx.Err() != nil && s.ctx.Err() == nil
+}
+
+// uncompressed ignores a caller's offer to accept a compressed response, which only wastes CPU time on a Unix socket.
+func uncompressed(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Header.Del("Accept-Encoding")
+		next.ServeHTTP(w, r)
+	})
 }
