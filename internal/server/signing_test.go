@@ -161,6 +161,13 @@ func testPayloads(t *testing.T, f federation) {
 		second.SigningRequests[0].GetPsbt() == nil {
 		t.Errorf("pages = {%v} and {%v}, want two requests and then the PSBT", first, second)
 	}
+
+	want := second.SigningRequests[0].Name
+	request = &pb.ListSigningRequestsRequest{Filter: "name = " + want[:len(want)-50] + "*"}
+	if got := rpctest.Call(t, c.ListSigningRequests, request).SigningRequests; len(got) != 1 || got[0].Name != want {
+		t.Errorf("requests with %s = %v, want only %s", request.Filter, got, want)
+	}
+	rpctest.RefuseInvalid(t, c.ListSigningRequests, &pb.ListSigningRequestsRequest{Filter: "name = " + want})
 }
 
 func testSigningStates(t *testing.T, f federation) {

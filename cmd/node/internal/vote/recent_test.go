@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/api/client"
@@ -46,6 +47,9 @@ func (l *requestLister) ListSigningRequests(
 ) (*pb.ListSigningRequestsResponse, error) {
 	l.pages++
 	matches := slices.DeleteFunc(slices.Clone(l.requests), func(r *pb.SigningRequest) bool {
+		if prefix, ok := strings.CutPrefix(query.Filter, `name = "`); ok {
+			return !strings.HasPrefix(r.Name, strings.TrimSuffix(prefix, `*"`))
+		}
 		return query.Filter != "" && query.Filter != "state = "+r.State.String()
 	})
 	if query.NewestFirst {
@@ -86,19 +90,19 @@ func TestShortListHasEveryOpenRequest(t *testing.T) {
 }
 
 func TestShortIDIsFoundWithoutReadingEverything(t *testing.T) {
-	const count = 4 * cli.PageSize // The open requests take one more page.
+	const count = 4 * cli.PageSize
 	tests := map[string]struct {
 		prefix                 string
 		wantMatches, wantPages int
 	}{
-		"newest":               {prefix: "000000001999", wantMatches: 1, wantPages: 2},
-		"old but open":         {prefix: "000000000001", wantMatches: 1, wantPages: 2},
-		"only approved":        {prefix: "000000007777", wantMatches: 1, wantPages: 2},
-		"on the second page":   {prefix: "000000001200", wantMatches: 1, wantPages: 3},
-		"oldest":               {prefix: "000000000000", wantMatches: 1, wantPages: 5},
-		"lookalike of an open": {prefix: "000000001998", wantMatches: 2, wantPages: 2},
-		"too short to stop":    {prefix: "000000001", wantMatches: 1001, wantPages: 5},
-		"unknown":              {prefix: "ffffffffffff", wantPages: 5},
+		"newest":               {prefix: "000000001999", wantMatches: 1, wantPages: 1},
+		"old but open":         {prefix: "000000000001", wantMatches: 1, wantPages: 1},
+		"only approved":        {prefix: "000000007777", wantMatches: 1, wantPages: 1},
+		"on the second page":   {prefix: "000000001200", wantMatches: 1, wantPages: 1},
+		"oldest":               {prefix: "000000000000", wantMatches: 1, wantPages: 1},
+		"lookalike of an open": {prefix: "000000001998", wantMatches: 2, wantPages: 1},
+		"many matches":         {prefix: "000000001", wantMatches: 1001, wantPages: 3},
+		"unknown":              {prefix: "ffffffffffff", wantPages: 1},
 	}
 	for name, test := range tests {
 		l := newRequestLister(count, 1, 2)
