@@ -82,7 +82,7 @@ func (s *Service) CheckPayout(
 	}
 
 	rivals := open[own.PayoutID]
-	if i := slices.IndexFunc(rivals, func(o openOrder) bool { return bytes.Equal(o.proposal.Body, body) }); i >= 0 {
+	if i := slices.IndexFunc(rivals, func(o *openOrder) bool { return bytes.Equal(o.proposal.Body, body) }); i >= 0 {
 		out.Proposal = rpc.ProposalName(rivals[i].proposal.ID)
 	}
 	out.Conflicts = r.appendConflicts(out.Conflicts, own, body, rivals, maxConflictRows)
@@ -111,14 +111,14 @@ type openOrder struct {
 }
 
 // openOrders returns the open orders grouped by payout ID, oldest first.
-func (s *Service) openOrders(ctx context.Context) (map[string][]openOrder, error) {
+func (s *Service) openOrders(ctx context.Context) (map[string][]*openOrder, error) {
 	open, err := s.member.Proposals().ListOpen(ctx)
 	if err != nil {
 		return nil, err
 	}
 
-	orders := make(map[string][]openOrder)
-	decoded := make(map[string]treasury.Proposal)
+	orders := make(map[string][]*openOrder)
+	decoded := make(map[string]treasury.Proposal, len(open))
 	for _, p := range open {
 		if p.Module != treasury.Name {
 			continue
@@ -126,7 +126,7 @@ func (s *Service) openOrders(ctx context.Context) (map[string][]openOrder, error
 		name := rpc.ProposalName(p.ID)
 		order, err := s.parseProposal(name, p.Body)
 		if err == nil && order.Action == treasury.PayList {
-			orders[order.PayoutID] = append(orders[order.PayoutID], openOrder{p, order})
+			orders[order.PayoutID] = append(orders[order.PayoutID], &openOrder{p, order})
 			decoded[name] = order
 		}
 	}
@@ -146,7 +146,7 @@ func (s *Service) parseProposal(name string, body []byte) (treasury.Proposal, er
 
 // appendConflicts appends a conflict for each rival whose encoding differs from body, up to maxConflicts.
 func (r roster) appendConflicts(
-	conflicts []*pb.OrderConflict, own treasury.Proposal, body []byte, rivals []openOrder, maxRows int,
+	conflicts []*pb.OrderConflict, own treasury.Proposal, body []byte, rivals []*openOrder, maxRows int,
 ) []*pb.OrderConflict {
 	for _, rival := range rivals {
 		if len(conflicts) < maxConflicts && !bytes.Equal(rival.proposal.Body, body) {

@@ -134,6 +134,10 @@ func (b *bank) testPayout(t *testing.T) {
 		}).Proposals[0]
 	rpctest.WantEqual(t, "the order at member2", open.GetCreatePayout().GetOrder(),
 		request.Proposal.GetCreatePayout().Order)
+	for id, want := range map[string]int{"week 47": 1, "week 4": 0, "week 48": 0} {
+		byID := &pb.ListProposalsRequest{Filter: `create_payout.payout_id = "` + id + `"`}
+		rpctest.WantValue(t, "the proposals for "+id, len(rpctest.Call(t, b.two.ListProposals, byID).Proposals), want)
+	}
 
 	for _, c := range []*client.Client{b.one, b.two} {
 		repeated := rpctest.Call(t, c.CreateProposal, &pb.CreateProposalRequest{Proposal: request.Proposal})

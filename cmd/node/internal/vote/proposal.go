@@ -125,13 +125,12 @@ func checkNotPayoutID(ctx context.Context, a *cli.App, c cli.MemberClient, arg s
 	if cli.Proposals.Name(arg) == arg || cli.SigningRequests.Name(arg) == arg {
 		return nil
 	}
-	open, err := OpenProposals(ctx, c)
+	open, err := OpenPayouts(ctx, c, cli.Payouts.ID(arg))
 	if err != nil {
 		return err
 	}
 	matching := slices.DeleteFunc(open, func(p *pb.Proposal) bool {
-		payout := p.GetCreatePayout()
-		return payout == nil || payout.PayoutId != cli.Payouts.ID(arg) || cli.IDOf(p.Name) == arg
+		return p.GetCreatePayout().PayoutId != cli.Payouts.ID(arg) || cli.IDOf(p.Name) == arg
 	})
 	if len(matching) == 0 {
 		return nil
@@ -418,8 +417,12 @@ JSON: the API's Proposal.`,
 	})
 }
 
-// OpenProposals returns the open proposals, oldest first.
-func OpenProposals(ctx context.Context, c cli.MemberClient) ([]*pb.Proposal, error) {
-	res, err := cli.AllPages(ctx, c.ListProposals, &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"})
-	return res.GetProposals(), err
+// OpenPayouts returns the open payout proposals, oldest first. If id isn't empty, they must have that payout ID.
+func OpenPayouts(ctx context.Context, c cli.MemberClient, id string) ([]*pb.Proposal, error) {
+	filter := "state = STATE_OPEN"
+	if id != "" {
+		filter += fmt.Sprintf(" AND create_payout.payout_id = %+q", id)
+	}
+	res, err := cli.AllPages(ctx, c.ListProposals, &pb.ListProposalsRequest{Filter: filter})
+	return slices.DeleteFunc(res.GetProposals(), func(p *pb.Proposal) bool { return p.GetCreatePayout() == nil }), err
 }
