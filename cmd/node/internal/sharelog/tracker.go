@@ -76,7 +76,7 @@ type Tracker struct {
 	// surveyedAt is the time of the last survey if it found the log intact and every block answered, or else zero.
 	surveyedAt time.Time
 
-	// addresses caches the address of each login in the last view, since decoding is more expensive than counting.
+	// addresses caches the addresses of recent logins, since decoding is more expensive than counting.
 	addresses map[string]string
 
 	bounds      bounds
@@ -104,12 +104,13 @@ func Open(cfg Config) (*Tracker, error) {
 	}
 
 	t := &Tracker{
-		cfg:      cfg,
-		db:       db,
-		window:   newWindow(cfg),
-		listedAt: loadListed(cfg.Dir),
-		changed:  make(map[job]*logFile),
-		buffer:   bufio.NewReaderSize(nil, bufferSize),
+		cfg:       cfg,
+		db:        db,
+		window:    newWindow(cfg),
+		listedAt:  loadListed(cfg.Dir),
+		changed:   make(map[job]*logFile),
+		addresses: make(map[string]string),
+		buffer:    bufio.NewReaderSize(nil, bufferSize),
 	}
 	loadErr := db.Update(t.load)
 	syncErr := durable.SyncDir(cfg.Dir)
@@ -216,10 +217,12 @@ func (t *Tracker) showWindow(ctx context.Context, v *view) error {
 
 // payee returns the address for a login, quoted as in the log, or "" if it has none. Only polls may call it.
 func (t *Tracker) payee(login string) string {
-	if address, ok := t.addresses[login]; ok {
-		return address
+	address, ok := t.addresses[login]
+	if !ok {
+		address = t.addressOf(loginText(login))
+		t.addresses[login] = address
 	}
-	return t.addressOf(loginText(login))
+	return address
 }
 
 func (t *Tracker) addressOf(name string) string {
