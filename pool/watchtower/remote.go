@@ -103,8 +103,8 @@ func (m httpMirror) Fetch(name string, limit int) ([]byte, error) {
 	return data, nil
 }
 
-// concurrently is a [pool.Loop]. A failure only stops one worker, so a mirror that allows fewer connections is left with
-// as many as it accepts.
+// concurrently is a [pool.Loop]. A failure only stops one worker, so a mirror that allows fewer connections is left
+// with as many as it accepts.
 func concurrently(n int, step func(int) error) error {
 	var next atomic.Int64
 	var workers sync.WaitGroup

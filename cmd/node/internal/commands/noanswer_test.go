@@ -104,6 +104,24 @@ func newRewardedPool(t *testing.T) (*pooltest.Federation, *regtest.Chain) {
 	return f, node
 }
 
+func TestWatchtowerOnceContinuesWhileItMakesProgress(t *testing.T) {
+	t.Parallel()
+	f, backend := newRewardedPool(t)
+	mirror, mirrorURL := newGateway(t, f.Dir)
+	_, nodeURL := newNodeGateway(t, backend)
+	run := func() outcome {
+		return execute(t, "", "", "pool", "watchtower", t.TempDir(), "--once", "--network", "regtest",
+			"--chain-url", nodeURL, "--mirror", mirrorURL, "--federation", f.ID.String())
+	}
+
+	const shard = 6 // the last request
+	mirror.Fail(shard, "HTTP 429")
+	run().want(t, cli.ExitOK, "429")
+
+	must.Do(t, f.Dir.Remove("fallbacks"))
+	run().want(t, cli.ExitNotReady, "404")
+}
+
 func TestPoolCommandsDrawNoVerdictFromAFailedCall(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
