@@ -20,7 +20,7 @@ import (
 	"github.com/frostfed/frostfed/pool"
 )
 
-// maxAnswer is the maximum response size in bytes. It's enough for 2,000,000 miners, a member's default limit.
+// maxAnswer is the maximum response size in bytes. It's enough for 2,000,000 miners.
 const maxAnswer = 200 << 20
 
 // maxRows limits the memory used by a response with many short rows.
