@@ -24,14 +24,22 @@ const (
 	socketCheckInterval = time.Second
 )
 
+// CheckSocketPath returns an error if path is too long for a Unix socket.
+func CheckSocketPath(path string) error {
+	if len(path) <= maxSocketPath {
+		return nil
+	}
+	err := fmt.Errorf("socket path %s is %d bytes, but the limit is %d", path, len(path), maxSocketPath)
+	return hint.Add(err, "use a data directory with a shorter path")
+}
+
 // listenUnix opens a Unix socket with mode 0600, replacing any stale socket left by a killed process.
 //
 // Other users can't connect before the mode is set: the data directory has mode 0700, and elsewhere the usual umask
 // denies them write permission.
 func listenUnix(path string) (net.Listener, error) {
-	if len(path) > maxSocketPath {
-		err := fmt.Errorf("socket path %s is %d bytes, but the limit is %d", path, len(path), maxSocketPath)
-		return nil, hint.Add(err, "use a data directory with a shorter path")
+	if err := CheckSocketPath(path); err != nil {
+		return nil, err
 	}
 	if err := removeStale(path); err != nil {
 		return nil, err

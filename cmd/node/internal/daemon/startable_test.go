@@ -45,3 +45,15 @@ func TestPreflightWarnsAboutProgramsThatCannotStart(t *testing.T) {
 		}
 	}
 }
+
+func TestPreflightRefusesASocketPathThatIsTooLong(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), strings.Repeat("x", 100))
+	must.Do(t, os.Mkdir(dir, 0o700))
+	must.Do(t, config.Default("").Write(dir))
+
+	_, err := Preflight(dir, func(*config.File) {})
+
+	if err == nil || !strings.Contains(err.Error(), "socket path") {
+		t.Errorf("got %v, want an error about the socket path", err)
+	}
+}
