@@ -31,6 +31,7 @@ const (
 	meansNothing       meaning = iota // the call failed, so we can't tell
 	meansNotFound                     // the node doesn't have the block, output or fee estimate
 	meansPruned                       // the node has deleted the block
+	meansNotDownloaded                // the node only has the block's header
 	meansKnown                        // the node already has the transaction
 	meansRejected                     // the node won't take the transaction, or won't ask that peer for a block
 	meansUnimplemented                // the node doesn't have the method
@@ -55,6 +56,7 @@ var knownErrors = []struct {
 	{"getblockheader", codeNotFound, "", meansNotFound},
 	{"getblock", codeNotFound, "", meansNotFound},
 	{"getblock", codeMisc, "pruned", meansPruned},
+	{"getblock", codeMisc, "not fully downloaded", meansNotDownloaded},
 	{"getblockfrompeer", codeMisc, "", meansRejected},
 	{"gettxout", codeNotFound, "", meansNotFound},
 

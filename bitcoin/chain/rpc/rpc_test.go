@@ -146,6 +146,18 @@ func TestNodeStuckAtTheSplitIsNotReady(t *testing.T) {
 	}
 }
 
+func TestBlockThatIsNotDownloadedYetIsExplained(t *testing.T) {
+	c := fakeNode(t, map[string]string{
+		"getblock": `!{"code":-1,"message":"Block not available (not fully downloaded)"}`,
+	})
+
+	_, err := c.Block(t.Context(), [32]byte{1})
+
+	if !errors.Is(err, chain.ErrUnavailable) || !strings.Contains(err.Error(), "background sync") {
+		t.Errorf("got %v, want ErrUnavailable with advice about the background sync", err)
+	}
+}
+
 func TestTipAge(t *testing.T) {
 	genesis := chaincfg.RegressionNetParams.GenesisBlock.Header
 	var raw strings.Builder
