@@ -45,6 +45,10 @@ func (b *bank) testAddresses(t *testing.T) {
 		&pb.ListReceivingAddressesRequest{Filter: "address = " + a.Address}),
 		&pb.ListReceivingAddressesResponse{ReceivingAddresses: []*pb.ReceivingAddress{a}})
 
+	rpctest.WantEqual(t, "the addresses with a label", rpctest.Call(t, b.two.ListReceivingAddresses,
+		&pb.ListReceivingAddressesRequest{Filter: "label = dave", PageSize: 1}),
+		&pb.ListReceivingAddressesResponse{ReceivingAddresses: []*pb.ReceivingAddress{other}})
+
 	deposit := b.Send(a.Address, 5_000_000)
 	b.Mine(1)
 	next(pb.Event_TYPE_LEDGER_CHANGED)
