@@ -46,7 +46,7 @@ func TestRecentActivityShowsOutcomesNewestFirst(t *testing.T) {
 	for i := range byte(9) {
 		newest = sign("keys/orders", i+1)
 	}
-	p.awaitNewestActivity("Sign a raw hash with key “orders” Signed", newest)
+	p.awaitNewestActivity("Sign a raw hash with key “orders” Signed", newest, strings.Repeat("00", 31)+"09")
 	p.WantNoText(oldest)
 
 	typo := p.propose("alice", payout(t, "wek 48", 5000))
@@ -62,10 +62,10 @@ func TestRecentActivityShowsOutcomesNewestFirst(t *testing.T) {
 		_, err := p.cluster.Server(member).Client().RejectProposal(t.Context(), request)
 		p.check("reject", err)
 	}
-	p.awaitNewestActivity(`Pay "`+markup+`": 0.90000000 BTC to 1 address Refused`, "by dave", "No from")
+	p.awaitNewestActivity(`Pay "`+markup+`": 0.90000000 BTC to 1 address Refused`, "by dave", "carol", "voted no")
 
 	p.approve(slow, "carol", "dave")
-	p.awaitNewestActivity(`Pay "week 47": 0.03562000 BTC to 2 addresses Approved`, "Yes from")
+	p.awaitNewestActivity(`Pay "week 47": 0.03562000 BTC to 2 addresses Approved`, "carol", "dave", "voted yes", "seen ")
 	if rows := browser.Eval[int](p.Browser, `document.querySelectorAll('#activity li').length`); rows != 8 {
 		t.Errorf("the activity has %d rows, want 8", rows)
 	}

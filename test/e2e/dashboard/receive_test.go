@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"strings"
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -13,8 +14,8 @@ func (p page) reserveAddress(label string) string {
 	p.t.Helper()
 	p.Click("New address")
 	p.fill("input", label)
-	p.Click("Reserve")
-	p.await(`document.querySelector('dialog .address')`)
+	p.pressEnterIn("input")
+	p.await(`document.querySelector('dialog .address') && document.activeElement.innerText === 'Close'`)
 	return browser.Eval[string](p.Browser, `document.querySelector('dialog .address').innerText`)
 }
 
@@ -29,6 +30,9 @@ func TestQRCodeDecodesToTheAddressShown(t *testing.T) {
 		p.confirm("Close")
 	}
 	p.CheckLayout("receive")
+
+	labelsKeepTheirJoiners(p)
+	errorsArePlainAndOfferAWayForward(p)
 }
 
 // TestAddressIsOnlyShownOnRequest checks that the page never offers one customer's address to the next payer.
@@ -60,4 +64,54 @@ func TestAddressIsOnlyShownOnRequest(t *testing.T) {
 
 	p.Click("All addresses")
 	p.AwaitText(first, "labeled “customer A”. Not paid yet", second, "labeled “customer B”. Paid in block")
+	searches := map[string]string{"MER b": second, first[20:30]: first, "C!": "No address or label matches"}
+	for query, want := range searches {
+		p.fill("input", query)
+		p.pressEnterIn("input")
+		p.awaitDialog(want)
+		p.await(`document.querySelectorAll('dialog li').length <= 1`)
+	}
+}
+
+func labelsKeepTheirJoiners(p page) {
+	const persian, family = "می\u200cخواهم", "👩\u200d👩\u200d👧 ❤\ufe0f"
+	labels := map[string]string{
+		persian:               persian,
+		family:                family,
+		"pay\u200cee":         "pay\ufffdee",
+		"می\u200c\u200cخواهم": "می\u200c\ufffdخواهم",
+	}
+	for label := range labels {
+		p.reserveAddress(label)
+		p.confirm("Close")
+	}
+
+	p.Click("All addresses")
+
+	for _, want := range labels {
+		p.awaitDialog("labeled “" + want + "”")
+	}
+	p.confirm("Close")
+}
+
+func errorsArePlainAndOfferAWayForward(p page) {
+	p.Click("New address")
+	p.fill("input", strings.Repeat("x", 129))
+	p.submit("Reserve")
+	p.awaitDialog("Nothing was changed Label must be at most 128 bytes")
+
+	p.replaceAnswers("ListReceivingAddresses", `Response.json({code: 'deadline_exceeded',
+		message: 'context deadline exceeded', details: [{type: 'frostfed.v1.ErrorInfo',
+		debug: {reason: 'REASON_TIMEOUT', hint: 'try again with a longer timeout'}}]}, {status: 504})`)
+	p.Click("All addresses")
+	p.awaitDialog("The node ran out of time. Try again.")
+	p.Click("Try again")
+	p.awaitDialog("labeled “invoice 12”")
+}
+
+// pressEnterIn presses Enter in a dialog field.
+func (p page) pressEnterIn(selector string) {
+	p.t.Helper()
+	p.run(`document.querySelector('dialog ' + %q).focus()`, selector)
+	p.Press(browser.Enter)
 }

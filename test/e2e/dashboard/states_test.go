@@ -10,6 +10,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/testutil/browser"
+	"github.com/frostfed/frostfed/p2p"
 )
 
 func TestLinkWorksOnceAndLeavesNoSecretBehind(t *testing.T) {
@@ -19,6 +20,10 @@ func TestLinkWorksOnceAndLeavesNoSecretBehind(t *testing.T) {
 	if left := browser.Eval[string](p.Browser, `location.hash + document.cookie`); left != "" {
 		t.Errorf("URL fragment and cookies = %q, want nothing", left)
 	}
+	p.Open(link)
+	p.AwaitText("Healthy.", "you’re still in your earlier session")
+
+	p.run(`sessionStorage.clear()`) // as in another tab
 	p.Open(link)
 	p.AwaitText("You’re not logged in.", "frostfed dashboard")
 	p.CheckLayout("no-session")
@@ -89,13 +94,36 @@ func TestDashboardIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 	p.CheckLayout("stalled")
 }
 
+func TestDashboardShowsARelayedMember(t *testing.T) {
+	var relay []string
+	hide := frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+		if relay != nil {
+			cfg.Seeds = relay
+			cfg.Listen = []string{}
+			cfg.Reachability = p2p.ReachPrivate
+		}
+	})
+	p := newPageOf(t, []string{"alice", "bob", "carol"}, hide)
+
+	// Neither can be dialed, so they need bob's relay.
+	relay = p.cluster.Member("bob").Addrs()
+	p.cluster.Restart("alice")
+	p.cluster.Restart("carol")
+	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_READ)
+
+	p.AwaitText("bob direct", "carol relayed", "3 of 3 online")
+	p.await(`document.querySelector('.routes > svg .relayed')`)
+}
+
 func TestRestartEndsTheSession(t *testing.T) {
 	p := newPage(t)
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
 	p.AwaitText("Healthy.")
+	p.Click("Pause signing")
 	p.cluster.Restart("alice")
 	link := p.newLink("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN) // the listener starts with the first session
 	p.AwaitText("You’re not logged in.")
+	p.await(`!document.querySelector('dialog').open`)
 
 	// The new link only differs in its fragment, so the page has to reload itself. The driver can't follow that, so it
 	// loads the page instead.
@@ -129,7 +157,7 @@ func TestOperatorAdmitsANewMember(t *testing.T) {
 	p.CheckLayout("admit")
 	p.Click("Reject")
 	p.confirm("Reject")
-	p.AwaitText("You rejected", "Rejected by alice", "need a session with admin access", "dashboard --access admin")
+	p.AwaitText("This node voted no", "alice voted no", "need a session with admin access", "dashboard --access admin")
 	p.WantNoText("Review and approve")
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
 	p.AwaitText("Review and approve")

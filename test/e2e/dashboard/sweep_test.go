@@ -24,8 +24,13 @@ func TestSweepIsExplainedAndOldAddressesAreMarked(t *testing.T) {
 	p.AwaitText("Spendable 10.00000000")
 	p.WantNoText(sweepNote, addressNote, unpaid)
 
+	offered := p.reserveAddress("left open")
+
 	p.cluster.Add()
 	p.cluster.AwaitBroadcast()
+	p.awaitDialog("don’t hand out this address")
+	p.WantNoText(offered)
+	p.confirm("Close")
 	p.AwaitText(sweepNote, addressNote, "Sweep of 1 UTXO Pending", "Total balance 10.00000000",
 		"Sweep moving to the federation’s current key 9.9999", "No approved payouts yet",
 		"Reserve a new address for each payment")

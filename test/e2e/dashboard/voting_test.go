@@ -146,7 +146,7 @@ func aCorrectionRejectsWhatItCannotWithdraw(p page) {
 	}
 	title := `Pay "rent": 0.00070000 BTC to 1 address (proposal `
 	p.AwaitText(strings.Replace(wrong, "proposals/", title, 1), strings.Replace(right, "proposals/", title, 1))
-	p.AwaitText("which you rejected", "which you approved")
+	p.AwaitText("which this node voted against", "which you approved")
 
 	// Approving a rival from its card takes back the earlier vote too.
 	third := p.propose("dave", payout(p.t, "rent", 70_000))
@@ -170,7 +170,8 @@ func aDialogFollowsItsProposal(p page) {
 	p.propose("carol", payout(p.t, "audit", 82_000))
 	p.awaitDialog("carol proposed a different list", "Differs from proposal", "0.00082000")
 	p.reject(name, "carol")
-	p.awaitDialog("carol voted no", "Rejected by carol")
+	p.awaitDialog("1 of 3 approvals: bob. carol voted no.")
+	p.await(`document.querySelector('dialog [role=alert]')?.innerText.includes('carol voted no')`)
 	p.wantDialogButtons("Close", acknowledge)
 	p.CheckLayout("approve-changed")
 	p.Click(acknowledge)

@@ -11,27 +11,34 @@ const TIMEOUT_SECONDS = 20;
 const LOG_OUT_SECONDS = 5;
 
 /** The maximum number of items a List method returns per call. */
-export const MAX_PAGE_SIZE = 500;
+const MAX_PAGE_SIZE = 500;
 
 // Each message in a stream is prefixed with a flags byte and a four-byte length.
 const PREFIX_SIZE = 5;
 const END_OF_STREAM = 2; // flag bit
 
-function headers(type) {
-  const token = sessionStorage.getItem('token');
+function headers(type, token = sessionStorage.getItem('token')) {
   const fields = { 'Content-Type': type, 'Connect-Protocol-Version': '1' };
   if (token) fields.Authorization = `Bearer ${token}`;
   return fields;
 }
 
+/** Removes the words that only a programmer would understand from one of the node's errors. */
+export const plain = text => text
+  .replace(/^(keys|chain|wallet|treasury|bonds|pool|membership|invalid argument): /, '')
+  .replace(/malformed operation( or motion)?: /, '')
+  .replace(/malformed operation( or motion)?/, 'the request is invalid')
+  .replaceAll('context deadline exceeded', 'the node ran out of time')
+  .replaceAll('context canceled', 'the call was interrupted');
+
 /** An API error. code is undefined if the node didn't respond, and reason comes from the ErrorInfo detail. */
 export class CallError extends Error {
   constructor(status) {
     const info = status?.details?.find(d => d.type === 'frostfed.v1.ErrorInfo')?.debug ?? {};
-    super(status?.message || 'the node didn’t respond');
+    super(plain(status?.message ?? '') || 'the node didn’t respond');
     this.code = status?.code;
     this.reason = info.reason;
-    this.hint = info.hint;
+    this.hint = info.reason === 'REASON_TIMEOUT' ? 'try again' : info.hint; // the operator can't set a timeout
   }
 }
 
@@ -60,13 +67,14 @@ export class ProxyLoginError extends CallError {
   }
 }
 
-async function post(path, message, seconds) {
+/** Calls a method with the session's token, or without one if token is null. */
+async function post(path, message, seconds, token) {
   let response;
   let answer;
   try {
     response = await fetch(path, {
       method: 'POST',
-      headers: { ...headers('application/json'), 'Connect-Timeout-Ms': seconds * 1000 },
+      headers: { ...headers('application/json', token), 'Connect-Timeout-Ms': seconds * 1000 },
       body: JSON.stringify(message),
       // Wait longer than the node does, because its timeout error is more informative.
       signal: AbortSignal.timeout((seconds + 2) * 1000),
@@ -89,15 +97,15 @@ function service(prefix) {
     return answer;
   }
 
-  /** Fetches every page of a List method and returns the items in the given field. */
-  async function listAll(method, field, message = {}) {
+  /** Fetches the pages of a List method and returns the items in the given field, up to a limit. */
+  async function listAll(method, field, message = {}, limit = Infinity) {
     const all = [];
     let pageToken = '';
     do {
-      const page = await call(method, { ...message, pageSize: MAX_PAGE_SIZE, pageToken });
+      const page = await call(method, { ...message, pageSize: Math.min(MAX_PAGE_SIZE, limit - all.length), pageToken });
       all.push(...(page[field] ?? []));
       pageToken = page.nextPageToken;
-    } while (pageToken);
+    } while (pageToken && all.length < limit);
     return all;
   }
 
@@ -107,14 +115,16 @@ function service(prefix) {
 export const { call, listAll } = service(MEMBER);
 export const fundsService = service(FUNDS);
 
-/** Redeems the secret in the URL for a token. The secret is removed first to keep it out of the browser history. */
+/**
+ * Redeems the secret in the URL for a token, and keeps the tab's earlier session if that fails. The secret is removed
+ * first to keep it out of the browser history.
+ */
 export async function logIn() {
   const secret = new URLSearchParams(location.hash.slice(1)).get('t');
   if (!secret) return;
   history.replaceState(null, '', location.pathname);
-  sessionStorage.clear();
 
-  const { token, session } = await post(ADMIN + 'RedeemSession', { secret }, TIMEOUT_SECONDS);
+  const { token, session } = await post(ADMIN + 'RedeemSession', { secret }, TIMEOUT_SECONDS, null);
   sessionStorage.setItem('token', token);
   sessionStorage.setItem('accessLevel', session.accessLevel);
   sessionStorage.setItem('session', session.name);
@@ -139,6 +149,9 @@ export async function logOut() {
 /** Reports whether the session has at least this access level. This only hides buttons; the node enforces access. */
 export const may = level =>
   ACCESS_LEVELS.indexOf(sessionStorage.getItem('accessLevel')) >= ACCESS_LEVELS.indexOf(level);
+
+/** Whether this session created a proposal with CreateProposal. The node puts its name in the request ID. */
+export const isFromSession = p => p.requestId.startsWith(`token/${sessionStorage.getItem('session')}/`);
 
 function concat(first, second) {
   const joined = new Uint8Array(first.length + second.length);

@@ -18,6 +18,8 @@ const NODE_BADGES = {
   STATE_CONFIRMED: ['confirmed by your Bitcoin node', 'good'],
   STATE_REPLACED: ['replaced, according to your Bitcoin node', 'warn'],
   STATE_CONFLICTED: ['conflicted, according to your Bitcoin node', 'bad'],
+  STATE_CHECKING: ['checking the latest blocks'],
+  STATE_MIXED: ['your Bitcoin node has decided some rows', 'warn'],
   STATE_UNKNOWN: ['can’t tell whether it has confirmed', 'warn'],
   STATE_REORGANIZED: ['your Bitcoin node has replaced its block', 'warn'],
 };
@@ -65,7 +67,7 @@ export function targetView(target) {
   const payday = state.pool?.recentPaydays.find(p => p.payment === target.name);
   const { txid, feeSat } = target.attempts.at(-1);
   return html`${payday ? miners({ name: payday.proposal }) : ''}${facts(
-    payday && ['Amount', html`<b>${btc(payday.amountSat)}</b> to ${plural(payday.payeeCount, 'miner')}`],
+    payday && ['Amount', html`<b>${btc(payday.amountSat)}</b> to ${plural(payday.payeeCount, 'miner')}, with fees`],
     ['Transaction', mono(txid)],
     !payday && ['Fee', btc(feeSat)])}`;
 }

@@ -20,6 +20,15 @@ dialog.addEventListener('click', event => {
   if (isStray && event.target.closest('button')) event.stopPropagation();
 }, { capture: true });
 
+// Enter in a field submits its form. A held key must not go on to press a button in the next view.
+dialog.addEventListener('keydown', event => {
+  if (event.key !== 'Enter' || event.isComposing || event.target.matches('textarea')) return;
+
+  const isInField = event.target.matches('input');
+  if (isInField || event.repeat) event.preventDefault();
+  if (isInField && !event.repeat) dialog.querySelector('button.main')?.click();
+});
+
 const focusDefault = () => dialog.querySelector('[autofocus]')?.focus();
 
 /**
@@ -35,6 +44,7 @@ export function show(title, view, { usesLog = true, reload } = {}) {
     if (current !== view) return;
     if (usesLog && mayBeOutOfDate()) note = reload ? asOf(state.wallet) : firstNote;
     render(html`<h2 id="dialog-title">${title}</h2>${note}${view(redraw)}`, dialog);
+    if (dialog.open && !dialog.contains(document.activeElement)) focusDefault(); // the focused element was removed
   };
   current = view;
   updateCurrent = () => {
@@ -51,6 +61,7 @@ export function show(title, view, { usesLog = true, reload } = {}) {
 }
 
 export function updateDialog() {
+  if (state.denied) dialog.close();
   if (dialog.open) updateCurrent();
 }
 
@@ -99,7 +110,7 @@ export class Attempt {
       <h3>${this.uncertain ? 'The outcome is unknown' : 'Nothing was changed'}</h3>
       <p>${sentence(this.error.message)} ${this.uncertain ? html`The action may have taken effect, or still could.
         ${advice}`
-        : sentence(this.error.hint)}</p></div>`;
+        : sentence(this.error.hint || 'check the dashboard and try again')}</p></div>`;
   }
 
   /** Returns the submit button. It uses aria-disabled, because a disabled button would lose focus. */
@@ -160,7 +171,7 @@ export function decide({ title, subject, load, describe, back, advice, usesLog }
 
     if (offer.verb !== before?.verb) shownAt = performance.now();
     const hasNews = !before || unread(offer).length > unread(before).length || (offer.obstacle && !before.obstacle);
-    if (hasNews) showButtons();
+    if (hasNews && (offer.verb || offer.obstacle)) showButtons();
   }
 
   /** Scrolls to the end of the dialog, where the news is, and keeps a click or key that's under way from acting. */
@@ -196,7 +207,7 @@ export function decide({ title, subject, load, describe, back, advice, usesLog }
 
   function view() {
     const problem = failure ? html`<p class="bad">Couldn’t get the latest from the node.
-      ${sentence(failure.message)}</p>` : '';
+      ${sentence(failure.message)} The dashboard will keep trying.</p>` : '';
     if (subject) {
       offer = describe(subject);
       read ??= new Set(offer.concerns?.map(c => c.key));

@@ -40,8 +40,9 @@ const unrecognizedSpends = spends => note('bad', 'Unrecognized transactions', ht
   <ul>${spends.map(s => html`<li>${mono(s.txid)} in block ${int(s.height)},
     from ${mono(s.key.replace('keys/', ''))}</li>`)}</ul>`);
 
+// A restored node pauses itself, so this doesn't say who did it.
 const pause = ({ member, reason }) => note('warn',
-  member.name === state.status.self.name ? 'You paused signing' : html`${foreign(member.displayName)} paused signing`,
+  member.name === state.status.self.name ? 'This node is paused' : html`${foreign(member.displayName)} is paused`,
   html`<p>${reason ? quoted(reason) : 'No reason given.'}</p>`);
 
 const problem = d => note(TONES[d.level], foreign(sentence(d.cause)), html`<div>${advice(d)}</div>`);

@@ -1,7 +1,7 @@
 // Notices about members, and open proposals. Proposals waiting for the operator come first.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, dateTime, pips, plural, sentence } from '../format.js';
-import { call, listAll, may } from '../api.js';
+import { call, isFromSession, listAll, may, plain } from '../api.js';
 import { isMember, state } from './state.js';
 import { badge, enumText, foreign, idOf, mono, scrolling, until, who } from './parts.js';
 import { decide, obstacleNote } from './dialog.js';
@@ -20,7 +20,7 @@ function ownPart(name) {
   const rival = state.proposals.find(p => p.name === name);
   if (!rival) return '';
   if (hasOwnApproval(rival)) return ', which you approved';
-  return rival.ownVote === 'VOTE_NO' ? ', which you rejected' : '';
+  return rival.ownVote === 'VOTE_NO' ? ', which this node voted against' : '';
 }
 
 /** Shows the rows that differ from another order with the same payout ID. */
@@ -60,7 +60,7 @@ export function tally(p) {
     yes.length + 1 === threshold;
   return html`<p>${pips(yes.length, no.length, members.length, threshold)}
     ${yes.length} of ${threshold} approvals${yes.length ? html`: ${who(yes)}` : ''}.
-    ${no.length ? html`Rejected by ${who(no)}.` : ''}
+    ${no.length ? html`${who(no)} voted no.` : ''}
     ${isDecisive ? html`<b>Yours is the deciding vote.</b>` : ''}</p>`;
 }
 
@@ -70,10 +70,22 @@ const waitsForMember = p => p.ownWait && p.ownWait.reason !== 'REASON_OPERATOR';
 export const heldNote = (wait, isApproving = true) => html`<p class="warn">This node can’t vote right away.
   ${until(wait)} ${isApproving ? 'It will keep your approval, and can then vote without asking you again.' : ''}</p>`;
 
+/** Says why a proposal ended, where the name of its state doesn't. */
+const ENDINGS = {
+  STATE_REFUSED: 'Too many members voted no.',
+  STATE_ORPHANED: 'Its author left the committee. Propose it again if it’s still needed.',
+  STATE_UNKNOWN: 'This node missed the outcome. Ask another member.',
+  STATE_LAPSED: 'Its committee has ended. Propose it again if it’s still needed.',
+};
+
+/** Gives the reasons that this node knows. The log doesn't say why another member voted no, or whether a person did. */
+export const reasons = p => html`${ENDINGS[p.state]} ${foreign(sentence(plain(p.failure)))}
+  ${p.ownObjection ? html`This node voted no automatically: ${foreign(plain(p.ownObjection))}.` : ''}`;
+
 /** Returns a note if a proposal has ended. */
 export function endedNote(p) {
   if (p.state === 'STATE_OPEN') return;
-  return obstacleNote(`Proposal ${idOf(p.name)} has ended as “${enumText(p.state)}”`, foreign(sentence(p.failure)));
+  return obstacleNote(`Proposal ${idOf(p.name)} has ended as “${enumText(p.state)}”`, reasons(p));
 }
 
 /** Loads the open proposals that have this node's approval for a payout ID, other than the named one. */
@@ -188,7 +200,13 @@ const withdraw = listed => decideOn(listed, 'Withdraw', p => ({
 }));
 
 function actions(p) {
-  if (!isMember() || !may('ACCESS_LEVEL_APPROVE')) return '';
+  if (!isMember()) return '';
+
+  const button = (text, act, style = '') => html`<button class=${style} @click=${act}>${text}…</button>`;
+  const withdrawButton = button('Withdraw', () => withdraw(p));
+  if (!may('ACCESS_LEVEL_APPROVE')) {
+    return isFromSession(p) && !p.operatorApproved ? html`<div class="row">${withdrawButton}</div>` : '';
+  }
 
   const override = needsOverride(p);
   const isDue = !isApproved(p) && !p.review.problem;
@@ -197,17 +215,16 @@ function actions(p) {
 
   const approveLabel = override ? 'Approve anyway' : 'Review and approve';
   const approveStyle = p.awaitsOperator ? 'main' : '';
-  const button = (text, act, style = '') => html`<button class=${style} @click=${act}>${text}…</button>`;
   return html`<div class="row">
     ${isDue && mayApprove ? button(approveLabel, () => approve(p, override), approveStyle) : ''}
     ${p.ownVote === 'VOTE_NO' ? '' : button('Reject', () => reject(p))}
-    ${p.author?.name === state.status.self.name ? button('Withdraw', () => withdraw(p)) : ''}</div>
+    ${p.author?.name === state.status.self.name ? withdrawButton : ''}</div>
     ${isDue && !mayApprove ? html`<p class="soft">You need a session with admin access to approve this.</p>` : ''}`;
 }
 
 function voteBadge(p) {
-  if (p.ownVote === 'VOTE_YES') return badge('you approved', 'good');
-  if (p.ownVote === 'VOTE_NO') return badge('you rejected', 'warn');
+  if (p.ownVote === 'VOTE_YES') return badge(p.operatorApproved ? 'you approved' : 'this node voted yes', 'good');
+  if (p.ownVote === 'VOTE_NO') return badge('this node voted no', 'warn');
   return isApprovalHeld(p) ? badge('you approved, vote on hold', 'act') : '';
 }
 
@@ -220,7 +237,7 @@ function card(p) {
     ${summary(p)}
     ${rows ? html`<details><summary>All rows</summary>${rows}</details>` : ''}
     ${p.conflicts.map(conflict)}
-    ${p.ownObjection ? html`<p class="warn">This node voted no automatically: ${foreign(p.ownObjection)}.</p>` : ''}
+    ${p.ownObjection ? html`<p class="warn">${reasons(p)}</p>` : ''}
     ${waitsForMember(p) ? html`<p class="soft">This node hasn’t voted yet. ${until(p.ownWait)}</p>` : ''}
     ${isApprovalHeld(p) ? html`<p>Your approval can become a vote without asking you again. To take it back, reject
       the proposal.</p>` : ''}

@@ -1,10 +1,10 @@
 // The ledger, shown exactly as the node reports it. The dashboard doesn't derive any movements of funds itself, so it
 // can't mistake a change output for income.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { btc, capital, dateTime, int, short } from '../format.js';
+import { btc, capital, dateTime, int, sentence, short } from '../format.js';
 import { fundsService } from '../api.js';
-import { refresh, state } from './state.js';
-import { badge, enumText, moreButton, quoted, who } from './parts.js';
+import { state } from './state.js';
+import { badge, enumText, moreButton, quoted, shownRows, who } from './parts.js';
 import { closeButton, show } from './dialog.js';
 import { ACCOUNTS } from './wallet.js';
 import { ledgerCSV } from './csv.js';
@@ -40,27 +40,22 @@ async function download() {
     link.click();
     setTimeout(() => URL.revokeObjectURL(href), 60000);
   } catch (e) {
-    show('Couldn’t download the ledger', () => html`<p role="alert">${capital(e.message)}.</p>
+    show('Couldn’t download the ledger', () => html`<p role="alert">${sentence(e.message)}
+      Try again, or run <code>frostfed wallet history --csv</code></p>
       <div class="row">${closeButton()}</div>`, { usesLog: false });
   }
 }
 
 function noEntries() {
-  if (state.ledger.isIncomplete) {
-    return html`<p class="none">This node is fetching the ledger from the other members.</p>`;
-  }
+  if (!state.ledger) return html`<p class="none">This node is fetching the ledger from the other members.</p>`;
+
   const none = noneKnown('confirmed payments', 'No confirmed payments to or from the federation yet.');
   return html`<p class="none">${none}</p>`;
 }
 
-function showRows(count) {
-  state.ledgerRows = count;
-  refresh();
-}
-
 export function ledger() {
   if (!state.balance) return '';
-  const entries = state.ledger.ledgerEntries;
+  const entries = state.ledger ? shownRows('ledger') : [];
   return html`<section id="ledger" aria-labelledby="ledger-title">
     <div class="head"><h2 id="ledger-title">Ledger</h2>
       ${entries.length ? html`<button @click=${download}>Download CSV</button>` : ''}</div>
@@ -70,5 +65,5 @@ export function ledger() {
         <th scope="col">In</th><th scope="col">Out</th><th scope="col">Fee</th></tr></thead>
       <tbody>${entries.map(row)}</tbody></table>`
     : noEntries()}
-    ${state.ledger.nextPageToken ? moreButton(state.ledgerRows, 'wallet history', showRows) : ''}</section>`;
+    ${moreButton('ledger')}</section>`;
 }

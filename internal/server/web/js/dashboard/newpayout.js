@@ -8,7 +8,8 @@ import { enumText, facts, foreign, idOf, orderAmount, payeeTable, quoted } from 
 import { closeButton, decide, isShown, obstacleNote, show } from './dialog.js';
 import { warnings } from './review.js';
 import {
-  concernsOf, conflict, endedNote, hasOwnApproval, heldNote, loadApprovedRivals, needsOverride, retractionNote, tally,
+  concernsOf, conflict, endedNote, hasOwnApproval, heldNote, loadApprovedRivals, needsOverride, reasons, retractionNote,
+  tally,
 } from './inbox.js';
 
 const MAX_FILE = 1 << 20; // bitcoin.MaxListFile
@@ -104,7 +105,7 @@ function edit(draft) {
         if (isStillOpen) review(draft, createPayout, standing);
       }
     } catch (e) {
-      problems = [{ description: e.message }];
+      problems = [{ description: e.message, hint: e.hint }];
     }
 
     busy = false;
@@ -206,7 +207,7 @@ function review(draft, createPayout, standing) {
     const stillOpen = shown.rivals.filter(rival => proposal.conflicts.some(c => c.other === rival.name));
     show(html`Payout ${quoted(payoutId)}`, () => html`
       <p role="status">${proposal.name ? `Proposal ${idOf(proposal.name)}` : 'An earlier proposal'} ${outcome}.
-        ${foreign(proposal.failure ?? '')}</p>
+        ${reasons(proposal)}</p>
       ${now.outcomeDescription ? html`<p>${sentence(now.outcomeDescription)}</p>` : ''}
       ${stillOpen.map(rival => html`<p class="warn">Proposal ${idOf(rival.name)} is still open, and could be paid
         instead. Ask the operators to reject it.</p>`)}

@@ -2,7 +2,7 @@
 // turn into markup or reorder the words around it.
 import { html, svg } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital, plural } from '../format.js';
-import { MAX_PAGE_SIZE } from '../api.js';
+import { showMore, state } from './state.js';
 
 /** Turns "payouts/week 47" into "week 47". */
 export const idOf = name => name.slice(name.indexOf('/') + 1);
@@ -13,9 +13,16 @@ export const enumText = value => (value ?? '').replace(/^[A-Z]+_/, '').replaceAl
 export const hex = base64 => Array.from(atob(base64), c => c.charCodeAt(0).toString(16).padStart(2, '0')).join('');
 export const sum = amounts => amounts.reduce((total, amount) => total + Number(amount), 0);
 
-/** Replaces characters that could render as blank space or overlap other rows, like cli.Clean in the CLI. */
+/** Characters that could render as blank space or overlap other rows. */
+const UNSAFE = /[\p{C}\p{Zl}\p{Zp}\p{DI}\u2800\ufffc\u{13441}\u{13442}\u{1d159}]|(?<=^|\p{Zs}|\p{M}{3})\p{M}/v;
+
+/** The exceptions: emoji, and joiners after a letter of a script that spells words with them, such as Persian. */
+const NEEDED = /\p{RGI_Emoji}|(?<=[[\p{L}\p{M}]--[\p{scx=Latin}\p{scx=Greek}\p{scx=Cyrillic}]])[\u200c\u200d]/v;
+
+const SPECIAL = new RegExp(`(${NEEDED.source})|${UNSAFE.source}`, 'gv');
+
 const sanitize = text => String(text ?? '').replaceAll('\n', '↵')
-  .replace(/[\p{C}\p{Zl}\p{Zp}\p{DI}\u2800\ufffc\u{13441}\u{13442}\u{1d159}]|(?<=^|\p{Zs}|\p{M}{3})\p{M}/gu, '\ufffd')
+  .replace(SPECIAL, (_, needed) => needed ?? '\ufffd')
   .replace(/(?<=\p{Zs}) |(?! )\p{Zs}/gu, '␣');
 
 /** Shows text that came from someone else and may be malicious. */
@@ -66,10 +73,12 @@ export function orderAmount({ payees, restAddress }) {
     to ${plural(payees.length, 'address', 'addresses')}${restAddress ? html`, and ${rest}` : ''}`;
 }
 
-/** Returns a "Show more" button or, once the API's maximum page size is reached, the command that lists all rows. */
-export const moreButton = (shown, command, raise) => shown >= MAX_PAGE_SIZE
-  ? html`<p class="foot">For older rows, run <code>frostfed ${command}</code></p>`
-  : html`<button class="link more" @click=${() => raise(Math.min(MAX_PAGE_SIZE, shown * 4))}>Show more</button>`;
+/** Returns the rows to show from a list in state.rows. */
+export const shownRows = list => state[list].slice(0, state.rows[list]);
+
+/** Returns a "Show more" button if a list in state.rows has more rows. */
+export const moreButton = list => state[list]?.length > state.rows[list]
+  ? html`<button class="link more" @click=${() => showMore(list)}>Show more</button>` : '';
 
 export const badge = (text, tone = '') => html`<span class="badge ${tone}">${capital(text)}</span>`;
 

@@ -3,8 +3,8 @@ import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural, sentence } from '../format.js';
 import { call, fundsService } from '../api.js';
 import { badge, enumText, facts, foreign, idOf, mono, payeeTable, quoted, who } from './parts.js';
-import { isMined, nodeBadge } from './cancel.js';
-import { closeButton, show } from './dialog.js';
+import { cancellation, isMined, nodeBadge } from './cancel.js';
+import { decide } from './dialog.js';
 
 const TONES = { STATE_QUEUED: 'act', STATE_PAYING: 'act', STATE_CONFIRMED: 'good', STATE_PAID: 'good' };
 
@@ -51,7 +51,8 @@ function partView(part, order) {
 }
 
 function details({ payout, order, missing }) {
-  const queued = order && rowTable('Queued payees', order, row => !payout.parts.some(part => contains(part, row)));
+  const unsent = order && rowTable('Unsent payees', order, row => !payout.parts.some(part => contains(part, row)));
+  const unsentState = cancellation(payout) ? 'STATE_CANCELED' : 'STATE_QUEUED'; // a cancellation empties the queue
   const hasTransactions = payout.parts.some(part => part.txid && part.state !== 'STATE_CANCELED');
   return html`
     <p class="soft">Proposal ${idOf(payout.proposal)}${payout.author ? html` by ${who([payout.author])}` : ''}</p>
@@ -59,16 +60,11 @@ function details({ payout, order, missing }) {
       ${hasTransactions ? 'Look up the transactions below to see who was paid.' : ''}</p>` : ''}
     ${payout.outcome === 'OUTCOME_ACCEPTED' ? '' : html`<p>${sentence(payout.outcomeDescription)}</p>`}
     ${payout.parts.map(part => partView(part, order))}
-    ${queued ? html`<div class="part"><p>${payoutBadge('STATE_QUEUED')}</p>${queued}</div>` : ''}`;
+    ${unsent ? html`<div class="part"><p>${payoutBadge(unsentState)}</p>${unsent}</div>` : ''}`;
 }
 
-export async function showPayees(name) {
-  let body = html`<p class="soft">Loading…</p>`;
-  const redraw = show(html`Payout ${quoted(idOf(name))}`, () => html`${body}<div class="row">${closeButton()}</div>`);
-  try {
-    body = details(await load(name));
-  } catch (e) {
-    body = html`<p class="bad" role="alert">Couldn’t load the payout. ${sentence(e.message)}</p>`;
-  }
-  redraw();
-}
+export const showPayees = name => decide({
+  title: html`Payout ${quoted(idOf(name))}`,
+  load: () => load(name),
+  describe: loaded => ({ body: details(loaded) }),
+});

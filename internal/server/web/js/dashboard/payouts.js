@@ -2,15 +2,14 @@
 import { html, nothing } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural, sentence, short } from '../format.js';
 import { may } from '../api.js';
-import { isMember, refresh, state } from './state.js';
-import { badge, foreign, idOf, moreButton, quoted, sum, until } from './parts.js';
+import { isMember, isUnderWay, state } from './state.js';
+import { badge, foreign, idOf, moreButton, quoted, shownRows, sum, until } from './parts.js';
 import { cancellation, isMined, isReplaced, mayCancel, nodeBadge, proposeCancellation } from './cancel.js';
 import { newPayout } from './newpayout.js';
 import { payoutBadge, showPayees } from './payees.js';
 import { noneKnown, outOfDateNote } from './outofdate.js';
 
 const STEPS = ['Approval', 'Transaction', 'Broadcast', 'Confirmation'];
-const isUnderWay = p => ['STATE_QUEUED', 'STATE_PAYING'].includes(p.state);
 
 /** Returns the step a payout's slowest part is on. A part counts as broadcast once our Bitcoin node accepts it. */
 function currentStep(p) {
@@ -32,13 +31,13 @@ function steps(p) {
 
 function part(x) {
   if (!x.txid || x.state === 'STATE_CANCELED') return '';
+  const refusal = x.nodeAnswer?.txid === x.txid && x.nodeAnswer.refusal; // or it's about a replaced transaction
   const depth = state.balance.height - x.height + 1;
   const recorded = x.height ? `block ${int(x.height)}, ${plural(Math.max(1, depth), 'confirmation')}` : 'unconfirmed';
   const summary = x.nodeConfirmation?.summary;
   const where = x.height && summary ? `block ${int(x.height)}, ${summary}` : summary || recorded;
   return html`<p>${plural(x.rowCount, 'row')} in ${short(x.txid)}, ${where}
-    ${x.nodeAnswer?.refusal
-      ? html`<span class="warn">Your Bitcoin node rejected it: ${foreign(x.nodeAnswer.refusal)}</span>` : ''}</p>`;
+    ${refusal ? html`<span class="warn">Your Bitcoin node rejected it: ${foreign(refusal)}</span>` : ''}</p>`;
 }
 
 export function cancelButton(p) {
@@ -47,12 +46,15 @@ export function cancelButton(p) {
   return html`<button class="link" @click=${cancel}>Cancel…</button>`;
 }
 
+/** A payout can include the rest of the treasury. Only its parts show how much that is. See payoutAmount in the CLI. */
+function amountOf(p) {
+  const total = Math.max(p.amountSat, sum([p.queuedSat, ...p.parts.map(x => x.amountSat)]));
+  return !total && p.rowCount ? 'the rest' : btc(total);
+}
+
 function payout(p) {
-  const paid = sum(p.parts.filter(x => x.state !== 'STATE_CANCELED').map(x => x.amountSat));
   const isCanceled = p.state === 'STATE_CANCELED';
-  const queued = p.ended ? 0 : Number(p.queuedSat);
-  // A payout can include the rest of the treasury. Only its parts show how much that is, so add them up.
-  const amount = isCanceled ? p.amountSat : paid + queued;
+  const amount = amountOf(p);
   const recorded = p.state === 'STATE_PAYING' && isReplaced(p) ? badge('replaced') : payoutBadge(p.state);
 
   return html`<li class="payout">
@@ -60,25 +62,18 @@ function payout(p) {
       ${isMined(p) ? '' : recorded} ${nodeBadge(p)}
       ${isCanceled ? '' : cancellation(p)}
       ${p.outcome === 'OUTCOME_NEEDS_REVIEW' ? badge('needs review', 'bad') : ''}</span>
-      ${p.outcome === 'OUTCOME_CANCELED' ? html`<s class="soft">${btc(amount)}</s>` : btc(amount)}</div>
+      ${p.outcome === 'OUTCOME_CANCELED' ? html`<s class="soft">${amount}</s>` : amount}</div>
     ${p.outcome === 'OUTCOME_ACCEPTED' ? '' : html`<p>${sentence(p.outcomeDescription)}</p>`}
     ${isUnderWay(p) && !cancellation(p) && !isMined(p) ? steps(p) : ''}${p.parts.map(part)}
     ${p.waits.map(w => html`<p>${until(w)}</p>`)}
-    <p class="links"><button class="link" @click=${() => showPayees(p.name)}>Payees…</button>
+    <p class="links">${p.rowCount ? html`<button class="link" @click=${() => showPayees(p.name)}>Payees…</button>` : ''}
       ${isUnderWay(p) && mayCancel(p) ? cancelButton(p) : ''}</p></li>`;
-}
-
-function showRows(count) {
-  state.payoutRows = count;
-  refresh();
 }
 
 export function payouts() {
   if (!state.balance) return '';
 
-  const underWay = state.openPayouts.filter(isUnderWay).reverse();
-  const finished = state.payouts.payouts.filter(p => !underWay.some(u => u.name === p.name));
-  const all = [...underWay, ...finished];
+  const all = shownRows('payouts');
   const none = noneKnown('approved payouts',
     state.pool ? 'None yet. Miners are paid by paydays instead.' : 'No approved payouts yet.');
 
@@ -89,5 +84,5 @@ export function payouts() {
         <button @click=${() => newPayout('list')}>Pay a list…</button></div>` : ''}</div>
     ${outOfDateNote()}
     ${all.length ? html`<ul>${all.map(payout)}</ul>` : html`<p class="none">${none}</p>`}
-    ${state.payouts.nextPageToken ? moreButton(state.payoutRows, 'payout list', showRows) : ''}</section>`;
+    ${moreButton('payouts')}</section>`;
 }

@@ -1,14 +1,13 @@
 // The mining pool: what it owes, when it pays next, and its recent rewards and paydays.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { btc, capital, groupDigits, int, plural, sentence } from '../format.js';
+import { btc, capital, dateTime, groupDigits, int, plural, sentence } from '../format.js';
 import { isPaused, state } from './state.js';
-import { badge, bar, copyButton, enumText, foreign, idOf, mono, scrolling, sum, until } from './parts.js';
+import { badge, bar, copyButton, enumText, foreign, idOf, mono, moreButton, scrolling, sum, until } from './parts.js';
 import { cancellation, mayCancel, nodeBadge } from './cancel.js';
 import { withCode } from './health.js';
 import { cancelButton } from './payouts.js';
 import { mayBeOutOfDate, noneKnown, outOfDateNote } from './outofdate.js';
 
-const ROWS = 5; // in the lists of rewards and paydays
 const COINBASE_MATURITY = 100;
 const UNDECIDED_GUIDE = 'https://github.com/frostfed/frostfed/blob/main/docs/operations/pools.md' +
   '#if-a-reward-stays-undecided';
@@ -23,6 +22,14 @@ const TONES = {
   STATE_SPENT_ELSEWHERE: 'bad',
 };
 const stateBadge = item => badge(enumText(item.state), TONES[item.state]);
+
+/** Explains a reward's state like `frostfed pool rewards --help`. */
+const REWARD_NOTES = {
+  STATE_CREDITED: 'Its payday didn’t go through, so it’s waiting for another.',
+  STATE_PARTLY_PAID: 'A spending limit held back some of its balances, which later paydays will pay.',
+  STATE_ORPHANED: 'A reorganization removed this block, so its reward is lost.',
+  STATE_SPENT_ELSEWHERE: 'A transaction that the members don’t recognize spent it, as in a theft or a rescue.',
+};
 
 const isUndecided = reward => reward.state === 'STATE_UNDECIDED';
 const isDisputed = reward => reward.state === 'STATE_PROVISIONAL' && reward.reports.length > 0;
@@ -118,47 +125,59 @@ function reward(r) {
   return html`<li class="payout">
     <div class="title"><span class="grow"><b>Block ${int(r.height)}</b> ${stateBadge(r)}</span>${btc(r.valueSat)}</div>
     ${isUndecided(r) && r.ownProblem ? html`<p>On this node: ${foreign(r.ownProblem)}</p>` : ''}
+    ${isUndecided(r) && r.revision ? html`<p>Its balance table was removed, or its payday was canceled.</p>` : ''}
     ${isDisputed(r) ? html`<p class="warn">Disputed by
       ${foreign(r.reports.map(report => report.member.displayName).join(', '))}.</p>` : ''}
     ${isMaturing ? html`<p>Matures in ${plural(blocksLeft, 'block')}.</p>` : ''}
-    ${r.state === 'STATE_ORPHANED' ? html`<p>A reorganization removed this block, so its reward is lost.</p>`
-    : redistribution(r.redistribution)}</li>`;
+    ${r.state in REWARD_NOTES ? html`<p>${REWARD_NOTES[r.state]}</p>` : ''}
+    ${r.state === 'STATE_ORPHANED' ? '' : redistribution(r.redistribution)}</li>`;
 }
 
 function rewards(newestFirst) {
   if (!newestFirst.length) return html`<p class="none">${noneKnown('recent rewards', 'No recent rewards.')}</p>`;
 
   // Newer rewards mustn't push an undecided or disputed one off the list.
-  const unsettled = newestFirst.filter(r => isUndecided(r) || isDisputed(r)).slice(0, ROWS);
-  const shown = newestFirst.filter((r, i) => i < ROWS || unsettled.includes(r));
-  return html`<ul>${shown.map(reward)}</ul>
-    ${shown.length < newestFirst.length ? html`<p class="foot">For more, run <code>frostfed pool rewards</code></p>`
-    : ''}`;
+  const rows = state.rows.rewards;
+  const unsettled = newestFirst.filter(r => isUndecided(r) || isDisputed(r)).slice(0, rows);
+  const shown = newestFirst.filter((r, i) => i < rows || unsettled.includes(r));
+  return html`<ul>${shown.map(reward)}</ul>${shown.length < newestFirst.length ? moreButton('rewards') : ''}`;
 }
 
+/** A payday has the number of its proposal. Canceling it takes the number of its first payment. */
 function payday(p) {
   const first = state.payments.find(payment => payment.name === p.payment);
   const isPaying = p.state === 'STATE_PAYING';
   const isCanceling = first?.cancellation === 'CANCELLATION_PENDING'; // the payday may still confirm
+  const isStuck = ['STATE_BROKEN', 'STATE_ORPHANED', 'STATE_CONFLICTED'].includes(first?.state);
+  const whyCanceled = isStuck ? 'Another transaction spent its funds.' : 'The operators canceled it.';
   const amount = btc(p.amountSat);
+  const fees = p.state === 'STATE_PAID' ? html`${btc(p.feeSat)} in fees` : 'fees';
   const txids = html`<ul>${p.txids.map(txid => html`<li>${mono(txid)}</li>`)}</ul>`;
 
   return html`<li class="payout">
-    <div class="title"><span class="grow"><b>${plural(p.payeeCount, 'miner')}</b> ${isCanceling ? '' : stateBadge(p)}
+    <div class="title"><span class="grow"><b>Payday ${idOf(p.proposal)}: ${plural(p.payeeCount, 'miner')}</b>
+      ${isCanceling ? '' : stateBadge(p)} ${isStuck ? badge(enumText(first.state), 'warn') : ''}
       ${first ? html`${nodeBadge(first)} ${cancellation(first)}` : ''}</span>
       ${p.state === 'STATE_CANCELED' ? html`<s class="soft">${amount}</s>` : amount}</div>
-    <p>Proposal ${idOf(p.proposal)}${p.height ? `, started in block ${int(p.height)}` : ''}.
+    <p>${p.blockTime ? `${dateTime(p.blockTime)}.` : ''}
+      Proposal ${idOf(p.proposal)}${p.height ? `, started in block ${int(p.height)}` : ''}.
+      ${p.payment ? `Payment ${idOf(p.payment)}.` : ''}
+      ${p.state === 'STATE_CANCELED' ? whyCanceled : html`The amount includes ${fees}.`}
       ${isPaying && p.height ? 'Its first transaction has confirmed, and the payments to miners come next.' : ''}
       ${first?.wait?.endingEvent ? until(first.wait) : ''}</p>
     ${p.txids.length ? html`<details><summary>${plural(p.txids.length, 'transaction')}</summary>
-      ${scrolling(`Transactions of proposal ${idOf(p.proposal)}`, txids)}</details>` : ''}
+      ${scrolling(`Transactions of payday ${idOf(p.proposal)}`, txids)}</details>` : ''}
     ${isPaying && first && mayCancel(first) ? html`<p>${cancelButton(first)}</p>` : ''}</li>`;
 }
 
 function paydays(pool) {
-  const shown = pool.recentPaydays.filter((p, i) => i < ROWS || p.state === 'STATE_PAYING');
+  const shown = pool.recentPaydays;
+  const paid = shown.filter(p => p.state === 'STATE_PAID');
   const none = noneKnown('recent paydays', 'No recent paydays.');
   return html`${shown.length ? html`<ul>${shown.map(payday)}</ul>` : html`<p class="none">${none}</p>`}
+    ${paid.length > 1 ? html`<p class="foot">These ${paid.length} paid paydays total
+      ${btc(sum(paid.map(p => p.amountSat)))}, including ${btc(sum(paid.map(p => p.feeSat)))} in fees. The
+      <a href="#ledger">ledger</a> has every payday’s transactions.</p>` : ''}
     ${pool.history ? '' : html`<p class="foot">This node’s payment history is unavailable, so finished paydays and paid
       rewards aren’t listed. This doesn’t affect any balances.</p>`}`;
 }

@@ -5,7 +5,7 @@ import { int, sentence } from '../format.js';
 import { fundsService, may, newRequestId } from '../api.js';
 import { isMember, state } from './state.js';
 import { badge, copyButton, foreign, idOf, mono, quoted, scrolling, who } from './parts.js';
-import { Attempt, closeButton, show } from './dialog.js';
+import { Attempt, closeButton, isShown, show } from './dialog.js';
 import { qrCode } from './qr.js';
 import { noneKnown } from './outofdate.js';
 
@@ -22,9 +22,15 @@ export const newAddressesNote = () => !state.wallet?.needsNewAddresses ? '' : ht
     <p>Old addresses still work, but former members may be able to spend what they receive.</p>
     ${mayReserve() ? html`<div class="row"><button @click=${newAddress}>New address…</button></div>` : ''}</section>`;
 
+/** The treasury key can change after an address was loaded. */
+const isOld = a => a.old || state.wallet?.treasuryKeys.some(key => key.publicKey === a.treasuryKey && !key.current);
+
+const oldNote = html`<p class="note warn-box">Don’t hand out old or retired addresses: former members may be able to
+  spend what they receive.</p>`;
+
 function keyBadge(address) {
   if (address.retired) return badge('retired', 'warn');
-  if (address.old) return badge('old', 'warn');
+  if (isOld(address)) return badge('old', 'warn');
   return state.wallet?.addressWarning ? '' : badge('current', 'good');
 }
 
@@ -33,20 +39,29 @@ const listRow = a => html`<li class="event">
   <p>Address ${idOf(a.name)} by ${who([a.member])}${a.label ? html`, labeled ${quoted(a.label)}` : ''}.
     ${a.paid ? `Paid in block ${int(a.paidHeight)}.` : noneKnown('payment to it', 'Not paid yet.')}</p></li>`;
 
-/** Lists the addresses that any member has reserved, oldest first. */
-function listAddresses() {
+/** Lists the addresses that any member has reserved, oldest first, if they or their labels contain query. */
+function listAddresses(query = '') {
   const addresses = [];
+  let typed = query;
   let page = null; // the most recently loaded page
   let error = null;
   let busy = false;
 
+  const matches = a => `${a.address}\n${a.label}`.toLowerCase().includes(query.toLowerCase());
+
   async function loadMore() {
     if (busy) return;
     busy = true;
+    error = null;
+    redraw();
+
+    const wanted = addresses.length + LIST_ROWS;
     try {
-      page = await fundsService.call('ListReceivingAddresses', { pageSize: LIST_ROWS, pageToken: page?.nextPageToken });
-      addresses.push(...page.receivingAddresses);
-      error = null;
+      do {
+        const pageToken = page?.nextPageToken;
+        page = await fundsService.call('ListReceivingAddresses', { pageSize: LIST_ROWS, pageToken });
+        addresses.push(...page.receivingAddresses.filter(matches));
+      } while (page.nextPageToken && addresses.length < wanted && isShown(view));
     } catch (e) {
       error = e;
     }
@@ -54,16 +69,21 @@ function listAddresses() {
     redraw();
   }
 
-  const redraw = show('Receiving addresses', () => html`
-    ${page?.addressWarning ? warningBox(page.addressWarning) : ''}
-    ${addresses.some(a => a.old) ? html`<p class="note warn-box">Don’t hand out old or retired addresses: former
-      members may be able to spend what they receive.</p>` : ''}
+  const none = () => query ? noneKnown('matching addresses', 'No address or label matches.')
+    : noneKnown('reserved addresses', 'No addresses have been reserved yet.');
+  const view = () => html`
+    ${state.wallet?.addressWarning ? warningBox(state.wallet.addressWarning) : ''}
+    <label>Search <small>Part of an address or label.</small>
+      <input type="search" autofocus spellcheck="false" .value=${query} @input=${e => typed = e.target.value}></label>
+    ${addresses.some(isOld) ? oldNote : ''}
     ${addresses.length ? scrolling('Addresses', html`<ul>${addresses.map(listRow)}</ul>`) : ''}
-    ${page && !addresses.length ? html`<p class="soft">
-      ${noneKnown('reserved addresses', 'No addresses have been reserved yet.')}</p>` : ''}
-    ${error ? html`<p class="bad" role="alert">Couldn’t load the addresses. ${sentence(error.message)}</p>` : ''}
-    <div class="row">${page?.nextPageToken ? html`<button @click=${loadMore}>Show more</button>` : ''}
-      ${closeButton()}</div>`);
+    ${busy || (page && !error && !addresses.length) ? html`<p class="soft">${busy ? 'Loading…' : none()}</p>` : ''}
+    ${error ? html`<p class="bad" role="alert">Couldn’t load the addresses. ${sentence(error.message)}
+      ${sentence(error.hint)}</p>` : ''}
+    <div class="row">${!error && !page?.nextPageToken ? ''
+      : html`<button @click=${loadMore}>${error ? 'Try again' : 'Show more'}</button>`}
+      ${closeButton(false)}<button class="main" @click=${() => listAddresses(typed.trim())}>Search</button></div>`;
+  const redraw = show('Receiving addresses', view);
   loadMore();
 }
 
@@ -76,8 +96,10 @@ function newAddress() {
     reserved = await fundsService.call('CreateReceivingAddress', { receivingAddress: { label }, requestId });
   };
 
-  const result = () => state.wallet?.addressWarning ? html`
-    ${warningBox(state.wallet.addressWarning)}<div class="row">${closeButton()}</div>` : html`
+  const warning = () => state.wallet?.addressWarning ||
+    (isOld(reserved) && 'the treasury key has changed, so don’t hand out this address. Reserve a new one');
+  const result = () => warning() ? html`
+    ${warningBox(warning())}<div class="row">${closeButton()}</div>` : html`
     ${qrCode(reserved.address)}
     <p class="address" role="status">${mono(reserved.address)}</p>
     <p class="soft">Before a large payment, ask another operator to confirm that this address appears in their own
@@ -106,7 +128,7 @@ export function receive() {
   const advice = mayReserve() ? 'Reserve a new address for each payment.' : 'No address to show.';
   return html`<section class="receive" aria-labelledby="receive-title">
     <div class="head"><h2 id="receive-title">Receive</h2>
-      <button class="link" @click=${listAddresses}>All addresses…</button></div>
+      <button class="link" @click=${() => listAddresses()}>All addresses…</button></div>
     ${addressWarning ? warningBox(addressWarning) : html`<p class="soft">${advice}</p>`}
     ${mayReserve() ? html`<div class="row"><button @click=${newAddress}>New address…</button></div>` : ''}</section>`;
 }

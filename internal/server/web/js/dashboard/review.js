@@ -58,7 +58,7 @@ export function miners({ name }) {
     lookups.set(name, entry);
     fundsService.listAll('ListBalanceTableRows', 'balanceTableRows', { parent: name })
       .then(rows => payeeTable('Miners', rows.map(r => ({ address: r.miner, amountSat: r.amountSat }))))
-      .catch(e => html`<span class="bad">Not verified: ${e.message}.</span>`)
+      .catch(e => html`<span class="bad">Not verified: ${e.message}. Retrying every minute.</span>`)
       .then(view => {
         entry.view = view;
         refresh();

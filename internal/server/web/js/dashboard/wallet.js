@@ -51,8 +51,8 @@ function pause() {
         already exist, and transactions that are already signed can still confirm.</p>
       ${state.approvedRequestCount ? html`<p class="warn">Pausing drops your approval of
         ${plural(state.approvedRequestCount, 'signing request')}. You’ll be asked again after you resume.</p>` : ''}
-      <label>Reason <small>Optional. All members can see it.</small>
-        <input maxlength="200" @input=${e => reason = e.target.value}></label>`,
+      <label>Reason <small>Optional. All members can see it, shortened to 200 bytes.</small>
+        <input @input=${e => reason = e.target.value}></label>`,
   });
 }
 
