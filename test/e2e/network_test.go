@@ -19,6 +19,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
 	"github.com/frostfed/frostfed/internal/testutil/daemons"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/rawpeer"
@@ -132,5 +133,11 @@ func TestMembersOnALinePayThroughEachOther(t *testing.T) {
 			}
 		}
 		return err
+	})
+
+	t.Run("dashboard", func(t *testing.T) {
+		page := browser.New(t)
+		page.Open(dashboardLink(f.Members[0]))
+		page.AwaitText("4 of 4 online", "bob direct", "carol forwarded by bob", "dave forwarded by bob and carol")
 	})
 }

@@ -5,16 +5,20 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/browser"
 	"github.com/frostfed/frostfed/internal/testutil/daemons"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 )
 
-var bumpAdvice = regexp.MustCompile(`bump payment (\d+) to (\d+) sat/vB`)
+var (
+	bumpAdvice = regexp.MustCompile(`bump payment (\d+) to (\d+) sat/vB`)
+	loginLink  = regexp.MustCompile(`http\S+#t=\S+`)
+)
 
 // TestCancellationWinsBelowOneSatPerVByte checks rules wallet-16 and wallet-20 with real daemons. Their Bitcoin node
 // estimates 0.5 sat/vB, but requires 1 sat/vB more for a replacement. The payee of a mistaken payout spends it
 // immediately: first at an ordinary fee, and then at a fee that the operators must outbid by following the printed
-// advice.
+// advice. They cancel the first one in their dashboards.
 func TestCancellationWinsBelowOneSatPerVByte(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
@@ -38,6 +42,7 @@ func TestCancellationWinsBelowOneSatPerVByte(t *testing.T) {
 	run("alice", "bitcoin-cli sendtoaddress ADDRESS 1", "")
 	r.node.Mine(t, 6)
 
+	page := browser.New(t)
 	var payee string
 	r.call(&payee, "getnewaddress")
 	r.write("wrong.csv", fmt.Sprintf("address,btc\n%s,0.9\n", payee))
@@ -50,7 +55,7 @@ func TestCancellationWinsBelowOneSatPerVByte(t *testing.T) {
 		wrong := r.awaitMempool("the payout and its child", 2, nil)
 		run("alice,bob", "frostfed admin pause --reason incident", "")
 		if c.id == "ordinary" {
-			run("alice,bob", "frostfed payout cancel "+c.id, "Pending")
+			r.cancelInDashboards(page)
 		} else {
 			run("alice,bob", "frostfed payout cancel --wait "+c.id+" 2> $USER.txt || test $? = 7", "")
 			run("alice", "frostfed status || true", "…must run 'frostfed payout bump --payment …' immediately")
@@ -67,11 +72,35 @@ func TestCancellationWinsBelowOneSatPerVByte(t *testing.T) {
 		run("alice", "frostfed payout cancel --wait "+c.id, "In force, but not final")
 		run("alice,bob", "frostfed admin resume", "")
 	}
+	page.AwaitText("ordinary Replaced Original ruled out", "expensive Replaced Original ruled out")
 	var received float64
 	r.call(&received, "getreceivedbyaddress", payee)
 	if received != 0 {
 		t.Errorf("the payee received %v BTC, want nothing", received)
 	}
+}
+
+// cancelInDashboards has alice propose canceling the only payout, and bob approve that.
+func (r *reading) cancelInDashboards(page *browser.Browser) {
+	r.t.Helper()
+	page.Open(dashboardLink(r.operators["alice"].Member))
+	page.AwaitText("Cancel…")
+	page.Click("Cancel…")
+	page.AwaitText("0.90000000 BTC to 1 address", "Propose cancellation")
+	page.Click("Propose cancellation")
+	page.AwaitText("1 of 2 approvals")
+
+	page.Open(dashboardLink(r.operators["bob"].Member))
+	page.AwaitText("Review and approve")
+	page.Click("Review and approve")
+	page.AwaitText("Approve proposal")
+	page.Click("Approve")
+	page.AwaitText("Being canceled, but may still be paid")
+}
+
+// dashboardLink starts a session on a member and returns its link.
+func dashboardLink(m *daemons.Member) string {
+	return loginLink.FindString(m.Run("dashboard", "--print"))
 }
 
 // spendOnwards spends the unconfirmed output at an address in the node's wallet, and pays an amount in sat.
