@@ -119,7 +119,11 @@ func TestBalanceTableIsNotAPayoutList(t *testing.T) {
 		t.Errorf("ParseList: %v, want %v", err, ErrFormat)
 	}
 
-	for file, want := range map[string]error{"miner,sat\n": ErrNoPayees, "miner,sat\n<a>,rest": ErrRest} {
+	for file, want := range map[string]error{
+		"miner,sat\n":         ErrNoPayees,
+		"miner,sat\n<a>,rest": ErrRest,
+		"<a>,0.00001000":      ErrFormat,
+	} {
 		if _, err := ParseBalances("f", withPayees(t, file)); !errors.Is(err, want) {
 			t.Errorf("ParseBalances(%q): %v, want %v", file, err, want)
 		}

@@ -84,7 +84,7 @@ var fixes = []struct {
 	{ErrNoPayees, "add at least one payee"},
 	{ErrTooManyPayees, "split the list"},
 	{ErrFormat, `use CSV with the header "address,sats" or "address,btc", ` +
-		`or for a payout, JSON {"payouts":[{"address":"...","sats":1000}]}`},
+		`or JSON {"payouts":[{"address":"...","sats":1000}]}`},
 }
 
 // fixFor returns err's hint, falling back to the default advice for its kind.
