@@ -13,6 +13,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/frostfed/frostfed/internal/base/textfile"
 )
 
 // Errors returned by [New].
@@ -87,7 +89,10 @@ func readCertFile(path string) ([]byte, error) {
 	if len(file) > maxCertFile {
 		return nil, fmt.Errorf("%s is larger than %d bytes", path, maxCertFile)
 	}
-	return file, err
+	if err != nil {
+		return nil, err
+	}
+	return textfile.Decode(file)
 }
 
 // transport returns the HTTP transport and base URL for the target.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/base/blocking"
-	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/textfile"
 )
 
 const (
@@ -42,7 +42,7 @@ func (c *Client) connections(ctx context.Context) (*http.Client, error) {
 	var cert []byte
 	if c.cfg.CertFile != "" {
 		var err error
-		read := func() ([]byte, error) { return durable.Read(c.cfg.CertFile, maxCertFile) }
+		read := func() ([]byte, error) { return textfile.Read(c.cfg.CertFile, maxCertFile) }
 		cert, err = blocking.Call(ctx, &c.files, read)
 		if err != nil {
 			return nil, fmt.Errorf("read node certificate: %w", err)
@@ -90,7 +90,7 @@ func (c *Client) connections(ctx context.Context) (*http.Client, error) {
 
 // CheckCertFile returns the error that New would return for a nonempty Config.CertFile.
 func CheckCertFile(path string) error {
-	cert, err := durable.Read(path, maxCertFile)
+	cert, err := textfile.Read(path, maxCertFile)
 	if err != nil {
 		return fmt.Errorf("read node certificate: %w", err)
 	}

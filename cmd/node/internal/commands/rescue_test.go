@@ -142,6 +142,8 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	t.Parallel()
 	w, prevout := newLostFederation(t)
 	w.run("", "descriptors").want(t, cli.ExitOK, `tpub\w+/5/\*`, `^treasury/1 +2 of `, "will miss funds")
+	saved := asUTF16(string(must.Get(os.ReadFile(w.path("recovery.json")))))
+	w.run("", "descriptors --own "+writeInput(t, saved)).want(t, cli.ExitOK)
 
 	plan := func(dir, flags string) outcome {
 		const order = " --scan @scan.json --signers alice,bob --fee-rate 10 --to " + rescueAddress
