@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -132,7 +133,7 @@ func TestAbandonedParseStops(t *testing.T) {
 		[]byte(`{"fees": [` + strings.Repeat(`{"address": "a", "sat": 1},`, 50_000)),
 	} {
 		alloc.Limit(t, 0, 0, 0, func() {
-			_, err := Parse(&expiring{Context: t.Context(), checks: 100}, data)
+			_, err := Parse(&expiring{Context: t.Context()}, data)
 			if !errors.Is(err, context.DeadlineExceeded) || hint.Of(err) == "" {
 				t.Errorf("Parse(%.30s…) = %v, want a timeout with a hint", data, err)
 			}
@@ -140,15 +141,14 @@ func TestAbandonedParseStops(t *testing.T) {
 	}
 }
 
-// An expiring context reports a timeout once it has been checked a number of times.
+// An expiring context reports a timeout once it has been checked 100 times.
 type expiring struct {
 	context.Context
-	checks int
+	checks atomic.Int64
 }
 
 func (e *expiring) Err() error {
-	e.checks--
-	if e.checks < 0 {
+	if e.checks.Add(1) > 100 {
 		return context.DeadlineExceeded
 	}
 	return nil
@@ -162,7 +162,7 @@ func largeAnswer(field string, rows int) []byte {
 	return append(data, "}}"...)
 }
 
-// BenchmarkAbandonedQuery fetches 1,000,000 miners with a timeout of 300 ms, and waits for the source to return.
+// BenchmarkAbandonedQuery fetches 1,000,000 miners, times out just after the download, and waits for the source.
 func BenchmarkAbandonedQuery(b *testing.B) {
 	data := largeAnswer("weights", 1_000_000)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -173,9 +173,7 @@ func BenchmarkAbandonedQuery(b *testing.B) {
 
 	b.ReportAllocs()
 	for b.Loop() {
-		ctx, cancel := context.WithTimeout(b.Context(), 300*time.Millisecond)
-		_, _ = source(ctx, block) // A fast machine may finish in time.
-		cancel()
+		_, _ = source(&expiring{Context: b.Context()}, block) // TestAbandonedParseStops checks the error.
 	}
 }
 
