@@ -182,6 +182,8 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
 	p.AwaitText("3 miners Paid 50.00000000 BTC", "Paid 50.00000000 BTC Recent paydays", "Up to date")
 	p.AwaitText("Proposal 1, started in block 202.") // the miners were paid in the next block
+	p.AwaitText("Payday 1: 3 miners", "The amount includes 0.0000")
+	p.WantNoText("includes 0.00000000 BTC")
 	p.WantNoText("Total balance", "No approved payouts yet", "In flight", "Cancel…", "history is unavailable")
 	p.CheckLayout("pool-after")
 	p.run(`document.querySelector('#pool summary').click()`)
