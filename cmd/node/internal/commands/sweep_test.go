@@ -52,8 +52,10 @@ func TestSweepIsExplainedAndOldAddressesAreMarked(t *testing.T) {
 		t.Errorf("an old address was printed without a warning: %q", retry.stderr)
 	}
 
-	// The reminder outlasts the sweep, and ends with the first new address.
+	// The reminder outlasts the sweep, and ends with the member's own first new address.
 	c.Mine(1)
+	bobs := strings.TrimSpace(all[1].run("wallet address", cli.ExitOK).stdout)
+	alice.until("wallet address --list", bobs)
 	alice.run("wallet balance", cli.ExitOK, `^spendable +1.4999\d+ BTC`, addressNote)
 	fresh := strings.TrimSpace(alice.run("wallet address", cli.ExitOK).stdout)
 	alice.run("wallet address --list", cli.ExitOK, old+" +old", fresh+" +current +member1 +not yet")
