@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"context"
 	"crypto/sha256"
 	"fmt"
 	"os"
@@ -120,8 +119,10 @@ func BenchmarkOpenPayouts(b *testing.B) {
 
 // BenchmarkLargePayout pays 3,000 rows with 'payout create --wait'. Use -benchtime 5x.
 func BenchmarkLargePayout(b *testing.B) {
-	w := newWalletBench(b, frostfedtest.WithValidator(func(context.Context, frostfed.Request) error { return nil }))
-	w.Fund(1_000_000_000)
+	w := newWalletBench(b)
+	for range 16 { // The payout takes several transactions, which each need a UTXO.
+		w.Fund(200_000_000)
+	}
 	list := []byte("address,sats\n")
 	for i := range 3000 {
 		list = fmt.Appendf(list, "%s,10000\n", daemons.Payee(fmt.Sprint(i)))
@@ -136,13 +137,13 @@ func BenchmarkLargePayout(b *testing.B) {
 		w.run(b, "member2", "payout", "create", path, "--id", id, "--yes")
 		w.run(b, "member1", "payout", "create", path, "--id", id, "--yes", "--wait")
 		w.AwaitBroadcast()
-		w.Mine(1)
+		w.Mine(6)
 	})
 }
 
 // BenchmarkLookUp finds the oldest of 2,000 signing requests by a short ID, and one of 900 addresses by its label.
 func BenchmarkLookUp(b *testing.B) {
-	w := newWalletBench(b, frostfedtest.WithValidator(func(context.Context, frostfed.Request) error { return nil }))
+	w := newWalletBench(b)
 	api := w.Server("member1").Client()
 	w.EnsureKey("k", frostfed.WithSuite(frostfed.Ed25519))
 	callConcurrently(b, 2000, func(i int) error {
