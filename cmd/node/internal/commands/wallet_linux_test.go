@@ -164,11 +164,15 @@ func BenchmarkLookUp(b *testing.B) {
 		w.run(b, "member1", "sign", "show", cli.Short(cli.IDOf(oldest.SigningRequests[0].Name)))
 	})
 
-	callConcurrently(b, 900, func(i int) error {
-		request := &pb.CreateReceivingAddressRequest{ReceivingAddress: &pb.ReceivingAddress{Label: fmt.Sprint("c", i)}}
-		_, err := w.Server(w.Names()[i%2]).Client().CreateReceivingAddress(b.Context(), request)
-		return err
-	})
+	for block := range 30 { // A member can only reserve so many addresses for each block.
+		callConcurrently(b, 30, func(i int) error {
+			address := &pb.ReceivingAddress{Label: fmt.Sprint("c", 30*block+i)}
+			request := &pb.CreateReceivingAddressRequest{ReceivingAddress: address}
+			_, err := w.Server(w.Names()[i%2]).Client().CreateReceivingAddress(b.Context(), request)
+			return err
+		})
+		w.Mine(1)
+	}
 	measureMembers(b, "label", func(b *testing.B) {
 		must.Get(api.ListReceivingAddresses(b.Context(), &pb.ListReceivingAddressesRequest{Filter: `label = "c7"`}))
 	})
