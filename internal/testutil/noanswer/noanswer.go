@@ -1,5 +1,5 @@
 // Package noanswer lists the ways for a call to a server outside the federation to get no answer, and injects them.
-// docs/development/testing.md says which calls are tested this way.
+// docs/development/testing.md says which calls aren't tested this way.
 package noanswer
 
 import (
