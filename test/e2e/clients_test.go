@@ -39,7 +39,8 @@ type reader struct {
 	names *strings.Replacer // replaces the guides' ports with free ones
 }
 
-// TestClientsWorkAsWritten starts the single-machine trial with real daemons and follows the integration guide on it.
+// TestClientsWorkAsWritten starts the single-machine trial with real daemons and follows the hot wallet guide and the
+// integration guide on it.
 func TestClientsWorkAsWritten(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
@@ -48,6 +49,8 @@ func TestClientsWorkAsWritten(t *testing.T) {
 		t.Helper()
 		return r.follow(t, section(t, clientsPage, heading))
 	}
+
+	r.followHotWallet(t)
 
 	follow("Before you start")
 	r.wantPaid(t, "week 47", follow("With curl"))

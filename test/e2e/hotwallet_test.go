@@ -1,0 +1,66 @@
+package e2e
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+const hotWalletPage = "../../docs/operations/hot-wallet.md"
+
+// followHotWallet follows the hot wallet guide on a new trial, tries its back end on harder cases, and then restores
+// the members' settings and the working directory.
+func (r *reader) followHotWallet(t *testing.T) {
+	r.run(t, `pushed=$PWD; for m in alice bob carol dave erin; do cp "$TRIAL/$m/config.toml" "$TRIAL/$m.toml"; done`)
+	audit := r.follow(t, string(readFile(t, hotWalletPage)))
+	balance := r.run(t, "fed alice wallet balance --json | jq '.totalSat | tonumber / 1e8'")
+	if !strings.HasSuffix(audit, "\ntrue\n"+balance) {
+		t.Errorf("the auditor saw\n%s\nwant a valid signature, and then the balance %s", audit, balance)
+	}
+
+	want := func(script, pattern string) {
+		t.Helper()
+		if got := r.run(t, script); !regexp.MustCompile(pattern).MatchString(got) {
+			t.Errorf("%s\nprinted\n%s\nwant %s", script, got, pattern)
+		}
+	}
+
+	// Repeated and invalid orders debit nothing.
+	want("backend withdraw w1 $PAYEE 250000 --customer ann", "OUTCOME_ACCEPTED")
+	want("! backend withdraw w1 $PAYEE 250001 --customer ann", "another withdrawal has that ID")
+	want("! backend withdraw w2 $PAYEE 250000 --customer ben", "balance is too low")
+	want("! backend withdraw w2 $PAYEE -5000 --customer ann", "HTTP 400")
+	want("! backend withdraw w2 nonsense 5000 --customer ann", "HTTP 400")
+
+	const payee = `{"address": "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", "amountSat": 250000}`
+	const payout = `{"kind": "spend", "spend": "payout", "reference": %q, "outputs": [%s]}`
+	verdicts := map[string]string{
+		fmt.Sprintf(payout, "w1", payee):                                   `"allow": true`,
+		`{"kind": "spend", "spend": "sweep"}`:                              `"allow": true`,
+		fmt.Sprintf(payout, "w2", payee):                                   `"allow": false, "retry_later"`,
+		fmt.Sprintf(payout, "cold1", payee):                                `"allow": false, "reason"`,
+		fmt.Sprintf(payout, "w1", payee+","+payee):                         `"allow": false, "reason"`,
+		fmt.Sprintf(payout, "w1", strings.Replace(payee, "250", "251", 1)): `"allow": false, "reason"`,
+		`{"kind": "spend", "spend": "payday"}`:                             `"allow": false, "reason"`,
+		`{"kind": "psbt"}`:                                                 `"allow": false, "reason"`,
+	}
+	for request, verdict := range verdicts {
+		want("backend validate <<< '"+request+"'", verdict)
+	}
+
+	// A coinbase output is credited, and taken back for good by a deep reorg. The deposit after it confirms again,
+	// though the node may have dropped it from its mempool.
+	want(`block=$(bitcoin-cli generatetoaddress 1 "$(backend address miner)" | jq -r '.[0]')
+		txid=$(bitcoin-cli sendtoaddress "$(backend address ben)" 2)
+		mine 6; until backend credit | grep ben; do sleep 1; done; backend credit`, `"miner" [1-9]`)
+	want(`bitcoin-cli invalidateblock "$block"
+		while backend credit | grep miner; do mine 6; done
+		raw=$(bitcoin-cli gettransaction "$txid" | jq -r .hex)
+		until backend credit | grep ben; do bitcoin-cli sendrawtransaction "$raw" || true; mine 6; done
+		until backend reconcile; do sleep 1; done`, `customers +299750000\n(.*\n)+difference +0\n$`)
+
+	r.run(t, `for m in alice bob carol dave erin; do
+			cp $m.toml $m/config.toml; fed $m admin stop; start $m; ready $m
+		done; cd "$pushed"`)
+}
