@@ -308,6 +308,8 @@ func (own *ownHost) newSwarm(
 	mux.KeepAliveInterval = defaultTiming.idle + 5*time.Second
 	mux.MeasureRTTInterval = 10 * time.Minute // these pings only tune stream windows
 	// Noise only delivers complete messages. At 1 kB/s, a message this size arrives before the heartbeat times out.
+	// A slow circuit with over 128 KiB in flight both ways can still go silent, because window updates are queued too.
+	// It's then reopened, and package acked retransmits the lost frames.
 	mux.MaxMessageSize = 4 << 10
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: muxer{(*yamux.Transport)(&mux)}}}
 

@@ -13,8 +13,7 @@ const (
 	// probeAfter is how long a forwarded peer can be silent before we probe it, in milliseconds.
 	probeAfter = 10_000
 
-	// remeasureAfter is how long we wait before probing a peer with a high round-trip estimate, in milliseconds (spec
-	// timing-1).
+	// remeasureAfter is how long we wait before probing a peer with a high round-trip estimate, in milliseconds.
 	remeasureAfter = 4 * 60_000
 
 	// remindEvery is the interval between Up events for a neighbor with a different roster, in milliseconds. One event

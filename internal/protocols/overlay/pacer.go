@@ -12,7 +12,7 @@ const (
 	// maxDiscountedWindow is the largest window in bytes that a link can reach by discounting external delay. It limits
 	// what a neighbor gains by misreporting when pings arrived. It also keeps a window, its last batch and the
 	// allowance within the 128 KiB that a drained yamux stream always accepts. Anything more could stall for a round
-	// trip, which would look like congestion.
+	// trip, which would look like congestion. As a result, 1 s of external delay limits a link to less than sourceRate.
 	maxDiscountedWindow = 128<<10 - MaxFrame - Allowance
 )
 

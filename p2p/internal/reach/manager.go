@@ -13,7 +13,7 @@
 //   - public.go uses AutoNAT to find out whether this node can be dialed.
 //   - relay.go runs the relay service, with high limits for members and low limits for other peers.
 //
-// docs/spec/transport.md gives an overview, with the main limits and timers.
+// docs/spec/transport.md gives an overview, with the limits on circuits.
 package reach
 
 import (
