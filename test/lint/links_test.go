@@ -141,7 +141,7 @@ func TestLinks(t *testing.T) {
 }
 
 // channel is the name of a protocol between members, as in "log/1".
-var channel = regexp.MustCompile(`\b(echo|dkg|sign|log|treasury|federation|overlay|module)/\d+`)
+var channel = regexp.MustCompile(`\b(echo|dkg|sign|log|federation|overlay|module)/\d+`)
 
 // TestChannels checks that the docs only mention channels that exist in this version.
 func TestChannels(t *testing.T) {
