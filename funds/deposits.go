@@ -57,6 +57,9 @@ func (w Wallet) PollDeposits(ctx context.Context, cursor uint64) (DepositPage, e
 // Deprecated: Use [Wallet.PollDeposits]. Deposits omits payments to retired keys, and doesn't report a deeper reorg,
 // after which it can return an Outpoint again.
 func (w Wallet) Deposits(ctx context.Context, after uint64, confirmations int) ([]LedgerEntry, error) {
+	if err := w.funds.Err(); err != nil {
+		return nil, err
+	}
 	if confirmations < 1 {
 		return nil, fmt.Errorf("confirmations must be at least 1, got %d", confirmations)
 	}
