@@ -281,7 +281,7 @@ func (r *Reactor) reportFailures(now protocols.Time, fx *module.Effects, unconfi
 }
 
 // isLeftToOthers reports whether the node only rejected a transaction for having version 3, as btcd always does, while
-// enough other members can broadcast it. That's expected, and doesn't need the operator's attention (spec wallet-15).
+// enough other members can broadcast it. That's expected, and doesn't need the operator's attention (spec chain-7).
 func (r *Reactor) isLeftToOthers(s submission) bool {
 	rejected, ok := errors.AsType[rejection](s.refusal)
 	return ok && rejected.IsAboutVersion() && s.tx.Version == 3 && r.module.chain.RelaysTRUC()
