@@ -8,7 +8,7 @@ import (
 )
 
 var repository = map[string]string{
-	"go.mod": "module example.com/lib\ngo 1.26\n",
+	"go.mod": "module example.com/lib\ngo 1.27\n",
 	"lib.go": `package lib
 		import ("example.com/lib/internal/inner"; "example.com/lib/blocks")
 		type Failure = inner.Hidden

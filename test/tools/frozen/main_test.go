@@ -8,7 +8,7 @@ import (
 )
 
 var repository = map[string]string{
-	"go.mod": "module example.com/lib\ngo 1.26\n",
+	"go.mod": "module example.com/lib\ngo 1.27\n",
 	listFile: "",
 	"log/log.go": `package log
 		import ("errors"; "fmt"; "math/rand"; "example.com/lib/fees")
