@@ -54,6 +54,9 @@ func TestNamedCommands(t *testing.T) {
 		}
 
 		for _, command := range commandsNamedIn(t, path) {
+			if command == "reserves ID CHALLENGE" {
+				continue // the message that a proof of reserves signs
+			}
 			count++
 			if err := checkCommandLine(root, command); err != nil {
 				t.Errorf("%s: frostfed %s: %v", path, command, err)
