@@ -6,12 +6,12 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// The mainnet checkpoint is the August 2025 block that Bitcoin Core 30 bases its assumeutxo snapshot on
-// (src/kernel/chainparams.cpp). You can confirm it with 'bitcoin-cli getblockhash 910000'. Move it forward with each
+// The mainnet checkpoint is the block that Bitcoin Core 31 bases its latest assumeutxo snapshot on
+// (src/kernel/chainparams.cpp). You can confirm it with 'bitcoin-cli getblockhash 935000'. Move it forward with each
 // release, because all later headers are verified on every startup and a forged branch could start at any of them.
 const (
-	mainnetCheckpointHeight = 910_000
-	mainnetCheckpointHash   = "0000000000000000000108970acb9522ffd516eae17acddcb1bd16469194a821"
+	mainnetCheckpointHeight = 935_000
+	mainnetCheckpointHash   = "0000000000000000000147034958af1652b2b91bba607beacc5e72a56f0fb5ee"
 )
 
 // Checkpoint returns the block that every chain on the given network must contain. For test networks, it's the genesis
