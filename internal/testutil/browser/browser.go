@@ -235,7 +235,7 @@ func (b *Browser) accessible(where string) {
 
 // axeVersion is the version of axe-core, the accessibility checker. These tests install it with npm, and it only runs
 // in their browser.
-const axeVersion = "4.14.1"
+const axeVersion = "4.14.2"
 
 // axe installs axe-core on first use and returns its source.
 var axe = sync.OnceValues(func() (string, error) { return npmFile("axe-core", axeVersion, "axe.min.js") })
