@@ -61,7 +61,10 @@ func (o outcome) failure(t *testing.T) failure {
 	return f
 }
 
-var reasonRow = regexp.MustCompile("(?m)^\\| `(REASON_\\w+)` \\| (\\d) \\|")
+var (
+	exitCodeRow = regexp.MustCompile(`(?m)^\| (\d) \|.*`)
+	reasonName  = regexp.MustCompile(`REASON_\w+`)
+)
 
 // documentedReasons returns the exit code of each reason in the reference.
 func documentedReasons(t *testing.T) map[cli.Reason]int {
@@ -69,8 +72,10 @@ func documentedReasons(t *testing.T) map[cli.Reason]int {
 	page, err := os.ReadFile(repoRoot + "/docs/operations/reference.md")
 	must.Do(t, err)
 	codes := make(map[cli.Reason]int)
-	for _, row := range reasonRow.FindAllStringSubmatch(string(page), -1) {
-		codes[cli.Reason(row[1])] = must.Get(strconv.Atoi(row[2]))
+	for _, row := range exitCodeRow.FindAllStringSubmatch(string(page), -1) {
+		for _, name := range reasonName.FindAllString(row[0], -1) {
+			codes[cli.Reason(name)] = must.Get(strconv.Atoi(row[1]))
+		}
 	}
 	return codes
 }
