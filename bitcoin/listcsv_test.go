@@ -55,6 +55,8 @@ func TestUnclearTablesAreRefused(t *testing.T) {
 		{"refund address,btc\n<a>,0.25", 1, "not a valid header"},
 		{"address,btc,sats\n<a>,0.25,150000", 1, "more than one"},
 		{"address,btc,net_sat\n<a>,0.25,150000", 1, "more than one"},
+		{"address,amountSat,netSat\n<a>,150000,140000", 1, "more than one"},
+		{"address,sats,address2,sats2\n<a>,150000,<b>,150000", 1, "more than one"},
 		{"address,wallet address,btc\n<a>,<b>,0.25", 1, "more than one"},
 
 		{"address;btc\n<a>;1,234", 2, "could be a decimal"},
@@ -66,12 +68,15 @@ func TestUnclearTablesAreRefused(t *testing.T) {
 		{"address;btc\n<a>;1.234.56", 2, "not a positive number"},
 		{"address,sats\n<a>,\"1500,000\"", 2, "not a positive whole number"},
 		{"address,btc,invoice\n<a>,1,5", 2, "could be one amount"},
+		{"address,mbtc,label\n<a>,1 000,50", 2, "could be one amount"},
 		{"address,invoice,btc\n<a>,0,5", 2, "could be one amount"},
 
 		{"<b>,0.0015\naddress,btc\n<a>,0.25", 1, "above the header"},
 		{"also pay <b>\naddress,btc\n<a>,0.25", 1, "above the header"},
 		{"bob;0,0015\naddress;btc\n<a>;0,25", 1, "above the header"},
+		{"bob;25 000\naddress;sats\n<a>;1000", 1, "above the header"},
 		{"name,address,btc\nann,<a>,0.25\nbob,,0.25", 3, "is empty"},
+		{"name,address,btc,refund\nann,<a>,0.25,partial\nbob,,0.25,total", 3, "is empty"},
 		{"address,btc\n<a>,0.25\n,0.25", 3, "is empty"},
 		{"address,btc\n<a>,0.25\nand bob", 3, "has 1 columns"},
 		{"address,btc,\"note\n<b>,0.5,\"\n<a>,0.25,", 1, "multiple lines"},
@@ -84,6 +89,7 @@ func TestUnclearTablesAreRefused(t *testing.T) {
 
 		{"id,week 47\naddress;btc\n<a>;0.25", 1, "payout ID"},
 		{"Payout ID: week 47\naddress,btc\n<a>,0.25", 1, "payout ID"},
+		{"Payout-ID week 47\naddress,btc\n<a>,0.25", 1, "payout ID"},
 		{"PK\x03\x04\x14\x00\xff", 1, "workbook"},
 	}
 
@@ -99,6 +105,7 @@ func TestPayoutIDIsNotTakenForATitleOrHeader(t *testing.T) {
 	for file, want := range map[string]string{
 		"Payouts\nid;week 47\naddress;btc\n<a>;1":    "week 47",
 		",Payout ID:,week 47\n,address,btc\n,<a>,1":  "week 47",
+		"\u200bid,week 47\naddress,btc\n<a>,1":       "week 47",
 		"id,payout-address\naddress,btc\n<a>,1":      "payout-address",
 		"id ,address\n<a>,1.00000000":                "address",
 		"Ideal Inc\nid,address,btc\ninvoice 7,<a>,1": "",
