@@ -289,3 +289,73 @@ func TestDepositsSeesATheftWhileCatchingUp(t *testing.T) {
 		call.Wait()
 	})
 }
+
+// An import is posted late, at an old height, and may share its transaction with a deposit that was already delivered.
+func TestDepositFeedFollowsImportsThroughReorgs(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		m := &feedModel{bank: b, random: rand.New(rand.NewPCG(1, 0)), committee: 1}
+		m.payments = make(map[wire.OutPoint]feedPayment)
+		m.mine(10)
+		m.reserve()
+		r := &feedReader{books: make(map[string]booking)}
+
+		key := must.Get(queryFunds(b.context(), b.nodes[0].Funds, func(lc loopContext) (bitcoin.Key, error) {
+			key, _ := lc.Bitcoin.Chain.CurrentKey()
+			return key, nil
+		}))
+		missed := chainstate.Import{Key: key.PublicKey(), Path: bitcoin.Path{Branch: bitcoin.Receive, Index: 90}}
+		unwatched := feedAddress{script: must.Get(key.Derive(missed.Path)).Script, committee: 1}
+		b.change(func(chain *market.Market) {
+			tx := chain.PayMany(market.Output(m.addresses[0].script, 50_000), market.Output(unwatched.script, 60_000))
+			m.payments[wire.OutPoint{Hash: tx.TxHash()}] = feedPayment{to: m.addresses[0], amount: 50_000}
+			missed.OutPoint = wire.OutPoint{Hash: tx.TxHash(), Index: 1}
+			chain.Mine(chainstate.SafeDepth)
+		})
+		m.read(r)
+
+		m.pay() // holds back the import, whose row comes later
+		b.decide(chainstate.Name, chainstate.ImportProposal([]chainstate.Import{missed}))
+		m.read(r)
+		m.payments[missed.OutPoint] = feedPayment{to: unwatched, amount: 60_000}
+		m.mine(chainstate.SafeDepth)
+		m.read(r)
+
+		for range 2 {
+			b.change(func(chain *market.Market) { must.Do(t, chain.Reorg(chain.Depth(missed.OutPoint.Hash))) })
+			m.read(r)
+			m.mine(chainstate.SafeDepth)
+			m.read(r)
+		}
+		if _, ok := r.books[missed.OutPoint.String()]; !ok {
+			t.Error("the import wasn't delivered again")
+		}
+		m.read(&feedReader{books: make(map[string]booking)})
+	})
+}
+
+// One customer withdraws to another's address, so the treasury pays itself. Its change must not be credited.
+func TestDepositFeedCreditsAPayoutToACustomer(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		m := &feedModel{bank: b, random: rand.New(rand.NewPCG(1, 0)), committee: 1}
+		m.reserve()
+		m.payments = map[wire.OutPoint]feedPayment{b.fund(500_000): {to: feedAddress{committee: 1}, amount: 500_000}}
+		r := &feedReader{books: make(map[string]booking)}
+
+		ben := m.addresses[1]
+		payees := []bitcoin.Payee{{Script: ben.script, Amount: 70_000}}
+		b.payByAll(must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "w1", payees)))
+		b.mine(chainstate.SafeDepth)
+		b.change(func(chain *market.Market) {
+			m.payments[chain.Received(ben.script)[0].OutPoint] = feedPayment{to: ben, amount: 70_000}
+		})
+		m.read(r)
+
+		b.change(func(chain *market.Market) { must.Do(t, chain.Reorg(chainstate.SafeDepth)) })
+		m.read(r)
+		b.mine(chainstate.SafeDepth)
+		m.read(r)
+		if len(r.books) != 2 {
+			t.Errorf("the books are %v, want the deposit and the payout", r.books)
+		}
+	})
+}
