@@ -84,3 +84,20 @@ func TestInvitationIsRejectedWhileRecoveryCopyHangs(t *testing.T) {
 		t.Errorf("CheckFresh = %v, want a timeout", err)
 	}
 }
+
+// Release 0.2.0 ignored comments, so a member may be running with any.
+func TestStoredCharterOpensWhateverItsCommentsSay(t *testing.T) {
+	var network peering.Network
+	network.Listen = []string{"/ip4/127.0.0.1/tcp/9470"}
+	d, phrase := Dir(t.TempDir()), []byte("a passphrase for a test")
+	alice := must.Get(Dir(t.TempDir()).Init("alice", "", network, phrase, 10))
+	bob := must.Get(d.Init("bob", "", network, phrase, 10))
+	modules := []membership.ModuleSpec{{Name: membership.Name, Version: 1}}
+	charter := must.Get(membership.NewCharter("test", "", []*membership.Card{alice, bob}, modules))
+	text := fmt.Appendf(must.Get(charter.Text()), "# Replaces:\n# Federation ID: %s\n", strings.Repeat("ab", 32))
+	must.Do(t, os.WriteFile(filepath.Join(string(d), charterFile), text, 0o600))
+
+	if got, err := d.Charter(); err != nil || got.ID() != charter.ID() {
+		t.Errorf("Charter = %v, %v; want the stored charter", got, err)
+	}
+}

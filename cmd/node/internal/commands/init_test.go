@@ -266,6 +266,24 @@ func TestIdenticalSetupCanBeRepeated(t *testing.T) {
 	n.run("init --refund-address "+regtestRefund).want(t, cli.ExitError, "already belongs to federation test")
 }
 
+func TestCharterFileIsCheckedAgainstTheIDInItsComment(t *testing.T) {
+	t.Parallel()
+	alice, bob := newNode(t, "alice", 9470), newNode(t, "bob", 9471)
+	alice.run("create --name test --cards "+bob.cardFile(), cli.ExitOK)
+	charter := must.Get(datadir.Dir(alice.dir).Charter())
+	text, id := string(must.Get(charter.Text())), charter.ID().String()
+	edit := func(old, replacement string) string { return writeInput(t, strings.Replace(text, old, replacement, 1)) }
+	const refusal = "don't match the federation ID in its comment"
+
+	for _, file := range []string{edit("'test'", "'other'"), edit(id, id+"\n# Federation ID: "+id[1:])} {
+		bob.run("admin charter "+file, cli.ExitError, refusal)
+		bob.run("create --yes --charter "+file, cli.ExitError, refusal)
+	}
+	for _, comment := range []string{"", id + "\r", strings.ToUpper(id), id[:8] + "...", "checked by phone"} {
+		bob.run("create --yes --charter "+edit(id, comment), cli.ExitOK)
+	}
+}
+
 func TestInitOnlyWarnsAboutRealFundsOnMainnet(t *testing.T) {
 	n := newFreshNode(t, "")
 	for network, want := range map[string]bool{"mainnet": true, "signet": false} {
