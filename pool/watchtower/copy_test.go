@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -124,4 +126,43 @@ func BenchmarkDistantMirror(b *testing.B) {
 		}
 	}
 	b.ReportMetric(float64(requests.Load())/float64(b.N), "requests/op")
+}
+
+// 'pool watchtower --once' polls for as long as Copied grows, so it would never exit on a full disk.
+func TestFailedWriteIsNotProgress(t *testing.T) {
+	f := publishRewards(t, 1, 3)
+	watchtower.UseTransport(t, inMemory{f.Dir})
+	dir := t.TempDir()
+	must.Do(t, os.Symlink("unmounted", filepath.Join(dir, "balances")))
+	wt := must.Get(watchtower.New(watchtower.Config{
+		Federation: f.ID, Mirrors: []string{"http://mirror"}, Dir: watchtower.Dir(dir), Backend: new(fakeNode),
+	}))
+	_ = wt.Sync(t.Context()) // stores the other files
+	before := wt.Copied()
+
+	err := wt.Sync(t.Context())
+
+	if err == nil || wt.Status().Missing == 0 || wt.Copied() != before {
+		t.Errorf("Sync = %v with %d entries missing and %d files copied, want an error, a missing entry and no copies",
+			err, wt.Status().Missing, wt.Copied()-before)
+	}
+}
+
+// On a nearly full disk, each poll may replace the small "latest" file, and then fail to save the state.
+func TestRewrittenFileIsNotProgress(t *testing.T) {
+	f := publishRewards(t, 1, 3)
+	watchtower.UseTransport(t, inMemory{f.Dir})
+	dir := t.TempDir()
+	wt := must.Get(watchtower.New(watchtower.Config{
+		Federation: f.ID, Mirrors: []string{"http://mirror"}, Dir: watchtower.Dir(dir), Backend: new(fakeNode),
+	}))
+	must.Do(t, os.Mkdir(filepath.Join(dir, "watchtower-state"), 0o700))
+	_ = wt.Sync(t.Context()) // stores the statement
+	before := wt.Copied()
+
+	err := wt.Sync(t.Context())
+
+	if err == nil || wt.Copied() != before {
+		t.Errorf("Sync = %v with %d files copied, want an error and no copies", err, wt.Copied()-before)
+	}
 }
