@@ -30,7 +30,7 @@ const maxCopyErrors = 3
 func Copy(from Mirror, to Store, entries []Entry) error { return CopyWith(from, to, entries, inOrder) }
 
 // A Loop calls step for each number from 0 to n-1, in any order or concurrently, and returns once no call is running.
-// If any call fails, it returns one of the errors, and may skip other calls.
+// It may repeat calls. Unless a call has succeeded for every number, it returns one of their errors.
 type Loop func(n int, step func(i int) error) error
 
 func inOrder(n int, step func(int) error) error {

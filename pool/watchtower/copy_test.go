@@ -52,7 +52,7 @@ func TestLargeRewardIsCopiedWithBoundedConcurrency(t *testing.T) {
 		polls    int    // the most that may be needed
 	}{
 		{name: "a mirror that allows 16 requests", limit: 16, polls: 1},
-		{name: "a mirror that allows 4 requests", limit: 4, polls: 4},
+		{name: "a mirror that allows 4 requests", limit: 4, polls: 1},
 		{name: "a late shard", limit: 16, withheld: shard, polls: 2},
 		{name: "a late leaf", limit: 16, withheld: "/root-0", polls: 2},
 	} {

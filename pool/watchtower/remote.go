@@ -104,7 +104,7 @@ func (m httpMirror) Fetch(name string, limit int) ([]byte, error) {
 }
 
 // concurrently is a [pool.Loop]. A failure only stops one worker, so a mirror that allows fewer connections is left
-// with as many as it accepts.
+// with as many as it accepts. The steps that it refused are then repeated one at a time.
 func concurrently(n int, step func(int) error) error {
 	var next atomic.Int64
 	var workers sync.WaitGroup
@@ -121,7 +121,16 @@ func concurrently(n int, step func(int) error) error {
 		})
 	}
 	workers.Wait()
-	return cmp.Or(errs...)
+
+	if cmp.Or(errs...) == nil {
+		return nil
+	}
+	for i := range n { // A step that has succeeded finds its files in the store.
+		if err := step(i); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Node adapts a backend to [pool.Node], for use with [pool.Check].

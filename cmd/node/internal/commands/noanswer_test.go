@@ -114,8 +114,8 @@ func TestWatchtowerOnceContinuesWhileItMakesProgress(t *testing.T) {
 			"--chain-url", nodeURL, "--mirror", mirrorURL, "--federation", f.ID.String())
 	}
 
-	const shard = 6 // the last request
-	mirror.Fail(shard, "HTTP 429")
+	const index = 5 // the request for the balance table's index, which follows the fallback payout
+	mirror.Fail(index, "HTTP 429")
 	run().want(t, cli.ExitOK, "429")
 
 	must.Do(t, f.Dir.Remove("fallbacks"))
