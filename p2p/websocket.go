@@ -25,6 +25,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/blocking"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/textfile"
 )
 
 // WebSocket is for getting through firewalls that only allow web traffic. It carries the same bytes as a TCP
@@ -69,7 +70,7 @@ func (c Certificate) Check() error {
 }
 
 func (c Certificate) load() (*tls.Certificate, error) {
-	cert, err := tls.LoadX509KeyPair(c.CertFile, c.KeyFile)
+	cert, err := textfile.ReadKeyPair(c.CertFile, c.KeyFile)
 	if err != nil {
 		return nil, hint.Add(fmt.Errorf("load WebSocket certificate: %w", err),
 			"specify the full paths to the certificate chain and private key, both in PEM format")

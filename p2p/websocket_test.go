@@ -108,6 +108,21 @@ func TestUnreadableRenewedCertificateIsLogged(t *testing.T) {
 	})
 }
 
+func TestOversizedCertificateIsRefused(t *testing.T) {
+	const limit = 1 << 20
+	for _, name := range []string{"cert.pem", "key.pem"} {
+		for size, wantOK := range map[int64]bool{limit: true, limit + 1: false} {
+			dir := t.TempDir()
+			files, _ := writeCertificate(t, dir)
+			must.Do(t, os.Truncate(filepath.Join(dir, name), size))
+
+			if err := files.Check(); (err == nil) != wantOK {
+				t.Errorf("Check with %d bytes in %s = %v, want success = %t", size, name, err, wantOK)
+			}
+		}
+	}
+}
+
 func TestHungCertificateDoesNotBlockHandshakes(t *testing.T) {
 	t.Parallel()
 	hung := filepath.Join(kit.HungDrive(t), "key.pem")

@@ -6,11 +6,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -55,7 +53,7 @@ func (t Target) httpClient() (*http.Client, string, error) {
 	transport.MaxConnsPerHost = maxCalls
 
 	if t.CertFile != "" {
-		file, err := readCertFile(t.CertFile)
+		file, err := textfile.ReadPEM(t.CertFile)
 		if err != nil {
 			return nil, "", fmt.Errorf("read certificate: %w", err)
 		}
@@ -72,27 +70,6 @@ func (t Target) httpClient() (*http.Client, string, error) {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return c, base, nil
-}
-
-// maxCertFile fits a system's whole bundle of roots.
-const maxCertFile = 1 << 20
-
-// readCertFile reads a file of limited size, which may be a pipe.
-func readCertFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-
-	file, err := io.ReadAll(io.LimitReader(f, maxCertFile+1))
-	if len(file) > maxCertFile {
-		return nil, fmt.Errorf("%s is larger than %d bytes", path, maxCertFile)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return textfile.Decode(file)
 }
 
 // transport returns the HTTP transport and base URL for the target.

@@ -4,11 +4,14 @@ import (
 	"context"
 	"crypto/x509"
 	"log/slog"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/frostfed/frostfed/internal/testutil/kit"
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func selfSignedFor(t *testing.T, hosts ...string) *x509.Certificate {
@@ -45,6 +48,17 @@ func TestSelfSignedSubjectsDiffer(t *testing.T) {
 	second := selfSignedFor(t).Subject.String()
 	if first == second {
 		t.Errorf("two members have the subject %q, so Node.js trusts only one of them at a time", first)
+	}
+}
+
+func TestOversizedCertificateIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	c := certificate{certFile: filepath.Join(dir, CertFile), keyFile: filepath.Join(dir, KeyFile)}
+	must.Do(t, c.selfSign(noExpiry))
+	must.Do(t, os.Truncate(c.certFile, 1<<20+1))
+
+	if _, err := c.read(); err == nil || !strings.Contains(err.Error(), "larger than") {
+		t.Errorf("read = %v, want an error about the size", err)
 	}
 }
 
