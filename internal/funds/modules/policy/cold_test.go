@@ -17,7 +17,7 @@ func TestOnlyAPayoutsColdRowsAreExempt(t *testing.T) {
 	payout := policy.Spend{Kind: policy.KindPayout, Payees: rows}
 	payday := policy.Spend{Kind: policy.KindPayday, Payees: rows}
 	restTo := func(script []byte) policy.Spend { return policy.Spend{Kind: policy.KindPayout, Rest: script} }
-	tight := policy.Limits{Payee: 70, Spend: 70, Daily: 70, Allowed: [][]byte{bob}}
+	tight := policy.Limits{Payee: 70, Spend: 70, Daily: 70 + policy.ColdRowFee, Allowed: [][]byte{bob}}
 
 	cases := []struct {
 		limits policy.Limits
@@ -27,7 +27,8 @@ func TestOnlyAPayoutsColdRowsAreExempt(t *testing.T) {
 		{tight, payout, nil},
 		{policy.Limits{Payee: 69}, payout, policy.ErrPayeeLimit},
 		{policy.Limits{Spend: 69}, payout, policy.ErrSpendLimit},
-		{policy.Limits{Daily: 69}, payout, policy.ErrDailyLimit},
+		{policy.Limits{Daily: 69 + policy.ColdRowFee}, payout, policy.ErrDailyLimit},
+		{policy.Limits{Daily: policy.ColdRowFee - 1}, restTo(vault), policy.ErrDailyLimit},
 		{policy.Limits{Allowed: [][]byte{vault}}, payout, policy.ErrNotAllowed},
 		{tight, payday, policy.ErrPayeeLimit},
 		{tight, restTo(vault), nil},
@@ -58,15 +59,15 @@ func TestColdPayoutsMeetEveryOtherObstacle(t *testing.T) {
 		{held: wallet.ErrPaused, vote: policy.Approve, want: policy.WaitHeld},
 		{outflow: 100, vote: policy.RetryLater, want: policy.WaitValidator},
 	}
-	limits := policy.Limits{Daily: 100, Cold: map[string]bool{string(market.Script("alice")): true}}
+	limits := policy.Limits{Daily: 100 + policy.ColdRowFee, Cold: map[string]bool{string(market.Script("alice")): true}}
 	for _, c := range cases {
 		w := newWorld(t, limits, always(c.vote))
 		w.outflow = c.outflow
 		w.held = c.held
 
-		w.wantWait(w.open("a", 5000), c.want)
+		w.wantWait(w.open("a", 50_000), c.want)
 
-		if c.want == policy.WaitValidator && w.asked[0].Spend.Leaving() != 5000 {
+		if c.want == policy.WaitValidator && w.asked[0].Spend.Leaving() != 50_000 {
 			t.Errorf("the validator sees %+v, want the cold row", w.asked[0].Spend)
 		}
 	}
