@@ -2,7 +2,13 @@ package keystore
 
 import (
 	"bytes"
+	"errors"
 	"testing"
+
+	"filippo.io/age"
+	"filippo.io/age/armor"
+
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 func TestNewPassphraseMustBeAsItLooks(t *testing.T) {
@@ -36,6 +42,25 @@ func TestNewPassphraseMustBeAsItLooks(t *testing.T) {
 		if got, err := Decrypt(sealed, []byte(passphrase)); !bytes.Equal(got, []byte("seed")) {
 			t.Errorf("Decrypt with %+q = %q, %v; want the seed", passphrase, got, err)
 		}
+	}
+}
+
+// Release 0.2.0 uses Unicode 15, which leaves this passphrase as it is. Unicode 16 combines its two Kirat Rai signs.
+func TestFileFromAnOlderUnicodeVersionOpens(t *testing.T) {
+	const passphrase = "seven quiet \U00016d63\U00016d67 lamps"
+	recipient := must.Get(age.NewScryptRecipient(passphrase))
+	recipient.SetWorkFactor(1)
+	var sealed bytes.Buffer
+	text := armor.NewWriter(&sealed)
+	w := must.Get(age.Encrypt(text, recipient))
+	must.Get(w.Write([]byte("seed")))
+	must.Do(t, errors.Join(w.Close(), text.Close()))
+
+	if got, err := Decrypt(sealed.Bytes(), []byte(passphrase)); string(got) != "seed" {
+		t.Errorf("Decrypt = %q, %v; want the seed", got, err)
+	}
+	if _, err := Decrypt(sealed.Bytes(), []byte(passphrase+"!")); !errors.Is(err, ErrPassphrase) {
+		t.Errorf("Decrypt with a wrong passphrase = %v, want %v", err, ErrPassphrase)
 	}
 }
 
