@@ -24,7 +24,6 @@ const (
 var reasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_NOT_MEMBER:     "run 'frostfed status' to see this node's role and what it's waiting for",
 	pb.ErrorInfo_REASON_ENDED:          "run 'frostfed proposal list --all' to see the outcome",
-	pb.ErrorInfo_REASON_WRONG_KEY:      "choose a usable application key with the right suite from 'frostfed key list'",
 	pb.ErrorInfo_REASON_TIMEOUT:        timeoutHint,
 	pb.ErrorInfo_REASON_POLICY:         "check the spend against 'frostfed wallet limits' and the validator",
 	pb.ErrorInfo_REASON_NOT_APPROVED:   "run 'frostfed proposal list --all' to see the votes",

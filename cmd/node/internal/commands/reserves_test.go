@@ -28,6 +28,7 @@ func wantProofOfReserves(t *testing.T, node *kit.Bitcoin, prover, objector newOp
 	}{
 		"byte for byte": {prover, append(check, message+"8")},
 		id:              {prover, []string{"sign", "message", "audit-47", "--key", "treasury/1"}},
+		"exact form":    {prover, []string{"sign", "message", "frostfed reserves audit-47", "--key", "treasury/1"}},
 		"policy.allow":  {objector, []string{"sign", "message", message, "--key", "treasury/1"}},
 	} {
 		out, err := refused.operator.command("", refused.args...).CombinedOutput()
