@@ -192,7 +192,8 @@ func (b *bank) testLimits(t *testing.T) {
 	setLimits := func(l funds.Limits) error {
 		return funds.WalletOf(b.Member("member2")).SetLimits(rpctest.Context(t), l)
 	}
-	must.Succeed(t, "SetLimits", setLimits(funds.Limits{Payee: 50_000, Allowed: []string{address("ann")}}))
+	allowed, cold := []string{address("ann")}, []string{address("vault")}
+	must.Succeed(t, "SetLimits", setLimits(funds.Limits{Payee: 50_000, Allowed: allowed, Cold: cold}))
 	for _, bad := range []funds.Limits{{Daily: -1}, {Allowed: []string{"ann"}}} {
 		if setLimits(bad) == nil {
 			t.Errorf("SetLimits(%+v) = nil, want an error", bad)
@@ -204,7 +205,7 @@ func (b *bank) testLimits(t *testing.T) {
 		t.Errorf("daily_used_sat = %d, want the last payout and its fee", got.DailyUsedSat)
 	}
 	rpctest.WantEqual(t, "the limits", got,
-		&pb.Limits{PayeeSat: 50_000, AllowedAddresses: []string{address("ann")}, DailyUsedSat: got.DailyUsedSat})
+		&pb.Limits{PayeeSat: 50_000, AllowedAddresses: allowed, ColdAddresses: cold, DailyUsedSat: got.DailyUsedSat})
 
 	large := pay("ann", 50_001)
 	rpctest.RefusePrecondition(t, b.two.Approve, payout("large", large), pb.ErrorInfo_REASON_PAYEE_LIMIT)

@@ -66,5 +66,8 @@ func limitsText(limits *pb.Limits) string {
 	if count := len(limits.AllowedAddresses); count > 0 {
 		parts = append(parts, fmt.Sprintf("allowed addresses: %d", count))
 	}
+	if count := len(limits.ColdAddresses); count > 0 {
+		parts = append(parts, fmt.Sprintf("exempt cold addresses: %d", count))
+	}
 	return cmp.Or(strings.Join(parts, "; "), "none")
 }

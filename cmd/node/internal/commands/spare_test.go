@@ -108,7 +108,9 @@ func TestPreviewsAndStatusOfAnUnpaidSpare(t *testing.T) {
 	c := newCluster(t, 2,
 		frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)),
 		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Validator = nil }),
-		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) { cfg.Limits.Daily = 50_000_000 }))
+		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
+			cfg.Limits = funds.Limits{Daily: 50_000_000, Cold: []string{firstPayee}}
+		}))
 	all := terminalsOf(t, c)
 	alice := all[0]
 	_, card := alice.invite(c, "erin")
@@ -119,7 +121,8 @@ func TestPreviewsAndStatusOfAnUnpaidSpare(t *testing.T) {
 		"Vet a spare as carefully as a member", "Once 2 members of one committee", "not confirmed")
 	together(all, "member admit --spare --yes --wait "+card, "its operator must pay the deposit")
 
-	policy := []string{"validator:? +NONE", `spend limits:? +0\.50000000 BTC per 144 blocks`}
+	policy := []string{"validator:? +NONE", `spend limits:? +0\.50000000 BTC per 144 blocks; exempt cold addresses: 1`}
+	alice.run("wallet limits", cli.ExitOK, "^cold address +"+firstPayee)
 	erin.until("status", "no confirmed deposit for erin").want(t, cli.ExitNotReady, policy...)
 	for _, line := range policy {
 		erin.until("doctor", line)
