@@ -38,6 +38,16 @@ func (v *voter) Proposals() []module.OpenProposal {
 	return proposals
 }
 
+func (v *voter) IsOpen(id module.ProposalID) bool {
+	return slices.ContainsFunc(v.proposals, func(p *module.OpenProposal) bool { return p.ID == id })
+}
+
+// end removes a proposal from the log without paying it. Don't propose afterward, because that would reuse an ID.
+func (v *voter) end(p *module.OpenProposal) {
+	v.proposals = slices.DeleteFunc(v.proposals, func(other *module.OpenProposal) bool { return other == p })
+	v.policy.Desired(v)
+}
+
 func (v *voter) restart(limits policy.Limits) {
 	v.policy = policy.NewReactor(policy.ReactorConfig{Wallet: &v.wallet, Guard: &v.wallet, Limits: limits})
 	v.policy.CountVotes(v, spendOf)
@@ -294,4 +304,29 @@ func TestAllowanceIsTheRoomThatOtherModulesLeave(t *testing.T) {
 			t.Errorf("limits %+v: Allowance = %v, %v; want %v, %v", c.limits, total, payee, c.total, c.payee)
 		}
 	}
+}
+
+// TestEndedSpendsFreeTheirRoom checks rule policy-3, both for a spend that waits for room and for one that holds it.
+func TestEndedSpendsFreeTheirRoom(t *testing.T) {
+	v := newVoter(t, policy.Limits{Daily: 1000})
+	waiting := v.propose(600)
+	holding := v.proposeAndVote(600)
+	small := v.propose(400)
+	large := v.propose(600)
+	last := v.propose(1)
+	v.wantReview(waiting, module.ErrUndecided)
+	v.wantReview(small, module.ErrUndecided)
+	v.wantRetractions(holding.ID)
+
+	v.end(waiting)
+	v.wantRetractions()
+	v.wantReview(small, nil)
+	v.wantReview(large, module.ErrUndecided)
+	v.wantUsed(1000)
+
+	v.end(holding)
+	v.wantUsed(400)
+	v.wantReview(large, nil)
+	v.wantReview(last, module.ErrUndecided)
+	v.wantUsed(1000)
 }
