@@ -79,6 +79,9 @@ var ErrPrivateDHT = discovery.ErrPrivateDHT
 
 // CheckDHT returns an error unless the peer serves the DHT selected by publicNetwork (see Config.PublicNetwork).
 func (r Reached) CheckDHT(publicNetwork bool) error {
+	if len(r.supported) == 0 { // libp2p keeps the connection if identify fails
+		return errors.New("it didn't say whether it serves a DHT; the link may have stalled, so check again first")
+	}
 	return discovery.CheckDHT(r.supported, publicNetwork)
 }
 

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
+
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -40,6 +43,21 @@ func TestProbe(t *testing.T) {
 		}
 		if err := got.CheckDHT(false); err != nil {
 			t.Errorf("CheckDHT of a public member: %v, want no error", err)
+		}
+	})
+}
+
+func TestProbeCannotTellWhatAPeerServesWithoutIdentify(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		_, ids := roster(t, 2)
+		alice := start(t, config(t, "alice", ids))
+		alice.host.SetStreamHandler(identify.ID, func(s network.Stream) { s.Reset() })
+
+		got, err := prober(t).Dial(deadline(t), alice.ID(), alice.Addrs())
+		must.Do(t, err)
+
+		if err := got.CheckDHT(false); err == nil || !strings.Contains(err.Error(), "didn't say") {
+			t.Errorf("CheckDHT: %v, want an error that says that the peer didn't answer", err)
 		}
 	})
 }
