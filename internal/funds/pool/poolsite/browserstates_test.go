@@ -263,3 +263,29 @@ func TestTheLastPaymentIsAlwaysShownInFull(t *testing.T) {
 	s.AwaitText(txidAt(1214), txidAt(1200))
 	s.WantNoText("Last payment", "Show older")
 }
+
+// A link decides the page's path as well as the miner, and a proxy may serve the page under any spelling of its path.
+func TestALinkCannotPutShellSyntaxInTheSuggestedCommand(t *testing.T) {
+	s := newSite(t)
+	origin, fragment, _ := strings.Cut(s.link, "/#")
+	tests := []struct{ path, miner, want string }{
+		{path: "/my-pool_1", miner: ann, want: ann + " --mirror " + origin + "/my-pool_1/ --federation"},
+		{path: "/pool", miner: ann + ".$(ran)", want: "MINER --mirror " + origin + "/pool/ --federation"},
+		{path: "/;ran;", miner: ann, want: ann + " --mirror URL --federation"},
+		{path: "/$(ran)", miner: ann, want: ann + " --mirror URL --federation"},
+	}
+	for _, test := range tests {
+		s.intercept.Store(interceptor(func(_ http.ResponseWriter, r *http.Request) bool {
+			r.URL.Path = strings.TrimPrefix(r.URL.Path, test.path)
+			return false
+		}))
+
+		s.Open(origin + test.path + "/#" + fragment + "&miner=" + test.miner)
+		s.AwaitText(annsBalance)
+		openProofs(s.Browser)
+
+		if got := s.textOf(".command"); !strings.Contains(got, test.want) {
+			t.Errorf("under %s, the command is %q, want it to contain %q", test.path, got, test.want)
+		}
+	}
+}

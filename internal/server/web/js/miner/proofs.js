@@ -74,8 +74,10 @@ function fallbackCheck(r) {
 }
 
 function notChecked(statement, login) {
-  // The login may come from someone else's link, so don't let it inject shell syntax into the command below.
+  // The login and the path may come from someone else's link, so keep shell syntax out of the command below.
   const miner = /^[\w.]+$/.test(login) ? login : 'MINER';
+  const { href } = new URL('.', location);
+  const mirror = /^[\w.:/%~[\]-]+$/.test(href) ? href : 'URL';
   return html`<section><h2>Not checked</h2><ul class="notes soft">
     <li>That this federation is your pool’s. Its ID is <code>${statement.federation}</code></li>
     <li>That the UTXOs exist and are unspent, and that this is the latest statement.</li>
@@ -84,7 +86,7 @@ function notChecked(statement, login) {
       fallback payout.</li>
     <li>That this page is honest, since it comes from the same server as the files. The following command doesn’t rely
       on this page, and checks the UTXOs against your own Bitcoin node:
-      <code class="command">frostfed verify balance ${miner} <span>--mirror</span> ${new URL('.', location).href}
+      <code class="command">frostfed verify balance ${miner} <span>--mirror</span> ${mirror}
         <span>--federation</span> ${statement.federation} <span>--node</span></code></li></ul></section>`;
 }
 
