@@ -77,7 +77,7 @@ func TestDashboardAgreesWithTheCLIInEveryState(t *testing.T) {
 		row := browser.Eval[string](b, fmt.Sprintf(`[...document.querySelectorAll('li.payout, li.event, article')]
 			.map(row => row.innerText.replace(/\s+/g, ' ')).find(text => text.includes(%q)) ?? ''`, marker))
 		for _, phrase := range phrases {
-			if !strings.Contains(foldText(row), foldText(phrase)) {
+			if !hasPhrase(row, phrase) {
 				t.Errorf("the row for %q is %q, want it to contain %q", marker, row, phrase)
 			}
 		}
@@ -87,6 +87,11 @@ func TestDashboardAgreesWithTheCLIInEveryState(t *testing.T) {
 	b.CheckLayout("every-state")
 
 	s.checkNextPayday(b)
+}
+
+// hasPhrase only matches at the start of a word, so that "unconfirmed" doesn't pass for "confirmed".
+func hasPhrase(text, phrase string) bool {
+	return regexp.MustCompile(`\b` + regexp.QuoteMeta(foldText(phrase))).MatchString(foldText(text))
 }
 
 func foldText(text string) string { return strings.ReplaceAll(strings.ToLower(text), "’", "'") }
@@ -102,7 +107,7 @@ func eachValue[E interface {
 		value := E(values.Get(i).Number())
 		phrase, ok := phrases[value]
 		if !ok {
-			t.Errorf("the table doesn't say what the dashboard shows for %s", values.Get(i).FullName())
+			t.Errorf("the table doesn't say what the page shows for %s", values.Get(i).FullName())
 		}
 		f(value, phrase)
 	}

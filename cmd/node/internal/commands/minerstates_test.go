@@ -63,7 +63,7 @@ func TestMinersPageAgreesWithTheCLIInEveryState(t *testing.T) {
 			}
 			shown := browser.Eval[string](b, element+`?.innerText.replace(/\s+/g, ' ') ?? ''`)
 			for _, phrase := range append(match[1:], more...) {
-				if !strings.Contains(foldText(shown), foldText(phrase)) {
+				if !hasPhrase(shown, phrase) {
 					t.Errorf("the CLI prints %q, but the page shows %q, which lacks %q", match[0], shown, phrase)
 				}
 			}
