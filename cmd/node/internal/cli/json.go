@@ -1,46 +1,40 @@
 package cli
 
 import (
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"maps"
-	"reflect"
 
+	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 )
 
-// JSONParts is a JSON object whose values may be API messages or slices of them. A nil message is encoded as null,
-// and a nil slice as [].
+// jsonOf encodes a command's result. API messages at any depth are encoded as they are in the API. A nil message is
+// encoded as null, and a nil slice as [].
+func jsonOf(v any) ([]byte, error) {
+	messages := json.MarshalFunc[proto.Message](protojson.MarshalOptions{EmitDefaultValues: true}.Marshal)
+	return json.Marshal(v, json.WithMarshalers(messages), json.Deterministic(true), jsontext.AllowInvalidUTF8(true))
+}
+
+// JSONParts is a JSON object whose values may be API messages or slices of them.
 type JSONParts map[string]any
 
-// MarshalJSON encodes messages as the API does.
-func (parts JSONParts) MarshalJSON() ([]byte, error) {
-	object := make(map[string]json.RawMessage, len(parts))
-	for key, part := range parts {
-		raw, err := rawJSON(part)
-		if err != nil {
-			return nil, err
-		}
-		object[key] = raw
-	}
-	return json.Marshal(object)
+// JSONWith returns the JSON object of v, which may be nil, with extra fields. Commands use it for values that their
+// text output computes or fetches separately.
+func JSONWith(v any, extra JSONParts) json.Marshaler { return extendedObject{v, extra} }
+
+type extendedObject struct {
+	base  any
+	extra JSONParts
 }
 
-// JSONWith returns the JSON object of an API message with extra fields. Commands use it for values that their text
-// output computes or fetches separately.
-func JSONWith(m proto.Message, extra JSONParts) json.Marshaler { return extendedMessage{m, extra} }
-
-type extendedMessage struct {
-	message proto.Message
-	extra   JSONParts
-}
-
-func (e extendedMessage) MarshalJSON() ([]byte, error) {
-	body, err := jsonOf(e.message)
+func (e extendedObject) MarshalJSON() ([]byte, error) {
+	body, err := jsonOf(e.base)
 	if err != nil {
 		return nil, err
 	}
-	var fields map[string]json.RawMessage
-	if err := json.Unmarshal([]byte(body), &fields); err != nil {
+	var fields map[string]jsontext.Value
+	if err := json.Unmarshal(body, &fields); err != nil {
 		return nil, err
 	}
 
@@ -49,28 +43,7 @@ func (e extendedMessage) MarshalJSON() ([]byte, error) {
 		parts[key] = value
 	}
 	maps.Copy(parts, e.extra)
-	return parts.MarshalJSON()
-}
-
-func rawJSON(v any) (json.RawMessage, error) {
-	if m, ok := v.(proto.Message); ok && !m.ProtoReflect().IsValid() {
-		return json.RawMessage("null"), nil
-	}
-
-	list := reflect.ValueOf(v)
-	if list.Kind() != reflect.Slice || list.Type().Elem().Kind() == reflect.Uint8 {
-		body, err := jsonOf(v)
-		return json.RawMessage(body), err
-	}
-	items := make([]json.RawMessage, list.Len())
-	for i := range items {
-		item, err := rawJSON(list.Index(i).Interface())
-		if err != nil {
-			return nil, err
-		}
-		items[i] = item
-	}
-	return json.Marshal(items)
+	return jsonOf(parts)
 }
 
 // Facts converts the rows of [Fields] to the label and text pairs that the API uses in previews. Like Fields, it omits

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -98,30 +97,15 @@ func (a *App) printJSONError(reason Reason, problems []Explanation) error {
 		}
 	}
 
-	object := make(map[string]json.RawMessage)
-	if a.heldReport != nil {
-		report, err := jsonOf(a.heldReport)
-		if err != nil {
-			return err
-		}
-		if err := json.Unmarshal([]byte(report), &object); err != nil {
-			return err
-		}
-	}
-
-	var err error
-	object["error"], err = json.Marshal(jsonError{
+	failure := jsonError{
 		Reason:    reason,
 		Message:   strings.Join(messages, "\n"),
 		Hint:      strings.Join(hints, "\n"),
 		RequestID: a.RequestID,
 		Resource:  a.Resource,
 		ExitCode:  reason.ExitCode(),
-	})
-	if err != nil {
-		return err
 	}
-	return a.Show(object, nil)
+	return a.Show(JSONWith(a.heldReport, JSONParts{"error": failure}), nil)
 }
 
 // asksForJSON reports whether a command line includes --json. Cobra stops parsing at the first bad flag, which may come

@@ -192,13 +192,6 @@ func (v bondsView) print(w io.Writer) {
 // claimsFile is the name of the exported file that 'frostfed bond exit --claims' reads.
 const claimsFile = "exit.claims"
 
-// exportResult is the JSON output of 'frostfed bond status --export'.
-type exportResult struct {
-	Dir          string `json:"dir"`
-	FederationID string `json:"federationId"`
-	Proofs       int    `json:"proofs"`
-}
-
 // exportBonds writes the charter, a proof of each bond transaction, and every bond's exit claims to dir.
 func exportBonds(ctx context.Context, a *cli.App, c cli.MemberClient, v bondsView, dir string) error {
 	// The API only exposes the charter as part of an invitation.
@@ -245,11 +238,7 @@ func exportBonds(ctx context.Context, a *cli.App, c cli.MemberClient, v bondsVie
 	}
 
 	id := files.Charter.ID().String()
-	result := exportResult{
-		Dir:          dir,
-		FederationID: id,
-		Proofs:       len(files.Proofs),
-	}
+	result := cli.JSONParts{"dir": dir, "federationId": id, "proofs": len(files.Proofs)}
 	return a.Show(result, func(w io.Writer) {
 		fmt.Fprintf(w, "exported the charter and all bond transaction proofs to %s\n", cli.Clean(dir))
 		fmt.Fprintf(w, "next: anyone can run 'frostfed verify federation %s --federation %s'\n",

@@ -100,11 +100,6 @@ func (f relayFlags) settings(a *cli.App) config.File {
 	return file
 }
 
-// relayResult is the JSON output of 'frostfed relay'.
-type relayResult struct {
-	Seeds []string `json:"seeds"`
-}
-
 func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) error {
 	dir, dirErr := a.Dir()
 	file := f.settings(a)
@@ -132,7 +127,7 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 	process.LimitMemory(ctx, env.Log)
 
 	o.Started = func(addrs []string) {
-		err := a.Show(relayResult{addrs}, func(w io.Writer) {
+		err := a.Show(cli.JSONParts{"seeds": addrs}, func(w io.Writer) {
 			for _, addr := range addrs {
 				fmt.Fprintln(w, addr)
 			}

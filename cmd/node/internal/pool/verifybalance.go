@@ -3,7 +3,7 @@ package pool
 import (
 	"cmp"
 	"context"
-	"encoding/json"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -139,11 +139,7 @@ type balanceUTXO struct {
 type satList []bitcoin.Sat
 
 func (l satList) MarshalJSON() ([]byte, error) {
-	texts := []string{}
-	for _, sat := range l {
-		texts = append(texts, cli.Count(int64(sat)))
-	}
-	return json.Marshal(texts)
+	return json.Marshal([]bitcoin.Sat(l), json.StringifyNumbers(true))
 }
 
 // newBalanceView converts a report for display. position is nil if no Bitcoin node was used.
@@ -165,7 +161,6 @@ func newBalanceView(r *pool.Report, position *watchtower.Position) balanceView {
 		Unverified:   r.Unknown - r.Undecided,
 		FeeRate:      bitcoin.MinFeeRate,
 		MinCredit:    s.MinCredit,
-		UTXOs:        []balanceUTXO{},
 	}
 
 	if position == nil {

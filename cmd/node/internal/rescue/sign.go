@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/rescue"
 )
 
@@ -157,10 +158,7 @@ func checkDestination(federation *rescue.Federation, jobs []*rescue.Job, address
 }
 
 func (r *rescuer) showSigned(jobs []*rescue.Job, text string) error {
-	names := []string{}
-	for _, j := range jobs {
-		names = append(names, j.Name)
-	}
+	names := xslices.Map(jobs, func(j *rescue.Job) string { return j.Name })
 	return r.Show(map[string][]string{"signed": names}, func(w io.Writer) { fmt.Fprintln(w, text) })
 }
 
@@ -197,8 +195,8 @@ paths).`,
 			TxID string `json:"txid"`
 			File string `json:"file"`
 		}
-		done := []transaction{}
-		signatures := []string{}
+		var done []transaction
+		var signatures []string
 		var problems []error
 		for _, j := range jobs {
 			tx, path, err := dir.Finish(j)
@@ -212,10 +210,7 @@ paths).`,
 			}
 		}
 
-		result := struct {
-			Transactions []transaction `json:"transactions"`
-			Signatures   []string      `json:"signatures"`
-		}{done, signatures}
+		result := cli.JSONParts{"transactions": done, "signatures": signatures}
 		err = r.ShowReport(result, func(w io.Writer) {
 			for _, path := range signatures {
 				fmt.Fprintf(w, "Wrote the message signature to %s.\n", cli.Clean(path))

@@ -16,11 +16,6 @@ import (
 // maxVerifiedMessage is the message size limit, in bytes. It's larger than anything a federation will sign.
 const maxVerifiedMessage = 16 << 20
 
-// signatureResult is the JSON output of 'frostfed verify signature'.
-type signatureResult struct {
-	Valid bool `json:"valid"`
-}
-
 func verifySignatureCmd(a *cli.App) *cobra.Command {
 	var address, descriptor, suite, text, file string
 	var key publicKeyFlag
@@ -79,8 +74,7 @@ JSON: an object with one boolean field, valid.`,
 				return cli.Usage(err, "")
 			}
 
-			result := signatureResult{Valid: true}
-			return a.Show(result, func(w io.Writer) { fmt.Fprintln(w, conclusion) })
+			return a.Show(cli.JSONParts{"valid": true}, func(w io.Writer) { fmt.Fprintln(w, conclusion) })
 		},
 	}
 
