@@ -13,7 +13,6 @@ import (
 
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
 
 // MemberClient is a client for the node's API.
@@ -48,20 +47,6 @@ func (a *App) WithClient(work func(ctx context.Context, c MemberClient, args []s
 		}
 		return work(cmd.Context(), c, args)
 	}
-}
-
-// AdminClient is a client for the node's AdminService.
-type AdminClient = frostfedv1connect.AdminServiceClient
-
-// CallAdmin calls an AdminService method.
-func CallAdmin[Req, Res any](
-	ctx context.Context, a *App, m func(AdminClient, context.Context, *Req) (*Res, error), req *Req,
-) (*Res, error) {
-	c, err := a.Client()
-	if err != nil {
-		return nil, err
-	}
-	return m(c, ctx, req)
 }
 
 // refuseInvalidText is a client interceptor that reports an argument in the wrong encoding as a usage error. Otherwise

@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"html"
@@ -45,7 +46,7 @@ JSON: the API's CreateSessionResponse, plus loginUrl.`,
 		Example: `  frostfed dashboard
   frostfed dashboard --print --access read    # print a read-only login link
   frostfed dashboard --print --url https://member.example.org`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
 			level, err := parseAccessLevel(access)
 			if err != nil {
 				return err
@@ -63,7 +64,7 @@ JSON: the API's CreateSessionResponse, plus loginUrl.`,
 			}
 
 			req := &pb.CreateSessionRequest{AccessLevel: level}
-			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.CreateSession, req)
+			res, err := c.CreateSession(ctx, req)
 			if err != nil {
 				return err
 			}
@@ -82,7 +83,7 @@ JSON: the API's CreateSessionResponse, plus loginUrl.`,
 			}
 			result := cli.JSONWith(res, cli.JSONParts{"loginUrl": address})
 			return a.Show(result, func(w io.Writer) { fmt.Fprintln(w, address) })
-		},
+		}),
 	}
 	cmd.Flags().BoolVar(&printOnly, "print", false, "print the login link instead of opening a browser")
 	cmd.Flags().StringVar(&publicURL, "url", "", "the dashboard's `URL` behind a reverse proxy or forwarded port")

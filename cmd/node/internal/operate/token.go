@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -45,7 +46,7 @@ JSON: the API's CreateTokenResponse.`,
 		Example: `  (umask 077; frostfed admin token create dashboard --access read > dashboard.token)
   frostfed admin token create shop --access propose --expires 90d
   frostfed admin token create shop --access propose --key bridge`,
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
 			level, err := parseAccessLevel(access)
 			if err != nil {
 				return err
@@ -60,14 +61,14 @@ JSON: the API's CreateTokenResponse.`,
 				AccessLevel: level,
 				SigningKeys: xslices.Map(keys, cli.Keys.Name),
 			}
-			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.CreateToken, req)
+			res, err := c.CreateToken(ctx, req)
 			if err != nil {
 				return err
 			}
 
 			fmt.Fprintf(a.Err, "This token won't be shown again. It expires at %s.\n", cli.When(res.Token.ExpireTime))
 			return a.Show(res, func(w io.Writer) { fmt.Fprintln(w, res.Secret) })
-		},
+		}),
 	}
 
 	flags := cmd.Flags()
@@ -102,8 +103,8 @@ in the list until the space is needed. Restarting the daemon removes all session
 
 JSON: the API's ListTokensResponse.`,
 		Example: "  frostfed admin token list",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.ListTokens, new(pb.ListTokensRequest))
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
+			res, err := c.ListTokens(ctx, new(pb.ListTokensRequest))
 			if err != nil {
 				return err
 			}
@@ -118,7 +119,7 @@ JSON: the API's ListTokensResponse.`,
 			return a.Show(res, func(w io.Writer) {
 				cli.Table(w, "NAME STATE ACCESS ONLY-KEYS CREATED EXPIRES", xslices.Map(res.Tokens, row))
 			})
-		},
+		}),
 	}
 }
 
@@ -139,9 +140,8 @@ by approving them. Revoke the token again for a new list.
 
 JSON: the API's RevokeTokenResponse.`,
 		Example: "  frostfed admin token revoke dashboard\n  frostfed admin token revoke session:k3v7qd2m",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.RevokeToken,
-				&pb.RevokeTokenRequest{Name: args[0]})
+		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
+			res, err := c.RevokeToken(ctx, &pb.RevokeTokenRequest{Name: args[0]})
 			if err != nil {
 				return notRevokedError(a, err)
 			}
@@ -158,7 +158,7 @@ JSON: the API's RevokeTokenResponse.`,
 					cli.Clean(res.GetToken().GetName()))
 				printLeftOpen(w, a, res.GetLeftOpen())
 			})
-		},
+		}),
 	}
 }
 
