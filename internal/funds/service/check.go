@@ -89,7 +89,7 @@ func (s *Service) CheckPayout(
 
 	if out.Payout == nil {
 		others := s.otherPayouts(ctx, open)
-		out.Warnings, out.PossibleDuplicate = others.duplicates(own.PayoutID, orderTotal(request.GetOrder()))
+		out.Warnings, out.PossibleDuplicate = others.duplicates(own.PayoutID, OrderTotal(request.GetOrder()))
 		out.Warnings = append(out.Warnings, missingFundsWarnings(forecast.Missing)...)
 	}
 	return out, nil

@@ -3,7 +3,6 @@ package cli
 import (
 	"fmt"
 	"math"
-	"strconv"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
@@ -11,11 +10,6 @@ import (
 
 // AttemptSize returns the size of a payment attempt's transaction in vB.
 func AttemptSize(a *pb.Payment_Attempt) int64 { return bitcoin.Weight(a.Weight).VBytes() }
-
-// FeeRateText formats a fee rate given in sat/kvB as sat/vB.
-func FeeRateText(perKVB int64) string {
-	return strconv.FormatFloat(float64(perKVB)/1000, 'f', -1, 64) + " sat/vB"
-}
 
 // ParseFeeRate converts the value of --fee-rate from sat/vB, rounding up.
 func ParseFeeRate(satPerVByte float64) (bitcoin.SatPerKWU, error) {

@@ -18,23 +18,16 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-// maxPage is the API's maximum page size, which is large enough to list every member.
-const maxPage = 500
-
 func memberName(id protocols.NodeID) string { return "members/" + peer.ID(id).String() }
-
-func names(members []*pb.MemberRef) string {
-	return strings.Join(xslices.Map(members, (*pb.MemberRef).GetDisplayName), ", ")
-}
 
 // askMembers reports how the daemon reaches the other members.
 func (dc *doctorContext) askMembers(ctx context.Context) []Check {
 	if role := dc.status.Role; role == pb.Role_ROLE_DEPARTED || role == pb.Role_ROLE_OUTSIDER {
-		seen := "this node is not in the federation; its role is " + enumText(role, "ROLE_")
+		seen := "this node is not in the federation; its role is " + cli.EnumText(role, "ROLE_")
 		return append(ratePeering(dc.status.Peering), skipped("members", seen))
 	}
 
-	list, err := dc.Member.ListMembers(ctx, &pb.ListMembersRequest{PageSize: maxPage})
+	list, err := dc.Member.ListMembers(ctx, &pb.ListMembersRequest{PageSize: cli.PageSize})
 	if err != nil {
 		return failed("members", err, readLog)
 	}
@@ -58,7 +51,7 @@ func rateMember(m *pb.Member) Check {
 	case pb.Member_REACHABILITY_DIRECT:
 		return ok(name, "responds in %v", round(m.RoundTrip.AsDuration()))
 	case pb.Member_REACHABILITY_FORWARDED:
-		seen := "reached indirectly, through " + names(m.Forwarders)
+		seen := "reached indirectly, through " + strings.Join(cli.DisplayNames(m.Forwarders), ", ")
 		if m.Connection.GetPath() == pb.Connection_PATH_RELAYED {
 			return warning(name, seen+", because its relayed connection stalled recently",
 				"if this lasts well over ten minutes, add another seed node running 'frostfed relay'")
@@ -118,7 +111,7 @@ func (dc *doctorContext) checkSubmissions(context.Context) []Check {
 func rateDiagnosis(d *pb.Diagnosis) Check {
 	c := Check{
 		Name:    "health",
-		Verdict: Verdict(enumText(d.Level, "LEVEL_")),
+		Verdict: Verdict(cli.EnumText(d.Level, "LEVEL_")),
 		Seen:    d.Cause,
 		Action:  d.Action,
 		Detail:  d.Detail,
@@ -178,7 +171,7 @@ func rateUsage(usage []*pb.Usage) []Check {
 		}
 
 		action := cmp.Or(limitActions[u.Bound], "run 'frostfed doctor' from the same release as the daemon")
-		subject := enumText(u.Bound, "BOUND_")
+		subject := cli.EnumText(u.Bound, "BOUND_")
 		seen := fmt.Sprintf("%d of %d in use", u.Used, u.Limit)
 		switch {
 		case u.Used >= u.Limit:

@@ -10,6 +10,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/funds/service"
 )
 
 // A Review displays a proposal as the node describes it. Details and warnings belong in the node's description, where
@@ -86,7 +87,7 @@ func PrintOrder(w io.Writer, order *pb.PayoutOrder) {
 		rows = append(rows, []string{payee.Address, cli.BTC(payee.AmountSat)})
 	}
 	if len(rows) > 1 {
-		rows = append(rows, []string{"total", cli.BTC(PayeeTotal(order.Payees))})
+		rows = append(rows, []string{"total", service.OrderTotal(order).BTC()})
 	}
 	if order.GetRestAddress() != "" {
 		rows = append(rows, []string{order.RestAddress, "ALL REMAINING FUNDS"})
@@ -125,15 +126,6 @@ func PrintConflicts(w io.Writer, conflicts []*pb.OrderConflict) {
 			fmt.Fprintf(w, "and %d more rows\n", more)
 		}
 	}
-}
-
-// PayeeTotal returns the sum of the payees' amounts, in satoshis.
-func PayeeTotal(payees []*pb.Payee) int64 {
-	var sat int64
-	for _, payee := range payees {
-		sat += payee.AmountSat
-	}
-	return sat
 }
 
 // ProposalAuthor returns the name of the member or module that created a proposal.

@@ -19,6 +19,15 @@ func Read(dir string) ([]byte, error) {
 	return durable.Read(filepath.Join(dir, Name), recovery.MaxSize)
 }
 
+// Load reads and verifies the recovery file in dir.
+func Load(dir string) (*recovery.File, error) {
+	text, err := Read(dir)
+	if err != nil {
+		return nil, err
+	}
+	return recovery.Parse(text)
+}
+
 // CheckCopy returns nil if the copy at path matches the recovery file in the data directory dir. Otherwise, it returns
 // one of this package's errors or a file system error. It's read-only.
 func CheckCopy(dir, path string) error {
