@@ -40,14 +40,17 @@ func parseTreasuryKey(key []byte) (bitcoin.PublicKey, error) {
 	return bitcoin.PublicKey(key), nil
 }
 
+// An addressCodec converts the messages that contain addresses but no members, and so need no roster.
+type addressCodec struct{ network bitcoin.Network }
+
 // address returns the address for script, or "" if script is empty.
-func (r roster) address(script []byte) string {
-	address, _ := bitcoin.EncodeAddress(r.network, script) // the federation only pays and watches addresses
+func (c addressCodec) address(script []byte) string {
+	address, _ := bitcoin.EncodeAddress(c.network, script) // the federation only pays and watches addresses
 	return address
 }
 
-func (r roster) payee(p bitcoin.Payee) *pb.Payee {
-	return &pb.Payee{Address: r.address(p.Script), AmountSat: int64(p.Amount)}
+func (c addressCodec) payee(p bitcoin.Payee) *pb.Payee {
+	return &pb.Payee{Address: c.address(p.Script), AmountSat: int64(p.Amount)}
 }
 
 // stringOrEmpty formats a hash or outpoint, or returns "" for the zero value.

@@ -19,10 +19,9 @@ import (
 
 // EncodeChange encodes the change in p as a proposal to a funds module.
 func (s *Service) EncodeChange(p *pb.Proposal) (moduleName string, body []byte, err error) {
-	r := roster{network: s.info.Network} // funds changes never refer to a member
 	switch change := p.GetChange().(type) {
 	case *pb.Proposal_CreatePayout_:
-		body, err = r.encodeOrder(change.CreatePayout.GetPayoutId(), change.CreatePayout.GetOrder())
+		body, err = s.encodeOrder(change.CreatePayout.GetPayoutId(), change.CreatePayout.GetOrder())
 		return treasury.Name, body, err
 
 	case *pb.Proposal_Cancel_:
@@ -49,7 +48,7 @@ func (s *Service) EncodeChange(p *pb.Proposal) (moduleName string, body []byte, 
 		if !s.info.HasBonds {
 			return "", nil, funds.ErrNoBonds
 		}
-		if body, err = bonds.CloseProposal(r.network, change.CloseFederation.GetReserveAddress()); err != nil {
+		if body, err = bonds.CloseProposal(s.network, change.CloseFederation.GetReserveAddress()); err != nil {
 			return "", nil, rpc.Invalid("reserve_address: %v", err)
 		}
 		return bonds.Name, body, nil
@@ -120,16 +119,15 @@ func encodeImports(outputs []*pb.Proposal_ImportOutputs_Output) ([]byte, error) 
 // SetChange is the inverse of EncodeChange. It leaves the change unset if the proposal is malformed or isn't for a
 // funds module.
 func (s *Service) SetChange(p *pb.Proposal, moduleName string, body []byte) {
-	r := roster{network: s.info.Network} // funds changes never refer to a member
 	switch moduleName {
 	case bonds.Name:
-		if address, err := bonds.ParseProposal(r.network, body); err == nil {
+		if address, err := bonds.ParseProposal(s.network, body); err == nil {
 			closing := &pb.Proposal_CloseFederation{ReserveAddress: address}
 			p.Change = &pb.Proposal_CloseFederation_{CloseFederation: closing}
 		}
 	case treasury.Name:
 		if parsed, err := s.parseProposal(p.Name, body); err == nil {
-			r.setTreasuryChange(p, parsed)
+			s.setTreasuryChange(p, parsed)
 		}
 	case wallet.Name:
 		if parsed, err := wallet.ParseProposal(body); err == nil {
@@ -155,10 +153,10 @@ func (s *Service) SetChange(p *pb.Proposal, moduleName string, body []byte) {
 	}
 }
 
-func (r roster) setTreasuryChange(p *pb.Proposal, parsed treasury.Proposal) {
+func (c addressCodec) setTreasuryChange(p *pb.Proposal, parsed treasury.Proposal) {
 	switch parsed.Action {
 	case treasury.PayList:
-		order := r.order(parsed.List)
+		order := c.order(parsed.List)
 		order.Context = parsed.Context
 		if order.RestAddress != "" && p.State != pb.Proposal_STATE_APPROVED {
 			order.Payees = append(order.Payees, restPayee(order))

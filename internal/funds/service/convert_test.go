@@ -31,7 +31,7 @@ import (
 
 // newBondedService returns a service without a member, which is enough for conversions.
 func newBondedService() *Service {
-	return &Service{info: funds.Info{Network: bitcoin.Regtest, HasBonds: true, DowntimePenalty: 250}}
+	return &Service{info: funds.Info{HasBonds: true, DowntimePenalty: 250}, network: bitcoin.Regtest}
 }
 
 func TestEveryFundsStateHasAnEnumValue(t *testing.T) {

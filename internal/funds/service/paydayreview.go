@@ -14,7 +14,7 @@ import (
 const maxPaydayRows = 200
 
 // addPaydayDetails lists an open payday's largest payees, and warns if it's a repeat or makes a disputed table final.
-func (s *Service) addPaydayDetails(ctx context.Context, names roster, r rpc.Reviewer) error {
+func (s *Service) addPaydayDetails(ctx context.Context, r rpc.Reviewer) error {
 	status, err := s.funds.Pool().Status(ctx)
 	if err != nil || status.ProposedPayday == nil || rpc.ProposalName(status.ProposedPayday.Proposal) != r.Name {
 		return err // If it's nil, the proposal has just ended.
@@ -47,7 +47,7 @@ func (s *Service) addPaydayDetails(ctx context.Context, names roster, r rpc.Revi
 	slices.SortStableFunc(payees, func(a, b pool.Account) int { return cmp.Compare(b.Amount, a.Amount) })
 	r.Review.Columns = []string{"Miner", "BTC"}
 	for _, payee := range payees[:min(len(payees), maxPaydayRows)] {
-		r.Row(payee.ID.Text(names.network), payee.Amount.BTC())
+		r.Row(payee.ID.Text(s.network), payee.Amount.BTC())
 	}
 	return nil
 }

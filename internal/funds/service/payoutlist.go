@@ -9,16 +9,11 @@ import (
 )
 
 func (s *Service) ParsePayoutList(
-	ctx context.Context, request *pb.ParsePayoutListRequest,
+	_ context.Context, request *pb.ParsePayoutListRequest,
 ) (*pb.ParsePayoutListResponse, error) {
-	r, err := s.roster(ctx)
-	if err != nil {
-		return nil, err
-	}
-
-	list, err := bitcoin.ParseList(r.network, "list", []byte(request.GetText()))
+	list, err := bitcoin.ParseList(s.network, "list", []byte(request.GetText()))
 	if err == nil {
-		return &pb.ParsePayoutListResponse{Order: r.order(list), PayoutId: list.PayoutID}, nil
+		return &pb.ParsePayoutListResponse{Order: s.order(list), PayoutId: list.PayoutID}, nil
 	}
 
 	var bad *bitcoin.ListError

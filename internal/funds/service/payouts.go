@@ -24,7 +24,7 @@ import (
 )
 
 // encodeOrder encodes a payout order as a treasury proposal.
-func (r roster) encodeOrder(id string, o *pb.PayoutOrder) ([]byte, error) {
+func (c addressCodec) encodeOrder(id string, o *pb.PayoutOrder) ([]byte, error) {
 	if len(o.GetContext()) > treasury.MaxContext {
 		return nil, rpc.Invalid("context exceeds %d bytes", treasury.MaxContext)
 	}
@@ -32,15 +32,15 @@ func (r roster) encodeOrder(id string, o *pb.PayoutOrder) ([]byte, error) {
 	rows := xslices.Map(FixedPayees(o), func(p *pb.Payee) bitcoin.Row {
 		return bitcoin.Row{Address: p.GetAddress(), Amount: bitcoin.Sat(p.GetAmountSat())}
 	})
-	list, err := bitcoin.ParseOrder(r.network, id, rows, o.GetRestAddress())
+	list, err := bitcoin.ParseOrder(c.network, id, rows, o.GetRestAddress())
 	if err != nil {
 		return nil, rpc.Invalid("%v", hint.Inline(err))
 	}
 	return treasury.PayoutProposal(list, o.GetContext())
 }
 
-func (r roster) order(list bitcoin.PayoutList) *pb.PayoutOrder {
-	return &pb.PayoutOrder{Payees: xslices.Map(list.Payees, r.payee), RestAddress: r.address(list.Rest)}
+func (c addressCodec) order(list bitcoin.PayoutList) *pb.PayoutOrder {
+	return &pb.PayoutOrder{Payees: xslices.Map(list.Payees, c.payee), RestAddress: c.address(list.Rest)}
 }
 
 // restPayee returns the row that stands for an order's rest_address among a proposal's payees, so that an approver that
