@@ -3,6 +3,7 @@ package commands
 import (
 	"bytes"
 	"crypto/ed25519"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
 	"os"
@@ -104,6 +105,16 @@ func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 		want(t, cli.ExitError, "not valid")
 	outside("", "signature", signature, "--address", "nowhere", "--text", "week 47").
 		want(t, cli.ExitUsage, "invalid address")
+
+	// A descriptor accepts the same encodings as its first address, and can't call an unsupported signature invalid.
+	descriptor, err := key.Descriptor()
+	must.Do(t, err)
+	fromJSON := base64.StdEncoding.EncodeToString([]byte(signature))
+	for flag, signer := range map[string]string{"--address": address, "--descriptor": descriptor} {
+		outside("", "signature", fromJSON, flag, signer, "--text", "week 47").want(t, cli.ExitOK)
+		outside("", "signature", signature, flag, signer, "--text", "week 48").want(t, cli.ExitError)
+		outside("", "signature", "fulAAAA", flag, signer, "--text", "week 47").want(t, cli.ExitUsage, "not supported")
+	}
 
 	raw, err := key.Sign(t.Context(), id[:])
 	must.Do(t, err)

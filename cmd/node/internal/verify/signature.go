@@ -50,7 +50,8 @@ JSON: an object with one boolean field, valid.`,
 			conclusion := "the signature is valid"
 			switch {
 			case cmd.Flags().Changed("descriptor"):
-				proof := bitcoin.ReserveProof{Message: string(message), Descriptor: descriptor, Signature: args[0]}
+				signature := bip322Signature(args[0])
+				proof := bitcoin.ReserveProof{Message: string(message), Descriptor: descriptor, Signature: signature}
 				err = proof.Verify()
 				conclusion = "the descriptor's key signed this message; its owner and balance were NOT checked"
 			case cmd.Flags().Changed("address"):
@@ -66,7 +67,8 @@ JSON: an object with one boolean field, valid.`,
 				suite = strings.TrimPrefix(strings.ToLower(suite), "suite_")
 				err = verify.Signature(suite, key.raw, message, signature)
 			}
-			if errors.Is(err, verify.ErrSignature) || errors.Is(err, bitcoin.ErrBIP322) {
+			isRejected := errors.Is(err, verify.ErrSignature) || errors.Is(err, bitcoin.ErrBIP322)
+			if isRejected && !errors.Is(err, errors.ErrUnsupported) { // an unsupported signature may be valid
 				return cli.FailAs(cli.ReasonCheckFailed, err,
 					"check the key and the suite; the message must match byte for byte")
 			}
