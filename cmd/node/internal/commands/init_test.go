@@ -263,6 +263,9 @@ func TestIdenticalSetupCanBeRepeated(t *testing.T) {
 	for _, other := range []string{"--name other", "--payday-every 100", "--birthday 7"} {
 		n.run(create+" "+other).want(t, cli.ExitError, "already belongs to another federation")
 	}
+	for _, other := range []string{"--public-network", "--public-network --name other"} {
+		n.run(create+" "+other).want(t, cli.ExitError, "already belongs to federation test")
+	}
 	n.run("init --refund-address "+regtestRefund).want(t, cli.ExitError, "already belongs to federation test")
 }
 
