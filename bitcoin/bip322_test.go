@@ -53,6 +53,18 @@ func TestBIP322VectorsVerifyOnlyForTheirAddressAndMessage(t *testing.T) {
 	}
 }
 
+// The script engine's error for a wrong key-path signature has no text.
+func TestBIP322ErrorForAnotherMessageIsComplete(t *testing.T) {
+	script := must.Get(ParseAddress(Mainnet, bip322Taproot))
+
+	err := VerifyBIP322(script, []byte("another message"), bip322TaprootSignature)
+
+	const want = "verify BIP 322 signature: input 0: invalid signature"
+	if err == nil || err.Error() != want {
+		t.Errorf("error = %q, want %q", err, want)
+	}
+}
+
 func TestBIP322VectorsWithAndWithoutPrefix(t *testing.T) {
 	cases := make(map[string]int)
 	for line := range strings.Lines(string(must.Get(os.ReadFile("testdata/bip322.txt")))) {

@@ -21,6 +21,9 @@ type SignatureError struct {
 }
 
 func (e *SignatureError) Error() string {
+	if e.Err == nil || e.Err.Error() == "" { // The engine gives no reason for a wrong key-path signature.
+		return fmt.Sprintf("input %d: %v", e.Input, ErrSignature)
+	}
 	return fmt.Sprintf("input %d: %v: %v", e.Input, ErrSignature, e.Err)
 }
 
