@@ -60,6 +60,9 @@ func (r *reader) followHotWallet(t *testing.T) {
 		until backend credit | grep ben; do bitcoin-cli sendrawtransaction "$raw" || true; mine 6; done
 		until backend reconcile; do sleep 1; done`, `customers +299750000\n(.*\n)+difference +0\n$`)
 
+	want("backend withdraw big $PAYEE 20000000 --customer ann", "above this member's daily limit")
+	want(`! backend withdraw cold2 "$COLD" 6000000000 --cold`, `the treasury is \d+ sat short`)
+
 	r.run(t, `for m in alice bob carol dave erin; do
 			cp $m.toml $m/config.toml; fed $m admin stop; start $m; ready $m
 		done; cd "$pushed"`)
