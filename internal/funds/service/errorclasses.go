@@ -1,8 +1,6 @@
 package service
 
 import (
-	"connectrpc.com/connect"
-
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/ledger"
@@ -52,25 +50,21 @@ func extendClasses(cs rpc.Classes) rpc.Classes {
 func insertClasses(cs rpc.Classes) rpc.Classes {
 	cs = cs.InsertBefore(rpc.ClassTimeout,
 		rpc.Class{
-			Code:   connect.CodeUnavailable,
 			Reason: pb.ErrorInfo_REASON_BITCOIN_NODE,
 			Hint:   "check the Bitcoin node, or try another member",
 			Errors: []error{funds.ErrBitcoinNode},
 		},
 		rpc.Class{
-			Code:   connect.CodeUnavailable,
 			Reason: pb.ErrorInfo_REASON_LEDGER_INCOMPLETE,
 			Hint:   "try again later, or try another member",
 			Errors: []error{ledger.ErrIncomplete},
 		},
 		rpc.Class{
-			Code:   connect.CodeUnavailable,
 			Reason: pb.ErrorInfo_REASON_NOT_READY,
 			Hint:   "try again later; if it keeps failing, check that the cursor is from this federation",
 			Errors: []error{funds.ErrCursor},
 		},
 		rpc.Class{
-			Code:   connect.CodeUnavailable,
 			Reason: pb.ErrorInfo_REASON_NOT_READY,
 			Hint:   "try again to resume the download; if they're offline or run 0.2.0, ask them for the file",
 			Errors: []error{funds.ErrTableNotFetched},
@@ -79,13 +73,11 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 
 	cs = cs.InsertBefore(rpc.ClassNoFunds,
 		rpc.Class{
-			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_NOT_IN_CHARTER,
 			Hint:   "bonds or a pool can't be added to an existing federation; create a new one with what you need",
 			Errors: []error{bonds.ErrNoBonds, funds.ErrNoPool},
 		},
 		rpc.Class{
-			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_REJECTED,
 			Hint:   "'frostfed status' names the members that must upgrade first; until then, " + payAnotherWayHint,
 			Errors: []error{treasury.ErrVersion},
@@ -94,61 +86,51 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 
 	cs = cs.InsertBefore(rpc.ClassPolicy,
 		rpc.Class{
-			Code:   connect.CodeAlreadyExists,
 			Reason: pb.ErrorInfo_REASON_PAYOUT_NEEDS_REVIEW,
 			Hint:   "only a different payment needs a new ID; " + payAnotherWayHint,
 			Errors: []error{treasury.ErrNeedsReview},
 		},
 		rpc.Class{
-			Code:   connect.CodeAlreadyExists,
 			Reason: pb.ErrorInfo_REASON_PAYOUT_CANCELED,
 			Hint:   "before you pay another way, ask the operators whether they already have",
 			Errors: []error{treasury.ErrCanceled},
 		},
 		rpc.Class{
-			Code:   connect.CodeUnknown,
 			Reason: pb.ErrorInfo_REASON_OUTCOME_UNKNOWN,
 			Hint:   payAnotherWayHint,
 			Errors: []error{treasury.ErrBeingCanceled},
 		},
 		rpc.Class{
-			Code:   connect.CodeUnavailable,
 			Reason: pb.ErrorInfo_REASON_NOT_READY,
 			Hint:   "try again later; " + payAnotherWayHint,
 			Errors: []error{funds.ErrPayoutPossible},
 		},
 		rpc.Class{
-			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_PAYEE_LIMIT,
 			Hint:   "pay that address less, or raise this member's policy.payee_limit",
 			Errors: []error{policy.ErrPayeeLimit},
 		},
 		rpc.Class{
-			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_SPEND_LIMIT,
 			Hint:   "pay less, or raise this member's policy.spend_limit",
 			Errors: []error{policy.ErrSpendLimit},
 		},
 		rpc.Class{
-			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_DAILY_LIMIT,
 			Hint:   "pay less, or raise this member's policy.daily_limit",
 			Errors: []error{policy.ErrDailyLimit},
 		},
 		rpc.Class{
-			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_PAYEE_NOT_ALLOWED,
 			Hint:   "check the address, or add it to this member's policy.allow_list",
 			Errors: []error{policy.ErrNotAllowed},
 		},
 		rpc.Class{
-			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_REST_NOT_ALLOWED,
 			Hint:   `to empty the treasury, a quorum must override this, or add "rest" to policy.allow and restart`,
 			Errors: []error{policy.ErrRest},
 		},
 		rpc.Class{
-			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_VALIDATOR_REFUSED,
 			Hint:   "check the spend against this member's validator rules",
 			Errors: []error{policy.ErrValidator},
@@ -157,7 +139,6 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 
 	cs = cs.InsertBefore(rpc.ClassRequestIDReused,
 		rpc.Class{
-			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_REFUND_ADDRESS,
 			Hint:   "ask the joining node's operator for a new card with a valid refund address",
 			Errors: []error{bonds.ErrRefundAddress},
@@ -166,19 +147,16 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 
 	cs = cs.InsertBefore(rpc.ClassWeakensFederation,
 		rpc.Class{
-			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_TOO_LATE,
 			Hint:   "check what was paid, and don't pay it again",
 			Errors: []error{treasury.ErrTooLate, wallet.ErrTooLate},
 		},
 		rpc.Class{
-			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_FEDERATION_CLOSED,
 			Hint:   "closing can't be undone; create a new federation if you need one",
 			Errors: []error{bonds.ErrClosed},
 		},
 		rpc.Class{
-			Code:   connect.CodeFailedPrecondition,
 			Reason: pb.ErrorInfo_REASON_UNRECOGNIZED_SPEND,
 			Hint:   "the operators must follow 'FrostfedUnrecognizedSpend' in docs/operations/monitoring.md",
 			Errors: []error{wallet.ErrUnrecognizedSpend},
@@ -188,13 +166,11 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 	// ErrUnpaid is also an ErrQuota, so it must come before the temporary limits.
 	cs = cs.InsertBefore(rpc.ClassKeyLimit,
 		rpc.Class{
-			Code:   connect.CodeResourceExhausted,
 			Reason: pb.ErrorInfo_REASON_LIMIT_REACHED,
 			Hint:   "a quorum can raise it with 'frostfed wallet watch --unpaid NUMBER'",
 			Errors: []error{treasury.ErrUnpaid},
 		},
 		rpc.Class{
-			Code:   connect.CodeResourceExhausted,
 			Reason: pb.ErrorInfo_REASON_BUSY,
 			Hint:   "for more addresses per block, a quorum can run 'frostfed wallet watch --gap-limit NUMBER'",
 			Errors: []error{treasury.ErrQuota},
@@ -203,13 +179,11 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 
 	cs = cs.InsertBefore(rpc.ClassBusy,
 		rpc.Class{
-			Code:   connect.CodeResourceExhausted,
 			Reason: pb.ErrorInfo_REASON_LIMIT_REACHED,
 			Hint:   "import fewer outputs at a time",
 			Errors: []error{chainstate.ErrLimit},
 		},
 		rpc.Class{
-			Code:   connect.CodeResourceExhausted,
 			Reason: pb.ErrorInfo_REASON_LIMIT_REACHED,
 			Hint:   "keep the reward's current balance table",
 			Errors: []error{poolstate.ErrLimit},

@@ -97,7 +97,7 @@ func TestEveryModuleErrorHasAClass(t *testing.T) {
 
 func TestErrorsDoNotEchoLongInput(t *testing.T) {
 	err := SigningClasses.ToStatus(t.Context(), Invalid("%s", strings.Repeat("\x1b", 1<<20)))
-	if text := err.Error(); len(text) > 4*maxErrorText || strings.Contains(text, "\x1b") {
+	if text := err.Error(); len(text) > 4096 || strings.Contains(text, "\x1b") {
 		t.Errorf("the error has %d bytes and begins with %.40q, want a short and printable text", len(text), text)
 	}
 }
