@@ -13,6 +13,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -36,10 +37,10 @@ func (c *ChainFlags) IsSet() bool {
 	return cmp.Or(c.URL, c.CookieFile, c.User, c.PasswordFile, c.CertFile) != ""
 }
 
-// ChainConfig returns the configuration for the Bitcoin node selected by flags. Without flags, it uses the one
+// chainConfig returns the configuration for the Bitcoin node selected by flags. Without flags, it uses the one
 // configured in the data directory, falling back to the current user's Bitcoin Core. Flags are never merged with
 // config.toml, which could send one node's credentials to another.
-func ChainConfig(a *App, network string, flags ChainFlags) (config.File, error) {
+func chainConfig(a *App, network string, flags ChainFlags) (config.File, error) {
 	file := config.Default(network)
 	node := flags.Chain
 	namesNode := node.URL != "" || node.CookieFile != "" || node.User != "" || node.PasswordFile != ""
@@ -74,23 +75,26 @@ func ChainConfig(a *App, network string, flags ChainFlags) (config.File, error) 
 	return file, nil
 }
 
-// SyncedChain opens a Bitcoin backend and checks that it's ready. It also returns a function that closes the backend.
-func SyncedChain(ctx context.Context, a *App, network string, flags ChainFlags) (chain.Backend, func(), error) {
-	file, err := ChainConfig(a, network, flags)
+// OpenChain returns a client for the Bitcoin node selected by flags. It doesn't connect yet.
+func OpenChain(a *App, network string, flags ChainFlags) (*rpc.Client, error) {
+	file, err := chainConfig(a, network, flags)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	backend, closeChain, err := daemon.OpenChain(file)
-	if err != nil {
-		return nil, nil, err
-	}
+	return daemon.OpenChain(file)
+}
 
-	done := func() { _ = closeChain() } // the command already has its result by then
-	if err := backend.Ready(ctx); err != nil {
-		done()
-		return nil, nil, NotReady(err, "check the Bitcoin node, or specify a different one with --chain-url")
+// SyncedChain is like [OpenChain], but also checks that the Bitcoin node is ready.
+func SyncedChain(ctx context.Context, a *App, network string, flags ChainFlags) (*rpc.Client, error) {
+	backend, err := OpenChain(a, network, flags)
+	if err != nil {
+		return nil, err
 	}
-	return backend, done, nil
+	if err := backend.Ready(ctx); err != nil {
+		backend.Close()
+		return nil, NotReady(err, "check the Bitcoin node, or specify a different one with --chain-url")
+	}
+	return backend, nil
 }
 
 // A FullNode is a backend from [daemon.OpenChain]. A wrapper must embed this rather than [chain.Backend], or it would
@@ -101,8 +105,8 @@ type FullNode interface {
 }
 
 // WithProgress wraps a backend from [daemon.OpenChain] to show progress while a long chain's headers are read.
-func WithProgress(a *App, backend chain.Backend) FullNode {
-	return &progressNode{FullNode: backend.(FullNode), out: a.Err}
+func WithProgress(a *App, backend FullNode) FullNode {
+	return &progressNode{FullNode: backend, out: a.Err}
 }
 
 type progressNode struct {

@@ -19,15 +19,12 @@ import (
 // birthdayMargin is how many blocks another founder's Bitcoin node can lag and still consider the birthday final.
 const birthdayMargin = 6
 
-// OpenChain returns the Bitcoin backend configured in f, which must be valid, and a function that closes it. It doesn't
-// contact the Bitcoin node. The backend is nil if no network is set.
-func OpenChain(f config.File) (backend chain.Backend, closeChain func() error, err error) {
-	if f.Network == "" {
-		return nil, func() error { return nil }, nil
-	}
+// OpenChain returns a client for the Bitcoin node configured in f, which must be valid and have a network. It doesn't
+// contact the Bitcoin node.
+func OpenChain(f config.File) (*rpc.Client, error) {
 	network, err := bitcoin.ParseNetwork(f.Network)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 
 	client, err := rpc.New(rpc.Config{
@@ -39,9 +36,9 @@ func OpenChain(f config.File) (backend chain.Backend, closeChain func() error, e
 		CertFile:     f.Chain.CertFile,
 	})
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w: chain: %w", config.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: chain: %w", config.ErrInvalid, err)
 	}
-	return client, client.Close, nil
+	return client, nil
 }
 
 // AwaitSync blocks until the Bitcoin node is ready. It calls progress whenever the reason for waiting changes.

@@ -74,12 +74,14 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	backend, closeChain, err := OpenChain(o.File)
-	if err != nil {
-		return err
+	if o.File.Network != "" {
+		backend, err := OpenChain(o.File)
+		if err != nil {
+			return err
+		}
+		defer backend.Close()
+		fundsCfg.Chain = backend
 	}
-	defer func() { err = hint.Join(err, closeChain()) }()
-	fundsCfg.Chain = backend
 
 	cfg.Validator = o.Validator
 	if p := o.File.Policy; len(p.Validator) > 0 {

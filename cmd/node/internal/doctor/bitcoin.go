@@ -21,11 +21,11 @@ func (dc *doctorContext) checkBitcoin(ctx context.Context) []Check {
 		return []Check{skipped(name, noConfig)}
 	}
 
-	backend, closeBackend, err := daemon.OpenChain(*dc.config)
+	backend, err := daemon.OpenChain(*dc.config)
 	if err != nil {
 		return failed(name, err, daemon.ChainAdvice(err))
 	}
-	defer func() { _ = closeBackend() }() // only closes idle connections
+	defer backend.Close()
 
 	if err := backend.Ready(ctx); err != nil {
 		return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err))}
@@ -35,11 +35,9 @@ func (dc *doctorContext) checkBitcoin(ctx context.Context) []Check {
 		return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err))}
 	}
 
-	var policy chain.RelayPolicy
-	if relayer, isRelayer := backend.(chain.Relayer); isRelayer {
-		if policy, err = relayer.RelayPolicy(ctx, feeTarget); err != nil {
-			return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err))}
-		}
+	policy, err := backend.RelayPolicy(ctx, feeTarget)
+	if err != nil {
+		return []Check{problem(name, oneLine(err), daemon.ChainAdvice(err))}
 	}
 	var wallet *pb.WalletStatus
 	if dc.status != nil {

@@ -11,9 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
 )
@@ -141,15 +139,3 @@ func mirrorFailure(err error) error {
 }
 
 const fullNodeHint = "check the --chain flags, and that your Bitcoin node is on the pool's network"
-
-// openFullNode returns a client for a miner's or watchtower's Bitcoin node, and a function that closes it. It doesn't
-// connect yet.
-func openFullNode(a *cli.App, network bitcoin.Network, flags cli.ChainFlags) (chain.Backend, func(), error) {
-	file, err := cli.ChainConfig(a, network.String(), flags)
-	if err != nil {
-		return nil, nil, err
-	}
-	backend, closeChain, err := daemon.OpenChain(file)
-	closeNode := func() { _ = closeChain() } // the command already has its result by then
-	return backend, closeNode, err
-}

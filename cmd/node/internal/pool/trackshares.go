@@ -37,13 +37,13 @@ Bitcoin node, but doesn't need a federation node or any keys. See docs/operation
 			if config.Network, err = bitcoin.ParseNetwork(network); err != nil {
 				return cli.Usage(err, "")
 			}
-			backend, closeNode, err := openFullNode(a, config.Network, node)
+			backend, err := cli.OpenChain(a, config.Network.String(), node)
 			if err != nil {
 				return err
 			}
-			defer closeNode()
+			defer backend.Close()
 
-			return cli.AsDaemon(cmd.Context(), a, logFormat(a), func(ctx context.Context, env daemon.Env) error {
+			return cli.AsDaemon(cmd.Context(), a, "", func(ctx context.Context, env daemon.Env) error {
 				config.Logs = args[0]
 				config.Dir = args[1]
 				config.Node = backend

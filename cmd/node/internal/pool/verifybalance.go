@@ -59,11 +59,11 @@ the members suspect that their keys were stolen, which doesn't affect the exit c
 				return showBalance(a, report, nil)
 			}
 
-			backend, closeNode, err := openFullNode(a, verified.Network, node)
+			backend, err := cli.OpenChain(a, verified.Network.String(), node)
 			if err != nil {
 				return err
 			}
-			defer closeNode()
+			defer backend.Close()
 			query.Node = watchtower.Node(ctx, backend)
 			if err := backend.Ready(ctx); err != nil {
 				return cli.NotReady(err, fullNodeHint)

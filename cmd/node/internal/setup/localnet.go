@@ -93,11 +93,11 @@ func checkLocalnet(net daemon.Localnet) error {
 }
 
 func createLocalnet(ctx context.Context, a *cli.App, net daemon.Localnet, timeout time.Duration) error {
-	backend, closeChain, err := daemon.OpenChain(net.File)
+	backend, err := daemon.OpenChain(net.File)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = closeChain() }() // only closes idle connections
+	defer backend.Close()
 
 	syncCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
