@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"io"
 	"slices"
 	"strings"
 
@@ -17,22 +16,6 @@ import (
 
 // MemberClient is a client for the node's API.
 type MemberClient = *client.Client
-
-// A Method is an API method, such as MemberClient.GetStatus.
-type Method[Req, Res any] func(MemberClient, context.Context, *Req) (*Res, error)
-
-// Ask calls an API method and prints the response, using human to format it unless --json is set.
-func Ask[Req, Res any](cmd *cobra.Command, a *App, m Method[Req, Res], req *Req, human func(io.Writer, *Res)) error {
-	c, err := a.Client()
-	if err != nil {
-		return err
-	}
-	res, err := m(c, cmd.Context(), req)
-	if err != nil {
-		return err
-	}
-	return a.Show(res, func(w io.Writer) { human(w, res) })
-}
 
 // runFunc is the type of [cobra.Command.RunE].
 type runFunc = func(*cobra.Command, []string) error
