@@ -103,7 +103,7 @@ func (r resultJSON) toScan() (*Scan, error) {
 type utxoJSON struct {
 	TxID, ScriptPubKey, Desc string
 	Vout                     uint32
-	Amount                   float64 // in BTC; 53 bits are enough to represent any amount to the satoshi
+	Amount                   *float64 // in BTC; 53 bits are enough to represent any amount to the satoshi
 	Height                   bitcoin.Height
 	Coinbase                 *bool // since Bitcoin Core 25
 }
@@ -117,7 +117,10 @@ func (u utxoJSON) toUTXO() (UTXO, error) {
 	if err != nil {
 		return UTXO{}, errors.New("invalid scriptPubKey")
 	}
-	amount := math.Round(u.Amount * 1e8)
+	if u.Amount == nil {
+		return UTXO{}, errors.New("missing amount")
+	}
+	amount := math.Round(*u.Amount * 1e8)
 	if amount < 0 || amount > float64(bitcoin.MaxMoney) {
 		return UTXO{}, errors.New("invalid amount")
 	}
