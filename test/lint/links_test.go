@@ -65,7 +65,7 @@ var (
 	// the same with any verb and a quoted heading.
 	pointer = regexp.MustCompile(
 		`(?:(?:["']([A-Z][^"'\n]+)["']|[Ss]ee (?:step \d of )?([A-Z][\w ]*?)) in )?\b(docs/[\w/.-]+\.md)`)
-	symbol  = regexp.MustCompile(`[^\w\- ]`)
+	symbol = regexp.MustCompile(`[^\w\- ]`)
 	// file matches the path of a source file in the docs, relative to the root.
 	file = regexp.MustCompile("`((?:[\\w.-]+/)+[\\w-]+\\.(?:go|txt|proto|yml|yaml|pml|targets))`")
 )

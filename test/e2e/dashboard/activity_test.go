@@ -65,7 +65,8 @@ func TestRecentActivityShowsOutcomesNewestFirst(t *testing.T) {
 	p.awaitNewestActivity(`Pay "`+markup+`": 0.90000000 BTC to 1 address Refused`, "by dave", "carol", "voted no")
 
 	p.approve(slow, "carol", "dave")
-	p.awaitNewestActivity(`Pay "week 47": 0.03562000 BTC to 2 addresses Approved`, "carol", "dave", "voted yes", "seen ")
+	p.awaitNewestActivity(`Pay "week 47": 0.03562000 BTC to 2 addresses Approved`,
+		"carol", "dave", "voted yes", "seen ")
 	if rows := browser.Eval[int](p.Browser, `document.querySelectorAll('#activity li').length`); rows != 8 {
 		t.Errorf("the activity has %d rows, want 8", rows)
 	}
