@@ -114,6 +114,7 @@ func TestReadPassphrase(t *testing.T) {
 		{"first\r\nsecond\n", "first", true},
 		{"no newline", "no newline", true},
 		{"\ufeffwith a byte order mark\r\n", "with a byte order mark", true},
+		{"\xff\xfeU\x00T\x00F\x00\r\x00\n\x00", "UTF", true},
 		{"\ufeff\n", "", false},
 		{"\n", "", false},
 		{strings.Repeat("x", maxPassphrase+1), "", false},
