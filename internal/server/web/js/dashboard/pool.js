@@ -95,12 +95,13 @@ function address(pool) {
       balances too.</p>` : ''}`;
 }
 
-function undecidedNote(undecided) {
+/** Uses the pool's total, because a cancellation's fee leaves a reward with less than its coinbase paid. */
+function undecidedNote(pool, undecided) {
   if (!undecided.length) return '';
   const subject = undecided.length === 1 ? 'A reward is' : `${int(undecided.length)} rewards are`;
   return html`<div class="note warn-box"><h3>${subject} undecided</h3>
-    <p>${btc(sum(undecided.map(r => r.valueSat)))} can’t be paid out until a quorum agrees on how to divide it. To see
-      each member’s answer, run <code>frostfed pool rewards ${undecided[0].height}</code></p>
+    <p>${btc(pool.undecidedSat)} can’t be paid out until a quorum agrees on how to divide it. To see what’s missing,
+      run <code>frostfed pool rewards ${undecided[0].height}</code></p>
     <p><a href=${UNDECIDED_GUIDE} target="_blank">What to do if a reward stays undecided</a></p></div>`;
 }
 
@@ -143,6 +144,11 @@ function rewards(newestFirst) {
   return html`<ul>${shown.map(reward)}</ul>${shown.length < newestFirst.length ? moreButton('rewards') : ''}`;
 }
 
+function paydayWait(wait, isCanceling) {
+  const isForReplacement = isCanceling && wait.reason === 'REASON_UNCONFIRMED';
+  return isForReplacement ? html`The replacement is waiting until ${foreign(wait.endingEvent)}.` : until(wait);
+}
+
 /** A payday has the number of its proposal. Canceling it takes the number of its first payment. */
 function payday(p) {
   const first = state.payments.find(payment => payment.name === p.payment);
@@ -150,6 +156,7 @@ function payday(p) {
   const isCanceling = first?.cancellation === 'CANCELLATION_PENDING'; // the payday may still confirm
   const isStuck = ['STATE_BROKEN', 'STATE_ORPHANED', 'STATE_CONFLICTED'].includes(first?.state);
   const whyCanceled = isStuck ? 'Another transaction spent its funds.' : 'The operators canceled it.';
+  const batches = mayBeOutOfDate() ? 'the miners may have been paid since' : 'the payments to miners come next';
   const amount = btc(p.amountSat);
   const fees = p.state === 'STATE_PAID' ? html`${btc(p.feeSat)} in fees` : 'fees';
   const txids = html`<ul>${p.txids.map(txid => html`<li>${mono(txid)}</li>`)}</ul>`;
@@ -163,8 +170,8 @@ function payday(p) {
       Proposal ${idOf(p.proposal)}${p.height ? `, started in block ${int(p.height)}` : ''}.
       ${p.payment ? `Payment ${idOf(p.payment)}.` : ''}
       ${p.state === 'STATE_CANCELED' ? whyCanceled : html`The amount includes ${fees}.`}
-      ${isPaying && p.height ? 'Its first transaction has confirmed, and the payments to miners come next.' : ''}
-      ${first?.wait?.endingEvent ? until(first.wait) : ''}</p>
+      ${isPaying && p.height ? `Its first transaction has confirmed, and ${batches}.` : ''}
+      ${first?.wait?.endingEvent ? paydayWait(first.wait, isCanceling) : ''}</p>
     ${p.txids.length ? html`<details><summary>${plural(p.txids.length, 'transaction')}</summary>
       ${scrolling(`Transactions of payday ${idOf(p.proposal)}`, txids)}</details>` : ''}
     ${isPaying && first && mayCancel(first) ? html`<p>${cancelButton(first)}</p>` : ''}</li>`;
@@ -190,7 +197,7 @@ export function miningPool() {
   return html`<section id="pool" aria-labelledby="pool-title">
     <div class="head"><h2 id="pool-title">Mining pool ${pool.closing ? badge('closed', 'warn') : ''}</h2></div>
     ${outOfDateNote()}
-    ${undecidedNote(newestFirst.filter(isUndecided))}
+    ${undecidedNote(pool, newestFirst.filter(isUndecided))}
     ${disputeNote(newestFirst.filter(isDisputed))}
     <div class="card summary">
       ${owed(pool)}

@@ -123,7 +123,8 @@ const entry = (icon, title, amount, details) => html`<li class=${icon}>
 const detail = text => html`<p class="soft">${text}</p>`;
 
 const inFlightRow = sat => entry('pending', 'In flight', btc(sat),
-  detail('Approved, but not confirmed yet. It’s part of your balance, and your share of the fees will be deducted.'));
+  detail('Approved, but not confirmed in the pool’s records yet. It’s part of your balance, and your share of the ' +
+    'fees will be deducted.'));
 
 const TITLES = {
   credit: 'Block reward',
