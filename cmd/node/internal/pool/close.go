@@ -28,6 +28,10 @@ miner can lose up to about 15% of their balance.`,
 		if err != nil {
 			return err
 		}
+
+		if p.GetState() == pb.Proposal_STATE_OPEN {
+			return s.ShowDecision(p, "")
+		}
 		return s.ShowDecision(p, "The pool is closed. Run 'frostfed pool status' to see what's left to pay.")
 	})
 }
