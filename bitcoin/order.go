@@ -37,11 +37,11 @@ func ParseOrder(network Network, id string, rows []Row, rest string) (PayoutList
 		script, err := ParseAddress(network, row.Address)
 		if err != nil {
 			problems = append(problems, fmt.Errorf("payee %d: %w", number, err))
+		} else if err := checkPayee(script, row.Amount); err != nil {
+			problems = append(problems, fmt.Errorf("payee %d, %s: %w", number, row.Address, err))
 		} else if first, seen := numbers[string(script)]; seen {
 			problems = append(problems, fmt.Errorf("%w: payees %d and %d are both %s; combine their amounts",
 				ErrDuplicatePayee, first, number, row.Address))
-		} else if err := checkPayee(script, row.Amount); err != nil {
-			problems = append(problems, fmt.Errorf("payee %d, %s: %w", number, row.Address, err))
 		}
 		numbers[string(script)] = number
 		payees[i] = Payee{Script: script, Amount: row.Amount}
