@@ -307,8 +307,8 @@ type MemberServiceClient interface {
 	// the initial TYPE_STARTED event, and again after each TYPE_MISSED.
 	StreamEvents(context.Context, *v1.StreamEventsRequest) (*connect.ServerStreamForClient[v1.Event], error)
 	// Stops this member from signing with any key and from voting for spends. The only exceptions are proofs for new
-	// keys, bond transactions, and a pool's renewals and public files. The call doesn't depend on other members, and
-	// returns once the pause is on disk.
+	// keys, bond transactions and returns, cancellations that drop any payees, and a pool's renewals and public files
+	// (spec signer-17). The call doesn't depend on other members, and returns once the pause is on disk.
 	Pause(context.Context, *v1.PauseRequest) (*v1.PauseResponse, error)
 	// Ends this member's pause, and returns once the change is on disk.
 	Resume(context.Context, *v1.ResumeRequest) (*v1.ResumeResponse, error)
@@ -945,8 +945,8 @@ type MemberServiceHandler interface {
 	// the initial TYPE_STARTED event, and again after each TYPE_MISSED.
 	StreamEvents(context.Context, *v1.StreamEventsRequest, *connect.ServerStream[v1.Event]) error
 	// Stops this member from signing with any key and from voting for spends. The only exceptions are proofs for new
-	// keys, bond transactions, and a pool's renewals and public files. The call doesn't depend on other members, and
-	// returns once the pause is on disk.
+	// keys, bond transactions and returns, cancellations that drop any payees, and a pool's renewals and public files
+	// (spec signer-17). The call doesn't depend on other members, and returns once the pause is on disk.
 	Pause(context.Context, *v1.PauseRequest) (*v1.PauseResponse, error)
 	// Ends this member's pause, and returns once the change is on disk.
 	Resume(context.Context, *v1.ResumeRequest) (*v1.ResumeResponse, error)
