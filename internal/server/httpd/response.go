@@ -56,11 +56,11 @@ func (w *response) finishWrite(err error) {
 	_ = w.control.SetWriteDeadline(time.Time{}) // fails only if the connection is closed
 }
 
-// ignoreBody prepares to respond to a request without reading its body. If the body may be large, an HTTP/1 client may
-// still be sending it, and closing the connection immediately could reset it before the client reads the response. In
-// that case, the response is marked for linger, which closes the connection a little later.
+// ignoreBody prepares to respond to a request without reading its body. An HTTP/1 client may still be sending it, and
+// closing the connection immediately could reset it before the client reads the response. In that case, the response is
+// marked for linger, which closes the connection a little later.
 func (w *response) ignoreBody(r *http.Request) {
-	if r.ProtoMajor == 1 && (r.ContentLength < 0 || r.ContentLength > readPortion) {
+	if r.ProtoMajor == 1 && r.ContentLength != 0 {
 		w.lingers = true
 		w.Header().Set("Connection", "close")
 		w.Header().Set("Transfer-Encoding", "identity") // not chunked
