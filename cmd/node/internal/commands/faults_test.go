@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 	"google.golang.org/protobuf/proto"
@@ -33,6 +34,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -424,9 +426,8 @@ func newCommandInputs(t *testing.T) commandInputs {
 	node := newNode(t, "frank", 9471)
 	id := strings.Repeat("ab", 32)
 
-	// This is the master key of BIP 32's first test vector.
-	const xpub = "xpub661MyMwAqRbcFtXgS5sYJABqqG9YLmC4Q1Rdap9gSE8NqtwybGhePY2gZ29ESFjqJoCu1Rupje8YtGqsefD265TMg" +
-		"7usUDFdp6W1EGMcet8"
+	_, public := btcec.PrivKeyFromBytes([]byte{1})
+	key := must.Get(bitcoin.NewKey(bitcoin.Regtest, bitcoin.PublicKey(public.SerializeCompressed()), [32]byte{}))
 	proposal := &pb.Proposal{
 		Name:   "proposals/7",
 		State:  pb.Proposal_STATE_OPEN,
@@ -441,7 +442,7 @@ func newCommandInputs(t *testing.T) commandInputs {
 	parts := []*pb.Payout_Part{{State: pb.Payout_STATE_PAYING, Payment: "payments/12"}}
 	before := responses{
 		"CreateProposal":    proposal,
-		"GetKey":            &pb.Key{State: pb.Key_STATE_USABLE, OutputDescriptor: "tr(" + xpub + "/0/*)"},
+		"GetKey":            &pb.Key{State: pb.Key_STATE_USABLE, OutputDescriptor: key.Descriptor()},
 		"GetPayment":        &pb.Payment{Attempts: attempts},
 		"GetPayout":         &pb.Payout{State: pb.Payout_STATE_PAYING, Parts: parts},
 		"GetProposal":       proposal,
