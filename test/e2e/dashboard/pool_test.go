@@ -138,6 +138,7 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	p.cluster.Regtest().SetTime(time.Now()) // or miners would be warned of an old statement and history
 	p.mineReward()
 	p.AwaitText("Owed to miners 50.00000000 BTC Provisional 50.00000000", "Block 201 or later", "Up to date")
+	p.AwaitText("except for amounts too small to cover their fees")
 	p.CheckLayout("pool-before")
 
 	// The proxy mustn't keep the damaged files, but should keep the repaired ones.
@@ -204,11 +205,11 @@ func TestOperatorCancelsAPayday(t *testing.T) {
 	p.confirm("Propose cancellation")
 	p.AwaitText("Cancel payment 1")
 	p.approve(p.openProposals()[0].Name, "bob", "carol")
-	p.AwaitText("3 miners Being canceled, but may still be paid")
+	p.AwaitText("3 miners Being canceled, but may still be paid", "unless a payday that’s being canceled confirms")
 	p.CheckLayout("pool-canceling")
 	p.cluster.AwaitBroadcast()
 	p.cluster.Mine(1)
-	p.AwaitText("3 miners Canceled Original ruled out")
+	p.AwaitText("3 miners Canceled Original ruled out", "how to divide it. To see what’s missing")
 
 	link, _ := p.minersPage()
 	p.lookUp(link, address(t, 0), "a payday was canceled", "Nothing is assigned to this address")

@@ -121,7 +121,7 @@ func TestThePageDescribesEachKindOfActivity(t *testing.T) {
 		{"credit", amountField + `, "provisional": true`, "Block reward +0.00052000 BTC Block 1,200 · provisional"},
 		{
 			"credit", `, "unknown": "undecided"`,
-			"Block reward Unknown Block 1,200 The members haven’t divided this reward yet.",
+			"Block reward Unknown Block 1,200 The members haven’t divided this reward yet, or have to divide it again.",
 		},
 		{"credit", `, "unknown": "missing"`, "Block reward Unknown Block 1,200 This server doesn’t have the record."},
 		{"coinbase", amountField, "Paid in the coinbase 0.00052000 BTC Block 1,200" + txid},
@@ -187,6 +187,10 @@ func TestThePageSaysWhatTheHistoryCovers(t *testing.T) {
 		{"in flight", ann, http.StatusOK, with(`"0"`, `"999000000"`), "In flight 9.99000000 BTC"},
 		{"unknown", stranger, http.StatusOK, asUnknown(historyJSON()), unknownMiner},
 		{"unknown with an undecided reward", stranger, http.StatusOK, asUnknown(historyJSON(undecided)), unknownMiner},
+		{
+			"credit erased by a canceled payday", stranger, http.StatusOK,
+			asUnknown(historyWith(`"canceled": true`, undecided)), "unless the payday confirms before its cancellation",
+		},
 		{"unknown but in the statement", ann, http.StatusOK, asUnknown(historyJSON()), noActivity},
 		{"paid in the statement's block", ann, http.StatusOK, historyJSON(paymentJSON(1234)), "Block 1,234"},
 		{"paid after the statement", ann, http.StatusOK, historyJSON(paymentJSON(1235)), predates},

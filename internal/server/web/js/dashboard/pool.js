@@ -34,6 +34,11 @@ const REWARD_NOTES = {
 const isUndecided = reward => reward.state === 'STATE_UNDECIDED';
 const isDisputed = reward => reward.state === 'STATE_PROVISIONAL' && reward.reports.length > 0;
 
+const firstPayment = payday => state.payments.find(payment => payment.name === payday.payment);
+
+/** Reports whether a payday's cancellation is approved but unconfirmed, so that the payday may still confirm. */
+const isBeingCanceled = payday => firstPayment(payday)?.cancellation === 'CANCELLATION_PENDING';
+
 /** Returns the height at which a payday can first spend a reward. An imported reward has no block hash. */
 const maturesAt = reward => reward.blockHash ? reward.height + COINBASE_MATURITY - 1 : reward.height;
 
@@ -80,7 +85,8 @@ function fallbacks(pool) {
   if (mayBeOutOfDate()) return outlook('Unknown', 'This node may have missed newer UTXOs.');
   if (!pool.fallbacksCurrent) return outlook('Updating', 'The latest ones aren’t signed and published yet.', 'warn');
   if (Number(pool.undecidedSat)) return outlook('Up to date', 'They don’t cover undecided rewards.');
-  return outlook('Up to date', 'They pay the miners if the members disappear.', 'good');
+  return outlook('Up to date',
+    'They pay the miners if the members disappear, except for amounts too small to cover their fees.', 'good');
 }
 
 function address(pool) {
@@ -99,9 +105,10 @@ function address(pool) {
 function undecidedNote(pool, undecided) {
   if (!undecided.length) return '';
   const subject = undecided.length === 1 ? 'A reward is' : `${int(undecided.length)} rewards are`;
+  const unless = pool.recentPaydays.some(isBeingCanceled) ? ', unless a payday that’s being canceled confirms' : '';
   return html`<div class="note warn-box"><h3>${subject} undecided</h3>
-    <p>${btc(pool.undecidedSat)} can’t be paid out until a quorum agrees on how to divide it. To see what’s missing,
-      run <code>frostfed pool rewards ${undecided[0].height}</code></p>
+    <p>${btc(pool.undecidedSat)} can’t be paid out until a quorum agrees on how to divide it${unless}. To see what’s
+      missing, run <code>frostfed pool rewards ${undecided[0].height}</code></p>
     <p><a href=${UNDECIDED_GUIDE} target="_blank">What to do if a reward stays undecided</a></p></div>`;
 }
 
@@ -151,9 +158,9 @@ function paydayWait(wait, isCanceling) {
 
 /** A payday has the number of its proposal. Canceling it takes the number of its first payment. */
 function payday(p) {
-  const first = state.payments.find(payment => payment.name === p.payment);
+  const first = firstPayment(p);
   const isPaying = p.state === 'STATE_PAYING';
-  const isCanceling = first?.cancellation === 'CANCELLATION_PENDING'; // the payday may still confirm
+  const isCanceling = isBeingCanceled(p);
   const isStuck = ['STATE_BROKEN', 'STATE_ORPHANED', 'STATE_CONFLICTED'].includes(first?.state);
   const whyCanceled = isStuck ? 'Another transaction spent its funds.' : 'The operators canceled it.';
   const batches = mayBeOutOfDate() ? 'the miners may have been paid since' : 'the payments to miners come next';

@@ -67,7 +67,8 @@ function unrecognizedSpend({ unrecognizedSpendHeight: height }) {
 function noRecords({ history, report, statement }) {
   const isUnknown = history.status === 'unknown_miner' && !total(report) && !report.unverified;
   const isEmpty = !history.inFlight && !history.activity.length;
-  if (!isUnknown) return isEmpty ? note('No activity in this server’s records.') : '';
+  // Canceling a payday hides its credits, so the address may have had one.
+  if (!isUnknown || history.hasCanceled) return isEmpty ? note('No activity in this server’s records.') : '';
 
   const minimum = note(html`A new address that earns less than ${btc(statement.minCredit)} from a block isn’t always
     credited. If it isn’t, the amount goes to the other miners.`);
@@ -135,7 +136,7 @@ const TITLES = {
 };
 
 const UNKNOWN_REASONS = {
-  undecided: 'The members haven’t divided this reward yet.',
+  undecided: 'The members haven’t divided this reward yet, or have to divide it again.',
   missing: 'This server doesn’t have the record.',
 };
 
