@@ -262,7 +262,8 @@ func (v balanceView) print(w io.Writer) {
 		})},
 		{"no fallback", v.uncoveredText()},
 		{"threshold", cli.UnlessZero(int64(v.Threshold), func(sat int64) string {
-			return fmt.Sprintf("%s at %v; rises with the fee rate", cli.Amount(sat), v.FeeRate)
+			return fmt.Sprintf("%s at %v; rises with the fee rate, and is lower once a pool closes",
+				cli.Amount(sat), v.FeeRate)
 		})},
 		{"minimum credit", cli.UnlessZero(int64(v.MinCredit), minCreditText)},
 		{"payout", v.payoutStatus()},

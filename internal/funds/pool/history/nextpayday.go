@@ -155,7 +155,7 @@ func (v *View) delay(now time.Time) (Reason, string) {
 	case s.IsPaying:
 		return ReasonConfirming, "the last payday is still being paid"
 	case s.HasUndecided:
-		return ReasonUndecided, "a reward can't be paid until the members agree on how to divide it"
+		return ReasonUndecided, "a reward can't join a new payday until the members agree on how to divide it"
 	case s.IsTooSmall:
 		return ReasonFees, "the unpaid balances are too small to be worth the fees"
 	default:
