@@ -13,15 +13,16 @@ import (
 // maxPaydayRows is the number of payees in a payday's review. A payday can have 20,000.
 const maxPaydayRows = 200
 
-// addPaydayDetails lists an open payday's largest payees, and warns if it's a repeat or makes a disputed table final.
+// addPaydayDetails lists an open payday's largest payees, and warns if it follows a refused or canceled payday or
+// makes a disputed table final.
 func (s *Service) addPaydayDetails(ctx context.Context, r rpc.Reviewer) error {
 	status, err := s.funds.Pool().Status(ctx)
 	if err != nil || status.ProposedPayday == nil || rpc.ProposalName(status.ProposedPayday.Proposal) != r.Name {
 		return err // If it's nil, the proposal has just ended.
 	}
 	if status.NeedsApproval {
-		r.Warn("This payday is a repeat: an earlier one was refused or canceled. It pays the same balances, unless " +
-			"they've been corrected since.")
+		r.Warn("An earlier payday was refused or canceled. This one may pay the same balances or different ones, so " +
+			"check its payees and amounts.")
 	}
 
 	rewards, err := s.funds.Pool().Rewards(ctx)

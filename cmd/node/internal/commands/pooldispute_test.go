@@ -58,8 +58,8 @@ func TestPaydayPromptsNameTheirSideEffects(t *testing.T) {
 	awaitSuccess(t, one, `^provisional +50.00000000 BTC`, "pool", "miner", annTheMiner)
 	must.Get(c.Member("member1").Pause(t.Context(), ""))
 	c.Mine(99)
-	if first := awaitSuccess(t, one, "payday", "proposal", "show", "1"); strings.Contains(first.stdout, "repeat") {
-		t.Errorf("the first payday is called a repeat:\n%s", first.stdout)
+	if first := awaitSuccess(t, one, "payday", "proposal", "show", "1"); strings.Contains(first.stdout, "earlier") {
+		t.Errorf("the first payday mentions an earlier one:\n%s", first.stdout)
 	}
 	execute(t, one, "y\n", "proposal", "reject", "1").want(t, cli.ExitOK)
 	execute(t, one, "", "admin", "resume", "--yes").want(t, cli.ExitOK)
@@ -68,7 +68,7 @@ func TestPaydayPromptsNameTheirSideEffects(t *testing.T) {
 	for _, dir := range []string{one, two} {
 		awaitSuccess(t, dir, "payday", "proposal", "show", "2")
 		execute(t, dir, "y\n", "proposal", "approve", "2").
-			want(t, cli.ExitOK, "^"+annTheMiner+" +50.00000000$", "is a repeat")
+			want(t, cli.ExitOK, "^"+annTheMiner+" +50.00000000$", "earlier payday was refused.*may pay the same")
 	}
 
 	c.AwaitBroadcast()
