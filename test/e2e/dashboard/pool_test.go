@@ -174,7 +174,7 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	p.lookUp(link, miner, "In flight 24.99", "Approved, but not confirmed")
 	p.cluster.Mine(1)
 	p.lookUp(link, miner, "This address has no unpaid balance", "As of block 203", "Paid, after fees 24.99", txid,
-		"Block reward +25.00000000 BTC", "Its payees shared a fee of 0.0000", "in transaction fees so far")
+		"Block reward +25.00000000 BTC", "This transaction’s fee was 0.0000", "in transaction fees so far")
 	p.WantNoText("may be missing", "no record of", "In flight", "provisional")
 	p.CheckLayout("miner-after")
 	p.lookUp(link, address(t, 9), "This server has no record of a credit or payment for this address")

@@ -132,7 +132,7 @@ func TestThePageDescribesEachKindOfActivity(t *testing.T) {
 		{"payday", amountField, "Paid, after fees 0.00052000 BTC Block 1,200" + txid},
 		{
 			"payday", amountField + `, "feeSat": "900"`,
-			"Paid, after fees 0.00052000 BTC Block 1,200 Its payees shared a fee of 0.00000900 BTC" + txid,
+			"Paid, after fees 0.00052000 BTC Block 1,200 This transaction’s fee was 0.00000900 BTC" + txid,
 		},
 		{"fallback", amountField, "Fallback payout 0.00052000 BTC Block 1,200" + txid},
 		{"orphaned", amountField, "Orphaned block Lost 0.00052000 BTC Block 1,200" + removed},

@@ -154,6 +154,6 @@ function itemRow({ kind, height, time, txid, amount, fee, isProvisional, unknown
       [block, detail(UNKNOWN_REASONS[unknown])]);
   }
   if (kind === 'credit') return entry('earned', title, html`<span class="amt">+${btc(amount)}</span>`, block);
-  return entry('paid', title, btc(amount), [block, fee ? detail(html`Its payees shared a fee of ${btc(fee)}`) : '',
+  return entry('paid', title, btc(amount), [block, fee ? detail(html`This transaction’s fee was ${btc(fee)}`) : '',
     html`<p class="txid mono soft" title="Transaction ID">${txid}</p>`]);
 }
