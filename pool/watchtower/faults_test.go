@@ -162,7 +162,7 @@ func alwaysOpen(string) error { return nil }
 
 func (e ending) mentions(text string) bool { return strings.Contains(fmt.Sprint(e.problems), text) }
 
-// TestFailedDownloadIsNeverAVerdict fails each request to the mirror once, in each way.
+// TestFailedDownloadIsNeverAVerdict fails each download from the mirror for one poll, in each way.
 func TestFailedDownloadIsNeverAVerdict(t *testing.T) {
 	level.Need(t, level.CI)
 	s := newScene(t)
@@ -174,7 +174,11 @@ func TestFailedDownloadIsNeverAVerdict(t *testing.T) {
 	const files = 7 // latest, the statement, the key chain, two parts, the index and a shard
 	for _, fault := range noanswer.Names() {
 		for i := range files {
-			gateway := &noanswer.Gateway{Upstream: s.member}
+			retries := &noanswer.Gateway{Upstream: s.member}
+			if i == 4 || i == 6 { // The second part and the shard get another try in the same poll.
+				retries.Fail(i, fault)
+			}
+			gateway := &noanswer.Gateway{Upstream: retries}
 			gateway.Fail(i, fault)
 
 			got := s.run(t, t.TempDir(), gateway, alwaysOpen)
