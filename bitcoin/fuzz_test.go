@@ -23,6 +23,8 @@ func FuzzParseList(f *testing.F) {
 	f.Add([]byte(`[["` + a + `","0.1"]]`))
 
 	f.Fuzz(func(t *testing.T, data []byte) {
+		alloc.Limit(t, len(data), 256, 1<<20, func() { _, _ = ParseBalances("f", data) })
+
 		var l PayoutList
 		var err error
 		alloc.Limit(t, len(data), 256, 1<<20, func() { l, err = ParseList(Regtest, "f", data) })
