@@ -153,7 +153,7 @@ func (v *View) delay(now time.Time) (Reason, string) {
 	case s.IsReserved:
 		return ReasonReserved, "a payday didn't go through, so some of its funds can't be spent for 100 blocks"
 	case s.IsPaying:
-		return ReasonConfirming, "the last payday is still being paid"
+		return ReasonConfirming, fmt.Sprintf("the last payday hadn't finished as of block %d", v.Height)
 	case s.HasUndecided:
 		return ReasonUndecided, "a reward can't join a new payday until the members agree on how to divide it"
 	case s.IsTooSmall:
