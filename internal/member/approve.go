@@ -36,7 +36,7 @@ func (lc LoopContext) isDecided(c Change) bool {
 
 // check returns the reason that c can't be approved in the current state, or nil.
 func (lc LoopContext) check(c Change) error {
-	return cmp.Or(lc.checkSlash(c), lc.Core.Replica.Check(c.Module, c.Body))
+	return cmp.Or(lc.checkSlash(c), lc.Core.Replica.Check(c.Module, c.Body), lc.checkResume(c))
 }
 
 // An Approval is an operator's consent to a change, given either by content or by proposal number.
@@ -255,7 +255,7 @@ func (a *approvalTask) sendByNumber(lc LoopContext) (done bool, err error) {
 	}
 
 	a.Change = Change{Module: p.Module, Body: p.Body}
-	if err := cmp.Or(lc.checkSlash(a.Change), a.checkWeaken(lc)); err != nil {
+	if err := cmp.Or(lc.checkSlash(a.Change), lc.checkResume(a.Change), a.checkWeaken(lc)); err != nil {
 		return true, err
 	}
 	a.ticket, err = lc.startOp(&lc.queues.ops, func() (replica.Ticket, error) {
@@ -266,7 +266,7 @@ func (a *approvalTask) sendByNumber(lc LoopContext) (done bool, err error) {
 
 // sendChange approves a.Change. The log opens a new proposal unless an identical one is already open.
 func (a *approvalTask) sendChange(lc LoopContext) error {
-	if err := cmp.Or(lc.checkSlash(a.Change), a.checkWeaken(lc)); err != nil {
+	if err := cmp.Or(lc.checkSlash(a.Change), lc.checkResume(a.Change), a.checkWeaken(lc)); err != nil {
 		return err
 	}
 

@@ -35,6 +35,12 @@ type SpendPolicy interface {
 	// IsSpend reports whether a change spends bitcoin. If so, this member's policy decides the vote.
 	IsSpend(Change) bool
 
+	// IsCancel reports whether a change cancels a payout or a payment.
+	IsCancel(Change) bool
+
+	// IsResume reports whether a change ends the pause after an unrecognized spend.
+	IsResume(Change) bool
+
 	// CheckLimits returns an error if a spend, taken on its own, exceeds one of this member's limits.
 	CheckLimits(Change) error
 
@@ -79,6 +85,8 @@ func (noExtension) Close() error                                   { return nil 
 func (noExtension) Save(LoopContext, []module.Event) error         { return nil }
 func (noExtension) Handle(LoopContext, module.Event) bool          { return false }
 func (noExtension) IsSpend(Change) bool                            { return false }
+func (noExtension) IsCancel(Change) bool                           { return false }
+func (noExtension) IsResume(Change) bool                           { return false }
 func (noExtension) CheckLimits(Change) error                       { return nil }
 func (noExtension) Review(archive.Proposal) SpendReview            { return SpendReview{} }
 func (noExtension) Describe(module.Event) Notice                   { return Notice{} }

@@ -32,6 +32,7 @@ func TestErrorsThatNeedDifferentReactionsHaveDifferentReasons(t *testing.T) {
 		{signer.ErrPaused, pb.ErrorInfo_REASON_PAUSED},
 		{signer.ErrAnswered, pb.ErrorInfo_REASON_ALREADY_REFUSED},
 		{member.ErrNotPaused, pb.ErrorInfo_REASON_REJECTED},
+		{member.ErrCanceling, pb.ErrorInfo_REASON_REJECTED},
 		{member.ErrWeakens, pb.ErrorInfo_REASON_WEAKENS_FEDERATION},
 		{member.ErrRefused, pb.ErrorInfo_REASON_NOT_APPROVED},
 		{member.ErrNoResult, pb.ErrorInfo_REASON_NO_RESULT},
