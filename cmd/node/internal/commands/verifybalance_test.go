@@ -45,7 +45,7 @@ func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 		`^statement +signed by the federation at block 1234; 3 h \d+ min old`, `^block +`+f.Block.String(),
 		`^provisional +0.01000000 BTC`, `^credited +0.00070000 BTC, waiting to be paid\nundecided `,
 		`^undecided +0.50000000 BTC`, `^no fallback +0.00000000 BTC`, `^payout +reaches the threshold`,
-		reward.OutPoint.String()+` +provisional +0.01000000 +passed +not checked +passed .* from block 1200$`,
+		reward.OutPoint.String()+` +provisional +0.01000000 +passed +not checked +passed .* not before block 1200$`,
 		`^Not checked:\n +- that the UTXOs and the block exist`)
 	verifyBalance(t, f, benTheMiner).want(t, cli.ExitOK,
 		`^threshold +0.00003100 BTC at 1 sat/vB`, `^payout +below the threshold`, `^no fallback +0.00000400 BTC`)

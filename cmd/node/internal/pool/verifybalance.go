@@ -236,7 +236,7 @@ func showBalance(a *cli.App, r *pool.Report, position *watchtower.Position) erro
 func (v balanceView) print(w io.Writer) {
 	age := "dated in the future according to your clock"
 	if since := time.Since(v.BlockTime); since >= funds.MaxAddressAge {
-		age = fmt.Sprintf("%d days old, although the members sign a statement every day", since/(24*time.Hour))
+		age = fmt.Sprintf("%d days old, although the members normally sign one every day", since/(24*time.Hour))
 	} else if since >= 0 {
 		age = fmt.Sprintf("%d h %d min old", since/time.Hour, since/time.Minute%60)
 	} else if since >= -2*time.Hour { // miners may date a block this far ahead, and often do on testnet4
@@ -278,7 +278,7 @@ func (v balanceView) print(w io.Writer) {
 		}
 		var pays string
 		if u.Opens > 0 && u.Unspent != pool.Failed.String() {
-			pays = fmt.Sprintf("%s to %s, from block %d",
+			pays = fmt.Sprintf("%s to %s, not before block %d",
 				cli.BTC(int64(slices.Min(u.TierAmounts))), cli.BTC(int64(slices.Max(u.TierAmounts))), u.Opens)
 		}
 		rows = append(rows, []string{u.OutPoint, u.State, owned, u.BalanceTable, u.Unspent, u.Fallback, pays})
@@ -322,7 +322,7 @@ func (v balanceView) payoutStatus() string {
 	case waiting == 0:
 		return ""
 	case waiting < v.Threshold:
-		return "below the threshold: held until the balance grows, fees fall, or the account is idle for a long time"
+		return "below the threshold: normally held until the balance grows, fees fall, or the account is long idle"
 	}
 	return "reaches the threshold at that fee rate; a reward counts once it's 100 blocks deep"
 }
