@@ -142,14 +142,16 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 	s.AwaitText(annsBalance, "1.18118677 BTC in rewards is undecided")
 	s.WantNoText("Fallback payouts cover", "That the UTXOs exist")
 	openProofs(s.Browser)
-	s.AwaitText("Fallback payouts cover your balance", "valid from block 1,200", "That the UTXOs exist")
-	s.WantNoText("Final", "final")
+	s.AwaitText("Fallback payouts cover your balance", "can’t pay all of it before block 1,200", "That the UTXOs exist",
+		"Set aside for a payment", "until its payday is approved", "Checked the total and your share in 3 tables",
+		"The part that isn’t covered if the members disappear")
+	s.WantNoText("Final", "final", "valid from", "will pay you")
 	s.CheckLayout("miner-balance")
 
 	s.visit(ben)
-	s.AwaitText("below the payout threshold, which is 0.00003100 BTC")
+	s.AwaitText("below the usual payout threshold, which is 0.00003100 BTC")
 	openProofs(s.Browser)
-	s.AwaitText("0.00000420 BTC has no verified fallback payout")
+	s.AwaitText("0.00000420 BTC has no verified fallback payout", "rewards that were divided late")
 	s.WantNoText("meets the payout threshold", "in about")
 	s.CheckLayout("miner-small")
 	s.visit("typo")
@@ -159,7 +161,8 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 	s.Time = time.Now().Add(-9 * 24 * time.Hour)
 	s.Publish(s.entries[:3]...)
 	s.visit(pooltest.Miner("unknown"))
-	s.AwaitText("This statement is 9 days old", "This address has no unpaid balance", noHistory)
+	s.AwaitText("This statement is 9 days old", "This address has no unpaid balance in this statement", noHistory)
+	s.WantNoText("will broadcast")
 	s.CheckLayout("miner-stale")
 
 	s.Time = time.Now().Add(119 * time.Minute) // common on testnet4
@@ -175,7 +178,7 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 	s.AwaitText("A check failed", "invalid signature")
 	s.WantNoText("Verified in this browser")
 	openProofs(s.Browser)
-	s.AwaitText("0.00777000 BTC has no valid fallback payout")
+	s.AwaitText("A fallback payout is invalid 0.00777000 BTC has no verified fallback payout")
 	s.CheckLayout("miner-forged")
 
 	noFallback := s.Add(s.UTXO(map[string]bitcoin.Sat{ann: 55_000}), pool.Carry)
@@ -193,8 +196,9 @@ func TestThePageShowsOnlyWhatItVerified(t *testing.T) {
 
 	s.Open(s.link + "&pool=" + forger.Key.Address())
 	s.AwaitText("Don’t trust this mirror", "doesn’t descend")
+	s.WantNoText("forged") // the link could be what's wrong
 	s.Open(strings.Replace(s.link, s.ID.String(), strings.Repeat("1", 64), 1))
-	s.AwaitText("Don’t trust this mirror", "a different federation")
+	s.AwaitText("Don’t trust this mirror", "The statement failed a check", "a different federation")
 	s.CheckLayout("miner-other-federation")
 	s.remove(pool.LatestName)
 	s.visit(ann)
@@ -330,7 +334,7 @@ func TestThePageShowsTheTheftWarning(t *testing.T) {
 
 	for _, miner := range []string{"", "typo", ann} {
 		s.visit(miner)
-		s.AwaitText(warning)
+		s.AwaitText(warning, "a transaction that they don’t recognize")
 	}
 	s.AwaitText("0.01761000 BTC Signed, but see the warning above")
 	s.WantNoText("Verified in this browser")

@@ -162,7 +162,7 @@ func TestThePageRepeatsANextPaydayThatItDoesNotKnow(t *testing.T) {
 
 	s.visit(ben)
 
-	s.AwaitText(paydayTitle+"<b>soon Any reason.", "below the payout threshold")
+	s.AwaitText(paydayTitle+"<b>soon Any reason.", "below the usual payout threshold")
 }
 
 func TestThePageSaysWhatTheHistoryCovers(t *testing.T) {
@@ -205,7 +205,7 @@ func TestThePageSaysWhatTheHistoryCovers(t *testing.T) {
 		},
 		{
 			"unrecognized spend", ann, http.StatusOK, with(`"ok"`, `"ok", "unrecognizedSpendHeight": 1210`),
-			inDoubt + " An unapproved transaction spent pool funds in block 1,210,",
+			inDoubt + " An unrecognized transaction spent pool funds in block 1,210,",
 		},
 		{"watchtower", stranger, http.StatusNotFound, "404 page not found", noHistory},
 		{"starting", stranger, http.StatusServiceUnavailable, `{"status": "no_history"}`, withheld},

@@ -100,8 +100,8 @@ func TestThePageHasWordsForEveryNextPayday(t *testing.T) {
 
 func TestThePageHasWordsForEveryStateOfThePool(t *testing.T) {
 	const (
-		closed   = "According to the server, the pool is closed Stop mining to it"
-		canceled = "According to the server, a payday was canceled"
+		closed   = "According to the server, the pool is closed Stop mining to it. The payout threshold is now lower"
+		canceled = "According to the server, a payday was canceled Some or all of its rewards"
 		paidUp   = "no unpaid balance"
 	)
 	s := newSite(t)
@@ -112,9 +112,9 @@ func TestThePageHasWordsForEveryStateOfThePool(t *testing.T) {
 		history     string
 		want        []string
 	}{
-		{"provisional", ann, pool.Provisional, 31_000, historyJSON(), []string{"at most 10 sat/vB. A reward can be"}},
+		{"provisional", ann, pool.Provisional, 31_000, historyJSON(), []string{"at most 10 sat/vB. A reward can’t"}},
 		{"credited", ann, pool.Carry, 31_000, historyJSON(), []string{"at most 10 sat/vB"}},
-		{"paying", ann, pool.Batch, 31_000, historyJSON(), []string{"This balance is being paid"}},
+		{"paying", ann, pool.Batch, 31_000, historyJSON(), []string{"This balance is set aside for a payment"}},
 		{"undecided", ann, pool.Undecided, 31_000, historyJSON(), []string{"Nothing is assigned to this address"}},
 		{"small", ann, pool.Carry, 3099, historyJSON(), []string{"3100 BTC at 1 sat/vB, so paydays will normally"}},
 		{"paid", ben, pool.Carry, 31_000, historyWith(`"feesSat": "77"`), []string{paidUp, "0.00000077 BTC in trans"}},
@@ -166,7 +166,7 @@ func TestAStaleBalanceHasNoTick(t *testing.T) {
 		{"cut-off", func() { s.remove(pool.LatestName) }, leaveOpen, "Couldn’t check for a newer statement"},
 		{"rolled-back", func() {
 			must.Do(t, s.Dir.Put(pool.File{Name: pool.LatestName, Data: first}))
-		}, recheck, "You’ve seen a newer statement"},
+		}, recheck, "Your link refers to a newer statement"},
 		{"old", func() {
 			s.Time = time.Now().Add(-49 * time.Hour)
 			s.Publish(s.entries[:3]...)
@@ -254,14 +254,14 @@ func TestTheLastPaymentIsAlwaysShownInFull(t *testing.T) {
 
 	s.visit(ann)
 
-	s.AwaitText("Last payment 0.00052000 BTC", txidAt(1214))
+	s.AwaitText("Last federation payment 0.00052000 BTC", txidAt(1214))
 	s.CheckLayout("miner-last-payment") // ends at a phone's width
 	if browser.Eval[bool](s.Browser, `(e => e.scrollWidth > e.clientWidth)(document.querySelector('.txid'))`) {
 		t.Error("the txid is cut off")
 	}
 	s.Click("Show older activity")
 	s.AwaitText(txidAt(1214), txidAt(1200))
-	s.WantNoText("Last payment", "Show older")
+	s.WantNoText("Last federation payment", "Show older")
 }
 
 // A link decides the page's path as well as the miner, and a proxy may serve the page under any spelling of its path.

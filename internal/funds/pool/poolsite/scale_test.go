@@ -234,7 +234,7 @@ func TestPhoneLoadsLittleForEachUTXOOf100000Miners(t *testing.T) {
 		phone.Open(poolsite.Link(site.Addr(), p.ID) + "&miner=" + miner.Text(bitcoin.Regtest))
 		phone.AwaitText("Your balance at block")
 		openProofs(phone)
-		phone.AwaitText("valid from block")
+		phone.AwaitText("all of it before block")
 		phone.WantNoText("A check failed", "This server is missing")
 
 		statement := site.below(pool.LatestName, "statements/", "keys/")

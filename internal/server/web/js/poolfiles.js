@@ -251,8 +251,7 @@ export async function verifyStatement(federation, knownAddress) {
   if (knownAddress) {
     const known = scriptOf(network, knownAddress);
     const isInChain = known && isTaproot(known) && keys.some(key => same(key, known.subarray(2)));
-    must(isInChain,
-      'the statement’s key doesn’t descend from the pool address in your link, so it’s outdated or forged');
+    must(isInChain, 'the statement’s key doesn’t descend from the pool address in your link');
   }
 
   const address = bech32m.encode(networks.get(network).prefix, [1, ...bech32m.toWords(statement.signer)]);
@@ -475,7 +474,7 @@ const loadPart = (name, id, spent, maxLevel) => load(name, MAX_PART_SIZE, r => {
 
 /**
  * Follows a row's route through the fallback payout. Returns the amount each fee tier pays the account, and the height
- * at which the timelock expires.
+ * at which its first transaction unlocks.
  */
 async function findTierAmounts(entry, account, route) {
   let name = `fallbacks/${hex(entry.fallback)}/root`;

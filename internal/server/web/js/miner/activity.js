@@ -56,7 +56,7 @@ function payday(history) {
 /** The statement's theft warning ends when the operators resume, but the credits are still listed after that. */
 function unrecognizedSpend({ unrecognizedSpendHeight: height }) {
   if (!height) return '';
-  return box('notice', 'Some credits may never be paid', `An unapproved transaction spent pool funds in block
+  return box('notice', 'Some credits may never be paid', `An unrecognized transaction spent pool funds in block
     ${int(height)}, so credits that were still unpaid may be lost. Ask the pool’s operators.`);
 }
 
@@ -95,7 +95,7 @@ function list(current, draw) {
   return html`
     ${isStatementBehind(current) ? note('Your balance predates the latest activity, and may not reflect it yet.') : ''}
     <ul>${inFlight ? inFlightRow(inFlight) : ''}${items.slice(0, rows).map(itemRow)}
-      ${isHidden ? itemRow({ ...lastPayment, title: 'Last payment' }) : ''}</ul>
+      ${isHidden ? itemRow({ ...lastPayment, title: 'Last federation payment' }) : ''}</ul>
     ${items.length > rows ? more : ''}`;
 }
 

@@ -35,6 +35,6 @@ export const row = (title, meaning, sat, tone = '') =>
 // The statement counts a payday's funds as credited until its first transaction confirms. Showing nothing in flight
 // during that time would be misleading.
 export const sums = ({ provisional, credited, inFlight }) => html`
-  ${row('Provisional', 'Operators can still correct it until its payday', provisional)}
+  ${row('Provisional', 'Operators can correct it until its payday is approved', provisional)}
   ${row('Credited', 'Not paid yet', credited)}
-  ${inFlight ? row('In flight', 'Being paid by a payday', inFlight) : ''}`;
+  ${inFlight ? row('In flight', 'Set aside for a payment', inFlight) : ''}`;

@@ -21,7 +21,8 @@ const breakdown = r => html`<section><h2>What’s in your balance</h2>
 /** Shows the amount without a fallback payout, apart from any whose fallback payout couldn't be fetched. */
 function coverage({ uncovered, unchecked }) {
   const atRisk = uncovered - unchecked;
-  const known = row('No fallback payout', 'The amount at risk if the members disappear', atRisk, atRisk ? 'warn' : '');
+  const meaning = 'The part that isn’t covered if the members disappear';
+  const known = row('No fallback payout', meaning, atRisk, atRisk ? 'warn' : '');
   if (!unchecked) return known;
   return html`${atRisk ? known : ''}
     ${row('Fallback payout not checked', 'Its files couldn’t be fetched', unchecked, 'warn')}`;
@@ -34,7 +35,7 @@ const item = (mark, title, text) => html`<li>
 
 const checks = (r, isFederationInLink) => html`<section><h2>Checked in this browser</h2><ul class="checks">
   ${isFederationInLink
-    ? item('good', 'The statement is signed', 'The signing key is certified by the federation in your link.')
+    ? item('good', 'The statement is signed', 'The signing key traces back to the federation in your link.')
     : item('open', 'The statement is signed, but by whom?',
       'Your link didn’t specify a federation. Compare the ID below with the one your pool publishes.')}
   ${r ? [balanceTableCheck(r), fallbackCheck(r)] : ''}</ul></section>`;
@@ -47,7 +48,7 @@ function balanceTableCheck({ utxos }) {
   }
   if (!count('passed')) return '';
   return item('good', 'The balance tables match the statement',
-    `${plural(count('passed'), 'table')} checked. Each adds up to its UTXO’s value and shows whether you own a share.`);
+    `Checked the total and your share in ${plural(count('passed'), 'table')}.`);
 }
 
 function fallbackCheck(r) {
@@ -56,20 +57,21 @@ function fallbackCheck(r) {
   const has = verdict => mine.some(u => u.fallback === verdict);
   if (!mine.length) return '';
   if (has('failed')) {
-    return item('bad', 'A fallback payout is invalid', html`${btc(r.uncovered)} has no valid fallback payout.`);
+    return item('bad', 'A fallback payout is invalid', html`${btc(r.uncovered)} has no verified fallback payout.`);
   }
 
   const paid = pick => btc(covered.reduce((sat, u) => sat + pick(...u.tierAmounts), 0));
-  const allOpenAt = covered.reduce((height, u) => Math.max(height, u.opens), 0);
-  const pays = covered.length ? html`If the members disappear, presigned transactions will pay you between
-    ${paid(Math.min)} and ${paid(Math.max)}, depending on fees. All of them are valid from block
-    ${int(allOpenAt)}. ` : '';
+  // This is only a lower bound: fee tiers unlock one at a time, after any root transaction has confirmed (pool-14).
+  const earliest = covered.reduce((height, u) => Math.max(height, u.opens), 0);
+  const pays = covered.length ? html`If the members disappear, presigned transactions can pay you between
+    ${paid(Math.min)} and ${paid(Math.max)}, depending on fees. They can’t pay all of it before block
+    ${int(earliest)}. ` : '';
   const scope = r.unverified ? 'the verified part' : 'your balance';
   if (!r.uncovered) return item('good', `Fallback payouts cover ${scope}`, pays);
 
   const reason = has('not checked')
     ? 'Couldn’t fetch a fallback payout. Try again in a minute, or use another mirror.'
-    : 'Amounts too small to cover their fees don’t get a fallback payout.';
+    : 'Small amounts, and rewards that were divided late, may not have one.';
   return item('open', html`${btc(r.uncovered)} has no verified fallback payout`, html`${pays}${reason}`);
 }
 
