@@ -94,7 +94,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, hold: unrecognized_spend, instance: a}
             exp_annotations:
-              summary: 'a detected a spend that the members never approved'
+              summary: 'a detected a spend that the members do not recognize'
               description: "Assume the key is stolen. Immediately follow 'FrostfedUnrecognizedSpend' in docs/operations/monitoring.md"
   - interval: 1m
     input_series:

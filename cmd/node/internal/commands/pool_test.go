@@ -271,7 +271,7 @@ func TestPoolMinerWarnsOfAStolenRewardAfterTheOperatorsResume(t *testing.T) {
 
 	height := must.Get(c.Regtest().Tip(t.Context())).Height
 	execute(t, dir, "", "pool", "miner", annTheMiner).
-		want(t, cli.ExitOK, fmt.Sprintf(`^An unapproved .* block %d, .* may be lost`, height))
+		want(t, cli.ExitOK, fmt.Sprintf(`^An unrecognized .* block %d, .* may be lost`, height))
 	execute(t, dir, "", "pool", "miner", annTheMiner, "--csv").
 		want(t, cli.ExitOK, fmt.Sprintf(`^%d,,warning,.* may be lost`, height))
 }

@@ -117,7 +117,7 @@ func printMiner(w io.Writer, m *pb.Miner) {
 	}
 
 	if m.UnrecognizedSpendHeight > 0 {
-		fmt.Fprintf(w, "\nAn unapproved transaction spent pool funds in block %d, so credits that were still unpaid "+
+		fmt.Fprintf(w, "\nAn unrecognized transaction spent pool funds in block %d, so credits that were still unpaid "+
 			"may be lost.\n", m.UnrecognizedSpendHeight)
 	}
 
