@@ -138,3 +138,24 @@ func TestFaultyMemberCannotPassAResumeAheadOfACancellation(t *testing.T) {
 		}
 	})
 }
+
+// An approval by number is queued as a yes vote, unlike an approval by content.
+func TestMemberStaysPausedWhileItsCancellationByNumberIsOnItsWayToTheLog(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		alice, dave := b.nodes[0], b.nodes[3]
+		cancel := b.queueRent()
+		id := b.open(dave, cancel.Module, cancel.Body)
+		must.Do(t, alice.Pause(b.context(), "audit"))
+		b.settle()
+
+		alice.Set(func() { alice.IsMute = true })
+		_, err := alice.Proposals().Approve(b.context(), member.Approval{Proposal: id})
+		if _, isUnknown := errors.AsType[*member.UnknownOutcomeError](err); !isUnknown {
+			t.Fatalf("Approve = %v, want an unknown outcome", err)
+		}
+
+		if err := alice.Resume(b.context()); !errors.Is(err, member.ErrCanceling) {
+			t.Errorf("Resume = %v, want ErrCanceling", err)
+		}
+	})
+}
