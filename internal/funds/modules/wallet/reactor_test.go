@@ -141,8 +141,9 @@ func TestOwnerHoldsBackTheSignature(t *testing.T) {
 		m.App.reactor.SetHold(shop, func(module.Local, wallet.Payment) error { return reason })
 	}
 	id := w.pay("alice", 300_000)
-	if wait := w.wantWait("while it is held", id, wallet.WaitSignature); !strings.Contains(wait.Until, "fallback") {
-		t.Errorf("the payment is waiting until %q, want the owner's reason", wait.Until)
+	want := "this member can sign: " + reason.Error()
+	if wait := w.wantWait("while it is held", id, wallet.WaitSignature); wait.Until != want {
+		t.Errorf("the payment is waiting until %q, want %q", wait.Until, want)
 	}
 	reason = nil
 	w.Settle()

@@ -168,10 +168,10 @@ func (r *Reactor) checkFallbacksPublished(local module.Local, p wallet.Payment) 
 			return errUnpublished
 		}
 		if local.Now() < work.listedAt+r.cfg.PublishDelay {
-			return fmt.Errorf("its fallback payouts have been public for less than %d s", r.cfg.PublishDelay/1000)
+			return fmt.Errorf("the new fallback payouts have been public for less than %d s", r.cfg.PublishDelay/1000)
 		}
 	}
 	return nil
 }
 
-var errUnpublished = errors.New("its fallback payouts are not published yet")
+var errUnpublished = errors.New("the new fallback payouts are not published yet")
