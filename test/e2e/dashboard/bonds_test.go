@@ -36,4 +36,17 @@ func TestDashboardShowsDepositsAndReturns(t *testing.T) {
 	p.cluster.Mine(1)
 	p.AwaitText("erin Deposited")
 	p.WantNoText(shown)
+
+	// Erin isn't a member yet, so she has no vote.
+	closing := &pb.Proposal_CloseFederation{ReserveAddress: address(t, 0)}
+	proposal := p.propose("bob", &pb.Proposal{Change: &pb.Proposal_CloseFederation_{CloseFederation: closing}})
+	p.approve(proposal, "carol")
+	p.AwaitText("2 of 3 approvals", "No one can be admitted afterward")
+	p.WantNoText("deciding vote")
+
+	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
+	p.AwaitText("Yours is the deciding vote", "New address…")
+	p.approve(proposal, "dave")
+	p.AwaitText("Bonds Clos")
+	p.WantNoText("New address…", "Reserve a new address")
 }

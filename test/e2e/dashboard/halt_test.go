@@ -23,7 +23,7 @@ func TestHaltedDashboardSaysWhatWasPaid(t *testing.T) {
 
 	p.cluster.Stop("carol")
 	p.cluster.Stop("dave")
-	p.AwaitText("Halted.")
+	p.AwaitText("Halted.", "This node not paused")
 	_, err := p.cluster.Regtest().Mine(6, []byte{txscript.OP_TRUE})
 	p.check("mine", err)
 	p.AwaitText("rent Confirmed by your Bitcoin node", "(6 confirmations)")
@@ -35,7 +35,7 @@ func TestHaltedDashboardSaysWhatWasPaid(t *testing.T) {
 	request := &pb.ApproveRequest{Proposal: payout(t, "<b>limbo</b>", 2_000_000)}
 	api := p.cluster.Server("alice").Client()
 	go func() { _, _ = api.Approve(ctx, request) }() // fails once it's canceled
-	p.AwaitText("not in the log yet", `as "<b>limbo</b>"`, "A restart may drop them")
+	p.AwaitText("not in the log yet", `as "<b>limbo</b>"`, "They can still enter the log", "A restart may drop them")
 	cancel()
 	p.CheckLayout("halted-payouts")
 

@@ -66,7 +66,7 @@ func TestOperatorPaysOneAddress(t *testing.T) {
 	p.Click("Propose and approve")
 	p.AwaitText("The outcome is unknown")
 	p.Click("Try again")
-	p.AwaitText("will be paid once 3 members approve")
+	p.AwaitText("is open and needs 3 approvals in total")
 	p.confirm("Close")
 
 	// A list with the same row votes on the same proposal.

@@ -138,7 +138,7 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	p.cluster.Regtest().SetTime(time.Now()) // or miners would be warned of an old statement and history
 	p.mineReward()
 	p.AwaitText("Owed to miners 50.00000000 BTC Provisional 50.00000000", "Block 201 or later", "Up to date")
-	p.AwaitText("except for amounts too small to cover their fees")
+	p.AwaitText("A watchtower can broadcast them", "They skip amounts too small to cover their fees")
 	p.CheckLayout("pool-before")
 
 	// The proxy mustn't keep the damaged files, but should keep the repaired ones.
@@ -169,7 +169,7 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	p.CheckLayout("pool-during")
 
 	p.cluster.Mine(1)
-	p.AwaitText("Its first transaction has confirmed")
+	p.AwaitText("Its first transaction has confirmed, and the payments to miners haven’t finished")
 	txid := p.cluster.AwaitBroadcast()[0].TxHash().String()
 	p.lookUp(link, miner, "In flight 24.99", "Approved, but not confirmed")
 	p.cluster.Mine(1)
@@ -200,12 +200,13 @@ func TestOperatorCancelsAPayday(t *testing.T) {
 
 	p.AwaitText("3 miners Paying", "Cancel…")
 	p.Click("Cancel…")
-	p.awaitDialog("50.00000000 BTC to 3 miners", "25.00000000")
+	p.awaitDialog("50.00000000 BTC to 3 miners", "25.00000000", "They won't join another payday")
 	p.CheckLayout("cancel-payday")
 	p.confirm("Propose cancellation")
 	p.AwaitText("Cancel payment 1")
 	p.approve(p.openProposals()[0].Name, "bob", "carol")
 	p.AwaitText("3 miners Being canceled, but may still be paid", "unless a payday that’s being canceled confirms")
+	p.AwaitText("Paydays can’t pay")
 	p.CheckLayout("pool-canceling")
 	p.cluster.AwaitBroadcast()
 	p.cluster.Mine(1)
@@ -233,6 +234,9 @@ func TestPoolSectionShowsWhatNeedsAttention(t *testing.T) {
 	proposal := p.propose("bob", closePool)
 	p.AwaitText("1 proposal waiting for you.")
 	p.await(`document.querySelector('.card.yours').offsetTop < document.querySelector('#pool').offsetTop`)
+	p.Click("Review and approve")
+	p.awaitDialog("unless they're too small to send", "or more if fee rates rise")
+	p.confirm("Close")
 	p.approve(proposal, "carol", "dave")
 	p.AwaitText("Mining pool Closed", "stop mining to this address")
 

@@ -63,7 +63,7 @@ func TestAddressIsOnlyShownOnRequest(t *testing.T) {
 	}
 
 	p.Click("All addresses")
-	p.AwaitText(first, "labeled “customer A”. Not paid yet", second, "labeled “customer B”. Paid in block")
+	p.AwaitText(first, "labeled “customer A”. No payment recorded", second, "labeled “customer B”. Paid in block")
 	searches := map[string]string{"MER b": second, first[20:30]: first, "C!": "No address or label matches"}
 	for query, want := range searches {
 		p.fill("input", query)

@@ -88,7 +88,7 @@ func (p page) proposeFile(content string, texts ...string) string {
 	p.checkFile(content)
 	p.awaitDialog(append(texts, "Propose and approve")...)
 	p.Click("Propose and approve")
-	p.awaitDialog("will be paid once")
+	p.awaitDialog("is open and needs")
 	open := p.openProposals()
 	return open[len(open)-1].Name
 }
@@ -117,7 +117,7 @@ func aCorrectedListTakesBackTheFirst(p page) {
 	// A single click works once the view has settled.
 	p.await(`(b => b?.dispatchEvent(new MouseEvent('click', {bubbles: true, detail: 1})) ?? true)(
 		document.querySelector('dialog button.main')) && !document.querySelector('dialog button.main')`)
-	p.awaitDialog("will be paid once")
+	p.awaitDialog("is open and needs")
 	p.confirm("Close")
 
 	if got := p.proposal(wrong).State; got != pb.Proposal_STATE_WITHDRAWN {

@@ -56,7 +56,7 @@ export function tally(p) {
   const { threshold, members } = state.status.committee;
   const yes = p.yesVoters;
   const no = p.noVoters;
-  const isDecisive = p.state === 'STATE_OPEN' && !['VOTE_YES', 'VOTE_NO'].includes(p.ownVote) &&
+  const isDecisive = isMember() && p.state === 'STATE_OPEN' && !['VOTE_YES', 'VOTE_NO'].includes(p.ownVote) &&
     yes.length + 1 === threshold;
   return html`<p>${pips(yes.length, no.length, members.length, threshold)}
     ${yes.length} of ${threshold} approvals${yes.length ? html`: ${who(yes)}` : ''}.

@@ -47,7 +47,7 @@ async function download() {
 }
 
 function noEntries() {
-  if (!state.ledger) return html`<p class="none">This node is fetching the ledger from the other members.</p>`;
+  if (!state.ledger) return html`<p class="none">This node needs to fetch the ledger from the other members.</p>`;
 
   const none = noneKnown('confirmed payments', 'No confirmed payments to or from the federation yet.');
   return html`<p class="none">${none}</p>`;

@@ -1,7 +1,7 @@
 // The payout forms. The node parses and checks the list, and then the operator confirms the result. A payment to a
 // single address is sent as a one-row list, so both forms share everything after the input.
 import { html } from '../../third_party/lit-html/lit-html.js';
-import { btc, sentence } from '../format.js';
+import { btc, plural, sentence } from '../format.js';
 import { call, fundsService, may, newRequestId } from '../api.js';
 import { state } from './state.js';
 import { enumText, facts, foreign, idOf, orderAmount, payeeTable, quoted } from './parts.js';
@@ -199,7 +199,7 @@ function review(draft, createPayout, standing) {
     const proposal = await submit(shown);
 
     const outcome = proposal.state === 'STATE_OPEN'
-      ? `is open and will be paid once ${state.status.committee.threshold} members approve it`
+      ? `is open and needs ${plural(state.status.committee.threshold, 'approval')} in total`
       : `ended as “${enumText(proposal.state)}”`;
     // Another proposal can pay the same ID. The call above succeeded, so this one must not make it look failed.
     const now = proposal.state === 'STATE_OPEN' ? {}

@@ -26,7 +26,7 @@ const stateBadge = item => badge(enumText(item.state), TONES[item.state]);
 /** Explains a reward's state like `frostfed pool rewards --help`. */
 const REWARD_NOTES = {
   STATE_CREDITED: 'Its payday didn’t go through, so it’s waiting for another.',
-  STATE_PARTLY_PAID: 'A spending limit held back some of its balances, which later paydays will pay.',
+  STATE_PARTLY_PAID: 'A spending limit held back some of its balances, which are waiting for a later payday.',
   STATE_ORPHANED: 'A reorganization removed this block, so its reward is lost.',
   STATE_SPENT_ELSEWHERE: 'A transaction that the members don’t recognize spent it, as in a theft or a rescue.',
 };
@@ -83,10 +83,11 @@ function fallbacks(pool) {
 
   // A node that isn't keeping up with the log doesn't know about the latest UTXOs.
   if (mayBeOutOfDate()) return outlook('Unknown', 'This node may have missed newer UTXOs.');
-  if (!pool.fallbacksCurrent) return outlook('Updating', 'The latest ones aren’t signed and published yet.', 'warn');
+  if (!pool.fallbacksCurrent) return outlook('Updating', 'This node hasn’t published the latest ones yet.', 'warn');
   if (Number(pool.undecidedSat)) return outlook('Up to date', 'They don’t cover undecided rewards.');
   return outlook('Up to date',
-    'They pay the miners if the members disappear, except for amounts too small to cover their fees.', 'good');
+    'A watchtower can broadcast them if the members disappear. They skip amounts too small to cover their fees.',
+    'good');
 }
 
 function address(pool) {
@@ -107,7 +108,7 @@ function undecidedNote(pool, undecided) {
   const subject = undecided.length === 1 ? 'A reward is' : `${int(undecided.length)} rewards are`;
   const unless = pool.recentPaydays.some(isBeingCanceled) ? ', unless a payday that’s being canceled confirms' : '';
   return html`<div class="note warn-box"><h3>${subject} undecided</h3>
-    <p>${btc(pool.undecidedSat)} can’t be paid out until a quorum agrees on how to divide it${unless}. To see what’s
+    <p>Paydays can’t pay ${btc(pool.undecidedSat)} until a quorum agrees on how to divide it${unless}. To see what’s
       missing, run <code>frostfed pool rewards ${undecided[0].height}</code></p>
     <p><a href=${UNDECIDED_GUIDE} target="_blank">What to do if a reward stays undecided</a></p></div>`;
 }
@@ -163,7 +164,7 @@ function payday(p) {
   const isCanceling = isBeingCanceled(p);
   const isStuck = ['STATE_BROKEN', 'STATE_ORPHANED', 'STATE_CONFLICTED'].includes(first?.state);
   const whyCanceled = isStuck ? 'Another transaction spent its funds.' : 'The operators canceled it.';
-  const batches = mayBeOutOfDate() ? 'the miners may have been paid since' : 'the payments to miners come next';
+  const batches = mayBeOutOfDate() ? 'the miners may have been paid since' : 'the payments to miners haven’t finished';
   const amount = btc(p.amountSat);
   const fees = p.state === 'STATE_PAID' ? html`${btc(p.feeSat)} in fees` : 'fees';
   const txids = html`<ul>${p.txids.map(txid => html`<li>${mono(txid)}</li>`)}</ul>`;

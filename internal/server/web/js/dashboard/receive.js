@@ -11,7 +11,8 @@ import { noneKnown } from './outofdate.js';
 
 const LIST_ROWS = 100;
 
-const mayReserve = () => may('ACCESS_LEVEL_PROPOSE') && isMember() && !state.wallet.addressWarning;
+const mayReserve = () => may('ACCESS_LEVEL_PROPOSE') && isMember() && !state.wallet.addressWarning &&
+  !state.bondStatus?.closingAddress;
 
 const warningBox = warning => html`<p class="note bad-box">${foreign(sentence(warning))}</p>`;
 
@@ -19,7 +20,7 @@ const warningBox = warning => html`<p class="note bad-box">${foreign(sentence(wa
 export const newAddressesNote = () => !state.wallet?.needsNewAddresses ? '' : html`
   <section id="new-addresses" class="note warn-box" aria-labelledby="new-addresses-title">
     <h2 id="new-addresses-title">The treasury key has changed, so give payers new addresses</h2>
-    <p>Old addresses still work, but former members may be able to spend what they receive.</p>
+    <p>Former members may be able to spend what old addresses receive.</p>
     ${mayReserve() ? html`<div class="row"><button @click=${newAddress}>New address…</button></div>` : ''}</section>`;
 
 /** The treasury key can change after an address was loaded. */
@@ -37,7 +38,7 @@ function keyBadge(address) {
 const listRow = a => html`<li class="event">
   <div class="title"><span class="grow">${mono(a.address)}</span>${keyBadge(a)}</div>
   <p>Address ${idOf(a.name)} by ${who([a.member])}${a.label ? html`, labeled ${quoted(a.label)}` : ''}.
-    ${a.paid ? `Paid in block ${int(a.paidHeight)}.` : noneKnown('payment to it', 'Not paid yet.')}</p></li>`;
+    ${a.paid ? `Paid in block ${int(a.paidHeight)}.` : noneKnown('payment to it', 'No payment recorded.')}</p></li>`;
 
 /** Lists the addresses that any member has reserved, oldest first, if they or their labels contain query. */
 function listAddresses(query = '') {

@@ -14,7 +14,7 @@ export function submissions() {
 
   return html`<section id="submissions" class="note info-box" aria-labelledby="submissions-title">
     <h2 id="submissions-title">Submitted on this node, but not in the log yet</h2>
-    <p>They will enter the log when it resumes, and proposals will then need the usual votes. A restart may drop them,
+    <p>They can still enter the log, and proposals will then need the usual votes. A restart may drop them,
       so repeat them if you restart. Don’t pay these payouts another way.</p>
     <ul>${all.map(submission)}</ul>
     ${omitted ? html`<p class="foot">And ${plural(omitted, 'later submission')}.</p>` : ''}</section>`;

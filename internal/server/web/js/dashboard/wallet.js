@@ -46,9 +46,10 @@ function pause() {
     verb: 'Pause',
     usesLog: false,
     change: () => call('Pause', { reason }),
-    body: () => html`<p class="soft">While paused, this node won’t sign payments or requests, or vote for spends, even
-        after a restart. The other members can still sign if enough of them agree. A signature for an open request may
-        already exist, and transactions that are already signed can still confirm.</p>
+    body: () => html`<p class="soft">While paused, this node won’t sign new spends or requests, or vote for spends,
+        even after a restart. It still signs cancellations, bond transactions and pool renewals. The other members can
+        still sign if enough of them agree. A signature for an open request may already exist, and transactions that are
+        already signed can still confirm.</p>
       ${state.approvedRequestCount ? html`<p class="warn">Pausing drops your approval of
         ${plural(state.approvedRequestCount, 'signing request')}. You’ll be asked again after you resume.</p>` : ''}
       <label>Reason <small>Optional. All members can see it, shortened to 200 bytes.</small>
@@ -68,8 +69,8 @@ const resume = () => confirm({
   verb: 'Resume',
   usesLog: false,
   change: () => call('Resume'),
-  body: () => html`<p class="soft">This node will start signing and voting again, including on spends and requests
-    proposed during the pause.</p>${heldApprovals()}`,
+  body: () => html`<p class="soft">This lifts this node’s pause, including for spends and requests proposed during
+    it.</p>${heldApprovals()}`,
 });
 
 /** Returns the pause or resume button, or null if the session's access level is too low. */
@@ -99,8 +100,8 @@ export function signing() {
     ${outOfDateNote()}
     <dl class="sums">
       <dt>This node</dt>
-      <dd>${isHeld ? html`<span class="warn">${paused ? 'paused' : 'spending on hold'}</span>` : 'active'}</dd>
-      ${!paused ? '' : html`<dt>All keys stopped</dt>
+      <dd>${isHeld ? html`<span class="warn">${paused ? 'paused' : 'spending on hold'}</span>` : 'not paused'}</dd>
+      ${!paused ? '' : html`<dt>Enough members paused</dt>
       <dd>${missing ? html`<span class="warn">not yet: ${missing} more must pause</span>` : 'yes'}</dd>`}
       ${!w ? '' : html`<dt>Fee rate</dt><dd>${rate ? `${rate} sat/vB` : 'not agreed yet'}</dd>
       <dt>Bitcoin node</dt>
