@@ -20,6 +20,18 @@ func (b *bank) queueRent() member.Change {
 	return member.Change{Module: treasury.Name, Body: must.Get(treasury.CancelProposal("rent"))}
 }
 
+// spendUnrecognized pauses every member, and returns the change that resumes.
+func (b *bank) spendUnrecognized() member.Change {
+	utxo := b.fund(500_000)
+	var spend *wire.MsgTx
+	b.change(func(m *market.Market) {
+		spend = m.Spend([]wire.OutPoint{utxo}, market.Output(market.Script("thief"), 499_000))
+		_, err := m.MineBlock(market.Template{Txs: []*wire.MsgTx{spend}})
+		must.Do(b.t, err)
+	})
+	return member.Change{Module: wallet.Name, Body: wallet.ResumeProposal(spend.TxHash())}
+}
+
 func TestMemberStaysPausedWhileItsCancellationIsOpen(t *testing.T) {
 	cancellations := map[string]func(*bank) member.Change{
 		"payout": (*bank).queueRent,
@@ -106,15 +118,8 @@ func TestCancellationThatIsTooLateDoesNotBlockResuming(t *testing.T) {
 func TestFaultyMemberCannotPassAResumeAheadOfACancellation(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		alice, dave := b.nodes[0], b.nodes[3]
-		utxo := b.fund(500_000)
-		var spend *wire.MsgTx
-		b.change(func(m *market.Market) {
-			spend = m.Spend([]wire.OutPoint{utxo}, market.Output(market.Script("thief"), 499_000))
-			_, err := m.MineBlock(market.Template{Txs: []*wire.MsgTx{spend}})
-			must.Do(t, err)
-		})
+		resume := b.spendUnrecognized()
 		cancel := member.Change{Module: treasury.Name, Body: must.Get(treasury.CancelIDProposal("rent"))}
-		resume := member.Change{Module: wallet.Name, Body: wallet.ResumeProposal(spend.TxHash())}
 		b.approveAt(b.nodes[:2], cancel)
 		id := must.Get(dave.Proposals().Approve(b.context(), member.Approval{Change: resume}))
 		b.settle()
@@ -157,5 +162,21 @@ func TestMemberStaysPausedWhileItsCancellationByNumberIsOnItsWayToTheLog(t *test
 		if err := alice.Resume(b.context()); !errors.Is(err, member.ErrCanceling) {
 			t.Errorf("Resume = %v, want ErrCanceling", err)
 		}
+	})
+}
+
+func TestCancellationTakesBackAnEarlierVoteToResume(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		honest, faulty := b.nodes[:2], b.nodes[3:4]
+		resume := b.spendUnrecognized()
+		cancel := member.Change{Module: treasury.Name, Body: must.Get(treasury.CancelIDProposal("rent"))}
+		b.approveAt(honest, resume)
+		b.settle()
+
+		b.approveAt(honest, cancel)
+		b.approveAt(faulty, resume)
+		b.settle()
+
+		b.wantWait(b.nodes[0], wallet.WaitUnrecognizedSpend)
 	})
 }

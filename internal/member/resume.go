@@ -20,7 +20,7 @@ func (lc LoopContext) checkCancellations() error {
 	}
 
 	for _, call := range lc.Core.Replica.Pending() {
-		isApproval := call.Support != 0 || call.Kind == replica.OpCosponsor
+		isApproval := call.Support != 0 || call.Kind == replica.OpYes
 		if isApproval && isLive(Change{Module: call.Module, Body: call.Body}) {
 			return fmt.Errorf("%w: its vote hasn't reached the log", ErrCanceling)
 		}
