@@ -138,7 +138,7 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	p.cluster.Regtest().SetTime(time.Now()) // or miners would be warned of an old statement and history
 	p.mineReward()
 	p.AwaitText("Owed to miners 50.00000000 BTC Provisional 50.00000000", "Block 201 or later", "Up to date")
-	p.AwaitText("A watchtower can broadcast them", "They skip amounts too small to cover their fees")
+	p.AwaitText("A watchtower can broadcast them", "rewards that were divided late")
 	p.CheckLayout("pool-before")
 
 	// The proxy mustn't keep the damaged files, but should keep the repaired ones.

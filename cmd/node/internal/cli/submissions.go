@@ -21,6 +21,6 @@ func PrintSubmissions(w io.Writer, submissions []*pb.Submission, omitted int32) 
 	if omitted > 0 {
 		fmt.Fprintf(w, "  (%d later submissions aren't shown)\n", omitted)
 	}
-	fmt.Fprintln(w, "They will enter the log when it resumes, and proposals will then need the usual votes. A restart")
+	fmt.Fprintln(w, "They can still enter the log, and proposals will then need the usual votes. A restart")
 	fmt.Fprintln(w, "may drop them, so repeat them if you restart. Don't pay these payouts another way.")
 }

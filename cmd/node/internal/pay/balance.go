@@ -18,7 +18,7 @@ change or key rotation, or to consolidate UTXOs. Only the fee leaves the treasur
 is spendable again once the sweep confirms.`
 
 const newAddressesNote = `The treasury key has changed, so give payers new addresses from 'frostfed wallet address'.
-Old addresses still work, but former members may be able to spend what they receive.`
+Former members may be able to spend what old addresses receive.`
 
 func walletBalanceCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{

@@ -85,9 +85,8 @@ function fallbacks(pool) {
   if (mayBeOutOfDate()) return outlook('Unknown', 'This node may have missed newer UTXOs.');
   if (!pool.fallbacksCurrent) return outlook('Updating', 'This node hasn’t published the latest ones yet.', 'warn');
   if (Number(pool.undecidedSat)) return outlook('Up to date', 'They don’t cover undecided rewards.');
-  return outlook('Up to date',
-    'A watchtower can broadcast them if the members disappear. They skip amounts too small to cover their fees.',
-    'good');
+  return outlook('Up to date', `A watchtower can broadcast them if the members disappear. Small amounts, and rewards
+    that were divided late, may not have one.`, 'good');
 }
 
 function address(pool) {
