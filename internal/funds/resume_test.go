@@ -180,3 +180,47 @@ func TestCancellationTakesBackAnEarlierVoteToResume(t *testing.T) {
 		b.wantWait(b.nodes[0], wallet.WaitUnrecognizedSpend)
 	})
 }
+
+// Taking back the vote to resume must not keep the cancellation from being submitted.
+func TestCancellationDuringAnOutageReplacesAVoteToResume(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		alice, bob, dave := b.nodes[0], b.nodes[1], b.nodes[3]
+		resume := b.spendUnrecognized()
+		cancel := member.Change{Module: treasury.Name, Body: must.Get(treasury.CancelIDProposal("rent"))}
+		b.approveAt([]*testNode{alice, bob}, resume)
+		must.Do(t, alice.Pause(b.context(), "audit"))
+		alice.Set(func() { alice.IsMute = true })
+
+		_, err := alice.Proposals().Approve(b.context(), member.Approval{Change: cancel})
+		if _, isUnknown := errors.AsType[*member.UnknownOutcomeError](err); !isUnknown {
+			t.Fatalf("Approve = %v, want an unknown outcome", err)
+		}
+		if err := alice.Resume(b.context()); !errors.Is(err, member.ErrCanceling) {
+			t.Errorf("Resume = %v, want ErrCanceling", err)
+		}
+
+		alice.Set(func() { alice.IsMute = false })
+		b.pass()
+		b.approveAt([]*testNode{dave}, resume)
+		b.settle()
+		b.wantWait(bob, wallet.WaitUnrecognizedSpend)
+	})
+}
+
+func TestRepeatingADecidedCancellationKeepsTheVoteToResume(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		resume := b.spendUnrecognized()
+		cancel := member.Change{Module: treasury.Name, Body: must.Get(treasury.CancelIDProposal("rent"))}
+		b.approveAt(b.founders, cancel)
+		b.settle()
+		b.approveAt(b.nodes[:2], resume)
+
+		b.approveAt(b.nodes[:2], cancel)
+		b.approveAt(b.nodes[2:3], resume)
+		b.settle()
+
+		if status, err := b.nodes[0].Wallet().ChainStatus(b.context()); err != nil || status.Held != nil {
+			t.Errorf("ChainStatus = %+v, %v; want nothing held", status, err)
+		}
+	})
+}

@@ -220,6 +220,7 @@ func (a *approvalTask) send(lc LoopContext) (done bool, err error) {
 	if a.ticket != 0 && a.ticket != before {
 		a.mayBeInLog = true
 		a.noteApprover(lc)
+		lc.retractResume(a.Change)
 	}
 
 	err = lc.withClockWaits(err)

@@ -44,8 +44,7 @@ type SpendPolicy interface {
 	// CheckLimits returns an error if a spend, taken on its own, exceeds one of this member's limits.
 	CheckLimits(Change) error
 
-	// Rivals returns the proposals that would defeat a change: those that pay its payout ID to other payees or, if it's
-	// a cancellation, those that resume spending. It may modify the slice.
+	// Rivals returns the proposals that would pay a change's payout ID to other payees.
 	Rivals(Change, []replica.Proposal) []replica.Proposal
 
 	// Review returns the policy's assessment of an open spend proposal.

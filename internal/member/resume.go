@@ -35,3 +35,20 @@ func (lc LoopContext) checkResume(c Change) error {
 	}
 	return lc.checkCancellations()
 }
+
+// retractResume takes back this member's vote to resume if c, which it has just voted for, is a cancellation. It
+// doesn't wait for the log, because nothing may delay a cancellation.
+func (lc LoopContext) retractResume(c Change) {
+	if !lc.ext.IsCancel(c) {
+		return
+	}
+
+	for _, p := range lc.Core.Replica.Proposals() {
+		if !slices.Contains(p.Yes, lc.Self) || !lc.ext.IsResume(Change{Module: p.Module, Body: p.Body}) {
+			continue
+		}
+		if _, err := lc.Core.Replica.Vote(lc.Now, p.ID, false); err != nil {
+			lc.loop.cfg.Log.Warn("failed to take back a vote to resume; reject it", "proposal", p.ID, "err", err)
+		}
+	}
+}

@@ -9,9 +9,8 @@ import (
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 )
 
-// retractRivals takes back this member's approval of any open proposal that would defeat a. Otherwise, an operator who
-// corrects a payout list would still be voting for the wrong one (spec policy-4), and one who cancels a payment would
-// still be voting to release it (spec wallet-11).
+// retractRivals takes back this member's approval of any open proposal that a would replace. Otherwise, an operator who
+// corrects a payout list would still be voting for the wrong one (spec policy-4).
 func (ps Proposals) retractRivals(ctx context.Context, a Approval) error {
 	rivals, err := query(ctx, ps.m, func(lc LoopContext) ([]replica.Proposal, error) {
 		var approved []replica.Proposal

@@ -310,7 +310,8 @@ type MemberServiceClient interface {
 	// keys, bond transactions and returns, cancellations that drop any payees, and a pool's renewals and public files
 	// (spec signer-17). The call doesn't depend on other members, and returns once the pause is on disk.
 	Pause(context.Context, *v1.PauseRequest) (*v1.PauseResponse, error)
-	// Ends this member's pause, and returns once the change is on disk.
+	// Ends this member's pause, and returns once the change is on disk. Fails with REASON_REJECTED while a cancellation
+	// that this member voted for is undecided.
 	Resume(context.Context, *v1.ResumeRequest) (*v1.ResumeResponse, error)
 }
 
@@ -948,7 +949,8 @@ type MemberServiceHandler interface {
 	// keys, bond transactions and returns, cancellations that drop any payees, and a pool's renewals and public files
 	// (spec signer-17). The call doesn't depend on other members, and returns once the pause is on disk.
 	Pause(context.Context, *v1.PauseRequest) (*v1.PauseResponse, error)
-	// Ends this member's pause, and returns once the change is on disk.
+	// Ends this member's pause, and returns once the change is on disk. Fails with REASON_REJECTED while a cancellation
+	// that this member voted for is undecided.
 	Resume(context.Context, *v1.ResumeRequest) (*v1.ResumeResponse, error)
 }
 
