@@ -90,6 +90,11 @@ func (r report) isSuperseded(f finding, stuck map[string][]module.MemberID) bool
 		return r.Disk.IsBlocking // An approval that can't be recorded is retried too, but the validator isn't at fault.
 
 	case f.reasons[0] == pb.Wait_REASON_SIGNERS && !f.isStuck():
+		isPaused := func(p member.Peer) bool { return p.Paused && slices.Contains(f.members, p.ID) }
+		if r.signers() < r.Committee.Threshold() && slices.ContainsFunc(r.Members, isPaused) {
+			return true // This remedy would say that no action is needed, but someone has to resume.
+		}
+
 		// On the proposer, the diagnosis for missing approvals may already list all of these members.
 		approvals, isProposer := r.wait(signer.WaitApprovals)
 		isOther := func(id module.MemberID) bool { return !slices.Contains(approvals.Members, id) }
