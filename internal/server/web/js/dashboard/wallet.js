@@ -69,8 +69,8 @@ const resume = () => confirm({
   verb: 'Resume',
   usesLog: false,
   change: () => call('Resume'),
-  body: () => html`<p class="soft">This lifts this node’s pause, including for spends and requests proposed during
-    it.</p>${heldApprovals()}`,
+  body: () => html`<p class="soft">This lifts this node’s pause, including for approved payouts and paydays, and for
+    spends and requests proposed during it.</p>${heldApprovals()}`,
 });
 
 /** Returns the pause or resume button, or null if the session's access level is too low. */
