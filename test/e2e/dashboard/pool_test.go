@@ -235,7 +235,7 @@ func TestPoolSectionShowsWhatNeedsAttention(t *testing.T) {
 	p.AwaitText("1 proposal waiting for you.")
 	p.await(`document.querySelector('.card.yours').offsetTop < document.querySelector('#pool').offsetTop`)
 	p.Click("Review and approve")
-	p.awaitDialog("unless they're too small to send", "or more if fee rates rise")
+	p.awaitDialog("still skip balances that aren't worth the fees", "or more if fee rates rise")
 	p.confirm("Close")
 	p.approve(proposal, "carol", "dave")
 	p.AwaitText("Mining pool Closed", "stop mining to this address")

@@ -12,13 +12,13 @@ func poolCloseCmd(a *cli.App) *cobra.Command {
 	var c vote.Consent
 	cmd := &cobra.Command{
 		Use:   "close",
-		Short: "Vote to close the pool and pay out small balances",
+		Short: "Vote to close the pool and lower its payout threshold",
 		Long: `Vote to close the pool after it has stopped mining. This can't be undone.
 
 A payday (the daily payment to miners) normally skips a miner if the fee for paying them would
-be more than 1% of their balance. Closing the pool raises that limit to 10% for every miner, so
-that smaller balances get paid too. Including their share of the transaction's other fees, a
-miner can lose up to about 15% of their balance.`,
+be more than 1% of their balance. Closing the pool raises that limit to 10% for every miner, and
+the limit on the payday's other fees to 5% of its total. So a miner can lose about 15% of their
+balance. Balances that are still too small wait for lower fees or the fallback payouts.`,
 		Example: "  frostfed pool close",
 	}
 	cli.AddYesFlag(cmd, &c.Yes)

@@ -322,7 +322,7 @@ func (v balanceView) payoutStatus() string {
 	case waiting == 0:
 		return ""
 	case waiting < v.Threshold:
-		return "below the threshold: normally held until the balance grows, fees fall, or the account is long idle"
+		return "below the threshold: held until it grows, fees fall, the account is long idle or the pool is closed"
 	}
 	return "reaches the threshold at that fee rate; a reward counts once it's 100 blocks deep"
 }

@@ -157,7 +157,7 @@ func (v *View) delay(now time.Time) (Reason, string) {
 	case s.HasUndecided:
 		return ReasonUndecided, "a reward can't join a new payday until the members agree on how to divide it"
 	case s.IsTooSmall:
-		return ReasonFees, "the unpaid balances are too small to be worth the fees"
+		return ReasonFees, "even together, the unpaid balances are too small to be worth a payday's fees"
 	default:
 		return "", ""
 	}

@@ -97,8 +97,8 @@ function address(pool) {
   }
   return html`<div class="row"><p class="address grow">${mono(pool.address)}</p>
     ${copyButton('Copy', pool.address)}</div>
-    ${pool.closing ? html`<p class="foot">The pool is closed, so stop mining to this address. Paydays now pay small
-      balances too, unless they’re too small to send.</p>` : ''}`;
+    ${pool.closing ? html`<p class="foot">The pool is closed, so stop mining to this address. The payout threshold is
+      now lower.</p>` : ''}`;
 }
 
 /** Uses the pool's total, because a cancellation's fee leaves a reward with less than its coinbase paid. */
