@@ -322,7 +322,8 @@ func (v balanceView) payoutStatus() string {
 	case waiting == 0:
 		return ""
 	case waiting < v.Threshold:
-		return "below the threshold: held until it grows, fees fall, the account is long idle or the pool is closed"
+		return "below the threshold for an open pool: unless it has closed, held until the balance grows, fees fall " +
+			"or the account is long idle"
 	}
 	return "reaches the threshold at that fee rate; a reward counts once it's 100 blocks deep"
 }
