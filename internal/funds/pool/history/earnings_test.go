@@ -498,7 +498,7 @@ func TestCSVKeepsKindsOfAmountsApart(t *testing.T) {
 	}}
 	want := csvHeader + `
 10,,end,,,,,later blocks aren't included
-9,,warning,,,,,"an unrecognized transaction spent pool funds in this block, so credits that were still unpaid may be lost"
+9,,warning,,,,,"an unrecognized transaction spent pool funds in this block, so credits unpaid at the time may be lost"
 9,1970-01-01T00:01:00Z,credit,1,,,TXID,provisional
 8,,credit,unknown,,,TXID,undecided
 7,,orphaned,,,2,TXID,
