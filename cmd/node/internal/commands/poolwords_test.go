@@ -37,8 +37,8 @@ func TestDashboardGivesOneTotalForUndecidedRewards(t *testing.T) {
 	b.Open(s.member().serveDashboard(t))
 
 	b.AwaitText("A reward is undecided")
-	b.WantNoText("1.00000000 BTC can’t be paid out", "each member’s answer")
-	b.AwaitText("0.99999663 BTC can’t be paid out")
+	b.WantNoText("Paydays can’t pay 1.00000000 BTC", "each member’s answer")
+	b.AwaitText("Paydays can’t pay 0.99999663 BTC")
 }
 
 func TestHaltedDashboardDoesNotCallAPaydayUnpaid(t *testing.T) {
