@@ -91,7 +91,7 @@ func (r report) isSuperseded(f finding, stuck map[string][]module.MemberID) bool
 
 	case f.reasons[0] == pb.Wait_REASON_SIGNERS && !f.isStuck():
 		isPaused := func(p member.Peer) bool { return p.Paused && slices.Contains(f.members, p.ID) }
-		if r.signers() < r.Committee.Threshold() && slices.ContainsFunc(r.Members, isPaused) {
+		if r.signers() < r.signingThreshold() && slices.ContainsFunc(r.Members, isPaused) {
 			return true // This remedy would say that no action is needed, but someone has to resume.
 		}
 
