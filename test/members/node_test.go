@@ -25,6 +25,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/internal/recovery"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/internal/testutil/virtualnet"
 	"github.com/frostfed/frostfed/server"
@@ -170,6 +171,10 @@ func (w *world) powerOff(n *node, copied string) {
 	w.internet.SetCutOff(n.address.Addr(), true)
 	n.isBitcoinDown.Store(true)
 	w.stop(n)
+	w.replaceDir(n, copied)
+}
+
+func (w *world) replaceDir(n *node, copied string) {
 	must.Do(w, errors.Join(os.RemoveAll(w.dir(n)), os.Rename(copied, w.dir(n))))
 }
 
@@ -226,10 +231,22 @@ func (w *world) restore(inviter *node) {
 	if losesDatabase {
 		must.Do(w, os.RemoveAll(filepath.Dir(database(n.backup))))
 	}
+	current := w.copyDir(n)
 	w.powerOff(n, n.backup)
 	n.backup = ""
+
+	// The member may have reached a new committee before its inviter did. That leaves a mere power cut.
+	cfg := w.cluster.Config(n.name)
+	err = frostfed.Rejoin(cfg, invitation)
+	if errors.Is(err, frostfed.ErrStaleInvitation) {
+		known := must.Get(recovery.Parse(must.Get(os.ReadFile(cfg.RecoveryCopy))))
+		w.require(known.Committee > status.Committee, "%v refused a current invitation: %v", n, err)
+		w.note("%v isn't restored after all: %v", n, err)
+		w.replaceDir(n, current)
+		return
+	}
+	must.Do(w, err)
 	n.token = nil
-	must.Do(w, frostfed.Rejoin(w.cluster.Config(n.name), invitation))
 	w.noteRestore(n)
 }
 

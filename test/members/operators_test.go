@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/btcsuite/btcd/txscript/v2"
@@ -89,11 +90,23 @@ func (w *world) pause(n *node) {
 	}
 }
 
+// resume follows the error's advice to reject each cancellation that's in the way (spec wallet-11).
 func (w *world) resume(n *node) {
 	w.isPaused[n] = false // It may take effect even if the call fails.
 	w.observe()
-	_, err := n.operator.Resume(w.limit(), new(pb.ResumeRequest))
-	w.note("%v resumes: %v", n, err)
+
+	for previous := ""; ; {
+		_, err := n.operator.Resume(w.limit(), new(pb.ResumeRequest))
+		w.note("%v resumes: %v", n, err)
+		_, id, isCanceling := strings.Cut(fmt.Sprint(err), "is undecided: proposal ")
+		if !isCanceling || id == previous {
+			return
+		}
+
+		_, err = n.operator.RejectProposal(w.limit(), &pb.RejectProposalRequest{Name: "proposals/" + id})
+		w.note("%v rejects cancellation %s: %v", n, id, err)
+		previous = id
+	}
 }
 
 // vote has most operators approve a change.
