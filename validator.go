@@ -3,6 +3,7 @@ package frostfed
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/btcsuite/btcd/psbt/v2"
@@ -17,8 +18,8 @@ import (
 // sent to the proposer.
 //
 // Check the request's kind and key, and compare what it signs with an order in your own records. For a PSBT, that's the
-// payees and the fee. Use a key [WithDoubleSignProtection] for PSBTs, or the order can be paid again from other coins.
-// The member itself refuses anything else that can move bitcoin; see [Config.Allow].
+// payees, the fee and [Request.RequireCoins]. The member itself refuses anything else that can move bitcoin; see
+// [Config.Allow].
 //
 // Calls run concurrently, and ctx is canceled when the answer is no longer needed. The same request may be validated
 // more than once, for example after a restart. If a validator hangs or panics, only its own member's approval is
@@ -60,10 +61,10 @@ type Request struct {
 	PSBT  *psbt.Packet
 	Slots []bitcoin.Slot
 
-	// OwnPaths identifies the PSBT's change, with one entry for each output. It's [1, index] if the PSBT claims that
-	// derivation and this member has verified that the output pays the key's change address there. It's nil for every
-	// other output, so those are the payees. For now, only the first 32 claims are checked, and the index must be below
-	// 2,000 so that a rescue will find it. Your wallet must watch all of those addresses.
+	// OwnPaths identifies the PSBT's change, with one entry for each output. It's [1, index] for the first output that
+	// claims that derivation and does pay the key's change address there. It's nil for every other output, so those
+	// are the payees. Only the first 32 claims are checked, and the index must be below 1,000. Your wallet must watch
+	// all of those addresses, as Bitcoin Core does by default.
 	OwnPaths [][]uint32
 
 	// Context is the data the proposer passed to [WithContextData]. It isn't signed.
@@ -71,6 +72,24 @@ type Request struct {
 
 	// Deadline is the time at which honest members stop signing the request.
 	Deadline time.Time
+
+	hasCoins *atomic.Bool // set once RequireCoins succeeds; nil outside a member's call of its validator
+}
+
+// RequireCoins returns an error unless the request is for a PSBT that spends exactly the given coins, each as
+// "txid:index". A [Validator] can't approve a PSBT without a successful call.
+//
+// Pass the confirmed coins that your own records reserve for the order, never the PSBT's inputs. All versions of the
+// payment then conflict, so at most one can confirm. If your orders only name payees, use package funds instead.
+func (r Request) RequireCoins(coins ...string) error {
+	if r.PSBT == nil {
+		return errors.New("the request is not for a PSBT")
+	}
+	err := signer.CheckCoins(r.PSBT.UnsignedTx, coins)
+	if err == nil && r.hasCoins != nil {
+		r.hasCoins.Store(true)
+	}
+	return err
 }
 
 // A Kind is the type of a [Request]. Later releases may add values, so refuse any that you don't recognize.
@@ -91,7 +110,11 @@ func (validate Validator) adapt() member.Validator {
 	return func(ctx context.Context, v signer.Validate, proposer string) signer.Verdict {
 		request, err := newRequest(v, proposer)
 		if err == nil {
+			request.hasCoins = new(atomic.Bool)
 			err = validate(ctx, request)
+		}
+		if err == nil && request.Kind == KindPSBT && !request.hasCoins.Load() {
+			err = signer.ErrNoCoins
 		}
 
 		switch {

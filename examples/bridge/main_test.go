@@ -80,7 +80,7 @@ func TestUserGetsARefundOnlyAfterTheDelay(t *testing.T) {
 func TestValidators(t *testing.T) {
 	var books books
 	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-		cfg.Allow = []string{"bridge:script_path", "bridge/2:script_path"}
+		cfg.Allow = []string{"bridge:script_path"}
 		validate := validator(books.of(name))
 		cfg.Validator = func(ctx context.Context, r frostfed.Request) error {
 			err := validate(ctx, r)
@@ -91,23 +91,19 @@ func TestValidators(t *testing.T) {
 		}
 	}))
 
-	key := c.EnsureKey("bridge", frostfed.WithDoubleSignProtection())
+	key := c.EnsureKey("bridge")
 	tree := must(newTree(key.PublicKey(), schnorr.SerializePubKey(unspendable)))
 	d := deposit{tree: tree, outpoint: wire.OutPoint{Index: 1}, output: wire.NewTxOut(50_000, scriptOf(tree))}
 	payment := func() *wire.TxOut { return wire.NewTxOut(49_000, payTo("customer")) }
-	books.add("7", order{d, payment()}, c.Names()...)
+	books.add("7", order{d, payTo("customer")}, c.Names()...)
 
 	tests := map[string]struct {
 		change func(*psbt.Packet)
 		reason string
 	}{
-		"another deposit": {func(p *psbt.Packet) { p.UnsignedTx.TxIn[0].PreviousOutPoint.Index++ }, "order's deposit"},
-		"a higher fee":    {func(p *psbt.Packet) { p.UnsignedTx.TxOut[0].Value-- }, "match the order"},
-		"a lock time":     {func(p *psbt.Packet) { p.UnsignedTx.LockTime = 1 << 28 }, "immediately"},
-		"a false amount": {func(p *psbt.Packet) {
-			p.Inputs[0].WitnessUtxo = wire.NewTxOut(60_000, d.output.PkScript)
-		}, "misstates"},
-		"SIGHASH_NONE": {func(p *psbt.Packet) { p.Inputs[0].SighashType = txscript.SigHashNone }, "partial_sighash"},
+		"another deposit": {func(p *psbt.Packet) { p.UnsignedTx.TxIn[0].PreviousOutPoint.Index++ }, "order's coins"},
+		"a high fee":      {func(p *psbt.Packet) { p.UnsignedTx.TxOut[0].Value -= maxFee }, "too high"},
+		"SIGHASH_NONE":    {func(p *psbt.Packet) { p.Inputs[0].SighashType = txscript.SigHashNone }, "partial_sighash"},
 	}
 	for name, test := range tests {
 		t.Run(name+" is refused", func(t *testing.T) {
@@ -121,34 +117,16 @@ func TestValidators(t *testing.T) {
 	}
 
 	t.Run("a raw hash is refused", func(t *testing.T) {
-		_, err := key.Sign(t.Context(), make([]byte, 32), frostfed.WithReference("7"))
+		_, err := key.Sign(t.Context(), make([]byte, 32), frostfed.WithContextData([]byte("7")))
 		if !errors.Is(err, frostfed.ErrRefused) {
 			t.Errorf("Sign: error = %v, want a refusal", err)
 		}
 	})
 
 	t.Run("members sign after the order reaches their books", func(t *testing.T) {
-		books.add("8", order{d, payment()}, "member1")
+		books.add("8", order{d, payTo("customer")}, "member1")
 		if _, err := withdraw(t.Context(), key, d.spend(withdrawalLeaf, payment()), "8"); err != nil {
 			t.Errorf("withdraw: %v", err)
 		}
-	})
-
-	t.Run("a successor key signs only new orders", func(t *testing.T) {
-		books.add("9", order{d, payment()}, c.Names()...)
-		must(withdraw(t.Context(), key, d.spend(withdrawalLeaf, payment()), "9"))
-
-		successor := c.EnsureKey("bridge/2", frostfed.WithDoubleSignProtection())
-		tree := must(newTree(successor.PublicKey(), schnorr.SerializePubKey(unspendable)))
-		moved := deposit{tree: tree, outpoint: wire.OutPoint{Index: 2}, output: wire.NewTxOut(50_000, scriptOf(tree))}
-		books.add("9", order{moved, payment()}, c.Names()...)
-
-		_, err := withdraw(t.Context(), successor, moved.spend(withdrawalLeaf, payment()), "9")
-		if lost, ok := errors.AsType[*frostfed.ReferenceConflictError](err); !ok || lost.Winner.Key != "bridge" {
-			t.Errorf("withdraw: error = %v, want the old key as the winner", err)
-		}
-
-		books.add("10", order{moved, payment()}, c.Names()...)
-		must(withdraw(t.Context(), successor, moved.spend(withdrawalLeaf, payment()), "10"))
 	})
 }

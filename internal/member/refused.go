@@ -73,7 +73,10 @@ func refusalCause(cause signer.Cause) RefusalCause {
 // refusedError returns the error for a signing request in the Refused state.
 func (s Signing) refusedError(status signer.Status) *RefusedError {
 	names := s.voterNames(status)
-	refused := &RefusedError{Request: status.ID.String(), detail: status.Reason + objections(status, names)}
+	refused := &RefusedError{
+		Request: status.ID.String(),
+		detail:  status.Reason + objections(status, names) + "; a signature for the order may still exist",
+	}
 	for i, v := range status.Verdicts {
 		if v.Vote == signer.Refuse {
 			refusal := Refusal{Member: names[i], Cause: refusalCause(v.Cause), Reason: v.Reason}

@@ -1,16 +1,23 @@
 package library
 
 import (
+	"context"
+	"crypto/sha256"
 	"fmt"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/opaque"
 	"github.com/frostfed/frostfed/internal/member"
@@ -20,8 +27,9 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/virtualnet"
 )
 
-// BenchmarkLatency measures Key.Sign in real time, with complete members and their databases in one process. They're
-// connected over loopback, or over a virtual TCP with 100 ms round trips. One member proposes everything.
+// BenchmarkLatency measures Key.Sign, and Key.SignPSBT for an order with one coin, in real time. Complete members and
+// their databases share one process, and are connected over loopback, or over a virtual TCP with 100 ms round trips.
+// One member proposes everything.
 //
 // It reports the key's first signature, the median of the warm ones, and all members' CPU time for each warm one. Run
 // it with a count, such as -benchtime 100x.
@@ -31,7 +39,7 @@ func BenchmarkLatency(b *testing.B) {
 		members int
 	}{{"loopback", 5}, {"wan", 5}, {"wan", 16}} {
 		b.Run(fmt.Sprintf("%s/members=%d", setting.network, setting.members), func(b *testing.B) {
-			var options []frostfedtest.Option
+			options := []frostfedtest.Option{frostfedtest.WithValidator(requireOrdersCoin)}
 			if setting.network == "wan" {
 				options = append(options, withVirtualWAN(b))
 			}
@@ -40,19 +48,49 @@ func BenchmarkLatency(b *testing.B) {
 			for _, suite := range []frostfed.Suite{frostfed.Bitcoin, frostfed.Ed25519} {
 				key := cluster.EnsureKey(suite.String(), frostfed.WithSuite(suite))
 				cluster.Settle()
-				first := signConcurrently(b, key, 1, 1)[0]
-				for _, callers := range []int{1, 8} {
-					b.Run(fmt.Sprintf("%v/callers=%d", suite, callers), func(b *testing.B) {
-						signConcurrently(b, key, callers, 3*callers)
-						b.ResetTimer()
-						before := cputime.Used()
-						took := signConcurrently(b, key, callers, b.N)
-						b.ReportMetric((cputime.Used()-before).Seconds()*1000/float64(b.N), "cpu-ms/op")
-						b.ReportMetric(took[b.N/2].Seconds()*1000, "median-ms")
-						b.ReportMetric(first.Seconds()*1000, "first-ms")
-					})
-				}
+				measureLatency(b, suite.String(), func(serial int64) error {
+					_, err := key.Sign(b.Context(), fmt.Appendf(nil, "%32d", serial))
+					return err
+				})
 			}
+
+			key := cluster.EnsureKey("orders")
+			cluster.Settle()
+			script := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, must.Get(key.Address(0))))
+			measureLatency(b, "psbt", func(serial int64) error {
+				order := []byte(strconv.FormatInt(serial, 10))
+				inputs := []*wire.OutPoint{new(coinOf(order))}
+				packet := must.Get(psbt.New(inputs, []*wire.TxOut{{Value: 9_000, PkScript: script}}, 2, 0, []uint32{0}))
+				packet.Inputs[0].WitnessUtxo = wire.NewTxOut(10_000, script)
+				_, err := key.SignPSBT(b.Context(), packet, frostfed.WithContextData(order))
+				return err
+			})
+		})
+	}
+}
+
+// coinOf stands in for an order book, in which each order has one coin.
+func coinOf(order []byte) wire.OutPoint { return wire.OutPoint{Hash: sha256.Sum256(order)} }
+
+func requireOrdersCoin(_ context.Context, r frostfed.Request) error {
+	if r.Kind != frostfed.KindPSBT {
+		return nil
+	}
+	return r.RequireCoins(coinOf(r.Context).String())
+}
+
+// measureLatency runs the sub-benchmarks for one key. sign must request a different signature for each serial number.
+func measureLatency(b *testing.B, name string, sign func(serial int64) error) {
+	first := signConcurrently(b, sign, 1, 1)[0]
+	for _, callers := range []int{1, 8} {
+		b.Run(fmt.Sprintf("%s/callers=%d", name, callers), func(b *testing.B) {
+			signConcurrently(b, sign, callers, 3*callers)
+			b.ResetTimer()
+			before := cputime.Used()
+			took := signConcurrently(b, sign, callers, b.N)
+			b.ReportMetric((cputime.Used()-before).Seconds()*1000/float64(b.N), "cpu-ms/op")
+			b.ReportMetric(took[b.N/2].Seconds()*1000, "median-ms")
+			b.ReportMetric(first.Seconds()*1000, "first-ms")
 		})
 	}
 }
@@ -73,7 +111,7 @@ func withVirtualWAN(b *testing.B) frostfedtest.Option {
 }
 
 // signConcurrently has several callers request a total of count signatures, and returns their durations, sorted.
-func signConcurrently(b *testing.B, key *frostfed.Key, callers, count int) []time.Duration {
+func signConcurrently(b *testing.B, sign func(serial int64) error, callers, count int) []time.Duration {
 	took := make([]time.Duration, count)
 	var started atomic.Int64
 	var wg sync.WaitGroup
@@ -81,7 +119,7 @@ func signConcurrently(b *testing.B, key *frostfed.Key, callers, count int) []tim
 		wg.Go(func() {
 			for i := started.Add(1) - 1; i < int64(count); i = started.Add(1) - 1 {
 				began := time.Now()
-				if _, err := key.Sign(b.Context(), fmt.Appendf(nil, "%32d", began.UnixNano()+i)); err != nil {
+				if err := sign(began.UnixNano() + i); err != nil {
 					b.Error(err)
 				}
 				took[i] = time.Since(began)

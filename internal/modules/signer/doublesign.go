@@ -6,6 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/btcsuite/btcd/txscript/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -56,6 +59,26 @@ func (r *Reactor) finishLost(local module.Local, fx *module.Effects, req *tracke
 		reason := fmt.Sprintf("the reference is bound to a conflicting request for key %q", b.key)
 		r.finish(local, fx, req, ReferenceConflict, reason)
 	}
+}
+
+// checkComplete stops this member from using up a free reference on a PSBT with an input that may be the key's own, but
+// that would be left unsigned for lack of a derivation (spec signer-14).
+func (r *Reactor) checkComplete(p *plan, reference string) error {
+	_, isBound := r.cfg.Module.bindings.get(p.key.Name, reference)
+	if p.kind != PSBT || reference == "" || isBound {
+		return nil
+	}
+
+	packet := p.packet.Packet()
+	for _, other := range bitcoin.OtherInputs(packet, p.slots) {
+		in := &packet.Inputs[other.Input]
+		isSigned := in.FinalScriptWitness != nil || in.TaprootKeySpendSig != nil || in.TaprootScriptSpendSig != nil
+		if txscript.IsPayToTaproot(other.Spent.PkScript) && !isSigned && in.TaprootBip32Derivation == nil {
+			return fmt.Errorf("input %d would be left unsigned, and the key only signs once per reference; "+
+				"add that input's BIP 32 derivation, or have its owner sign it first", other.Input)
+		}
+	}
+	return nil
 }
 
 // A bindingState describes how an open request relates to the bindings in this member's state.

@@ -32,6 +32,9 @@ type Asked struct{ Status Status }
 type AnswerParams struct {
 	Verdict // Approve or Refuse
 
+	// Coins is required to approve a PSBT. If it spends others, the approval counts as a refusal with OnlyThis.
+	Coins []string
+
 	// Credential identifies the caller for [Reactor.Revoke]. It's at most 255 bytes long.
 	Credential string
 
@@ -84,6 +87,18 @@ func (r *Reactor) approve(local module.Local, fx *module.Effects, id module.Hash
 	}
 	if err := r.checkAllowed(req.review.plan); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+
+	if packet := req.review.plan.packet; packet != nil {
+		switch err := CheckCoins(packet.Tx(), p.Coins); {
+		case errors.Is(err, errOtherCoins):
+			// The proposer chose the inputs, so an error would let it crash a program that answers every request.
+			p.Verdict = Verdict{Vote: Refuse, Reason: err.Error()}
+			p.OnlyThis = true
+			return r.refuse(fx, id, p)
+		case err != nil:
+			return fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
 	}
 
 	r.answers.Put(fx, r.newAnswer(req, p))

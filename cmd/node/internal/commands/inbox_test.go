@@ -120,6 +120,8 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 	own, err = bitcoin.ParseAddress(bitcoin.Regtest, address)
 	must.Do(t, err)
 	packet.Inputs = append(packet.Inputs, psbt.PInput{WitnessUtxo: wire.NewTxOut(1000, own)})
+	alice.run(signPacket()+" --key orders --reference 8", cli.ExitError, "input 0 would be left unsigned")
+	packet.Inputs[0].TaprootBip32Derivation = claim
 	id = open(signPacket() + " --key orders --reference 8")
 	bob.run("proposal show "+id, cli.ExitOK, "WARNING: An input will be left unsigned")
 	bob.run("proposal reject "+id, cli.ExitOK, "input at a time; 'frostfed admin pause'")

@@ -47,13 +47,13 @@ func newSignerRig(t *testing.T) *signerRig {
 	r := &signerRig{t: t}
 	address := kit.FreeAddress(t)
 	validate := frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
-		cfg.Validator = func(_ context.Context, request frostfed.Request) error {
+		cfg.Validator = func(ctx context.Context, request frostfed.Request) error {
 			for _, out := range request.PSBT.UnsignedTx.TxOut {
 				if err, ok := r.verdicts.Load(string(out.PkScript)); ok {
 					return err.(error)
 				}
 			}
-			return nil
+			return frostfedtest.ApproveAll(ctx, request)
 		}
 	})
 	listen := frostfedtest.WithServer(func(name string, cfg *server.Config) {

@@ -37,6 +37,7 @@ type request struct {
 
 	// For the psbt kind.
 	*transaction
+	requireCoins func(...string) error
 
 	// For the spend kind.
 	Spend string `json:"spend,omitempty"` // payout, sweep or payday
@@ -107,6 +108,7 @@ func newRequest(r frostfed.Request, network bitcoin.Network) (request, error) {
 	}
 	tx := r.PSBT.UnsignedTx
 	out.transaction = &transaction{PSBT: text, TxID: tx.TxID(), TxVersion: uint32(tx.Version), LockTime: tx.LockTime}
+	out.requireCoins = r.RequireCoins
 	out.FeeSat, _ = bitcoin.CommittedFee(r.PSBT, r.Slots) // otherwise 0, which omits the field
 
 	for _, slot := range r.Slots {

@@ -40,6 +40,7 @@ const (
 )
 
 var (
+	orderCoin   = wire.OutPoint{Hash: [32]byte{1}}.String()
 	orderPayees = []*pb.Payee{{Address: payee, AmountSat: price}}
 	payeeScript = must.Get(bitcoin.ParseAddress(bitcoin.Regtest, payee))
 	thiefScript = must.Get(bitcoin.ParseAddress(bitcoin.Regtest, thief))
@@ -86,7 +87,8 @@ var interfaces = map[string]validator{
 	"library": {checkRequest, checkSpend},
 	"hook": {
 		func(_ context.Context, r frostfed.Request) error {
-			return checkJSON(must.Get(newRequest(r, bitcoin.Regtest)))
+			line := must.Get(newRequest(r, bitcoin.Regtest))
+			return answer{Allow: new(checkJSON(line) == nil), Coins: []string{orderCoin}}.verdict(line)
 		},
 		func(_ context.Context, s funds.Spend) error { return checkJSON(newSpendRequest(s, bitcoin.Regtest)) },
 	},
@@ -107,7 +109,7 @@ func checkRequest(_ context.Context, r frostfed.Request) error {
 	if fee, ok := bitcoin.CommittedFee(r.PSBT, r.Slots); ok {
 		c.fee = int64(fee)
 	}
-	return c.check()
+	return cmp.Or(c.check(), r.RequireCoins(orderCoin))
 }
 
 func checkSpend(_ context.Context, s funds.Spend) error {
@@ -266,6 +268,7 @@ func (s *shop) answer(r *pb.SigningRequest) {
 	}
 
 	answer := &pb.AnswerSigningRequestRequest{Name: r.Name, Answer: pb.Verdict_ANSWER_APPROVE}
+	answer.Coins = []string{orderCoin}
 	if c.check() != nil {
 		answer.Answer = pb.Verdict_ANSWER_REFUSE
 		answer.OnlyThisRequest = true
