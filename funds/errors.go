@@ -20,7 +20,7 @@ var (
 // Errors returned by [Wallet] methods. Orders can also fail with errors from package bitcoin, such as bitcoin.ErrDust.
 var (
 	ErrPayoutCanceled    = treasury.ErrCanceled        // the payout ID's outcome is OutcomeCanceled
-	ErrPayoutNeedsReview = treasury.ErrNeedsReview     // the payout ID's outcome is OutcomeNeedsReview
+	ErrPayoutNeedsReview = treasury.ErrNeedsReview     // the approved payout's outcome is OutcomeNeedsReview
 	ErrPayee             = treasury.ErrPayee           // an address can't be paid (e.g. its key is retired)
 	ErrUnknownPayout     = funds.ErrUnknownPayout      // this member hasn't seen that payout ID approved
 	ErrTooLate           = treasury.ErrTooLate         // the payout has nothing left to cancel
@@ -28,6 +28,7 @@ var (
 	ErrCannotCancel      = wallet.ErrCannotCancel      // the payment isn't an unconfirmed sweep or payday
 	ErrAddressQuota      = treasury.ErrQuota           // this member reached a limit on reserved addresses
 	ErrFederationClosed  = bonds.ErrClosed             // addresses aren't issued after Bonds.CloseFederation
+	ErrOtherFederation   = funds.ErrOtherFederation    // the order or cursor belongs to another federation
 	ErrUnrecognizedSpend = wallet.ErrUnrecognizedSpend // the members paused after a possible theft
 )
 

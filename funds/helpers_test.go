@@ -57,3 +57,5 @@ func withFunds(cfg frostfed.Config, fundsCfg funds.Config) frostfed.Config {
 	cfg.Funds = funds.New(fundsCfg)
 	return cfg
 }
+
+func errorOf[T any](_ T, err error) error { return err }

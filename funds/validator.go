@@ -3,11 +3,15 @@ package funds
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 
+	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // A Validator is a callback that decides whether this member approves a spend of the federation's funds. Return nil to
@@ -20,6 +24,9 @@ type Validator func(ctx context.Context, s Spend) error
 
 // A Spend is a proposed payment from the federation's wallet. It has already passed this member's [Limits].
 type Spend struct {
+	Federation frostfed.FederationID // the federation that would pay
+	Network    bitcoin.Network
+
 	Proposal uint64 // proposal number; the same on every member
 	Proposer string // name of the proposing member; empty for a sweep or payday
 	Kind     SpendKind
@@ -28,6 +35,7 @@ type Spend struct {
 	Reference string
 
 	// Payees lists all outputs except change. If Rest is set, it's the last payee, with the amount [bitcoin.MaxMoney].
+	// They're sorted by script, and bech32 addresses are in lowercase, so compare them with [Spend.Match].
 	Payees []Payee
 
 	// Rest is the address that receives the wallet's remaining balance, if any. The member refuses such a payout
@@ -40,6 +48,25 @@ type Spend struct {
 
 	// Context is the data the proposer passed in [PayoutOrder.Context].
 	Context []byte
+}
+
+// Match returns nil if s is the payout that [Wallet.Pay] would propose for an order from your records. The sequence of
+// payees, the case of bech32 addresses and the Context may differ. It returns [ErrOtherFederation] if the order names
+// another federation.
+func (s Spend) Match(order PayoutOrder) error {
+	info := funds.Info{Federation: module.Hash(s.Federation), Network: s.Network}
+	want, err := order.list(info)
+	if err != nil {
+		return err
+	}
+
+	isRest := func(p Payee) bool { return p == Payee{Address: s.Rest, Amount: bitcoin.MaxMoney} }
+	payees := slices.DeleteFunc(slices.Clone(s.Payees), isRest)
+	got, err := PayoutOrder{PayoutID: s.Reference, Payees: payees, Rest: s.Rest}.list(info)
+	if err != nil || s.Kind != SpendPayout || got.Hash() != want.Hash() {
+		return fmt.Errorf("the spend doesn't match order %q", order.PayoutID)
+	}
+	return nil
 }
 
 // A SpendKind is the purpose of a [Spend]. Validators should refuse kinds they don't recognize.
@@ -57,8 +84,8 @@ func (validate Validator) adapt() funds.SpendValidator {
 	if validate == nil {
 		return nil
 	}
-	return func(ctx context.Context, v policy.Validate, proposer string, network bitcoin.Network) policy.Verdict {
-		err := validate(ctx, newSpend(v, proposer, network))
+	return func(ctx context.Context, v policy.Validate, proposer string, info funds.Info) policy.Verdict {
+		err := validate(ctx, newSpend(v, proposer, info))
 		switch {
 		case err == nil:
 			return policy.Verdict{Vote: policy.Approve}
@@ -72,21 +99,23 @@ func (validate Validator) adapt() funds.SpendValidator {
 	}
 }
 
-func newSpend(v policy.Validate, proposer string, network bitcoin.Network) Spend {
+func newSpend(v policy.Validate, proposer string, info funds.Info) Spend {
 	address := func(script []byte) string {
-		text, _ := bitcoin.EncodeAddress(network, script) // empty if the script has no address
+		text, _ := bitcoin.EncodeAddress(info.Network, script) // empty if the script has no address
 		return text
 	}
 
 	s := v.Spend
 	spend := Spend{
-		Proposal:  uint64(v.Proposal),
-		Proposer:  proposer,
-		Kind:      SpendKind(s.Kind),
-		Reference: s.Reference,
-		Rest:      address(s.Rest),
-		Fee:       s.Fee,
-		Context:   s.Context,
+		Federation: frostfed.FederationID(info.Federation),
+		Network:    info.Network,
+		Proposal:   uint64(v.Proposal),
+		Proposer:   proposer,
+		Kind:       SpendKind(s.Kind),
+		Reference:  s.Reference,
+		Rest:       address(s.Rest),
+		Fee:        s.Fee,
+		Context:    s.Context,
 	}
 	for _, payee := range s.Payees {
 		spend.Payees = append(spend.Payees, Payee{Address: address(payee.Script), Amount: payee.Amount})

@@ -87,7 +87,8 @@ func (Cancellation) EnumDescriptor() ([]byte, []int) {
 }
 
 // What the caller who ordered a payout can rely on. It belongs to the payout ID, whatever happened to the proposals
-// that used that ID. If a call fails or times out, assume OUTCOME_POSSIBLE. See docs/operations/wallet.md#outcomes.
+// that used that ID. If CheckPayout fails with REASON_INVALID_ARGUMENT, assume OUTCOME_NEEDS_REVIEW. After any other
+// failure or timeout, assume OUTCOME_POSSIBLE. See docs/operations/wallet.md#outcomes.
 type Payout_Outcome int32
 
 const (
@@ -98,7 +99,7 @@ const (
 	Payout_OUTCOME_POSSIBLE Payout_Outcome = 1
 	// The payout has been paid, or will be unless the operators cancel it.
 	Payout_OUTCOME_ACCEPTED Payout_Outcome = 2
-	// Some or all of the payees may have been paid, and a person must find out which.
+	// Repeating the order won't help. Some or all of the payees may have been paid, and a person must find out which.
 	Payout_OUTCOME_NEEDS_REVIEW Payout_Outcome = 3
 	// The federation will never pay this payout ID. That doesn't mean that the payees are still owed the money, so ask
 	// the operators why they canceled it.
@@ -373,7 +374,11 @@ type PayoutOrder struct {
 	// such an order with ApproveRequest.override_policy, or if their policy.allow lists "rest".
 	RestAddress string `protobuf:"bytes,2,opt,name=rest_address,json=restAddress,proto3" json:"rest_address,omitempty"`
 	// Up to 16 KiB of data to pass to the members' validators.
-	Context       []byte `protobuf:"bytes,3,opt,name=context,proto3" json:"context,omitempty"`
+	Context []byte `protobuf:"bytes,3,opt,name=context,proto3" json:"context,omitempty"`
+	// The Status.federation_id that you stored with the order. If it's set, a member of any other federation fails with
+	// REASON_INVALID_ARGUMENT, instead of paying an ID that it has never seen. It isn't sent to the other members, and is
+	// empty in responses.
+	FederationId  string `protobuf:"bytes,4,opt,name=federation_id,json=federationId,proto3" json:"federation_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -427,6 +432,13 @@ func (x *PayoutOrder) GetContext() []byte {
 		return x.Context
 	}
 	return nil
+}
+
+func (x *PayoutOrder) GetFederationId() string {
+	if x != nil {
+		return x.FederationId
+	}
+	return ""
 }
 
 // An address and the amount to pay it.
@@ -2027,11 +2039,12 @@ var File_frostfed_v1_payout_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/payout.proto\x12\vfrostfed.v1\x1a\x17frostfed/v1/error.proto\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\"v\n" +
+	"\x18frostfed/v1/payout.proto\x12\vfrostfed.v1\x1a\x17frostfed/v1/error.proto\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\"\x9b\x01\n" +
 	"\vPayoutOrder\x12*\n" +
 	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v1.PayeeR\x06payees\x12!\n" +
 	"\frest_address\x18\x02 \x01(\tR\vrestAddress\x12\x18\n" +
-	"\acontext\x18\x03 \x01(\fR\acontext\"@\n" +
+	"\acontext\x18\x03 \x01(\fR\acontext\x12#\n" +
+	"\rfederation_id\x18\x04 \x01(\tR\ffederationId\"@\n" +
 	"\x05Payee\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1d\n" +
 	"\n" +

@@ -51,7 +51,7 @@ func (c Config) Extend(ctx context.Context, base member.Config, charter *members
 
 	f := &Funds{
 		cfg:     c,
-		info:    Info{Network: network, ValidatesSpends: c.SpendValidator != nil},
+		info:    Info{Federation: charter.ID(), Network: network, ValidatesSpends: c.SpendValidator != nil},
 		dir:     base.Dir,
 		refund:  card.Refund.Address,
 		log:     base.Log,

@@ -240,9 +240,7 @@ func TestConcurrentPayCallsDoNotSplitTheDailyLimit(t *testing.T) {
 		withDailyLimit(cfg)
 		cfg.wiring.HasValidator = true
 		// Each validator is fastest for its own member's proposal, which then exhausts that member's limit.
-		cfg.cfg.SpendValidator = func(
-			_ context.Context, _ policy.Validate, by string, _ bitcoin.Network,
-		) policy.Verdict {
+		cfg.cfg.SpendValidator = func(_ context.Context, _ policy.Validate, by string, _ Info) policy.Verdict {
 			if by != cfg.Name {
 				<-time.After(time.Second)
 			}

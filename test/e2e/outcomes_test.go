@@ -71,6 +71,7 @@ func (r *reader) testOutcomes(t *testing.T) {
 	paid := shopOrder("paid", 250_000)
 	for program := range guidePrograms {
 		s.wantProgram(t, program, paid, route{"member1", "CheckPayout"}, funds.OutcomePossible)
+		s.wantProgram(t, program, shopOrder("dust", 1), route{member: "member1"}, funds.OutcomeNeedsReview)
 	}
 	s.AwaitBroadcast()
 	s.Mine(1)

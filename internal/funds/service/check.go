@@ -38,7 +38,7 @@ func (s *Service) CheckPayout(
 	if err != nil {
 		return nil, err
 	}
-	body, err := r.encodeOrder(request.GetPayoutId(), request.GetOrder())
+	body, err := s.encodeOrder(request.GetPayoutId(), request.GetOrder())
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (s *Service) CheckPayout(
 		out.Payout = payout
 	}
 	// Canceled payouts are left out, because a cancellation isn't a difference between orders.
-	if forecast.Payout.Outcome == treasury.OutcomeNeedsReview && !forecast.Payout.CancelApproved {
+	if out.Payout.GetOutcome() == pb.Payout_OUTCOME_NEEDS_REVIEW && !forecast.Payout.CancelApproved {
 		out.Conflicts = append(out.Conflicts, r.conflictWithPayout(own, forecast.Payout))
 	}
 

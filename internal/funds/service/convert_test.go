@@ -144,12 +144,12 @@ func FuzzSetChange(f *testing.F) {
 }
 
 func FuzzFundsFields(f *testing.F) {
-	r := roster{network: bitcoin.Regtest}
+	s := &Service{network: bitcoin.Regtest}
 	f.Fuzz(func(t *testing.T, text, address string, amount int64) {
 		_, txidErr := parseTxID(text)
 		_, outPointErr := parseOutPoint(text)
 		_, keyErr := parseTreasuryKey([]byte(text))
-		_, listErr := r.encodeOrder("id", &pb.PayoutOrder{
+		_, listErr := s.encodeOrder("id", &pb.PayoutOrder{
 			Payees: []*pb.Payee{{Address: address, AmountSat: amount}}, RestAddress: text,
 		})
 		for _, err := range []error{txidErr, outPointErr, keyErr, listErr} {

@@ -73,6 +73,11 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 
 	cs = cs.InsertBefore(rpc.ClassNoFunds,
 		rpc.Class{
+			Reason: pb.ErrorInfo_REASON_INVALID_ARGUMENT,
+			Hint:   "check the member's address, or see 'Move to a new federation' in docs/operations/hot-wallet.md",
+			Errors: []error{funds.ErrOtherFederation},
+		},
+		rpc.Class{
 			Reason: pb.ErrorInfo_REASON_NOT_IN_CHARTER,
 			Hint:   "bonds or a pool can't be added to an existing federation; create a new one with what you need",
 			Errors: []error{bonds.ErrNoBonds, funds.ErrNoPool},

@@ -24,7 +24,12 @@ import (
 )
 
 // encodeOrder encodes a payout order as a treasury proposal.
-func (c addressCodec) encodeOrder(id string, o *pb.PayoutOrder) ([]byte, error) {
+func (s *Service) encodeOrder(id string, o *pb.PayoutOrder) ([]byte, error) {
+	if o.GetFederationId() != "" {
+		if err := s.info.CheckFederation(o.FederationId); err != nil {
+			return nil, err
+		}
+	}
 	if len(o.GetContext()) > treasury.MaxContext {
 		return nil, rpc.Invalid("context exceeds %d bytes", treasury.MaxContext)
 	}
@@ -32,7 +37,7 @@ func (c addressCodec) encodeOrder(id string, o *pb.PayoutOrder) ([]byte, error) 
 	rows := xslices.Map(FixedPayees(o), func(p *pb.Payee) bitcoin.Row {
 		return bitcoin.Row{Address: p.GetAddress(), Amount: bitcoin.Sat(p.GetAmountSat())}
 	})
-	list, err := bitcoin.ParseOrder(c.network, id, rows, o.GetRestAddress())
+	list, err := bitcoin.ParseOrder(s.network, id, rows, o.GetRestAddress())
 	if err != nil {
 		return nil, rpc.Invalid("%v", hint.Inline(err))
 	}

@@ -43,6 +43,8 @@ type request struct {
 	Spend string `json:"spend,omitempty"` // payout, sweep or payday
 	Rest  string `json:"rest,omitempty"`
 
+	FederationID frostfed.FederationID `json:"federationId,omitzero"`
+
 	// The fee of a PSBT if all signatures commit to it, or the estimated fee of a sweep.
 	FeeSat bitcoin.Sat `json:"feeSat,omitempty"`
 
@@ -160,6 +162,8 @@ func newSpendRequest(s funds.Spend, network bitcoin.Network) request {
 		Spend:     string(s.Kind),
 		Rest:      s.Rest,
 		FeeSat:    s.Fee,
+
+		FederationID: s.Federation,
 	}
 	for _, payee := range s.Payees {
 		out.Outputs = append(out.Outputs, output{Address: payee.Address, AmountSat: payee.Amount})
