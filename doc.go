@@ -6,7 +6,15 @@
 // Signing takes t = ⌈2n/3⌉ of them (fewer for a key created [WithMajority]), each of which checks the request with its
 // own [Validator] first. There is no fixed coordinator, and public keys stay the same as members join and leave.
 //
-// After the one-time setup described below, each server runs:
+// Decide which job you have before you create a federation, because a wallet can't be added later:
+//
+//   - To pay orders that name payees and amounts, use the wallet in [github.com/frostfed/frostfed/funds]. It picks the
+//     coins, bumps the fee and pays each order once. See examples/payer for a complete program.
+//   - To sign messages, hashes or certificates, use [Key.Sign], as below.
+//   - To build your own transactions, use [Key.SignPSBT]. Your records must then reserve coins for each order, and
+//     validators name them with [Request.RequireCoins].
+//
+// To sign messages, each server runs this after the one-time setup described below:
 //
 //	m, err := frostfed.Open(ctx, frostfed.Config{
 //		Dir:        "fed",
@@ -26,8 +34,7 @@
 //	}
 //	signature, err := key.Sign(ctx, order) // on any one member; ed25519.Verify accepts the result
 //
-// Most programs only need this package, and [github.com/frostfed/frostfed/frostfedtest] for their tests. See
-// docs/library/README.md for a guide with a complete service.
+// See docs/library/README.md for a guide, and [github.com/frostfed/frostfed/frostfedtest] for your tests.
 //
 // This package is stable, except for the names that are marked as experimental.
 //
@@ -39,11 +46,9 @@
 //
 // # Optional packages
 //
-// This package signs hashes, messages and PSBTs. It doesn't need a Bitcoin node, and only listens for other
-// members. Two packages build on it, and neither is linked unless you import it:
-//
-//   - [github.com/frostfed/frostfed/funds] lets the federation hold and spend bitcoin.
-//   - [github.com/frostfed/frostfed/server] adds an RPC API for the frostfed command and other clients.
+// This package doesn't need a Bitcoin node, and only listens for other members. Package funds adds the wallet, and
+// [github.com/frostfed/frostfed/server] adds an RPC API for the frostfed command and other clients. Neither is linked
+// unless you import it.
 //
 // You don't need the packages under crypto, p2p and protocols to run a member. They're its building blocks, for
 // programs that assemble their own protocol.

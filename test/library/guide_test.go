@@ -19,21 +19,19 @@ func TestGuideShowsTheExamples(t *testing.T) {
 	checkGuide(t, "../../docs/library/funds.md", "../../funds/example_test.go")
 }
 
-func TestReadmeShowsCodeThatCompiles(t *testing.T) {
-	source, err := os.ReadFile("readme_test.go")
-	must.Succeed(t, "read the code", err)
+func TestReadmeShowsThePayer(t *testing.T) { checkProgram(t, "../../README.md", "payer") }
 
-	body := regexp.MustCompile(`(?s)error\) \{(\n.*\n)\}\n$`).FindSubmatch(source)[1]
-	code := strings.ReplaceAll(string(body), "\n\t", "\n")
-	docblock.Check(t, "../../README.md", "signWithdrawal", "```go"+code+"```", *updateGuide)
+// checkProgram checks that a page shows a program from the examples directory.
+func checkProgram(t *testing.T, page, name string) {
+	program, err := os.ReadFile("../../examples/" + name + "/main.go")
+	must.Succeed(t, "read the program", err)
+	docblock.Check(t, page, name, "```go\n"+string(program)+"```", *updateGuide)
 }
 
 // checkGuide checks that a page's Go blocks are the examples in file and the named programs in the examples directory.
 func checkGuide(t *testing.T, page, file string, programs ...string) {
 	for _, name := range programs {
-		program, err := os.ReadFile("../../examples/" + name + "/main.go")
-		must.Succeed(t, "read the program", err)
-		docblock.Check(t, page, name, "```go\n"+string(program)+"```", *updateGuide)
+		checkProgram(t, page, name)
 	}
 
 	source, err := os.ReadFile(file)
