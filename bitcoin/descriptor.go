@@ -14,20 +14,27 @@ func (k Key) Descriptor() string {
 	return k.descriptor(fmt.Sprintf("<%d;%d>", Receive, Change))
 }
 
-// ParseDescriptor is the inverse of [Key.Descriptor]. It refuses any other descriptor.
+var errDescriptorForm = errors.New("parse descriptor: expected tr(XPUB/<0;1>/*) with a valid XPUB and no key origin")
+
+// ParseDescriptor is the inverse of [Key.Descriptor], but the checksum is optional. It refuses any other descriptor.
 func ParseDescriptor(network Network, descriptor string) (Key, error) {
-	text, _, _ := strings.Cut(strings.TrimPrefix(descriptor, "tr("), "/")
+	body, checksum, _ := strings.Cut(strings.TrimSpace(descriptor), "#")
+	if want, _ := descriptorChecksum(body); checksum != "" && checksum != want {
+		return Key{}, errors.New("parse descriptor: wrong checksum; it may be mistyped or incomplete")
+	}
+
+	text, _, _ := strings.Cut(strings.TrimPrefix(body, "tr("), "/")
 	xpub, err := hdkeychain.NewKeyFromString(text)
 	if err != nil {
-		return Key{}, fmt.Errorf("parse descriptor: %w", err)
+		return Key{}, errDescriptorForm
 	}
 	public, err := xpub.ECPubKey()
 	if err != nil {
 		return Key{}, fmt.Errorf("parse descriptor: %w", err)
 	}
 	key, err := NewKey(network, PublicKey(public.SerializeCompressed()), [32]byte(xpub.ChainCode()))
-	if err == nil && key.Descriptor() != descriptor {
-		return Key{}, errors.New("parse descriptor: expected tr(XPUB/<0;1>/*)#CHECKSUM")
+	if err == nil && !strings.HasPrefix(key.Descriptor(), body+"#") {
+		return Key{}, errDescriptorForm
 	}
 	return key, err
 }

@@ -22,7 +22,7 @@ type ReserveProof struct {
 // the descriptor is well-formed, an error wraps [ErrBIP322].
 func (p ReserveProof) Verify() error {
 	network := Regtest // all test networks encode keys the same way
-	if strings.HasPrefix(p.Descriptor, "tr(xpub") {
+	if strings.Contains(p.Descriptor, "tr(xpub") {
 		network = Mainnet
 	}
 	key, err := ParseDescriptor(network, p.Descriptor)

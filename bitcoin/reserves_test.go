@@ -41,6 +41,15 @@ func TestReserveProofOnlyCoversItsDescriptor(t *testing.T) {
 			t.Errorf("%v: Verify = %v, want nil", network, err)
 		}
 
+		withoutChecksum, _, _ := strings.Cut(valid.Descriptor, "#")
+		for _, descriptor := range []string{withoutChecksum, " " + valid.Descriptor + "\r\n"} {
+			pasted := valid
+			pasted.Descriptor = descriptor
+			if err := pasted.Verify(); err != nil {
+				t.Errorf("Verify with descriptor %q = %v, want nil", descriptor, err)
+			}
+		}
+
 		otherKey, otherMessage := valid, valid
 		otherKey.Descriptor = other.Descriptor()
 		otherMessage.Message += "2"
