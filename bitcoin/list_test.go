@@ -82,7 +82,7 @@ func TestParseListErrors(t *testing.T) {
 		line int
 		want error
 	}{
-		{"empty", "", 0, ErrFormat},
+		{"empty", "", 0, ErrNoPayees},
 		{"header only", "address,sats\n", 0, ErrNoPayees},
 		{"no header", a + ",1000\n", 1, ErrAmount},
 		{"both amounts", "address,sats,btc\n", 1, ErrFormat},
@@ -112,7 +112,7 @@ func TestParseListErrors(t *testing.T) {
 		{"sum of more than all bitcoin", csv(a+",2100000000000000", b+",1000"), 3, ErrAmount},
 		{"nine decimals", "address,btc\n" + a + ",0.000010001\n", 2, ErrAmount},
 		{"no decimals after the dot", "address,btc\n" + a + ",1.\n", 2, ErrAmount},
-		{"no whole part", "address,btc\n" + a + ",.5\n", 2, ErrAmount},
+		{"no digits", "address,btc\n" + a + ",.\n", 2, ErrAmount},
 		{"ambiguous comma", "address,btc\n" + a + ",\"1,500\"\n", 2, ErrAmount},
 		{"dust P2PKH", csv(testAddress(t, 0) + ",545"), 2, ErrDust},
 		{"dust P2SH", csv(testAddress(t, 1) + ",539"), 2, ErrDust},
@@ -232,11 +232,11 @@ func TestDecodePayoutListRefuses(t *testing.T) {
 	}
 }
 
-func TestListWithoutHeaderSaysToMoveTheUnitIntoOne(t *testing.T) {
-	for _, amount := range []string{"20000sat", "20000 sats", "0.01btc", "0.01000000 BTC", "5 mBTC", "900 bits"} {
-		_, err := ParseList(Regtest, "pay.csv", []byte(testAddress(t, 2)+","+amount+"\n"))
-		if !errors.Is(err, ErrAmount) || !strings.Contains(err.Error(), "belongs in a header") {
-			t.Errorf("%s: error = %v, want one that asks for a header", amount, err)
+func TestAmountWithAUnitNeedsNoHeader(t *testing.T) {
+	for _, amount := range []string{"20000sat", "20 000 sats", "0.0002btc", "0.00020000 BTC", ".2 mBTC", "200 bits"} {
+		list, err := ParseList(Regtest, "pay.csv", []byte(testAddress(t, 2)+","+amount+"\n"))
+		if err != nil || list.Total() != 20_000 {
+			t.Errorf("%s pays %v (error: %v), want 20000 sat", amount, list.Total(), err)
 		}
 	}
 }

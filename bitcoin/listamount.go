@@ -25,12 +25,12 @@ var errZero = errors.New("zero")
 
 // columnUnits maps each allowed CSV amount column heading to its unit. These are the units that Electrum offers.
 var columnUnits = map[string]unit{
-	"btc":  unitBTC,
-	"mbtc": {"mBTC", 5},
-	"bits": {"bits", 2},
-	"sats": unitSat,
-	"sat":  unitSat,
-
+	"btc":      unitBTC,
+	"mbtc":     {"mBTC", 5},
+	"bits":     {"bits", 2},
+	"sats":     unitSat,
+	"sat":      unitSat,
+	"bitcoin":  unitBTC,
 	"satoshi":  unitSat,
 	"satoshis": unitSat,
 }
@@ -49,14 +49,14 @@ func (u unit) parse(s string) (Sat, error) {
 	if len(decimals) > u.decimals && len(decimals) != 3 {
 		decimals = strings.TrimRight(decimals, "0")
 	}
-	isNumber := whole != "" && !strings.HasSuffix(s, ".") && isDigits(whole+decimals)
+	isNumber := !strings.HasSuffix(s, ".") && isDigits(whole+decimals)
 	if !isNumber || len(decimals) > u.decimals {
 		if u.decimals == 0 {
 			return 0, fmt.Errorf("%w: %s is not a positive whole number of %s", ErrAmount, quote(s), u.name)
 		}
 		err := fmt.Errorf("%w: %s is not a positive number of %s with at most %d decimal places",
 			ErrAmount, quote(s), u.name, u.decimals)
-		return 0, hint.Add(err, "use digits and a decimal point, as in 0.25, and round to whole satoshis")
+		return 0, hint.Add(err, "write it in full, as in 0.25, and round to whole satoshis")
 	}
 
 	padding := strings.Repeat("0", u.decimals-len(decimals))
@@ -71,47 +71,72 @@ func (u unit) parse(s string) (Sat, error) {
 	return Sat(v), nil
 }
 
-var (
-	twoReadings = regexp.MustCompile(`^[1-9]\d{0,2}[.,]\d{3}$`)
+// currencies leaves out the codes that are also common names or words, such as BOB, RON and TRY.
+const currencies = `usd[tc]?|eur|gbp|chf|jpy|cny|inr|cad|aud|nzd|brl|mxn|ars|zar|ngn|kes|krw|hkd|sgd|aed|sek|nok|dkk|` +
+	`pln|czk|eth|ltc|bch|xmr|xrp|(us )?dollars?|euros?|(us|[acr])?\p{Sc}`
 
-	// thousands matches 1,234.5, 1.234,5 and 1 234,5. Only one group matches, and it captures the thousands separator.
-	thousands = regexp.MustCompile(
-		`^[1-9]\d{0,2}(?:(?:(,)\d{3})+(?:\.\d+)?|(?:(\.)\d{3})+(?:,\d+)?|(?:([\p{Zs}'’])\d{3})+(?:[.,]\d+)?)$`)
+var (
+	currencyName = regexp.MustCompile(`(?i)^(in )?\(?(` + currencies + `|[muµ]?btc|bits|m?sats?|satoshis?)\)?$`)
+	withUnit     = regexp.MustCompile(`^([\pL\p{Sc}]*)\p{Zs}*([\d.,](?:.*\d)?)\p{Zs}*(\D*[\pL\p{Sc}]\D*)?$`)
+	smallNumber  = regexp.MustCompile(`^(\d)(?:\.(\d+))?[eE]-0*([1-8])$`)
+	twoReadings  = regexp.MustCompile(`^[1-9]\d{0,2}[.,]\d{3}$`)
+
+	// thousands matches 1,234.5, 1,23,456, 1.234,5 and 1 234,5. Only one group matches, and it captures the separator.
+	thousands = regexp.MustCompile(`^[1-9]\d{0,2}(?:(?:,\d\d)*(?:(,)\d{3})+(?:\.\d+)?|(?:(\.)\d{3})+(?:,\d+)?|` +
+		`(?:([\p{Zs}'’])\d{3})+(?:[.,]\d+)?)$`)
+
+	// groupedAmount matches amounts with a thousands separator, such as 600,000 and 1.250,50.
+	groupedAmount = regexp.MustCompile(`^(\d{1,3},\d{3}(\.\d+)?|\d+,000|[1-9]\d{0,2}\.\d{3},\d+)$`)
 )
 
-// plainNumber removes a cell's thousands separators and replaces its decimal comma. separator is the one between cells.
-func (u unit) plainNumber(s string, separator rune) (string, error) {
-	// Commas between cells imply a decimal point. Even so, only satoshis are sure not to have a decimal comma.
-	if separator == ',' && !strings.Contains(s, ",") && strings.Count(s, ".") == 1 {
-		return s, nil
+// splitAmount separates the number from the unit in text such as "0.25 BTC" or "$12". The unit is in lowercase.
+func splitAmount(text string) (number, unitName string) {
+	if match := withUnit.FindStringSubmatch(text); match != nil {
+		return match[2], strings.ToLower(match[1] + match[3])
 	}
-	if twoReadings.MatchString(s) && (separator != ',' || u != unitSat) {
-		err := fmt.Errorf("%w: %s could be a decimal or have a thousands separator", ErrAmount, quote(s))
-		return "", hint.Add(err, "remove the thousands separator, or add a zero to the decimals")
-	}
+	return text, ""
+}
 
-	if match := thousands.FindStringSubmatch(s); match != nil {
+// plainNumber removes thousands separators and replaces a decimal comma. It takes a number with two readings for a
+// decimal if the unit allows three places, so the caller must check impliesDecimalComma.
+func (u unit) plainNumber(s string) string {
+	isDecimal := u.decimals >= 3 && twoReadings.MatchString(s)
+	if match := thousands.FindStringSubmatch(s); match != nil && !isDecimal {
 		s = strings.ReplaceAll(s, strings.Join(match[1:], ""), "")
 	}
-	return strings.Replace(s, ",", ".", 1), nil
+	return strings.Replace(s, ",", ".", 1)
+}
+
+// impliesDecimalComma reports whether plainNumber finds a decimal comma in s, or points between thousands. s must
+// contain a point or a comma.
+func (u unit) impliesDecimalComma(s string) bool {
+	endsWithComma := strings.LastIndex(s, ",") > strings.LastIndex(s, ".")
+	return endsWithComma == strings.Contains(u.plainNumber(s), ".")
+}
+
+func twoReadingsError(s string) error {
+	err := fmt.Errorf("%w: %s could be a decimal or have a thousands separator", ErrAmount, quote(s))
+	return hint.Add(err, "write whole numbers like %s, and decimals like %s0", s[:len(s)-4]+s[len(s)-3:], s)
+}
+
+// couldContinue reports whether label could be the rest of an amount that has a comma in it.
+func (u unit) couldContinue(amount, label string) bool {
+	joined, unitName := splitAmount(amount + "," + label)
+	_, err := u.parse(u.plainNumber(joined))
+	hasDecimalComma := err == nil && u.decimals > 0
+	isNumber := hasDecimalComma || groupedAmount.MatchString(joined)
+	return isNumber && (unitName == "" || currencyName.MatchString(unitName))
 }
 
 func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// withoutExponent expands a small number in scientific notation, turning 1.5e-05 into 0.000015. Anything else is
-// returned unchanged. That includes positive exponents, since spreadsheets round large numbers when they print them
-// that way.
+// withoutExponent turns a small number such as 1.5e-05 into 0.000015. It leaves anything else unchanged, including
+// positive exponents, since spreadsheets round large numbers when they print them that way.
 func withoutExponent(s string) string {
-	mantissa, exponent, _ := strings.Cut(strings.ToLower(s), "e-")
-	shift, err := strconv.Atoi(exponent)
-	if err != nil || shift < 1 || shift > unitBTC.decimals {
+	match := smallNumber.FindStringSubmatch(s)
+	if match == nil {
 		return s
 	}
-
-	whole, decimals, hasPoint := strings.Cut(mantissa, ".")
-	isOneDigit := len(whole) == 1 && isDigits(whole)
-	if !isOneDigit || (hasPoint && !isDigits(decimals)) {
-		return s
-	}
-	return "0." + strings.Repeat("0", shift-1) + whole + decimals
+	zeros := int(match[3][0] - '1')
+	return "0." + strings.Repeat("0", zeros) + match[1] + match[2]
 }

@@ -2,6 +2,8 @@ package bitcoin
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -30,6 +32,16 @@ func TestTablesAreReadAsSpreadsheetsSaveThem(t *testing.T) {
 		"other thousands": "address;sats\n<a>;25.000.000,00\n<b>;150\u202f000\n",
 		"total":           "address,btc\n<a>,0.25\n<b>,0.0015\nTotal,0.2515\n",
 		"total by name":   "name;address;btc;usd\nx;<a>;0,25;1\ny;<b>;0,0015;2\nSum:;;0,2515;3\n",
+		"recipient":       "Recipient,Amount (BTC)\n<a>,0.25\n<b>,0.0015\n",
+		"wallet":          "Name;Wallet;BTC\nAnn;<a>;,25\nBob;<b>;.0015\n",
+		"named recipient": "Recipient,Withdrawal address,BTC\nAnn,<a>,0.25\nBOB,<b>,0.0015\n",
+		"exchange rate":   "address,Rate (EUR/BTC),BTC price,Invoice,btc\n<a>,90000,1,$9,0.25\n<b>,90000,1,5 EUR,0.0015\n",
+		"same unit":       "address,btc,currency\n<a>,0.25 BTC,BTC\n<b>,0.0015,bitcoin\n",
+		"same address":    "address,btc,link\n<a>,0.25,bitcoin:<a>\n<b>,0.0015," + strings.Repeat("1a", 32),
+		"year":            "[Draft] Payouts,2027\nAs of,05.01.2027\naddress,btc\n<a>,0.25\n<b>,0.0015\n",
+		"footer":          "address,btc\n<a>,0.25\n<b>,0.0015\n,\nPrepared by Carol,\nPage 1 of 1\n",
+		"quote in a name": "name,address,btc\nAnn \"Nan\" Lee,<a>,0.25\n27\" screens,<b>,0.0015\n",
+		"pasted satoshis": "address\tsats\n<a>\t25,000,000\n<b>\t150,000\n",
 		"Windows-1252":    "name,address,btc\nM\xfcller,<a>,0.25\n,<b>,0.0015\n",
 	}
 
@@ -53,7 +65,7 @@ func TestUnclearTablesAreRefused(t *testing.T) {
 		{"address,fee (btc)\n<a>,0.25", 1, "known unit"},
 		{"address,sats (000)\n<a>,2500", 1, "known unit"},
 		{"address,\xb5BTC\n<a>,25", 1, "known unit"},
-		{"refund address,btc\n<a>,0.25", 1, "not a valid header"},
+		{"refund address,btc\n<a>,0.25", 1, "no header names the address column"},
 		{"address,btc,sats\n<a>,0.25,150000", 1, "more than one"},
 		{"address,btc,net_sat\n<a>,0.25,150000", 1, "more than one"},
 		{"address,amountSat,netSat\n<a>,150000,140000", 1, "more than one"},
@@ -62,7 +74,11 @@ func TestUnclearTablesAreRefused(t *testing.T) {
 
 		{"address;btc\n<a>;1,234", 2, "could be a decimal"},
 		{"address;btc\n<a>;1.234", 2, "could be a decimal"},
-		{"address\tsats\n<a>\t600,000", 2, "could be a decimal"},
+		{"address;sats\n<a>;600,000", 2, "could be a decimal"},
+		{"address\tsats\n<a>\t600,000\n<b>\t1500,00", 2, "could be a decimal"},
+		{"address,mbtc\n<a>,2.000\n<b>,15", 2, "could be a decimal"},
+		{"address,btc\n<a>,2.000\n<b>,1.000.000", 2, "could be a decimal"},
+		{"address;btc\n<a>;1,500\n<b>;0.25", 2, "could be a decimal"},
 		{"address,mbtc\n<a>,\"1,234\"", 2, "could be a decimal"},
 		{"address,mbtc\n<a>,1.234\n<b>,\"1.234,50\"", 2, "could be a decimal"},
 		{"address,mbtc\n<a>,\"0,5\"\n<b>,1.234", 3, "could be a decimal"},
@@ -74,14 +90,33 @@ func TestUnclearTablesAreRefused(t *testing.T) {
 		{"address,mbtc,label\n<a>,1 000,50", 2, "could be one amount"},
 		{"address,invoice,btc\n<a>,0,5", 2, "could be one amount"},
 
+		{"address,btc,label\n<a>,0.25,rent\n<b>,12,USD", 3, `column 3 says "USD"`},
+		{"address,btc,label\n<a>,12,in euros", 2, `column 3 says "in euros"`},
+		{",address,btc\n€,<a>,12", 2, `column 1 says "€"`},
+		{"address,btc,label\n<a>,1.5,mBTC", 2, `column 3 says "mBTC"`},
+		{"address,sats,label\n<a>,1000,BTC", 2, `column 3 says "BTC"`},
+		{"address,btc,type\n<a>,0.25,BTC\n<b>,12,TRY", 3, `column 3 says "TRY"`},
+		{"address,btc,currency\n<a>,12,TRY", 2, `column 3 says "TRY"`},
+		{"<a>,12.00000000,USD", 1, `column 3 says "USD"`},
+		{"address,btc\n<a>,$12", 2, "is not in BTC"},
+		{"address,btc\n<a>,12 US dollars", 2, "is not in BTC"},
+		{"address,btc\n<a>,1.5 mBTC", 2, "is not in BTC"},
+		{"address,new address,btc\n<a>,<b>,0.25", 2, "second address"},
+		{"address,btc,,address 2,amount 2\n<a>,0.25,,<b>,0.5", 2, "second address"},
+		{"address,btc,note\n<a>,0.25,use bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt081", 2, "second address"},
+		{"<a>,0.25000000,0.24000000", 1, "could be the amount too"},
+
 		{"<b>,0.0015\naddress,btc\n<a>,0.25", 1, "above the header"},
 		{"also pay <b>\naddress,btc\n<a>,0.25", 1, "above the header"},
 		{"bob;0,0015\naddress;btc\n<a>;0,25", 1, "above the header"},
 		{"bob;25 000\naddress;sats\n<a>;1000", 1, "above the header"},
-		{"name,address,btc\nann,<a>,0.25\nbob,,0.25", 3, "is empty"},
-		{"name,address,btc,refund\nann,<a>,0.25,partial\nbob,,0.25,total", 3, "is empty"},
-		{"address,btc\n<a>,0.25\n,0.25", 3, "is empty"},
-		{"address,btc\n<a>,0.25\nand bob", 3, "has 1 columns"},
+		{"name,address,btc\nann,<a>,0.25\nbob,,0.5", 3, "none in the address column"},
+		{"name,address,btc,refund\nann,<a>,0.25,partial\nbob,,0.25,total", 3, "equals the sum"},
+		{"address,btc\n<a>,0.25\n,0.25", 3, "equals the sum"},
+		{"address,btc\n<a>,0.25\n<b>,0.5\nGesamt,0.75", 4, "equals the sum"},
+		{"address,btc\n<a>,0.25\nand bob", 3, "no address or amount"},
+		{"address,btc\n<a>,0.25\n\nand <b>", 4, "has 1 columns"},
+		{"address,btc\n<a>,0.25\n\nPayout ID: week 47", 4, "payout ID"},
 		{"address,btc,\"note\n<b>,0.5,\"\n<a>,0.25,", 1, "multiple lines"},
 		{"address,btc,label\n<a>,0.25,\"\n<b>,0.5,\"", 2, "multiple lines"},
 
@@ -100,6 +135,37 @@ func TestUnclearTablesAreRefused(t *testing.T) {
 		got := problemsOf(t, withPayees(t, test.file))
 		if len(got) != 1 || got[0].Line != test.line || !strings.Contains(got[0].Err.Error(), test.cause) {
 			t.Errorf("problems of %q = %v, want %q in line %d", test.file, got, test.cause, test.line)
+		}
+	}
+}
+
+func TestListWithoutHeaderMayHaveLabelsAndAnySeparator(t *testing.T) {
+	for _, file := range []string{
+		"<a>,0.25000000,rent\n<b>,0.00150000,tip",
+		"<a>\t0.25000000\n<b>\t0.00150000",
+		"id;a,b\n<a>;0,25000000\n<b>;0,00150000",
+	} {
+		if list, err := ParseList(Regtest, "f", withPayees(t, file)); err != nil || list.Total() != 25_150_000 {
+			t.Errorf("%q pays %v (error: %v), want 25150000 sat", file, list.Total(), err)
+		}
+	}
+}
+
+// LibreOffice Calc 7.4 saved these files, in the locale that each is named for.
+func TestLibreOfficeExports(t *testing.T) {
+	totals := map[string]Sat{
+		"de-DE-btc.csv":    137_500_000,
+		"de-DE-mbtc.csv":   0, // 2.000 and 1.500 have two readings
+		"de-DE-sats.csv":   25_150_000,
+		"de-CH-sats.csv":   25_150_000,
+		"en-IN-sats.tsv":   25_150_000,
+		"fr-FR-report.csv": 25_150_000,
+	}
+
+	for name, want := range totals {
+		list, err := ParseList(Regtest, name, must.Get(os.ReadFile(filepath.Join("testdata", "libreoffice", name))))
+		if list.Total() != want || errors.Is(err, ErrAmount) != (want == 0) {
+			t.Errorf("%s pays %v (error: %v), want %v", name, list.Total(), err, want)
 		}
 	}
 }

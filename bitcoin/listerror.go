@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // MaxListProblems is the number of problems after which ParseList stops reading.
@@ -61,11 +62,7 @@ func (e *ListError) Hint() string {
 
 // Unwrap returns each problem's error.
 func (e *ListError) Unwrap() []error {
-	errs := make([]error, len(e.Problems))
-	for i, p := range e.Problems {
-		errs[i] = p.Err
-	}
-	return errs
+	return xslices.Map(e.Problems, func(p ListProblem) error { return p.Err })
 }
 
 // fixes lists the default advice for each kind of error, used when the error doesn't have its own hint.
@@ -76,8 +73,7 @@ var fixes = []struct {
 	{ErrAddress, "confirm the address with the payee"},
 	{ErrNetwork, "ask the payee for an address on this network"},
 	{errZero, "remove the payee from the list"},
-	{ErrAmount, "use whole satoshis in a sats column or at most 8 decimal places in a btc column; " +
-		"amounts must be positive and total at most 21 million BTC"},
+	{ErrAmount, "use whole satoshis, written in full; amounts must be positive and total at most 21 million BTC"},
 	{ErrDust, "carry the amount over to a later list"},
 	{ErrDuplicatePayee, "combine the amounts into one row"},
 	{ErrRest, `use "rest" for only one address, and specify amounts for the others`},

@@ -143,7 +143,7 @@ func TestAllProblemsOfAListAreReported(t *testing.T) {
 	}
 	for file, want := range map[string][]problem{
 		"address,sats\nx,1.5\n<a>,100\n<b>\n<b>,1\"\n<a>,1000\n": {
-			{2, ErrAmount}, {2, ErrAddress}, {3, ErrDust}, {4, ErrFormat}, {5, ErrFormat}, {6, ErrDuplicatePayee},
+			{2, ErrAmount}, {2, ErrAddress}, {3, ErrDust}, {4, ErrFormat}, {5, ErrAmount}, {6, ErrDuplicatePayee},
 		},
 		"<a>, 1\nsp1qq, 2\n<b>, !":                     {{1, ErrAmount}, {2, ErrAddress}, {3, ErrAmount}},
 		"address,amount\n<a>,1":                        {{1, ErrFormat}},

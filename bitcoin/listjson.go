@@ -10,9 +10,6 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
-// minAddressLength is the length of the shortest address (BIP 173).
-const minAddressLength = 14
-
 // A jsonList parses a JSON payout file token by token. We can't use json.Unmarshal because it keeps only the last of
 // any duplicate keys, matches keys case-insensitively, and doesn't report line numbers. A syntax error stops the
 // parser, after which all methods return immediately.
@@ -53,7 +50,7 @@ func (j *jsonList) document() {
 		line := j.line()
 		switch {
 		case known[key]:
-			j.scalar() // skip the value
+			j.value() // skip the value
 			j.failFormat("duplicate key %s", quote(key))
 		case key == "id":
 			known[key] = true
@@ -63,11 +60,11 @@ func (j *jsonList) document() {
 			j.expect('[')
 			j.elements(j.payout)
 		default:
-			value := j.scalar()
+			value := j.value()
 			amount, ok := numberText(value)
 			// A field such as "note": "week 47" must not cause the whole file to be treated as sendmany.
 			_, isText := value.(string)
-			if !ok || (isText && len(key) < minAddressLength) || known["payouts"] {
+			if !ok || (isText && !addressLike.MatchString(key)) || known["payouts"] {
 				j.failFormat("unknown key %s, or an address without an amount", quote(key))
 				return
 			}
@@ -91,7 +88,7 @@ func (j *jsonList) payout() {
 		switch {
 		case seen[key] || (key != "address" && key != "sats" && key != "label"):
 			j.failFormat("unknown or duplicate key %s", quote(key))
-			j.scalar() // skip the value
+			j.value() // skip the value
 		case key == "address":
 			addr = j.text(key)
 		case key == "label":
@@ -113,10 +110,7 @@ func (j *jsonList) payout() {
 
 // pair reads ["address", amount].
 func (j *jsonList) pair() {
-	j.expect('[')
-	var values []json.Token
-	j.elements(func() { values = append(values, j.scalar()) })
-
+	values, _ := j.value().([]any)
 	if len(values) == 2 {
 		addr, isText := values[0].(string)
 		if amount, ok := numberText(values[1]); ok && isText {
@@ -140,11 +134,11 @@ func (j *jsonList) btc(text string) Sat {
 }
 
 func (j *jsonList) sats() Sat {
-	token := j.scalar()
-	if text, _ := token.(string); isRest(text) {
+	value := j.value()
+	if text, _ := value.(string); isRest(text) {
 		return restAmount
 	}
-	n, ok := token.(json.Number)
+	n, ok := value.(json.Number)
 	if !ok {
 		j.fail(j.line(), fmt.Errorf("%w: sats must be a number", ErrAmount))
 		return invalidAmount
@@ -153,16 +147,16 @@ func (j *jsonList) sats() Sat {
 }
 
 // numberText returns the text of a number or a string. Bitcoin Core and Electrum accept both as an amount.
-func numberText(token json.Token) (string, bool) {
-	if n, ok := token.(json.Number); ok {
+func numberText(value any) (string, bool) {
+	if n, ok := value.(json.Number); ok {
 		return n.String(), true
 	}
-	s, ok := token.(string)
+	s, ok := value.(string)
 	return s, ok
 }
 
 func (j *jsonList) text(key string) string {
-	s, ok := j.scalar().(string)
+	s, ok := j.value().(string)
 	if !ok {
 		j.failFormat("%s must be a string", key)
 	}
@@ -183,22 +177,13 @@ func (j *jsonList) expect(open json.Delim) {
 	}
 }
 
-// scalar reads a value. If it's an object or array, scalar skips it and returns nil.
-func (j *jsonList) scalar() json.Token {
-	for depth := 0; !j.stopped; {
-		token := j.token()
-		switch token {
-		case json.Delim('{'), json.Delim('['):
-			depth++
-		case json.Delim('}'), json.Delim(']'):
-			depth--
-			token = nil
-		}
-		if depth <= 0 {
-			return token
-		}
+// value reads a whole value, or returns nil once the parser has stopped.
+func (j *jsonList) value() any {
+	var value any
+	if !j.stopped {
+		j.checkSyntax(j.dec.Decode(&value))
 	}
-	return nil
+	return value
 }
 
 // token returns the next token, or nil once the parser has stopped.
@@ -207,13 +192,17 @@ func (j *jsonList) token() json.Token {
 		return nil
 	}
 	token, err := j.dec.Token()
+	j.checkSyntax(err)
+	return token
+}
+
+func (j *jsonList) checkSyntax(err error) {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
 	if err != nil {
 		j.stop(j.line(), fmt.Errorf("%w: %w", ErrFormat, err))
 	}
-	return token
 }
 
 // line returns the line number where the last token ended. It resumes counting where the previous call left off, so the

@@ -2,7 +2,6 @@ package bitcoin
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
@@ -60,16 +59,17 @@ func ParseOrder(network Network, id string, rows []Row, rest string) (PayoutList
 	return NewPayoutListWithRest(network, id, payees, script)
 }
 
-// ParseAmount parses a positive amount with a unit, such as "0.5btc" or "2000 sat". The number follows the same rules
-// as in a payout file. Errors wrap [ErrAmount].
+// ParseAmount parses a positive amount in btc or sat, such as "0.5btc", "0,5 BTC" or "25 000 sat". The number follows
+// the same rules as in a comma-separated payout file. Errors wrap [ErrAmount].
 func ParseAmount(s string) (Sat, error) {
-	for _, name := range []string{"btc", "sats", "sat"} {
-		number, hasUnit := strings.CutSuffix(strings.ToLower(s), name)
-		number = strings.TrimSuffix(number, " ")
-		if hasUnit && number != "" && isDigits(number[len(number)-1:]) {
-			return columnUnits[name].parse(number)
-		}
+	number, unitName := splitAmount(s)
+	u := columnUnits[unitName]
+	if u != unitBTC && u != unitSat {
+		err := fmt.Errorf("%w: %s is not an amount with a unit", ErrAmount, quote(s))
+		return 0, hint.Add(err, `use btc or sat, as in "0.5btc" or "2000sat"`)
 	}
-	err := fmt.Errorf("%w: %s is not an amount with a unit", ErrAmount, quote(s))
-	return 0, hint.Add(err, `use btc or sat, as in "0.5btc" or "2000sat"`)
+	if twoReadings.MatchString(number) && u.impliesDecimalComma(number) {
+		return 0, twoReadingsError(number)
+	}
+	return u.parse(u.plainNumber(number))
 }

@@ -50,3 +50,25 @@ func TestParseOrderReportsEveryBadPayeeUpToALimit(t *testing.T) {
 		t.Errorf("error = %.200v..., want at most 16 KiB that end by saying that there may be more", err)
 	}
 }
+
+func TestParseAmountReadsWhatPeopleType(t *testing.T) {
+	amounts := map[string]Sat{ // 0 if it's refused
+		"0,25 btc":        25_000_000,
+		".5 BTC":          50_000_000,
+		"1.125btc":        112_500_000,
+		"25 000 sat":      25_000,
+		"25,000 satoshis": 25_000,
+		"1,125btc":        0,
+		"25.000 sat":      0,
+		"2.000 mbtc":      0,
+		"$12 btc":         0,
+		"-1btc":           0,
+		"btc":             0,
+	}
+
+	for text, want := range amounts {
+		if got, err := ParseAmount(text); got != want || errors.Is(err, ErrAmount) != (want == 0) {
+			t.Errorf("ParseAmount(%q) = %v, %v; want %v", text, got, err, want)
+		}
+	}
+}

@@ -77,6 +77,8 @@ func All() []Case {
 		amount("BTC", "0.00025", "btc", 25_000, ""),
 		amount("trailing zeros", "0.000250000", "btc", 25_000, ""),
 		amount("exponent", "2.5e-4", "btc", 25_000, ""),
+		amount("no leading zero", ".00025", "btc", 25_000, ""),
+		amount("grouped with a space", "25 000", "sat", 25_000, ""),
 		amount("dust", "293", "sat", 293, "dust"),
 		amount("too much", "21000001", "btc", 21_000_001e8, "invalid amount"),
 		amount("zero", "0", "sat", 0, "is zero"),

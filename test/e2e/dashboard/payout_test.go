@@ -30,8 +30,8 @@ func TestOperatorPaysOneAddress(t *testing.T) {
 	const mainnet = "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4"
 	badInputs := []struct{ id, address, amount, want string }{
 		{"rent", payee, "0.25", "needs a number and a unit"},
-		{"rent", payee, "0,25 btc", "needs a number and a unit"},
-		{"rent", payee, "-1 btc", "needs a number and a unit"},
+		{"rent", payee, "1,250 btc", "could be a decimal"},
+		{"rent", payee, "-1 btc", "not a positive number"},
 		{"rent", payee, "rest btc", "needs a number and a unit"},
 		{"rent", payee, "0 btc", "The amount is zero"},
 		{"rent", payee, "600.000 sat", "whole number"},
@@ -55,7 +55,7 @@ func TestOperatorPaysOneAddress(t *testing.T) {
 		t.Fatalf("bad input opened proposals: %v", open)
 	}
 
-	p.checkPayment("rent", " "+payee+" ", "0.25 BTC")
+	p.checkPayment("rent", " "+payee+" ", "0,25 BTC")
 	p.AwaitText("Pay “rent”?")
 	p.Click("Back")
 	p.CheckLayout("pay-address")

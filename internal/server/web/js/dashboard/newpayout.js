@@ -20,16 +20,17 @@ const OVERRIDABLE = /^REASON_((PAYEE|SPEND|DAILY)_LIMIT|(PAYEE|REST)_NOT_ALLOWED
 function oneRowList({ address, amount }) {
   if (!address.trim()) throw new Error('enter the address to pay');
 
-  // The quotes keep a comma in the address from adding a column.
-  const payee = `"${address.trim().replaceAll('"', '""')}"`;
+  // This only finds the unit. The node checks the number.
   const text = amount.trim().toLowerCase();
-  if (text === 'rest') return `address,sats\n${payee},rest`;
+  const [, unit] = /\d\s*(btc|sat)(oshi)?s?$/.exec(text) ?? [];
+  if (!unit && text !== 'rest') {
+    throw new Error('the amount needs a number and a unit, such as “0.25 btc” or “25000 sat”');
+  }
+  if (/^[0.,]+\s*[bs]/.test(text)) throw new Error('the amount is zero');
 
-  // This only splits off the unit. The node checks the number.
-  const [, number, unit] = /^(\d[\d.e-]*) ?(btc|sats?)$/.exec(text) ?? [];
-  if (!unit) throw new Error('the amount needs a number and a unit, such as “0.25 btc” or “25000 sat”');
-  if (Number(number) === 0) throw new Error('the amount is zero');
-  return `address,${unit}\n${payee},${number}`;
+  // The quotes keep a comma from adding a column.
+  const cells = [address.trim(), text].map(cell => `"${cell.replaceAll('"', '""')}"`);
+  return `address,${unit ?? 'sat'}\n${cells.join(',')}`;
 }
 
 /** Reads a text file as the CLI does. Unlike File.text, FileReader recognizes the UTF-16 that spreadsheets write. */
