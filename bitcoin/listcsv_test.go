@@ -35,7 +35,7 @@ func TestTablesAreReadAsSpreadsheetsSaveThem(t *testing.T) {
 		"recipient":       "Recipient,Amount (BTC)\n<a>,0.25\n<b>,0.0015\n",
 		"wallet":          "Name;Wallet;BTC\nAnn;<a>;,25\nBob;<b>;.0015\n",
 		"named recipient": "Recipient,Withdrawal address,BTC\nAnn,<a>,0.25\nBOB,<b>,0.0015\n",
-		"exchange rate":   "address,Rate (EUR/BTC),BTC price,Invoice,btc\n<a>,90000,1,$9,0.25\n<b>,90000,1,5 EUR,0.0015\n",
+		"exchange rate":   "address,Rate (EUR/BTC),BTC price,Invoice,btc\n<a>,9,1,$9,0.25\n<b>,9,1,5 EUR,0.0015\n",
 		"same unit":       "address,btc,currency\n<a>,0.25 BTC,BTC\n<b>,0.0015,bitcoin\n",
 		"same address":    "address,btc,link\n<a>,0.25,bitcoin:<a>\n<b>,0.0015," + strings.Repeat("1a", 32),
 		"year":            "[Draft] Payouts,2027\nAs of,05.01.2027\naddress,btc\n<a>,0.25\n<b>,0.0015\n",
