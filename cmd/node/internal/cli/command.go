@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/big"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // Attach sets up the streams, global flags and argument checks for root and all its subcommands.
@@ -45,6 +47,11 @@ func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) i
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if c.HasSubCommands() {
 			return cmp.Or(checkSubcommand(c, c.Flags().Args()), err)
+		}
+		if bad, ok := errors.AsType[*pflag.InvalidValueError](err); ok && strings.HasSuffix(err.Error(), " integer") {
+			if _, isInteger := new(big.Int).SetString(bad.GetValue(), 0); isInteger { // pflag says that it isn't
+				return fmt.Errorf("--%s %s is out of range", bad.GetFlag().Name, bad.GetValue())
+			}
 		}
 		return err
 	})
