@@ -59,6 +59,7 @@ type clock struct {
 }
 
 func (c clock) Date() protocols.UnixMilli { return c.date }
+func (clock) LastCommand() protocols.Time { return protocols.Never }
 func (clock) Committee() module.Committee {
 	return module.Committee{Members: []module.MemberID{"alice", "bob"}}
 }
@@ -126,7 +127,7 @@ func (w *instructionWorld) catchUp() {
 }
 
 func (w *instructionWorld) restart() {
-	w.reactor = pause.NewReactor(w.state, "alice")
+	w.reactor = pause.NewReactor(w.state, "alice", func() bool { return w.hasLostDisk })
 	w.must(w.reactor.Start(w.disk))
 	w.isOwn = false
 }
@@ -147,7 +148,7 @@ func (w *instructionWorld) want(where string, r *pause.Reactor, id module.Member
 }
 
 func (w *instructionWorld) check() {
-	atBob := pause.NewReactor(w.log, "bob")
+	atBob := pause.NewReactor(w.log, "bob", nil)
 	w.want("in the log", atBob, "bob", "his own")
 	if w.isOrdered() {
 		w.want("in the log", atBob, "alice", w.inLog.reason)
@@ -175,7 +176,7 @@ func (w *instructionWorld) settle() {
 	}
 
 	reason, _ := w.reactor.Of("alice")
-	w.want("in the log", pause.NewReactor(w.log, "bob"), "alice", reason)
+	w.want("in the log", pause.NewReactor(w.log, "bob", nil), "alice", reason)
 	w.want("locally", w.reactor, "bob", "his own")
 	w.restart()
 	w.want("after a restart", w.reactor, "alice", reason)

@@ -17,8 +17,8 @@ type trace struct {
 	isDue  bool           // set by Trace, cleared by nextSerial
 	nextAt protocols.Time // earliest time for the next trace
 
-	// loaded is the highest serial number on disk at startup. first is the lowest one issued since then, or 0.
-	loaded, first uint64
+	// first is the lowest serial number that this process took from the clock, or 0. known is the highest before that.
+	known, first uint64
 }
 
 // Trace asks for a trace, after which the log shows that every earlier copy of the database is old.
@@ -32,7 +32,7 @@ func (r *Reactor) IsPending() bool {
 // Forgotten returns this member's serial number in the log if its database never had that number, and otherwise 0.
 func (r *Reactor) Forgotten() uint64 {
 	logged := r.state.settings[r.self].serial
-	if logged <= r.trace.loaded || (r.trace.first != 0 && logged >= r.trace.first) {
+	if logged <= r.trace.known || (r.trace.first != 0 && logged >= r.trace.first) {
 		return 0
 	}
 	return logged
