@@ -77,7 +77,7 @@ func (n *Node) Status() (chainstate.NodeStatus, error) {
 
 	ctx, cancel := context.WithTimeout(n.memberCtx, timeout) // reading headers may have used up the first timeout
 	defer cancel()
-	// A node that's still starting has no tip. Ignore the error, since this height is only shown to the operator.
+	// A node that's still starting has no tip. Ignore the error, since a height of 0 only makes it look behind.
 	tip, _ := n.raw.Tip(ctx)
 	return chainstate.NodeStatus{Height: bitcoin.Height(tip.Height), Progress: notReady.Detail}, nil
 }

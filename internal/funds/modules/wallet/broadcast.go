@@ -138,17 +138,23 @@ func (r *Reactor) startBroadcast(now protocols.Time, fx *module.Effects, unconfi
 func (r *Reactor) dueForBroadcast(tip chainhash.Hash, unconfirmed []Payment) []Payment {
 	isReady := len(unconfirmed) > 0 && r.cfg.Chain.Ready() == nil
 
+	// A cancellation can't wait for a node with an old tip, because the next block may confirm the original.
+	height, _ := r.module.chain.Tip()
+	node, err := r.cfg.Chain.NodeStatus()
+	canRace := err == nil && node.Height >= height
+
 	var due []Payment
 	for _, p := range unconfirmed {
 		progress := r.progressOf(p)
-		if !isReady {
+		canSend := isReady || (canRace && p.isOriginalRevoked())
+		if !canSend {
 			progress.resend() // A node that comes back may have lost its mempool.
 		}
 
 		switch {
 		case p.State != Pending || progress.signed == noAttempt || p.isRevoked(progress.signed):
 			progress.failure = failure{} // There's nothing to retry.
-		case isReady && progress.sentAtTip != tip:
+		case canSend && progress.sentAtTip != tip:
 			due = append(due, p)
 		}
 	}

@@ -80,6 +80,10 @@ func (*signingWorld) LastCommand() protocols.Time { return 0 }
 func (*signingWorld) AtTip() bool                 { return true }
 func (w *signingWorld) Ready() error              { return w.notReady }
 
+func (w *signingWorld) NodeStatus() (chainstate.NodeStatus, error) {
+	return chainstate.NodeStatus{}, w.notReady
+}
+
 func (*signingWorld) WatchSpends(func() []wire.OutPoint) {}
 
 func (*signingWorld) SpendOf(wire.OutPoint) (chainstate.NodeSpend, bool) {
@@ -214,7 +218,8 @@ func (w *signingWorld) probe() {
 		}
 
 		isStopped := (has("paused") || has("unrecognized spend")) && !has("exempt") && !w.ignoresPauses()
-		w.wantSigning(when+"now", !isStopped && !has("held") && !has("node not ready"))
+		awaitsNode := has("node not ready") && (has("exempt") || !w.ignoresPauses())
+		w.wantSigning(when+"now", !isStopped && !has("held") && !awaitsNode)
 	}
 }
 

@@ -131,18 +131,17 @@ func (r *Reactor) CheckSpending(local module.Local) error {
 	if _, isPaused := r.cfg.Pauses.Of(local.Self()); isPaused {
 		return ErrPaused
 	}
-	return r.CheckExemptSpending()
+	return r.cfg.Chain.Ready()
 }
-
-// CheckExemptSpending is like CheckSpending, but for payments with Terms.Exempt, which ignore pauses. The error wraps
-// [chainstate.ErrNotReady].
-func (r *Reactor) CheckExemptSpending() error { return r.cfg.Chain.Ready() }
 
 // checkSigning returns an error if this member must not sign p right now, because spending is paused or its view of the
 // chain is stale.
 func (r *Reactor) checkSigning(local module.Local, p Payment) error {
+	if p.Exempt {
+		return r.cfg.Chain.Ready()
+	}
 	if r.IgnoresPauses(p) {
-		return r.CheckExemptSpending()
+		return nil // It only drops payees, so it's safe without a node, and has to beat the next block (spec chain-6).
 	}
 	return r.CheckSpending(local)
 }

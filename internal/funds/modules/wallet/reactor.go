@@ -29,6 +29,9 @@ type ChainReactor interface {
 	// AtTip reports whether the state and this member's Bitcoin node have the same tip.
 	AtTip() bool
 
+	// NodeStatus returns the node's response to the last poll.
+	NodeStatus() (chainstate.NodeStatus, error)
+
 	// These report what the node knows beyond the state. They're only used to inform the operator.
 	WatchSpends(outputs func() []wire.OutPoint)
 	SpendOf(output wire.OutPoint) (chainstate.NodeSpend, bool)
