@@ -3,7 +3,9 @@ package funds
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // queueRent approves a payout that the treasury can't afford yet, and returns the change that cancels it.
@@ -223,4 +226,145 @@ func TestRepeatingADecidedCancellationKeepsTheVoteToResume(t *testing.T) {
 			t.Errorf("ChainStatus = %+v, %v; want nothing held", status, err)
 		}
 	})
+}
+
+func (b *bank) setMute(nodes []*testNode, isMute bool) {
+	for _, n := range nodes {
+		n.Set(func() { n.IsMute = isMute })
+	}
+}
+
+// approveInVain gives an approval that can't reach the log, and leaves it queued.
+func (b *bank) approveInVain(nodes []*testNode, a member.Approval) {
+	b.t.Helper()
+	for _, n := range nodes {
+		ctx, cancel := context.WithTimeout(b.context(), time.Second)
+		_, err := n.Proposals().Approve(ctx, a)
+		cancel()
+		if _, isUnknown := errors.AsType[*member.UnknownOutcomeError](err); !isUnknown {
+			b.t.Fatalf("Approve = %v, want an unknown outcome", err)
+		}
+	}
+}
+
+// restartLast restarts the last founder, which is the only one that start reconnects to all the others.
+func (b *bank) restartLast() {
+	b.nodes[3].stopLoop()
+	b.start(3)
+	b.settle()
+}
+
+// TestCancellationTakesBackAQueuedVoteToResume checks rule wallet-11. Dave is faulty, and only votes to resume.
+func TestCancellationTakesBackAQueuedVoteToResume(t *testing.T) {
+	approvals := map[string]func(b *bank, resume member.Change) member.Approval{
+		"new proposal": func(_ *bank, resume member.Change) member.Approval { return member.Approval{Change: resume} },
+		"by content": func(b *bank, resume member.Change) member.Approval {
+			b.approveAt(b.nodes[3:4], resume)
+			return member.Approval{Change: resume}
+		},
+		"by number": func(b *bank, resume member.Change) member.Approval {
+			b.approveAt(b.nodes[3:4], resume)
+			b.settle()
+			return member.Approval{Proposal: b.openProposals()[0].ID}
+		},
+	}
+	for name, prepare := range approvals {
+		t.Run(name, func(t *testing.T) {
+			inBank(t, nil, nil, func(t *testing.T, b *bank) {
+				honest, faulty := b.nodes[:2], b.nodes[3:4]
+				resume := b.spendUnrecognized()
+				cancel := member.Change{Module: treasury.Name, Body: must.Get(treasury.CancelIDProposal("rent"))}
+				approval := prepare(b, resume)
+				b.settle()
+
+				b.setMute(honest, true)
+				b.approveInVain(faulty, member.Approval{Change: resume})
+				b.approveInVain(honest, approval)
+				b.approveInVain(honest, member.Approval{Change: cancel})
+				b.setMute(honest, false)
+				b.pass()
+				b.wantWait(b.nodes[0], wallet.WaitUnrecognizedSpend)
+
+				b.approveAt(b.nodes[2:3], cancel)
+				b.settle()
+				b.wantPayout("rent", treasury.Canceled, 0)
+			})
+		})
+	}
+}
+
+// TestVoteToResumeIsTakenBackAfterARestart checks rule wallet-11. The restart loses Alice's queued votes, both for the
+// cancellation and against resuming.
+func TestVoteToResumeIsTakenBackAfterARestart(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		alice, bob, dave := b.nodes[3:4], b.nodes[1:2], b.nodes[:1]
+		resume := b.spendUnrecognized()
+		cancel := member.Change{Module: treasury.Name, Body: must.Get(treasury.CancelIDProposal("rent"))}
+		b.approveAt(alice, resume)
+		b.approveAt(bob, resume)
+
+		b.setMute(alice, true)
+		b.approveInVain(alice, member.Approval{Change: cancel})
+		b.restartLast()
+		b.setMute(alice, false)
+		b.pass()
+		b.approveAt(dave, resume)
+		b.settle()
+
+		b.wantWait(bob[0], wallet.WaitUnrecognizedSpend)
+	})
+}
+
+// TestMemberStaysPausedAfterItsVoteToCancelIsLost checks rule wallet-11, and follows the error's advice.
+func TestMemberStaysPausedAfterItsVoteToCancelIsLost(t *testing.T) {
+	const lifetime = 10 * time.Minute
+	configure := func(cfg *nodeConfig) { cfg.Core.Tuning.ProposalLifetime = 10 * 60_000 }
+	losses := map[string]func(*bank, member.Change){
+		"expired": func(b *bank, cancel member.Change) {
+			b.approveAt(b.founders[2:], cancel)
+			<-time.After(lifetime)
+		},
+		"restarted": func(b *bank, cancel member.Change) {
+			b.setMute(b.founders[3:], true)
+			b.approveInVain(b.founders[3:], member.Approval{Change: cancel})
+			b.restartLast()
+			b.setMute(b.founders[3:], false)
+		},
+	}
+	endings := map[string]func(*bank, member.Change, module.ProposalID){
+		"approved": func(b *bank, cancel member.Change, _ module.ProposalID) { b.approveAt(b.nodes[1:3], cancel) },
+		"rejected": func(b *bank, _ member.Change, id module.ProposalID) {
+			must.Do(b.t, b.nodes[3].Proposals().Reject(b.context(), id))
+		},
+		"withdrawn": func(b *bank, _ member.Change, id module.ProposalID) {
+			must.Do(b.t, b.nodes[3].Proposals().Withdraw(b.context(), id))
+		},
+	}
+
+	for loss, lose := range losses {
+		for ending, end := range endings {
+			t.Run(loss+"/"+ending, func(t *testing.T) {
+				inBank(t, nil, configure, func(t *testing.T, b *bank) {
+					alice := b.nodes[3]
+					cancel := b.queueRent()
+					must.Do(t, alice.Pause(b.context(), "audit"))
+					lose(b, member.Change{Module: treasury.Name, Body: must.Get(treasury.CancelIDProposal("rent"))})
+					b.pass()
+
+					err := alice.Resume(b.context())
+					if !errors.Is(err, member.ErrCanceling) || !strings.Contains(err.Error(), `cancel payout "rent"`) {
+						t.Errorf("Resume = %v, want ErrCanceling for the rent", err)
+					}
+
+					// She repeats it in its other form, which must count as the same cancellation.
+					id := must.Get(alice.Proposals().Approve(b.context(), member.Approval{Change: cancel}))
+					end(b, cancel, id)
+					b.settle()
+					if err := alice.Resume(b.context()); err != nil {
+						t.Errorf("Resume afterward = %v, want nil", err)
+					}
+				})
+			})
+		}
+	}
 }

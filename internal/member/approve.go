@@ -220,7 +220,8 @@ func (a *approvalTask) send(lc LoopContext) (done bool, err error) {
 	if a.ticket != 0 && a.ticket != before {
 		a.mayBeInLog = true
 		a.noteApprover(lc)
-		lc.retractResume(a.Change)
+		lc.storeCancellation(a.Change, a.Body)
+		lc.retractResume()
 	}
 
 	err = lc.withClockWaits(err)

@@ -26,20 +26,23 @@ func (m *Member) SubmitUntil(
 	})
 }
 
-// A pendingOp tracks an operator's vote, withdrawal or direct operation on its way into the log (spec replica-6). The
-// replica returns a ticket (a process-local ID) when it accepts the operation, and later emits a replica.Confirmed
+// A pendingOp tracks an operator's no vote, withdrawal or direct operation on its way into the log (spec replica-6).
+// The replica returns a ticket (a process-local ID) when it accepts the operation, and later emits a replica.Confirmed
 // event with that ticket and the result.
 type pendingOp struct {
 	start func(lc LoopContext) (replica.Ticket, error)
 
 	ticket    replica.Ticket    // 0 until start succeeds
-	proposal  module.ProposalID // proposal the operation refers to; 0 for a direct operation
+	proposal  module.ProposalID // proposal to reject or withdraw; 0 for a direct operation
 	confirmed bool              // whether the operation is in the log
 }
 
 // step starts the operation as soon as there's room for it, and reports whether it's in the log.
 func (op *pendingOp) step(lc LoopContext) (done bool, err error) {
 	if op.ticket == 0 {
+		if p, isOpen := lc.Core.Replica.Proposal(op.proposal); isOpen {
+			lc.storeCancellation(Change{Module: p.Module, Body: p.Body}, nil)
+		}
 		op.ticket, err = lc.startOp(&lc.queues.ops, func() (replica.Ticket, error) { return op.start(lc) })
 		return false, err
 	}

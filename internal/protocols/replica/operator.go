@@ -243,6 +243,14 @@ func (r *Replica) Withdraw(now protocols.Time, id module.ProposalID) (Ticket, er
 	return r.enqueue(now, p.call(OpWithdraw), p.op(OpWithdraw))
 }
 
+// Recall stops sending the pending calls that match, and ends them with ErrResultUnknown, because peers may already
+// have them. It doesn't make this member sign a new command.
+func (r *Replica) Recall(matches func(Call) bool) Effects {
+	var out Effects
+	r.operator.abandonIf(func(s step) bool { return matches(s.call) }, ErrResultUnknown, &out)
+	return out
+}
+
 // Submit submits a direct operation on the operator's behalf, such as an announcement that the member is leaving.
 // Guests of the module may call it too. It can fail with ErrUnknownModule, ErrNotMember, ErrTooLarge, ErrBusy, or the
 // error that stopped this replica.
@@ -340,14 +348,17 @@ func (o *operator) add(call Call, ops []Op) (Ticket, error) {
 
 func (o *operator) ops() []Op { return xslices.Map(o.queue, func(s step) Op { return s.op }) }
 
-// confirm handles an applied command from this process. The command starts with a prefix of the queue, which confirm
-// removes. A call finishes at its last operation, or at the first one that the log skipped.
+// confirm handles an applied command from this process. Apart from recalled calls, it starts with a prefix of the
+// queue, which confirm removes. A call finishes at its last operation, or at the first one that the log skipped.
 func (o *operator) confirm(ops []Op, receipts []receipt, out *Effects) {
 	done := 0
 	var ended Ticket
-	for done < min(len(ops), len(o.queue)) && o.queue[done].op == ops[done] {
+	for i, op := range ops {
+		if done == len(o.queue) || o.queue[done].op != op {
+			continue
+		}
 		s := o.queue[done]
-		result := receipts[done]
+		result := receipts[i]
 		if s.ticket != ended && (s.isLast || result.err != nil) {
 			ended = s.ticket
 			out.Out = append(out.Out, Confirmed{Ticket: s.ticket, Proposal: result.proposal, Err: result.err})
@@ -366,11 +377,11 @@ func (o *operator) confirm(ops []Op, receipts []receipt, out *Effects) {
 
 // abandonIf fails the calls for which isLost is true, without sending them. isLost must return the same result for
 // every step of a call.
-func (o *operator) abandonIf(isLost func(Op) bool, reason error, out *Effects) {
+func (o *operator) abandonIf(isLost func(step) bool, reason error, out *Effects) {
 	var kept []step
 	for _, s := range o.queue {
 		switch {
-		case !isLost(s.op):
+		case !isLost(s):
 			kept = append(kept, s)
 		case s.isLast:
 			out.Out = append(out.Out, Confirmed{Ticket: s.ticket, Err: reason})
@@ -382,5 +393,5 @@ func (o *operator) abandonIf(isLost func(Op) bool, reason error, out *Effects) {
 
 // abandon fails all queued calls.
 func (o *operator) abandon(reason error, out *Effects) {
-	o.abandonIf(func(Op) bool { return true }, reason, out)
+	o.abandonIf(func(step) bool { return true }, reason, out)
 }

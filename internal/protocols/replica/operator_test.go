@@ -497,3 +497,33 @@ func TestPendingListsEachCallOnce(t *testing.T) {
 		t.Errorf("Pending() = %+v after the last call was confirmed, want none", got)
 	}
 }
+
+// TestRecalledCallDoesNotRepeatTheOthers checks rule replica-6. The log may apply a command that was signed before the
+// recall, and the calls after the recalled one must then be confirmed instead of sent again.
+func TestRecalledCallDoesNotRepeatTheOthers(t *testing.T) {
+	var o operator
+	var signed []Op
+	for _, body := range []string{"before", "recalled", "after"} {
+		op := newDirectOp(vaultName, []byte(body))
+		signed = append(signed, op)
+		if _, err := o.add(newCall(OpDirect, vaultName, []byte(body)), []Op{op}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r := &Replica{operator: o}
+
+	out := r.Recall(func(c Call) bool { return string(c.Body) == "recalled" })
+	r.operator.confirm(signed, []receipt{{}, {}, {err: errVault}}, &out)
+
+	want := []module.Event{
+		Confirmed{Ticket: 2, Err: ErrResultUnknown},
+		Confirmed{Ticket: 1},
+		Confirmed{Ticket: 3, Err: errVault},
+	}
+	if !slices.Equal(out.Out, want) {
+		t.Errorf("events = %v, want %v", out.Out, want)
+	}
+	if left := r.Pending(); len(left) > 0 {
+		t.Errorf("pending = %v, want nothing", left)
+	}
+}

@@ -209,7 +209,7 @@ func (r *Replica) sendCommand(now protocols.Time, d desiredOps, ops []Op, out *E
 // reconcileGuest asks all members to relay the first direct operation that this node may send as a guest.
 func (r *Replica) reconcileGuest(d desiredOps, problems *problemSet, out *Effects) {
 	r.history.blobs.unpin(r.history.blobs.listed, nil, out)
-	r.operator.abandonIf(func(op Op) bool { return !r.maySend(op) }, ErrNotMember, out)
+	r.operator.abandonIf(func(s step) bool { return !r.maySend(s.op) }, ErrNotMember, out)
 
 	ops := append(r.operator.ops(), d.directOps...)
 	i := slices.IndexFunc(ops, r.maySend)
