@@ -57,8 +57,7 @@ func (lc LoopContext) storeCancellation(c Change, body []byte) {
 	}
 }
 
-// retractResume takes back this member's votes to resume if it's waiting for a cancellation, whether they're queued or
-// in the log. It doesn't wait for the log, because nothing may delay a cancellation.
+// retractResume takes back this member's queued and logged votes to resume if it's waiting for a cancellation.
 func (lc LoopContext) retractResume() {
 	recalled := lc.Core.Replica.Recall(func(call replica.Call) bool {
 		isApproval := call.Support != 0 || call.Kind == replica.OpYes

@@ -127,8 +127,9 @@ func (w *instructionWorld) catchUp() {
 }
 
 func (w *instructionWorld) restart() {
-	w.reactor = pause.NewReactor(w.state, "alice", func() bool { return w.hasLostDisk })
+	w.reactor = pause.NewReactor(w.state, "alice")
 	w.must(w.reactor.Start(w.disk))
+	w.reactor.SuspectRollback(!w.hasLostDisk)
 	w.isOwn = false
 }
 
@@ -148,7 +149,7 @@ func (w *instructionWorld) want(where string, r *pause.Reactor, id module.Member
 }
 
 func (w *instructionWorld) check() {
-	atBob := pause.NewReactor(w.log, "bob", nil)
+	atBob := pause.NewReactor(w.log, "bob")
 	w.want("in the log", atBob, "bob", "his own")
 	if w.isOrdered() {
 		w.want("in the log", atBob, "alice", w.inLog.reason)
@@ -176,7 +177,7 @@ func (w *instructionWorld) settle() {
 	}
 
 	reason, _ := w.reactor.Of("alice")
-	w.want("in the log", pause.NewReactor(w.log, "bob", nil), "alice", reason)
+	w.want("in the log", pause.NewReactor(w.log, "bob"), "alice", reason)
 	w.want("locally", w.reactor, "bob", "his own")
 	w.restart()
 	w.want("after a restart", w.reactor, "alice", reason)

@@ -140,7 +140,7 @@ func FuzzOperations(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		newCluster(t).Fuzz(pause.Name, data)
 		_ = pause.New().Restore(data) // These may fail, but must not panic.
-		_ = pause.NewReactor(pause.New(), "", nil).Start([]protocols.Record{{Value: data}})
+		_ = pause.NewReactor(pause.New(), "").Start([]protocols.Record{{Value: data}})
 	})
 }
 

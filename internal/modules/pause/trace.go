@@ -13,9 +13,10 @@ const traceSpacing protocols.Time = 1_000
 // sent, so a database that lacks a number in the log is an old copy. Unlike a pause or resume, a trace doesn't change
 // [Reactor.Serial], so it voids no approvals.
 type trace struct {
-	last   setting        // the latest trace on disk
-	isDue  bool           // set by Trace, cleared by nextSerial
-	nextAt protocols.Time // earliest time for the next trace
+	last      setting        // the latest trace on disk
+	isDue     bool           // set by Trace, cleared by nextSerial
+	nextAt    protocols.Time // earliest time for the next trace
+	isSuspect bool           // set by SuspectRollback
 
 	// first is the lowest serial number that this process took from the clock, or 0. known is the highest before that.
 	known, first uint64
@@ -23,6 +24,9 @@ type trace struct {
 
 // Trace asks for a trace, after which the log shows that every earlier copy of the database is old.
 func (r *Reactor) Trace() { r.trace.isDue = true }
+
+// SuspectRollback says whether the database could be an undeclared old copy. Call it before any pause or resume.
+func (r *Reactor) SuspectRollback(isSuspect bool) { r.trace.isSuspect = isSuspect }
 
 // IsPending reports whether a trace, pause or resume has yet to reach the log.
 func (r *Reactor) IsPending() bool {

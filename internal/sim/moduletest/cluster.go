@@ -77,7 +77,7 @@ func (b *Base) BuiltIn() []module.Module {
 	b.Membership = membership.New(b.Charter, protocols.VerifyIdentity)
 	b.Keys = &Keys{members: b.Membership}
 	pauses := pause.New()
-	b.Pauses = pause.NewReactor(pauses, b.ID, func() bool { return true }) // Any start may follow LoseDisk.
+	b.Pauses = pause.NewReactor(pauses, b.ID)
 	return []module.Module{b.Membership, keysModule{b.Keys}, pauses}
 }
 

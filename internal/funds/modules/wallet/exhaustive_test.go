@@ -73,12 +73,11 @@ type signingWorld struct {
 	notReady error
 }
 
-func (*signingWorld) Self() module.MemberID       { return "self" }
-func (*signingWorld) Date() protocols.UnixMilli   { return 0 }
-func (*signingWorld) Now() protocols.Time         { return 0 }
-func (*signingWorld) LastCommand() protocols.Time { return 0 }
-func (*signingWorld) AtTip() bool                 { return true }
-func (w *signingWorld) Ready() error              { return w.notReady }
+func (*signingWorld) Self() module.MemberID     { return "self" }
+func (*signingWorld) Date() protocols.UnixMilli { return 0 }
+func (*signingWorld) Now() protocols.Time       { return 0 }
+func (*signingWorld) AtTip() bool               { return true }
+func (w *signingWorld) Ready() error            { return w.notReady }
 
 func (w *signingWorld) NodeStatus() (chainstate.NodeStatus, error) {
 	return chainstate.NodeStatus{}, w.notReady
@@ -244,7 +243,7 @@ func TestEverySequenceOfAttempts(t *testing.T) {
 			w := &signingWorld{fatalf: fatalf, chains: chains, utxos: utxos}
 			w.payment = wallet.Payment{ID: 1, Terms: wallet.Terms{Owner: shop}}
 			w.state = wallet.New(chainstate.New(nil, bitcoin.Regtest, chainstate.Params{}))
-			w.pauses = pause.NewReactor(pause.New(), w.Self(), nil)
+			w.pauses = pause.NewReactor(pause.New(), w.Self())
 			w.restart()
 			w.add("abc")
 			return w
