@@ -42,8 +42,8 @@ func (r *Reactor) checkAllowed(p *plan) error {
 		}
 	}
 	if len(missing) > 0 {
-		return fmt.Errorf("the operator must add %s to policy.allow (Config.Allow in Go) and restart; "+
-			"docs/operations/integrating.md says what validators must then check", strings.Join(missing, ", "))
+		return fmt.Errorf("only if the application needs this, add %s to policy.allow (Config.Allow in Go) and "+
+			"restart; docs/operations/integrating.md says what validators must then check", strings.Join(missing, ", "))
 	}
 	return nil
 }
