@@ -4,20 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/funds"
 )
 
 // A DepositPage is the next part of the deposit feed. Apply Undo, then Credit and Review, and store Cursor, all in one
 // database transaction.
 type DepositPage struct {
 	// Undo has the outpoints of deposits that a reorg has removed. Take back any credit or review that you have for
-	// them. A deposit that confirms again is delivered again.
+	// them. A deposit that confirms again is delivered again, under a new outpoint if its sender bumped the fee, so
+	// ignoring Undo can credit it twice.
 	Undo []string
 
-	// Credit has the treasury's deposits with six confirmations, including coinbase outputs. Store each under its
-	// Outpoint, and skip those that you already have. You then never credit one twice, even if you ignore Undo.
+	// Credit has the treasury's deposits with six confirmations, or 100 for a coinbase output. Store each under its
+	// Outpoint, and skip those that you already have.
 	//
 	// Identify the customer by Label, never by Address. A deposit that arrived before its address was reserved has an
 	// empty Label, and doesn't belong to the customer who was given that address later.
@@ -27,16 +28,16 @@ type DepositPage struct {
 	// back, so a person must decide whether to credit them.
 	Review []LedgerEntry
 
-	Cursor uint64 // for the next call, on any member
+	Cursor string // opaque; for the next call, on any member of this federation
 	More   bool   // whether to call again right away
 }
 
-// PollDeposits returns the changes to the treasury's deposits since cursor, which is 0 in the first call. A page covers
-// up to 1,000 ledger entries.
+// PollDeposits returns the changes to the treasury's deposits since cursor, which is empty in the first call.
 //
 // It returns [ErrUnrecognizedSpend] while the members are paused after a possible theft, and [frostfed.ErrNotCurrent]
-// if this member can't confirm within ten seconds that it's up to date. After any error, retry with the same cursor.
-func (w Wallet) PollDeposits(ctx context.Context, cursor uint64) (DepositPage, error) {
+// if this member can't confirm within ten seconds that it's up to date. After any error, retry with the same cursor,
+// except that [ErrOtherFederation] and [ErrInvalidCursor] are permanent.
+func (w Wallet) PollDeposits(ctx context.Context, cursor string) (DepositPage, error) {
 	page, err := w.funds.Ledger().PollDeposits(ctx, cursor)
 	if err != nil {
 		return DepositPage{Cursor: cursor}, err
@@ -45,7 +46,7 @@ func (w Wallet) PollDeposits(ctx context.Context, cursor uint64) (DepositPage, e
 		Undo:   page.Undo,
 		Credit: xslices.Map(page.Credit, newLedgerEntry),
 		Review: xslices.Map(page.Review, newLedgerEntry),
-		Cursor: page.Cursor,
+		Cursor: page.Cursor.String(),
 		More:   page.More,
 	}, nil
 }
@@ -65,7 +66,7 @@ func (w Wallet) Deposits(ctx context.Context, after uint64, confirmations int) (
 	}
 
 	for {
-		page, err := w.funds.Ledger().Deposits(ctx, after, confirmations)
+		page, err := w.funds.Ledger().Deposits(ctx, funds.Cursor{Row: after}, confirmations)
 		if errors.Is(err, ErrUnrecognizedSpend) {
 			return nil, nil
 		}
@@ -73,12 +74,9 @@ func (w Wallet) Deposits(ctx context.Context, after uint64, confirmations int) (
 			return nil, err
 		}
 
-		// Callers credit coinbase outputs from History, so returning them would credit them twice.
-		entries := xslices.Map(page.Credit, newLedgerEntry)
-		entries = slices.DeleteFunc(entries, func(e LedgerEntry) bool { return e.Kind == EntryMiningReward })
-		if len(entries) > 0 || !page.More {
-			return entries, nil
+		if len(page.Credit) > 0 || !page.More {
+			return xslices.Map(page.Credit, newLedgerEntry), nil
 		}
-		after = page.Cursor
+		after = page.Cursor.Row
 	}
 }

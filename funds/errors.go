@@ -29,6 +29,7 @@ var (
 	ErrAddressQuota      = treasury.ErrQuota           // this member reached a limit on reserved addresses
 	ErrFederationClosed  = bonds.ErrClosed             // addresses aren't issued after Bonds.CloseFederation
 	ErrOtherFederation   = funds.ErrOtherFederation    // the order or cursor belongs to another federation
+	ErrInvalidCursor     = funds.ErrInvalidCursor      // the cursor isn't a DepositPage.Cursor
 	ErrUnrecognizedSpend = wallet.ErrUnrecognizedSpend // the members paused after a possible theft
 )
 

@@ -596,8 +596,11 @@ func (x *StreamLedgerResponse) GetCaughtUp() bool {
 // Request message for PollDeposits.
 type PollDepositsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The cursor from the last response that the caller applied, from any member, or 0 to start from the beginning.
-	Cursor        int64 `protobuf:"varint,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Obsolete. Any value but 0 is refused, since a number doesn't say which federation it's from.
+	Cursor int64 `protobuf:"varint,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// The feed_cursor of the last response that the caller applied, from any member of this federation. Leave it empty to
+	// start from the beginning.
+	FeedCursor    string `protobuf:"bytes,2,opt,name=feed_cursor,json=feedCursor,proto3" json:"feed_cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -639,24 +642,33 @@ func (x *PollDepositsRequest) GetCursor() int64 {
 	return 0
 }
 
-// The next part of the deposit feed, covering up to 1,000 ledger entries. Apply undo, then credit and review, and store
-// cursor, all in one database transaction.
+func (x *PollDepositsRequest) GetFeedCursor() string {
+	if x != nil {
+		return x.FeedCursor
+	}
+	return ""
+}
+
+// The next part of the deposit feed. Apply undo, then credit and review, and store feed_cursor, all in one database
+// transaction.
 type PollDepositsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The outpoints of deposits that a reorg has removed. Take back any credit or review that you have for them. A
-	// deposit that confirms again is delivered again.
+	// deposit that confirms again is delivered again, under a new outpoint if its sender bumped the fee, so ignoring undo
+	// can credit it twice.
 	Undo []string `protobuf:"bytes,1,rep,name=undo,proto3" json:"undo,omitempty"`
-	// The treasury's deposits with six confirmations, including coinbase outputs. Store each under its outpoint, and skip
-	// those that you already have. You then never credit one twice, even if you ignore undo. Identify the customer by
-	// label, never by address.
+	// The treasury's deposits with six confirmations, or 100 for a coinbase output. Store each under its outpoint, and
+	// skip those that you already have. Identify the customer by label, never by address.
 	Credit []*LedgerEntry `protobuf:"bytes,2,rep,name=credit,proto3" json:"credit,omitempty"`
 	// Like credit, but for deposits to keys that are now retired. Former members may have taken them back, so a person
 	// must decide whether to credit them.
 	Review []*LedgerEntry `protobuf:"bytes,3,rep,name=review,proto3" json:"review,omitempty"`
-	// The cursor for the next call.
+	// Obsolete. It's still set so that a client that sends it back is refused, instead of getting the first page forever.
 	Cursor int64 `protobuf:"varint,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// Whether to call again right away.
-	More          bool `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	More bool `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	// The opaque cursor for the next call.
+	FeedCursor    string `protobuf:"bytes,6,opt,name=feed_cursor,json=feedCursor,proto3" json:"feed_cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -726,6 +738,13 @@ func (x *PollDepositsResponse) GetMore() bool {
 	return false
 }
 
+func (x *PollDepositsResponse) GetFeedCursor() string {
+	if x != nil {
+		return x.FeedCursor
+	}
+	return ""
+}
+
 var File_frostfed_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_ledger_proto_rawDesc = "" +
@@ -787,15 +806,19 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\fafter_number\x18\x01 \x01(\x03R\vafterNumber\"t\n" +
 	"\x14StreamLedgerResponse\x12?\n" +
 	"\x0eledger_entries\x18\x01 \x03(\v2\x18.frostfed.v1.LedgerEntryR\rledgerEntries\x12\x1b\n" +
-	"\tcaught_up\x18\x02 \x01(\bR\bcaughtUp\"-\n" +
+	"\tcaught_up\x18\x02 \x01(\bR\bcaughtUp\"N\n" +
 	"\x13PollDepositsRequest\x12\x16\n" +
-	"\x06cursor\x18\x01 \x01(\x03R\x06cursor\"\xba\x01\n" +
+	"\x06cursor\x18\x01 \x01(\x03R\x06cursor\x12\x1f\n" +
+	"\vfeed_cursor\x18\x02 \x01(\tR\n" +
+	"feedCursor\"\xdb\x01\n" +
 	"\x14PollDepositsResponse\x12\x12\n" +
 	"\x04undo\x18\x01 \x03(\tR\x04undo\x120\n" +
 	"\x06credit\x18\x02 \x03(\v2\x18.frostfed.v1.LedgerEntryR\x06credit\x120\n" +
 	"\x06review\x18\x03 \x03(\v2\x18.frostfed.v1.LedgerEntryR\x06review\x12\x16\n" +
 	"\x06cursor\x18\x04 \x01(\x03R\x06cursor\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04moreB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
+	"\x04more\x18\x05 \x01(\bR\x04more\x12\x1f\n" +
+	"\vfeed_cursor\x18\x06 \x01(\tR\n" +
+	"feedCursorB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
 var (
 	file_frostfed_v1_ledger_proto_rawDescOnce sync.Once

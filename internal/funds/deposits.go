@@ -1,85 +1,166 @@
 package funds
 
 import (
+	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/internal/funds/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/member"
 )
 
 // pollTimeout is how long PollDeposits waits for this member to confirm its state and fetch missing rows.
 const pollTimeout = 10 * time.Second
 
-// ErrCursor is returned for a cursor that this member's feed hasn't reached.
-var ErrCursor = errors.New("the cursor is past the end of this member's ledger")
+// Errors for a cursor that [Ledger.PollDeposits] can't use.
+var (
+	ErrCursorAhead   = errors.New("the cursor is past the end of this member's ledger")
+	ErrInvalidCursor = errors.New("the cursor is malformed, or is a number from before 0.4.0; " +
+		"start again with an empty one, apply every undo, and skip the outpoints that you've already credited")
+)
 
 // A DepositPage is the next part of the deposit feed (spec wallet-18). The public API documents its fields.
 type DepositPage struct {
 	Undo           []string
 	Credit, Review []LedgerRow
+	Cursor         Cursor
+	More           bool
 
-	// Cursor is the number of the last ledger row that the page covers, so it's valid on every member.
-	Cursor uint64
-	More   bool
+	tip bitcoin.Height
 }
 
-// PollDeposits is like [Ledger.Deposits] at the usual depth, but returns [member.ErrNotCurrent] instead of blocking.
-func (l Ledger) PollDeposits(ctx context.Context, cursor uint64) (DepositPage, error) {
+// A Cursor is a position in one federation's deposit feed. It counts ledger rows, so it's valid on every member.
+type Cursor struct {
+	Federation []byte
+
+	// Row is the last row that the feed has covered. Coinbase outputs take longer to mature, and would hold up every
+	// later deposit, so they're only covered up to RewardRow.
+	Row, RewardRow uint64
+}
+
+const cursorFormat = "%x:%d:%d"
+
+func (c Cursor) String() string { return fmt.Sprintf(cursorFormat, c.Federation, c.Row, c.RewardRow) }
+
+// parseCursor returns the start of the feed if text is empty.
+func (l Ledger) parseCursor(text string) (Cursor, error) {
+	if text == "" {
+		return Cursor{Federation: l.f.info.Federation[:]}, nil
+	}
+	var c Cursor
+	_, err := fmt.Sscanf(text, cursorFormat, &c.Federation, &c.Row, &c.RewardRow)
+	if err != nil || c.String() != text {
+		return Cursor{}, ErrInvalidCursor
+	}
+	return c, l.f.info.CheckFederation(hex.EncodeToString(c.Federation))
+}
+
+// PollDeposits returns the page after cursor, in which every deposit is spendable. It returns [member.ErrNotCurrent] if
+// this member is out of date, and fails after an unrecognized spend.
+func (l Ledger) PollDeposits(ctx context.Context, cursor string) (DepositPage, error) {
+	after, err := l.parseCursor(cursor)
+	if err := cmp.Or(l.f.Err(), err); err != nil {
+		return DepositPage{}, err
+	}
+
 	waitCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-
-	page, err := l.Deposits(waitCtx, cursor, chainstate.SafeDepth)
+	page, err := l.Deposits(waitCtx, after, chainstate.SafeDepth)
+	if err == nil {
+		err = l.addRewards(waitCtx, &page)
+	}
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 		err = member.ErrNotCurrent
 	}
 	return page, err
 }
 
-// Deposits returns the page after cursor, in which deposits have the given number of confirmations, and never fewer
-// than [chainstate.SafeDepth]. It blocks while this member is out of date, and fails after an unrecognized spend.
-func (l Ledger) Deposits(ctx context.Context, cursor uint64, confirmations int) (DepositPage, error) {
+// Deposits is like [Ledger.PollDeposits], but leaves out coinbase outputs, and blocks while this member is out of date.
+// Deposits have the given number of confirmations, and never fewer than [chainstate.SafeDepth].
+func (l Ledger) Deposits(ctx context.Context, after Cursor, confirmations int) (DepositPage, error) {
 	// Read the state before the rows. Any theft up to this tip then either fails the call or, if the operators have
 	// already retired the key and resumed spending, shows up in the rows' Retired field.
 	tip, lastRow, err := l.currentTip(ctx)
 	if err != nil {
 		return DepositPage{}, err
 	}
-	if cursor > lastRow {
-		return DepositPage{}, ErrCursor
+	if after.Row > lastRow {
+		return DepositPage{}, ErrCursorAhead
 	}
-	rows, err := l.Rows(ctx, LedgerQuery{Query: ledger.Query{After: cursor, Account: treasury.Name}})
+	rows, err := l.Rows(ctx, LedgerQuery{After: after.Row, Account: treasury.Name})
 	if err != nil {
 		return DepositPage{}, err
 	}
 
-	page := DepositPage{Cursor: cursor}
-	for _, row := range rows.Items {
-		depth := int(tip) - int(row.Height) + 1
+	page := DepositPage{Cursor: after, tip: tip}
+	for i, row := range rows.Items {
 		switch {
 		case row.Number > lastRow:
 			return page, nil // It may be on another branch than tip, so its depth is unknown.
 		case row.Outpoint() == "" || row.ReversedBy != 0:
 			// It's a spend, or a deposit that will get another row if it confirms again.
 		case row.IsReversal:
-			if row.Reverses <= cursor { // A later original was skipped above.
+			// A caller that has started over may have credited an original that was skipped above. It can keep that
+			// credit if the deposit is back.
+			isBack := func(r LedgerRow) bool { return r.ID == row.ID && page.depth(r) >= chainstate.SafeDepth }
+			if row.Reverses <= after.Row || !slices.ContainsFunc(rows.Items[i+1:], isBack) {
 				page.Undo = append(page.Undo, row.Outpoint())
 			}
-		case depth < max(confirmations, chainstate.SafeDepth):
+		case row.Kind == wallet.KindMiningReward:
+		case page.depth(row) < max(confirmations, chainstate.SafeDepth):
 			return page, nil // A later row may be a deeper import, but the cursor can't pass this one.
-		case row.Retired:
-			page.Review = append(page.Review, row)
 		default:
-			page.Credit = append(page.Credit, row)
+			page.deliver(row)
 		}
-		page.Cursor = row.Number
+		page.Cursor.Row = row.Number
 	}
 	page.More = rows.More
 	return page, nil
+}
+
+// addRewards adds the coinbase outputs that have matured. It stays behind the cursor's Row, so that an output is never
+// delivered before an earlier undo for it.
+func (l Ledger) addRewards(ctx context.Context, page *DepositPage) error {
+	rows, err := l.Rows(ctx, LedgerQuery{
+		After:        page.Cursor.RewardRow,
+		Account:      treasury.Name,
+		Kind:         wallet.KindMiningReward,
+		HideReversed: true,
+	})
+	if err != nil {
+		return err
+	}
+
+	for _, row := range rows.Items {
+		if row.Number > page.Cursor.Row || page.depth(row) < chainstate.FinalDepth {
+			return nil
+		}
+		page.deliver(row)
+		page.Cursor.RewardRow = row.Number
+	}
+	if rows.More {
+		page.More = true
+	} else {
+		page.Cursor.RewardRow = page.Cursor.Row
+	}
+	return nil
+}
+
+func (p *DepositPage) depth(row LedgerRow) int { return int(p.tip) - int(row.Height) + 1 }
+
+func (p *DepositPage) deliver(row LedgerRow) {
+	if row.Retired {
+		p.Review = append(p.Review, row)
+	} else {
+		p.Credit = append(p.Credit, row)
+	}
 }
 
 // currentTip returns the height of the chain and the number of ledger rows at one recent moment without a theft.

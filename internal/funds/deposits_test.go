@@ -52,12 +52,14 @@ type feedPayment struct {
 
 // A feedReader is a back end that follows the feed.
 type feedReader struct {
-	cursor uint64
+	cursor string
 	books  map[string]booking
+
+	hasStartedOver bool // whether it has dropped a cursor and kept its books
 }
 
-// TestDepositFeedFollowsTheChain checks rule wallet-18. One reader polls after every step, one now and then, and one
-// only at the end. Each call goes to a random member.
+// TestDepositFeedFollowsTheChain checks rule wallet-18. One reader polls after every step, one now and then, one
+// starts over each time, and one only polls at the end. Each call goes to a random member.
 func TestDepositFeedFollowsTheChain(t *testing.T) {
 	for seed := range level.Seeds(level.Pick(2, 4, 60)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -78,7 +80,8 @@ func (m *feedModel) run() {
 	m.mine(10)
 	m.reserve()
 	newReader := func() *feedReader { return &feedReader{books: make(map[string]booking)} }
-	eager, lazy, late := newReader(), newReader(), newReader()
+	eager, lazy, forgetful, late := newReader(), newReader(), newReader(), newReader()
+	forgetful.hasStartedOver = true
 
 	steps := []func(){m.pay, m.pay, m.pay, m.reward, m.reorg, m.reorg, m.bury, m.bury, m.restart}
 	for i := range 45 {
@@ -92,10 +95,12 @@ func (m *feedModel) run() {
 		if m.random.IntN(6) == 0 {
 			m.read(lazy)
 		}
+		forgetful.cursor = ""
+		m.read(forgetful)
 	}
 
-	m.mine(chainstate.SafeDepth)
-	for _, r := range []*feedReader{eager, lazy, late} {
+	m.mine(chainstate.FinalDepth)
+	for _, r := range []*feedReader{eager, lazy, forgetful, late} {
 		m.read(r)
 	}
 }
@@ -180,7 +185,7 @@ func (m *feedModel) retire() {
 	m.pass()
 }
 
-// read applies the feed to r's books, which must then have exactly the payments with six confirmations.
+// read applies the feed to r's books, which must then have exactly the payments that are spendable.
 func (m *feedModel) read(r *feedReader) {
 	t := m.t
 	for hasMore := true; hasMore; {
@@ -189,7 +194,7 @@ func (m *feedModel) read(r *feedReader) {
 			delete(r.books, outpoint)
 		}
 		for i, row := range slices.Concat(page.Credit, page.Review) {
-			if _, ok := r.books[row.Outpoint()]; ok {
+			if _, ok := r.books[row.Outpoint()]; ok && !r.hasStartedOver {
 				t.Fatalf("%s was delivered twice without an undo", row.Outpoint())
 			}
 			r.books[row.Outpoint()] = booking{row.Label, row.In}
@@ -199,19 +204,20 @@ func (m *feedModel) read(r *feedReader) {
 				t.Fatalf("%s: in review = %t, want %t", row.Outpoint(), isInReview, isRetired)
 			}
 		}
-		r.cursor = page.Cursor
+		r.cursor = page.Cursor.String()
 		hasMore = page.More
 	}
 
 	defer m.lock()()
 	want := make(map[string]booking)
 	for outpoint, p := range m.payments {
-		if m.market.Depth(outpoint.Hash) >= chainstate.SafeDepth {
+		depth := m.market.Depth(outpoint.Hash)
+		if depth >= chainstate.FinalDepth || (depth >= chainstate.SafeDepth && !p.isCoinbase) {
 			want[outpoint.String()] = booking{p.to.label, p.amount}
 		}
 	}
 	if !maps.Equal(r.books, want) {
-		t.Fatalf("at cursor %d, the books are\n%v\nwant\n%v", r.cursor, r.books, want)
+		t.Fatalf("at cursor %s, the books are\n%v\nwant\n%v", r.cursor, r.books, want)
 	}
 }
 
@@ -228,17 +234,56 @@ func TestDepositFeedContinuesAcrossPages(t *testing.T) {
 		b.change(func(m *market.Market) { must.Do(t, m.Reorg(1)) })
 		b.mine(chainstate.SafeDepth)
 
-		var credits []int
-		page := DepositPage{More: true}
+		page := must.Get(n.Ledger().PollDeposits(b.context(), ""))
+		credits := []int{len(page.Credit)}
 		for page.More {
-			page = must.Get(n.Ledger().PollDeposits(b.context(), page.Cursor))
+			page = must.Get(n.Ledger().PollDeposits(b.context(), page.Cursor.String()))
 			credits = append(credits, len(page.Credit))
 		}
 		if want := []int{0, 0, count - 3, 3}; !slices.Equal(credits, want) {
 			t.Errorf("the pages credit %v deposits, want %v", credits, want)
 		}
-		if _, err := n.Ledger().PollDeposits(b.context(), page.Cursor+1); !errors.Is(err, ErrCursor) {
-			t.Errorf("PollDeposits past the end = %v, want ErrCursor", err)
+		page.Cursor.Row++
+		if _, err := n.Ledger().PollDeposits(b.context(), page.Cursor.String()); !errors.Is(err, ErrCursorAhead) {
+			t.Errorf("PollDeposits past the end = %v, want ErrCursorAhead", err)
+		}
+	})
+}
+
+func TestDepositFeedCreditsACoinbaseOutputOnceItIsSpendable(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		m := &feedModel{bank: b, random: rand.New(rand.NewPCG(1, 0)), committee: 1}
+		m.payments = make(map[wire.OutPoint]feedPayment)
+		m.reserve()
+		r := &feedReader{books: make(map[string]booking)}
+
+		m.reward()
+		m.reward()
+		m.pay() // must not wait for them
+		m.mine(chainstate.FinalDepth - 4)
+		for range 4 {
+			m.read(r)
+			m.mine(1)
+		}
+		if len(r.books) != len(m.payments) {
+			t.Errorf("the books are %v, want all %d payments", r.books, len(m.payments))
+		}
+	})
+}
+
+// A caller that starts over may have credited a deposit before a reorg, or cleared it from review since.
+func TestDepositFeedFromTheStartOnlyUndoesDepositsThatAreGone(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		gone, back := b.fund(100_000), b.fund(200_000)
+		b.change(func(m *market.Market) { must.Do(t, m.Reorg(m.Depth(gone.Hash), m.DoubleSpend(gone.Hash))) })
+		b.mine(chainstate.SafeDepth)
+
+		page := must.Get(b.nodes[0].Ledger().PollDeposits(b.context(), ""))
+		if !slices.Equal(page.Undo, []string{gone.String()}) {
+			t.Errorf("the feed undoes %v, want only %v", page.Undo, gone)
+		}
+		if len(page.Credit) != 1 || page.Credit[0].Outpoint() != back.String() {
+			t.Errorf("the feed credits %+v, want only %v", page.Credit, back)
 		}
 	})
 }
@@ -253,7 +298,7 @@ func TestDepositFeedFailsUntilTheStateIsCurrent(t *testing.T) {
 			dave.Set(func() { dave.IsCut, dave.IsMute = isCut, isCut })
 			b.pass()
 
-			page, err := dave.Ledger().PollDeposits(b.context(), 0)
+			page, err := dave.Ledger().PollDeposits(b.context(), "")
 			if isCut && (len(page.Credit) > 0 || !errors.Is(err, member.ErrNotCurrent)) {
 				t.Errorf("while cut off: PollDeposits = %+v, %v; want ErrNotCurrent", page, err)
 			}
@@ -279,7 +324,7 @@ func TestDepositsSeesATheftWhileCatchingUp(t *testing.T) {
 
 		var call sync.WaitGroup
 		call.Go(func() {
-			page, err := dave.Ledger().Deposits(b.context(), 0, 1)
+			page, err := dave.Ledger().Deposits(b.context(), Cursor{}, 1)
 			if len(page.Credit) > 0 || !errors.Is(err, wallet.ErrUnrecognizedSpend) {
 				t.Errorf("Deposits = %+v, %v; want ErrUnrecognizedSpend", page, err)
 			}

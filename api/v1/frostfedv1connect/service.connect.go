@@ -1385,7 +1385,8 @@ type FundsServiceClient interface {
 	StreamLedger(context.Context, *v1.StreamLedgerRequest) (*connect.ServerStreamForClient[v1.StreamLedgerResponse], error)
 	// Returns the deposits to credit, undo or review since a cursor. Fails with REASON_UNRECOGNIZED_SPEND while the
 	// members are paused after a possible theft, and with REASON_NOT_READY if this member can't confirm within ten
-	// seconds that it's up to date. After any error, retry with the same cursor.
+	// seconds that it's up to date. REASON_INVALID_ARGUMENT means that the cursor is malformed or from another
+	// federation. After any other error, retry with the same cursor.
 	PollDeposits(context.Context, *v1.PollDepositsRequest) (*v1.PollDepositsResponse, error)
 	// Parses a payout file into an order, so that clients don't need their own parser. If the list is invalid, the call
 	// still succeeds and returns the problems in its response.
@@ -1959,7 +1960,8 @@ type FundsServiceHandler interface {
 	StreamLedger(context.Context, *v1.StreamLedgerRequest, *connect.ServerStream[v1.StreamLedgerResponse]) error
 	// Returns the deposits to credit, undo or review since a cursor. Fails with REASON_UNRECOGNIZED_SPEND while the
 	// members are paused after a possible theft, and with REASON_NOT_READY if this member can't confirm within ten
-	// seconds that it's up to date. After any error, retry with the same cursor.
+	// seconds that it's up to date. REASON_INVALID_ARGUMENT means that the cursor is malformed or from another
+	// federation. After any other error, retry with the same cursor.
 	PollDeposits(context.Context, *v1.PollDepositsRequest) (*v1.PollDepositsResponse, error)
 	// Parses a payout file into an order, so that clients don't need their own parser. If the list is invalid, the call
 	// still succeeds and returns the problems in its response.

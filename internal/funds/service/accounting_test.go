@@ -272,7 +272,7 @@ func (s *shop) testReorganizations(t *testing.T) {
 
 func (s *shop) testDepositFeed(t *testing.T) {
 	s.Mine(6)
-	cursor := rpctest.Call(t, s.one.PollDeposits, new(pb.PollDepositsRequest)).Cursor
+	cursor := rpctest.Call(t, s.one.PollDeposits, new(pb.PollDepositsRequest)).FeedCursor
 	to := rpctest.Call(t, s.one.CreateReceivingAddress, invoice("many")).Address
 	payee := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, to))
 	tx := wire.NewMsgTx(2)
@@ -285,7 +285,7 @@ func (s *shop) testDepositFeed(t *testing.T) {
 	block := must.Get(s.Regtest().MineTxs(script("miner"), tx))
 	s.Mine(5)
 
-	page := rpctest.Call(t, s.two.PollDeposits, &pb.PollDepositsRequest{Cursor: cursor})
+	page := rpctest.Call(t, s.two.PollDeposits, &pb.PollDepositsRequest{FeedCursor: cursor})
 	if len(page.Credit) != 600 || page.More || page.Credit[599].Outpoint != tx.TxID()+":599" {
 		t.Fatalf("PollDeposits credits %d deposits (more: %t), want all 600 by outpoint", len(page.Credit), page.More)
 	}
@@ -295,7 +295,7 @@ func (s *shop) testDepositFeed(t *testing.T) {
 		must.Get(s.Regtest().MineTxs(script("rival")))
 	}
 	s.Sync()
-	page = rpctest.Call(t, s.one.PollDeposits, &pb.PollDepositsRequest{Cursor: page.Cursor})
+	page = rpctest.Call(t, s.one.PollDeposits, &pb.PollDepositsRequest{FeedCursor: page.FeedCursor})
 	if len(page.Undo) != 600 || len(page.Credit) > 0 {
 		t.Errorf("PollDeposits undoes %d deposits and credits %d, want 600 and 0", len(page.Undo), len(page.Credit))
 	}

@@ -24,7 +24,7 @@ var errorClasses = insertClasses(extendClasses(rpc.SigningClasses))
 func extendClasses(cs rpc.Classes) rpc.Classes {
 	cs = cs.Extend(rpc.ClassInvalidArgument,
 		treasury.ErrMalformed, treasury.ErrWatch, treasury.ErrPayee, pool.ErrBalanceTable, bonds.ErrMalformed,
-		chainstate.ErrMalformed, poolstate.ErrMalformed, wallet.ErrMalformed,
+		chainstate.ErrMalformed, poolstate.ErrMalformed, wallet.ErrMalformed, funds.ErrInvalidCursor,
 	)
 	cs = cs.Extend(rpc.ClassNotFound,
 		treasury.ErrUnknown, wallet.ErrUnknownPayment, funds.ErrUnknownBondTransaction, funds.ErrUnknownUTXO,
@@ -61,8 +61,8 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 		},
 		rpc.Class{
 			Reason: pb.ErrorInfo_REASON_NOT_READY,
-			Hint:   "try again later; if it keeps failing, check that the cursor is from this federation",
-			Errors: []error{funds.ErrCursor},
+			Hint:   "try again later, or try another member",
+			Errors: []error{funds.ErrCursorAhead},
 		},
 		rpc.Class{
 			Reason: pb.ErrorInfo_REASON_NOT_READY,

@@ -28,7 +28,7 @@ func TestErrorsThatNeedDifferentReactionsHaveDifferentReasons(t *testing.T) {
 	}{
 		{treasury.ErrQuota, pb.ErrorInfo_REASON_BUSY},
 		{treasury.ErrUnpaid, pb.ErrorInfo_REASON_LIMIT_REACHED},
-		{funds.ErrCursor, pb.ErrorInfo_REASON_NOT_READY},
+		{funds.ErrCursorAhead, pb.ErrorInfo_REASON_NOT_READY},
 		{treasury.ErrNoKey, pb.ErrorInfo_REASON_NOT_READY},
 		{treasury.ErrTooLate, pb.ErrorInfo_REASON_TOO_LATE},
 		{wallet.ErrTooLate, pb.ErrorInfo_REASON_TOO_LATE},

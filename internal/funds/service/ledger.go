@@ -105,20 +105,21 @@ func (s *Service) streamLedger(
 }
 
 func (s *Service) PollDeposits(ctx context.Context, request *pb.PollDepositsRequest) (*pb.PollDepositsResponse, error) {
-	if request.GetCursor() < 0 {
-		return nil, rpc.Invalid("cursor is negative")
+	if request.GetCursor() != 0 {
+		return nil, fmt.Errorf("use feed_cursor instead of cursor: %w", funds.ErrInvalidCursor)
 	}
 
-	page, err := s.funds.Ledger().PollDeposits(ctx, uint64(request.GetCursor()))
+	page, err := s.funds.Ledger().PollDeposits(ctx, request.GetFeedCursor())
 	if err != nil {
 		return nil, err
 	}
 	return &pb.PollDepositsResponse{
-		Undo:   page.Undo,
-		Credit: xslices.Map(page.Credit, ledgerEntry),
-		Review: xslices.Map(page.Review, ledgerEntry),
-		Cursor: int64(page.Cursor),
-		More:   page.More,
+		Undo:       page.Undo,
+		Credit:     xslices.Map(page.Credit, ledgerEntry),
+		Review:     xslices.Map(page.Review, ledgerEntry),
+		Cursor:     int64(page.Cursor.Row),
+		FeedCursor: page.Cursor.String(),
+		More:       page.More,
 	}, nil
 }
 
