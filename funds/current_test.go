@@ -59,7 +59,6 @@ func moneyAnswers(c *frostfedtest.Cluster, name string, keys ...*frostfed.Key) [
 	found("Key", func(ctx context.Context) error { return errorOf(m.Key(ctx, "plain")) })
 	found("Keys", func(ctx context.Context) error { return errorOf(m.Keys(ctx)) })
 	found("Wallet.Address", func(ctx context.Context) error { return errorOf(wallet.Address(ctx, "shop")) })
-	found("Deposits", func(ctx context.Context) error { return errorOf(wallet.Deposits(ctx, 0, 1)) })
 	found("Wallet.PollDeposits", func(ctx context.Context) error { return errorOf(wallet.PollDeposits(ctx, "")) })
 	absent("Key", func(ctx context.Context) error { return errorOf(m.Key(ctx, "missing")) })
 	absent("Payout", func(ctx context.Context) error { return errorOf(wallet.Payout(ctx, "missing")) })

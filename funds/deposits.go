@@ -2,11 +2,8 @@ package funds
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/internal/funds"
 )
 
 // A DepositPage is the next part of the deposit feed. Apply Undo, then Credit and Review, and store Cursor, all in one
@@ -49,34 +46,4 @@ func (w Wallet) PollDeposits(ctx context.Context, cursor string) (DepositPage, e
 		Cursor: page.Cursor.String(),
 		More:   page.More,
 	}, nil
-}
-
-// Deposits returns the entries of [DepositPage.Credit], except for coinbase outputs, once they have the given number of
-// confirmations and at least six. It paginates like [Wallet.History], blocks while this member is out of date, and
-// returns nothing during the pause after an unrecognized spend.
-//
-// Deprecated: Use [Wallet.PollDeposits]. Deposits omits payments to retired keys, and doesn't report a deeper reorg,
-// after which it can return an Outpoint again.
-func (w Wallet) Deposits(ctx context.Context, after uint64, confirmations int) ([]LedgerEntry, error) {
-	if err := w.funds.Err(); err != nil {
-		return nil, err
-	}
-	if confirmations < 1 {
-		return nil, fmt.Errorf("confirmations must be at least 1, got %d", confirmations)
-	}
-
-	for {
-		page, err := w.funds.Ledger().Deposits(ctx, funds.Cursor{Row: after}, confirmations)
-		if errors.Is(err, ErrUnrecognizedSpend) {
-			return nil, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-
-		if len(page.Credit) > 0 || !page.More {
-			return xslices.Map(page.Credit, newLedgerEntry), nil
-		}
-		after = page.Cursor.Row
-	}
 }

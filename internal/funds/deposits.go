@@ -3,7 +3,6 @@ package funds
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -38,28 +37,28 @@ type DepositPage struct {
 
 // A Cursor is a position in one federation's deposit feed. It counts ledger rows, so it's valid on every member.
 type Cursor struct {
-	Federation []byte
+	Federation string // in hex
 
 	// Row is the last row that the feed has covered. Coinbase outputs take longer to mature, and would hold up every
 	// later deposit, so they're only covered up to RewardRow.
 	Row, RewardRow uint64
 }
 
-const cursorFormat = "%x:%d:%d"
+const cursorFormat = "%64s:%d:%d"
 
 func (c Cursor) String() string { return fmt.Sprintf(cursorFormat, c.Federation, c.Row, c.RewardRow) }
 
 // parseCursor returns the start of the feed if text is empty.
 func (l Ledger) parseCursor(text string) (Cursor, error) {
 	if text == "" {
-		return Cursor{Federation: l.f.info.Federation[:]}, nil
+		return Cursor{Federation: l.f.info.Federation.String()}, nil
 	}
 	var c Cursor
 	_, err := fmt.Sscanf(text, cursorFormat, &c.Federation, &c.Row, &c.RewardRow)
 	if err != nil || c.String() != text {
 		return Cursor{}, ErrInvalidCursor
 	}
-	return c, l.f.info.CheckFederation(hex.EncodeToString(c.Federation))
+	return c, l.f.info.CheckFederation(c.Federation)
 }
 
 // PollDeposits returns the page after cursor, in which every deposit is spendable. It returns [member.ErrNotCurrent] if
@@ -72,7 +71,7 @@ func (l Ledger) PollDeposits(ctx context.Context, cursor string) (DepositPage, e
 
 	waitCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	page, err := l.Deposits(waitCtx, after, chainstate.SafeDepth)
+	page, err := l.readPage(waitCtx, after)
 	if err == nil {
 		err = l.addRewards(waitCtx, &page)
 	}
@@ -82,9 +81,8 @@ func (l Ledger) PollDeposits(ctx context.Context, cursor string) (DepositPage, e
 	return page, err
 }
 
-// Deposits is like [Ledger.PollDeposits], but leaves out coinbase outputs, and blocks while this member is out of date.
-// Deposits have the given number of confirmations, and never fewer than [chainstate.SafeDepth].
-func (l Ledger) Deposits(ctx context.Context, after Cursor, confirmations int) (DepositPage, error) {
+// readPage returns the page after a cursor, without its coinbase outputs.
+func (l Ledger) readPage(ctx context.Context, after Cursor) (DepositPage, error) {
 	// Read the state before the rows. Any theft up to this tip then either fails the call or, if the operators have
 	// already retired the key and resumed spending, shows up in the rows' Retired field.
 	tip, lastRow, err := l.currentTip(ctx)
@@ -113,8 +111,8 @@ func (l Ledger) Deposits(ctx context.Context, after Cursor, confirmations int) (
 			if row.Reverses <= after.Row || !slices.ContainsFunc(rows.Items[i+1:], isBack) {
 				page.Undo = append(page.Undo, row.Outpoint())
 			}
-		case row.Kind == wallet.KindMiningReward:
-		case page.depth(row) < max(confirmations, chainstate.SafeDepth):
+		case row.Kind == wallet.KindMiningReward: // See addRewards.
+		case page.depth(row) < chainstate.SafeDepth:
 			return page, nil // A later row may be a deeper import, but the cursor can't pass this one.
 		default:
 			page.deliver(row)
@@ -165,18 +163,11 @@ func (p *DepositPage) deliver(row LedgerRow) {
 
 // currentTip returns the height of the chain and the number of ledger rows at one recent moment without a theft.
 func (l Ledger) currentTip(ctx context.Context) (tip bitcoin.Height, lastRow uint64, err error) {
-	if err := l.f.Err(); err != nil {
-		return 0, 0, err
-	}
-
 	// A member that's behind could have missed a theft, a reorg or a key's retirement.
 	if err := l.f.member.ConfirmCurrent(ctx); err != nil {
 		return 0, 0, err
 	}
 	err = l.f.await(ctx, func(lc loopContext) (bool, error) {
-		if err := lc.checkFunds(); err != nil {
-			return true, err
-		}
 		if err := lc.Bitcoin.Wallet.CheckUnrecognizedSpends(); err != nil {
 			return true, err
 		}

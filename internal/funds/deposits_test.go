@@ -324,9 +324,9 @@ func TestDepositsSeesATheftWhileCatchingUp(t *testing.T) {
 
 		var call sync.WaitGroup
 		call.Go(func() {
-			page, err := dave.Ledger().Deposits(b.context(), Cursor{}, 1)
+			page, err := dave.Ledger().readPage(b.context(), Cursor{}) // PollDeposits would time out first.
 			if len(page.Credit) > 0 || !errors.Is(err, wallet.ErrUnrecognizedSpend) {
-				t.Errorf("Deposits = %+v, %v; want ErrUnrecognizedSpend", page, err)
+				t.Errorf("readPage = %+v, %v; want ErrUnrecognizedSpend", page, err)
 			}
 		})
 		b.settle()

@@ -33,7 +33,7 @@ func extendClasses(cs rpc.Classes) rpc.Classes {
 	cs = cs.Extend(rpc.ClassNotApproved, funds.ErrOtherBalanceTable)
 	cs = cs.Extend(rpc.ClassPaused, wallet.ErrPaused)
 	cs = cs.Extend(rpc.ClassNotReady, treasury.ErrNoKey, wallet.ErrNoFeeRate, chainstate.ErrNotReady,
-		chainstate.ErrUnread)
+		chainstate.ErrUnread, funds.ErrCursorAhead)
 	cs = cs.Extend(rpc.ClassBusy, wallet.ErrTooManyPayments)
 	cs = cs.Extend(rpc.ClassRejected,
 		funds.ErrNoDepositDue, bonds.ErrStale, chainstate.ErrStale, poolstate.ErrStale, poolstate.ErrNotDue,
@@ -58,11 +58,6 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 			Reason: pb.ErrorInfo_REASON_LEDGER_INCOMPLETE,
 			Hint:   "try again later, or try another member",
 			Errors: []error{ledger.ErrIncomplete},
-		},
-		rpc.Class{
-			Reason: pb.ErrorInfo_REASON_NOT_READY,
-			Hint:   "try again later, or try another member",
-			Errors: []error{funds.ErrCursorAhead},
 		},
 		rpc.Class{
 			Reason: pb.ErrorInfo_REASON_NOT_READY,

@@ -152,17 +152,16 @@ func newInput(tx *wire.MsgTx, i int, spent wire.TxOut) input {
 
 func newSpendRequest(s funds.Spend, network bitcoin.Network) request {
 	out := request{
-		Version:   version,
-		Request:   strconv.FormatUint(s.Proposal, 10),
-		Kind:      "spend",
-		Network:   network.String(),
-		Proposer:  s.Proposer,
-		Context:   hex.EncodeToString(s.Context),
-		Reference: s.Reference,
-		Spend:     string(s.Kind),
-		Rest:      s.Rest,
-		FeeSat:    s.Fee,
-
+		Version:      version,
+		Request:      strconv.FormatUint(s.Proposal, 10),
+		Kind:         "spend",
+		Network:      network.String(),
+		Proposer:     s.Proposer,
+		Context:      hex.EncodeToString(s.Context),
+		Reference:    s.Reference,
+		Spend:        string(s.Kind),
+		Rest:         s.Rest,
+		FeeSat:       s.Fee,
 		FederationID: s.Federation,
 	}
 	for _, payee := range s.Payees {
