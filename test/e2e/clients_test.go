@@ -106,7 +106,8 @@ func newReader(t *testing.T, guidePorts ...string) *reader {
 
 // startTrial runs the block that starts the trial, and schedules the block that ends it.
 func startTrial(t *testing.T) *reader {
-	r := newReader(t, "9600", "9601", "9602", "9603", "9604", "9605", "9472")
+	r := newReader(t, "9600", "9601", "9602", "9603", "9604", "9605", "9472",
+		"9611", "9612", "9613", "9614", "9615")
 	blocks := fence.FindAllStringSubmatch(string(readFile(t, trialPage)), -1)
 	t.Cleanup(func() {
 		// Like an interactive shell, continue after an error. Erin's node may be stopped already.

@@ -27,14 +27,16 @@ func (r *reader) followHotWallet(t *testing.T) {
 	}
 
 	// Repeated and invalid orders debit nothing.
-	want("backend withdraw w1 $PAYEE 250000 --customer ann", "OUTCOME_ACCEPTED")
-	want("! backend withdraw w1 $PAYEE 250001 --customer ann", "another withdrawal has that ID")
-	want("! backend withdraw w2 $PAYEE 250000 --customer ben", "balance is too low")
-	want("! backend withdraw w2 $PAYEE -5000 --customer ann", "HTTP 400")
-	want("! backend withdraw w2 nonsense 5000 --customer ann", "HTTP 400")
+	want("backend alice withdraw w1 $PAYEE 250000 --customer ann", "OUTCOME_ACCEPTED")
+	want("! backend alice withdraw w1 $PAYEE 250001 --customer ann", "another withdrawal has that ID")
+	want("! backend alice withdraw w2 $PAYEE 250000 --customer ben", "balance is too low")
+	want("! backend alice withdraw w2 $PAYEE -5000 --customer ann", "HTTP 400")
+	want("! backend alice withdraw w2 nonsense 5000 --customer ann", "HTTP 400")
 
 	const payee = `{"address": "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", "amountSat": 250000}`
-	const payout = `{"kind": "spend", "spend": "payout", "reference": %q, "outputs": [%s]}`
+	federation := r.run(t, "fed alice status --json | jq -j .status.federationId")
+	payout := `{"kind": "spend", "spend": "payout", "federationId": "` + federation +
+		`", "reference": %q, "outputs": [%s]}`
 	verdicts := map[string]string{
 		fmt.Sprintf(payout, "w1", payee):                                   `"allow": true`,
 		`{"kind": "spend", "spend": "sweep"}`:                              `"allow": true`,
@@ -46,22 +48,24 @@ func (r *reader) followHotWallet(t *testing.T) {
 		`{"kind": "psbt"}`:                                                 `"allow": false, "reason"`,
 	}
 	for request, verdict := range verdicts {
-		want("backend validate <<< '"+request+"'", verdict)
+		want("backend alice validate <<< '"+request+"'", verdict)
 	}
 
-	// A coinbase output is credited, and taken back for good by a deep reorg. The deposit after it confirms again,
-	// though the node may have dropped it from its mempool.
-	want(`block=$(bitcoin-cli generatetoaddress 1 "$(backend address miner)" | jq -r '.[0]')
-		txid=$(bitcoin-cli sendtoaddress "$(backend address ben)" 2)
-		mine 6; until backend credit | grep ben; do sleep 1; done; backend credit`, `"miner" [1-9]`)
+	// An immature coinbase output isn't credited, and a deep reorg removes it for good. The deposit after it confirms
+	// again, though the node may have dropped it from its mempool.
+	want(`block=$(bitcoin-cli generatetoaddress 1 "$(backend alice address miner)" | jq -r '.[0]')
+		txid=$(bitcoin-cli sendtoaddress "$(backend alice address ben)" 2)
+		mine 6; until backend alice credit | grep ben; do sleep 1; done
+		backend alice credit`, `"ben" 200000000\n$`)
 	want(`bitcoin-cli invalidateblock "$block"
-		while backend credit | grep miner; do mine 6; done
+		while fed alice wallet history --csv | grep mining_reward; do mine 6; done
 		raw=$(bitcoin-cli gettransaction "$txid" | jq -r .hex)
-		until backend credit | grep ben; do bitcoin-cli sendrawtransaction "$raw" || true; mine 6; done
-		until backend reconcile; do sleep 1; done`, `customers +299750000\n(.*\n)+difference +0\n$`)
+		until backend alice credit | grep ben; do bitcoin-cli sendrawtransaction "$raw" || true; mine 6; done
+		until backend alice reconcile; do sleep 1; done`, `customers +299750000\n(.*\n)+difference +0\n$`)
 
-	want("backend withdraw big $PAYEE 20000000 --customer ann", "above this member's daily limit")
-	want(`! backend withdraw cold2 "$COLD" 6000000000 --cold`, `the treasury is \d+ sat short`)
+	want("! backend alice withdraw big $PAYEE 20000000 --customer ann", "above this member's daily limit")
+	want("backend alice credit", `"ann" 99750000\n`)
+	want(`! backend alice withdraw cold2 "$COLD" 6000000000 --cold`, `the treasury is \d+ sat short`)
 
 	r.run(t, `for m in alice bob carol dave erin; do
 			cp $m.toml $m/config.toml; fed $m admin stop; start $m; ready $m
