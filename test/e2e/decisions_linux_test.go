@@ -241,7 +241,7 @@ func (d *decider) restoreSeed() {
 // rejoin declares a restore, and checks that Alice sees her old settings and can't sign.
 func (d *decider) rejoin() {
 	shown := d.alice.Run("join", "--restored", "--yes", d.bob.Await(`frostinvite1:\S+`, "member", "invite")[0])
-	for _, want := range []string{"policy.validator = []", `policy.spend_limit = ""`, "disputes", "admin resume"} {
+	for _, want := range []string{"policy.validator = []", `policy.spend_limit = ""`, "open votes", "admin resume"} {
 		if !strings.Contains(shown, want) {
 			d.T.Errorf("join didn't mention %q:\n%s", want, shown)
 		}

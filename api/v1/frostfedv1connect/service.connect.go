@@ -1441,8 +1441,8 @@ type FundsServiceClient interface {
 	// Until there's a decision, the vote stands unless it's withdrawn or the members agree on any table. It survives
 	// restarts, and keeps this member from approving any payday that includes the reward.
 	CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error)
-	// Withdraws a vote that this member cast with CorrectReward. The vote may still be counted until this member's next
-	// command is committed to the log.
+	// Withdraws a vote that this member cast with CorrectReward, and returns once the log reflects that. Until then, the
+	// vote may still be counted, and a restart brings it back.
 	WithdrawCorrection(context.Context, *v1.WithdrawCorrectionRequest) (*v1.WithdrawCorrectionResponse, error)
 }
 
@@ -2016,8 +2016,8 @@ type FundsServiceHandler interface {
 	// Until there's a decision, the vote stands unless it's withdrawn or the members agree on any table. It survives
 	// restarts, and keeps this member from approving any payday that includes the reward.
 	CorrectReward(context.Context, *v1.CorrectRewardRequest) (*v1.Reward, error)
-	// Withdraws a vote that this member cast with CorrectReward. The vote may still be counted until this member's next
-	// command is committed to the log.
+	// Withdraws a vote that this member cast with CorrectReward, and returns once the log reflects that. Until then, the
+	// vote may still be counted, and a restart brings it back.
 	WithdrawCorrection(context.Context, *v1.WithdrawCorrectionRequest) (*v1.WithdrawCorrectionResponse, error)
 }
 

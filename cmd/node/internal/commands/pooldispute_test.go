@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -45,6 +47,27 @@ func TestDisputeHoldsAPaydayUntilTheOthersReviewIt(t *testing.T) {
 	execute(t, two, "y\n", "pool", "correct", block, "--table", table).want(t, cli.ExitOK, `^revision +2$`)
 	execute(t, two, "y\n", "pool", "correct", block, "--table", table).want(t, cli.ExitOK, "Balances changed: 0")
 	awaitSuccess(t, one, `^provisional +(50|49\.9)`, "pool", "miner", benTheMiner)
+}
+
+func TestOnlyAWithdrawalEndsADisputeThatTheNodeHasLost(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
+	one := c.Config("member1").Dir
+	block := c.MineReward(map[string]uint64{annTheMiner: 1}).String()
+	awaitSuccess(t, one, `^provisional +50.00000000 BTC`, "pool", "miner", annTheMiner)
+	execute(t, one, "", "pool", "correct", block, "--remove", "--yes").want(t, cli.ExitOK)
+
+	must.Do(t, os.Remove(filepath.Join(one, "corrections.bin")))
+	c.Restart("member1")
+	awaitSuccess(t, one, "^problem +your vote stands.*--withdraw", "pool", "rewards", block)
+
+	// The command only succeeds once the log has the withdrawal, so a restart can't undo it.
+	execute(t, one, "", "pool", "correct", block, "--withdraw").want(t, cli.ExitOK)
+	execute(t, one, "", "pool", "rewards", block).want(t, cli.ExitOK, `^state +provisional$`)
+	c.Restart("member1")
+	c.Mine(99)
+	c.AwaitBroadcast()
 }
 
 func TestPaydayPromptsNameTheirSideEffects(t *testing.T) {

@@ -91,9 +91,32 @@ func (m *Module) ProposedRewards() []wire.OutPoint {
 	return rewards
 }
 
+// HasCorrection reports whether the log shows that a member's operator is voting for a reward's next table. It's false
+// if pool nodes compute that table, because their reports look the same.
+func (m *Module) HasCorrection(reward wire.OutPoint, member module.MemberID) bool {
+	w, ok := m.reward(reward)
+	return ok && !w.isAutomatic() && slices.ContainsFunc(w.reports, func(r Report) bool { return r.Member == member })
+}
+
+var errLostTable = errors.New("your vote stands, but can't help decide a table until you repeat " +
+	"'frostfed pool correct', because this node has lost its copy; to end the vote, pass --withdraw")
+
+// hasLostTable reports whether the log has a vote from this member's operator that the member knows nothing about, as
+// after a restore. Only the operator may end such a vote (spec pool-6).
+func (r *Reactor) hasLostTable(reward wire.OutPoint, self module.MemberID) bool {
+	i, found := r.findCandidate(reward)
+	isKnown := found && (r.candidates[i].vote != nil || r.candidates[i].isWithdrawn)
+	return !isKnown && r.state.HasCorrection(reward, self)
+}
+
 // disputedReward returns a reward in the proposed payday that this member's operator is voting to correct.
-func (r *Reactor) disputedReward() (wire.OutPoint, bool) {
+func (r *Reactor) disputedReward(self module.MemberID) (wire.OutPoint, bool) {
 	for _, op := range r.state.ProposedRewards() {
+		if r.state.HasCorrection(op, self) {
+			return op, true
+		}
+
+		// The vote may not have reached the log yet.
 		i, found := r.findCandidate(op)
 		if !found || r.candidates[i].vote == nil {
 			continue
@@ -107,7 +130,7 @@ func (r *Reactor) disputedReward() (wire.OutPoint, bool) {
 
 // Retractions takes back a yes vote that this member cast before its operator disputed one of the payday's rewards.
 func (r *Reactor) Retractions() []module.ProposalID {
-	if _, isDisputed := r.disputedReward(); isDisputed && r.votesForPayday {
+	if r.retractsPayday {
 		return []module.ProposalID{r.state.openProposal}
 	}
 	return nil

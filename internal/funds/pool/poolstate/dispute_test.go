@@ -19,6 +19,13 @@ func (w *world) restartWithCorrections(index int) {
 	w.sync()
 }
 
+// loseCorrections restarts a member without the operator's votes, which backups omit.
+func (w *world) loseCorrections(index int) {
+	w.sites[index].corrections = nil
+	w.Members[index].Restart()
+	w.sync()
+}
+
 // TestDisputeHoldsTheVoteOnItsPayday checks rule pool-6. Member 3 is paused, so the payday needs member 0's vote.
 func TestDisputeHoldsTheVoteOnItsPayday(t *testing.T) {
 	right := weights{"alice": 1e8}.table()
@@ -65,6 +72,29 @@ func TestDisputeHoldsTheVoteOnItsPayday(t *testing.T) {
 			w.skip(99)
 			w.restartWithCorrections(0)
 		},
+		"after a restore": func(w *world, reward wire.OutPoint) {
+			w.correct(reward, right, 0)
+			w.loseCorrections(0)
+			w.skip(99)
+		},
+		"a vote to remove the table, after a restore": func(w *world, reward wire.OutPoint) {
+			w.correct(reward, nil, 0)
+			w.skip(99)
+			w.loseCorrections(0)
+		},
+		"after a restore, a restart, a reorg and an override": func(w *world, reward wire.OutPoint) {
+			w.correct(reward, right, 0)
+			w.loseCorrections(0)
+			w.restartWithCorrections(0)
+			w.pause(2)
+			w.skip(99)
+			w.mine(1)
+			w.reorg(3)
+			w.mine(4)
+			w.Members[0].Vote(w.SystemProposals(poolstate.Name)[0], true)
+			w.sync()
+			w.Members[2].Resume()
+		},
 		"on the next day's proposal": func(w *world, reward wire.OutPoint) {
 			w.correct(reward, right, 0)
 			w.skip(99)
@@ -90,10 +120,53 @@ func TestDisputeHoldsTheVoteOnItsPayday(t *testing.T) {
 			}
 
 			w.Members[0].App.reactor.WithdrawCorrection(reward)
-			w.restartWithCorrections(0)
+			w.mine(1)
 			w.wantState(reward, pool.Carry)
 		})
 	}
+}
+
+// TestWithdrawnDisputeStaysWithdrawn checks rule pool-6.
+func TestWithdrawnDisputeStaysWithdrawn(t *testing.T) {
+	restarts := map[string]func(*world, int){
+		"restart": (*world).restartWithCorrections,
+		"restore": (*world).loseCorrections,
+	}
+	for name, restart := range restarts {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, setup{})
+			reward := w.reward(btc, weights{"alice": 1})
+			w.pause(3)
+			w.correct(reward, weights{"bob": 1e8}.table(), 0)
+			restart(w, 0)
+
+			w.Members[0].App.reactor.WithdrawCorrection(reward)
+			w.mine(1)
+			restart(w, 0)
+			w.skip(98)
+
+			w.wantState(reward, pool.Carry)
+		})
+	}
+}
+
+// TestLostTableCanBeSuppliedAgain checks rule pool-6. Member 3 never supplies the table, so member 0's vote is needed.
+func TestLostTableCanBeSuppliedAgain(t *testing.T) {
+	w := newWorld(t, setup{})
+	reward := w.reward(btc, weights{"mallory": 1})
+	right := weights{"alice": 1e8}.table()
+	w.correct(reward, right, 0)
+	w.loseCorrections(0)
+	w.correct(reward, right, 1, 2)
+
+	for i, m := range w.Members {
+		if err := m.App.reactor.Problem(reward, m.ID); (err != nil) != (i == 0) {
+			t.Errorf("member %d has the problem %v, want one on member 0 only", i, err)
+		}
+	}
+
+	w.correct(reward, right, 0)
+	w.wantBalance("alice", poolstate.Balance{Provisional: btc})
 }
 
 // TestHeldPaydayPaysTheCorrectedTable checks rule pool-6 for a dispute that outlasts a renewal of the reward.

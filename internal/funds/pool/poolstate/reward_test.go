@@ -157,7 +157,7 @@ func TestUnnamedPoolFeeIsNotTakenFromSmallMiners(t *testing.T) {
 	w.sync()
 	w.wantState(op, pool.Undecided)
 	var mismatch *pool.MismatchError
-	if err := w.Members[0].App.reactor.Problem(op); !errors.As(err, &mismatch) {
+	if err := w.Members[0].App.reactor.Problem(op, w.Members[0].ID); !errors.As(err, &mismatch) {
 		t.Fatalf("problem = %v, want a mismatch", err)
 	}
 	if until := w.wantWait(0, poolstate.WaitUndecided).Until; !strings.Contains(until, market.Address("operator")) {
@@ -188,7 +188,7 @@ func TestMembersMayDisagreeAboutAMismatch(t *testing.T) {
 	w.setShares(block, unchecked, 2)
 	w.mine(2)
 	w.wantBalance("alice", poolstate.Balance{Provisional: held})
-	if err := w.Members[3].App.reactor.Problem(op); err != nil {
+	if err := w.Members[3].App.reactor.Problem(op, w.Members[3].ID); err != nil {
 		t.Errorf("the outvoted member still reports %v", err)
 	}
 }
@@ -202,7 +202,7 @@ func TestForgedCoinbaseGetsNoVote(t *testing.T) {
 	w.setShares(block, weights{"alice": 1}.shares(), 0, 1, 2)
 	w.sync()
 	w.wantState(op, pool.Undecided)
-	if err := w.Members[0].App.reactor.Problem(op); err == nil || !strings.Contains(err.Error(), "different coinbase") {
+	if err := w.Members[0].App.reactor.Problem(op, w.Members[0].ID); err == nil || !strings.Contains(err.Error(), "different coinbase") {
 		t.Fatalf("problem of the member whose node forges the block = %v, want a coinbase mismatch", err)
 	}
 }
@@ -383,21 +383,6 @@ func TestTableCanBeCorrectedUntilItsPayday(t *testing.T) {
 	w.wantPaid("alice", 6e7, 1)
 	w.wantUnpaid("mallory")
 	w.wantExactAccounts()
-}
-
-// TestLostCorrectionIsRetracted checks rule pool-5: if a member restarts without its stored vote, its report must not
-// make the next voter wait for a decision.
-func TestLostCorrectionIsRetracted(t *testing.T) {
-	w := newWorld(t, setup{})
-	op := w.reward(btc, weights{"mallory": 1})
-	w.correct(op, weights{"alice": 1e8}.table(), 0)
-	want := slices.Clone(w.pool().Rewards()[0].Reports)
-	w.correct(op, weights{"alice": 1e8}.table(), 1)
-	w.Members[1].Restart()
-	w.sync()
-	if got := w.pool().Rewards()[0].Reports; len(got) != 1 || !slices.Equal(got, want) {
-		t.Fatalf("reports = %v, want only that of the member that kept running, %v", got, want)
-	}
 }
 
 // TestCreditedFundsNeverChangeOwner checks rule pool-6: the decision of the payday is final, even before any

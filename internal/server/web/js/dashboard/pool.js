@@ -132,7 +132,7 @@ function reward(r) {
   const isMaturing = r.state === 'STATE_PROVISIONAL' && blocksLeft > 0 && !mayBeOutOfDate();
   return html`<li class="payout">
     <div class="title"><span class="grow"><b>Block ${int(r.height)}</b> ${stateBadge(r)}</span>${btc(r.valueSat)}</div>
-    ${isUndecided(r) && r.ownProblem ? html`<p>On this node: ${foreign(r.ownProblem)}</p>` : ''}
+    ${(isUndecided(r) || isDisputed(r)) && r.ownProblem ? html`<p>On this node: ${foreign(r.ownProblem)}</p>` : ''}
     ${isUndecided(r) && r.revision ? html`<p>Its balance table was removed, or its payday was canceled.</p>` : ''}
     ${isDisputed(r) ? html`<p class="warn">Disputed by
       ${foreign(r.reports.map(report => report.member.displayName).join(', '))}.</p>` : ''}
