@@ -284,7 +284,7 @@ func (x Payment_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Payment_State.Descriptor instead.
 func (Payment_State) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4, 0}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{5, 0}
 }
 
 // The node's answer. A reorg can change it.
@@ -361,7 +361,7 @@ func (x NodeConfirmation_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeConfirmation_State.Descriptor instead.
 func (NodeConfirmation_State) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6, 0}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{7, 0}
 }
 
 // What a payout should pay: a list of payees and an optional rest_address.
@@ -762,6 +762,54 @@ func (x *OrderConflict) GetDescription() string {
 	return ""
 }
 
+// Says that an order's rows resemble those of a payout with another ID, so that one may be a correction of the other.
+// Both can be paid. The order's warnings name the other payouts.
+type PayoutOverlap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Those that are still open and have this member's approval, as "proposals/{number}". Approving the order doesn't
+	// affect them, so offer to call RejectProposal.
+	ApprovedProposals []string `protobuf:"bytes,1,rep,name=approved_proposals,json=approvedProposals,proto3" json:"approved_proposals,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *PayoutOverlap) Reset() {
+	*x = PayoutOverlap{}
+	mi := &file_frostfed_v1_payout_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PayoutOverlap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PayoutOverlap) ProtoMessage() {}
+
+func (x *PayoutOverlap) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_payout_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PayoutOverlap.ProtoReflect.Descriptor instead.
+func (*PayoutOverlap) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *PayoutOverlap) GetApprovedProposals() []string {
+	if x != nil {
+		return x.ApprovedProposals
+	}
+	return nil
+}
+
 // A set of transactions, called attempts, that replace each other by RBF so that at most one confirms. The wallet uses
 // payments for payouts, sweeps, bond transactions, paydays and pool UTXO renewals.
 //
@@ -804,7 +852,7 @@ type Payment struct {
 
 func (x *Payment) Reset() {
 	*x = Payment{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[4]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -816,7 +864,7 @@ func (x *Payment) String() string {
 func (*Payment) ProtoMessage() {}
 
 func (x *Payment) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[4]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -829,7 +877,7 @@ func (x *Payment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment.ProtoReflect.Descriptor instead.
 func (*Payment) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Payment) GetName() string {
@@ -945,7 +993,7 @@ type NodeAnswer struct {
 
 func (x *NodeAnswer) Reset() {
 	*x = NodeAnswer{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[5]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1005,7 @@ func (x *NodeAnswer) String() string {
 func (*NodeAnswer) ProtoMessage() {}
 
 func (x *NodeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[5]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1018,7 @@ func (x *NodeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAnswer.ProtoReflect.Descriptor instead.
 func (*NodeAnswer) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *NodeAnswer) GetTxid() string {
@@ -1020,7 +1068,7 @@ type NodeConfirmation struct {
 
 func (x *NodeConfirmation) Reset() {
 	*x = NodeConfirmation{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1032,7 +1080,7 @@ func (x *NodeConfirmation) String() string {
 func (*NodeConfirmation) ProtoMessage() {}
 
 func (x *NodeConfirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1045,7 +1093,7 @@ func (x *NodeConfirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeConfirmation.ProtoReflect.Descriptor instead.
 func (*NodeConfirmation) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NodeConfirmation) GetState() NodeConfirmation_State {
@@ -1116,7 +1164,7 @@ type CheckPayoutRequest struct {
 
 func (x *CheckPayoutRequest) Reset() {
 	*x = CheckPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1128,7 +1176,7 @@ func (x *CheckPayoutRequest) String() string {
 func (*CheckPayoutRequest) ProtoMessage() {}
 
 func (x *CheckPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1141,7 +1189,7 @@ func (x *CheckPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPayoutRequest.ProtoReflect.Descriptor instead.
 func (*CheckPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CheckPayoutRequest) GetPayoutId() string {
@@ -1208,13 +1256,15 @@ type CheckPayoutResponse struct {
 	Warnings []string `protobuf:"bytes,14,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// Whether any of the warnings is about a payout with another ID that this order may be a copy of.
 	PossibleDuplicate bool `protobuf:"varint,15,opt,name=possible_duplicate,json=possibleDuplicate,proto3" json:"possible_duplicate,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Set if any of those warnings is about the order's rows, and not only its total or ID.
+	Overlap       *PayoutOverlap `protobuf:"bytes,16,opt,name=overlap,proto3" json:"overlap,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CheckPayoutResponse) Reset() {
 	*x = CheckPayoutResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1226,7 +1276,7 @@ func (x *CheckPayoutResponse) String() string {
 func (*CheckPayoutResponse) ProtoMessage() {}
 
 func (x *CheckPayoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1289,7 @@ func (x *CheckPayoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPayoutResponse.ProtoReflect.Descriptor instead.
 func (*CheckPayoutResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CheckPayoutResponse) GetPayees() []*Payee {
@@ -1347,6 +1397,13 @@ func (x *CheckPayoutResponse) GetPossibleDuplicate() bool {
 	return false
 }
 
+func (x *CheckPayoutResponse) GetOverlap() *PayoutOverlap {
+	if x != nil {
+		return x.Overlap
+	}
+	return nil
+}
+
 // Request message for GetPayout.
 type GetPayoutRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1358,7 +1415,7 @@ type GetPayoutRequest struct {
 
 func (x *GetPayoutRequest) Reset() {
 	*x = GetPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1370,7 +1427,7 @@ func (x *GetPayoutRequest) String() string {
 func (*GetPayoutRequest) ProtoMessage() {}
 
 func (x *GetPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1383,7 +1440,7 @@ func (x *GetPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPayoutRequest.ProtoReflect.Descriptor instead.
 func (*GetPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetPayoutRequest) GetName() string {
@@ -1410,7 +1467,7 @@ type ListPayoutsRequest struct {
 
 func (x *ListPayoutsRequest) Reset() {
 	*x = ListPayoutsRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1422,7 +1479,7 @@ func (x *ListPayoutsRequest) String() string {
 func (*ListPayoutsRequest) ProtoMessage() {}
 
 func (x *ListPayoutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1435,7 +1492,7 @@ func (x *ListPayoutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPayoutsRequest.ProtoReflect.Descriptor instead.
 func (*ListPayoutsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListPayoutsRequest) GetPageSize() int32 {
@@ -1479,7 +1536,7 @@ type ListPayoutsResponse struct {
 
 func (x *ListPayoutsResponse) Reset() {
 	*x = ListPayoutsResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1548,7 @@ func (x *ListPayoutsResponse) String() string {
 func (*ListPayoutsResponse) ProtoMessage() {}
 
 func (x *ListPayoutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1561,7 @@ func (x *ListPayoutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPayoutsResponse.ProtoReflect.Descriptor instead.
 func (*ListPayoutsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListPayoutsResponse) GetPayouts() []*Payout {
@@ -1536,7 +1593,7 @@ type WaitPayoutRequest struct {
 
 func (x *WaitPayoutRequest) Reset() {
 	*x = WaitPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1548,7 +1605,7 @@ func (x *WaitPayoutRequest) String() string {
 func (*WaitPayoutRequest) ProtoMessage() {}
 
 func (x *WaitPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1561,7 +1618,7 @@ func (x *WaitPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitPayoutRequest.ProtoReflect.Descriptor instead.
 func (*WaitPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WaitPayoutRequest) GetName() string {
@@ -1596,7 +1653,7 @@ type GetPaymentRequest struct {
 
 func (x *GetPaymentRequest) Reset() {
 	*x = GetPaymentRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +1665,7 @@ func (x *GetPaymentRequest) String() string {
 func (*GetPaymentRequest) ProtoMessage() {}
 
 func (x *GetPaymentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +1678,7 @@ func (x *GetPaymentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPaymentRequest.ProtoReflect.Descriptor instead.
 func (*GetPaymentRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetPaymentRequest) GetName() string {
@@ -1648,7 +1705,7 @@ type ListPaymentsRequest struct {
 
 func (x *ListPaymentsRequest) Reset() {
 	*x = ListPaymentsRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1660,7 +1717,7 @@ func (x *ListPaymentsRequest) String() string {
 func (*ListPaymentsRequest) ProtoMessage() {}
 
 func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1673,7 +1730,7 @@ func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPaymentsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListPaymentsRequest) GetPageSize() int32 {
@@ -1717,7 +1774,7 @@ type ListPaymentsResponse struct {
 
 func (x *ListPaymentsResponse) Reset() {
 	*x = ListPaymentsResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1729,7 +1786,7 @@ func (x *ListPaymentsResponse) String() string {
 func (*ListPaymentsResponse) ProtoMessage() {}
 
 func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1742,7 +1799,7 @@ func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPaymentsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListPaymentsResponse) GetPayments() []*Payment {
@@ -1789,7 +1846,7 @@ type Payout_Part struct {
 
 func (x *Payout_Part) Reset() {
 	*x = Payout_Part{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +1858,7 @@ func (x *Payout_Part) String() string {
 func (*Payout_Part) ProtoMessage() {}
 
 func (x *Payout_Part) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1899,7 +1956,7 @@ type OrderConflict_Row struct {
 
 func (x *OrderConflict_Row) Reset() {
 	*x = OrderConflict_Row{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +1968,7 @@ func (x *OrderConflict_Row) String() string {
 func (*OrderConflict_Row) ProtoMessage() {}
 
 func (x *OrderConflict_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1979,7 +2036,7 @@ type Payment_Attempt struct {
 
 func (x *Payment_Attempt) Reset() {
 	*x = Payment_Attempt{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1991,7 +2048,7 @@ func (x *Payment_Attempt) String() string {
 func (*Payment_Attempt) ProtoMessage() {}
 
 func (x *Payment_Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2004,7 +2061,7 @@ func (x *Payment_Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment_Attempt.ProtoReflect.Descriptor instead.
 func (*Payment_Attempt) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4, 0}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{5, 0}
 }
 
 func (x *Payment_Attempt) GetTxid() string {
@@ -2110,7 +2167,9 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x10other_amount_sat\x18\x03 \x01(\x03R\x0eotherAmountSat\x12\x12\n" +
 	"\x04rest\x18\x04 \x01(\bR\x04rest\x12\x1d\n" +
 	"\n" +
-	"other_rest\x18\x05 \x01(\bR\totherRest\"\xc4\x06\n" +
+	"other_rest\x18\x05 \x01(\bR\totherRest\">\n" +
+	"\rPayoutOverlap\x12-\n" +
+	"\x12approved_proposals\x18\x01 \x03(\tR\x11approvedProposals\"\xc4\x06\n" +
 	"\aPayment\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x120\n" +
@@ -2169,7 +2228,7 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\tpayout_id\x18\x01 \x01(\tR\bpayoutId\x12.\n" +
 	"\x05order\x18\x02 \x01(\v2\x18.frostfed.v1.PayoutOrderR\x05order\x12\x18\n" +
 	"\aapprove\x18\x03 \x01(\bR\aapprove\x12'\n" +
-	"\x0foverride_policy\x18\x04 \x01(\bR\x0eoverridePolicy\"\xf8\x04\n" +
+	"\x0foverride_policy\x18\x04 \x01(\bR\x0eoverridePolicy\"\xae\x05\n" +
 	"\x13CheckPayoutResponse\x12*\n" +
 	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v1.PayeeR\x06payees\x12\x1d\n" +
 	"\n" +
@@ -2188,7 +2247,8 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x13outcome_description\x18\f \x01(\tR\x12outcomeDescription\x12#\n" +
 	"\ropen_proposal\x18\r \x01(\tR\fopenProposal\x12\x1a\n" +
 	"\bwarnings\x18\x0e \x03(\tR\bwarnings\x12-\n" +
-	"\x12possible_duplicate\x18\x0f \x01(\bR\x11possibleDuplicate\"&\n" +
+	"\x12possible_duplicate\x18\x0f \x01(\bR\x11possibleDuplicate\x124\n" +
+	"\aoverlap\x18\x10 \x01(\v2\x1a.frostfed.v1.PayoutOverlapR\aoverlap\"&\n" +
 	"\x10GetPayoutRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x8b\x01\n" +
 	"\x12ListPayoutsRequest\x12\x1b\n" +
@@ -2235,7 +2295,7 @@ func file_frostfed_v1_payout_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_payout_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_frostfed_v1_payout_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_frostfed_v1_payout_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_frostfed_v1_payout_proto_goTypes = []any{
 	(Cancellation)(0),            // 0: frostfed.v1.Cancellation
 	(Payout_Outcome)(0),          // 1: frostfed.v1.Payout.Outcome
@@ -2246,64 +2306,66 @@ var file_frostfed_v1_payout_proto_goTypes = []any{
 	(*Payee)(nil),                // 6: frostfed.v1.Payee
 	(*Payout)(nil),               // 7: frostfed.v1.Payout
 	(*OrderConflict)(nil),        // 8: frostfed.v1.OrderConflict
-	(*Payment)(nil),              // 9: frostfed.v1.Payment
-	(*NodeAnswer)(nil),           // 10: frostfed.v1.NodeAnswer
-	(*NodeConfirmation)(nil),     // 11: frostfed.v1.NodeConfirmation
-	(*CheckPayoutRequest)(nil),   // 12: frostfed.v1.CheckPayoutRequest
-	(*CheckPayoutResponse)(nil),  // 13: frostfed.v1.CheckPayoutResponse
-	(*GetPayoutRequest)(nil),     // 14: frostfed.v1.GetPayoutRequest
-	(*ListPayoutsRequest)(nil),   // 15: frostfed.v1.ListPayoutsRequest
-	(*ListPayoutsResponse)(nil),  // 16: frostfed.v1.ListPayoutsResponse
-	(*WaitPayoutRequest)(nil),    // 17: frostfed.v1.WaitPayoutRequest
-	(*GetPaymentRequest)(nil),    // 18: frostfed.v1.GetPaymentRequest
-	(*ListPaymentsRequest)(nil),  // 19: frostfed.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil), // 20: frostfed.v1.ListPaymentsResponse
-	(*Payout_Part)(nil),          // 21: frostfed.v1.Payout.Part
-	(*OrderConflict_Row)(nil),    // 22: frostfed.v1.OrderConflict.Row
-	(*Payment_Attempt)(nil),      // 23: frostfed.v1.Payment.Attempt
-	(*MemberRef)(nil),            // 24: frostfed.v1.MemberRef
-	(*Wait)(nil),                 // 25: frostfed.v1.Wait
-	(*ErrorInfo)(nil),            // 26: frostfed.v1.ErrorInfo
-	(*durationpb.Duration)(nil),  // 27: google.protobuf.Duration
+	(*PayoutOverlap)(nil),        // 9: frostfed.v1.PayoutOverlap
+	(*Payment)(nil),              // 10: frostfed.v1.Payment
+	(*NodeAnswer)(nil),           // 11: frostfed.v1.NodeAnswer
+	(*NodeConfirmation)(nil),     // 12: frostfed.v1.NodeConfirmation
+	(*CheckPayoutRequest)(nil),   // 13: frostfed.v1.CheckPayoutRequest
+	(*CheckPayoutResponse)(nil),  // 14: frostfed.v1.CheckPayoutResponse
+	(*GetPayoutRequest)(nil),     // 15: frostfed.v1.GetPayoutRequest
+	(*ListPayoutsRequest)(nil),   // 16: frostfed.v1.ListPayoutsRequest
+	(*ListPayoutsResponse)(nil),  // 17: frostfed.v1.ListPayoutsResponse
+	(*WaitPayoutRequest)(nil),    // 18: frostfed.v1.WaitPayoutRequest
+	(*GetPaymentRequest)(nil),    // 19: frostfed.v1.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),  // 20: frostfed.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil), // 21: frostfed.v1.ListPaymentsResponse
+	(*Payout_Part)(nil),          // 22: frostfed.v1.Payout.Part
+	(*OrderConflict_Row)(nil),    // 23: frostfed.v1.OrderConflict.Row
+	(*Payment_Attempt)(nil),      // 24: frostfed.v1.Payment.Attempt
+	(*MemberRef)(nil),            // 25: frostfed.v1.MemberRef
+	(*Wait)(nil),                 // 26: frostfed.v1.Wait
+	(*ErrorInfo)(nil),            // 27: frostfed.v1.ErrorInfo
+	(*durationpb.Duration)(nil),  // 28: google.protobuf.Duration
 }
 var file_frostfed_v1_payout_proto_depIdxs = []int32{
 	6,  // 0: frostfed.v1.PayoutOrder.payees:type_name -> frostfed.v1.Payee
 	5,  // 1: frostfed.v1.Payout.order:type_name -> frostfed.v1.PayoutOrder
 	2,  // 2: frostfed.v1.Payout.state:type_name -> frostfed.v1.Payout.State
 	0,  // 3: frostfed.v1.Payout.cancellation:type_name -> frostfed.v1.Cancellation
-	24, // 4: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
-	21, // 5: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
-	25, // 6: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
-	11, // 7: frostfed.v1.Payout.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
+	25, // 4: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
+	22, // 5: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
+	26, // 6: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
+	12, // 7: frostfed.v1.Payout.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
 	1,  // 8: frostfed.v1.Payout.outcome:type_name -> frostfed.v1.Payout.Outcome
-	24, // 9: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
-	22, // 10: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
+	25, // 9: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
+	23, // 10: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
 	3,  // 11: frostfed.v1.Payment.state:type_name -> frostfed.v1.Payment.State
-	23, // 12: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
-	10, // 13: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
-	25, // 14: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
+	24, // 12: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
+	11, // 13: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
+	26, // 14: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
 	0,  // 15: frostfed.v1.Payment.cancellation:type_name -> frostfed.v1.Cancellation
-	11, // 16: frostfed.v1.Payment.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
+	12, // 16: frostfed.v1.Payment.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
 	4,  // 17: frostfed.v1.NodeConfirmation.state:type_name -> frostfed.v1.NodeConfirmation.State
 	5,  // 18: frostfed.v1.CheckPayoutRequest.order:type_name -> frostfed.v1.PayoutOrder
 	6,  // 19: frostfed.v1.CheckPayoutResponse.payees:type_name -> frostfed.v1.Payee
-	26, // 20: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
-	25, // 21: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
+	27, // 20: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
+	26, // 21: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
 	7,  // 22: frostfed.v1.CheckPayoutResponse.payout:type_name -> frostfed.v1.Payout
 	8,  // 23: frostfed.v1.CheckPayoutResponse.conflicts:type_name -> frostfed.v1.OrderConflict
 	1,  // 24: frostfed.v1.CheckPayoutResponse.outcome:type_name -> frostfed.v1.Payout.Outcome
-	7,  // 25: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
-	27, // 26: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
-	2,  // 27: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
-	9,  // 28: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
-	2,  // 29: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
-	10, // 30: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
-	11, // 31: frostfed.v1.Payout.Part.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	9,  // 25: frostfed.v1.CheckPayoutResponse.overlap:type_name -> frostfed.v1.PayoutOverlap
+	7,  // 26: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
+	28, // 27: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
+	2,  // 28: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
+	10, // 29: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
+	2,  // 30: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
+	11, // 31: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
+	12, // 32: frostfed.v1.Payout.Part.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
+	33, // [33:33] is the sub-list for method output_type
+	33, // [33:33] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_payout_proto_init() }
@@ -2320,7 +2382,7 @@ func file_frostfed_v1_payout_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_payout_proto_rawDesc), len(file_frostfed_v1_payout_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/server/rpc"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // These limit the size of a response. A faulty member can open many orders with the same payout ID, and each can differ
@@ -81,15 +82,17 @@ func (s *Service) CheckPayout(
 		out.Conflicts = append(out.Conflicts, r.conflictWithPayout(own, forecast.Payout))
 	}
 
+	var proposal module.ProposalID
 	rivals := open[own.PayoutID]
 	if i := slices.IndexFunc(rivals, func(o *openOrder) bool { return bytes.Equal(o.proposal.Body, body) }); i >= 0 {
-		out.Proposal = rpc.ProposalName(rivals[i].proposal.ID)
+		proposal = rivals[i].proposal.ID
+		out.Proposal = rpc.ProposalName(proposal)
 	}
 	out.Conflicts = r.appendConflicts(out.Conflicts, own, body, rivals, maxConflictRows)
 
 	if out.Payout == nil {
 		others := s.otherPayouts(ctx, open)
-		out.Warnings, out.PossibleDuplicate = others.duplicates(own.PayoutID, OrderTotal(request.GetOrder()))
+		out.Warnings, out.PossibleDuplicate, out.Overlap = others.duplicates(own.List, proposal)
 		out.Warnings = append(out.Warnings, missingFundsWarnings(forecast.Missing)...)
 	}
 	return out, nil

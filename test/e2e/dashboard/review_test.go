@@ -54,3 +54,56 @@ func TestReviewOfALateRivalShowsTheRowsThatDiffer(t *testing.T) {
 		}
 	}
 }
+
+func TestCorrectionUnderANewIDOffersToTakeBackTheFirst(t *testing.T) {
+	p := newPage(t, frostfedtest.WithBitcoin())
+	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
+	p.AwaitText("No pending approvals.")
+	const overlap, offer = "has 3 of this list's 3 addresses, 2 with the same amount", "take back my approval"
+	wantVote := func(name string, want pb.Vote) {
+		t.Helper()
+		if got := p.proposal(name).OwnVote; got != want {
+			t.Errorf("Alice's vote on %s is %v, want %v", name, got, want)
+		}
+	}
+	first := p.proposeFile(list(t, "first", 1100, 1200, 1300))
+	p.confirm("Close")
+
+	// The form doesn't take anything back unless it's asked to.
+	second := p.proposeFile(list(t, "second", 1100, 1200, 1301), overlap, offer)
+	p.confirm("Close")
+	wantVote(first, pb.Vote_VOTE_YES)
+
+	p.checkFile(list(t, "third", 1100, 1200, 1302))
+	p.awaitDialog(overlap, offer)
+	p.run(`document.querySelector('dialog [type=checkbox]').click()`)
+	p.CheckLayout("form-overlap")
+	p.Click("Propose and approve")
+	p.awaitDialog("is open and needs")
+	p.confirm("Close")
+	wantVote(first, pb.Vote_VOTE_NO)
+	wantVote(second, pb.Vote_VOTE_YES)
+
+	fourth := p.propose("bob", payout(t, "fourth", 1100, 1200, 1303))
+	p.clickOnCard(fourth, "Review and approve")
+	p.awaitDialog(overlap, offer)
+	p.run(`document.querySelector('dialog [type=checkbox]').click()`)
+	p.confirm("Approve")
+	wantVote(second, pb.Vote_VOTE_NO)
+	wantVote(fourth, pb.Vote_VOTE_YES)
+	p.clearProposals()
+
+	// If the replaced list is approved while the dialog is open, Alice doesn't vote for the new one.
+	stale := p.proposeFile(list(t, "stale", 2100, 2200, 2300))
+	p.confirm("Close")
+	p.checkFile(list(t, "late", 2100, 2200, 2301))
+	p.awaitDialog(offer)
+	p.run(`document.querySelector('dialog [type=checkbox]').click()`)
+	p.approve(stale, "bob", "carol")
+	p.awaitDialog("The approved payout")
+	p.Click(acknowledge)
+	p.Click("Propose and approve")
+	p.awaitDialog("was already approved")
+	p.confirm("Close")
+	p.wantNoApproval()
+}

@@ -1,6 +1,7 @@
 package vote
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -83,8 +84,47 @@ func PrintWarnings(w io.Writer, warnings []string) {
 	}
 }
 
-// WarnOfPayout prints the node's warnings about a payout, and records a possible duplicate for [Session.PrintTally].
-func (s *Session) WarnOfPayout(check *pb.CheckPayoutResponse) {
+// WarnOfPayout prints the node's warnings about a payout, and records a possible duplicate for [Session.PrintTally]. If
+// the list overlaps another, an operator at a terminal must confirm it, since theirs may be the deciding vote.
+func (s *Session) WarnOfPayout(check *pb.CheckPayoutResponse) error {
 	PrintWarnings(s.Err, check.Warnings)
 	s.hasLookAlikes = check.PossibleDuplicate
+	if check.Overlap != nil && s.MayAsk() {
+		if err := s.AskToConfirm(false, "Continue with this list?"); err != nil {
+			return err
+		}
+	}
+	return s.offerTakeBack(check.Overlap)
+}
+
+// offerTakeBack offers to reject the overlapping lists that this member approved. It comes before the vote, which must
+// not be cast if it's too late to stop one of them.
+func (s *Session) offerTakeBack(overlap *pb.PayoutOverlap) error {
+	for _, name := range overlap.GetApprovedProposals() {
+		fmt.Fprintf(s.Err, "You also approved proposal %s. If this list replaces it, take that back with "+
+			"'frostfed proposal reject %[1]s'.\n", cli.IDOf(name))
+		if !s.MayAsk() {
+			continue
+		}
+		err := s.AskToConfirm(false, "Reject proposal "+cli.IDOf(name)+" now?")
+		if errors.Is(err, context.Canceled) {
+			return err
+		}
+		if err != nil {
+			continue // The answer was no.
+		}
+
+		ctx, cancel := s.AfterPrompt()
+		p, err := s.Member.RejectProposal(ctx, &pb.RejectProposalRequest{Name: name})
+		cancel()
+		if err != nil {
+			return err
+		}
+		if p.State == pb.Proposal_STATE_APPROVED {
+			return s.showRejection(p) // too late
+		}
+		printVotes(s.Err, p)
+		fmt.Fprintln(s.Err)
+	}
+	return nil
 }

@@ -284,6 +284,10 @@ of the result).`,
 			return err
 		}
 		fmt.Fprintln(a.Err)
+		s.Yes = c.Yes
+		if err := s.offerTakeBack(r.Overlap); err != nil {
+			return err
+		}
 
 		ctx, cancel := s.AfterPrompt()
 		defer cancel()

@@ -1,10 +1,10 @@
 // Notices about members, and open proposals. Proposals waiting for the operator come first.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, dateTime, pips, plural, sentence } from '../format.js';
-import { call, isFromSession, listAll, may, plain } from '../api.js';
+import { CallError, call, isFromSession, listAll, may, plain } from '../api.js';
 import { isMember, state } from './state.js';
 import { badge, enumText, foreign, idOf, mono, scrolling, until, who } from './parts.js';
-import { decide, obstacleNote } from './dialog.js';
+import { decide, obstacleNote, updateDialog } from './dialog.js';
 import { isApprovalHeld, summary, table, titleOf, warningConcerns } from './review.js';
 import { loadTarget, targetView } from './cancel.js';
 import { signingRequests } from './signing.js';
@@ -105,6 +105,26 @@ export const retractionNote = rival => html`<div class="note warn-box">
   <p>That’s a different list with the same payout ID. It will be withdrawn if it’s yours and no other operator has
     approved it. Otherwise you’ll reject it, but the others can still pass it, so ask them to reject it too.</p></div>`;
 
+/** Offers to reject the overlapping lists that this node approved. chosen is the set of those that are ticked. */
+export const takeBackOffers = (overlap, chosen) => overlap?.approvedProposals.map(name => html`<label class="choice">
+  <input type="checkbox" .checked=${chosen.has(name)}
+    @change=${e => { chosen[e.target.checked ? 'add' : 'delete'](name); updateDialog(); }}>
+  This list replaces proposal ${idOf(name)}, so reject that one and take back my approval</label>`);
+
+/** Rejects the chosen lists. It comes before the vote, which must not be cast if it's too late to stop one of them. */
+export async function takeBack(chosen) {
+  for (const name of chosen) {
+    const p = await call('GetProposal', { name });
+    const { state: outcome } = p.state === 'STATE_OPEN' ? await call('RejectProposal', { name }) : p;
+    if (outcome !== 'STATE_APPROVED') continue;
+
+    throw new CallError({
+      message: `proposal ${idOf(name)} was already approved, so you haven’t voted for this list`,
+      hint: 'close this dialog, and check who that payout pays',
+    });
+  }
+}
+
 /** Lists what an operator must see before approving. There's one key per member, so none can keep adding more. */
 export const concernsOf = ({ conflicts, noVoters = [], warnings = [], rivals }) => [
   ...conflicts.map(c => ({
@@ -159,7 +179,7 @@ function approvalObstacle(p, overridePolicy) {
   }
 }
 
-const approve = (listed, overridePolicy) => decideOn(listed, 'Approve', (p, rivals) => {
+const approve = (listed, overridePolicy, replaced = new Set()) => decideOn(listed, 'Approve', (p, rivals) => {
   const held = p.spend && !overridePolicy && waitsForMember(p);
   const weaken = !overridePolicy && Boolean(p.preview?.weakens);
 
@@ -173,14 +193,17 @@ const approve = (listed, overridePolicy) => decideOn(listed, 'Approve', (p, riva
   return {
     verb,
     style: overridePolicy || weaken ? 'danger' : 'main',
-    body: html`${rivals.map(retractionNote)}
+    body: html`${rivals.map(retractionNote)}${takeBackOffers(p.overlap, replaced)}
       ${p.review.effect ? html`<p class="soft">${foreign(p.review.effect)}</p>` : ''}
       ${held ? heldNote(p.ownWait) : ''}
       ${overridePolicy ? html`<p class="warn">This vote bypasses your limits, pause and validator.</p>` : ''}
       <p>Approve proposal ${idOf(p.name)} (${titleOf(p)}) from ${author(p)}?</p>`,
     obstacle: approvalObstacle(p, overridePolicy),
     concerns,
-    change: () => call('Approve', { name: p.name, kind: p.kind, overridePolicy, weaken }),
+    async change() {
+      await takeBack(replaced);
+      await call('Approve', { name: p.name, kind: p.kind, overridePolicy, weaken });
+    },
   };
 });
 

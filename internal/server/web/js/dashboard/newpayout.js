@@ -9,7 +9,7 @@ import { closeButton, decide, isShown, obstacleNote, show } from './dialog.js';
 import { warnings } from './review.js';
 import {
   concernsOf, conflict, endedNote, hasOwnApproval, heldNote, loadApprovedRivals, needsOverride, reasons, retractionNote,
-  tally,
+  takeBack, takeBackOffers, tally,
 } from './inbox.js';
 
 const MAX_FILE = 1 << 20; // bitcoin.MaxListFile
@@ -190,6 +190,7 @@ function review(draft, createPayout, standing) {
   const order = inListOrder(createPayout.order, draft.text);
   const requestId = newRequestId();
   const votes = may('ACCESS_LEVEL_APPROVE');
+  const replaced = new Set();
 
   function submit({ proposal }) {
     if (!votes) return call('CreateProposal', { proposal: { createPayout }, requestId });
@@ -197,6 +198,7 @@ function review(draft, createPayout, standing) {
   }
 
   async function send(shown) {
+    await takeBack(replaced);
     const proposal = await submit(shown);
 
     const outcome = proposal.state === 'STATE_OPEN'
@@ -238,6 +240,7 @@ function review(draft, createPayout, standing) {
           ${tally(proposal)}` : ''}
         ${blocked ? '' : html`${rivals.map(rivalNote)}
           ${checked.warnings.length ? html`<div class="note warn-box">${warnings(checked.warnings)}</div>` : ''}
+          ${votes ? takeBackOffers(checked.overlap, replaced) : ''}
           ${checked.ownWait ? heldNote(checked.ownWait, votes) : ''}`}`,
       obstacle: blocked,
       concerns: concernsOf({ ...checked, noVoters: proposal?.noVoters, rivals }),
