@@ -203,7 +203,7 @@ func TestOperatorCancelsAPayday(t *testing.T) {
 	p.awaitDialog("50.00000000 BTC to 3 miners", "25.00000000", "They won't join another payday")
 	p.CheckLayout("cancel-payday")
 	p.confirm("Propose cancellation")
-	p.AwaitText("Cancel payment 1")
+	p.AwaitText("Cancel payday 1: ")
 	p.approve(p.openProposals()[0].Name, "bob", "carol")
 	p.AwaitText("3 miners Being canceled, but may still be paid", "unless a payday that’s being canceled confirms")
 	p.AwaitText("Paydays can’t pay")

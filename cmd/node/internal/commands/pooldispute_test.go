@@ -95,9 +95,12 @@ func TestPaydayPromptsNameTheirSideEffects(t *testing.T) {
 	}
 
 	c.AwaitBroadcast()
-	execute(t, one, "", "payout", "bump", "--payment", "1", "--fee-rate", "20").want(t, cli.ExitOK, "The miners pay")
-	execute(t, one, "", "payout", "cancel", "--payment", "1").want(t, cli.ExitOK, "erases the balance tables")
-	awaitSuccess(t, two, "cancel payment", "proposal", "show", "4")
+	execute(t, one, "", "payout", "list").want(t, cli.ExitOK, "^- +payday 2: ")
+	execute(t, one, "", "payout", "cancel", "--payday", "1").want(t, cli.ExitError, `know of a payday "1"`)
+	execute(t, one, "", "payout", "bump", "--payday", "2", "--fee-rate", "20").want(t, cli.ExitOK, "The miners pay")
+	execute(t, one, "", "payout", "cancel", "--payday", "2").want(t, cli.ExitOK, "erases the balance tables")
+	execute(t, one, "", "payout", "cancel", "--payment", "1").want(t, cli.ExitOK, "^proposal +4: cancel payday 2: ")
+	awaitSuccess(t, two, "cancel payday 2", "proposal", "show", "4")
 	execute(t, two, "n\n", "proposal", "approve", "3").want(t, cli.ExitError, "The miners pay")
 	execute(t, two, "n\n", "proposal", "approve", "4").want(t, cli.ExitError, "erases the balance tables")
 

@@ -85,3 +85,26 @@ func TestAListCorrectedUnderANewIDOffersToTakeBackTheFirst(t *testing.T) {
 	executeAtTerminal(t, bob, "", create("third", 7001)+" --yes").want(t, cli.ExitOK, command)
 	executeAtTerminal(t, bob, "y\ny\n", "proposal approve 3").want(t, cli.ExitOK, "^state +refused")
 }
+
+func TestCancelAsksFirstAtATerminal(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithBitcoin())
+	alice, bob := c.Config("member1").Dir, c.Config("member2").Dir
+	for _, dir := range []string{alice, bob} {
+		execute(t, dir, "", "payout", "create", "--to", firstPayee, "--amount", "5000sat", "--id", "rent").
+			want(t, cli.ExitOK)
+	}
+	awaitSuccess(t, alice, "^state +queued", "payout", "show", "rent")
+
+	for _, line := range []string{"payout cancel rent", "payout cancel --unknown rent"} {
+		executeAtTerminal(t, alice, "n\n", line).want(t, cli.ExitError, "^payout +0.00005000 BTC", "not confirmed")
+	}
+	execute(t, alice, "", "proposal", "list").want(t, cli.ExitOK, "No open proposals")
+
+	executeAtTerminal(t, alice, "y\n", "payout cancel rent").want(t, cli.ExitOK, "^Pending")
+	executeAtTerminal(t, bob, "", "payout cancel rent --yes --wait").want(t, cli.ExitOK, "^In force")
+
+	// Following a cancellation that's been approved needs no answer.
+	executeAtTerminal(t, bob, "", "payout cancel rent --wait").want(t, cli.ExitOK, "^In force")
+}

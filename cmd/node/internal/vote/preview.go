@@ -62,6 +62,19 @@ func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question stri
 	return confirmed.Decide(&pb.Proposal{Change: p.Change})
 }
 
+// PreviewUrgent prints what a cancellation or fee bump would do, and returns false if it's already been decided. A
+// failed preview mustn't hold up such a vote, so it's only a warning.
+func (s *Session) PreviewUrgent(change *pb.Proposal) (isPending bool) {
+	p, err := s.Member.CreateProposal(s.SubmitCtx, &pb.CreateProposalRequest{Proposal: change, PreviewOnly: true})
+	if err != nil {
+		s.Warn("couldn't look up what this would change: " + s.Explain(err).Message)
+		return true
+	}
+	cli.Fields(s.Err, (&Review{p}).consequences())
+	PrintPreview(s.Err, p.Preview)
+	return p.State != pb.Proposal_STATE_APPROVED
+}
+
 // PrintPreview prints the consequences of a change. It does nothing if preview is nil.
 func PrintPreview(w io.Writer, preview *pb.Preview) {
 	var rows [][2]string

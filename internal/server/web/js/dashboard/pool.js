@@ -156,7 +156,7 @@ function paydayWait(wait, isCanceling) {
   return isForReplacement ? html`The replacement is waiting until ${foreign(wait.endingEvent)}.` : until(wait);
 }
 
-/** A payday has the number of its proposal. Canceling it takes the number of its first payment. */
+/** A payday has the number of its proposal. */
 function payday(p) {
   const first = firstPayment(p);
   const isPaying = p.state === 'STATE_PAYING';
@@ -175,7 +175,6 @@ function payday(p) {
       ${p.state === 'STATE_CANCELED' ? html`<s class="soft">${amount}</s>` : amount}</div>
     <p>${p.blockTime ? `${dateTime(p.blockTime)}.` : ''}
       Proposal ${idOf(p.proposal)}${p.height ? `, started in block ${int(p.height)}` : ''}.
-      ${p.payment ? `Payment ${idOf(p.payment)}.` : ''}
       ${p.state === 'STATE_CANCELED' ? whyCanceled : html`The amount includes ${fees}.`}
       ${isPaying && p.height ? `Its first transaction has confirmed, and ${batches}.` : ''}
       ${first?.wait?.endingEvent ? paydayWait(first.wait, isCanceling) : ''}</p>
