@@ -202,7 +202,8 @@ func TestForgedCoinbaseGetsNoVote(t *testing.T) {
 	w.setShares(block, weights{"alice": 1}.shares(), 0, 1, 2)
 	w.sync()
 	w.wantState(op, pool.Undecided)
-	if err := w.Members[0].App.reactor.Problem(op, w.Members[0].ID); err == nil || !strings.Contains(err.Error(), "different coinbase") {
+	err := w.Members[0].App.reactor.Problem(op, w.Members[0].ID)
+	if err == nil || !strings.Contains(err.Error(), "different coinbase") {
 		t.Fatalf("problem of the member whose node forges the block = %v, want a coinbase mismatch", err)
 	}
 }
