@@ -368,3 +368,27 @@ func TestMemberStaysPausedAfterItsVoteToCancelIsLost(t *testing.T) {
 		}
 	}
 }
+
+// TestRevocationWaitsForVotesBeforeARecalledOne checks rule wallet-11. A recalled vote to resume ends out of order, so
+// it says nothing about the token's earlier votes.
+func TestRevocationWaitsForVotesBeforeARecalledOne(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		alice := b.nodes[:1]
+		resume := b.spendUnrecognized()
+		cancel := member.Change{Module: treasury.Name, Body: must.Get(treasury.CancelIDProposal("wages"))}
+		b.setMute(alice, true)
+		b.approveInVain(alice, member.Approval{Change: b.rent(), Override: true, Credential: "thief"})
+		b.approveInVain(alice, member.Approval{Change: resume, Credential: "thief"})
+		b.approveInVain(alice, member.Approval{Change: cancel})
+
+		if err := alice[0].Revoke(b.context(), "thief"); err == nil {
+			t.Error("Revoke = nil, want an error while the thief's vote is queued")
+		}
+		b.setMute(alice, false)
+		b.pass()
+
+		if rent := b.openProposals()[0]; len(rent.Yes) > 0 {
+			t.Errorf("yes votes for the thief's payout = %v, want none", rent.Yes)
+		}
+	})
+}
