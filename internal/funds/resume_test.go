@@ -3,12 +3,14 @@ package funds
 import (
 	"context"
 	"errors"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/member"
@@ -390,5 +392,31 @@ func TestRevocationWaitsForVotesBeforeARecalledOne(t *testing.T) {
 		if rent := b.openProposals()[0]; len(rent.Yes) > 0 {
 			t.Errorf("yes votes for the thief's payout = %v, want none", rent.Yes)
 		}
+	})
+}
+
+// TestCancellationTakesBackAVoteToResumeInALargeCommand checks rule wallet-11. A member doesn't replace a large command
+// just to add to it.
+func TestCancellationTakesBackAVoteToResumeInALargeCommand(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		alice := b.nodes[:1]
+		resume := b.spendUnrecognized()
+		cancel := member.Change{Module: treasury.Name, Body: must.Get(treasury.CancelIDProposal("rent"))}
+		var payees []bitcoin.Payee
+		for i := range 1000 {
+			payees = append(payees, bitcoin.Payee{Script: market.Script(strconv.Itoa(i)), Amount: 1000})
+		}
+		list := must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "wages", payees))
+		wages := must.Get(treasury.PayoutProposal(list, nil))
+		b.approveAt(b.nodes[2:4], resume)
+
+		b.setMute(alice, true)
+		b.approveInVain(alice, member.Approval{Change: resume})
+		b.approveInVain(alice, member.Approval{Change: member.Change{Module: treasury.Name, Body: wages}})
+		b.approveInVain(alice, member.Approval{Change: cancel})
+		b.setMute(alice, false)
+		b.pass()
+
+		b.wantWait(alice[0], wallet.WaitUnrecognizedSpend)
 	})
 }

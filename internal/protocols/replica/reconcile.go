@@ -141,9 +141,12 @@ func (r *Replica) needsCommand(observations []module.Hash, ops []Op) bool {
 	return slices.ContainsFunc(sent.Observations, isRetracted)
 }
 
-// takesBackVote reports whether sent votes yes on an open proposal, but ops doesn't.
+// takesBackVote reports whether sent opens a proposal or votes yes on an open one, but ops doesn't.
 func (r *Replica) takesBackVote(sent *Command, ops []Op) bool {
 	return slices.ContainsFunc(sent.Ops, func(op Op) bool {
+		if op.Kind == OpOpen {
+			return !slices.Contains(ops, op) // It was recalled, and may include the operator's vote.
+		}
 		if op.Kind != OpYes {
 			return false
 		}
