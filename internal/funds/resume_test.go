@@ -420,3 +420,45 @@ func TestCancellationTakesBackAVoteToResumeInALargeCommand(t *testing.T) {
 		b.wantWait(alice[0], wallet.WaitUnrecognizedSpend)
 	})
 }
+
+// TestOnlyWithdrawingItsOwnApprovalEndsAMembersCancellation checks rule wallet-11. Alice's vote has expired, so only
+// her stored approval keeps her paused.
+func TestOnlyWithdrawingItsOwnApprovalEndsAMembersCancellation(t *testing.T) {
+	const lifetime = 10 * time.Minute
+	configure := func(cfg *nodeConfig) { cfg.Core.Tuning.ProposalLifetime = 10 * 60_000 }
+	proposals := map[string]func(*bank, member.Change) module.ProposalID{
+		"from a token that can only propose": func(b *bank, cancel member.Change) module.ProposalID {
+			return b.open(b.nodes[0], cancel.Module, cancel.Body)
+		},
+		"another member's": func(b *bank, cancel member.Change) module.ProposalID {
+			b.open(b.nodes[1], cancel.Module, cancel.Body)
+			return must.Get(b.nodes[0].Proposals().Approve(b.context(), member.Approval{Change: cancel}))
+		},
+		"approved by another member too": func(b *bank, cancel member.Change) module.ProposalID {
+			b.approveAt(b.nodes[:1], cancel)
+			return must.Get(b.nodes[1].Proposals().Approve(b.context(), member.Approval{Change: cancel}))
+		},
+	}
+	for name, propose := range proposals {
+		t.Run(name, func(t *testing.T) {
+			inBank(t, nil, configure, func(t *testing.T, b *bank) {
+				alice := b.nodes[0]
+				cancel := b.queueRent()
+				must.Do(t, alice.Pause(b.context(), "audit"))
+				b.approveAt(b.nodes[:1], cancel)
+				<-time.After(lifetime)
+				b.pass()
+
+				id := propose(b, cancel)
+				b.settle()
+				_ = alice.Proposals().Withdraw(b.context(), id) // Only the token's proposal can be withdrawn.
+				<-time.After(lifetime)
+				b.pass()
+
+				if err := alice.Resume(b.context()); !errors.Is(err, member.ErrCanceling) {
+					t.Errorf("Resume = %v, want ErrCanceling", err)
+				}
+			})
+		})
+	}
+}

@@ -30,7 +30,8 @@ func (m *Member) SubmitUntil(
 // The replica returns a ticket (a process-local ID) when it accepts the operation, and later emits a replica.Confirmed
 // event with that ticket and the result.
 type pendingOp struct {
-	start func(lc LoopContext) (replica.Ticket, error)
+	start       func(lc LoopContext) (replica.Ticket, error)
+	isRejection bool
 
 	ticket    replica.Ticket    // 0 until start succeeds
 	proposal  module.ProposalID // proposal to reject or withdraw; 0 for a direct operation
@@ -40,7 +41,10 @@ type pendingOp struct {
 // step starts the operation as soon as there's room for it, and reports whether it's in the log.
 func (op *pendingOp) step(lc LoopContext) (done bool, err error) {
 	if op.ticket == 0 {
-		if p, isOpen := lc.Core.Replica.Proposal(op.proposal); isOpen {
+		// A withdrawal that's bound to fail, or that needs no access to approve, keeps a cancellation (spec wallet-11).
+		p, isOpen := lc.Core.Replica.Proposal(op.proposal)
+		isOwnApproval := p.Author == lc.Self && len(p.Cosponsors) == 1 && p.Cosponsors[0] == lc.Self
+		if isOpen && (op.isRejection || isOwnApproval) {
 			lc.storeCancellation(Change{Module: p.Module, Body: p.Body}, nil)
 		}
 		op.ticket, err = lc.startOp(&lc.queues.ops, func() (replica.Ticket, error) { return op.start(lc) })

@@ -77,7 +77,7 @@ func (ps Proposals) Reject(ctx context.Context, id module.ProposalID) error {
 		lc.LeaveTrace()
 		return lc.Core.Replica.Vote(lc.Now, id, false) // no
 	}
-	op := &pendingOp{proposal: id, start: vote}
+	op := &pendingOp{proposal: id, start: vote, isRejection: true}
 	return ps.m.perform(ctx, op, op.step)
 }
 
