@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -461,4 +462,28 @@ func TestOnlyWithdrawingItsOwnApprovalEndsAMembersCancellation(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestPassedCancellationIsNoLongerStored checks rule wallet-11. Each attempt to resume reads every stored approval.
+func TestPassedCancellationIsNoLongerStored(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		alice := b.nodes[0]
+		cancel := b.queueRent()
+		wantStored := func(want bool) {
+			t.Helper()
+			b.settle()
+			const prefix = protocols.LazyPrefix + "cancellation/"
+			var record protocols.Record
+			alice.Set(func() { record = must.Get(protocols.LazyRecords(alice.Disk.Seek).First(prefix, "")) })
+			if got := record.Value != nil; got != want {
+				t.Errorf("approval is stored: %t, want %t", got, want)
+			}
+		}
+
+		b.approveAt(b.nodes[:1], cancel)
+		wantStored(true)
+
+		b.approveAt(b.nodes[1:3], cancel)
+		wantStored(false)
+	})
 }
