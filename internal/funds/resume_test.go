@@ -487,3 +487,56 @@ func TestPassedCancellationIsNoLongerStored(t *testing.T) {
 		wantStored(false)
 	})
 }
+
+// TestMemberCanResumeAfterItsCancellationIsOutvoted checks rule wallet-11, and follows the error's advice.
+func TestMemberCanResumeAfterItsCancellationIsOutvoted(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		alice := b.nodes[0]
+		cancel := member.Approval{Change: b.queueRent()}
+		must.Do(t, alice.Pause(b.context(), "audit"))
+		id := must.Get(alice.Proposals().Approve(b.context(), cancel))
+		b.settle()
+		b.each(b.nodes[1:3], func(ctx context.Context, n *testNode) error { return n.Proposals().Reject(ctx, id) })
+		b.settle()
+		if err := alice.Resume(b.context()); !errors.Is(err, member.ErrCanceling) {
+			t.Errorf("Resume = %v, want ErrCanceling", err)
+		}
+
+		id = must.Get(alice.Proposals().Approve(b.context(), cancel))
+		must.Do(t, alice.Proposals().Reject(b.context(), id))
+
+		if err := alice.Resume(b.context()); err != nil {
+			t.Errorf("Resume afterward = %v, want nil", err)
+		}
+	})
+}
+
+// TestMemberCanResumeAfterItsVoteToCancelExpiresAlone checks rule wallet-11. The proposal is still open, and doesn't
+// accept her vote, so the error must not tell her to repeat it.
+func TestMemberCanResumeAfterItsVoteToCancelExpiresAlone(t *testing.T) {
+	configure := func(cfg *nodeConfig) {
+		if cfg.Name == "node0" {
+			cfg.Core.Tuning.ProposalLifetime = 30_000
+		}
+	}
+	inBank(t, nil, configure, func(t *testing.T, b *bank) {
+		alice := b.nodes[0]
+		cancel := member.Change{Module: treasury.Name, Body: must.Get(treasury.CancelIDProposal("rent"))}
+		must.Do(t, alice.Pause(b.context(), "audit"))
+		id := must.Get(alice.Proposals().Approve(b.context(), member.Approval{Change: cancel}))
+		b.pass()
+		if _, err := alice.Proposals().Approve(b.context(), member.Approval{Change: cancel}); err == nil {
+			t.Fatal("Approve = nil, want the proposal to have expired")
+		}
+
+		err := alice.Resume(b.context())
+		if !errors.Is(err, member.ErrCanceling) || !strings.Contains(err.Error(), "if no proposal for it is open") {
+			t.Errorf("Resume = %v, want ErrCanceling with advice that fits an open proposal", err)
+		}
+
+		must.Do(t, alice.Proposals().Reject(b.context(), id))
+		if err := alice.Resume(b.context()); err != nil {
+			t.Errorf("Resume afterward = %v, want nil", err)
+		}
+	})
+}

@@ -35,7 +35,7 @@ func (lc LoopContext) checkCancellations() error {
 		name, _, _ := strings.Cut(from, "/")
 		if isLive(Change{Module: name, Body: record.Value}) {
 			text := lc.Core.Replica.Describe(replica.Proposal{Module: name, Body: record.Value})
-			return fmt.Errorf("%w: no open proposal has its vote, so first vote again to %s", ErrCanceling, text)
+			return fmt.Errorf("%w: %s (if no proposal for it is open, first vote for it again)", ErrCanceling, text)
 		}
 	}
 }
