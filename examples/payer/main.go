@@ -7,6 +7,7 @@ import (
 	"encoding/json/v2"
 	"fmt"
 	"log"
+	"math"
 	"os"
 	"time"
 
@@ -61,26 +62,32 @@ func main() {
 
 func payOrders(wallet funds.Wallet) {
 	lines := bufio.NewScanner(os.Stdin)
+	lines.Buffer(nil, math.MaxInt) // An order can have thousands of payees.
+	isSeen := make(map[string]bool)
 	for lines.Scan() {
 		var order funds.PayoutOrder
 		switch err := json.Unmarshal(lines.Bytes(), &order, json.RejectUnknownMembers(true)); {
 		case err != nil:
-			log.Printf("skipping %q: %v", lines.Text(), err)
+			log.Printf("skipping %.200q: %v", lines.Text(), err)
 		case order.Federation == frostfed.FederationID{}: // A later federation would pay it again.
-			log.Printf("skipping %q: it has no Federation", lines.Text())
+			log.Printf("skipping order %q: it has no Federation", order.PayoutID)
+		case isSeen[order.PayoutID]: // If the two differ, either could be the one that's paid.
+			log.Printf("skipping order %q: an earlier line has that ID", order.PayoutID)
 		default:
+			isSeen[order.PayoutID] = true
 			go pay(wallet, order) // Pay waits for the other parties, whose orders may come in another sequence.
 		}
 	}
-	if err := lines.Err(); err != nil {
-		log.Printf("can't read any more orders: %v", err)
-	}
+	check(lines.Err())
 }
 
 // pay repeats an order until it has a definite outcome. An order can be paid despite an error, so its ID never changes.
 func pay(wallet funds.Wallet, order funds.PayoutOrder) {
 	for {
-		payout, err := wallet.Pay(context.Background(), order)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // to log what it's waiting for
+		payout, err := wallet.Pay(ctx, order)
+		cancel()
+
 		log.Printf("order %q: %s: %s", order.PayoutID, payout.Outcome, payout.OutcomeDescription)
 		if err != nil {
 			log.Printf("order %q: %v", order.PayoutID, err)

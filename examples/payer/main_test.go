@@ -126,15 +126,16 @@ func TestEveryOrderIsPaidOnce(t *testing.T) {
 	bob.send(orders...)
 	carol.start(cards)
 	carol.send(orders...)
-	carol.send(orders...)
 
 	// None of these may be paid, or stop a member.
 	for _, p := range []*party{alice, bob, carol} {
-		p.send("not an order", order(strings.Repeat("ab", 32), "old", daemons.Payee("1")))
+		p.send(strings.Repeat("not an order", 10_000), order(federation, "3", daemons.Payee("a correction")))
+		p.send(order(strings.Repeat("ab", 32), "old", daemons.Payee("1")))
 		p.send(order(strings.Repeat("00", 32), "unnamed", daemons.Payee("1")), order(federation, "typo", "bcrt1q"))
 		p.awaitLog(`"old": needs_review`)
 		p.awaitLog(`"typo": needs_review`)
 		p.awaitLog("it has no Federation")
+		p.awaitLog("an earlier line has that ID")
 	}
 
 	paid := make(map[string]int64) // by script
