@@ -89,6 +89,8 @@ func TestUnclearTablesAreRefused(t *testing.T) {
 		{"address,btc,invoice\n<a>,1,5", 2, "could be one amount"},
 		{"address,mbtc,label\n<a>,1 000,50", 2, "could be one amount"},
 		{"address,invoice,btc\n<a>,0,5", 2, "could be one amount"},
+		{"address,sats,label\n<a>,sats 600,000", 2, "could be one amount"},
+		{"address,invoice,btc\n<a>,BTC 0,5", 2, "could be one amount"},
 
 		{"address,btc,label\n<a>,0.25,rent\n<b>,12,USD", 3, `column 3 says "USD"`},
 		{"address,btc,label\n<a>,12,in euros", 2, `column 3 says "in euros"`},
