@@ -98,6 +98,8 @@ func TestUnclearTablesAreRefused(t *testing.T) {
 		{"address,btc,label\n<a>,1.5,mBTC", 2, `column 3 says "mBTC"`},
 		{"address,sats,label\n<a>,1000,BTC", 2, `column 3 says "BTC"`},
 		{"address,btc,type\n<a>,0.25,BTC\n<b>,12,TRY", 3, `column 3 says "TRY"`},
+		{"address,btc,type\n<b>,12,TRY\n<a>,0.25,BTC", 2, `column 3 says "TRY"`},
+		{"address,btc,type\n<a>,0.25,Bitcoin\n<b>,12,Litecoin", 3, `column 3 says "Litecoin"`},
 		{"address,btc,currency\n<a>,12,TRY", 2, `column 3 says "TRY"`},
 		{"<a>,12.00000000,USD", 1, `column 3 says "USD"`},
 		{"address,btc\n<a>,$12", 2, "is not in BTC"},
