@@ -44,7 +44,7 @@ type Cursor struct {
 	Row, RewardRow uint64
 }
 
-const cursorFormat = "%64s:%d:%d"
+const cursorFormat = "%64s:%d:%d:end" // without the suffix, a truncated cursor could still be valid
 
 func (c Cursor) String() string { return fmt.Sprintf(cursorFormat, c.Federation, c.Row, c.RewardRow) }
 

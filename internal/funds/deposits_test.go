@@ -404,3 +404,55 @@ func TestDepositFeedCreditsAPayoutToACustomer(t *testing.T) {
 		}
 	})
 }
+
+// A database column that's too narrow can cut off a cursor's last digits, which would deliver old rewards again.
+func TestTruncatedCursorIsRefused(t *testing.T) {
+	l := new(Funds).Ledger()
+	want := Cursor{Federation: l.f.info.Federation.String(), Row: 1200, RewardRow: 1100}
+	text := want.String()
+
+	if got, err := l.parseCursor(text); got != want || err != nil {
+		t.Errorf("parseCursor(%q) = %v, %v; want %v", text, got, err, want)
+	}
+	for n := 1; n < len(text); n++ {
+		if _, err := l.parseCursor(text[:n]); !errors.Is(err, ErrInvalidCursor) {
+			t.Errorf("parseCursor(%q) = %v, want ErrInvalidCursor", text[:n], err)
+		}
+	}
+}
+
+// Coinbase outputs are paged separately. Here they fill more than a page, between deposits and a reorg.
+func TestDepositFeedPagesThroughCoinbaseOutputs(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		m := &feedModel{bank: b, random: rand.New(rand.NewPCG(1, 0)), committee: 1}
+		m.payments = make(map[wire.OutPoint]feedPayment)
+		m.reserve()
+		r := &feedReader{books: make(map[string]booking)}
+
+		m.pay()
+		p := feedPayment{to: m.addresses[0], amount: 400, isCoinbase: true}
+		b.change(func(chain *market.Market) {
+			outputs := slices.Repeat([]*wire.TxOut{market.Output(p.to.script, p.amount)}, ledger.MaxPage+1)
+			txid := chain.MineReward(outputs...).TxHash()
+			for i := range outputs {
+				m.payments[wire.OutPoint{Hash: txid, Index: uint32(i)}] = p
+			}
+		})
+		m.pay()
+		m.reward()
+		m.mine(chainstate.SafeDepth)
+		m.read(r)
+
+		b.change(func(chain *market.Market) { must.Do(t, chain.Reorg(chainstate.SafeDepth+2)) })
+		m.reward()
+		m.read(r)
+		m.mine(chainstate.FinalDepth - chainstate.SafeDepth - 6)
+		for range 2 {
+			m.read(r)
+			m.mine(1)
+		}
+		m.mine(chainstate.FinalDepth)
+		m.read(r)
+		m.read(&feedReader{books: make(map[string]booking)})
+	})
+}
