@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -424,18 +423,10 @@ JSON: the API's Proposal.`,
 
 // OpenPayouts returns the open payout proposals, oldest first. If id isn't empty, they must have that payout ID.
 func OpenPayouts(ctx context.Context, c cli.MemberClient, id string) ([]*pb.Proposal, error) {
-	const isOpen = "state = STATE_OPEN"
-	filter := isOpen
+	filter := "state = STATE_OPEN"
 	if id != "" {
 		filter += fmt.Sprintf(" AND create_payout.payout_id = %+q", id)
 	}
 	res, err := cli.AllPages(ctx, c.ListProposals, &pb.ListProposalsRequest{Filter: filter})
-	if connect.CodeOf(err) == connect.CodeInvalidArgument { // Version 0.2.0 can't filter by payout ID.
-		res, err = cli.AllPages(ctx, c.ListProposals, &pb.ListProposalsRequest{Filter: isOpen})
-	}
-
-	return slices.DeleteFunc(res.GetProposals(), func(p *pb.Proposal) bool {
-		payout := p.GetCreatePayout()
-		return payout == nil || (id != "" && payout.PayoutId != id)
-	}), err
+	return slices.DeleteFunc(res.GetProposals(), func(p *pb.Proposal) bool { return p.GetCreatePayout() == nil }), err
 }
