@@ -80,8 +80,8 @@ func scanRawLine(data []byte, _ bool) (advance int, line []byte, err error) {
 }
 
 // AskToConfirm asks a yes-or-no question, unless --yes was passed. It returns an error if the answer isn't yes.
-func (a *App) AskToConfirm(yes bool, question string) error {
-	if yes {
+func (a *App) AskToConfirm(question string) error {
+	if a.Yes {
 		return nil
 	}
 
@@ -106,9 +106,16 @@ func (a *App) context() context.Context {
 	return a.command.Context()
 }
 
-// AddYesFlag adds --yes. Pass its value to [App.AskToConfirm].
-func AddYesFlag(cmd *cobra.Command, yes *bool) {
-	cmd.Flags().BoolVarP(yes, "yes", "y", false, "don't ask for confirmation")
+// MayAsk reports whether a person can see and answer a prompt, and hasn't passed --yes.
+func (a *App) MayAsk() bool {
+	_, canAnswer := TerminalOf(a.In)
+	_, canSee := TerminalOf(a.Err)
+	return canAnswer && canSee && !a.Yes
+}
+
+// AddYesFlag adds --yes, which sets a.Yes.
+func (a *App) AddYesFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVarP(&a.Yes, "yes", "y", false, "don't ask for confirmation")
 }
 
 // TerminalOf returns a stream's file descriptor and reports whether it's a terminal.

@@ -13,7 +13,7 @@ import (
 
 func TestInterruptEndsEveryWaitForInput(t *testing.T) {
 	waits := map[string]func(context.Context, *App) error{
-		"confirmation": func(_ context.Context, a *App) error { return a.AskToConfirm(false, "Sure?") },
+		"confirmation": func(_ context.Context, a *App) error { return a.AskToConfirm("Sure?") },
 		"yes or no": func(ctx context.Context, a *App) error {
 			_, err := a.PromptYesNo(ctx, bufio.NewScanner(a.In), "Sure?")
 			return err

@@ -11,7 +11,6 @@ import (
 )
 
 func bondCloseCmd(a *cli.App) *cobra.Command {
-	var c vote.Consent
 	cmd := &cobra.Command{
 		Use:   "close ADDRESS",
 		Short: "Vote to close the federation and refund all bonds",
@@ -24,12 +23,12 @@ docs/operations/members.md. Keep the nodes running until 'frostfed bond status' 
 the federation is closed.`,
 		Example: "  frostfed bond close bc1q... --wait",
 	}
-	cli.AddYesFlag(cmd, &c.Yes)
+	a.AddYesFlag(cmd)
 	return vote.WithVote(a, cmd, "all bonds are refunded", func(s *vote.Session, args []string) error {
 		closing := &pb.Proposal_CloseFederation{ReserveAddress: args[0]}
 		change := &pb.Proposal{Change: &pb.Proposal_CloseFederation_{CloseFederation: closing}}
 		question := fmt.Sprintf("Vote to close the federation and send the fee reserve to %s?", args[0])
-		p, err := s.PreviewAndDecide(change, c, question)
+		p, err := s.PreviewAndDecide(change, question)
 		if err != nil {
 			return err
 		}

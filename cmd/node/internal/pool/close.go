@@ -9,7 +9,6 @@ import (
 )
 
 func poolCloseCmd(a *cli.App) *cobra.Command {
-	var c vote.Consent
 	cmd := &cobra.Command{
 		Use:   "close",
 		Short: "Vote to close the pool and lower its payout threshold",
@@ -21,10 +20,10 @@ the limit on the payday's other fees to 5% of its total. So a miner can lose abo
 balance. Balances that are still too small wait for lower fees or the fallback payouts.`,
 		Example: "  frostfed pool close",
 	}
-	cli.AddYesFlag(cmd, &c.Yes)
+	a.AddYesFlag(cmd)
 	return vote.WithVote(a, cmd, "the members have decided", func(s *vote.Session, _ []string) error {
 		change := &pb.Proposal{Change: &pb.Proposal_ClosePool_{ClosePool: new(pb.Proposal_ClosePool)}}
-		p, err := s.PreviewAndDecide(change, c, "Vote to close the pool?")
+		p, err := s.PreviewAndDecide(change, "Vote to close the pool?")
 		if err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ func rescueSignCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
 	var message messageFlags
 	var to string
-	var yes, highFee bool
+	var highFee bool
 	cmd := &cobra.Command{
 		Use:   "sign DIR",
 		Short: "Review rescue plans and sign them with your backup",
@@ -49,7 +49,7 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 		"your node's recovery `FILE`, to confirm refund addresses (default: your backup's)")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or a fee over a tenth of the funds")
 	message.add(cmd)
-	cli.AddYesFlag(cmd, &yes)
+	a.AddYesFlag(cmd)
 
 	return r.command(cmd, func(ctx context.Context, args []string) error {
 		federation, operator, err := r.openOperator(ctx)
@@ -93,7 +93,7 @@ JSON: an object with one field, signed, which lists the names of the signed plan
 		}
 
 		question := fmt.Sprintf("Sign as %s? This can't be undone.", operator.Name)
-		if err := r.AskToConfirm(yes, question); err != nil {
+		if err := r.AskToConfirm(question); err != nil {
 			return err
 		}
 

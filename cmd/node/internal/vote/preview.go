@@ -12,12 +12,6 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 )
 
-// A Consent holds the flags an operator uses to accept the consequences of a vote.
-type Consent struct {
-	Yes    bool // --yes
-	Weaken bool // --weaken
-}
-
 // AddWeakenFlag adds --weaken, which is required to vote for any change that weakens the federation.
 func AddWeakenFlag(cmd *cobra.Command, weaken *bool) {
 	cmd.Flags().BoolVar(weaken, "weaken", false, "accept a lower threshold or reduced fault tolerance")
@@ -25,17 +19,17 @@ func AddWeakenFlag(cmd *cobra.Command, weaken *bool) {
 
 // confirmVote returns nil if the operator confirms the vote. The caller must already have shown the preview, which may
 // be nil.
-func confirmVote(a *cli.App, preview *pb.Preview, c Consent, question string) error {
-	if preview.GetWeakens() && !c.Weaken {
+func (s *Session) confirmVote(preview *pb.Preview, question string) error {
+	if preview.GetWeakens() && !s.Weaken {
 		return cli.Usage(errors.New("this change weakens the federation, so nothing was done"),
 			"rerun the command with --weaken to accept this")
 	}
-	return a.AskToConfirm(c.Yes, question)
+	return s.AskToConfirm(question)
 }
 
 // PreviewAndDecide is like Decide, but for irreversible changes. It first shows the consequences and asks for
 // confirmation.
-func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question string) (*pb.Proposal, error) {
+func (s *Session) PreviewAndDecide(change *pb.Proposal, question string) (*pb.Proposal, error) {
 	p, err := s.Member.CreateProposal(s.SubmitCtx, &pb.CreateProposalRequest{Proposal: change, PreviewOnly: true})
 	if err != nil {
 		return nil, err
@@ -47,19 +41,15 @@ func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question stri
 	cli.Fields(s.Err, (&Review{p}).consequences())
 	PrintPreview(s.Err, p.Preview)
 	if !s.noVote {
-		if err := confirmVote(s.App, p.Preview, c, question); err != nil {
+		if err := s.confirmVote(p.Preview, question); err != nil {
 			return nil, err
 		}
 	}
 	fmt.Fprintln(s.Err)
 
-	submitCtx, cancel := s.AfterPrompt()
-	defer cancel()
-	confirmed := *s
-	confirmed.SubmitCtx = submitCtx
-	confirmed.weaken = c.Weaken
+	s.RestartTimeout()
 	// Vote for exactly what the operator saw. The preview may have filled in some fields.
-	return confirmed.Decide(&pb.Proposal{Change: p.Change})
+	return s.Decide(&pb.Proposal{Change: p.Change})
 }
 
 // PreviewUrgent prints what a cancellation or fee bump would do, and returns false if it's already been decided. A
@@ -103,7 +93,7 @@ func (s *Session) WarnOfPayout(check *pb.CheckPayoutResponse) error {
 	PrintWarnings(s.Err, check.Warnings)
 	s.hasLookAlikes = check.PossibleDuplicate
 	if check.Overlap != nil && s.MayAsk() {
-		if err := s.AskToConfirm(false, "Continue with this list?"); err != nil {
+		if err := s.AskToConfirm("Continue with this list?"); err != nil {
 			return err
 		}
 	}
@@ -119,7 +109,7 @@ func (s *Session) offerTakeBack(overlap *pb.PayoutOverlap) error {
 		if !s.MayAsk() {
 			continue
 		}
-		err := s.AskToConfirm(false, "Reject proposal "+cli.IDOf(name)+" now?")
+		err := s.AskToConfirm("Reject proposal " + cli.IDOf(name) + " now?")
 		if errors.Is(err, context.Canceled) {
 			return err
 		}
@@ -127,9 +117,8 @@ func (s *Session) offerTakeBack(overlap *pb.PayoutOverlap) error {
 			continue // The answer was no.
 		}
 
-		ctx, cancel := s.AfterPrompt()
-		p, err := s.Member.RejectProposal(ctx, &pb.RejectProposalRequest{Name: name})
-		cancel()
+		s.RestartTimeout()
+		p, err := s.Member.RejectProposal(s.SubmitCtx, &pb.RejectProposalRequest{Name: name})
 		if err != nil {
 			return err
 		}

@@ -221,7 +221,6 @@ warnings (such as a similar-looking payout or member) and details (each with lab
 }
 
 func proposalApproveCmd(a *cli.App) *cobra.Command {
-	var c Consent
 	var override bool
 	cmd := &cobra.Command{
 		Use:        "approve NUMBER",
@@ -243,21 +242,21 @@ JSON: the API's Proposal. For a signing request, it's an object with only effect
 of the result).`,
 		Example: "  frostfed proposal approve 7\n  frostfed proposal approve 7 --yes",
 	}
-	cli.AddYesFlag(cmd, &c.Yes)
-	AddWeakenFlag(cmd, &c.Weaken)
+	s := new(Session)
+	a.AddYesFlag(cmd)
+	AddWeakenFlag(cmd, &s.Weaken)
 	cmd.Flags().BoolVar(&override, "override", false,
 		"vote yes regardless of this node's checks, limits, pause and validator")
 
-	s := new(Session)
 	return WithSession(a, cmd, s, func(args []string) error {
 		if err := checkNotPayoutID(s.SubmitCtx, a, s.Member, args[0]); err != nil {
 			return err
 		}
 		if isSigningID(args[0]) {
-			if c.Weaken {
+			if s.Weaken {
 				return cli.Usage(errors.New("--weaken doesn't apply to signing requests"), "")
 			}
-			return s.approveSigning(args[0], c.Yes, override)
+			return s.approveSigning(args[0], override)
 		}
 
 		r, err := NewReview(s.SubmitCtx, s.Member, args[0])
@@ -279,19 +278,17 @@ of the result).`,
 		if override && r.Spend {
 			fmt.Fprintln(a.Err, "\nWARNING: This vote bypasses your limits, pause and validator.")
 		}
-		if err := confirmVote(a, r.Preview, c, "Approve "+r.summary()+"?"); err != nil {
+		if err := s.confirmVote(r.Preview, "Approve "+r.summary()+"?"); err != nil {
 			return err
 		}
 		fmt.Fprintln(a.Err)
-		s.Yes = c.Yes
 		if err := s.offerTakeBack(r.Overlap); err != nil {
 			return err
 		}
 
-		ctx, cancel := s.AfterPrompt()
-		defer cancel()
-		approval := &pb.ApproveRequest{Name: r.Name, Kind: r.Kind, OverridePolicy: override, Weaken: c.Weaken}
-		p, err := s.Member.Approve(ctx, approval)
+		s.RestartTimeout()
+		approval := &pb.ApproveRequest{Name: r.Name, Kind: r.Kind, OverridePolicy: override, Weaken: s.Weaken}
+		p, err := s.Member.Approve(s.SubmitCtx, approval)
 		if cli.IsPolicyRefusal(err) {
 			return cli.WithHint(err, "the other members can still approve it. To override this node's vote, "+
 				"run 'frostfed proposal approve %s --override'", cli.IDOf(r.Name))
