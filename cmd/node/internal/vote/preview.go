@@ -118,12 +118,9 @@ func (s *Session) offerTakeBack(overlap *pb.PayoutOverlap) error {
 		}
 
 		s.RestartTimeout()
-		p, err := s.Member.RejectProposal(s.SubmitCtx, &pb.RejectProposalRequest{Name: name})
+		p, err := s.reject(name)
 		if err != nil {
 			return err
-		}
-		if p.State == pb.Proposal_STATE_APPROVED {
-			return s.showRejection(p) // too late
 		}
 		printVotes(s.Err, p)
 		fmt.Fprintln(s.Err)

@@ -344,13 +344,7 @@ effect is the only field.`,
 		if err != nil {
 			return err
 		}
-		p, err := s.Member.RejectProposal(s.SubmitCtx, &pb.RejectProposalRequest{Name: name})
-		if cli.HasReason(err, pb.ErrorInfo_REASON_ENDED) {
-			// The final state tells us whether the rejection was too late or just unnecessary.
-			if ended, getErr := s.Member.GetProposal(s.SubmitCtx, &pb.GetProposalRequest{Name: name}); getErr == nil {
-				p, err = ended, nil
-			}
-		}
+		p, err := s.reject(name)
 		if err != nil {
 			return err
 		}
@@ -358,21 +352,38 @@ effect is the only field.`,
 	})
 }
 
-// showRejection tells the operator whether the rejection stopped the proposal.
-func (s *Session) showRejection(p *pb.Proposal) error {
-	id := cli.IDOf(p.Name)
-	effect := "In force: this proposal can never take effect."
+// reject votes against a proposal. It returns an error unless the proposal is still open or ended without effect.
+func (s *Session) reject(name string) (*pb.Proposal, error) {
+	p, err := s.Member.RejectProposal(s.SubmitCtx, &pb.RejectProposalRequest{Name: name})
+	if cli.HasReason(err, pb.ErrorInfo_REASON_ENDED) {
+		// The final state tells us whether the rejection was too late or just unnecessary.
+		if ended, getErr := s.Member.GetProposal(s.SubmitCtx, &pb.GetProposalRequest{Name: name}); getErr == nil {
+			p, err = ended, nil
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	id := cli.IDOf(name)
 	switch p.State {
 	case pb.Proposal_STATE_APPROVED:
-		return cli.NoEffect(cli.ReasonTooLate, fmt.Errorf("too late: proposal %s was approved", id),
+		return nil, cli.NoEffect(cli.ReasonTooLate, fmt.Errorf("too late: proposal %s was approved", id),
 			"see 'frostfed proposal show %s'; 'frostfed payout cancel ID' may still stop a payment", id)
 	case pb.Proposal_STATE_UNKNOWN, pb.Proposal_STATE_UNSPECIFIED:
-		return decisionError(p)
-	case pb.Proposal_STATE_OPEN:
+		return nil, decisionError(p)
+	case pb.Proposal_STATE_OPEN, pb.Proposal_STATE_REFUSED, pb.Proposal_STATE_FAILED, pb.Proposal_STATE_WITHDRAWN,
+		pb.Proposal_STATE_ORPHANED, pb.Proposal_STATE_LAPSED:
+		// The proposal hasn't taken effect.
+	}
+	return p, nil
+}
+
+// showRejection tells the operator whether the rejection stopped the proposal.
+func (s *Session) showRejection(p *pb.Proposal) error {
+	effect := "In force: this proposal can never take effect."
+	if p.State == pb.Proposal_STATE_OPEN {
 		effect = "Pending: the others can still approve it until enough operators reject it."
-	case pb.Proposal_STATE_REFUSED, pb.Proposal_STATE_FAILED, pb.Proposal_STATE_WITHDRAWN, pb.Proposal_STATE_ORPHANED,
-		pb.Proposal_STATE_LAPSED:
-		// The proposal ended without taking effect.
 	}
 
 	switch {
