@@ -40,9 +40,8 @@ type request struct {
 	requireCoins func(...string) error
 
 	// For the spend kind.
-	Spend string `json:"spend,omitempty"` // payout, sweep or payday
-	Rest  string `json:"rest,omitempty"`
-
+	Spend        string                `json:"spend,omitempty"` // payout, sweep or payday
+	Rest         string                `json:"rest,omitempty"`
 	FederationID frostfed.FederationID `json:"federationId,omitzero"`
 
 	// The fee of a PSBT if all signatures commit to it, or the estimated fee of a sweep.
