@@ -75,6 +75,10 @@ func TestAListCorrectedUnderANewIDOffersToTakeBackTheFirst(t *testing.T) {
 		t.Errorf("Alice was offered to take back a vote that she no longer has:\n%s", again.stderr)
 	}
 
+	// Now that its author has replaced it, nobody can approve the wrong list by its number.
+	awaitSuccess(t, dave, "^no +member1", "proposal", "show", "1")
+	execute(t, dave, "", "proposal", "approve", "1", "--yes").want(t, cli.ExitRefused, "its author has rejected it")
+
 	// The warning stays once the corrected list is approved.
 	for _, dir := range []string{carol, dave} {
 		awaitSuccess(t, dir, "^state +open", "proposal", "show", "2")
@@ -97,6 +101,7 @@ func TestCancelAsksFirstAtATerminal(t *testing.T) {
 	}
 	awaitSuccess(t, alice, "^state +queued", "payout", "show", "rent")
 
+	execute(t, alice, "", "payout", "cancel", "1").want(t, cli.ExitError, "hint: for a payday .*--payday")
 	for _, line := range []string{"payout cancel rent", "payout cancel --unknown rent"} {
 		executeAtTerminal(t, alice, "n\n", line).want(t, cli.ExitError, "^payout +0.00005000 BTC", "not confirmed")
 	}
