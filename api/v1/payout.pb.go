@@ -763,7 +763,8 @@ func (x *OrderConflict) GetDescription() string {
 }
 
 // Says that an order's rows resemble those of a payout with another ID, so that one may be a correction of the other.
-// Both can be paid. The order's warnings name the other payouts.
+// Both can be paid. The order's warnings name the other payouts. For one that has ended, only the number of rows is
+// compared.
 type PayoutOverlap struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Those that are still open and have this member's approval, as "proposals/{number}". Approving the order doesn't

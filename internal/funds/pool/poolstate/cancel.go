@@ -23,6 +23,7 @@ func (m owner) Purpose(p wallet.Payment) string {
 		return ""
 	}
 	decided, _ := m.payday(n.payday) // A payday is kept while its payment is open.
+	// The CLI finds a payday by this prefix.
 	return fmt.Sprintf("payday %d: %v to %d miners", n.payday, decided.amount, decided.count)
 }
 
