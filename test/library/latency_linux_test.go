@@ -54,18 +54,33 @@ func BenchmarkLatency(b *testing.B) {
 				})
 			}
 
-			key := cluster.EnsureKey("orders")
-			cluster.Settle()
-			script := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, must.Get(key.Address(0))))
-			measureLatency(b, "psbt", func(serial int64) error {
-				order := []byte(strconv.FormatInt(serial, 10))
-				inputs := []*wire.OutPoint{new(coinOf(order))}
-				packet := must.Get(psbt.New(inputs, []*wire.TxOut{{Value: 9_000, PkScript: script}}, 2, 0, []uint32{0}))
-				packet.Inputs[0].WitnessUtxo = wire.NewTxOut(10_000, script)
-				_, err := key.SignPSBT(b.Context(), packet, frostfed.WithContextData(order))
-				return err
-			})
+			for name, hasDerivation := range map[string]bool{"psbt": true, "bare-psbt": false} {
+				key := cluster.EnsureKey(name)
+				cluster.Settle()
+				measureLatency(b, name, orderSigner(b, key, hasDerivation))
+			}
 		})
+	}
+}
+
+// orderSigner returns a function that has an order with one coin signed. Without the input's BIP 32 derivation, each
+// member has to search the key's addresses.
+func orderSigner(b *testing.B, key *frostfed.Key, hasDerivation bool) func(serial int64) error {
+	xpub := must.Get(bitcoin.ParseDescriptor(bitcoin.Regtest, must.Get(key.Descriptor())))
+	address := must.Get(xpub.Derive(bitcoin.Path{Index: 50}))
+	input := psbt.PInput{WitnessUtxo: wire.NewTxOut(10_000, address.Script)}
+	if hasDerivation {
+		derivation := &psbt.TaprootBip32Derivation{XOnlyPubKey: address.InternalKey[:], Bip32Path: []uint32{0, 50}}
+		input.TaprootBip32Derivation = []*psbt.TaprootBip32Derivation{derivation}
+	}
+
+	return func(serial int64) error {
+		order := []byte(strconv.FormatInt(serial, 10))
+		outputs := []*wire.TxOut{wire.NewTxOut(9_000, address.Script)}
+		packet := must.Get(psbt.New([]*wire.OutPoint{new(coinOf(order))}, outputs, 2, 0, []uint32{0}))
+		packet.Inputs[0] = input
+		_, err := key.SignPSBT(b.Context(), packet, frostfed.WithContextData(order))
+		return err
 	}
 }
 
