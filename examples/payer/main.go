@@ -83,19 +83,16 @@ func payOrders(wallet funds.Wallet) {
 
 // pay repeats an order until it has a definite outcome. An order can be paid despite an error, so its ID never changes.
 func pay(wallet funds.Wallet, order funds.PayoutOrder) {
-	for {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // to log what it's waiting for
+	for outcome := funds.OutcomePossible; outcome == funds.OutcomePossible; {
+		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		payout, err := wallet.Pay(ctx, order)
-		cancel()
-
-		log.Printf("order %q: %s: %s", order.PayoutID, payout.Outcome, payout.OutcomeDescription)
+		outcome = payout.Outcome
+		log.Printf("order %q: %s: %s", order.PayoutID, outcome, payout.OutcomeDescription)
 		if err != nil {
 			log.Printf("order %q: %v", order.PayoutID, err)
+			<-ctx.Done() // Don't retry at once.
 		}
-		if payout.Outcome != funds.OutcomePossible {
-			return
-		}
-		time.Sleep(10 * time.Second)
+		cancel()
 	}
 }
 

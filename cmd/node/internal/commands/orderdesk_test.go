@@ -136,7 +136,8 @@ print(json.dumps({"allow": ok, "coins": order["Coins"]}))
 
 func (d *orderDesk) program() frostfed.Validator {
 	// The python3 on PATH may be a slow wrapper, and this runs hundreds of times.
-	python := must.Get(exec.CommandContext(d.t.Context(), "python3", "-c", "import sys; print(sys.executable)").Output())
+	findPython := exec.CommandContext(d.t.Context(), "python3", "-c", "import sys; print(sys.executable)")
+	python := must.Get(findPython.Output())
 	source := fmt.Sprintf(orderProgram, orderPrice, maxOrderFee)
 	program := hooks.New(hooks.Config{
 		Command: []string{strings.TrimSpace(string(python)), "-S", "-c", source, d.book},
