@@ -46,14 +46,14 @@ func overSocket(t *testing.T, dir string) *client.Client {
 }
 
 // validate refuses the context "refuse", defers the context "later", and approves everything else.
-func validate(_ context.Context, r frostfed.Request) error {
+func validate(ctx context.Context, r frostfed.Request) error {
 	switch string(r.Context) {
 	case "refuse":
 		return errors.New("no such order")
 	case "later":
 		return frostfed.RetryLater("not yet")
 	}
-	return nil
+	return frostfedtest.ApproveAll(ctx, r)
 }
 
 // keyRequest returns a request that proposes a new key.

@@ -70,6 +70,9 @@ func sampleValue(t *testing.T, f protoreflect.FieldDescriptor, n int) protorefle
 	return protoreflect.ValueOf(value)
 }
 
+// inputOnly is a field that the member checks, and leaves out of the proposal.
+const inputOnly = "frostfed.v1.PayoutOrder.federation_id"
+
 // fill sets the field at path in p, and every field below it, to its nth sample value. It returns all of those fields.
 // Lists get two elements.
 func fill(t *testing.T, p *pb.Proposal, path changeField, n int) []changeField {
@@ -96,7 +99,9 @@ func fill(t *testing.T, p *pb.Proposal, path changeField, n int) []changeField {
 		}
 		for i := range f.Message().Fields().Len() {
 			child := append(path[:len(path):len(path)], f.Message().Fields().Get(i))
-			fields = append(fields, fill(t, p, child, n)...)
+			if child.leaf().FullName() != inputOnly {
+				fields = append(fields, fill(t, p, child, n)...)
+			}
 		}
 	}
 	return fields

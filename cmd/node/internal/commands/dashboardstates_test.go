@@ -301,7 +301,7 @@ func (s *stateTable) addPaydays() {
 		if state == pb.Payment_STATE_CONFLICTED {
 			paydayState = pb.RecentPayday_STATE_CANCELED
 		}
-		p := add(paydayState, phrase, fmt.Sprint("payment ", int(state)))
+		p := add(paydayState, phrase)
 		p.Payment = fmt.Sprint("payments/", int(state))
 		s.payments.Payments = append(s.payments.Payments, &pb.Payment{Name: p.Payment, Account: "pool", State: state})
 	})
