@@ -33,7 +33,7 @@ import (
 const (
 	// SetupProtocol is used by founders to create a federation with a setup code. Its version is bumped whenever a
 	// release changes how charters are built, so that founders running incompatible releases can't start a session.
-	SetupProtocol protocols.Protocol = "found/3"
+	SetupProtocol protocols.Protocol = "found/4"
 
 	// HistoryProtocol is used by a node that missed membership changes. It can't catch up over the members-only
 	// protocols, because its former peers may no longer list it and it doesn't list the new members.

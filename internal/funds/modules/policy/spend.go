@@ -32,6 +32,9 @@ type Spend struct {
 	// follows the market, and for a payday, whose fee is deducted from the payees' amounts.
 	Fee bitcoin.Sat
 
+	// Batch is set if a payout waits for the next block, to share a transaction with others.
+	Batch bool
+
 	// Context is data that the proposer attached for the validators.
 	Context []byte
 

@@ -10,6 +10,9 @@ import (
 
 // prepareList validates a payout list (spec treasury-1).
 func (m *Module) prepareList(motion module.Motion, proposal *decodedProposal) (effect, error) {
+	if proposal.Batch && m.version < 3 {
+		return nil, ErrVersion
+	}
 	if err := m.checkPayoutID(proposal); err != nil {
 		return nil, err
 	}
@@ -82,5 +85,12 @@ func (m *Module) enqueue(motion module.Motion, proposal *decodedProposal) {
 
 	m.payouts.lists.Set(numberKey(p.number), proposal.List)
 	m.put(p)
+	if proposal.Batch && m.chain.RelaysTRUC() { // Otherwise, any payee could pin the batch (spec wallet-12).
+		m.held = append(m.held, p.number)
+		return
+	}
 	m.entry.added = append(m.entry.added, p.number)
+	if p.hasRest && len(m.held) > 0 {
+		m.entry.replan = true // It would take the funds of the held payouts.
+	}
 }

@@ -14,6 +14,8 @@ import (
 // A snapshot is the state plus the hashes of its blobs.
 type snapshot struct {
 	state
+	version uint32 // selects the layout, and isn't stored
+
 	payouts, lists, volumes, addresses, displaced []module.Hash
 }
 
@@ -34,12 +36,17 @@ func (s *snapshot) layout(c *codec.Codec) {
 	for _, hashes := range []*[]module.Hash{&s.payouts, &s.lists, &s.volumes, &s.addresses, &s.displaced} {
 		codec.List(c, 4, hashes, func(hash *module.Hash) { c.Fixed(hash[:]) })
 	}
+	if s.version >= 3 {
+		codec.List(c, 4, &s.cold, func(cold *coldPayout) { cold.layout(c) })
+		codec.List(c, 4, &s.held, func(number *uint64) { codec.Int(c, 8, number) })
+	}
 }
 
 // Snapshot encodes the state, excluding blob contents.
 func (m *Module) Snapshot() []byte {
 	s := snapshot{
 		state:     m.state,
+		version:   m.version,
 		payouts:   m.payouts.records.Blobs(),
 		lists:     m.payouts.lists.Blobs(),
 		volumes:   m.payouts.volumes,
@@ -51,7 +58,7 @@ func (m *Module) Snapshot() []byte {
 
 // Restore replaces the state with a snapshot. The caller must call Load next.
 func (m *Module) Restore(raw []byte) error {
-	var s snapshot
+	s := snapshot{version: m.version}
 	if err := codec.Parse(raw, s.layout); err != nil {
 		return fmt.Errorf("treasury: snapshot: %w", err)
 	}

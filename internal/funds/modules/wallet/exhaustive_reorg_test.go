@@ -202,6 +202,9 @@ func (w *reorgWorld) outflow(owner string) bitcoin.Sat {
 		case b.Owner != owner || b.Exempt:
 		case isMined && b.height+144 > w.MaxHeight:
 			sum += cost(mined)
+			if b.state == wallet.Confirmed && w.Depth(b.height) < wallet.DepositDepth {
+				sum += slices.Max(xslices.Map(b.versions, func(v version) bitcoin.Sat { return v.paid })) - mined.paid
+			}
 		case b.state.IsUnconfirmed() || b.state == wallet.Conflicted:
 			sum += slices.Max(xslices.Map(b.versions, cost))
 		}

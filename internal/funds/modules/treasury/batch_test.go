@@ -1,0 +1,70 @@
+package treasury_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/modules/policy"
+	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
+	"github.com/frostfed/frostfed/internal/testutil/must"
+)
+
+func batched(l bitcoin.PayoutList) []byte { return must.Get(treasury.BatchedPayoutProposal(l, nil)) }
+
+func (w *world) batch(name string, count int) (lists []bitcoin.PayoutList) {
+	for i := range count {
+		lists = append(lists, list(fmt.Sprint(name, " ", i), 50_000))
+		w.MustDecide(treasury.Name, batched(lists[i]))
+	}
+	return lists
+}
+
+// TestOnlyBatchedPayoutsWait checks rule treasury-3.
+func TestOnlyBatchedPayoutsWait(t *testing.T) {
+	w := newWorld(t, options{version: 2})
+	w.fund(repeat(btc, 10)...)
+	w.wantRefusal(batched(list("early", 50_000)), treasury.ErrVersion)
+	w.Upgrade(treasury.Name)
+
+	lists := w.batch("order", 10)
+	w.Members[0].Restart()
+	w.pay(list("urgent", 50_000))
+	w.wantState("urgent", treasury.Paying)
+	w.wantWait("order 9", treasury.WaitBatch, "the next block")
+	w.wantRefusal(proposal(lists[0]), treasury.ErrDuplicate)
+
+	w.step(2)
+	for _, l := range lists {
+		w.wantPaid(l)
+	}
+	if size := w.payment("order 0").Mined().Weight().VBytes(); size > 430 || w.payment("order 9").ID != w.payment("order 0").ID {
+		t.Errorf("the ten orders don't share one payment of about 420 vB: the first has %d", size)
+	}
+}
+
+// TestRestDoesNotOvertakeABatch checks rule treasury-3.
+func TestRestDoesNotOvertakeABatch(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(repeat(btc, 10)...)
+	lists := w.batch("order", 2)
+	w.pay(listWithRest("all"))
+	w.stepUntilConfirmed("all", 2)
+	for _, l := range lists {
+		w.wantPaid(l)
+	}
+}
+
+// TestOneMemberCannotBatchAnOrder checks rule policy-1 with validators that ignore Spend.Batch.
+func TestOneMemberCannotBatchAnOrder(t *testing.T) {
+	for _, isAllowed := range []bool{false, true} {
+		cold := map[string]bool{string(list("move", btc).Payees[0].Script): true}
+		w := newWorld(t, options{limits: policy.Limits{Batch: isAllowed, Cold: cold}, validate: always(policy.Approve)})
+		w.fund(repeat(btc, 10)...)
+		for id, want := range map[string]bool{"order": isAllowed, "move": false} {
+			if p := w.Members[3].Open(treasury.Name, batched(list(id, btc/2))); p.IsDecided() != want {
+				t.Errorf("allowed: %t: %q has the outcome %q", isAllowed, id, p.Outcome)
+			}
+		}
+	}
+}
