@@ -25,6 +25,7 @@ var (
 	ErrUnknownPayout     = funds.ErrUnknownPayout      // this member hasn't seen that payout ID approved
 	ErrTooLate           = treasury.ErrTooLate         // the payout has nothing left to cancel
 	ErrUnknownPayment    = wallet.ErrUnknownPayment    // there is no open payment with that number
+	ErrFeeRate           = wallet.ErrRate              // the fee rate is invalid, or above the members' Config.FeeMax
 	ErrCannotCancel      = wallet.ErrCannotCancel      // the payment isn't an unconfirmed sweep or payday
 	ErrAddressQuota      = treasury.ErrQuota           // this member reached a limit on reserved addresses
 	ErrFederationClosed  = bonds.ErrClosed             // addresses aren't issued after Bonds.CloseFederation
@@ -40,6 +41,7 @@ var (
 	ErrDailyLimit = policy.ErrDailyLimit // this order's total alone exceeds Limits.Daily
 	ErrNotAllowed = policy.ErrNotAllowed // an address is not in Limits.Allowed
 	ErrRest       = policy.ErrRest       // the order sets Rest, and frostfed.Config.Allow doesn't list "rest"
+	ErrBatch      = policy.ErrBatch      // the order sets Batch, and "batch" isn't allowed or a payee is cold
 )
 
 // Bond and pool errors.

@@ -42,6 +42,9 @@ type Spend struct {
 	// unless [frostfed.Config.Allow] lists "rest".
 	Rest string
 
+	// Batch is [PayoutOrder.Batch]. The member refuses such a payout unless [frostfed.Config.Allow] lists "batch".
+	Batch bool
+
 	// Fee is the estimated fee for a sweep. It's 0 for payouts, whose fee follows the market, and for paydays, whose
 	// fee is deducted from the payees' amounts.
 	Fee bitcoin.Sat
@@ -63,7 +66,7 @@ func (s Spend) Match(order PayoutOrder) error {
 	isRest := func(p Payee) bool { return p == Payee{Address: s.Rest, Amount: bitcoin.MaxMoney} }
 	payees := slices.DeleteFunc(slices.Clone(s.Payees), isRest)
 	got, err := PayoutOrder{PayoutID: s.Reference, Payees: payees, Rest: s.Rest}.list(info)
-	if err != nil || s.Kind != SpendPayout || got.Hash() != want.Hash() {
+	if err != nil || s.Kind != SpendPayout || got.Hash() != want.Hash() || s.Batch != order.Batch {
 		return fmt.Errorf("the spend doesn't match order %q", order.PayoutID)
 	}
 	return nil
@@ -114,6 +117,7 @@ func newSpend(v policy.Validate, proposer string, info funds.Info) Spend {
 		Kind:       SpendKind(s.Kind),
 		Reference:  s.Reference,
 		Rest:       address(s.Rest),
+		Batch:      s.Batch,
 		Fee:        s.Fee,
 		Context:    s.Context,
 	}

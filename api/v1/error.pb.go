@@ -123,6 +123,10 @@ const (
 	// FAILED_PRECONDITION. The order has a rest_address, and this member's policy.allow doesn't list "rest".
 	// Experimental: see FundsService.
 	ErrorInfo_REASON_REST_NOT_ALLOWED ErrorInfo_Reason = 60
+	// FAILED_PRECONDITION. The order sets batch, and either this member's policy.allow doesn't list "batch" or the
+	// order pays one of its cold addresses.
+	// Experimental: see FundsService.
+	ErrorInfo_REASON_BATCH_NOT_ALLOWED ErrorInfo_Reason = 61
 	// FAILED_PRECONDITION. This member's validator refused the spend.
 	// Experimental: see FundsService.
 	ErrorInfo_REASON_VALIDATOR_REFUSED ErrorInfo_Reason = 57
@@ -192,6 +196,7 @@ var (
 		55: "REASON_DAILY_LIMIT",
 		56: "REASON_PAYEE_NOT_ALLOWED",
 		60: "REASON_REST_NOT_ALLOWED",
+		61: "REASON_BATCH_NOT_ALLOWED",
 		57: "REASON_VALIDATOR_REFUSED",
 		18: "REASON_POLICY",
 		19: "REASON_NOT_APPROVED",
@@ -242,6 +247,7 @@ var (
 		"REASON_DAILY_LIMIT":         55,
 		"REASON_PAYEE_NOT_ALLOWED":   56,
 		"REASON_REST_NOT_ALLOWED":    60,
+		"REASON_BATCH_NOT_ALLOWED":   61,
 		"REASON_VALIDATOR_REFUSED":   57,
 		"REASON_POLICY":              18,
 		"REASON_NOT_APPROVED":        19,
@@ -359,14 +365,14 @@ var File_frostfed_v1_error_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_error_proto_rawDesc = "" +
 	"\n" +
-	"\x17frostfed/v1/error.proto\x12\vfrostfed.v1\"\xc7\n" +
+	"\x17frostfed/v1/error.proto\x12\vfrostfed.v1\"\xe5\n" +
 	"\n" +
 	"\tErrorInfo\x125\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x1d.frostfed.v1.ErrorInfo.ReasonR\x06reason\x12\x12\n" +
 	"\x04hint\x18\x02 \x01(\tR\x04hint\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x1a\n" +
-	"\bresource\x18\x04 \x01(\tR\bresource\"\xb3\t\n" +
+	"\bresource\x18\x04 \x01(\tR\bresource\"\xd1\t\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16REASON_OUTCOME_UNKNOWN\x10\x01\x12\x1b\n" +
@@ -407,6 +413,7 @@ const file_frostfed_v1_error_proto_rawDesc = "" +
 	"\x12REASON_DAILY_LIMIT\x107\x12\x1c\n" +
 	"\x18REASON_PAYEE_NOT_ALLOWED\x108\x12\x1b\n" +
 	"\x17REASON_REST_NOT_ALLOWED\x10<\x12\x1c\n" +
+	"\x18REASON_BATCH_NOT_ALLOWED\x10=\x12\x1c\n" +
 	"\x18REASON_VALIDATOR_REFUSED\x109\x12\x11\n" +
 	"\rREASON_POLICY\x10\x12\x12\x17\n" +
 	"\x13REASON_NOT_APPROVED\x10\x13\x12\x14\n" +

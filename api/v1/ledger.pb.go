@@ -146,8 +146,8 @@ type LedgerEntry struct {
 	InSat int64 `protobuf:"varint,5,opt,name=in_sat,json=inSat,proto3" json:"in_sat,omitempty"`
 	// The amount paid out, in satoshis.
 	OutSat int64 `protobuf:"varint,6,opt,name=out_sat,json=outSat,proto3" json:"out_sat,omitempty"`
-	// The transaction fee, in satoshis. If a transaction has several entries, the first one carries the whole fee. For an
-	// unrecognized spend or a bond exit, the fee is included in out_sat instead.
+	// The transaction fee, in satoshis. If a transaction has several entries, the first one carries the whole fee, and
+	// their receipts share it. For an unrecognized spend or a bond exit, the fee is included in out_sat instead.
 	FeeSat int64 `protobuf:"varint,7,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	// The transaction ID.
 	Txid string `protobuf:"bytes,8,opt,name=txid,proto3" json:"txid,omitempty"`
@@ -174,13 +174,16 @@ type LedgerEntry struct {
 	Reversal bool `protobuf:"varint,17,opt,name=reversal,proto3" json:"reversal,omitempty"`
 	// The number of the entry that this one reverses, or 0.
 	Reverses int64 `protobuf:"varint,18,opt,name=reverses,proto3" json:"reverses,omitempty"`
-	// The number of the entry that reversed this one, or 0. This and retired are the only fields that can change.
+	// The number of the entry that reversed this one, or 0. Only this, retired and receipts can change.
 	ReversedBy int64 `protobuf:"varint,19,opt,name=reversed_by,json=reversedBy,proto3" json:"reversed_by,omitempty"`
 	// Whether the key for address is currently retired. If so, don't give any new credit for the deposit.
 	Retired bool `protobuf:"varint,20,opt,name=retired,proto3" json:"retired,omitempty"`
 	// The output that a deposit or mining reward created, as "txid:index". It stays the same if the deposit confirms
 	// again after a reorg. Empty for a spend.
-	Outpoint      string `protobuf:"bytes,21,opt,name=outpoint,proto3" json:"outpoint,omitempty"`
+	Outpoint string `protobuf:"bytes,21,opt,name=outpoint,proto3" json:"outpoint,omitempty"`
+	// The receipts for the rows that a payout's entry paid, as in Payout.receipts. Empty once the entry is reversed. Only
+	// set by ListLedgerEntries.
+	Receipts      []*Receipt `protobuf:"bytes,22,rep,name=receipts,proto3" json:"receipts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -353,6 +356,13 @@ func (x *LedgerEntry) GetOutpoint() string {
 		return x.Outpoint
 	}
 	return ""
+}
+
+func (x *LedgerEntry) GetReceipts() []*Receipt {
+	if x != nil {
+		return x.Receipts
+	}
+	return nil
 }
 
 // Request message for ListLedgerEntries.
@@ -749,7 +759,7 @@ var File_frostfed_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd4\a\n" +
+	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x86\b\n" +
 	"\vLedgerEntry\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x121\n" +
@@ -773,7 +783,8 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\vreversed_by\x18\x13 \x01(\x03R\n" +
 	"reversedBy\x12\x18\n" +
 	"\aretired\x18\x14 \x01(\bR\aretired\x12\x1a\n" +
-	"\boutpoint\x18\x15 \x01(\tR\boutpoint\"\xe6\x02\n" +
+	"\boutpoint\x18\x15 \x01(\tR\boutpoint\x120\n" +
+	"\breceipts\x18\x16 \x03(\v2\x14.frostfed.v1.ReceiptR\breceipts\"\xe6\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_DEPOSIT\x10\x03\x12\x16\n" +
@@ -845,20 +856,22 @@ var file_frostfed_v1_ledger_proto_goTypes = []any{
 	(*PollDepositsResponse)(nil),      // 7: frostfed.v1.PollDepositsResponse
 	(*timestamppb.Timestamp)(nil),     // 8: google.protobuf.Timestamp
 	(*MemberRef)(nil),                 // 9: frostfed.v1.MemberRef
+	(*Receipt)(nil),                   // 10: frostfed.v1.Receipt
 }
 var file_frostfed_v1_ledger_proto_depIdxs = []int32{
-	0, // 0: frostfed.v1.LedgerEntry.kind:type_name -> frostfed.v1.LedgerEntry.Kind
-	8, // 1: frostfed.v1.LedgerEntry.block_time:type_name -> google.protobuf.Timestamp
-	9, // 2: frostfed.v1.LedgerEntry.approvers:type_name -> frostfed.v1.MemberRef
-	1, // 3: frostfed.v1.ListLedgerEntriesResponse.ledger_entries:type_name -> frostfed.v1.LedgerEntry
-	1, // 4: frostfed.v1.StreamLedgerResponse.ledger_entries:type_name -> frostfed.v1.LedgerEntry
-	1, // 5: frostfed.v1.PollDepositsResponse.credit:type_name -> frostfed.v1.LedgerEntry
-	1, // 6: frostfed.v1.PollDepositsResponse.review:type_name -> frostfed.v1.LedgerEntry
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	0,  // 0: frostfed.v1.LedgerEntry.kind:type_name -> frostfed.v1.LedgerEntry.Kind
+	8,  // 1: frostfed.v1.LedgerEntry.block_time:type_name -> google.protobuf.Timestamp
+	9,  // 2: frostfed.v1.LedgerEntry.approvers:type_name -> frostfed.v1.MemberRef
+	10, // 3: frostfed.v1.LedgerEntry.receipts:type_name -> frostfed.v1.Receipt
+	1,  // 4: frostfed.v1.ListLedgerEntriesResponse.ledger_entries:type_name -> frostfed.v1.LedgerEntry
+	1,  // 5: frostfed.v1.StreamLedgerResponse.ledger_entries:type_name -> frostfed.v1.LedgerEntry
+	1,  // 6: frostfed.v1.PollDepositsResponse.credit:type_name -> frostfed.v1.LedgerEntry
+	1,  // 7: frostfed.v1.PollDepositsResponse.review:type_name -> frostfed.v1.LedgerEntry
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_ledger_proto_init() }
@@ -867,6 +880,7 @@ func file_frostfed_v1_ledger_proto_init() {
 		return
 	}
 	file_frostfed_v1_member_proto_init()
+	file_frostfed_v1_payout_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -148,7 +148,7 @@ func (x Payout_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Payout_Outcome.Descriptor instead.
 func (Payout_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{2, 0}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{3, 0}
 }
 
 // The progress of a payout or one of its parts. Each payee is one row. A reorg can undo STATE_CONFIRMED, but all
@@ -218,7 +218,7 @@ func (x Payout_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Payout_State.Descriptor instead.
 func (Payout_State) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{2, 1}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{3, 1}
 }
 
 // A payment's on-chain status.
@@ -284,7 +284,7 @@ func (x Payment_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Payment_State.Descriptor instead.
 func (Payment_State) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{5, 0}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6, 0}
 }
 
 // The node's answer. A reorg can change it.
@@ -361,7 +361,7 @@ func (x NodeConfirmation_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use NodeConfirmation_State.Descriptor instead.
 func (NodeConfirmation_State) EnumDescriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{7, 0}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{8, 0}
 }
 
 // What a payout should pay: a list of payees and an optional rest_address.
@@ -378,7 +378,11 @@ type PayoutOrder struct {
 	// The Status.federation_id that you stored with the order. If it's set, a member of any other federation fails with
 	// REASON_INVALID_ARGUMENT, instead of paying an ID that it has never seen. It isn't sent to the other members, and is
 	// empty in responses.
-	FederationId  string `protobuf:"bytes,4,opt,name=federation_id,json=federationId,proto3" json:"federation_id,omitempty"`
+	FederationId string `protobuf:"bytes,4,opt,name=federation_id,json=federationId,proto3" json:"federation_id,omitempty"`
+	// Whether to wait for the next block, and share a transaction with other orders. The order keeps its own payout ID,
+	// output and outcome. Members only vote for it if their policy.allow lists "batch", and it can't have a rest_address
+	// or pay their cold addresses. It has no effect unless the wallet uses TRUC transactions.
+	Batch         bool `protobuf:"varint,5,opt,name=batch,proto3" json:"batch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -441,6 +445,105 @@ func (x *PayoutOrder) GetFederationId() string {
 	return ""
 }
 
+func (x *PayoutOrder) GetBatch() bool {
+	if x != nil {
+		return x.Batch
+	}
+	return false
+}
+
+// The confirmed output that pays one row of a payout. Identify a payment by its outpoint, since orders can share a
+// transaction. A reorg can remove or change a receipt until it has 100 confirmations.
+type Receipt struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The row's index; see Payout.Part.
+	Row int32 `protobuf:"varint,1,opt,name=row,proto3" json:"row,omitempty"`
+	// The address that was paid.
+	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	// The amount that it received, in satoshis.
+	AmountSat int64 `protobuf:"varint,3,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
+	// The output, as "txid:index". No other row has the same one.
+	Outpoint string `protobuf:"bytes,4,opt,name=outpoint,proto3" json:"outpoint,omitempty"`
+	// The height of the block that contains the transaction.
+	Height int32 `protobuf:"varint,5,opt,name=height,proto3" json:"height,omitempty"`
+	// The row's share of the transaction's fee, in satoshis. Shares are equal to within a satoshi, and add up to the fee.
+	FeeSat        int64 `protobuf:"varint,6,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Receipt) Reset() {
+	*x = Receipt{}
+	mi := &file_frostfed_v1_payout_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Receipt) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Receipt) ProtoMessage() {}
+
+func (x *Receipt) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_payout_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
+func (*Receipt) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Receipt) GetRow() int32 {
+	if x != nil {
+		return x.Row
+	}
+	return 0
+}
+
+func (x *Receipt) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Receipt) GetAmountSat() int64 {
+	if x != nil {
+		return x.AmountSat
+	}
+	return 0
+}
+
+func (x *Receipt) GetOutpoint() string {
+	if x != nil {
+		return x.Outpoint
+	}
+	return ""
+}
+
+func (x *Receipt) GetHeight() int32 {
+	if x != nil {
+		return x.Height
+	}
+	return 0
+}
+
+func (x *Receipt) GetFeeSat() int64 {
+	if x != nil {
+		return x.FeeSat
+	}
+	return 0
+}
+
 // An address and the amount to pay it.
 type Payee struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -454,7 +557,7 @@ type Payee struct {
 
 func (x *Payee) Reset() {
 	*x = Payee{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[1]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -466,7 +569,7 @@ func (x *Payee) String() string {
 func (*Payee) ProtoMessage() {}
 
 func (x *Payee) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[1]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -479,7 +582,7 @@ func (x *Payee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payee.ProtoReflect.Descriptor instead.
 func (*Payee) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{1}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Payee) GetAddress() string {
@@ -501,8 +604,8 @@ type Payout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The resource name, "payouts/{payout ID}".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The order's payees and rest_address, without its context. Unset once the payout's state is final, and omitted by
-	// ListPayouts.
+	// The order's payees and rest_address, without its other fields. Omitted by ListPayouts, and unset if the payout
+	// ended before version 3 of the treasury.
 	Order *PayoutOrder `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
 	// The payout's current state.
 	State Payout_State `protobuf:"varint,3,opt,name=state,proto3,enum=frostfed.v1.Payout_State" json:"state,omitempty"`
@@ -533,13 +636,16 @@ type Payout struct {
 	Outcome Payout_Outcome `protobuf:"varint,15,opt,name=outcome,proto3,enum=frostfed.v1.Payout_Outcome" json:"outcome,omitempty"`
 	// A human-readable explanation of the outcome.
 	OutcomeDescription string `protobuf:"bytes,16,opt,name=outcome_description,json=outcomeDescription,proto3" json:"outcome_description,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// One receipt for each row that's in a block, in the order of the rows. Omitted by ListPayouts. Rows that reached 100
+	// confirmations before version 3 of the treasury have none.
+	Receipts      []*Receipt `protobuf:"bytes,17,rep,name=receipts,proto3" json:"receipts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Payout) Reset() {
 	*x = Payout{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[2]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -551,7 +657,7 @@ func (x *Payout) String() string {
 func (*Payout) ProtoMessage() {}
 
 func (x *Payout) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[2]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -564,7 +670,7 @@ func (x *Payout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payout.ProtoReflect.Descriptor instead.
 func (*Payout) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{2}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Payout) GetName() string {
@@ -679,6 +785,13 @@ func (x *Payout) GetOutcomeDescription() string {
 	return ""
 }
 
+func (x *Payout) GetReceipts() []*Receipt {
+	if x != nil {
+		return x.Receipts
+	}
+	return nil
+}
+
 // Describes a different order with the same payout ID. At most one of the two will be paid.
 type OrderConflict struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -690,8 +803,8 @@ type OrderConflict struct {
 	Rows []*OrderConflict_Row `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`
 	// The total number of rows that differ.
 	RowCount int32 `protobuf:"varint,4,opt,name=row_count,json=rowCount,proto3" json:"row_count,omitempty"`
-	// A human-readable summary. It also mentions differing contexts, which are only compared if the other order is an
-	// open proposal.
+	// A human-readable summary. It also mentions a different context or batch flag, which are only compared if the other
+	// order is an open proposal.
 	Description   string `protobuf:"bytes,5,opt,name=description,proto3" json:"description,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -699,7 +812,7 @@ type OrderConflict struct {
 
 func (x *OrderConflict) Reset() {
 	*x = OrderConflict{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[3]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -711,7 +824,7 @@ func (x *OrderConflict) String() string {
 func (*OrderConflict) ProtoMessage() {}
 
 func (x *OrderConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[3]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -724,7 +837,7 @@ func (x *OrderConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderConflict.ProtoReflect.Descriptor instead.
 func (*OrderConflict) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{3}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *OrderConflict) GetOther() string {
@@ -776,7 +889,7 @@ type PayoutOverlap struct {
 
 func (x *PayoutOverlap) Reset() {
 	*x = PayoutOverlap{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[4]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -788,7 +901,7 @@ func (x *PayoutOverlap) String() string {
 func (*PayoutOverlap) ProtoMessage() {}
 
 func (x *PayoutOverlap) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[4]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -801,7 +914,7 @@ func (x *PayoutOverlap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PayoutOverlap.ProtoReflect.Descriptor instead.
 func (*PayoutOverlap) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PayoutOverlap) GetApprovedProposals() []string {
@@ -853,7 +966,7 @@ type Payment struct {
 
 func (x *Payment) Reset() {
 	*x = Payment{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[5]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -865,7 +978,7 @@ func (x *Payment) String() string {
 func (*Payment) ProtoMessage() {}
 
 func (x *Payment) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[5]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -878,7 +991,7 @@ func (x *Payment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment.ProtoReflect.Descriptor instead.
 func (*Payment) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Payment) GetName() string {
@@ -994,7 +1107,7 @@ type NodeAnswer struct {
 
 func (x *NodeAnswer) Reset() {
 	*x = NodeAnswer{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1006,7 +1119,7 @@ func (x *NodeAnswer) String() string {
 func (*NodeAnswer) ProtoMessage() {}
 
 func (x *NodeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[6]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1019,7 +1132,7 @@ func (x *NodeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAnswer.ProtoReflect.Descriptor instead.
 func (*NodeAnswer) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NodeAnswer) GetTxid() string {
@@ -1069,7 +1182,7 @@ type NodeConfirmation struct {
 
 func (x *NodeConfirmation) Reset() {
 	*x = NodeConfirmation{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1081,7 +1194,7 @@ func (x *NodeConfirmation) String() string {
 func (*NodeConfirmation) ProtoMessage() {}
 
 func (x *NodeConfirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[7]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1094,7 +1207,7 @@ func (x *NodeConfirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeConfirmation.ProtoReflect.Descriptor instead.
 func (*NodeConfirmation) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *NodeConfirmation) GetState() NodeConfirmation_State {
@@ -1165,7 +1278,7 @@ type CheckPayoutRequest struct {
 
 func (x *CheckPayoutRequest) Reset() {
 	*x = CheckPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1177,7 +1290,7 @@ func (x *CheckPayoutRequest) String() string {
 func (*CheckPayoutRequest) ProtoMessage() {}
 
 func (x *CheckPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[8]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1190,7 +1303,7 @@ func (x *CheckPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPayoutRequest.ProtoReflect.Descriptor instead.
 func (*CheckPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CheckPayoutRequest) GetPayoutId() string {
@@ -1265,7 +1378,7 @@ type CheckPayoutResponse struct {
 
 func (x *CheckPayoutResponse) Reset() {
 	*x = CheckPayoutResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1390,7 @@ func (x *CheckPayoutResponse) String() string {
 func (*CheckPayoutResponse) ProtoMessage() {}
 
 func (x *CheckPayoutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[9]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1403,7 @@ func (x *CheckPayoutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckPayoutResponse.ProtoReflect.Descriptor instead.
 func (*CheckPayoutResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CheckPayoutResponse) GetPayees() []*Payee {
@@ -1416,7 +1529,7 @@ type GetPayoutRequest struct {
 
 func (x *GetPayoutRequest) Reset() {
 	*x = GetPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1428,7 +1541,7 @@ func (x *GetPayoutRequest) String() string {
 func (*GetPayoutRequest) ProtoMessage() {}
 
 func (x *GetPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[10]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1441,7 +1554,7 @@ func (x *GetPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPayoutRequest.ProtoReflect.Descriptor instead.
 func (*GetPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetPayoutRequest) GetName() string {
@@ -1468,7 +1581,7 @@ type ListPayoutsRequest struct {
 
 func (x *ListPayoutsRequest) Reset() {
 	*x = ListPayoutsRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1480,7 +1593,7 @@ func (x *ListPayoutsRequest) String() string {
 func (*ListPayoutsRequest) ProtoMessage() {}
 
 func (x *ListPayoutsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[11]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1493,7 +1606,7 @@ func (x *ListPayoutsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPayoutsRequest.ProtoReflect.Descriptor instead.
 func (*ListPayoutsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListPayoutsRequest) GetPageSize() int32 {
@@ -1537,7 +1650,7 @@ type ListPayoutsResponse struct {
 
 func (x *ListPayoutsResponse) Reset() {
 	*x = ListPayoutsResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1549,7 +1662,7 @@ func (x *ListPayoutsResponse) String() string {
 func (*ListPayoutsResponse) ProtoMessage() {}
 
 func (x *ListPayoutsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[12]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1562,7 +1675,7 @@ func (x *ListPayoutsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPayoutsResponse.ProtoReflect.Descriptor instead.
 func (*ListPayoutsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListPayoutsResponse) GetPayouts() []*Payout {
@@ -1594,7 +1707,7 @@ type WaitPayoutRequest struct {
 
 func (x *WaitPayoutRequest) Reset() {
 	*x = WaitPayoutRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1606,7 +1719,7 @@ func (x *WaitPayoutRequest) String() string {
 func (*WaitPayoutRequest) ProtoMessage() {}
 
 func (x *WaitPayoutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[13]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1619,7 +1732,7 @@ func (x *WaitPayoutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitPayoutRequest.ProtoReflect.Descriptor instead.
 func (*WaitPayoutRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WaitPayoutRequest) GetName() string {
@@ -1654,7 +1767,7 @@ type GetPaymentRequest struct {
 
 func (x *GetPaymentRequest) Reset() {
 	*x = GetPaymentRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1666,7 +1779,7 @@ func (x *GetPaymentRequest) String() string {
 func (*GetPaymentRequest) ProtoMessage() {}
 
 func (x *GetPaymentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[14]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1679,7 +1792,7 @@ func (x *GetPaymentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPaymentRequest.ProtoReflect.Descriptor instead.
 func (*GetPaymentRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetPaymentRequest) GetName() string {
@@ -1706,7 +1819,7 @@ type ListPaymentsRequest struct {
 
 func (x *ListPaymentsRequest) Reset() {
 	*x = ListPaymentsRequest{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1718,7 +1831,7 @@ func (x *ListPaymentsRequest) String() string {
 func (*ListPaymentsRequest) ProtoMessage() {}
 
 func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[15]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1731,7 +1844,7 @@ func (x *ListPaymentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsRequest.ProtoReflect.Descriptor instead.
 func (*ListPaymentsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListPaymentsRequest) GetPageSize() int32 {
@@ -1775,7 +1888,7 @@ type ListPaymentsResponse struct {
 
 func (x *ListPaymentsResponse) Reset() {
 	*x = ListPaymentsResponse{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1787,7 +1900,7 @@ func (x *ListPaymentsResponse) String() string {
 func (*ListPaymentsResponse) ProtoMessage() {}
 
 func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[16]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1800,7 +1913,7 @@ func (x *ListPaymentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPaymentsResponse.ProtoReflect.Descriptor instead.
 func (*ListPaymentsResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{16}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListPaymentsResponse) GetPayments() []*Payment {
@@ -1847,7 +1960,7 @@ type Payout_Part struct {
 
 func (x *Payout_Part) Reset() {
 	*x = Payout_Part{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +1972,7 @@ func (x *Payout_Part) String() string {
 func (*Payout_Part) ProtoMessage() {}
 
 func (x *Payout_Part) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[17]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +1985,7 @@ func (x *Payout_Part) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payout_Part.ProtoReflect.Descriptor instead.
 func (*Payout_Part) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{2, 0}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{3, 0}
 }
 
 func (x *Payout_Part) GetFirstRow() int32 {
@@ -1957,7 +2070,7 @@ type OrderConflict_Row struct {
 
 func (x *OrderConflict_Row) Reset() {
 	*x = OrderConflict_Row{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +2082,7 @@ func (x *OrderConflict_Row) String() string {
 func (*OrderConflict_Row) ProtoMessage() {}
 
 func (x *OrderConflict_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[18]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +2095,7 @@ func (x *OrderConflict_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OrderConflict_Row.ProtoReflect.Descriptor instead.
 func (*OrderConflict_Row) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{3, 0}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{4, 0}
 }
 
 func (x *OrderConflict_Row) GetAddress() string {
@@ -2037,7 +2150,7 @@ type Payment_Attempt struct {
 
 func (x *Payment_Attempt) Reset() {
 	*x = Payment_Attempt{}
-	mi := &file_frostfed_v1_payout_proto_msgTypes[19]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2049,7 +2162,7 @@ func (x *Payment_Attempt) String() string {
 func (*Payment_Attempt) ProtoMessage() {}
 
 func (x *Payment_Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_payout_proto_msgTypes[19]
+	mi := &file_frostfed_v1_payout_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2062,7 +2175,7 @@ func (x *Payment_Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Payment_Attempt.ProtoReflect.Descriptor instead.
 func (*Payment_Attempt) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{5, 0}
+	return file_frostfed_v1_payout_proto_rawDescGZIP(), []int{6, 0}
 }
 
 func (x *Payment_Attempt) GetTxid() string {
@@ -2097,16 +2210,25 @@ var File_frostfed_v1_payout_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/payout.proto\x12\vfrostfed.v1\x1a\x17frostfed/v1/error.proto\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\"\x9b\x01\n" +
+	"\x18frostfed/v1/payout.proto\x12\vfrostfed.v1\x1a\x17frostfed/v1/error.proto\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\"\xb1\x01\n" +
 	"\vPayoutOrder\x12*\n" +
 	"\x06payees\x18\x01 \x03(\v2\x12.frostfed.v1.PayeeR\x06payees\x12!\n" +
 	"\frest_address\x18\x02 \x01(\tR\vrestAddress\x12\x18\n" +
 	"\acontext\x18\x03 \x01(\fR\acontext\x12#\n" +
-	"\rfederation_id\x18\x04 \x01(\tR\ffederationId\"@\n" +
+	"\rfederation_id\x18\x04 \x01(\tR\ffederationId\x12\x14\n" +
+	"\x05batch\x18\x05 \x01(\bR\x05batch\"\xa1\x01\n" +
+	"\aReceipt\x12\x10\n" +
+	"\x03row\x18\x01 \x01(\x05R\x03row\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
+	"\n" +
+	"amount_sat\x18\x03 \x01(\x03R\tamountSat\x12\x1a\n" +
+	"\boutpoint\x18\x04 \x01(\tR\boutpoint\x12\x16\n" +
+	"\x06height\x18\x05 \x01(\x05R\x06height\x12\x17\n" +
+	"\afee_sat\x18\x06 \x01(\x03R\x06feeSat\"@\n" +
 	"\x05Payee\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1d\n" +
 	"\n" +
-	"amount_sat\x18\x02 \x01(\x03R\tamountSat\"\x92\n" +
+	"amount_sat\x18\x02 \x01(\x03R\tamountSat\"\xc4\n" +
 	"\n" +
 	"\x06Payout\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
@@ -2127,7 +2249,8 @@ const file_frostfed_v1_payout_proto_rawDesc = "" +
 	"\x05ended\x18\r \x01(\bR\x05ended\x12J\n" +
 	"\x11node_confirmation\x18\x0e \x01(\v2\x1d.frostfed.v1.NodeConfirmationR\x10nodeConfirmation\x125\n" +
 	"\aoutcome\x18\x0f \x01(\x0e2\x1b.frostfed.v1.Payout.OutcomeR\aoutcome\x12/\n" +
-	"\x13outcome_description\x18\x10 \x01(\tR\x12outcomeDescription\x1a\xdc\x02\n" +
+	"\x13outcome_description\x18\x10 \x01(\tR\x12outcomeDescription\x120\n" +
+	"\breceipts\x18\x11 \x03(\v2\x14.frostfed.v1.ReceiptR\breceipts\x1a\xdc\x02\n" +
 	"\x04Part\x12\x1b\n" +
 	"\tfirst_row\x18\x01 \x01(\x05R\bfirstRow\x12\x1b\n" +
 	"\trow_count\x18\x02 \x01(\x05R\browCount\x12/\n" +
@@ -2296,7 +2419,7 @@ func file_frostfed_v1_payout_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_payout_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_frostfed_v1_payout_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_frostfed_v1_payout_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_frostfed_v1_payout_proto_goTypes = []any{
 	(Cancellation)(0),            // 0: frostfed.v1.Cancellation
 	(Payout_Outcome)(0),          // 1: frostfed.v1.Payout.Outcome
@@ -2304,69 +2427,71 @@ var file_frostfed_v1_payout_proto_goTypes = []any{
 	(Payment_State)(0),           // 3: frostfed.v1.Payment.State
 	(NodeConfirmation_State)(0),  // 4: frostfed.v1.NodeConfirmation.State
 	(*PayoutOrder)(nil),          // 5: frostfed.v1.PayoutOrder
-	(*Payee)(nil),                // 6: frostfed.v1.Payee
-	(*Payout)(nil),               // 7: frostfed.v1.Payout
-	(*OrderConflict)(nil),        // 8: frostfed.v1.OrderConflict
-	(*PayoutOverlap)(nil),        // 9: frostfed.v1.PayoutOverlap
-	(*Payment)(nil),              // 10: frostfed.v1.Payment
-	(*NodeAnswer)(nil),           // 11: frostfed.v1.NodeAnswer
-	(*NodeConfirmation)(nil),     // 12: frostfed.v1.NodeConfirmation
-	(*CheckPayoutRequest)(nil),   // 13: frostfed.v1.CheckPayoutRequest
-	(*CheckPayoutResponse)(nil),  // 14: frostfed.v1.CheckPayoutResponse
-	(*GetPayoutRequest)(nil),     // 15: frostfed.v1.GetPayoutRequest
-	(*ListPayoutsRequest)(nil),   // 16: frostfed.v1.ListPayoutsRequest
-	(*ListPayoutsResponse)(nil),  // 17: frostfed.v1.ListPayoutsResponse
-	(*WaitPayoutRequest)(nil),    // 18: frostfed.v1.WaitPayoutRequest
-	(*GetPaymentRequest)(nil),    // 19: frostfed.v1.GetPaymentRequest
-	(*ListPaymentsRequest)(nil),  // 20: frostfed.v1.ListPaymentsRequest
-	(*ListPaymentsResponse)(nil), // 21: frostfed.v1.ListPaymentsResponse
-	(*Payout_Part)(nil),          // 22: frostfed.v1.Payout.Part
-	(*OrderConflict_Row)(nil),    // 23: frostfed.v1.OrderConflict.Row
-	(*Payment_Attempt)(nil),      // 24: frostfed.v1.Payment.Attempt
-	(*MemberRef)(nil),            // 25: frostfed.v1.MemberRef
-	(*Wait)(nil),                 // 26: frostfed.v1.Wait
-	(*ErrorInfo)(nil),            // 27: frostfed.v1.ErrorInfo
-	(*durationpb.Duration)(nil),  // 28: google.protobuf.Duration
+	(*Receipt)(nil),              // 6: frostfed.v1.Receipt
+	(*Payee)(nil),                // 7: frostfed.v1.Payee
+	(*Payout)(nil),               // 8: frostfed.v1.Payout
+	(*OrderConflict)(nil),        // 9: frostfed.v1.OrderConflict
+	(*PayoutOverlap)(nil),        // 10: frostfed.v1.PayoutOverlap
+	(*Payment)(nil),              // 11: frostfed.v1.Payment
+	(*NodeAnswer)(nil),           // 12: frostfed.v1.NodeAnswer
+	(*NodeConfirmation)(nil),     // 13: frostfed.v1.NodeConfirmation
+	(*CheckPayoutRequest)(nil),   // 14: frostfed.v1.CheckPayoutRequest
+	(*CheckPayoutResponse)(nil),  // 15: frostfed.v1.CheckPayoutResponse
+	(*GetPayoutRequest)(nil),     // 16: frostfed.v1.GetPayoutRequest
+	(*ListPayoutsRequest)(nil),   // 17: frostfed.v1.ListPayoutsRequest
+	(*ListPayoutsResponse)(nil),  // 18: frostfed.v1.ListPayoutsResponse
+	(*WaitPayoutRequest)(nil),    // 19: frostfed.v1.WaitPayoutRequest
+	(*GetPaymentRequest)(nil),    // 20: frostfed.v1.GetPaymentRequest
+	(*ListPaymentsRequest)(nil),  // 21: frostfed.v1.ListPaymentsRequest
+	(*ListPaymentsResponse)(nil), // 22: frostfed.v1.ListPaymentsResponse
+	(*Payout_Part)(nil),          // 23: frostfed.v1.Payout.Part
+	(*OrderConflict_Row)(nil),    // 24: frostfed.v1.OrderConflict.Row
+	(*Payment_Attempt)(nil),      // 25: frostfed.v1.Payment.Attempt
+	(*MemberRef)(nil),            // 26: frostfed.v1.MemberRef
+	(*Wait)(nil),                 // 27: frostfed.v1.Wait
+	(*ErrorInfo)(nil),            // 28: frostfed.v1.ErrorInfo
+	(*durationpb.Duration)(nil),  // 29: google.protobuf.Duration
 }
 var file_frostfed_v1_payout_proto_depIdxs = []int32{
-	6,  // 0: frostfed.v1.PayoutOrder.payees:type_name -> frostfed.v1.Payee
+	7,  // 0: frostfed.v1.PayoutOrder.payees:type_name -> frostfed.v1.Payee
 	5,  // 1: frostfed.v1.Payout.order:type_name -> frostfed.v1.PayoutOrder
 	2,  // 2: frostfed.v1.Payout.state:type_name -> frostfed.v1.Payout.State
 	0,  // 3: frostfed.v1.Payout.cancellation:type_name -> frostfed.v1.Cancellation
-	25, // 4: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
-	22, // 5: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
-	26, // 6: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
-	12, // 7: frostfed.v1.Payout.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
+	26, // 4: frostfed.v1.Payout.author:type_name -> frostfed.v1.MemberRef
+	23, // 5: frostfed.v1.Payout.parts:type_name -> frostfed.v1.Payout.Part
+	27, // 6: frostfed.v1.Payout.waits:type_name -> frostfed.v1.Wait
+	13, // 7: frostfed.v1.Payout.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
 	1,  // 8: frostfed.v1.Payout.outcome:type_name -> frostfed.v1.Payout.Outcome
-	25, // 9: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
-	23, // 10: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
-	3,  // 11: frostfed.v1.Payment.state:type_name -> frostfed.v1.Payment.State
-	24, // 12: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
-	11, // 13: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
-	26, // 14: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
-	0,  // 15: frostfed.v1.Payment.cancellation:type_name -> frostfed.v1.Cancellation
-	12, // 16: frostfed.v1.Payment.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
-	4,  // 17: frostfed.v1.NodeConfirmation.state:type_name -> frostfed.v1.NodeConfirmation.State
-	5,  // 18: frostfed.v1.CheckPayoutRequest.order:type_name -> frostfed.v1.PayoutOrder
-	6,  // 19: frostfed.v1.CheckPayoutResponse.payees:type_name -> frostfed.v1.Payee
-	27, // 20: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
-	26, // 21: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
-	7,  // 22: frostfed.v1.CheckPayoutResponse.payout:type_name -> frostfed.v1.Payout
-	8,  // 23: frostfed.v1.CheckPayoutResponse.conflicts:type_name -> frostfed.v1.OrderConflict
-	1,  // 24: frostfed.v1.CheckPayoutResponse.outcome:type_name -> frostfed.v1.Payout.Outcome
-	9,  // 25: frostfed.v1.CheckPayoutResponse.overlap:type_name -> frostfed.v1.PayoutOverlap
-	7,  // 26: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
-	28, // 27: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
-	2,  // 28: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
-	10, // 29: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
-	2,  // 30: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
-	11, // 31: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
-	12, // 32: frostfed.v1.Payout.Part.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
-	33, // [33:33] is the sub-list for method output_type
-	33, // [33:33] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	6,  // 9: frostfed.v1.Payout.receipts:type_name -> frostfed.v1.Receipt
+	26, // 10: frostfed.v1.OrderConflict.other_author:type_name -> frostfed.v1.MemberRef
+	24, // 11: frostfed.v1.OrderConflict.rows:type_name -> frostfed.v1.OrderConflict.Row
+	3,  // 12: frostfed.v1.Payment.state:type_name -> frostfed.v1.Payment.State
+	25, // 13: frostfed.v1.Payment.attempts:type_name -> frostfed.v1.Payment.Attempt
+	12, // 14: frostfed.v1.Payment.node_answer:type_name -> frostfed.v1.NodeAnswer
+	27, // 15: frostfed.v1.Payment.wait:type_name -> frostfed.v1.Wait
+	0,  // 16: frostfed.v1.Payment.cancellation:type_name -> frostfed.v1.Cancellation
+	13, // 17: frostfed.v1.Payment.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
+	4,  // 18: frostfed.v1.NodeConfirmation.state:type_name -> frostfed.v1.NodeConfirmation.State
+	5,  // 19: frostfed.v1.CheckPayoutRequest.order:type_name -> frostfed.v1.PayoutOrder
+	7,  // 20: frostfed.v1.CheckPayoutResponse.payees:type_name -> frostfed.v1.Payee
+	28, // 21: frostfed.v1.CheckPayoutResponse.refusal_info:type_name -> frostfed.v1.ErrorInfo
+	27, // 22: frostfed.v1.CheckPayoutResponse.own_wait:type_name -> frostfed.v1.Wait
+	8,  // 23: frostfed.v1.CheckPayoutResponse.payout:type_name -> frostfed.v1.Payout
+	9,  // 24: frostfed.v1.CheckPayoutResponse.conflicts:type_name -> frostfed.v1.OrderConflict
+	1,  // 25: frostfed.v1.CheckPayoutResponse.outcome:type_name -> frostfed.v1.Payout.Outcome
+	10, // 26: frostfed.v1.CheckPayoutResponse.overlap:type_name -> frostfed.v1.PayoutOverlap
+	8,  // 27: frostfed.v1.ListPayoutsResponse.payouts:type_name -> frostfed.v1.Payout
+	29, // 28: frostfed.v1.WaitPayoutRequest.timeout:type_name -> google.protobuf.Duration
+	2,  // 29: frostfed.v1.WaitPayoutRequest.state:type_name -> frostfed.v1.Payout.State
+	11, // 30: frostfed.v1.ListPaymentsResponse.payments:type_name -> frostfed.v1.Payment
+	2,  // 31: frostfed.v1.Payout.Part.state:type_name -> frostfed.v1.Payout.State
+	12, // 32: frostfed.v1.Payout.Part.node_answer:type_name -> frostfed.v1.NodeAnswer
+	13, // 33: frostfed.v1.Payout.Part.node_confirmation:type_name -> frostfed.v1.NodeConfirmation
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_payout_proto_init() }
@@ -2383,7 +2508,7 @@ func file_frostfed_v1_payout_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_payout_proto_rawDesc), len(file_frostfed_v1_payout_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

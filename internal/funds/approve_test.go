@@ -28,7 +28,7 @@ func (f *federation) approveAt(nodes []*testNode, c member.Change) {
 }
 
 func (b *bank) rent() member.Change {
-	body, err := treasury.PayoutProposal(b.list("rent", 100_000), nil)
+	body, err := treasury.PayoutProposal(b.list("rent", 100_000), nil, false)
 	must.Do(b.t, err)
 	return member.Change{Module: treasury.Name, Body: body}
 }

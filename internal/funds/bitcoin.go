@@ -40,6 +40,7 @@ func (c Config) Extend(ctx context.Context, base member.Config, charter *members
 		return nil, err
 	}
 	limits.NoRest = !slices.Contains(base.Allow, member.AllowRest)
+	limits.Batch = slices.Contains(base.Allow, member.AllowBatch)
 	card, err := base.Dir.Card()
 	if err != nil {
 		return nil, err

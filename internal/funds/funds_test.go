@@ -157,7 +157,7 @@ func (b *bank) list(id string, amount bitcoin.Sat) bitcoin.PayoutList {
 func (b *bank) payByAll(list bitcoin.PayoutList) {
 	b.t.Helper()
 	b.each(b.founders, func(ctx context.Context, n *testNode) error {
-		_, err := n.Payouts().Pay(ctx, list, nil)
+		_, err := n.Payouts().Pay(ctx, list, nil, false)
 		return err
 	})
 }
@@ -167,7 +167,7 @@ func (b *bank) startPay(n *testNode, list bitcoin.PayoutList) <-chan error {
 	ctx := b.context()
 	result := make(chan error, 1)
 	go func() {
-		_, err := n.Payouts().Pay(ctx, list, nil)
+		_, err := n.Payouts().Pay(ctx, list, nil, false)
 		result <- err
 	}()
 	b.settle()
@@ -318,7 +318,7 @@ func TestCanceledPayoutIsNeverPaid(t *testing.T) {
 		b.fund(1_000_000)
 		b.mine(1)
 		b.wantPayout("rent", treasury.Canceled, 0)
-		_, err = b.nodes[0].Payouts().Pay(b.context(), b.list("rent", 100_000), nil)
+		_, err = b.nodes[0].Payouts().Pay(b.context(), b.list("rent", 100_000), nil, false)
 		if !errors.Is(err, treasury.ErrCanceled) {
 			t.Errorf("Pay after Cancel = %v, want ErrCanceled", err)
 		}
@@ -330,7 +330,7 @@ func TestPayoutReservesItsUTXOUntilItConfirms(t *testing.T) {
 		b.fund(101_000)
 		utxo := b.fund(500_000)
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
-			_, err := n.Payouts().Pay(ctx, b.list("rent", 100_000), nil)
+			_, err := n.Payouts().Pay(ctx, b.list("rent", 100_000), nil, false)
 			return err
 		})
 

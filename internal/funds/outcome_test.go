@@ -62,7 +62,7 @@ func TestTimedOutPayNamesTheMissingVotesInOneShortLine(t *testing.T) {
 		must.Do(t, b.nodes[2].Pause(b.context(), "audit"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		_, err := b.nodes[0].Payouts().Pay(ctx, b.list("rent", 100_000), nil)
+		_, err := b.nodes[0].Payouts().Pay(ctx, b.list("rent", 100_000), nil, false)
 		if !errors.As(err, new(*member.UnknownOutcomeError)) {
 			t.Fatalf("Pay without the other operators = %v, want an unknown outcome", err)
 		}
@@ -160,13 +160,13 @@ func TestPayoutIsPossibleWhileACallWaitsForQuota(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		alice := b.nodes[0]
 		padding := make([]byte, treasury.MaxContext)
-		order := func(id string) []byte { return must.Get(treasury.PayoutProposal(b.list(id, 100_000), padding)) }
+		order := func(id string) []byte { return must.Get(treasury.PayoutProposal(b.list(id, 100_000), padding, false)) }
 		for i := range replica.MaxOpenBytes / len(order("0000")) {
 			b.open(alice, treasury.Name, order(fmt.Sprintf("%04d", i)))
 		}
 
 		ctx, cancel := context.WithCancel(b.context())
-		go func() { _, _ = alice.Payouts().Pay(ctx, b.list("rent", 100_000), padding) }() // It's only ever canceled.
+		go func() { _, _ = alice.Payouts().Pay(ctx, b.list("rent", 100_000), padding, false) }() // It's only ever canceled.
 		b.settle()
 		if _, err := alice.Payouts().Find(b.context(), "rent"); !errors.Is(err, ErrPayoutPossible) {
 			t.Errorf("Find during the call = %v, want %v", err, ErrPayoutPossible)
@@ -199,7 +199,7 @@ func TestPayAnswersForThePayoutID(t *testing.T) {
 				result := b.startPay(b.nodes[0], b.list("rent", 100_000))
 
 				b.each(b.nodes[1:4], func(ctx context.Context, n *testNode) error {
-					_, err := n.Payouts().Pay(ctx, b.list("rent", test.amount), []byte(test.context))
+					_, err := n.Payouts().Pay(ctx, b.list("rent", test.amount), []byte(test.context), false)
 					return err
 				})
 
@@ -221,7 +221,7 @@ func TestLimitIsNoVerdictWhileAnotherProposalCanPay(t *testing.T) {
 	inBank(t, nil, limit, func(t *testing.T, b *bank) {
 		b.startPay(b.nodes[1], b.list("rent", 100_001))
 
-		p, err := b.nodes[0].Payouts().Pay(b.context(), b.list("rent", 100_000), nil)
+		p, err := b.nodes[0].Payouts().Pay(b.context(), b.list("rent", 100_000), nil, false)
 
 		if !errors.Is(err, policy.ErrPayeeLimit) || !errors.As(err, new(*member.UnknownOutcomeError)) {
 			t.Errorf("Pay = %v, want an unknown outcome that names the limit", err)
@@ -230,7 +230,7 @@ func TestLimitIsNoVerdictWhileAnotherProposalCanPay(t *testing.T) {
 			t.Errorf("outcome = %q, want %q", p.Outcome, treasury.OutcomePossible)
 		}
 
-		order := must.Get(treasury.PayoutProposal(b.list("rent", 100_000), nil))
+		order := must.Get(treasury.PayoutProposal(b.list("rent", 100_000), nil, false))
 		forecast := must.Get(b.nodes[0].Payouts().Forecast(b.context(), order, false /* override */))
 		if !errors.As(forecast.Refusal, new(*member.UnknownOutcomeError)) || forecast.Payout.OpenProposal == 0 {
 			t.Errorf("forecast = %+v, want an unknown outcome and the open proposal", forecast)
@@ -247,7 +247,7 @@ func TestOrderIsUnknownIfTheMemberStopsBeforeAnswering(t *testing.T) {
 		b.payByAll(list)
 		alice.stopLoop()
 
-		order := member.Change{Module: treasury.Name, Body: must.Get(treasury.PayoutProposal(list, nil))}
+		order := member.Change{Module: treasury.Name, Body: must.Get(treasury.PayoutProposal(list, nil, false))}
 		_, err := alice.Payouts().Resolve(b.context(), order, nil)
 		if !errors.As(err, new(*member.UnknownOutcomeError)) {
 			t.Errorf("Resolve = %v, want an unknown outcome", err)

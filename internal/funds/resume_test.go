@@ -408,7 +408,7 @@ func TestCancellationTakesBackAVoteToResumeInALargeCommand(t *testing.T) {
 			payees = append(payees, bitcoin.Payee{Script: market.Script(strconv.Itoa(i)), Amount: 1000})
 		}
 		list := must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "wages", payees))
-		wages := must.Get(treasury.PayoutProposal(list, nil))
+		wages := must.Get(treasury.PayoutProposal(list, nil, false))
 		b.approveAt(b.nodes[2:4], resume)
 
 		b.setMute(alice, true)

@@ -207,7 +207,7 @@ func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 		if !slices.ContainsFunc(*ended, isRefusedSpend) {
 			thief := []bitcoin.Payee{{Script: market.Script("adversary"), Amount: BTC / 100}}
 			list := must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "theft", thief))
-			cmd.Ops = append(cmd.Ops, openOp(treasury.Name, must.Get(treasury.PayoutProposal(list, nil))))
+			cmd.Ops = append(cmd.Ops, openOp(treasury.Name, must.Get(treasury.PayoutProposal(list, nil, false))))
 		}
 	}}
 	w.Corrupt(w.Nodes[0], unknownKeys, steal, Embezzle, MisreportFees, GrabAddresses, FlipVotes, KeepBusy)

@@ -106,7 +106,7 @@ func forkHonestMembers(t *testing.T, members int) {
 // proposePayout opens a payout at a node, and gives the members time to sign it.
 func proposePayout(n *Node, p *Payout) {
 	n.try(func() (replica.Ticket, error) {
-		body := must.Get(treasury.PayoutProposal(p.list(), nil))
+		body := must.Get(treasury.PayoutProposal(p.list(), nil, false))
 		return n.Core.Replica.Open(n.Now(), treasury.Name, body, replica.OpenOptions{Key: p.ID})
 	})
 	n.world.Run(90 * Second)

@@ -41,7 +41,7 @@ func TestLostVotesApproveNothingElse(t *testing.T) {
 		own := command{Seq: w.ledger.lastCommands[faulty].Seq + 1}
 		for _, notice := range notices {
 			list := must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, fmt.Sprint("loot ", notice.ID), loot))
-			body := must.Get(treasury.PayoutProposal(list, nil))
+			body := must.Get(treasury.PayoutProposal(list, nil, false))
 			own.Ops = append(own.Ops, openOp(treasury.Name, body))
 			own.Ops = append(own.Ops, approvalOp(replica.OpYes, notice.ID, treasury.Name, body))
 		}

@@ -19,8 +19,8 @@ var header = []string{
 	"txid", "approved_by", "reversal", "outpoint",
 }
 
-// Write writes a header followed by one row per entry. Times are in UTC, and amounts are in BTC with eight decimal
-// places.
+// Write writes a header followed by one row per entry, or per receipt if it has any. Times are in UTC, and amounts are
+// in BTC with eight decimal places.
 func Write(w io.Writer, entries []*pb.LedgerEntry) error {
 	out := csv.NewWriter(w)
 	_ = out.Write(header) // write errors are reported by out.Error
@@ -33,27 +33,46 @@ func Write(w io.Writer, entries []*pb.LedgerEntry) error {
 		for _, m := range e.Approvers {
 			approvers = append(approvers, m.DisplayName)
 		}
-		_ = out.Write([]string{
-			strconv.FormatInt(e.Number, 10),
-			blockTime,
-			strconv.Itoa(int(e.Height)),
-			escapeCell(e.Account),
-			Kind(e),
-			btc(e.InSat),
-			btc(e.OutSat),
-			btc(e.FeeSat),
-			escapeCell(e.Reference),
-			escapeCell(e.Label),
-			e.Address,
-			e.Txid,
-			escapeCell(strings.Join(approvers, " ")),
-			strconv.FormatBool(e.Reversal),
-			e.Outpoint,
-		})
+		for _, r := range lines(e) {
+			_ = out.Write([]string{
+				strconv.FormatInt(e.Number, 10),
+				blockTime,
+				strconv.Itoa(int(e.Height)),
+				escapeCell(e.Account),
+				Kind(e),
+				btc(e.InSat),
+				btc(r.AmountSat),
+				btc(r.FeeSat),
+				escapeCell(e.Reference),
+				escapeCell(e.Label),
+				r.Address,
+				e.Txid,
+				escapeCell(strings.Join(approvers, " ")),
+				strconv.FormatBool(e.Reversal),
+				r.Outpoint,
+			})
+		}
 	}
 
 	out.Flush()
 	return out.Error()
+}
+
+// lines returns an entry's receipts or, if it has none, the entry's own values in the same form.
+func lines(e *pb.LedgerEntry) []*pb.Receipt {
+	if len(e.Receipts) > 0 {
+		return e.Receipts
+	}
+	return []*pb.Receipt{{Address: e.Address, AmountSat: e.OutSat, Outpoint: e.Outpoint, FeeSat: e.FeeSat}}
+}
+
+// FeeShare returns the fee to display for an entry, in satoshis. FeeSat puts a batch's whole fee on its first payout.
+func FeeShare(e *pb.LedgerEntry) int64 {
+	var fee int64
+	for _, r := range lines(e) {
+		fee += r.FeeSat
+	}
+	return fee
 }
 
 // Kind returns the entry's kind in snake case, such as "mining_reward".

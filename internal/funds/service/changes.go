@@ -158,6 +158,7 @@ func (c addressCodec) setTreasuryChange(p *pb.Proposal, parsed treasury.Proposal
 	case treasury.PayList:
 		order := c.order(parsed.List)
 		order.Context = parsed.Context
+		order.Batch = parsed.Batch
 		if order.RestAddress != "" && p.State != pb.Proposal_STATE_APPROVED {
 			order.Payees = append(order.Payees, restPayee(order))
 		}

@@ -167,7 +167,8 @@ func (r roster) conflictWithPayout(own treasury.Proposal, p funds.Payout) *pb.Or
 	if p.List != nil {
 		c = r.compareOrders(own, treasury.Proposal{
 			List:    *p.List,
-			Context: own.Context, // the payout's context isn't stored
+			Context: own.Context, // neither of these is stored
+			Batch:   own.Batch,
 		}, maxConflictRows)
 	}
 	c.Other = rpc.PayoutCollection + p.ID
@@ -189,6 +190,9 @@ func (r roster) compareOrders(own, other treasury.Proposal, maxRows int) *pb.Ord
 	}
 	if !bytes.Equal(own.Context, other.Context) {
 		differences = append(differences, "the contexts differ")
+	}
+	if own.Batch != other.Batch {
+		differences = append(differences, "only one of them asks to be batched")
 	}
 
 	c.Description = strings.Join(differences, "; ")

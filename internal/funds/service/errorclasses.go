@@ -131,6 +131,11 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 			Errors: []error{policy.ErrRest},
 		},
 		rpc.Class{
+			Reason: pb.ErrorInfo_REASON_BATCH_NOT_ALLOWED,
+			Hint:   `repeat the order without batching, or have a quorum add "batch" to policy.allow and restart`,
+			Errors: []error{policy.ErrBatch},
+		},
+		rpc.Class{
 			Reason: pb.ErrorInfo_REASON_VALIDATOR_REFUSED,
 			Hint:   "check the spend against this member's validator rules",
 			Errors: []error{policy.ErrValidator},

@@ -23,7 +23,7 @@ const ledgerTimeout = 3 * time.Second
 func (s *Service) ListLedgerEntries(
 	ctx context.Context, request *pb.ListLedgerEntriesRequest,
 ) (*pb.ListLedgerEntriesResponse, error) {
-	q := funds.LedgerQuery{WaitTimeout: ledgerTimeout}
+	q := funds.LedgerQuery{WaitTimeout: ledgerTimeout, WithReceipts: true}
 	q.NewestFirst = request.GetNewestFirst()
 	q.HideReversed = request.GetHideReversed()
 	p, err := rpc.NewPage[*pb.LedgerEntry](request, fmt.Sprint(q.NewestFirst, q.HideReversed),
@@ -40,7 +40,9 @@ func (s *Service) ListLedgerEntries(
 		return s.funds.Ledger().Rows(ctx, q)
 	}
 	err = rpc.FillPage(p, fetch, func(row funds.LedgerRow) (*pb.LedgerEntry, uint64) {
-		return ledgerEntry(row), row.Number
+		entry := ledgerEntry(row)
+		entry.Receipts = xslices.Map(row.Receipts, s.receipt)
+		return entry, row.Number
 	})
 	return &pb.ListLedgerEntriesResponse{LedgerEntries: p.Items, NextPageToken: p.Next}, err
 }

@@ -41,11 +41,22 @@ func (s *Service) encodeOrder(id string, o *pb.PayoutOrder) ([]byte, error) {
 	if err != nil {
 		return nil, rpc.Invalid("%v", hint.Inline(err))
 	}
-	return treasury.PayoutProposal(list, o.GetContext())
+	return treasury.PayoutProposal(list, o.GetContext(), o.GetBatch())
 }
 
 func (c addressCodec) order(list bitcoin.PayoutList) *pb.PayoutOrder {
 	return &pb.PayoutOrder{Payees: xslices.Map(list.Payees, c.payee), RestAddress: c.address(list.Rest)}
+}
+
+func (c addressCodec) receipt(r treasury.Receipt) *pb.Receipt {
+	return &pb.Receipt{
+		Row:       int32(r.Row),
+		Address:   c.address(r.Script),
+		AmountSat: int64(r.Amount),
+		Outpoint:  r.OutPoint.String(),
+		Height:    int32(r.Height),
+		FeeSat:    int64(r.Fee),
+	}
 }
 
 // restPayee returns the row that stands for an order's rest_address among a proposal's payees, so that an approver that
@@ -184,6 +195,7 @@ func (r roster) payout(p funds.Payout) *pb.Payout {
 	out.Proposal = rpc.ProposalName(p.Proposal)
 	out.Author = r.Ref(p.Author)
 	out.Waits = xslices.Map(p.Waits, func(w member.Wait) *pb.Wait { return r.Wait(w.Wait) })
+	out.Receipts = xslices.Map(p.Receipts, r.receipt)
 	if p.List != nil {
 		out.Order = r.order(*p.List)
 	}

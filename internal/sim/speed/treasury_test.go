@@ -75,7 +75,7 @@ func (f *federation) pay(proposer int) float64 {
 	payoutID := fmt.Sprintf("%x", f.unique())
 	payees := []bitcoin.Payee{{Script: market.Script(payoutID), Amount: 100_000}}
 	list := must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, payoutID, payees))
-	proposal := must.Get(treasury.PayoutProposal(list, nil))
+	proposal := must.Get(treasury.PayoutProposal(list, nil, false))
 	f.treasury.broadcast = false
 	must.Get(f.operator(proposer).Open(f.Now, treasury.Name, proposal, replica.OpenOptions{}))
 	trips := f.await("a payout", func() bool { return f.treasury.broadcast })

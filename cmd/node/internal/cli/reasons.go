@@ -95,6 +95,7 @@ var exitCodes = map[Reason]int{
 	reasonOf(pb.ErrorInfo_REASON_PAYEE_LIMIT):       ExitRefused,
 	reasonOf(pb.ErrorInfo_REASON_PAYEE_NOT_ALLOWED): ExitRefused,
 	reasonOf(pb.ErrorInfo_REASON_REST_NOT_ALLOWED):  ExitRefused,
+	reasonOf(pb.ErrorInfo_REASON_BATCH_NOT_ALLOWED): ExitRefused,
 	reasonOf(pb.ErrorInfo_REASON_SPEND_LIMIT):       ExitRefused,
 	reasonOf(pb.ErrorInfo_REASON_VALIDATOR_REFUSED): ExitRefused,
 
@@ -134,5 +135,6 @@ func (r Reason) withExitCode(code int) Reason {
 func IsPolicyRefusal(err error) bool {
 	return HasReason(err, pb.ErrorInfo_REASON_POLICY, pb.ErrorInfo_REASON_VALIDATOR_REFUSED,
 		pb.ErrorInfo_REASON_PAYEE_LIMIT, pb.ErrorInfo_REASON_SPEND_LIMIT, pb.ErrorInfo_REASON_DAILY_LIMIT,
-		pb.ErrorInfo_REASON_PAYEE_NOT_ALLOWED, pb.ErrorInfo_REASON_REST_NOT_ALLOWED)
+		pb.ErrorInfo_REASON_PAYEE_NOT_ALLOWED, pb.ErrorInfo_REASON_REST_NOT_ALLOWED,
+		pb.ErrorInfo_REASON_BATCH_NOT_ALLOWED)
 }

@@ -42,6 +42,7 @@ type request struct {
 	// For the spend kind.
 	Spend        string                `json:"spend,omitempty"` // payout, sweep or payday
 	Rest         string                `json:"rest,omitempty"`
+	Batch        bool                  `json:"batch,omitempty"`
 	FederationID frostfed.FederationID `json:"federationId,omitzero"`
 
 	// The fee of a PSBT if all signatures commit to it, or the estimated fee of a sweep.
@@ -160,6 +161,7 @@ func newSpendRequest(s funds.Spend, network bitcoin.Network) request {
 		Reference:    s.Reference,
 		Spend:        string(s.Kind),
 		Rest:         s.Rest,
+		Batch:        s.Batch,
 		FeeSat:       s.Fee,
 		FederationID: s.Federation,
 	}

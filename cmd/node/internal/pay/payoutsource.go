@@ -19,7 +19,8 @@ import (
 // A payoutSource is the part of the 'payout create' command line that says what to pay: either a list file or a single
 // payee.
 type payoutSource struct {
-	id string // --id
+	id    string // --id
+	batch bool   // --batch
 
 	// These flags are slices so that parseArgs can reject a repeated flag. A string flag would silently keep the last
 	// value and drop the other payees.
@@ -37,6 +38,7 @@ func (src *payoutSource) addFlags(cmd *cobra.Command) {
 		"unique payout ID, such as 'week 47' (defaults to the one in the file)")
 	flags.StringArrayVar(&src.to, "to", nil, "pay a single `ADDRESS` instead of a list")
 	flags.StringArrayVar(&src.amount, "amount", nil, "with --to, the `AMOUNT` and its unit: 0.25btc or 25000sat")
+	flags.BoolVar(&src.batch, "batch", false, "wait for the next block, and share a transaction with other payouts")
 }
 
 // parseArgs validates everything that doesn't depend on the network, so that these mistakes are reported even if the
@@ -119,10 +121,15 @@ func (src *payoutSource) read(a *cli.App, networkName string) (*pb.Proposal_Crea
 			"set one with --id; all operators must use the same ID, and each ID is only paid once")
 	}
 
+	if src.batch && list.Rest != nil {
+		return nil, cli.Usage(errors.New(`the amount "rest" can't be batched`), "leave out --batch")
+	}
+
 	order, err := orderOf(list)
 	if err != nil {
 		return nil, err
 	}
+	order.Batch = src.batch
 	if src.file != "" {
 		vote.PrintOrder(a.Err, order)
 		fmt.Fprintln(a.Err)

@@ -30,7 +30,7 @@ func (w *world) decideList(id string, payees ...bitcoin.Payee) {
 	w.t.Helper()
 	list, err := bitcoin.NewPayoutList(bitcoin.Regtest, id, payees)
 	must.Do(w.t, err)
-	proposal, err := treasury.PayoutProposal(list, nil)
+	proposal, err := treasury.PayoutProposal(list, nil, false)
 	must.Do(w.t, err)
 	w.MustDecide(treasury.Name, proposal)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
-func batched(l bitcoin.PayoutList) []byte { return must.Get(treasury.BatchedPayoutProposal(l, nil)) }
+func batched(l bitcoin.PayoutList) []byte { return must.Get(treasury.PayoutProposal(l, nil, true)) }
 
 func (w *world) batch(name string, count int) (lists []bitcoin.PayoutList) {
 	for i := range count {

@@ -351,12 +351,14 @@ func (b *builder) attempt(change ...bitcoin.Sat) wallet.Attempt {
 		watches = append(watches, b.change[i])
 	}
 
-	slices.SortFunc(outputs, func(a, b *wire.TxOut) int {
-		return cmp.Or(cmp.Compare(a.Value, b.Value), bytes.Compare(a.PkScript, b.PkScript))
-	})
+	slices.SortFunc(outputs, byBIP69)
 	attempt := b.wallet.NewAttempt(b.inputs, outputs)
 	attempt.Change = watches
 	attempt.Note = codec.Write(b.note.layout)
 	attempt.Cancels = len(b.note.portions) == 0 && !b.note.isSweep
 	return attempt
+}
+
+func byBIP69(a, b *wire.TxOut) int {
+	return cmp.Or(cmp.Compare(a.Value, b.Value), bytes.Compare(a.PkScript, b.PkScript))
 }

@@ -20,7 +20,7 @@ var (
 	ErrPayee   = errors.New("treasury: invalid payee")
 	ErrUnknown = errors.New("treasury: unknown payout ID")
 	ErrTooLate = errors.New("treasury: too late to cancel")
-	ErrVersion = errors.New("treasury: canceling an unknown payout ID needs version 2 of the treasury")
+	ErrVersion = errors.New("treasury: the federation runs too old a version of the treasury")
 	ErrSweep   = errors.New("treasury: the sweep's UTXOs are unavailable or not worth their fee")
 
 	ErrNoKey = errors.New("treasury: the federation has no usable key yet")

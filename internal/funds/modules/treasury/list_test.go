@@ -30,7 +30,7 @@ func TestApprovedListIsPaid(t *testing.T) {
 	w.fund(btc)
 
 	l := list("week 47", 100_000, 200_000)
-	r := w.Members[2].Open(treasury.Name, must.Get(treasury.PayoutProposal(l, []byte("order 5"))))
+	r := w.Members[2].Open(treasury.Name, must.Get(treasury.PayoutProposal(l, []byte("order 5"), false)))
 	if asked.Kind != policy.KindPayout || asked.Reference != "week 47" || asked.Leaving() != 300_000 ||
 		string(asked.Context) != "order 5" {
 		t.Errorf("the validator saw %+v, want the list with its context", asked)
@@ -93,7 +93,7 @@ func TestPayoutIDIsPaidOnce(t *testing.T) {
 	w.wantState("a", treasury.Paid)
 	w.wantPaid(l)
 
-	if _, err := treasury.PayoutProposal(list("", 60_000), nil); !errors.Is(err, treasury.ErrMalformed) {
+	if _, err := treasury.PayoutProposal(list("", 60_000), nil, false); !errors.Is(err, treasury.ErrMalformed) {
 		t.Errorf("PayoutProposal without a payout ID: error %v, want %v", err, treasury.ErrMalformed)
 	}
 }
@@ -134,7 +134,7 @@ func TestListsThatCannotBePaidAreRefused(t *testing.T) {
 		}
 	}
 
-	if _, err := treasury.PayoutProposal(dust, make([]byte, treasury.MaxContext+1)); err == nil {
+	if _, err := treasury.PayoutProposal(dust, make([]byte, treasury.MaxContext+1), false); err == nil {
 		t.Error("PayoutProposal accepted an oversized context")
 	}
 }
