@@ -216,7 +216,8 @@ func (c *Cluster) Sync() {
 }
 
 // AwaitBroadcast waits until the federation has unconfirmed payments and the latest transaction for each one has
-// reached the mining node. It returns those transactions, which will be included in the next block.
+// reached the mining node. It returns those transactions, which will be included in the next block. A
+// batched order has no payment until you mine a block.
 //
 // Experimental: this may change along with package funds.
 func (c *Cluster) AwaitBroadcast() []*wire.MsgTx {
@@ -271,7 +272,9 @@ func (c *Cluster) Pay(order funds.PayoutOrder) funds.Payout {
 		if payout.State != funds.PayoutQueued && payout.State != funds.PayoutPaying {
 			return payout
 		}
-		c.AwaitBroadcast()
+		if !slices.ContainsFunc(payout.Waits, func(w frostfed.Wait) bool { return w.Reason == "batch" }) {
+			c.AwaitBroadcast()
+		}
 		c.Mine(1)
 	}
 }

@@ -42,6 +42,25 @@ func TestAReversalKeepsItsNegativeAmounts(t *testing.T) {
 	}
 }
 
+func TestEachReceiptHasItsOwnLine(t *testing.T) {
+	entry := &pb.LedgerEntry{Number: 3, Kind: pb.LedgerEntry_KIND_PAYOUT, OutSat: 3000, FeeSat: 900, Txid: "ab"}
+	entry.Receipts = []*pb.Receipt{
+		{Address: "first", AmountSat: 1000, Outpoint: "ab:2", FeeSat: 91},
+		{Address: "second", AmountSat: 2000, Outpoint: "ab:0", FeeSat: 90},
+	}
+
+	_, got, _ := strings.Cut(write(t, entry), "\n")
+
+	const want = "3,,0,,payout,0.00000000,0.00001000,0.00000091,,,first,ab,,false,ab:2\n" +
+		"3,,0,,payout,0.00000000,0.00002000,0.00000090,,,second,ab,,false,ab:0\n"
+	if got != want {
+		t.Errorf("the lines are\n%s\nwant\n%s", got, want)
+	}
+	if got := ledgercsv.FeeShare(entry); got != 181 {
+		t.Errorf("FeeShare = %d, want 181", got)
+	}
+}
+
 func TestNoMemberCanPutAFormulaIntoTheLedger(t *testing.T) {
 	for text, want := range map[string]string{
 		"=1+1": "'=1+1", "+1": "'+1", "-1": "'-1", "@SUM(A1)": "'@SUM(A1)", "  =1": "  '=1", "a;=1": "a;'=1",

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
-// These tests pin behavior that version 2 has, and that a version with batching must keep.
+// These tests check that batching and the records of cold payouts don't slow down the payouts that don't use them.
 
 func (w *world) orders(name string, count int) {
 	for i := range count {
