@@ -238,6 +238,9 @@ func (b *bank) testLedger(t *testing.T) {
 	if standing := read(&pb.ListLedgerEntriesRequest{HideReversed: true}); len(standing) != len(all)-2 {
 		t.Errorf("%d of %d entries stand, want all but the deposit and its reversal", len(standing), len(all))
 	}
+	for _, e := range all {
+		e.Receipts = nil // The stream leaves these out.
+	}
 	resumed := rpctest.Call(t, b.one.StreamLedger, &pb.StreamLedgerRequest{AfterNumber: 4})
 	if !resumed.Receive() || !resumed.Msg().CaughtUp || !slices.EqualFunc(resumed.Msg().LedgerEntries, all[4:], equal) {
 		t.Errorf("the stream after entry 4 = {%v}, %v; want %v", resumed.Msg(), resumed.Err(), all[4:])

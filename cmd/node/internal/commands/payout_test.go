@@ -107,7 +107,8 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	dave.run("wallet history", cli.ExitOK, `deposit +1.00000000 +- +- .*=shop`,
 		`payout +- +0.25010000 +0.0\d+ .*week 47`,
 		`^in 1.00000000 - out 0.25010000 - fees \S+ = `+balance)
-	dave.run("wallet history --csv", cli.ExitOK, `,deposit,1.00000000,.*,'=shop,`, ",week 47,,,"+txid)
+	dave.run("wallet history --csv", cli.ExitOK, `,deposit,1.00000000,.*,'=shop,`,
+		",0.25000000,.*,week 47,,"+firstPayee+","+txid, ",0.00010000,.*,week 47,,"+secondPayee+","+txid)
 	dave.run("wallet descriptor", cli.ExitOK, `^tr\(`)
 	dave.wantJSON("status", "wallet balance", "wallet address --list", "wallet utxos", "wallet history",
 		"wallet limits", "wallet descriptor", "wallet address", "payout list --all", `payout show "week 47"`, create,
