@@ -2,6 +2,7 @@ package poolstate_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -195,4 +196,88 @@ func TestApprovedPaydayReleasesNoOtherCarry(t *testing.T) {
 	w.mine(2)
 	w.wantPaid("bob", btc, 1)
 	w.wantExactAccounts()
+}
+
+// wantCountedOnce checks that every member counts amount against its daily limit, give or take fees.
+func (w *world) wantCountedOnce(when string, amount bitcoin.Sat) {
+	w.t.Helper()
+	for _, m := range w.Members {
+		if used := m.App.policy.Used(); used < amount || used > amount+10_000 {
+			w.t.Errorf("%s: %v counts %v, want %v plus fees", when, m, used, amount)
+		}
+	}
+}
+
+// TestCanceledPaydayCountsForSixBlocks checks rules policy-3 and pool-21.
+func TestCanceledPaydayCountsForSixBlocks(t *testing.T) {
+	for _, isUndone := range []bool{false, true} {
+		t.Run(fmt.Sprint("undone: ", isUndone), func(t *testing.T) {
+			w := newWorld(t, setup{founders: 2, limits: policy.Limits{Daily: 3 * btc}})
+			w.reward(btc, weights{"alice": 1})
+			w.skip(99)
+			original := w.market.Mempool()[0]
+
+			w.MustDecide(wallet.Name, wallet.CancelProposal(w.payments()[0].ID))
+			w.sync()
+			w.wantCountedOnce("before the cancellation confirms", btc)
+			w.mine(1)
+			w.wantCountedOnce("after one block", btc)
+			w.Members[0].Restart()
+			w.mine(wallet.DepositDepth - 2)
+			w.wantCountedOnce("after five blocks and a restart", btc)
+
+			if isUndone {
+				w.reorg(wallet.DepositDepth-1, original)
+				w.wantCountedOnce("after the reorg", btc)
+				w.mine(1)
+				w.wantPaid("alice", btc, 1)
+				w.wantCountedOnce("once it's paid", btc)
+			} else {
+				w.mine(1)
+				w.wantCountedOnce("after six blocks", 0)
+			}
+		})
+	}
+}
+
+// TestReorganizedPaydayCountsOnce checks rule policy-3. The payment of a batch output stays open after a reorg removes
+// its fan-out, even if another version of the fan-out confirms.
+func TestReorganizedPaydayCountsOnce(t *testing.T) {
+	bump := func(id wallet.PaymentID) []byte { return wallet.BumpProposal(id, bitcoin.PerVByte(10)) }
+	cases := map[string]struct {
+		replace  func(wallet.PaymentID) []byte
+		inTheEnd bitcoin.Sat
+	}{
+		"unchanged": {inTheEnd: btc},
+		"bumped":    {replace: bump, inTheEnd: btc},
+		"canceled":  {replace: wallet.CancelProposal},
+	}
+
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, setup{founders: 2, limits: policy.Limits{Daily: 3 * btc}})
+			w.reward(btc, weights{"alice": 1})
+			w.skip(99)
+			id := w.payments()[0].ID
+			original := w.market.Mempool()[0]
+			w.mine(2)
+
+			w.reorg(2)
+			w.wantCountedOnce("after the reorg", btc)
+			if c.replace != nil {
+				w.MustDecide(wallet.Name, c.replace(id))
+				w.market.Evict(original.TxHash()) // Its child would outbid the replacement.
+				w.market.MineEmpty(1)
+				w.sync()
+			}
+			for depth := 1; depth < wallet.DepositDepth; depth++ {
+				w.mine(1)
+				w.wantCountedOnce(fmt.Sprint("at depth ", depth), btc)
+			}
+			w.mine(1)
+			w.wantCountedOnce("at depth 6", c.inTheEnd)
+			w.skip(wallet.FinalDepth)
+			w.wantCountedOnce("once it's final", c.inTheEnd)
+		})
+	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -106,10 +107,38 @@ func (s *state) relaxBackoff() {
 	s.backoff.Payee = min(2*s.backoff.Payee, bitcoin.MaxMoney)
 }
 
+// Queued returns what to add to the wallet's outflow so that each approved payday counts once against the daily limit.
+// It can be negative. A canceled payday counts while a shallow reorg could still pay it (spec policy-3).
+func (m *Module) Queued() bitcoin.Sat {
+	total := m.queued
+	for p := range m.wallet.Payments() {
+		switch {
+		case p.Owner != Name:
+		case p.State != wallet.Confirmed && m.isDetachedBatch(p):
+			total -= p.Newest().Inputs[0].Value
+		case p.State == wallet.Confirmed && p.Mined().Cancels && m.wallet.CountsOriginal(p):
+			canceled, _ := m.payday(noteOf(p.Mined()).payday) // A payday is kept while its payment is open.
+			total += canceled.amount
+		}
+	}
+	return total
+}
+
+// isDetachedBatch reports whether p spends a batch output that a reorg removed, of a payday that's already accounted
+// for by the state of its fan-out.
+func (m *Module) isDetachedBatch(p wallet.Payment) bool {
+	n := noteOf(p.Newest())
+	decided, _ := m.payday(n.payday) // An unknown payday has no payment.
+	parent, isOpen := m.wallet.Payment(decided.payment)
+	isAttached := parent.State == wallet.Confirmed && parent.Mined().TxID == p.Conflict.Hash
+	isAccountedFor := parent.State != wallet.Conflicted || m.version >= version2 // see payBatches
+	return n.kind == batch && isOpen && !isAttached && isAccountedFor
+}
+
 // limitOps returns a direct operation announcing this member's limit, unless the state already has it.
 func (r *Reactor) limitOps(self module.MemberID) [][]byte {
 	m := r.state
-	total, payee := r.cfg.Policy.Allowance(func() bitcoin.Sat { return m.wallet.OutflowOf(Name) + m.queued })
+	total, payee := r.cfg.Policy.Allowance(func() bitcoin.Sat { return m.wallet.OutflowOf(Name) + m.Queued() })
 	own := limitOp{Total: total, Payee: payee}
 	if own != m.limitOf(self) {
 		return [][]byte{encode(&own)}

@@ -135,6 +135,3 @@ func (m *Module) Payees(proposal module.ProposalID) pool.BalanceTable {
 	p, _ := m.payday(proposal) // An unknown payday yields the empty table.
 	return m.tables.get(p.payees)
 }
-
-// Queued returns the amount that approved paydays owe to miners but the wallet hasn't started paying yet.
-func (m *Module) Queued() bitcoin.Sat { return m.queued }
