@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -20,6 +21,8 @@ type voter struct {
 	policy    *policy.Reactor
 	wallet    world // used only as the Wallet and the Guard
 	proposals []*module.OpenProposal
+
+	lastCommand protocols.Time
 }
 
 func newVoter(t *testing.T, limits policy.Limits) *voter {
@@ -28,7 +31,8 @@ func newVoter(t *testing.T, limits policy.Limits) *voter {
 	return v
 }
 
-func (v *voter) Self() module.MemberID { return "alice" }
+func (v *voter) Self() module.MemberID       { return "alice" }
+func (v *voter) LastCommand() protocols.Time { return v.lastCommand }
 
 func (v *voter) Proposals() []module.OpenProposal {
 	var proposals []module.OpenProposal
@@ -132,6 +136,29 @@ func TestPauseDelaysAnUnsentVote(t *testing.T) {
 	v.wantReview(v.propose(401), module.ErrUndecided)
 	v.wantReview(approved, nil)
 	v.wantUsed(600)
+}
+
+// TestVoteFromBeforeARestartStillCounts checks rule policy-3 when a vote only reaches the log after its member has
+// restarted and reviewed another spend.
+func TestVoteFromBeforeARestartStillCounts(t *testing.T) {
+	limits := policy.Limits{Daily: 1000}
+	v := newVoter(t, limits)
+	older, newer := v.propose(600), v.propose(600)
+	v.wantReview(newer, nil)
+
+	v.restart(limits)
+	v.lastCommand = protocols.Never
+	v.wantReview(older, module.ErrUndecided)
+	v.wantReview(newer, module.ErrUndecided)
+
+	v.commitYes(newer)
+	v.lastCommand = 0
+	v.wantReview(older, module.ErrUndecided)
+	v.wantUsed(600)
+	v.wantRetractions(newer.ID)
+
+	v.commitRetraction(newer)
+	v.wantReview(older, nil)
 }
 
 // TestRejectionFreesTheRoomOfAnUnsentVote checks rule policy-3 when the operator's no vote overtakes the policy's yes.
