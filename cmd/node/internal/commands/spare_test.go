@@ -122,7 +122,7 @@ func TestPreviewsAndStatusOfAnUnpaidSpare(t *testing.T) {
 	together(all, "member admit --spare --yes --wait "+card, "its operator must pay the deposit")
 
 	policy := []string{"validator:? +NONE", `spend limits:? +0\.50000000 BTC per 144 blocks; exempt cold addresses: 1`}
-	alice.run("wallet limits", cli.ExitOK, "^cold address +"+firstPayee)
+	alice.run("wallet limits", cli.ExitOK, "^cold address +"+firstPayee, `of the 2 .* at most 0\.50000000 BTC`)
 	erin.until("status", "no confirmed deposit for erin").want(t, cli.ExitNotReady, policy...)
 	for _, line := range policy {
 		erin.until("doctor", line)
