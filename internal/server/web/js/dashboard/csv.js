@@ -26,28 +26,31 @@ function btc(sat) {
 
 const kind = e => e.kind.replace('KIND_', '').toLowerCase();
 
-const cells = e => [
+/** Returns an entry's receipts or, if it has none, the entry's own values in the same form. */
+export const lines = e => e.receipts.length ? e.receipts : [{ ...e, amountSat: e.outSat }];
+
+const cells = (e, line) => [
   e.number,
   e.blockTime?.replace(/\.\d+/, '') ?? '', // in whole seconds
   String(e.height),
   text(e.account),
   text(kind(e)),
   btc(e.inSat),
-  btc(e.outSat),
-  btc(e.feeSat),
+  btc(line.amountSat),
+  btc(line.feeSat),
   text(e.reference),
   text(e.label),
-  e.address,
+  line.address,
   e.txid,
   text(e.approvers.map(m => m.displayName).join(' ')),
   String(e.reversal),
-  e.outpoint,
+  line.outpoint,
 ];
 
 /** Quotes the same cells as Go's encoding/csv. */
 const quote = cell => /[,"]|^\p{Zs}|^\\\.$/u.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell;
 
 export function ledgerCSV(entries) {
-  const rows = [HEADER, ...entries.map(cells)];
+  const rows = [HEADER, ...entries.flatMap(e => lines(e).map(line => cells(e, line)))];
   return rows.map(row => row.map(quote).join(',') + '\n').join('');
 }

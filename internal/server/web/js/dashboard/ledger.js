@@ -4,15 +4,16 @@ import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital, dateTime, int, sentence, short } from '../format.js';
 import { fundsService } from '../api.js';
 import { state } from './state.js';
-import { badge, enumText, moreButton, quoted, shownRows, who } from './parts.js';
+import { badge, enumText, moreButton, quoted, shownRows, sum, who } from './parts.js';
 import { closeButton, show } from './dialog.js';
 import { ACCOUNTS } from './wallet.js';
-import { ledgerCSV } from './csv.js';
+import { ledgerCSV, lines } from './csv.js';
 import { noneKnown, outOfDateNote } from './outofdate.js';
 
 function row(e) {
   const kind = enumText(e.kind);
   const name = e.reference || e.label;
+  const fee = sum(lines(e).map(line => line.feeSat)); // e.feeSat puts a batch's whole fee on its first payout
   const cell = (column, amount, tone = '') => Number(amount)
     ? html`<td data-column=${column} class=${e.reversal ? '' : tone}>${btc(amount, false)}</td>`
     : html`<td data-column=${column} class="empty"></td>`;
@@ -26,7 +27,7 @@ function row(e) {
       <small>${e.blockTime ? `${dateTime(e.blockTime)}, ` : ''}block ${int(e.height)}
         ${e.txid ? html`· ${short(e.txid, 8, 4)}` : ''}</small>
       ${e.approvers.length ? html`<small>Approved by ${who(e.approvers)}</small>` : ''}</th>
-    ${cell('In', e.inSat, 'good')}${cell('Out', e.outSat)}${cell('Fee', e.feeSat, 'soft')}</tr>`;
+    ${cell('In', e.inSat, 'good')}${cell('Out', e.outSat)}${cell('Fee', fee, 'soft')}</tr>`;
 }
 
 async function download() {

@@ -50,7 +50,7 @@ function inListOrder(order, text) {
 }
 
 /** Opens the payout form. kind is 'address' or 'list'. */
-export const newPayout = kind => edit({ kind, payoutId: '', text: '', address: '', amount: '' });
+export const newPayout = kind => edit({ kind, payoutId: '', text: '', address: '', amount: '', batch: false });
 
 /** Asks for the payees. draft preserves the input when the operator goes back from the review step. */
 function edit(draft) {
@@ -99,7 +99,7 @@ function edit(draft) {
       }
 
       if (!problems.length) {
-        const createPayout = { payoutId, order };
+        const createPayout = { payoutId, order: { ...order, batch: draft.batch } };
         const standing = await loadStanding(createPayout);
         // The operator may have closed the form during the calls.
         const isStillOpen = isShown(view);
@@ -136,6 +136,9 @@ function edit(draft) {
 
   const view = () => html`
     ${isList ? listFields() : addressFields()}
+    <label class="choice"><input id="payout-batch" type="checkbox" .checked=${draft.batch}
+      @change=${e => draft.batch = e.target.checked}>
+      Batch: wait for the next block, and share a transaction with other payouts</label>
     ${problems.length ? html`<div class="note bad-box" role="alert"><h3>Nothing was proposed</h3>
       <ul>${problems.map(p => html`<li>${p.line ? html`<b>Line ${p.line}:</b>` : ''} ${foreign(sentence(p.description))}
         ${p.hint ? html`<span class="soft">${sentence(p.hint)}</span>` : ''}</li>`)}</ul></div>` : ''}
@@ -158,7 +161,7 @@ async function loadStanding(createPayout, previous) {
 }
 
 /** Explains why the list can't be proposed or doesn't need to be. Returns undefined otherwise. */
-function obstacle({ checked, proposal }) {
+function obstacle({ checked, proposal }, { batch }) {
   if (checked.outcome === 'OUTCOME_ACCEPTED') {
     return obstacleNote('The members already approved this list',
       `Its state is “${enumText(checked.payout.state)}”. It won’t be paid again.`);
@@ -168,8 +171,8 @@ function obstacle({ checked, proposal }) {
     return html`<div class="note bad-box" role="alert"><h3>${heading}</h3>
       <p>${foreign(sentence(checked.refusal))}</p><p>${sentence(checked.refusalInfo.hint)}</p>
       ${OVERRIDABLE.test(checked.refusalInfo.reason) ? html`<p>This form can’t override the refusal. Propose the payout
-        with <code>frostfed payout create --override</code>; the others can then use “Approve anyway”.</p>` : ''}
-      </div>`;
+        with <code>frostfed payout create --override${batch ? ' --batch' : ''}</code>; the others can then use
+        “Approve anyway”.</p>` : ''}</div>`;
   }
   if (!proposal) return;
 
@@ -223,7 +226,7 @@ function review(draft, createPayout, standing) {
   // The dialog opens scrolled to its buttons, so the rows go first, where they can't hide the rest.
   function describe(shown) {
     const { checked, proposal, rivals } = shown;
-    const blocked = obstacle(shown);
+    const blocked = obstacle(shown, order);
     let verb = proposal ? 'Approve' : 'Propose and approve';
     if (!votes) verb = proposal ? undefined : 'Propose';
 
@@ -233,6 +236,7 @@ function review(draft, createPayout, standing) {
         ${facts(
           ['Payout ID', foreign(payoutId)],
           ['Amount', orderAmount(order)],
+          order.batch && ['Batch', 'it waits for the next block, to share a transaction with other payouts'],
           !blocked && Number(checked.feeSat) &&
             ['Fee', html`about ${btc(checked.feeSat)} initially, paid by the federation`])}
         ${checked.conflicts.map(conflict)}

@@ -58,10 +58,13 @@ export const scrolling = (label, table) =>
 export const whole = (label, table) =>
   html`<div class="rows whole" tabindex="0" role="group" aria-label=${label}>${table}</div>`;
 
-/** Lists all payees with their full addresses, because an attacker can match both ends of a shortened one. */
+const receiptNote = r => html`<small>Output ${mono(r.outpoint)}<br>Share of the fee: ${btc(r.feeSat)}</small>`;
+
+/** Lists payees or receipts with their full addresses, because an attacker can match both ends of a shortened one. */
 export const payeeTable = (label, payees, restAddress) => whole(label, html`<table class="table">
   <thead><tr><th scope="col">Address</th><th scope="col">BTC</th></tr></thead>
-  <tbody>${payees.map(p => html`<tr><th scope="row">${mono(p.address)}</th><td>${btc(p.amountSat, false)}</td></tr>`)}
+  <tbody>${payees.map(p => html`<tr><th scope="row">${mono(p.address)}${p.outpoint ? receiptNote(p) : ''}</th>
+      <td>${btc(p.amountSat, false)}</td></tr>`)}
     ${restAddress ? html`<tr><th scope="row">${mono(restAddress)}</th><td class="warn">the rest</td></tr>` : ''}
   </tbody></table>`);
 

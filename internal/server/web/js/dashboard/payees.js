@@ -1,4 +1,4 @@
-// The dialog that shows a payout's payees and transactions.
+// The dialog that shows a payout's payees, transactions and receipts.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural, sentence } from '../format.js';
 import { call, fundsService } from '../api.js';
@@ -12,8 +12,8 @@ const TONES = { STATE_QUEUED: 'act', STATE_PAYING: 'act', STATE_CONFIRMED: 'good
 export const payoutBadge = state => badge(enumText(state), TONES[state]);
 
 /**
- * Returns the payout with its order, or with the reason why the order is missing. A payout drops its order once it's
- * final. After that, only its proposal has the order, until the node prunes the proposal.
+ * Returns the payout with its order, or with the reason why the order is missing. A payout that ended before version 3
+ * of the treasury dropped its order. Only its proposal has it, until the node prunes the proposal.
  */
 async function load(name) {
   const payout = await fundsService.call('GetPayout', { name });
@@ -38,16 +38,17 @@ function rowTable(label, { payees = [], restAddress }, includes) {
 
 const contains = (part, row) => part.firstRow <= row && row < part.firstRow + part.rowCount;
 
-function partView(part, order) {
+function partView(part, order, receipts) {
   const hasTransaction = part.txid && part.state !== 'STATE_CANCELED';
   const label = `Payees from row ${part.firstRow + 1}`;
+  const paid = receipts.filter(r => contains(part, r.row));
   return html`<div class="part">
     <p>${isMined(part) ? '' : payoutBadge(part.state)} ${nodeBadge(part)}
       ${btc(part.amountSat)} to ${plural(part.rowCount, 'address', 'addresses')}</p>
     ${hasTransaction ? facts(['Transaction', mono(part.txid)], part.height && ['Block', int(part.height)]) : ''}
     ${part.nodeConfirmation?.description
       ? html`<p>${foreign(sentence(part.nodeConfirmation.description))}</p>` : ''}
-    ${order ? rowTable(label, order, row => contains(part, row)) : ''}</div>`;
+    ${paid.length ? payeeTable(label, paid) : order && rowTable(label, order, row => contains(part, row))}</div>`;
 }
 
 function details({ payout, order, missing }) {
@@ -59,7 +60,7 @@ function details({ payout, order, missing }) {
     ${missing ? html`<p class="note" role="status">${missing}
       ${hasTransactions ? 'Look up the transactions below to see who was paid.' : ''}</p>` : ''}
     ${payout.outcome === 'OUTCOME_ACCEPTED' ? '' : html`<p>${sentence(payout.outcomeDescription)}</p>`}
-    ${payout.parts.map(part => partView(part, order))}
+    ${payout.parts.map(part => partView(part, order, payout.receipts))}
     ${unsent ? html`<div class="part"><p>${payoutBadge(unsentState)}</p>${unsent}</div>` : ''}`;
 }
 
