@@ -59,6 +59,10 @@ type submission struct {
 	// isRacing is true if the transaction cancels the payment or drops payees, so it has to beat the original.
 	isRacing bool
 
+	// isShared is true if the transaction pays several payouts. blame starts as the previous submission's.
+	isShared bool
+	blame    blame
+
 	// isTried is false if the job skipped this submission. Otherwise, refusal is set if the node rejected the
 	// transaction, and failure is set if we don't know whether it did.
 	isTried bool
@@ -121,6 +125,8 @@ func (r *Reactor) startBroadcast(now protocols.Time, fx *module.Effects, unconfi
 			txid:     p.Attempts[progress.signed].TxID,
 			tx:       r.assemble(p, progress.signed),
 			isRacing: p.isOriginalRevoked(),
+			isShared: len(r.module.payouts(p, p.Attempts[progress.signed])) > 1,
+			blame:    progress.blame,
 		}
 		if s.isRacing && progress.isUrgent {
 			r.backoff.delay = 0 // If it fails, it shouldn't inherit a long delay from earlier failures.
@@ -181,6 +187,10 @@ func submit(node Node, batch []submission) []submission {
 		}
 		s.refusal = err
 	}
+
+	for i, s := range batch { // This comes last, so that it doesn't delay the transactions.
+		batch[i].blame = findBlame(node, s)
+	}
 	return batch
 }
 
@@ -235,6 +245,7 @@ func (r *Reactor) recordSubmissions(now protocols.Time, batch []submission) []mo
 		}
 
 		prog.failure = failure{}
+		prog.blame = s.blame
 		if r.isLeftToOthers(s) {
 			prog.Broadcast = Broadcast{Sent: prog.Accepted, Accepted: prog.Accepted}
 			continue

@@ -54,6 +54,9 @@ type Owner interface {
 type PayoutNamer interface {
 	// Payouts names each payout that an attempt pays, such as `payout "week-47"`. It must not change any state.
 	Payouts(a Attempt) []string
+
+	// PayoutOf returns the ID of an uncanceled payout for which the attempt pays payee. It must not change any state.
+	PayoutOf(a Attempt, payee bitcoin.Payee) (id string, ok bool)
 }
 
 // A DepositNamer is an Owner that knows whose deposits an address receives.
