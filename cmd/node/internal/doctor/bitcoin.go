@@ -2,11 +2,16 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/internal/member"
 )
 
 // checkBitcoin queries the configured Bitcoin node.
@@ -44,11 +49,15 @@ func (dc *doctorContext) checkBitcoin(ctx context.Context) []Check {
 		wallet, _ = dc.Member.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{}) // ratePinning handles nil
 	}
 
-	return []Check{
+	checks := []Check{
 		rateTip(tip, policy, dc.config.Network == "regtest"),
 		rateEstimate(policy),
 		ratePinning(policy, wallet),
 	}
+	if slices.Contains(dc.config.Policy.Allow, member.AllowBatch) {
+		checks = append(checks, checkFilters(ctx, backend))
+	}
+	return checks
 }
 
 // rateTip reports the node's height without calling it synced, because a stuck node can look synced for hours.
@@ -87,7 +96,8 @@ func ratePinning(policy chain.RelayPolicy, wallet *pb.WalletStatus) Check {
 	isKnown := wallet.GetFeeRateSatPerKvb() != 0
 	switch {
 	case isKnown && !wallet.UsesTruc:
-		return warning(name, "too few members' nodes enforce TRUC, so a payee can delay a payment",
+		return warning(name,
+			"too few members' nodes enforce TRUC, so a payee can delay a payment, and no order is held for a batch",
 			"more than a third of the operators must run "+node)
 	case !policy.EnforcesTRUC:
 		return warning(name, "this node doesn't enforce TRUC, which prevents payees from delaying payments",
@@ -96,4 +106,23 @@ func ratePinning(policy chain.RelayPolicy, wallet *pb.WalletStatus) Check {
 		return skipped(name, "this node enforces TRUC, but the other members' support is unknown")
 	}
 	return ok(name, "enough members' nodes enforce TRUC")
+}
+
+// checkFilters tests a payment to a valid address that Knots mistakes for token data, since no RPC reports corepolicy.
+// Nodes check a transaction's outputs before they notice that its input doesn't exist.
+func checkFilters(ctx context.Context, backend chain.Backend) Check {
+	const name = "address filters"
+	probe := wire.NewMsgTx(2)
+	probe.AddTxIn(wire.NewTxIn(&wire.OutPoint{Hash: [32]byte{1}}, nil, nil))
+	probe.AddTxOut(wire.NewTxOut(100_000, append([]byte("\x00\x20\x00\x1estamp:"), make([]byte, 24)...)))
+
+	answer := backend.Test(ctx, probe)
+	switch rejected, isRejected := errors.AsType[*chain.RejectedError](answer); {
+	case isRejected && rejected.Kind == chain.RejectMissingInputs:
+		return ok(name, "the node doesn't use Knots' token filter")
+	case isRejected && rejected.Kind == chain.RejectNonstandard:
+		return warning(name, "the node refuses a valid address ("+rejected.Reason+"), so one payee can block a batch",
+			"for Knots, set corepolicy=1 in bitcoin.conf, remove stricter settings like rejecttokens, and restart it")
+	}
+	return skipped(name, fmt.Sprint("the node's answer was inconclusive: ", answer))
 }
