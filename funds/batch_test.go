@@ -143,7 +143,7 @@ func TestBumpRefusesBadRates(t *testing.T) {
 	wantError(t, "Bump of an unknown ID", wallet.Bump(ctx, "b", bitcoin.PerVByte(30)), funds.ErrUnknownPayout)
 }
 
-// TestUnbatchedOrdersDoNotWaitForABlock follows the documentation of Pay and AwaitBroadcast, as an application's test would.
+// TestUnbatchedOrdersDoNotWaitForABlock follows the documentation of Pay and AwaitBroadcast.
 func TestUnbatchedOrdersDoNotWaitForABlock(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())
 	for range 4 {

@@ -1341,7 +1341,7 @@ type CheckPayoutResponse struct {
 	Payees []*Payee `protobuf:"bytes,1,rep,name=payees,proto3" json:"payees,omitempty"`
 	// The sum of those outputs, in satoshis.
 	AmountSat int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
-	// The estimated fee if the payout were sent now, in satoshis. Fee bumps can raise it.
+	// The estimated fee if the payout were sent now, in satoshis. Fee bumps can raise it, and a batch lowers it.
 	FeeSat int64 `protobuf:"varint,3,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	// How many more satoshis the treasury would need to pay this order after all queued payouts, or 0. An order that
 	// exceeds the available funds can still be approved, and will then wait for funds.

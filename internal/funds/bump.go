@@ -31,7 +31,7 @@ func (ps Payouts) Bump(ctx context.Context, id string, rate bitcoin.SatPerKWU) e
 	return nil
 }
 
-// bumpPayment returns nil once a payment has confirmed or pays the rate, even if that wasn't through this member's vote.
+// bumpPayment returns nil once a payment has confirmed or pays the rate, even without this member's vote.
 func (f *Funds) bumpPayment(ctx context.Context, id wallet.PaymentID, rate bitcoin.SatPerKWU) error {
 	isDone := func(lc loopContext) (bool, error) {
 		p, isOpen := lc.Bitcoin.Wallet.Payment(id)

@@ -160,13 +160,15 @@ func TestPayoutIsPossibleWhileACallWaitsForQuota(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		alice := b.nodes[0]
 		padding := make([]byte, treasury.MaxContext)
-		order := func(id string) []byte { return must.Get(treasury.PayoutProposal(b.list(id, 100_000), padding, false)) }
+		order := func(id string) []byte {
+			return must.Get(treasury.PayoutProposal(b.list(id, 100_000), padding, false))
+		}
 		for i := range replica.MaxOpenBytes / len(order("0000")) {
 			b.open(alice, treasury.Name, order(fmt.Sprintf("%04d", i)))
 		}
 
 		ctx, cancel := context.WithCancel(b.context())
-		go func() { _, _ = alice.Payouts().Pay(ctx, b.list("rent", 100_000), padding, false) }() // It's only ever canceled.
+		go func() { _, _ = alice.Payouts().Pay(ctx, b.list("rent", 100_000), padding, false) }() // It only gets canceled.
 		b.settle()
 		if _, err := alice.Payouts().Find(b.context(), "rent"); !errors.Is(err, ErrPayoutPossible) {
 			t.Errorf("Find during the call = %v, want %v", err, ErrPayoutPossible)

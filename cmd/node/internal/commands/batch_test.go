@@ -40,5 +40,6 @@ func TestBatchingIsRefusedByDefault(t *testing.T) {
 	t.Parallel()
 	alice := terminalsOf(t, newCluster(t, 2, frostfedtest.WithBitcoin()))[0]
 
-	alice.run("payout create --id a --batch --amount 50000sat --to "+firstPayee, cli.ExitRefused, "hint: .*policy.allow")
+	alice.run("payout create --id a --batch --amount 50000sat --to "+firstPayee, cli.ExitRefused,
+		"policy.allow", "hint: .*without batching")
 }

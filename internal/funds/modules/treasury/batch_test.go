@@ -38,7 +38,8 @@ func TestOnlyBatchedPayoutsWait(t *testing.T) {
 	for _, l := range lists {
 		w.wantPaid(l)
 	}
-	if size := w.payment("order 0").Mined().Weight().VBytes(); size > 430 || w.payment("order 9").ID != w.payment("order 0").ID {
+	first := w.payment("order 0")
+	if size := first.Mined().Weight().VBytes(); size > 430 || w.payment("order 9").ID != first.ID {
 		t.Errorf("the ten orders don't share one payment of about 420 vB: the first has %d", size)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // prepareList validates a payout list (spec treasury-1).
 func (m *Module) prepareList(motion module.Motion, proposal *decodedProposal) (effect, error) {
 	if proposal.Batch && m.version < 3 {
-		return nil, fmt.Errorf("%w: batching needs version 3", ErrVersion)
+		return nil, fmt.Errorf("%w: batching needs version 3, so repeat the order without it", ErrVersion)
 	}
 	if err := m.checkPayoutID(proposal); err != nil {
 		return nil, err

@@ -114,14 +114,13 @@ func TestKeepsCancellationAheadOfAChild(t *testing.T) {
 				}
 			}
 			w.cancel("bad")
-			t.Logf("%d vB, fee %v, then %v", original.Weight().VBytes(), original.Fee(), w.payment("bad").Newest().Fee())
 			w.step(3)
 			w.wantUnpaid(bad)
 		})
 	}
 }
 
-// TestKeepsOthersOutOfAPin logs how long other orders take after one payee's pin, as the market rate doubles.
+// TestKeepsOthersOutOfAPin checks that one payee's pin doesn't delay other orders, as the market rate doubles.
 func TestKeepsOthersOutOfAPin(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(repeat(btc, 20)...)
