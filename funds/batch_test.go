@@ -3,7 +3,9 @@ package funds_test
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"slices"
+	"sync"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -104,6 +106,42 @@ func TestReversedLedgerEntriesHaveNoReceipts(t *testing.T) {
 		counts = append(counts, len(e.Receipts))
 	}
 	wantEqual(t, "the receipts in the entry, its reversal and its repetition", fmt.Sprint(counts), "[0 0 1]")
+}
+
+// TestWaitersDoNotRecomputeReceipts covers an application that waits for each order to be final. The event loop checks
+// every waiter after every message. The test counts allocations, because timings are noisy, so it can't be parallel.
+func TestWaitersDoNotRecomputeReceipts(t *testing.T) {
+	const rows, waiters, queries = 250, 20, 50
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())
+	c.Fund(100_000_000)
+	long := funds.PayoutOrder{PayoutID: "long"}
+	for i := range rows {
+		long.Payees = append(long.Payees, funds.Payee{Address: addressOf(fmt.Sprint(i)), Amount: 50_000})
+	}
+	c.Pay(long)
+	wallet := funds.WalletOf(c.Member("member1"))
+	var started sync.WaitGroup
+	started.Add(waiters)
+	for range waiters {
+		noteStart := sync.OnceFunc(started.Done)
+		isFinal := func(p funds.Payout) bool {
+			noteStart()
+			return p.State == funds.PayoutPaid
+		}
+		go func() { _, _ = wallet.Await(t.Context(), "long", isFinal) }() // It fails when the test ends.
+	}
+	started.Wait()
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range queries {
+		wantError(t, "Payout", errorOf(wallet.Payout(t.Context(), "unknown")), funds.ErrUnknownPayout)
+	}
+	runtime.ReadMemStats(&after)
+
+	if perCheck := (after.TotalAlloc - before.TotalAlloc) / (waiters * queries); perCheck > 20_000 {
+		t.Errorf("checking one waiter allocates %d bytes, want at most 20,000", perCheck)
+	}
 }
 
 func TestBatchingNeedsTheMembersConsent(t *testing.T) {
