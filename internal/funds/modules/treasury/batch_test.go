@@ -69,3 +69,17 @@ func TestOneMemberCannotBatchAnOrder(t *testing.T) {
 		}
 	}
 }
+
+// TestSmallOrdersWaitForTheirBatch checks rules treasury-2 and treasury-3 for orders that are only worth a shared fee.
+func TestSmallOrdersWaitForTheirBatch(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	w.fund(btc)
+	w.setRate(10)
+	small := list("small", 2000)
+	w.MustDecide(treasury.Name, batched(small))
+	w.batch("order", 1)
+
+	w.wantWait("small", treasury.WaitBatch, "the next block")
+	w.step(2)
+	w.wantPaid(small)
+}
