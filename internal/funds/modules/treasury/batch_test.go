@@ -83,3 +83,30 @@ func TestSmallOrdersWaitForTheirBatch(t *testing.T) {
 	w.step(2)
 	w.wantPaid(small)
 }
+
+// TestPayeeAtTheNextKeyCannotBlockBumps checks rule treasury-4. Members know the next key before it's current, so
+// treasury-1 can't keep a faulty one from ordering a payment to its change addresses.
+func TestPayeeAtTheNextKeyCannotBlockBumps(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	w.fund(btc, btc)
+	w.Holds.KeyProofs = true
+	w.Rotate()
+	newest, _ := w.node().chain.NewestKey()
+	next := must.Get(bitcoin.NewKey(bitcoin.Regtest, bitcoin.PublicKey(newest.Public), newest.ChainCode))
+	var rows []bitcoin.Payee
+	for index := range uint32(treasury.ChangeAddresses) {
+		address := must.Get(next.Derive(bitcoin.Path{Branch: bitcoin.Change, Index: index}))
+		rows = append(rows, bitcoin.Payee{Script: address.Script, Amount: 1000})
+	}
+	w.MustDecide(treasury.Name, batched(must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "hostile", rows))))
+	honest := w.batch("order", 1)[0]
+	w.mine(1)
+
+	w.Holds.KeyProofs = false
+	w.Settle()
+	w.market.SetFeeRate(perVByte(8))
+	w.stepUntilConfirmed("order 0", 10)
+
+	w.wantPaid(honest)
+	w.wantReceipts(len(rows)+1, "hostile", "order 0")
+}

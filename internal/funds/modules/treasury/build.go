@@ -118,6 +118,13 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
+
+	// A payee can be a change address of a key that wasn't current when its list was accepted. If the change moved to
+	// or from that address, the wallet would see different payees and refuse every bump (spec treasury-4).
+	isChange := func(payee bitcoin.Payee) bool { return m.isChange(payee.Script) || p.Newest().IsChange(payee.Script) }
+	if m.version >= 3 && len(p.Newest().Change) > 0 && slices.ContainsFunc(b.payees, isChange) {
+		b.change = p.Newest().Change
+	}
 	if n.isSweep && m.canWait(p) {
 		cheapFee := consolidationRate.Fee(b.weight(oneChange))
 		return b.withChange(min(cheapFee, b.surplus()-bitcoin.P2TR.Dust()))
