@@ -144,3 +144,33 @@ func TestReceiptsAcrossTheUpgrade(t *testing.T) {
 	w.wantState("open", treasury.Paid)
 	w.wantReceipts(2, "final", "open")
 }
+
+// TestReceiptsOfRequeuedParts checks rules treasury-5 and treasury-14 when two abandoned parts of a batched order
+// return in one transaction. Each has its own ledger entry.
+func TestReceiptsOfRequeuedParts(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	w.Unchecked = true
+	deposit := w.fund(repeat(10_000, 190)...).TxHash()
+	l := list("a", 900_000, 900_000)
+	w.MustDecide(treasury.Name, batched(l))
+	w.mine(1)
+	abandoned := w.payout("a").Parts
+	w.reorg(w.market.Depth(deposit), w.market.DoubleSpend(deposit))
+	for _, part := range abandoned {
+		w.MustDecide(wallet.Name, wallet.AbandonProposal(part.Payment))
+	}
+
+	w.fund(btc)
+	w.mine(wallet.FinalDepth)
+
+	w.wantPaid(l)
+	entries := w.ledger(treasury.KindPayout)
+	if len(entries) != 2 || entries[0].TxID != entries[1].TxID {
+		t.Fatalf("the ledger has %+v, want two entries for one transaction", entries)
+	}
+	for i, r := range w.wantReceipts(2, "a") {
+		if want := fmt.Sprint(r.OutPoint.Hash, "/treasury/", r.Entry); entries[i].ID != want {
+			t.Errorf("row %d has the ledger entry %s, but its receipt names %s", r.Row, entries[i].ID, want)
+		}
+	}
+}
