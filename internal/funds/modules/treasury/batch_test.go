@@ -7,6 +7,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
+	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
@@ -84,29 +85,47 @@ func TestSmallOrdersWaitForTheirBatch(t *testing.T) {
 	w.wantPaid(small)
 }
 
-// TestPayeeAtTheNextKeyCannotBlockBumps checks rule treasury-4. Members know the next key before it's current, so
+// TestPayeeAtTheNextKeyIsNeverChange checks rule treasury-4. Members know the next key before it's current, so
 // treasury-1 can't keep a faulty one from ordering a payment to its change addresses.
-func TestPayeeAtTheNextKeyCannotBlockBumps(t *testing.T) {
-	w := newWorld(t, options{founders: 2})
-	w.fund(btc, btc)
-	w.Holds.KeyProofs = true
-	w.Rotate()
-	newest, _ := w.node().chain.NewestKey()
-	next := must.Get(bitcoin.NewKey(bitcoin.Regtest, bitcoin.PublicKey(newest.Public), newest.ChainCode))
-	var rows []bitcoin.Payee
-	for index := range uint32(treasury.ChangeAddresses) {
-		address := must.Get(next.Derive(bitcoin.Path{Branch: bitcoin.Change, Index: index}))
-		rows = append(rows, bitcoin.Payee{Script: address.Script, Amount: 1000})
+func TestPayeeAtTheNextKeyIsNeverChange(t *testing.T) {
+	for _, hasBegun := range []bool{false, true} {
+		t.Run(fmt.Sprint("begun before the key change: ", hasBegun), func(t *testing.T) {
+			w := newWorld(t, options{founders: 2})
+			w.fund(btc, btc)
+			w.Holds.KeyProofs = true
+			w.Rotate()
+			newest, _ := w.node().chain.NewestKey()
+			next := must.Get(bitcoin.NewKey(bitcoin.Regtest, bitcoin.PublicKey(newest.Public), newest.ChainCode))
+			var rows []bitcoin.Payee
+			for index := range uint32(treasury.ChangeAddresses) {
+				address := must.Get(next.Derive(bitcoin.Path{Branch: bitcoin.Change, Index: index}))
+				rows = append(rows, bitcoin.Payee{Script: address.Script, Amount: 1000})
+			}
+			w.MustDecide(treasury.Name, batched(must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "hostile", rows))))
+			honest := w.batch("order", 1)[0]
+			if hasBegun {
+				w.mine(1)
+			}
+
+			w.Holds.KeyProofs = false
+			w.Settle()
+			w.market.SetFeeRate(perVByte(8))
+			w.stepUntilConfirmed("order 0", 10)
+
+			w.wantPaid(honest)
+			w.wantReceipts(len(rows)+1, "hostile", "order 0")
+			for _, entry := range w.ledger(treasury.KindPayout) {
+				if want := w.payout(entry.Reference).Amount; entry.Out != want {
+					t.Errorf("the ledger paid %v for %q, want %v", entry.Out, entry.Reference, want)
+				}
+			}
+
+			// The change is still the treasury's to spend, even after the wallet has forgotten the payment.
+			w.mine(wallet.FinalDepth)
+			w.Members[0].Restart()
+			later := w.pay(list("later", 2*btc-1_000_000))
+			w.stepUntilConfirmed("later", 10)
+			w.wantPaid(later)
+		})
 	}
-	w.MustDecide(treasury.Name, batched(must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "hostile", rows))))
-	honest := w.batch("order", 1)[0]
-	w.mine(1)
-
-	w.Holds.KeyProofs = false
-	w.Settle()
-	w.market.SetFeeRate(perVByte(8))
-	w.stepUntilConfirmed("order 0", 10)
-
-	w.wantPaid(honest)
-	w.wantReceipts(len(rows)+1, "hostile", "order 0")
 }

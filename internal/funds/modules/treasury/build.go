@@ -59,16 +59,26 @@ func (m *Module) newBuilder(n note, inputs []wallet.Input, quote wallet.Quote) (
 		}
 	}
 
-	count := uint32(oneChange)
+	count := oneChange
 	if n.split {
 		count = splitChange
 	}
-	for i := range count {
-		watch, err := m.changeAddress((n.change + i) % ChangeAddresses)
+
+	// A payee can be a change address of a key that wasn't current when its list was accepted. The wallet would mistake
+	// its output for change, so skip that address, going past the usual ones if need be (spec treasury-4).
+	for i := uint32(0); len(b.change) < count; i++ {
+		index := i
+		if i < ChangeAddresses {
+			index = (n.change + i) % ChangeAddresses
+		}
+		watch, err := m.changeAddress(index)
 		if err != nil {
 			return nil, err
 		}
-		b.change = append(b.change, watch)
+		isPaid := func(payee bitcoin.Payee) bool { return bytes.Equal(payee.Script, watch.Script) }
+		if m.version < 3 || !slices.ContainsFunc(b.payees, isPaid) {
+			b.change = append(b.change, watch)
+		}
 	}
 	return b, nil
 }
@@ -117,13 +127,6 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	b, err := m.newBuilder(n, m.wallet.Remaining(p.Newest()), quote)
 	if err != nil {
 		return wallet.Attempt{}, err
-	}
-
-	// A payee can be a change address of a key that wasn't current when its list was accepted. If the change moved to
-	// or from that address, the wallet would see different payees and refuse every bump (spec treasury-4).
-	isChange := func(payee bitcoin.Payee) bool { return m.isChange(payee.Script) || p.Newest().IsChange(payee.Script) }
-	if m.version >= 3 && len(p.Newest().Change) > 0 && slices.ContainsFunc(b.payees, isChange) {
-		b.change = p.Newest().Change
 	}
 	if n.isSweep && m.canWait(p) {
 		cheapFee := consolidationRate.Fee(b.weight(oneChange))

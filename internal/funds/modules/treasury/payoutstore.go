@@ -19,7 +19,7 @@ var volumeSize = 448 << 10
 //
 // The snapshot lists the hash of every blob and is itself hashed after every entry. A blobmap keeps its blobs small to
 // make updates cheap, so it would need one hash for every few dozen payouts. Instead, final records are moved into
-// volumes, which are large write-once blobs. That way, a million payouts add about 12 kB to the snapshot.
+// volumes, which are large write-once blobs. That way, a million one-row payouts add about 16 kB to snapshots.
 type payoutStore struct {
 	// records contains the records that haven't been moved into a volume, keyed by number.
 	records *blobmap.Map[*payout]
