@@ -2,23 +2,27 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/btcsuite/btcd/wire/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/testutil/kit"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/internal/testutil/rpctest"
@@ -38,13 +42,19 @@ type hotWallet struct {
 	*frostfedtest.Cluster
 	t     *testing.T
 	flags []string
+	asked *sync.Map // the funds.Spend that a validator last saw for each payout ID
 }
 
 func newHotWallet(t *testing.T, books string) *hotWallet {
 	dir := must.Get(os.MkdirTemp(scratch, "books"))
+	asked := new(sync.Map)
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithDir(dir),
+		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Allow = []string{"batch"} }),
 		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
-			cfg.Validator = func(context.Context, funds.Spend) error { return nil }
+			cfg.Validator = func(_ context.Context, spend funds.Spend) error {
+				asked.Store(spend.Reference, spend)
+				return nil
+			}
 		}),
 		frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket, cfg.Listen = true, "127.0.0.1:0" }))
 
@@ -63,7 +73,7 @@ func newHotWallet(t *testing.T, books string) *hotWallet {
 		"../../examples/hotwallet/backend.py", "--db", books, "--api", strings.TrimPrefix(api, "https://"),
 		"--cert", filepath.Join(dir, "api.crt"), "--token-file", tokenFile,
 	}
-	return &hotWallet{Cluster: c, t: t, flags: flags}
+	return &hotWallet{Cluster: c, t: t, flags: flags, asked: asked}
 }
 
 func (w *hotWallet) address(label string) string {
@@ -87,10 +97,36 @@ func (w *hotWallet) want(command, input, pattern string) {
 // wantVerdict asks the validator about oldOrder, as this federation would.
 func (w *hotWallet) wantVerdict(pattern string) {
 	w.t.Helper()
-	const request = `{"kind": "spend", "spend": "payout", "federationId": "%v", "reference": "w1",
-		"outputs": [{"address": %q, "amountSat": 250000}]}`
-	federation := must.Get(w.Member("member1").Status(w.t.Context())).Federation
-	w.want("validate", fmt.Sprintf(request, federation, oldPayee), pattern)
+	w.wantVerdictOn("w1", false, pattern)
+}
+
+// wantVerdictOn asks the validator about an order with the same payee and amount as oldOrder.
+func (w *hotWallet) wantVerdictOn(id string, batch bool, pattern string) {
+	w.t.Helper()
+	request := map[string]any{
+		"kind":         "spend",
+		"spend":        "payout",
+		"federationId": must.Get(w.Member("member1").Status(w.t.Context())).Federation,
+		"reference":    id,
+		"outputs":      []any{map[string]any{"address": oldPayee, "amountSat": 250_000}},
+	}
+	if batch {
+		request["batch"] = true // Members leave it out otherwise.
+	}
+	w.want("validate", string(must.Get(json.Marshal(request))), pattern)
+}
+
+// awaitAccepted waits until the members accept a payout, and checks whether it was proposed with the batch flag.
+func (w *hotWallet) awaitAccepted(id string, wantBatch bool) {
+	w.t.Helper()
+	kit.Eventually(w.t, "the members accept "+id, func(ctx context.Context) error {
+		_, err := funds.WalletOf(w.Member("member1")).Payout(ctx, id)
+		return err
+	})
+	spend, _ := w.asked.Load(id)
+	if got := spend.(funds.Spend).Batch; got != wantBatch {
+		w.t.Errorf("%s has Batch %t, want %t", id, got, wantBatch)
+	}
 }
 
 // loadOldBooks creates the books from oldBooks, with the given outpoints instead of those customers' recorded ones.
@@ -100,10 +136,15 @@ func loadOldBooks(t *testing.T, books string, outpoints map[string]wire.OutPoint
 		row := regexp.MustCompile(`'[0-9a-f]{64}:\d+','` + customer + `'`)
 		dump = row.ReplaceAllLiteralString(dump, fmt.Sprintf("'%v','%s'", outpoint, customer))
 	}
-	const load = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(sys.argv[2])"
-	output, err := exec.CommandContext(t.Context(), "python3", "-c", load, books, dump).CombinedOutput()
+	runSQL(t, books, dump)
+}
+
+func runSQL(t *testing.T, books, script string) {
+	t.Helper()
+	const run = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(sys.argv[2])"
+	output, err := exec.CommandContext(t.Context(), "python3", "-c", run, books, script).CombinedOutput()
 	if err != nil {
-		t.Fatalf("load the books: %v\n%s", err, output)
+		t.Fatalf("change the books: %v\n%s", err, output)
 	}
 }
 
@@ -177,4 +218,40 @@ func TestBooksMoveToANewFederationWithoutPayingAgain(t *testing.T) {
 		w.want("withdraw "+id+" "+oldPayee+" 50000 --customer ann", "", `^OUTCOME_ACCEPTED`)
 		w.want("reconcile", "", `(?s)^customers .*not paid yet +0\n.*difference +0\n$`)
 	}
+}
+
+func TestBooksKeepTheBatchFlagThatAWithdrawalWasRecordedWith(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	books := filepath.Join(t.TempDir(), "books.db")
+	w := newHotWallet(t, books)
+	const approved, refused = `"allow": true`, `"allow": false, "reason": ".*batch`
+
+	// 0.3.0 debited oldOrder, which the members haven't accepted yet.
+	loadOldBooks(t, books, map[string]wire.OutPoint{"ann": w.Send(w.address("ann"), 1_000_000)})
+	runSQL(t, books, "DELETE FROM deposits WHERE customer != 'ann'")
+	w.Mine(6)
+	w.want("credit", "", `^"ann" 750000\n$`)
+	w.wantVerdictOn("w1", false, approved)
+	w.wantVerdictOn("w1", true, refused)
+
+	// The validator can't convert books that name their federation but have no flags.
+	runSQL(t, books, "ALTER TABLE withdrawals DROP COLUMN batch")
+	w.wantVerdictOn("w1", false, approved)
+	w.wantVerdictOn("w1", true, refused)
+
+	// The other operators' books have it without the flag, so a flagged copy would never be approved.
+	w.want(oldOrder+" --batch", "", `OUTCOME_`)
+	w.awaitAccepted("w1", false)
+	w.wantVerdictOn("w1", true, refused)
+
+	const newOrder = "withdraw w2 " + oldPayee + " 250000 --customer ann"
+	w.want(newOrder+" --batch", "", `OUTCOME_`)
+	w.awaitAccepted("w2", true)
+	w.want(newOrder, "", `OUTCOME_ACCEPTED`)
+	w.wantVerdictOn("w2", true, approved)
+	w.wantVerdictOn("w2", false, refused)
+	w.want("credit", "", `^"ann" 500000\n$`)
+
+	w.want("withdraw cold1 "+oldPayee+" 250000 --cold --batch", "", `^failed: (?s).*can't be batched`)
 }

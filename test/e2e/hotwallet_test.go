@@ -26,6 +26,11 @@ func (r *reader) followHotWallet(t *testing.T) {
 		}
 	}
 
+	// The receipt names the output that the payee got.
+	want(`outpoint=$(backend alice withdraw w1 $PAYEE 250000 --customer ann --batch | awk '/^paid by/ { print $3 }')
+		bitcoin-cli gettxout "${outpoint%:*}" "${outpoint#*:}" | jq -c '[.scriptPubKey.address, .value * 1e8]'`,
+		`^\["bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080",250000\]`)
+
 	// Repeated and invalid orders debit nothing.
 	want("backend alice withdraw w1 $PAYEE 250000 --customer ann", "OUTCOME_ACCEPTED")
 	want("! backend alice withdraw w1 $PAYEE 250001 --customer ann", "another withdrawal has that ID")
@@ -36,7 +41,7 @@ func (r *reader) followHotWallet(t *testing.T) {
 	const payee = `{"address": "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", "amountSat": 250000}`
 	federation := r.run(t, "fed alice status --json | jq -j .status.federationId")
 	payout := `{"kind": "spend", "spend": "payout", "federationId": "` + federation +
-		`", "reference": %q, "outputs": [%s]}`
+		`", "batch": true, "reference": %q, "outputs": [%s]}`
 	verdicts := map[string]string{
 		fmt.Sprintf(payout, "w1", payee):                                   `"allow": true`,
 		`{"kind": "spend", "spend": "sweep"}`:                              `"allow": true`,
@@ -49,6 +54,13 @@ func (r *reader) followHotWallet(t *testing.T) {
 	}
 	for request, verdict := range verdicts {
 		want("backend alice validate <<< '"+request+"'", verdict)
+	}
+
+	// A faulty member can't change an order's flag.
+	unflagged := strings.Replace(fmt.Sprintf(payout, "w1", payee), `"batch": true, `, "", 1)
+	cold := fmt.Sprintf(`{"address": %q, "amountSat": 60000000}`, r.run(t, `printf %s "$COLD"`))
+	for _, request := range []string{unflagged, fmt.Sprintf(payout, "cold1", cold)} {
+		want("backend alice validate <<< '"+request+"'", `"allow": false, "reason": ".*batch`)
 	}
 
 	// An immature coinbase output isn't credited, and a deep reorg removes it for good. The deposit after it confirms
