@@ -45,6 +45,10 @@ type audit struct {
 	// chain.
 	tip, checkedTip chainhash.Hash
 
+	// receipts contains each payout's receipts at checkedTip. checkedNodes lists the nodes that were checked there.
+	receipts     [][]treasury.Receipt
+	checkedNodes []*Node
+
 	// height is the height of tip, and tickHeight was its height at the economy's last tick.
 	height, tickHeight bitcoin.Height
 
@@ -126,6 +130,7 @@ func (a *audit) record(event module.Event) {
 		p := a.payments[event.Payment.ID-1]
 		p.state = event.Payment.State
 		p.height = event.Payment.Height
+		p.isBeforeReceipts = p.state == wallet.Settled && w.ledger.versions[treasury.Name] < 3
 		w.logf("slot %d: %v is %v", w.Entries()-1, p, p.state)
 	}
 }
@@ -206,7 +211,7 @@ func (a *audit) checkMined(tx *wire.MsgTx, id chainhash.Hash) {
 		if to, ok := a.scripts[string(out.PkScript)]; ok && to.account == treasury.Name && to.key < len(a.keys)-1 {
 			a.requireSweep(outPoint(id, i), bitcoin.Sat(out.Value))
 		}
-		if a.clients.rows[string(out.PkScript)] != nil && len(a.outputsTo(out.PkScript)) > 1 {
+		if r := a.clients.rows[string(out.PkScript)]; r != nil && len(a.outputsTo(out.PkScript)) > 1+len(r.twins) {
 			a.world.failf("S3: transaction %v paid a row for the second time", id)
 		}
 	}
@@ -269,12 +274,22 @@ func (a *audit) boundRate() {
 	}
 }
 
-// checkState checks the state of an honest node that has applied the whole log. It runs once per best-chain tip.
+// checkState checks the state of an honest node that has applied the whole log. Most checks only run on the first
+// node that reaches each best-chain tip.
 func (a *audit) checkState(n *Node) {
-	if !a.isAtTip() || a.checkedTip == a.tip {
+	if !a.isAtTip() {
+		return
+	}
+	if a.checkedTip == a.tip {
+		if !slices.Contains(a.checkedNodes, n) {
+			a.checkedNodes = append(a.checkedNodes, n)
+			a.checkAgreement(n)
+			a.clients.checkExemptions(n)
+		}
 		return
 	}
 	a.checkedTip = a.tip
+	a.checkedNodes = []*Node{n}
 
 	w := a.world
 	modules := wiring.Of(n.Core)
@@ -306,6 +321,8 @@ func (a *audit) checkState(n *Node) {
 
 	a.checkFeeAlerts(n)
 	a.checkCancellations(n)
+	a.checkReceipts(n)
+	a.clients.checkExemptions(n)
 	a.pool.checkAccounts(n)
 }
 

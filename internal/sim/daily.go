@@ -39,7 +39,11 @@ func (c *clients) recordDecision(event module.Event) {
 
 		d := &decision{openedIn: c.openedIn[event.ID], decidedIn: c.world.Entries(), voters: c.world.nodes(event.Yes)}
 		if event.Module == treasury.Name {
-			d.payout = c.payout(must.Get(treasury.ParseProposal(event.Body)).PayoutID)
+			proposal := must.Get(treasury.ParseProposal(event.Body))
+			d.payout = c.payout(proposal.PayoutID)
+			if d.payout != nil {
+				c.recordFlag(d.payout, proposal.Batch, c.world.byID[event.Author])
+			}
 		} else {
 			d.fanOut = c.fanOut
 		}
@@ -71,7 +75,7 @@ func (c *clients) checkDailyLimit() {
 		var sum bitcoin.Sat
 		for _, d := range today {
 			if slices.Contains(d.voters, n) || d.decidedIn < lastOpened {
-				sum += paid[d]
+				sum += paid[d] - c.exemptToday(n, d.payout)
 			}
 		}
 		if sum > c.Limits.Daily {
@@ -82,15 +86,24 @@ func (c *clients) checkDailyLimit() {
 
 // paidToday returns what a decision's payees have received in the last day's blocks.
 func (c *clients) paidToday(d *decision) bitcoin.Sat {
+	var sum bitcoin.Sat
+	if p := d.payout; p != nil {
+		for _, payee := range p.payees {
+			sum += p.paidToday(payee.Script)
+		}
+		if p.rest != nil {
+			sum += p.paidToday(p.rest)
+		}
+		return sum
+	}
+
 	isFor := func(t *attempt, out *wire.TxOut) bool {
-		if r := c.rows[string(out.PkScript)]; r != nil {
-			return r.payout == d.payout
+		if c.rows[string(out.PkScript)] != nil {
+			return false
 		}
 		parent := c.audit.attempts[t.tx.TxIn[0].PreviousOutPoint.Hash]
 		return parent != nil && parent.payment.id == d.fanOut && slices.Contains(t.payees, string(out.PkScript))
 	}
-
-	var sum bitcoin.Sat
 	for _, p := range c.audit.payments {
 		if t := p.mined(); t != nil && c.market.Depth(t.id) <= blocksPerDay {
 			for _, out := range t.tx.TxOut {
@@ -101,4 +114,12 @@ func (c *clients) paidToday(d *decision) bitcoin.Sat {
 		}
 	}
 	return sum
+}
+
+// paidToday returns what one of the payout's rows has received in the last day's blocks.
+func (p *Payout) paidToday(script []byte) bitcoin.Sat {
+	if output, ok := p.outputTo(script); ok && p.clients.market.Depth(output.OutPoint.Hash) <= blocksPerDay {
+		return output.Value
+	}
+	return 0
 }

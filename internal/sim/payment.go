@@ -41,6 +41,11 @@ type payment struct {
 
 	// outbid is the fee of the last attempt replaced by a cancellation.
 	outbid bitcoin.Sat
+
+	// firstVersion is the treasury's version at the first attempt. isBeforeReceipts is true if the payment became final
+	// before version 3.
+	firstVersion     uint32
+	isBeforeReceipts bool
 }
 
 // An attempt is a transaction created by the log. From then on, it's treated as signed and public.
@@ -80,6 +85,13 @@ func (p *payment) conflictDepth() int {
 		return 0
 	}
 	return p.audit.conflictDepth(p.conflict, chainhash.Hash{})
+}
+
+// isLost reports whether a final transaction conflicts with the attempt.
+func (t *attempt) isLost() bool {
+	return slices.ContainsFunc(t.tx.TxIn, func(in *wire.TxIn) bool {
+		return t.payment.audit.conflictDepth(in.PreviousOutPoint, t.id) >= chainstate.FinalDepth
+	})
 }
 
 // isExempt reports whether the payment continues during a pause, as bond payments and renewals do.
@@ -139,6 +151,7 @@ func (a *audit) addAttempt(state wallet.Payment) {
 // smallest budget is 5% of the inputs.
 func (a *audit) addPayment(state wallet.Payment) {
 	p := &payment{audit: a, id: state.ID, owner: state.Owner, conflict: state.Conflict, begunAt: a.market.Height()}
+	p.firstVersion = a.world.ledger.versions[treasury.Name]
 	a.payments = append(a.payments, p)
 
 	confirmed := a.require(fmt.Sprintf("%v is in a block (I3)", p), confirmationLimit, func() bool {
@@ -185,6 +198,11 @@ func (a *audit) checkPayee(t *attempt, out *wire.TxOut) {
 
 	w := a.world
 	r := a.clients.rows[string(out.PkScript)]
+	if t.payment.owner == treasury.Name && r != nil && len(r.twins) > 0 {
+		a.checkTwins(t, r, out)
+		return
+	}
+
 	isRequested := t.payment.owner == treasury.Name && r != nil && r.allows(bitcoin.Sat(out.Value))
 	if !isRequested || !r.payout.isApproved() {
 		w.failf("S2: attempt %v of %v pays %d sat that no one approved", t.id, t.payment, out.Value)
@@ -195,10 +213,7 @@ func (a *audit) checkPayee(t *attempt, out *wire.TxOut) {
 
 	for _, other := range r.attempts {
 		isShared := func(in *wire.TxIn) bool { return spends(t.tx, in.PreviousOutPoint) }
-		isLost := func(in *wire.TxIn) bool {
-			return a.conflictDepth(in.PreviousOutPoint, other.id) >= chainstate.FinalDepth
-		}
-		if !slices.ContainsFunc(other.tx.TxIn, isShared) && !slices.ContainsFunc(other.tx.TxIn, isLost) {
+		if !slices.ContainsFunc(other.tx.TxIn, isShared) && !other.isLost() {
 			w.failf("I1: the attempts %v and %v pay the same row of %q, and both can confirm",
 				other.id, t.id, r.payout.ID)
 		}

@@ -32,6 +32,7 @@ func RandomFundsConfig(seed uint64) Config {
 		Propagation:   Range{0, Time(random.intN(3)) * 4 * Second},
 	}
 	cfg.Funds.Limits = pick(random, []policy.Limits{{}, {Payee: BTC / 2}, {Spend: 2 * BTC}, {Daily: 4 * BTC}})
+	cfg.Funds.Limits.Batch = !random.chance(8)
 	return cfg
 }
 
@@ -61,6 +62,7 @@ func PlayFunds(t testing.TB, cfg Config, episodes int) *World {
 		if random := s.nextStream("canceled ID"); random.chance(8) {
 			s.withStream(random, func() { s.CancelID(s.draw(Range{0, 2 * blockInterval})) })
 		}
+		s.withStream(s.nextStream("orders"), s.order)
 		s.restartStream()
 		episode := pick(s, s.episodes())
 		episode()
@@ -104,6 +106,13 @@ func (s *fundsScenario) episodes() []func() {
 		s.cancel, s.jam, s.jam, s.reorganize, s.reorganize, s.reorganize, s.pause, s.failNode, s.mislead,
 		s.rotate, s.join, s.replace, s.leave, s.escalate, s.admitBlocker, s.disturb, s.disturb, s.sleep, s.stopAll,
 		s.flood, s.retireOldKey, s.misuseKey, s.upgrade, s.skewClocks,
+	}
+}
+
+// order sometimes adds a burst or a change to the cold addresses, which the next episode can then disturb.
+func (s *fundsScenario) order() {
+	if s.chance(3) {
+		pick(s, []func(){s.burst, s.burst, s.moveToCold, s.moveToCold, s.replaceColdAddresses})()
 	}
 }
 

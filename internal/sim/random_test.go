@@ -3,6 +3,8 @@ package sim
 import (
 	"flag"
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/testutil/level"
@@ -95,7 +97,9 @@ func playFundsSeed(t *testing.T, seed uint64) {
 	t.Logf("%d founders, line: %v, %+v, %d committees, %d entries, %d blocks, %d payments with %d attempts, %v",
 		cfg.Founders, cfg.Line, *cfg.Funds, w.Committee().Number, w.Entries(), w.Market().Height(),
 		len(w.economy.audit.payments), len(w.economy.audit.attempts), duration(w.Now()))
-	busyUpgrades.Store(seed, checkUpgrades(t, w))
+	reached := w.economy.clients.reached
+	t.Logf("reached %v", reached)
+	coverage.Store(seed, slices.AppendSeq(checkUpgrades(t, w), maps.Keys(reached)))
 }
 
 // needMockCrypto marks a ci-level test that only runs at that level with the exponents tag. Repeating it on the real

@@ -156,7 +156,10 @@ func (a *agent) theftOp() replica.Op {
 		sweep := codec.Write(func(c *codec.Codec) { bitcoin.LayoutOutPoint(c, &utxo.OutPoint) })
 		return openOp(treasury.Name, append([]byte{byte(treasury.Sweep), 1}, sweep...))
 	}
-	return openOp(treasury.Name, must.Get(treasury.PayoutProposal(list, nil, false)))
+
+	// A copy is flagged even if the treasury's version is too old for that. A flagged rest can't be encoded.
+	isFlagged := payout.isCopied && !payout.isFlagged() && list.Rest == nil
+	return openOp(treasury.Name, must.Get(treasury.PayoutProposal(list, nil, isFlagged)))
 }
 
 // Exit withdraws the node's bond and deposits as soon as their delay allows, even while a bond transaction is spending

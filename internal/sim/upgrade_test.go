@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"maps"
 	"slices"
 	"sync"
 	"testing"
@@ -16,27 +15,30 @@ import (
 // ciSeeds is the number of seeds that .ci/run plays with mock cryptography.
 const ciSeeds = 4
 
-// busyUpgrades maps each seed that has been played with funds to the modules that upgraded with work open.
-var busyUpgrades sync.Map
+// coverage maps each seed that has been played with funds to the modules that upgraded with work open, and the
+// situations that it reached.
+var coverage sync.Map
 
 // TestFixedSeedsUpgradeBusyModules fails if a change to the scenarios leaves CI without an upgrade of some module
-// during its own ceremonies or payments. It only plays the seeds that TestRandomWorldsWithFunds hasn't.
+// during its own ceremonies or payments, or without one of the situations that receipts and cold addresses are checked
+// in. It only plays the seeds that TestRandomWorldsWithFunds hasn't.
 func TestFixedSeedsUpgradeBusyModules(t *testing.T) {
 	needMockCrypto(t)
-	missing := map[string]bool{keys.Name: true, treasury.Name: true, poolstate.Name: true, bonds.Name: true}
+	missing := []string{
+		keys.Name, treasury.Name, poolstate.Name, bonds.Name,
+		reachedBatch, reachedTwins, reachedFinalReceipt, reachedUpgradedReceipt, reachedReplacedAddress,
+	}
 
 	for seed := uint64(1); seed <= ciSeeds; seed++ {
-		if _, isPlayed := busyUpgrades.Load(seed); !isPlayed {
+		if _, isPlayed := coverage.Load(seed); !isPlayed {
 			playFundsSeed(t, seed)
 		}
-		names, _ := busyUpgrades.Load(seed)
-		for _, name := range names.([]string) {
-			delete(missing, name)
-		}
+		covered, _ := coverage.Load(seed)
+		missing = filter(missing, func(name string) bool { return !slices.Contains(covered.([]string), name) })
 	}
 
 	if len(missing) > 0 {
-		t.Errorf("no fixed seed upgrades %v with work open", slices.Sorted(maps.Keys(missing)))
+		t.Errorf("no fixed seed covers %q", missing)
 	}
 }
 
