@@ -44,8 +44,8 @@ type federation struct {
 	dir string
 }
 
-// newFederation starts a Bitcoin node. From then on, the test runs in parallel with others.
-func newFederation(t *testing.T) *federation {
+// newFederation starts a Bitcoin node with any extra settings. From then on, the test runs in parallel with others.
+func newFederation(t *testing.T, conf ...string) *federation {
 	t.Helper()
 	level.Need(t, level.CI)
 	t.Parallel()
@@ -55,6 +55,7 @@ func newFederation(t *testing.T) *federation {
 	}
 	f := &federation{&daemons.Federation{T: t, Node: kit.NewBitcoin(t, filepath.Join(dir, "bitcoin"))}, dir}
 	f.Node.Conf = []string{"keypool=1"} // a wallet would derive 1,000 addresses for each imported descriptor
+	f.Node.Conf = append(f.Node.Conf, conf...)
 	f.StartNode()
 	return f
 }

@@ -5,12 +5,15 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/testutil/daemons"
@@ -20,6 +23,9 @@ import (
 
 var previousRelease = flag.String("previous", "",
 	"absolute path of the frostfed binary from which the upgrade test starts (default: this tree, at version 1)")
+
+// newVersions has this tree's newest version of each module that has more than one.
+var newVersions = map[string]int64{"keys": 2, "treasury": 3, "bonds": 2, "pool": 2}
 
 // olderProgram returns the previous release, or a build of this tree that only supports version 1 of each module.
 func olderProgram(t *testing.T, dir string) string {
@@ -34,9 +40,10 @@ func olderProgram(t *testing.T, dir string) string {
 // The test follows docs/operations/upgrade.md, and checks rules upgrades-2 and upgrades-3 with real processes.
 func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	const alice, bob, carol, dave = 0, 1, 2, 3
-	f := &upgradingFederation{federation: newFederation(t)}
+	f := &upgradingFederation{federation: newFederation(t, "corepolicy=1", "mempooltruc=enforce")} // for batching
 	older, newer := olderProgram(t, f.dir), must.Get(program())
 	f.create(older, "alice", "bob", "carol", "dave")
+	oldVersions := f.versions()
 
 	// The older release locks bonds, divides a reward, uses a reference, queues a payout and makes backups.
 	oldAddress := must.Get(f.Members[alice].API.CreateReceivingAddress(t.Context(),
@@ -56,30 +63,38 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 		m.Run("backup", "create", m.Dir+".backup", "--work-factor", "10")
 	}
 
-	f.replace(alice, newer, "new rules", "ok", "version 2 of module treasury")
+	// Bob doesn't use the settings that older releases lack, because he'll run the older binary again.
+	f.useNewSettings(alice)
+	f.replace(alice, newer, "new rules", "ok", "version 3 of module treasury")
 	f.replace(bob, newer, "quorum", "ok", "3 other members are responding")
 	f.awaitUpgradeWaitsFor("carol", "dave")
-	f.replace(bob, older, "modules", "ok", "treasury 1")
+	f.replace(bob, older, "modules", "ok", fmt.Sprint("treasury ", oldVersions["treasury"]))
 	// Only alice reports the upgrade now, because members on the older release ignore f announcements (rule
 	// upgrades-2).
 	f.Members[alice].Await(`an upgrade is waiting for [^:]*bob`, "status")
+	f.useNewSettings(carol)
 	f.replace(carol, newer, "database", "ok", "supports its format")
 	f.replace(bob, newer, "recovery file", "ok", "can read and verify")
 	f.awaitUpgradeWaitsFor("dave")
 	f.Members[dave].Await(`an upgrade is waiting for dave:`, "status")
 
-	// Three members run the newer binary, but the rules and the stored layout are still version 1.
-	f.awaitVersions(1)
-	if _, err := f.Members[alice].Try(cancelUnknown("early")...); !strings.Contains(fmt.Sprint(err), "version 2") {
-		t.Errorf("canceling an unknown ID under version 1: %v, want a refusal that mentions version 2", err)
+	// Three members run the newer binary, but the rules and the stored layout are still the old ones.
+	f.awaitVersions(oldVersions)
+	f.wantBatchingRefused(f.Members[alice])
+	if oldVersions["treasury"] == 1 {
+		if _, err := f.Members[alice].Try(cancelUnknown("early")...); !strings.Contains(fmt.Sprint(err), "version 2") {
+			t.Errorf("canceling an unknown ID under version 1: %v, want a refusal that mentions version 2", err)
+		}
 	}
 	f.findBlock()
-	if got := f.smallMinersBalance(); got != 0 {
+	if got := f.smallMinersBalance(); got != 0 && oldVersions["pool"] == 1 {
 		t.Errorf("the small miners have %d sat under version 1, want 0", got)
 	}
 	f.stop(alice)
-	if hasSnapshotV2(t, f.Members[alice]) {
-		t.Error("alice stored a version 2 snapshot before the upgrade took effect")
+	for version := oldVersions["treasury"] + 1; version <= newVersions["treasury"]; version++ {
+		if hasSnapshot(t, f.Members[alice], version) {
+			t.Errorf("alice stored a version %d snapshot before the upgrade took effect", version)
+		}
 	}
 	kit.Eventually(t, "the check warns dave that alice is missing", func(context.Context) error {
 		return checkUpgrade(f.Members[dave].Using(newer), "quorum", "problem", "payments would pause")
@@ -87,16 +102,25 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	f.Members[alice].Start()
 	f.AwaitHealth()
 
+	// At the switch, one payout is queued and one is unconfirmed. The rest, including a move to a cold address, are
+	// confirmed but not final.
+	must.Do(t, f.order(coldMove, coldAmount))
+	withMove := must.Get(f.Members[bob].API.GetLimits(t.Context(), new(pb.GetLimitsRequest))).DailyUsedSat
+	f.useNewSettings(dave)
 	f.replace(dave, newer, "new rules", "warning", "the last member")
 	f.awaitUpgradeWaitsFor()
-	f.awaitVersions(2)
+	f.awaitVersions(newVersions)
 	f.awaitState(f.orders[len(f.orders)-1].payoutID, pb.Payout_STATE_PAYING)
 	f.awaitState(underfunded, pb.Payout_STATE_QUEUED)
+	f.awaitState(coldMove, pb.Payout_STATE_CONFIRMED)
 	f.settle()
+	f.awaitColdMoveIsExempt(withMove)
+	f.wantOrdersBatched(f.Members[alice], f.Members[carol], f.Members[dave])
+	f.awaitReceipts(pb.Payout_STATE_CONFIRMED)
 
 	// The older binary is refused whether or not the daemon is running, and leaves the records untouched.
 	stale := f.Members[bob].Using(older)
-	const lacking = "runs version 2 of module"
+	const lacking = `runs version 3 of module "treasury"`
 	if err := checkUpgrade(stale, "module", "problem", lacking); err != nil {
 		t.Error(err)
 	}
@@ -107,16 +131,16 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	before := storedRecords(t, stale)
 	stale.Start()
 	code, log := stale.Ended()
-	if code != 6 || !strings.Contains(log, lacking) || !strings.Contains(log, "upgrade.md") {
+	if code != 6 || !strings.Contains(log, "the federation runs version") || !strings.Contains(log, "upgrade.md") {
 		t.Errorf("the older binary exited with code %d, want 6 and an explanation:\n%s", code, log)
 	}
 	if !reflect.DeepEqual(storedRecords(t, stale), before) {
 		t.Error("the older binary changed the records")
 	}
 
-	// Bob restarts from a version 2 snapshot, so Upgrade doesn't run. Without alice, each decision needs his vote.
-	if !hasSnapshotV2(t, stale) {
-		t.Error("bob did not store a version 2 snapshot")
+	// Bob restarts from a version 3 snapshot, so Upgrade doesn't run. Without alice, each decision needs his vote.
+	if !hasSnapshot(t, stale, newVersions["treasury"]) {
+		t.Error("bob did not store a version 3 snapshot")
 	}
 	f.Members[bob].Start()
 	f.AwaitHealth()
@@ -150,6 +174,12 @@ func TestUpgradeFromReleaseKeepsPayingAndAllowsGoingBack(t *testing.T) {
 	f.wantLargeDonationReplacesASmallOne()
 	f.audit()
 
+	// The wallet has forgotten the transactions by now, but the receipts remain.
+	f.stop(carol)
+	f.Members[carol].Start()
+	f.AwaitHealth()
+	f.awaitReceipts(pb.Payout_STATE_PAID)
+
 	// Without dave, a signature takes the share that alice restored.
 	f.stop(dave)
 	for _, m := range f.Running() {
@@ -168,7 +198,7 @@ func TestNewCharterStartsUnderTheNewRules(t *testing.T) {
 
 	f.create(must.Get(program()), "alice", "bob")
 
-	f.awaitVersions(2)
+	f.awaitVersions(newVersions)
 	f.wantUnknownIDCanBeCanceled()
 	f.stop(0)
 	if versions := must.Get(replica.StoredVersions(storedRecords(t, f.Members[0]))); versions != nil {
@@ -195,6 +225,66 @@ func (f *upgradingFederation) wantUnknownIDCanBeCanceled() {
 			f.T.Errorf("%s: ordering a canceled ID: %v, want a refusal that says so", m.Name, err)
 		}
 	}
+}
+
+// wantBatchingRefused checks that a member that allows batching doesn't propose it while others can't follow. The
+// refusal's advice is to ask 'status' who must upgrade, and wantOrdersBatched then uses the same ID.
+func (f *upgradingFederation) wantBatchingRefused(m *daemons.Member) {
+	f.T.Helper()
+	_, err := m.Try(createBatched(batchedIDs[0])...)
+	for _, want := range []string{"needs version 3", "'frostfed status' names the members that must upgrade"} {
+		if !strings.Contains(fmt.Sprint(err), want) {
+			f.T.Errorf("batching before version 3: %v, want a refusal with %q", err, want)
+		}
+	}
+
+	m.Await(`an upgrade is waiting for dave:`, "status")
+	f.AwaitHealth()
+}
+
+var batchedIDs = []string{"batched-1", "batched-2", "batched-3"}
+
+func createBatched(payoutID string) []string {
+	payee, amount := daemons.Payee(payoutID), fmt.Sprint(daemons.PayeeAmount, "sat")
+	return []string{"payout", "create", "--batch", "--id", payoutID, "--to", payee, "--amount", amount}
+}
+
+// wantOrdersBatched checks version 3 of rule treasury-3.
+func (f *upgradingFederation) wantOrdersBatched(approvers ...*daemons.Member) {
+	f.T.Helper()
+	for _, payoutID := range batchedIDs {
+		for _, m := range approvers {
+			m.Run(createBatched(payoutID)...)
+		}
+		f.orders = append(f.orders, approvedOrder{payoutID, daemons.PayeeAmount})
+	}
+	f.Mine(1)
+	f.settle()
+	if filepath.Base(f.Node.Binary) == "btcd" {
+		f.T.Log("btcd doesn't relay TRUC transactions, so the orders were paid without batching")
+		return
+	}
+
+	txids := xslices.Map(batchedIDs, func(payoutID string) string {
+		request := &pb.GetPayoutRequest{Name: "payouts/" + payoutID}
+		return must.Get(approvers[0].API.GetPayout(f.T.Context(), request)).Parts[0].Txid
+	})
+	if len(slices.Compact(slices.Clone(txids))) != 1 {
+		f.T.Errorf("the batched orders were paid by %v, want one transaction", txids)
+	}
+}
+
+// awaitColdMoveIsExempt checks version 3 of rule policy-6. withMove is what bob counted against his daily limit before
+// the last few small payouts. He has never listed the address, so only the state can tell him to leave the move out.
+func (f *upgradingFederation) awaitColdMoveIsExempt(withMove int64) {
+	f.T.Helper()
+	f.Await("the cold move doesn't count against the daily limit", func(ctx context.Context, m *daemons.Member) error {
+		limits, err := m.API.GetLimits(ctx, new(pb.GetLimitsRequest))
+		if err == nil && limits.DailyUsedSat >= withMove {
+			err = fmt.Errorf("%d sat are used, want less than %d", limits.DailyUsedSat, withMove)
+		}
+		return err
+	})
 }
 
 // wantLargeDonationReplacesASmallOne checks version 2 of rule bonds-9. It makes a bond transaction due by rotating the

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/btcsuite/btcd/wire/v2"
+	"google.golang.org/protobuf/proto"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
@@ -43,6 +45,10 @@ const (
 
 	// underfunded is the ID of the payout that stays queued until after the upgrade.
 	underfunded = "underfunded"
+
+	// coldMove is the ID of the payout to a cold address.
+	coldMove   = "cold-move"
+	coldAmount = daemons.Reward / 2
 )
 
 func smallMiner(i int) string { return fmt.Sprint("small miner ", i) }
@@ -53,6 +59,8 @@ type upgradingFederation struct {
 	orders    []approvedOrder
 	addresses []string // the federation's addresses that coinbases have paid
 	rewards   int64    // the total that the pool has mined
+
+	receipts map[string]*pb.Receipt // the first one seen for each payout ID
 }
 
 type approvedOrder struct {
@@ -63,6 +71,7 @@ type approvedOrder struct {
 // create sets up the federation and its pool node, and starts the members.
 func (f *upgradingFederation) create(program string, names ...string) {
 	f.T.Helper()
+	f.receipts = make(map[string]*pb.Receipt)
 	weights := map[string]int{daemons.Payee(largeMiner): daemons.Reward - smallMiners*smallShare}
 	for i := range smallMiners {
 		weights[daemons.Payee(smallMiner(i))] = smallShare
@@ -82,6 +91,12 @@ func (f *upgradingFederation) create(program string, names ...string) {
 	f.CreateByFiles("--pool", "--payday-every", "20", "--bonds", fmt.Sprint(bondAmount, "sat"))
 	f.Start()
 	f.AwaitHealth()
+}
+
+// useNewSettings has a member allow batching and list the cold address, from its next start.
+func (f *upgradingFederation) useNewSettings(i int) {
+	f.Members[i].Configure("policy.allow", `["batch"]`)
+	f.Members[i].Configure("policy.cold_addresses", fmt.Sprintf("[%q]", daemons.Payee(coldMove)))
 }
 
 // deposit mines blocks that each pay sat to one of the federation's addresses.
@@ -192,11 +207,70 @@ func (f *upgradingFederation) awaitState(payoutID string, want pb.Payout_State) 
 	})
 }
 
-// awaitVersions waits until every member runs the given version of each module that has more than one.
-func (f *upgradingFederation) awaitVersions(version int) {
+// awaitReceipts waits until every member reports each paid order in the given state, with a receipt that matches the
+// chain and that's the same as any it has had before (rule treasury-14).
+func (f *upgradingFederation) awaitReceipts(state pb.Payout_State) {
+	f.T.Helper()
+	for _, order := range f.orders {
+		if order.payoutID == underfunded && state != pb.Payout_STATE_PAID {
+			continue
+		}
+
+		f.awaitState(order.payoutID, state)
+		for _, m := range f.Running() {
+			request := &pb.GetPayoutRequest{Name: "payouts/" + order.payoutID}
+			receipts := must.Get(m.API.GetPayout(f.T.Context(), request)).Receipts
+			if len(receipts) != 1 {
+				f.T.Fatalf("%s has the receipts %v for %s, want one", m.Name, receipts, order.payoutID)
+			}
+			if f.receipts[order.payoutID] == nil {
+				f.checkReceipt(order, receipts[0])
+				f.receipts[order.payoutID] = receipts[0]
+			}
+			if want := f.receipts[order.payoutID]; !proto.Equal(receipts[0], want) {
+				f.T.Errorf("%s has the receipt %v for %s, want %v", m.Name, receipts[0], order.payoutID, want)
+			}
+		}
+	}
+}
+
+// checkReceipt compares a receipt with its order, and with the block that it names.
+func (f *upgradingFederation) checkReceipt(order approvedOrder, receipt *pb.Receipt) {
+	f.T.Helper()
+	address := daemons.Payee(order.payoutID)
+	if receipt.Address != address || receipt.AmountSat != order.amount || receipt.FeeSat <= 0 {
+		f.T.Errorf("%s has the receipt %v, want %d sat to %s and a fee", order.payoutID, receipt, order.amount, address)
+	}
+
+	var hash string
+	f.call(&hash, "getblockhash", receipt.Height)
+	want := wire.NewTxOut(order.amount, must.Get(bitcoin.ParseAddress(bitcoin.Regtest, address)))
+	for _, tx := range f.Node.Block(f.T, hash).Transactions {
+		for i, out := range tx.TxOut {
+			if fmt.Sprint(tx.TxHash(), ":", i) == receipt.Outpoint && reflect.DeepEqual(out, want) {
+				return
+			}
+		}
+	}
+	f.T.Errorf("%s has the receipt %v, but that block has no such output", order.payoutID, receipt)
+}
+
+// versions returns the active version of each module in newVersions.
+func (f *upgradingFederation) versions() map[string]int64 {
+	versions := make(map[string]int64)
+	for _, m := range must.Get(f.Running()[0].API.GetStatus(f.T.Context(), new(pb.GetStatusRequest))).Modules {
+		if _, isListed := newVersions[m.Module]; isListed {
+			versions[m.Module] = m.Current
+		}
+	}
+	return versions
+}
+
+// awaitVersions waits until every member runs the given version of each module.
+func (f *upgradingFederation) awaitVersions(versions map[string]int64) {
 	f.T.Helper()
 	for _, m := range f.Running() {
-		for _, name := range []string{"keys", "treasury", "bonds", "pool"} {
+		for name, version := range versions {
 			m.Await(fmt.Sprintf(`"module":%q,"current":"%d"`, name, version), "status", "--json")
 		}
 	}
@@ -429,12 +503,12 @@ func storedRecords(t *testing.T, m *daemons.Member) []protocols.Record {
 	return contents.Records
 }
 
-// hasSnapshotV2 reports whether a stopped member's snapshot has version 2 of the treasury. Snapshots are stored as
+// hasSnapshot reports whether a stopped member's snapshot has a version of the treasury. Snapshots are stored as
 // blobs, and encode a module's version in the same way as a proposal to upgrade to it.
-func hasSnapshotV2(t *testing.T, m *daemons.Member) bool {
+func hasSnapshot(t *testing.T, m *daemons.Member, version int64) bool {
 	t.Helper()
-	version := replica.UpgradeProposal(replica.ModuleVersion{Name: "treasury", Version: 2})
+	encoded := replica.UpgradeProposal(replica.ModuleVersion{Name: "treasury", Version: uint32(version)})
 	return slices.ContainsFunc(storedRecords(t, m), func(r protocols.Record) bool {
-		return strings.HasPrefix(r.Key, "log/blob/") && bytes.Contains(r.Value, version)
+		return strings.HasPrefix(r.Key, "log/blob/") && bytes.Contains(r.Value, encoded)
 	})
 }
