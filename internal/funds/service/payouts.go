@@ -44,6 +44,9 @@ func (s *Service) encodeOrder(id string, o *pb.PayoutOrder) ([]byte, error) {
 	return treasury.PayoutProposal(list, o.GetContext(), o.GetBatch())
 }
 
+// OrderOf converts a list to the form that the API uses.
+func OrderOf(list bitcoin.PayoutList) *pb.PayoutOrder { return addressCodec{list.Network}.order(list) }
+
 func (c addressCodec) order(list bitcoin.PayoutList) *pb.PayoutOrder {
 	return &pb.PayoutOrder{Payees: xslices.Map(list.Payees, c.payee), RestAddress: c.address(list.Rest)}
 }

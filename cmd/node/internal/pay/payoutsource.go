@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/funds/service"
 )
 
 // A payoutSource is the part of the 'payout create' command line that says what to pay: either a list file or a single
@@ -125,10 +126,7 @@ func (src *payoutSource) read(a *cli.App, networkName string) (*pb.Proposal_Crea
 		return nil, cli.Usage(errors.New(`the amount "rest" can't be batched`), "leave out --batch")
 	}
 
-	order, err := orderOf(list)
-	if err != nil {
-		return nil, err
-	}
+	order := service.OrderOf(list)
 	order.Batch = src.batch
 	if src.file != "" {
 		vote.PrintOrder(a.Err, order)
@@ -175,24 +173,4 @@ func (src *payoutSource) readFile(a *cli.App, network bitcoin.Network) (bitcoin.
 			list.Payees[i].Label)
 	}
 	return list, nil
-}
-
-func orderOf(list bitcoin.PayoutList) (*pb.PayoutOrder, error) {
-	order := new(pb.PayoutOrder)
-	for _, payee := range list.Payees {
-		address, err := bitcoin.EncodeAddress(list.Network, payee.Script)
-		if err != nil {
-			return nil, err
-		}
-		order.Payees = append(order.Payees, &pb.Payee{Address: address, AmountSat: int64(payee.Amount)})
-	}
-
-	if list.Rest != nil {
-		address, err := bitcoin.EncodeAddress(list.Network, list.Rest)
-		if err != nil {
-			return nil, err
-		}
-		order.RestAddress = address
-	}
-	return order, nil
 }
