@@ -216,8 +216,8 @@ func (c *Cluster) Sync() {
 }
 
 // AwaitBroadcast waits until the federation has unconfirmed payments and the latest transaction for each one has
-// reached the mining node. It returns those transactions, which will be included in the next block. A
-// batched order has no payment until you mine a block.
+// reached the mining node. It returns those transactions, which will be included in the next block. A batched order
+// has no payment until you mine a block.
 //
 // Experimental: this may change along with package funds.
 func (c *Cluster) AwaitBroadcast() []*wire.MsgTx {

@@ -421,7 +421,7 @@ func TestReviewsShowThatAPayoutTakesTheRest(t *testing.T) {
 	}
 	const rest = "ALL REMAINING FUNDS"
 
-	// The treasury is empty, so this payout stays in the queue. Once it's canceled, the state drops its list.
+	// The treasury is empty, so this payout stays in the queue.
 	atBoth(t, b, (*client.Client).Approve,
 		payout("some", &pb.PayoutOrder{Payees: pay("ann", 10_000).Payees, RestAddress: address("cold")}))
 	cancel := b.approve(t, cancellation("payouts/some").Proposal)
