@@ -144,6 +144,7 @@ func TestWaitersDoNotRecomputeReceipts(t *testing.T) {
 	}
 }
 
+// TestBatchingNeedsTheMembersConsent checks rule policy-1.
 func TestBatchingNeedsTheMembersConsent(t *testing.T) {
 	t.Parallel()
 	ctx := testContext(t)
