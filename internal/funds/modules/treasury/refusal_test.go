@@ -34,7 +34,8 @@ func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
 		{"another proposal", sweep(7), "only the module can propose"},
 		{"a missing volume", load(), "missing or malformed"},
 		{"a truncated volume", load(record(1), record(2)[:5]), "missing or malformed"},
-		{"payout 0", load(record(0)), "payout number 0"},
+		{"version 3's mark without its fields", load(record(0)), "missing or malformed"},
+		{"payout 0", load(encodePayout(&payout{rest: []byte{1}})), "payout number 0"},
 		{"a gap", load(record(2)), "payout number 2"},
 		{"a payout twice", load(record(1), record(1)), "payout number 1"},
 	})
