@@ -12,12 +12,12 @@ import (
 // Bump votes to raise each of a payout's unconfirmed payments to a fee rate, oldest first, and waits for the decisions.
 // It skips those that already pay as much, and returns [wallet.ErrUnknownPayment] if the payout is still queued.
 func (ps Payouts) Bump(ctx context.Context, id string, rate bitcoin.SatPerKWU) error {
-	if rate <= 0 || rate > bitcoin.MaxFeeRate {
-		return fmt.Errorf("%w: %v is out of range", wallet.ErrRate, rate)
-	}
 	p, err := ps.Payout(ctx, id)
 	if err != nil {
 		return err
+	}
+	if rate <= 0 || rate > bitcoin.MaxFeeRate {
+		return fmt.Errorf("%w: %v is out of range", wallet.ErrRate, rate)
 	}
 	if p.State == treasury.Queued {
 		return fmt.Errorf("%w: payout %q has no transaction yet", wallet.ErrUnknownPayment, id)
