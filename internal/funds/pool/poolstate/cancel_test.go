@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/wallet"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -280,4 +281,31 @@ func TestReorganizedPaydayCountsOnce(t *testing.T) {
 			w.wantCountedOnce("once it's final", c.inTheEnd)
 		})
 	}
+}
+
+// TestRebuiltPaydayCountsInFullForSixBlocks checks rule policy-3. A reorg takes a late payday's carry from the next
+// payday, which confirms without it. Another reorg can still bring back the original.
+func TestRebuiltPaydayCountsInFullForSixBlocks(t *testing.T) {
+	w := newWorld(t, setup{founders: 2, limits: policy.Limits{Daily: 4 * btc, Payee: btc}})
+	w.reward(2*btc, weights{"alice": 1})
+	w.skip(10)
+	w.reward(3*btc/2, weights{"bob": 1})
+	w.skip(88)
+	w.market.MineEmpty(int(w.pool().NextPayday()-w.market.Height()) - 1)
+	w.sync()
+	late := w.payments()[0].Newest().Tx
+	w.mine(1)
+	second := func() *wire.MsgTx { return w.payments()[len(w.payments())-1].Newest().Tx }
+	original := second()
+
+	w.reorg(1)
+	w.reorg(0, w.market.Trust(second()))
+	w.wantCountedOnce("once the rebuilt fan-out confirms", 3*btc)
+
+	w.reorg(1, w.market.Trust(late), w.market.Trust(original))
+	w.mine(3)
+	if paid := w.market.Balance(market.Script("alice")); paid < 2*btc-10_000 {
+		t.Errorf("alice received %v, want both paydays", paid)
+	}
+	w.wantCountedOnce("once the original is paid", 3*btc)
 }

@@ -108,7 +108,7 @@ func (s *state) relaxBackoff() {
 }
 
 // Queued returns what to add to the wallet's outflow so that each approved payday counts once against the daily limit.
-// It can be negative. A canceled payday counts while a shallow reorg could still pay it (spec policy-3).
+// It can be negative. A canceled or rebuilt payday counts while a shallow reorg could still pay it (spec policy-3).
 func (m *Module) Queued() bitcoin.Sat {
 	total := m.queued
 	for p := range m.wallet.Payments() {
@@ -116,12 +116,23 @@ func (m *Module) Queued() bitcoin.Sat {
 		case p.Owner != Name:
 		case p.State != wallet.Confirmed && m.isDetachedBatch(p):
 			total -= p.Newest().Inputs[0].Value
-		case p.State == wallet.Confirmed && p.Mined().Cancels && m.wallet.CountsOriginal(p):
-			canceled, _ := m.payday(noteOf(p.Mined()).payday) // A payday is kept while its payment is open.
-			total += canceled.amount
+		case p.State == wallet.Confirmed && m.wallet.CountsOriginal(p):
+			total += m.droppedAmount(p)
 		}
 	}
 	return total
+}
+
+// droppedAmount returns the most that p's first attempt pays on top of the confirmed one. An input that a fallback
+// payout took already counts as that payout's batch outputs.
+func (m *Module) droppedAmount(p wallet.Payment) (dropped bitcoin.Sat) {
+	for _, in := range p.Attempts[0].Inputs {
+		if utxo, _ := m.chain.Output(in.OutPoint); p.Mined().Cancels || !utxo.IsSpent() {
+			dropped += in.Value
+		}
+	}
+	decided, _ := m.payday(noteOf(p.Mined()).payday) // A payday is kept while its payment is open.
+	return min(dropped, decided.amount)
 }
 
 // isDetachedBatch reports whether p spends a batch output that a reorg removed, of a payday that's already accounted
