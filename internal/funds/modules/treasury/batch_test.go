@@ -85,6 +85,20 @@ func TestSmallOrdersWaitForTheirBatch(t *testing.T) {
 	w.wantPaid(small)
 }
 
+// nextChangeList starts a key change, holds it, and returns a list that pays the next key's first change addresses.
+func (w *world) nextChangeList(count uint32) bitcoin.PayoutList {
+	w.Holds.KeyProofs = true
+	w.Rotate()
+	newest, _ := w.node().chain.NewestKey()
+	next := must.Get(bitcoin.NewKey(bitcoin.Regtest, bitcoin.PublicKey(newest.Public), newest.ChainCode))
+	var rows []bitcoin.Payee
+	for index := range count {
+		address := must.Get(next.Derive(bitcoin.Path{Branch: bitcoin.Change, Index: index}))
+		rows = append(rows, bitcoin.Payee{Script: address.Script, Amount: 1000})
+	}
+	return must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "hostile", rows))
+}
+
 // TestPayeeAtTheNextKeyIsNeverChange checks rule treasury-4. Members know the next key before it's current, so
 // treasury-1 can't keep a faulty one from ordering a payment to its change addresses.
 func TestPayeeAtTheNextKeyIsNeverChange(t *testing.T) {
@@ -92,16 +106,8 @@ func TestPayeeAtTheNextKeyIsNeverChange(t *testing.T) {
 		t.Run(fmt.Sprint("begun before the key change: ", hasBegun), func(t *testing.T) {
 			w := newWorld(t, options{founders: 2})
 			w.fund(btc, btc)
-			w.Holds.KeyProofs = true
-			w.Rotate()
-			newest, _ := w.node().chain.NewestKey()
-			next := must.Get(bitcoin.NewKey(bitcoin.Regtest, bitcoin.PublicKey(newest.Public), newest.ChainCode))
-			var rows []bitcoin.Payee
-			for index := range uint32(treasury.ChangeAddresses) {
-				address := must.Get(next.Derive(bitcoin.Path{Branch: bitcoin.Change, Index: index}))
-				rows = append(rows, bitcoin.Payee{Script: address.Script, Amount: 1000})
-			}
-			w.MustDecide(treasury.Name, batched(must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "hostile", rows))))
+			hostile := w.nextChangeList(treasury.ChangeAddresses)
+			w.MustDecide(treasury.Name, batched(hostile))
 			honest := w.batch("order", 1)[0]
 			if hasBegun {
 				w.mine(1)
@@ -113,7 +119,7 @@ func TestPayeeAtTheNextKeyIsNeverChange(t *testing.T) {
 			w.stepUntilConfirmed("order 0", 10)
 
 			w.wantPaid(honest)
-			w.wantReceipts(len(rows)+1, "hostile", "order 0")
+			w.wantReceipts(len(hostile.Payees)+1, "hostile", "order 0")
 			for _, entry := range w.ledger(treasury.KindPayout) {
 				if want := w.payout(entry.Reference).Amount; entry.Out != want {
 					t.Errorf("the ledger paid %v for %q, want %v", entry.Out, entry.Reference, want)
@@ -127,5 +133,37 @@ func TestPayeeAtTheNextKeyIsNeverChange(t *testing.T) {
 			w.stepUntilConfirmed("later", 10)
 			w.wantPaid(later)
 		})
+	}
+}
+
+// TestChangePastTheUsualAddressesIsSwept checks rule treasury-4 through a bump, a lost disk, a reorg and a key change.
+func TestChangePastTheUsualAddressesIsSwept(t *testing.T) {
+	const skipped = 2 * treasury.ChangeAddresses
+	w := newWorld(t, options{verifyScripts: true})
+	w.fund(btc)
+	w.MustDecide(treasury.Name, batched(w.nextChangeList(skipped)))
+	w.Holds.KeyProofs = false
+	w.Settle()
+	original := w.payment("hostile").Newest()
+	w.MustDecide(wallet.Name, wallet.BumpProposal(w.payment("hostile").ID, perVByte(20)))
+	w.Members[0].LoseDisk()
+	w.Members[0].Start()
+	w.mine(2)
+	w.reorg(2, w.market.Trust(original.Tx))
+	w.mine(wallet.FinalDepth)
+	w.wantState("hostile", treasury.Paid)
+
+	w.Admit()
+	w.step(wallet.DepositDepth)
+
+	for _, change := range original.Change {
+		if left := w.market.Balance(change.Script); left > 0 || change.Path.Index < skipped {
+			t.Errorf("%v is left at %v, want change past the payees that has been swept", left, change.Path)
+		}
+		for _, m := range w.Members {
+			if extent := m.App.chain.SharedExtents()[bitcoin.Change]; extent <= change.Path.Index {
+				t.Errorf("the recovery file of %v covers %d change addresses, but not %v", m, extent, change.Path)
+			}
+		}
 	}
 }
