@@ -167,3 +167,20 @@ func TestChangePastTheUsualAddressesIsSwept(t *testing.T) {
 		}
 	}
 }
+
+// TestUpgradeDoesNotFreezeAFee checks rule treasury-4 for a payment whose change went to a payee's address under
+// version 2. The wallet refuses a bump that moves the change, because it would seem to add a payee.
+func TestUpgradeDoesNotFreezeAFee(t *testing.T) {
+	w := newWorld(t, options{version: 2, founders: 2})
+	w.pay(w.nextChangeList(treasury.ChangeAddresses))
+	honest := w.pay(list("order", 500_000))
+	w.Holds.KeyProofs = false
+	w.Settle()
+	w.fund(btc)
+
+	w.Upgrade(treasury.Name)
+	w.market.SetFeeRate(perVByte(8))
+
+	w.stepUntilConfirmed("order", 10)
+	w.wantPaid(honest)
+}

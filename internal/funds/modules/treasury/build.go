@@ -128,6 +128,10 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
+	isChange := func(payee bitcoin.Payee) bool { return p.Newest().IsChange(payee.Script) }
+	if m.version >= 3 && slices.ContainsFunc(b.payees, isChange) {
+		b.change = p.Newest().Change // An earlier version chose it, and moving it would seem to add a payee.
+	}
 	if n.isSweep && m.canWait(p) {
 		cheapFee := consolidationRate.Fee(b.weight(oneChange))
 		return b.withChange(min(cheapFee, b.surplus()-bitcoin.P2TR.Dust()))
