@@ -94,3 +94,18 @@ func TestCanceledBlockerIsNotReportedWhileItsReplacementWaits(t *testing.T) {
 		t.Errorf("the member is waiting for %s, want no rejection", status)
 	}
 }
+
+// TestBlockerIsNotNamedOnceTheNodeAllowsIt checks rule wallet-20 when only the node's filter changes.
+func TestBlockerIsNotNamedOnceTheNodeAllowsIt(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(repeat(btc, 10)...)
+	lists := w.batch("order", 6)
+	w.filter(lists[2], lists[4])
+	w.step(1)
+	w.wantBlocker("order 0", "order 4")
+
+	w.filter(lists[2])
+	w.step(1)
+
+	w.wantBlocker("order 0", "order 2")
+}

@@ -5,47 +5,32 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 )
 
-// A blame records which output made this member's node reject a transaction. It's only used to inform the operator.
-type blame struct {
-	txid   chainhash.Hash
-	reason string
-	output *wire.TxOut // nil if no single output explains the rejection
-}
-
-// findBlame asks the node which output it objects to, by bisecting with probes (spec wallet-20). If a call fails, it
-// returns zero, so that the next broadcast tries again.
-func findBlame(node Node, s submission) blame {
+// findBlame asks the node which output it objects to, by bisecting with probes (spec wallet-20). It returns nil if no
+// single output explains the rejection, or if a call fails. It isn't cached, because the node's filters can change.
+func findBlame(node Node, s submission) *wire.TxOut {
 	rejected, ok := errors.AsType[rejection](s.refusal)
 	if !ok || !s.isShared || !rejected.Permanent() || rejected.IsAboutVersion() {
-		return blame{}
-	}
-	if s.blame.txid == s.txid && s.blame.reason == rejected.Error() {
-		return s.blame
+		return nil
 	}
 
-	found := blame{txid: s.txid, reason: rejected.Error()}
 	isAnswering := true
 	getsSameAnswer := func(from, to int) bool {
 		var answer rejection
 		if isAnswering {
 			answer, isAnswering = errors.AsType[rejection](node.Submit(probe(s.tx, from, to)))
 		}
-		return isAnswering && answer.Error() == found.reason
+		return isAnswering && answer.Error() == rejected.Error()
 	}
 
 	// An output is only to blame if the node doesn't object to the ones before it, and does object to it alone.
 	end := sort.Search(len(s.tx.TxOut), func(end int) bool { return getsSameAnswer(0, end) })
 	if end > 0 && getsSameAnswer(end-1, end) {
-		found.output = s.tx.TxOut[end-1]
+		return s.tx.TxOut[end-1]
 	}
-	if !isAnswering {
-		return blame{}
-	}
-	return found
+	return nil
 }
 
 // probe returns a copy of tx that only keeps the outputs in [from, to). It spends an output that can't exist, so it can

@@ -59,9 +59,9 @@ type submission struct {
 	// isRacing is true if the transaction cancels the payment or drops payees, so it has to beat the original.
 	isRacing bool
 
-	// isShared is true if the transaction pays several payouts. blame starts as the previous submission's.
+	// isShared is true if the transaction pays several payouts. blame is the result of findBlame.
 	isShared bool
-	blame    blame
+	blame    *wire.TxOut
 
 	// isTried is false if the job skipped this submission. Otherwise, refusal is set if the node rejected the
 	// transaction, and failure is set if we don't know whether it did.
@@ -126,7 +126,6 @@ func (r *Reactor) startBroadcast(now protocols.Time, fx *module.Effects, unconfi
 			tx:       r.assemble(p, progress.signed),
 			isRacing: p.isOriginalRevoked(),
 			isShared: len(r.module.payouts(p, p.Attempts[progress.signed])) > 1,
-			blame:    progress.blame,
 		}
 		if s.isRacing && progress.isUrgent {
 			r.backoff.delay = 0 // If it fails, it shouldn't inherit a long delay from earlier failures.

@@ -115,7 +115,7 @@ type progress struct {
 	sentAtTip chainhash.Hash
 	Broadcast
 	failure failure
-	blame   blame // explains Refusal
+	blame   *wire.TxOut // the output that explains Refusal, or nil
 
 	// turn orders the due payments that have the same priority, lowest first. It's Reactor.failures as of the signed
 	// attempt's last failure, or zero.
