@@ -220,7 +220,7 @@ func TestBooksMoveToANewFederationWithoutPayingAgain(t *testing.T) {
 	}
 }
 
-func TestBooksKeepTheBatchFlagThatAWithdrawalWasRecordedWith(t *testing.T) {
+func TestBooksFollowTheBatchFlagUntilAWithdrawalIsAccepted(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	books := filepath.Join(t.TempDir(), "books.db")
@@ -240,10 +240,10 @@ func TestBooksKeepTheBatchFlagThatAWithdrawalWasRecordedWith(t *testing.T) {
 	w.wantVerdictOn("w1", false, approved)
 	w.wantVerdictOn("w1", true, refused)
 
-	// The other operators' books have it without the flag, so a flagged copy would never be approved.
+	// Operators who disagreed about the flag settle it by repeating the order with the same arguments.
 	w.want(oldOrder+" --batch", "", `OUTCOME_`)
-	w.awaitAccepted("w1", false)
-	w.wantVerdictOn("w1", true, refused)
+	w.awaitAccepted("w1", true)
+	w.wantVerdictOn("w1", false, refused)
 
 	const newOrder = "withdraw w2 " + oldPayee + " 250000 --customer ann"
 	w.want(newOrder+" --batch", "", `OUTCOME_`)
