@@ -75,6 +75,7 @@ func TestBatchedOrdersHaveTheSameReceiptsEverywhere(t *testing.T) {
 			}
 			got := must.Get(api.GetPayout(t.Context(), &pb.GetPayoutRequest{Name: "payouts/" + id}))
 			wantEqual(t, "the number of payees", len(got.Order.GetPayees()), 1)
+			wantEqual(t, "the order's flag", got.Order.GetBatch(), true)
 			entry := entries[slices.IndexFunc(entries, func(e *pb.LedgerEntry) bool { return e.Reference == id })]
 			for _, receipts := range [][]*pb.Receipt{got.Receipts, entry.Receipts} {
 				if len(receipts) != 1 || !proto.Equal(receipts[0], want) {

@@ -604,8 +604,8 @@ type Payout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The resource name, "payouts/{payout ID}".
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The order's payees and rest_address, without its other fields. Omitted by ListPayouts, and unset if the payout
-	// ended before version 3 of the treasury.
+	// The order, without its context. Omitted by ListPayouts. Unset if the ID was canceled before any order was approved,
+	// or if the payout ended before version 3 of the treasury.
 	Order *PayoutOrder `protobuf:"bytes,2,opt,name=order,proto3" json:"order,omitempty"`
 	// The payout's current state.
 	State Payout_State `protobuf:"varint,3,opt,name=state,proto3,enum=frostfed.v1.Payout_State" json:"state,omitempty"`

@@ -167,7 +167,7 @@ func (r roster) conflictWithPayout(own treasury.Proposal, p funds.Payout) *pb.Or
 	if p.List != nil {
 		c = r.compareOrders(own, treasury.Proposal{
 			List:    *p.List,
-			Context: own.Context, // neither of these is stored
+			Context: own.Context, // only the rows matter once a payout is approved
 			Batch:   own.Batch,
 		}, maxConflictRows)
 	}

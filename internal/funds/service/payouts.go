@@ -201,6 +201,7 @@ func (r roster) payout(p funds.Payout) *pb.Payout {
 	out.Receipts = xslices.Map(p.Receipts, r.receipt)
 	if p.List != nil {
 		out.Order = r.order(*p.List)
+		out.Order.Batch = p.IsBatched
 	}
 	for i, part := range p.Parts {
 		out.Parts = append(out.Parts, &pb.Payout_Part{

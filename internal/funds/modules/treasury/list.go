@@ -79,6 +79,7 @@ func (m *Module) enqueue(motion module.Motion, proposal *decodedProposal) {
 		hasRest:   proposal.List.Rest != nil,
 		fixedRows: len(proposal.List.Payees),
 		approvers: motion.Voters,
+		isBatched: proposal.Batch,
 	}
 	spans := []span{{0, p.fixedRows}, {p.fixedRows, p.rows()}}
 	p.setQueued(proposal.List, slices.DeleteFunc(spans, func(s span) bool { return s.from == s.to }))
