@@ -132,7 +132,7 @@ func insertClasses(cs rpc.Classes) rpc.Classes {
 		},
 		rpc.Class{
 			Reason: pb.ErrorInfo_REASON_BATCH_NOT_ALLOWED,
-			Hint:   `repeat the order without batching, or unless it's cold, add "batch" to policy.allow and restart`,
+			Hint:   "repeat the order without batching, or see 'Batch orders' in docs/operations/paying.md",
 			Errors: []error{policy.ErrBatch},
 		},
 		rpc.Class{

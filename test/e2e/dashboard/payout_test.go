@@ -145,7 +145,7 @@ func TestFinishedPayoutShowsItsPayeesOrItsTransactions(t *testing.T) {
 }
 
 // batchFact is how a review shows that an order asks to be batched.
-const batchFact = "Batch it waits for the next block"
+const batchFact = "Batch it asks to wait for the next block"
 
 // toggleBatch clicks the open form's checkbox, which must be in the given state.
 func (p page) toggleBatch(wasChecked bool) {

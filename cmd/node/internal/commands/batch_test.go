@@ -17,7 +17,8 @@ func TestBatchedPayoutsShowTheirReceipts(t *testing.T) {
 	create := "payout create --to " + firstPayee + " --amount 50000sat --id "
 
 	number := alice.proposalOf(alice.run(create+"a --batch", cli.ExitOK))
-	bob.until("proposal show "+number, "^batch +it waits for the next block")
+	bob.until("proposal show "+number, "^batch +it asks to wait for the next block")
+	bob.run("proposal list", cli.ExitOK, "to 1 address, batched")
 	bob.run(create+"a --dry-run", cli.ExitOK, "only one of them asks to be batched")
 	bob.run(create+"a --batch", cli.ExitOK)
 	together(all, create+"b --batch")

@@ -90,7 +90,7 @@ func rateEstimate(policy chain.RelayPolicy) Check {
 // payment (spec chain-7). wallet is nil if the daemon didn't respond.
 func ratePinning(policy chain.RelayPolicy, wallet *pb.WalletStatus) Check {
 	const name = "pinning"
-	const node = "Bitcoin Core 28 or later, or Knots with mempooltruc=enforce"
+	const node = "Bitcoin Core 28 or later, or Knots with corepolicy=1"
 
 	// Members report TRUC support along with their fee rates, so UsesTruc is meaningless until there's a rate.
 	isKnown := wallet.GetFeeRateSatPerKvb() != 0

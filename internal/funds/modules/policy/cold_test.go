@@ -17,6 +17,9 @@ func TestOnlyAPayoutsColdRowsAreExempt(t *testing.T) {
 	payout := policy.Spend{Kind: policy.KindPayout, Payees: rows}
 	payday := policy.Spend{Kind: policy.KindPayday, Payees: rows}
 	restTo := func(script []byte) policy.Spend { return policy.Spend{Kind: policy.KindPayout, Rest: script} }
+	batched := func(rows []bitcoin.Payee) policy.Spend {
+		return policy.Spend{Kind: policy.KindPayout, Payees: rows, Batch: true}
+	}
 	tight := policy.Limits{Payee: 70, Spend: 70, Daily: 70 + policy.ColdRowFee, Allowed: [][]byte{bob}}
 
 	cases := []struct {
@@ -34,6 +37,9 @@ func TestOnlyAPayoutsColdRowsAreExempt(t *testing.T) {
 		{tight, restTo(vault), nil},
 		{tight, restTo(bob), policy.ErrPayeeLimit},
 		{policy.Limits{NoRest: true}, restTo(vault), policy.ErrRest},
+		{policy.Limits{}, batched(rows[1:]), policy.ErrBatch},
+		{policy.Limits{Batch: true}, batched(rows[1:]), nil},
+		{policy.Limits{Batch: true}, batched(rows), policy.ErrBatch},
 	}
 	for _, c := range cases {
 		c.limits.Cold = map[string]bool{string(vault): true}

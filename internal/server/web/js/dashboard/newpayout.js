@@ -236,7 +236,7 @@ function review(draft, createPayout, standing) {
         ${facts(
           ['Payout ID', foreign(payoutId)],
           ['Amount', orderAmount(order)],
-          order.batch && ['Batch', 'it waits for the next block, to share a transaction with other payouts'],
+          order.batch && ['Batch', 'it asks to wait for the next block, and share a transaction with other payouts'],
           !blocked && Number(checked.feeSat) &&
             ['Fee', html`about ${btc(checked.feeSat)} initially, paid by the federation`])}
         ${checked.conflicts.map(conflict)}
