@@ -168,7 +168,7 @@ func TestPayoutIsPossibleWhileACallWaitsForQuota(t *testing.T) {
 		}
 
 		ctx, cancel := context.WithCancel(b.context())
-		go func() { _, _ = alice.Payouts().Pay(ctx, b.list("rent", 100_000), padding, false) }() // It only gets canceled.
+		go func() { _, _ = alice.Payouts().Pay(ctx, b.list("rent", 100_000), padding, false) }() // It can only fail.
 		b.settle()
 		if _, err := alice.Payouts().Find(b.context(), "rent"); !errors.Is(err, ErrPayoutPossible) {
 			t.Errorf("Find during the call = %v, want %v", err, ErrPayoutPossible)
