@@ -109,6 +109,7 @@ func TestPoolAddressWarnsInTheSameWayFromBothSources(t *testing.T) {
 	}
 
 	// The warning doesn't depend on having an address.
+	f.TheftWarning = true
 	const inJSON = `^\{.*"addressWarning":"[^"]*may be stolen`
 	rotated := newMirror(t, *f, func(f *pooltest.Federation) { f.Rotate("second") })
 	execute(t, "", "", append(addressArgs(f, newMirror(t, *f, nil), rotated), "--json")...).
