@@ -35,7 +35,7 @@ const (
 	Role_ROLE_PENDING Role = 2
 	// The node is on the current committee.
 	Role_ROLE_MEMBER Role = 3
-	// The node is departing. Unless it's faulty, it should keep running until its role is ROLE_DEPARTED.
+	// The node is departing. It should keep running until Status.departure says that it may stop.
 	Role_ROLE_LEAVING Role = 4
 	// The node has departed.
 	Role_ROLE_DEPARTED Role = 5
@@ -960,7 +960,9 @@ func (x *LeaveRequest) GetPreviewOnly() bool {
 type LeaveResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The consequences of leaving. Only set with preview_only.
-	Preview       *Preview `protobuf:"bytes,1,opt,name=preview,proto3" json:"preview,omitempty"`
+	Preview *Preview `protobuf:"bytes,1,opt,name=preview,proto3" json:"preview,omitempty"`
+	// Whether this node can be shut down now. Unset with preview_only. Status.departure has later answers.
+	Departure     *Departure `protobuf:"bytes,2,opt,name=departure,proto3" json:"departure,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1002,6 +1004,79 @@ func (x *LeaveResponse) GetPreview() *Preview {
 	return nil
 }
 
+func (x *LeaveResponse) GetDeparture() *Departure {
+	if x != nil {
+		return x.Departure
+	}
+	return nil
+}
+
+// What the operator of a node that's leaving needs to know. The member writes the text so that all clients show the
+// same thing.
+type Departure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether the node can be shut down. That's the case once it has departed. It's also the case for a member that
+	// still has its seat, while a quorum of the others is available and no membership change is about to finish.
+	MayStop bool `protobuf:"varint,1,opt,name=may_stop,json=mayStop,proto3" json:"may_stop,omitempty"`
+	// Whether the node can be shut down, and why not, as one clause.
+	Summary string `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`
+	// What to do next, what to keep, and when the bond is returned.
+	Advice        []string `protobuf:"bytes,3,rep,name=advice,proto3" json:"advice,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Departure) Reset() {
+	*x = Departure{}
+	mi := &file_frostfed_v1_member_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Departure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Departure) ProtoMessage() {}
+
+func (x *Departure) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_member_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Departure.ProtoReflect.Descriptor instead.
+func (*Departure) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Departure) GetMayStop() bool {
+	if x != nil {
+		return x.MayStop
+	}
+	return false
+}
+
+func (x *Departure) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *Departure) GetAdvice() []string {
+	if x != nil {
+		return x.Advice
+	}
+	return nil
+}
+
 // The consequences of an irreversible change. The member writes the text so that all clients show the same thing.
 type Preview struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1018,7 +1093,7 @@ type Preview struct {
 
 func (x *Preview) Reset() {
 	*x = Preview{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[10]
+	mi := &file_frostfed_v1_member_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1030,7 +1105,7 @@ func (x *Preview) String() string {
 func (*Preview) ProtoMessage() {}
 
 func (x *Preview) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[10]
+	mi := &file_frostfed_v1_member_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1043,7 +1118,7 @@ func (x *Preview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Preview.ProtoReflect.Descriptor instead.
 func (*Preview) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Preview) GetFacts() []*Preview_Fact {
@@ -1079,7 +1154,7 @@ type ForceVotingRequest struct {
 
 func (x *ForceVotingRequest) Reset() {
 	*x = ForceVotingRequest{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[11]
+	mi := &file_frostfed_v1_member_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +1166,7 @@ func (x *ForceVotingRequest) String() string {
 func (*ForceVotingRequest) ProtoMessage() {}
 
 func (x *ForceVotingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[11]
+	mi := &file_frostfed_v1_member_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +1179,7 @@ func (x *ForceVotingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceVotingRequest.ProtoReflect.Descriptor instead.
 func (*ForceVotingRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ForceVotingRequest) GetName() string {
@@ -1124,7 +1199,7 @@ type ForceVotingResponse struct {
 
 func (x *ForceVotingResponse) Reset() {
 	*x = ForceVotingResponse{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[12]
+	mi := &file_frostfed_v1_member_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1136,7 +1211,7 @@ func (x *ForceVotingResponse) String() string {
 func (*ForceVotingResponse) ProtoMessage() {}
 
 func (x *ForceVotingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[12]
+	mi := &file_frostfed_v1_member_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1149,7 +1224,7 @@ func (x *ForceVotingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForceVotingResponse.ProtoReflect.Descriptor instead.
 func (*ForceVotingResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{12}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{13}
 }
 
 // One consequence.
@@ -1165,7 +1240,7 @@ type Preview_Fact struct {
 
 func (x *Preview_Fact) Reset() {
 	*x = Preview_Fact{}
-	mi := &file_frostfed_v1_member_proto_msgTypes[13]
+	mi := &file_frostfed_v1_member_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1177,7 +1252,7 @@ func (x *Preview_Fact) String() string {
 func (*Preview_Fact) ProtoMessage() {}
 
 func (x *Preview_Fact) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_member_proto_msgTypes[13]
+	mi := &file_frostfed_v1_member_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1190,7 +1265,7 @@ func (x *Preview_Fact) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Preview_Fact.ProtoReflect.Descriptor instead.
 func (*Preview_Fact) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{10, 0}
+	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{11, 0}
 }
 
 func (x *Preview_Fact) GetLabel() string {
@@ -1288,9 +1363,14 @@ const file_frostfed_v1_member_proto_rawDesc = "" +
 	"\x14GetInvitationRequest\"E\n" +
 	"\fLeaveRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
-	"\fpreview_only\x18\x02 \x01(\bR\vpreviewOnly\"?\n" +
+	"\fpreview_only\x18\x02 \x01(\bR\vpreviewOnly\"u\n" +
 	"\rLeaveResponse\x12.\n" +
-	"\apreview\x18\x01 \x01(\v2\x14.frostfed.v1.PreviewR\apreview\"\xa2\x01\n" +
+	"\apreview\x18\x01 \x01(\v2\x14.frostfed.v1.PreviewR\apreview\x124\n" +
+	"\tdeparture\x18\x02 \x01(\v2\x16.frostfed.v1.DepartureR\tdeparture\"X\n" +
+	"\tDeparture\x12\x19\n" +
+	"\bmay_stop\x18\x01 \x01(\bR\amayStop\x12\x18\n" +
+	"\asummary\x18\x02 \x01(\tR\asummary\x12\x16\n" +
+	"\x06advice\x18\x03 \x03(\tR\x06advice\"\xa2\x01\n" +
 	"\aPreview\x12/\n" +
 	"\x05facts\x18\x01 \x03(\v2\x19.frostfed.v1.Preview.FactR\x05facts\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x18\n" +
@@ -1322,7 +1402,7 @@ func file_frostfed_v1_member_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_member_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_frostfed_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_frostfed_v1_member_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_frostfed_v1_member_proto_goTypes = []any{
 	(Role)(0),                     // 0: frostfed.v1.Role
 	(Member_Reachability)(0),      // 1: frostfed.v1.Member.Reachability
@@ -1339,12 +1419,13 @@ var file_frostfed_v1_member_proto_goTypes = []any{
 	(*GetInvitationRequest)(nil),  // 12: frostfed.v1.GetInvitationRequest
 	(*LeaveRequest)(nil),          // 13: frostfed.v1.LeaveRequest
 	(*LeaveResponse)(nil),         // 14: frostfed.v1.LeaveResponse
-	(*Preview)(nil),               // 15: frostfed.v1.Preview
-	(*ForceVotingRequest)(nil),    // 16: frostfed.v1.ForceVotingRequest
-	(*ForceVotingResponse)(nil),   // 17: frostfed.v1.ForceVotingResponse
-	(*Preview_Fact)(nil),          // 18: frostfed.v1.Preview.Fact
-	(*durationpb.Duration)(nil),   // 19: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
+	(*Departure)(nil),             // 15: frostfed.v1.Departure
+	(*Preview)(nil),               // 16: frostfed.v1.Preview
+	(*ForceVotingRequest)(nil),    // 17: frostfed.v1.ForceVotingRequest
+	(*ForceVotingResponse)(nil),   // 18: frostfed.v1.ForceVotingResponse
+	(*Preview_Fact)(nil),          // 19: frostfed.v1.Preview.Fact
+	(*durationpb.Duration)(nil),   // 20: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
 }
 var file_frostfed_v1_member_proto_depIdxs = []int32{
 	0,  // 0: frostfed.v1.Member.role:type_name -> frostfed.v1.Role
@@ -1352,19 +1433,20 @@ var file_frostfed_v1_member_proto_depIdxs = []int32{
 	2,  // 2: frostfed.v1.Member.causes:type_name -> frostfed.v1.Member.Cause
 	1,  // 3: frostfed.v1.Member.reachability:type_name -> frostfed.v1.Member.Reachability
 	7,  // 4: frostfed.v1.Member.forwarders:type_name -> frostfed.v1.MemberRef
-	19, // 5: frostfed.v1.Member.round_trip:type_name -> google.protobuf.Duration
+	20, // 5: frostfed.v1.Member.round_trip:type_name -> google.protobuf.Duration
 	6,  // 6: frostfed.v1.Member.connection:type_name -> frostfed.v1.Connection
 	3,  // 7: frostfed.v1.Member.bitcoin_node_outage:type_name -> frostfed.v1.Member.Outage
 	4,  // 8: frostfed.v1.Connection.path:type_name -> frostfed.v1.Connection.Path
-	20, // 9: frostfed.v1.Connection.last_seen_time:type_name -> google.protobuf.Timestamp
+	21, // 9: frostfed.v1.Connection.last_seen_time:type_name -> google.protobuf.Timestamp
 	5,  // 10: frostfed.v1.ListMembersResponse.members:type_name -> frostfed.v1.Member
-	15, // 11: frostfed.v1.LeaveResponse.preview:type_name -> frostfed.v1.Preview
-	18, // 12: frostfed.v1.Preview.facts:type_name -> frostfed.v1.Preview.Fact
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	16, // 11: frostfed.v1.LeaveResponse.preview:type_name -> frostfed.v1.Preview
+	15, // 12: frostfed.v1.LeaveResponse.departure:type_name -> frostfed.v1.Departure
+	19, // 13: frostfed.v1.Preview.facts:type_name -> frostfed.v1.Preview.Fact
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_member_proto_init() }
@@ -1378,7 +1460,7 @@ func file_frostfed_v1_member_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_member_proto_rawDesc), len(file_frostfed_v1_member_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -36,7 +36,12 @@ func (lc LoopContext) isDecided(c Change) bool {
 
 // check returns the reason that c can't be approved in the current state, or nil.
 func (lc LoopContext) check(c Change) error {
-	return cmp.Or(lc.checkSlash(c), lc.Core.Replica.Check(c.Module, c.Body), lc.checkResume(c))
+	return cmp.Or(lc.checkSlash(c), lc.Core.Replica.Check(c.Module, c.Body), lc.checkLocally(c))
+}
+
+// checkLocally returns this member's reason not to approve a change that the log may accept, or nil.
+func (lc LoopContext) checkLocally(c Change) error {
+	return cmp.Or(lc.checkSlash(c), lc.checkResume(c), lc.checkRotation(c))
 }
 
 // An Approval is an operator's consent to a change, given either by content or by proposal number.
@@ -110,11 +115,7 @@ func (ps Proposals) Decide(ctx context.Context, moduleName string, body []byte) 
 
 // awaitOwnVote waits briefly for this member's policy to vote on a proposal, so that the operator sees the result.
 func (ps Proposals) awaitOwnVote(ctx context.Context, id module.ProposalID) (p Proposal, isAgainst bool) {
-	limit := ownVoteTimeout
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline)/2) // leave time to report success
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := withTimeToSpare(ctx, ownVoteTimeout)
 	defer cancel()
 
 	// Ignore the error: the approval stands even if this wait is cut short.
@@ -257,7 +258,7 @@ func (a *approvalTask) sendByNumber(lc LoopContext) (done bool, err error) {
 	}
 
 	a.Change = Change{Module: p.Module, Body: p.Body}
-	if err := cmp.Or(lc.checkSlash(a.Change), lc.checkResume(a.Change), a.checkWeaken(lc)); err != nil {
+	if err := cmp.Or(lc.checkLocally(a.Change), a.checkWeaken(lc)); err != nil {
 		return true, err
 	}
 	a.ticket, err = lc.startOp(&lc.queues.ops, func() (replica.Ticket, error) {
@@ -268,7 +269,7 @@ func (a *approvalTask) sendByNumber(lc LoopContext) (done bool, err error) {
 
 // sendChange approves a.Change. The log opens a new proposal unless an identical one is already open.
 func (a *approvalTask) sendChange(lc LoopContext) error {
-	if err := cmp.Or(lc.checkSlash(a.Change), lc.checkResume(a.Change), a.checkWeaken(lc)); err != nil {
+	if err := cmp.Or(lc.checkLocally(a.Change), a.checkWeaken(lc)); err != nil {
 		return err
 	}
 

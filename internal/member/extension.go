@@ -59,7 +59,7 @@ type Reporter interface {
 	PendingSteps(LoopContext, []Wait) []PendingStep // takes all of the member's waits
 	Usage(LoopContext) []Usage
 	Outage(LoopContext, module.MemberID) Outage
-	IsRefundDue(module.MemberID) bool // whether the node's bond has been returned, or is about to be
+	Refund(module.MemberID) (address string, due bitcoin.Height) // see bonds.Module.Refund
 
 	DescribeDirectOp(Change) string // for a direct operation that the operator submitted
 	PayoutID(Change) string         // the payout that a proposal creates or cancels
@@ -94,8 +94,8 @@ func (noExtension) Waits(LoopContext) []Wait                       { return nil 
 func (noExtension) PendingSteps(LoopContext, []Wait) []PendingStep { return nil }
 func (noExtension) Usage(LoopContext) []Usage                      { return nil }
 func (noExtension) DescribeDirectOp(Change) string                 { return "" }
-func (noExtension) IsRefundDue(module.MemberID) bool               { return false }
 func (noExtension) PayoutID(Change) string                         { return "" }
 func (noExtension) Outage(LoopContext, module.MemberID) Outage     { return NoOutage }
 
+func (noExtension) Refund(module.MemberID) (string, bitcoin.Height)      { return "", 0 }
 func (noExtension) Rivals(Change, []replica.Proposal) []replica.Proposal { return nil }

@@ -8,7 +8,6 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/protocols/channels"
-	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -61,18 +60,6 @@ func (ms Members) Remove(ctx context.Context, committee uint32, name string, sla
 // Rotate approves a reconfiguration that ends the given committee and waits for the decision.
 func (ms Members) Rotate(ctx context.Context, committee uint32) error {
 	return ms.m.Proposals().Decide(ctx, membership.Name, membership.RotateProposal(committee))
-}
-
-// Leave announces that this member or pending member is leaving. It returns once the announcement is committed.
-func (ms Members) Leave(ctx context.Context) error {
-	op := &pendingOp{start: func(lc LoopContext) (replica.Ticket, error) {
-		directOp, err := lc.Core.Membership.LeaveOp(ms.m.self)
-		if err != nil {
-			return 0, ErrNotMember
-		}
-		return lc.Core.Replica.Submit(lc.Now, membership.Name, directOp)
-	}}
-	return ms.m.perform(ctx, op, op.step)
 }
 
 // Nodes lists the nodes in the state and this member's links to them.

@@ -12,7 +12,6 @@ import (
 type Monitor struct {
 	view   view
 	prober prober
-	steps  stepWatch
 }
 
 // NewMonitor returns a Monitor for a core created from cfg. now is the core's clock.
@@ -26,6 +25,7 @@ func NewMonitor(c *core.Core, cfg core.Config, now func() protocols.Time) *Monit
 		clock:       &clock{wall: cfg.Date, now: now},
 		approvalLog: new(approvalLog),
 		inbox:       newInbox(),
+		steps:       new(stepWatch),
 		problems:    new(problems),
 	}}
 }
@@ -45,8 +45,8 @@ func (m *Monitor) Probe() { m.prober.submit(m.loopContext()) }
 
 // Report returns the current report. A wait reason only counts as stuck after it has appeared in reports for a minute.
 func (m *Monitor) Report() Report {
-	m.steps.sample(m.loopContext())
-	return m.loopContext().report(&m.prober, &m.steps)
+	m.view.steps.sample(m.loopContext())
+	return m.loopContext().report(&m.prober)
 }
 
 func (m *Monitor) loopContext() LoopContext {

@@ -23,6 +23,7 @@ type Preview struct {
 	Err error
 
 	Absent        []module.MemberID // members that aren't responding to this one
+	Left          []module.MemberID // members that have asked to leave
 	Silence       time.Duration     // how long the outgoing member has been silent; see membership.Reactor.Silence
 	UnreadySpares []module.MemberID // spares that aren't ready (spec membership-11)
 
@@ -87,6 +88,11 @@ func (lc LoopContext) preview(moduleName string, id module.ProposalID, proposal 
 
 func (v view) newPreview(change membership.Preview) *Preview {
 	p := &Preview{Preview: change, Absent: v.absent()}
+	for _, n := range v.Core.Membership.Members() {
+		if n.AskedToLeave() {
+			p.Left = append(p.Left, n.ID)
+		}
+	}
 	p.HasMajorityKeys = slices.ContainsFunc(v.Core.Keys.Keys(), func(key keys.Key) bool { return key.Majority })
 	p.Exposed = v.exposedKeys(xslices.Map(change.After, (*membership.Card).NodeID))
 	return p

@@ -7,8 +7,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-// checkSlash returns an error if c slashes a member for downtime, but it's too late to deduct the penalty. The log
-// treats such a proposal like any other removal, so the operator would be told that it had worked (spec bonds-5).
+// checkSlash returns an error if c slashes a member for downtime once it has asked to leave, and is free to stop, or is
+// departing. The log would ignore the penalty for the latter, but report that the proposal had worked (spec bonds-5).
 func (lc LoopContext) checkSlash(c Change) error {
 	p, err := membership.ParseProposal(c.Body)
 	if c.Module != membership.Name || err != nil || !p.Slash || !lc.Core.IsTrusted() {
@@ -20,7 +20,7 @@ func (lc LoopContext) checkSlash(c Change) error {
 	if i < 0 || slices.Contains(nodes[i].Causes, membership.Cause{Reason: membership.Silent}) {
 		return nil
 	}
-	if !nodes[i].Departing && !lc.ext.IsRefundDue(p.Remove) {
+	if _, isActive := lc.activeNode(p.Remove); isActive && !nodes[i].Departing && !nodes[i].AskedToLeave() {
 		return nil
 	}
 	return fmt.Errorf("%s was not slashed for downtime, and can now only be removed without that penalty: %w",

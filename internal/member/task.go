@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"sync"
+	"time"
 
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols"
@@ -127,4 +128,13 @@ func query[T any](ctx context.Context, m *Member, f func(lc LoopContext) (T, err
 		return *new(T), err
 	}
 	return result, nil
+}
+
+// withTimeToSpare returns a context that ends after limit, or halfway to ctx's deadline, so that the caller still has
+// time to report its result.
+func withTimeToSpare(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	return context.WithTimeout(ctx, limit)
 }

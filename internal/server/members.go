@@ -11,8 +11,10 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/protocols/channels"
+	"github.com/frostfed/frostfed/internal/server/diagnosis"
 	"github.com/frostfed/frostfed/internal/server/rpc"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -155,7 +157,20 @@ func (s *service) Leave(ctx context.Context, request *pb.LeaveRequest) (*pb.Leav
 	if err := s.member.Members().Leave(ctx); err != nil {
 		return nil, err
 	}
-	return new(pb.LeaveResponse), nil
+	report, err := s.member.ReportWithoutProbe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.LeaveResponse{Departure: newDeparture(report)}, nil
+}
+
+// newDeparture returns nil unless the node is leaving.
+func newDeparture(report member.Report) *pb.Departure {
+	if report.Departure == member.NotLeaving {
+		return nil
+	}
+	d := diagnosis.Departure(report)
+	return &pb.Departure{MayStop: report.Departure == member.MayStop, Summary: d.Cause, Advice: d.Steps}
 }
 
 func (s *service) ForceVoting(

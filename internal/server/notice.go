@@ -74,8 +74,10 @@ func (conv converter) notice(n membership.Notice, pending []member.Peer) *pb.Not
 		out.Steps = []*pb.Notice_Step{invite, admit}
 	}
 	if conv.funds.HasBonds() {
-		remove.Text += " (if they all add --slash, it pays the downtime penalty)"
 		admit.Text += ", and the new member pays its deposit"
+	}
+	if conv.funds.HasBonds() && !n.Left {
+		remove.Text += " (if they all add --slash, it pays the downtime penalty)"
 	}
 
 	switch {

@@ -272,7 +272,9 @@ func testMembership(t *testing.T, f federation) {
 
 	must.Succeed(t, "Ready", f.Member("joiner").Ready(rpctest.Context(t)))
 	rpctest.RefuseInvalid(t, c.Leave, &pb.LeaveRequest{Name: name})
-	rpctest.Call(t, joiner.Leave, &pb.LeaveRequest{Name: name})
+	if left := rpctest.Call(t, joiner.Leave, &pb.LeaveRequest{Name: name}); !left.Departure.GetMayStop() {
+		t.Errorf("Leave = {%v}, want the node to be free to stop", left)
+	}
 	next(pb.Event_TYPE_MEMBER_DEPARTED)
 	m = rpctest.Call(t, c.GetMember, &pb.GetMemberRequest{Name: name})
 	if m.Role != pb.Role_ROLE_DEPARTED || !slices.Equal(m.Causes, []pb.Member_Cause{pb.Member_CAUSE_LEFT}) {

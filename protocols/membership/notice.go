@@ -19,6 +19,9 @@ type Notice struct {
 	// attack on the member.
 	Proved bool
 
+	// Left is true if the member asked to leave, and so can't be blamed for being offline.
+	Left bool
+
 	// Due is true if the operator should act now. It's false for an unresponsive member that isn't overdue and isn't
 	// blocking anything.
 	Due bool
@@ -44,7 +47,7 @@ type Notice struct {
 
 // problems maps each reason that can apply to a staying member to its Notice.Problem.
 var problems = map[Reason]string{
-	Left:     "has asked to leave, but can't depart without a replacement or a vote",
+	Left:     "has asked to leave and may stop, but keeps its seat until it's replaced or removed",
 	Cheated:  "was caught misbehaving, but can't depart without a replacement or a vote",
 	Silent:   "is overdue because it has been silent for too long",
 	Stalled:  "is overdue because it has blocked key generation or a membership change for too long",
@@ -63,6 +66,7 @@ func (r *Reactor) Notices(absent, skippable []module.MemberID) []Notice {
 	for _, n := range r.state.unreplaced() {
 		notice := Notice{
 			Member:        n.Card,
+			Left:          n.AskedToLeave(),
 			Due:           true,
 			Irreplaceable: r.state.isInSetupWithBonds(),
 			Spare:         r.spareFor(n, slices.Concat(absent, awaitedNodes)),
@@ -76,7 +80,7 @@ func (r *Reactor) Notices(absent, skippable []module.MemberID) []Notice {
 		case slices.Contains(culprits, n.ID):
 			notice.Problem = "was caught misbehaving, but the evidence is too large for the log"
 			notice.Proved = true
-		case n.hasCause(Cause{Reason: Left}):
+		case n.AskedToLeave():
 			notice.Problem = problems[Left]
 			notice.Proved = true
 		case i >= 0:

@@ -41,7 +41,8 @@ type hubs struct {
 }
 
 // createHubs starts the founders and prepares the joining nodes. They all get a validator and the given TOML settings.
-func createHubs(t *testing.T, founders, joiners string, settings map[string]string) *hubs {
+// terms are further flags for 'frostfed create'.
+func createHubs(t *testing.T, founders, joiners string, settings map[string]string, terms ...string) *hubs {
 	r := newReading(t)
 	r.startNode() // its wallet pays the deposits
 	h := &hubs{
@@ -49,7 +50,7 @@ func createHubs(t *testing.T, founders, joiners string, settings map[string]stri
 		nodes:      make(map[rune]*daemons.Member), deposits: make(map[string]rune), seated: founders,
 	}
 	h.add(strings.Split(founders, "")...)
-	h.CreateByFiles("--bonds", "0.01btc")
+	h.CreateByFiles(append(terms, "--bonds", "0.01btc")...)
 	h.add(strings.Split(joiners, "")...)
 	approveAll := h.write("approve.sh", `echo '{"allow":true}'`)
 	for _, m := range h.Members {

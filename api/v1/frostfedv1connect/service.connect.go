@@ -215,8 +215,8 @@ type MemberServiceClient interface {
 	// Returns an invitation that a new node can use to find the federation and verify its log. Invitations aren't stored,
 	// don't contain secrets and don't grant any access.
 	GetInvitation(context.Context, *v1.GetInvitationRequest) (*v1.Invitation, error)
-	// Announces that this member is leaving, and returns once the announcement is committed to the log. Leaving doesn't
-	// need approval and can't be undone. A member that stops before its role is ROLE_DEPARTED counts as offline.
+	// Announces that this member is leaving, and says whether it can be shut down. Leaving doesn't need approval and
+	// can't be undone. Once the announcement is committed to the log, the call waits up to 30 seconds for any handover.
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
 	// Makes this member cast consensus votes again, unless the log has forked. A member stops voting after being restored
 	// from a backup, or when it sees one of its own votes that it has no record of, for example from a second running
@@ -854,8 +854,8 @@ type MemberServiceHandler interface {
 	// Returns an invitation that a new node can use to find the federation and verify its log. Invitations aren't stored,
 	// don't contain secrets and don't grant any access.
 	GetInvitation(context.Context, *v1.GetInvitationRequest) (*v1.Invitation, error)
-	// Announces that this member is leaving, and returns once the announcement is committed to the log. Leaving doesn't
-	// need approval and can't be undone. A member that stops before its role is ROLE_DEPARTED counts as offline.
+	// Announces that this member is leaving, and says whether it can be shut down. Leaving doesn't need approval and
+	// can't be undone. Once the announcement is committed to the log, the call waits up to 30 seconds for any handover.
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
 	// Makes this member cast consensus votes again, unless the log has forked. A member stops voting after being restored
 	// from a backup, or when it sees one of its own votes that it has no record of, for example from a second running

@@ -78,6 +78,10 @@ func (r report) diagnoseBlockedKey(p keys.Progress) Diagnosis {
 		cause = fmt.Sprintf("key %q is missing {members}, but can only skip %d of them", p.Name, p.MaxSkipped)
 	}
 
+	if expected := slices.DeleteFunc(slices.Clone(p.Missing), r.isGone); len(expected) == 0 && r.isHealthy() {
+		return r.adviseOnSeats(KindNewKey, cause, p.Missing)
+	}
+
 	// Replacing members takes a quorum of the others and enough dealings from them. It can't finish while any member
 	// that stays is missing.
 	action := r.reconnectAdvice(p.Missing)

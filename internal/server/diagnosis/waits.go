@@ -27,8 +27,8 @@ type finding struct {
 func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID) []Diagnosis {
 	var all []Diagnosis
 	for _, remedy := range table {
-		f := r.gather(remedy, stuck)
-		if len(f.details) == 0 || r.isSuperseded(f, stuck) {
+		f, isRelevant := r.withoutLeavers(r.gather(remedy, stuck))
+		if !isRelevant || len(f.details) == 0 || r.isSuperseded(f, stuck) {
 			continue
 		}
 

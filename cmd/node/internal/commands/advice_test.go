@@ -214,6 +214,18 @@ func TestPrintedAdviceUnblocksTheFederation(t *testing.T) {
 				"diagnosis": {onScreen("status", "(the departure of dave .*)"), "alice, bob, carol, frank"},
 			},
 		},
+		"a member that has left and stopped": {
+			cause: func(a *adviceTest) {
+				terminal{a.alice.t, a.Config("dave").Dir}.run("member leave --yes", cli.ExitOK, "can be shut down")
+				a.Stop("dave")
+				a.alice.until("status", "dave left and stopped")
+			},
+			remedies: map[string]remedy{
+				"replace":   {noticeOption(0), "alice, bob, carol, frank"},
+				"remove":    {noticeOption(1), "alice, bob, carol"},
+				"diagnosis": {onScreen("status", "(dave left and stopped.*)"), "alice, bob, carol, frank"},
+			},
+		},
 	}
 
 	for situation, s := range situations {

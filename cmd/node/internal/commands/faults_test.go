@@ -455,6 +455,7 @@ func newCommandInputs(t *testing.T) commandInputs {
 		},
 	}
 
+	mayStop := &pb.Departure{MayStop: true}
 	after := maps.Clone(before)
 	maps.Copy(after, responses{
 		"Approve":              proposal,
@@ -465,7 +466,7 @@ func newCommandInputs(t *testing.T) commandInputs {
 		"GetPayment":           &pb.Payment{State: pb.Payment_STATE_CONFIRMED, Attempts: attempts},
 		"GetPayout":            &pb.Payout{State: pb.Payout_STATE_CONFIRMED},
 		"GetProposal":          &pb.Proposal{Name: proposal.Name, State: pb.Proposal_STATE_APPROVED},
-		"GetStatus":            &pb.Status{Role: pb.Role_ROLE_DEPARTED, Committee: &pb.Committee{Number: 2}},
+		"GetStatus":            &pb.Status{Departure: mayStop, Committee: &pb.Committee{Number: 2}},
 		"RejectProposal":       proposal,
 		"WaitSigningRequest":   &pb.SigningRequest{Name: request.Name, State: pb.SigningRequest_STATE_SIGNED},
 	})

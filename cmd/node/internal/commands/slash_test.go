@@ -30,6 +30,9 @@ func TestSlashingFailsOnceItIsTooLate(t *testing.T) {
 			c.Stop("member5") // the handover waits for every member that stays
 			all[2].run("member leave --yes", cli.ExitOK)
 		}},
+		{"has left but keeps its seat", 3, func(_ *frostfedtest.Cluster, all []terminal) {
+			all[2].run("member leave --yes", cli.ExitOK)
+		}},
 		{"keeps its seat beyond the leave timeout", 3, func(c *frostfedtest.Cluster, all []terminal) {
 			all[2].run("member leave --yes", cli.ExitOK)
 			c.Mine(int(terms.LeaveTimeout))

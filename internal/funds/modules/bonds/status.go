@@ -137,10 +137,18 @@ func (s *Status) describe(u bond.UTXO) {
 // maxClaimedDeposits limits the number of unspent deposits that Claims returns, since anyone can pay a deposit address.
 const maxClaimedDeposits = 16
 
-// IsRefundDue reports whether a node is no longer required to keep its bond locked (spec bonds-5).
-func (m *Module) IsRefundDue(id module.MemberID) bool {
-	a := m.active(id)
-	return a == nil || m.isRefundDue(a)
+// Refund returns the refund address of a node's latest admission, or "" if it has none. due is the height at which a
+// member that has asked to leave is refunded even if it still has its seat, and 0 for any other node (spec bonds-5).
+func (m *Module) Refund(id module.MemberID) (address string, due bitcoin.Height) {
+	for _, a := range slices.Backward(m.accounts) {
+		if a.id() == id && a.hasLeft && !a.isFormer {
+			return a.refund.Address, a.leftAt + bitcoin.Height(m.params.LeaveTimeout)
+		}
+		if a.id() == id {
+			return a.refund.Address, 0
+		}
+	}
+	return "", 0
 }
 
 // Claims returns the outputs that the owner of bondKey can spend unilaterally, now or later (spec bonds-10): its 16
