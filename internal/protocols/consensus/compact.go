@@ -300,9 +300,6 @@ func (m *Machine) assemble(from int, a *assembly, out *Effects) {
 	x.data = slices.Concat(xslices.Map(a.msg.compact, func(p part) []byte { return p.data })...)
 	if hashEntry(x.data) != x.hash {
 		out.Blame(m.cfg.Members[from], FaultMalformed, "compact entry does not match its hash")
-		if a.msg.kind == kindRoundChange {
-			m.ballots[0][from].lockReport = 0
-		}
 		return
 	}
 	m.handle(from, &message{vote: a.msg.vote, entry: &x}, out)

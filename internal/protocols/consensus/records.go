@@ -52,7 +52,7 @@ func (m *Machine) saveBallot(out *Effects) {
 	out.Persist = append(out.Persist, record(keyBallot, func(c *codec.Codec) {
 		codec.Int(c, 8, &m.slot)
 		codec.Int(c, 4, &own.roundChange)
-		for _, v := range []heldVote{own.prevote, own.precommit} {
+		for _, v := range []vote{own.prevote, own.precommit} {
 			if v.exists() {
 				v.layout(c)
 			}
@@ -161,7 +161,7 @@ func (m *Machine) loadBallot(c *codec.Codec) {
 	codec.Items(c, &votes, func(v *vote) { v.layout(c) })
 	for _, v := range votes {
 		c.Check(v.slot == m.slot)
-		*own.vote(v.kind) = heldVote{vote: v, verified: true}
+		*own.vote(v.kind) = v
 	}
 }
 

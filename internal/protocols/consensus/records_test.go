@@ -21,8 +21,8 @@ func durableStateOf(m *Machine) durableState {
 	own := m.own()
 	return durableState{
 		guard:       m.guard,
-		prevote:     own.prevote.vote,
-		precommit:   own.precommit.vote,
+		prevote:     own.prevote,
+		precommit:   own.precommit,
 		roundChange: own.roundChange,
 	}
 }

@@ -61,7 +61,7 @@ func TestMemberThatHasCaughtUpIsNotReminded(t *testing.T) {
 
 	for slot, want := range []int{1, 0} {
 		m.peers[3].slot = uint64(slot)
-		m.peers[3].latest = heldVote{}
+		m.peers[3].latest = vote{}
 		m.remindAt = 0
 		var out Effects
 		m.remind(&out)
