@@ -96,6 +96,7 @@ type offer struct {
 type assembly struct {
 	msg         *message       // msg.entry has no data; msg.compact holds the parts received so far
 	askAt       protocols.Time // when to request the missing parts from the peer
+	needsUpload bool           // only parts from the peer itself count; see maxLookups
 	isRequested bool           // the parts have been requested since the last PeerUp
 	isDone      bool           // all parts have arrived and the message has been handled
 }
@@ -152,17 +153,18 @@ func (m *Machine) handleCompactEntry(from int, msg *message, out *Effects) {
 		return
 	}
 
-	// A small compact entry can expand into a large entry that we have to copy and hash. To bound that work, we only
-	// fill a peer's first few compact entries in each round from local parts. After that, the peer has to upload the
-	// parts itself.
+	// A small compact entry can expand into a large entry that we have to copy, hash and verify, at the expense of
+	// whoever supplies its last part (spec timing-7). To bound that work, we only fill a peer's first few compact
+	// entries in each round from other sources. After that, the peer has to upload the parts itself.
 	p := &m.peers[from]
-	if p.lookups < maxLookups {
-		p.lookups++
+	p.lookups++
+	needsUpload := p.lookups > maxLookups
+	if !needsUpload {
 		m.lookUp(msg.compact)
 	}
 
 	p.assemblies = slices.DeleteFunc(p.assemblies, func(a *assembly) bool { return a.msg.kind == msg.kind })
-	a := &assembly{msg: msg, askAt: m.now + m.wantDelay(msg)}
+	a := &assembly{msg: msg, askAt: m.now + m.wantDelay(msg), needsUpload: needsUpload}
 	p.assemblies = append(p.assemblies, a)
 	m.assemble(from, a, out)
 }
@@ -270,19 +272,18 @@ func (m *Machine) askForParts(out *Effects) {
 func (m *Machine) Supply(now protocols.Time, part []byte) Effects {
 	m.noteInput(now)
 	var out Effects
-	m.handlePart(part, &out)
+	m.handlePart(m.self, part, &out)
 	m.saveLatestVotes(&out)
 	return out
 }
 
-// handlePart adds a part to every assembly that's missing it. The hash authenticates the part, so it doesn't matter who
-// sent it. We fill only one position per compact entry; otherwise a peer could build a large entry by listing one small
-// part many times.
-func (m *Machine) handlePart(data []byte, out *Effects) {
+// handlePart adds a part, which its hash authenticates, to the assemblies that are missing it. We fill only one
+// position per compact entry; otherwise a peer could build a large entry by listing one small part many times.
+func (m *Machine) handlePart(sender int, data []byte, out *Effects) {
 	h := hash(HashPart(data))
 	fits := func(p part) bool { return p.isMissing() && p.hash == h && p.size == len(data) }
 	for from, a := range m.assemblies {
-		if i := slices.IndexFunc(a.msg.compact, fits); i >= 0 {
+		if i := slices.IndexFunc(a.msg.compact, fits); i >= 0 && (from == sender || !a.needsUpload) {
 			a.msg.compact[i].data = data
 			m.assemble(from, a, out)
 		}

@@ -48,3 +48,25 @@ func TestProposalIsCheckedOnce(t *testing.T) {
 		})
 	}
 }
+
+// TestPeerCannotPassItsCostsOn checks rules consensus-15 and timing-7. Whoever supplies an entry's last part pays for
+// checking its certificate, so a faulty peer must not be able to leave a forged one waiting for every part.
+func TestPeerCannotPassItsCostsOn(t *testing.T) {
+	suppliers := map[string]func(n *node, part []byte) Effects{
+		"a command's author": func(n *node, part []byte) Effects { return n.M.Supply(0, part) },
+		"another peer":       func(n *node, part []byte) Effects { return n.receive(2, partMessage(part)) },
+	}
+	for title, supply := range suppliers {
+		n := alone(t)
+		checked := 0
+		for command := range uint32(20) {
+			n.M.PeerUp(0, name(0))
+			n.receive(0, withCompactEntry(decision(0, forged(n.state.largeEntry(0, command), 3))))
+			checked += len(supply(n, largeCommand(command)).Faults)
+		}
+
+		if checked != maxLookups {
+			t.Errorf("%s paid for %d certificates, want %d", title, checked, maxLookups)
+		}
+	}
+}
