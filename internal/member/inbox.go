@@ -24,10 +24,11 @@ const (
 	budgetRate  = time.Second / 2
 	budgetBurst = 2 * maxCharge
 
-	// faultFactor multiplies the cost of a frame that reveals a fault by its author.
+	// faultFactor multiplies the cost of a frame that reveals a fault by its author. The result can exceed maxCharge,
+	// because a frame that fills a gap in a stream can release seconds' worth of forged certificates.
 	faultFactor = 10
 
-	// maxCharge caps the cost of one event, since the process may have been suspended during the measurement.
+	// maxCharge caps the measured cost of one event, since the process may have been suspended in the meantime.
 	maxCharge = time.Second
 
 	// maxLaneBytes is more than twice what package acked can have in flight. Each event counts an extra eventOverhead
@@ -38,7 +39,7 @@ const (
 	// maxInboxBytes limits the total size of all lanes. It leaves room in each lane for several maximum-size frames.
 	maxInboxBytes = 64 << 20
 
-	// overBudgetFor is how long a peer is listed in the status after overdrawing its budget, in milliseconds.
+	// overBudgetFor is the minimum time for which the status lists a peer that overdrew its budget, in milliseconds.
 	overBudgetFor = 10_000
 )
 
@@ -240,12 +241,12 @@ func (in *inbox) charge(
 	}
 
 	if slices.ContainsFunc(faults, func(f protocols.Fault) bool { return f.Culprit == author }) {
-		cost = min(cost*faultFactor, maxCharge)
+		cost *= faultFactor
 	}
 	a := in.account(author)
 	a.budget.Spend(now, cost.Microseconds())
 	if a.budget.Left(now) < 0 {
-		a.overUntil = now + overBudgetFor
+		a.overUntil = max(now+overBudgetFor, a.budget.When(0))
 	}
 }
 

@@ -27,9 +27,11 @@ type flooder struct {
 // TestPeersShareTheLoopByTime checks rule timing-7.
 func TestPeersShareTheLoopByTime(t *testing.T) {
 	tests := map[string]map[module.MemberID]flooder{
-		"alone":           {"a": {cost: 5, want: 50}},
-		"faulty":          {"a": {cost: 5, isFaulty: true, want: 5}, "b": {cost: 5, want: 50}},
-		"different costs": {"a": {cost: 2, want: 33}, "b": {cost: 20, want: 33}, "c": {cost: 200, want: 33}},
+		"alone":            {"a": {cost: 5, want: 50}},
+		"faulty":           {"a": {cost: 5, isFaulty: true, want: 5}, "b": {cost: 5, want: 50}},
+		"slow faults":      {"a": {cost: 500, isFaulty: true, want: 5}},
+		"very slow faults": {"a": {cost: 2000, isFaulty: true, want: 10}},
+		"different costs":  {"a": {cost: 2, want: 33}, "b": {cost: 20, want: 33}, "c": {cost: 200, want: 33}},
 	}
 	for name, flooders := range tests {
 		const duration = 200_000
@@ -122,6 +124,21 @@ func TestProcessSuspensionIsNotBlamedOnAPeer(t *testing.T) {
 	}
 	if waits := in.waits(0); waits != nil {
 		t.Errorf("waits after one long measurement = %v, want none", waits)
+	}
+}
+
+// TestPeerIsListedUntilItsDebtIsPaid checks rule timing-7 for the most expensive fault.
+func TestPeerIsListedUntilItsDebtIsPaid(t *testing.T) {
+	in := newInbox()
+	in.charge(0, p2p.Frame{From: "a"}, "a", time.Hour, []protocols.Fault{{Culprit: "a"}})
+
+	for now, want := range map[protocols.Time]bool{15_999: true, 16_000: false} {
+		if got := in.isOverdrawn(now, "a"); got != want {
+			t.Errorf("at %d ms: overdrawn = %t, want %t", now, got, want)
+		}
+		if got := in.waits(now) != nil; got != want {
+			t.Errorf("at %d ms: listed = %t, want %t", now, got, want)
+		}
 	}
 }
 
