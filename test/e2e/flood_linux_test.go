@@ -69,7 +69,8 @@ func BenchmarkPayoutUnderFlood(b *testing.B) {
 		{"none", nil, false},                 // measures the cost of timeouts for a connected but silent member
 		{"valid", []byte{5, 0, 0, 0}, false}, // the extent of an empty history
 		{"malformed", []byte{0}, false},
-		{"forged", slices.Concat([]byte{2, 1}, make([]byte, 22), wrongSignature), true}, // a command in committee 1
+		{"forged", slices.Concat([]byte{2, 1}, make([]byte, 22), wrongSignature), true},  // a command in committee 1
+		{"vote", slices.Concat([]byte{1, 1, 1}, make([]byte, 34), wrongSignature), true}, // a prevote in committee 1
 	}
 	for _, c := range cases {
 		b.Run(c.name, func(b *testing.B) {
