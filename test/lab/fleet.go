@@ -115,13 +115,13 @@ func newFleet(g graph, seed uint64, faulty int) *fleet {
 		if err != nil {
 			panic(err)
 		}
-		node.overlay, _, err = overlay.New(overlay.Config{
+		node.overlay, _, err = overlay.Restore(overlay.Config{
 			Context: context,
 			Members: routers,
 			Self:    memberID(i),
 			Faulty:  faulty,
 			Sign:    func(b []byte) [64]byte { return [64]byte(ed25519.Sign(p.identity, b)) },
-		})
+		}, nil)
 		if err != nil {
 			panic(err)
 		}

@@ -24,12 +24,12 @@ func Example() {
 
 	machines := make(map[protocols.NodeID]*overlay.Machine)
 	for i, member := range members {
-		// A real node persists the records in the effects of New before it sends a frame.
-		m, _, err := overlay.New(overlay.Config{
+		// A real node persists the records in the effects of Restore before it sends a frame.
+		m, _, err := overlay.Restore(overlay.Config{
 			Members: members,
 			Self:    member.ID,
 			Sign:    func(preimage []byte) [64]byte { return overlay.Sign(keys[i], preimage) },
-		})
+		}, nil)
 		if err != nil {
 			log.Fatal(err)
 		}

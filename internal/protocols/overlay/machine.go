@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Errors from New and Restore wrap ErrConfig if the Config is invalid, or ErrRecord if a record can't be parsed.
+// Errors from Restore wrap ErrConfig if the Config is invalid, or ErrRecord if a record can't be parsed.
 var (
 	ErrConfig = errors.New("invalid configuration")
 	ErrRecord = errors.New("corrupt record")
@@ -150,9 +150,6 @@ func CheckRecords(records []protocols.Record) error {
 	_, err := restoreIncarnation(records)
 	return err
 }
-
-// New is like [Restore], for a member that doesn't have any records yet.
-func New(cfg Config) (*Machine, Effects, error) { return Restore(cfg, nil) }
 
 // Restore creates a Machine from a member's records. The returned effects include its new incarnation, which must be
 // durable before the first frame is sent. Errors wrap [ErrConfig] or [ErrRecord].

@@ -884,8 +884,8 @@ func TestConfig(t *testing.T) {
 	for name, change := range badConfigs {
 		cfg := w.config(0)
 		change(&cfg)
-		if _, _, err := New(cfg); !errors.Is(err, ErrConfig) {
-			t.Errorf("New (%s): error %v, want ErrConfig", name, err)
+		if _, _, err := Restore(cfg, nil); !errors.Is(err, ErrConfig) {
+			t.Errorf("Restore (%s): error %v, want ErrConfig", name, err)
 		}
 	}
 
