@@ -127,9 +127,9 @@ func (n *progressNode) Headers(ctx context.Context, first int32, count int) ([]w
 	return n.FullNode.Headers(ctx, first, count)
 }
 
-// AddNetworkFlag adds --network, with fallback as its default.
-func AddNetworkFlag(cmd *cobra.Command, network *string, fallback string) {
-	cmd.Flags().StringVar(network, "network", fallback, "Bitcoin network: mainnet, testnet4, signet or regtest")
+// AddNetworkFlag adds --network.
+func AddNetworkFlag(cmd *cobra.Command, network *string) {
+	cmd.Flags().StringVar(network, "network", "", "Bitcoin network: mainnet, testnet4, signet or regtest")
 	complete := cobra.FixedCompletions(membership.Networks, cobra.ShellCompDirectiveNoFileComp)
 	_ = cmd.RegisterFlagCompletionFunc("network", complete) // can't fail: the flag exists and has no completion yet
 }

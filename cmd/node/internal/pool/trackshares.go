@@ -56,7 +56,7 @@ Bitcoin node, but doesn't need a federation node or any keys. See docs/operation
 	flags := cmd.Flags()
 	flags.Float64Var(&config.Window, "window", 0, "total `DIFFICULTY` of the shares paid by each block")
 	flags.Float64Var(&config.MaxDiff, "maxdiff", 0, "highest `DIFFICULTY` that ckpool assigns to a miner")
-	cli.AddNetworkFlag(cmd, &network, "")
+	cli.AddNetworkFlag(cmd, &network)
 	flags.StringVar(&listen, "listen", "127.0.0.1:46884", "serve the weights and the web page on this `IP:PORT`")
 	node.Add(cmd)
 	cli.Require(cmd, "window", "maxdiff", "network")
