@@ -271,9 +271,10 @@ func TestInvalidRequestChangesNothing(t *testing.T) {
 		"not a PSBT":      {withPayload(Payload{Kind: PSBT, Data: hash}), bitcoin.ErrPSBT},
 	}
 	for name, test := range cases {
-		before := n.reactor.Usage(n)
+		held := func() [3]any { return [3]any{n.reactor.Usage(n), len(n.reactor.open), len(n.reactor.tickets)} }
+		before := held()
 		_, fx, err := n.reactor.Request(n, test.params)
-		if !errors.Is(err, test.want) || len(fx.Persist)+len(fx.Send) > 0 || n.reactor.Usage(n) != before {
+		if !errors.Is(err, test.want) || len(fx.Persist)+len(fx.Send) > 0 || held() != before {
 			t.Errorf("%s: error %v and effects %+v, want %v and no change", name, err, fx, test.want)
 		}
 	}
