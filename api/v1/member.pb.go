@@ -1016,7 +1016,8 @@ func (x *LeaveResponse) GetDeparture() *Departure {
 type Departure struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether the node can be shut down. That's the case once it has departed. It's also the case for a member that
-	// still has its seat, while a quorum of the others is available and no membership change is about to finish.
+	// still has its seat, while a quorum of the others is available and no membership change is about to finish. It can
+	// become false again.
 	MayStop bool `protobuf:"varint,1,opt,name=may_stop,json=mayStop,proto3" json:"may_stop,omitempty"`
 	// Whether the node can be shut down, and why not, as one clause.
 	Summary string `protobuf:"bytes,2,opt,name=summary,proto3" json:"summary,omitempty"`

@@ -36,7 +36,7 @@ func (lc LoopContext) isDecided(c Change) bool {
 
 // check returns the reason that c can't be approved in the current state, or nil.
 func (lc LoopContext) check(c Change) error {
-	return cmp.Or(lc.checkSlash(c), lc.Core.Replica.Check(c.Module, c.Body), lc.checkLocally(c))
+	return cmp.Or(lc.checkSlash(c), lc.Core.Replica.Check(c.Module, c.Body), lc.checkResume(c), lc.checkRotation(c))
 }
 
 // checkLocally returns this member's reason not to approve a change that the log may accept, or nil.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -17,16 +18,16 @@ type Departure string
 // The states of a departure.
 const (
 	NotLeaving  Departure = ""
-	HandingOver Departure = "handing_over" // a membership change is making progress, and should finish first
+	HandingOver Departure = "handing_over" // the others should be able to do without it soon
 	StillNeeded Departure = "still_needed" // the other members aren't a quorum, so stopping would halt the federation
 	MayStop     Departure = "may_stop"
 )
 
-// handoverTimeout limits how long [Members.Leave] waits for a handover.
-const handoverTimeout = 30 * time.Second
+// settleTimeout limits how long [Members.Leave] waits once its announcement is committed.
+const settleTimeout = 30 * time.Second
 
 // Leave announces that this member or pending member is leaving, unless it's leaving already. Once the announcement is
-// committed, it waits briefly for any handover, so that [Status.Departure] is usually the final answer.
+// committed, it waits briefly for things to settle, so that [Status.Departure] is usually the final answer.
 func (ms Members) Leave(ctx context.Context) error {
 	op := &pendingOp{start: func(lc LoopContext) (replica.Ticket, error) {
 		directOp, err := lc.Core.Membership.LeaveOp(ms.m.self)
@@ -45,32 +46,49 @@ func (ms Members) Leave(ctx context.Context) error {
 		return err
 	}
 
-	ctx, cancel := withTimeToSpare(ctx, handoverTimeout)
+	ctx, cancel := withTimeToSpare(ctx, settleTimeout)
 	defer cancel()
-	// Ignore the error: the announcement stands even if this wait is cut short.
-	_ = ms.m.Await(ctx, func(lc LoopContext) (bool, error) { return lc.status().Departure != HandingOver, nil })
+	ms.settle(ctx)
 	return nil
+}
+
+// settle waits until no handover is under way, and every member that still looks reachable has acknowledged what this
+// node had sent it. A member that has just frozen would otherwise count toward the quorum.
+func (ms Members) settle(ctx context.Context) {
+	began := protocols.Never
+	// Ignore the error: the announcement stands even if this wait is cut short.
+	_ = ms.m.Await(ctx, func(lc LoopContext) (bool, error) {
+		began = min(began, lc.Now)
+		isLate := func(p Peer) bool { return p.Connected && lc.Core.Peers.Backlog(p.ID) <= began }
+		s := lc.status()
+		return s.Role == RoleDeparted || (s.Departure != HandingOver && !slices.ContainsFunc(s.Members, isLate)), nil
+	})
 }
 
 // departure computes Status.Departure from the rest of s.
 func (lc LoopContext) departure(s Status) Departure {
-	isLeavingSelf := func(n membership.Node) bool { return n.ID == lc.Self && n.AskedToLeave() }
-	wasDropped := s.Role == RoleOutsider && lc.Core.IsTrusted() &&
-		slices.ContainsFunc(lc.Core.Membership.Former(), isLeavingSelf)
-
 	switch {
-	case s.Role == RoleDeparted || wasDropped:
+	case s.Role == RoleDeparted:
 		return MayStop
 	case lc.HasLeft():
 		return HandingOver // It may be the only honest node with the closing entry (spec membership-7).
-	case s.Role == RoleOutsider || !slices.ContainsFunc(lc.Core.Membership.Members(), isLeavingSelf):
+	case s.Role == RoleOutsider || !lc.hasLeaveAmong(lc.Core.Membership.Members()):
 		return NotLeaving
 	case lc.isChangeAdvancing(s):
 		return HandingOver
 	case xslices.Count(s.Members, Peer.IsDependable) < s.Committee.Threshold():
+		lc.steps.neededUntil = lc.Now + stuckAfter
 		return StillNeeded
+	case lc.Now < lc.steps.neededUntil || !lc.Core.IsCurrent():
+		// A member that has just come back may be restored or lack its Bitcoin node, and not have said so yet.
+		return HandingOver
 	}
 	return MayStop
+}
+
+// hasLeaveAmong reports whether this node is one of nodes, and has asked to leave.
+func (v view) hasLeaveAmong(nodes []membership.Node) bool {
+	return slices.ContainsFunc(nodes, func(n membership.Node) bool { return n.ID == v.Self && n.AskedToLeave() })
 }
 
 // isChangeAdvancing reports whether a membership change, rotation or promotion should finish without anyone's help. A
@@ -94,7 +112,7 @@ func (p Peer) IsGone() bool { return p.AskedToLeave() && !p.Connected }
 // checkRotation refuses a rotation that would wait for a member that's gone, and block new keys in the meantime.
 func (lc LoopContext) checkRotation(c Change) error {
 	p, err := membership.ParseProposal(c.Body)
-	if c.Module != membership.Name || err != nil || p.Admit != nil || p.Remove != "" || lc.lacksQuorum() {
+	if c.Module != membership.Name || err != nil || p.Admit != nil || p.Remove != "" {
 		return nil
 	}
 

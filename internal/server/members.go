@@ -157,11 +157,8 @@ func (s *service) Leave(ctx context.Context, request *pb.LeaveRequest) (*pb.Leav
 	if err := s.member.Members().Leave(ctx); err != nil {
 		return nil, err
 	}
-	report, err := s.member.ReportWithoutProbe(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &pb.LeaveResponse{Departure: newDeparture(report)}, nil
+	status, err := s.GetStatus(ctx, nil)
+	return &pb.LeaveResponse{Departure: status.GetDeparture()}, err
 }
 
 // newDeparture returns nil unless the node is leaving.

@@ -47,7 +47,7 @@ type Notice struct {
 
 // problems maps each reason that can apply to a staying member to its Notice.Problem.
 var problems = map[Reason]string{
-	Left:     "has asked to leave and may stop, but keeps its seat until it's replaced or removed",
+	Left:     "has asked to leave, but keeps its seat until it's replaced or removed",
 	Cheated:  "was caught misbehaving, but can't depart without a replacement or a vote",
 	Silent:   "is overdue because it has been silent for too long",
 	Stalled:  "is overdue because it has blocked key generation or a membership change for too long",

@@ -24,7 +24,7 @@ func TestOneOfFourLeavesAndStopsAtOnce(t *testing.T) {
 	h.mineUntilShown(`^d +locked`, "bond", "status")
 
 	screen := leaver.Run("member", "leave", "--yes")
-	told := regexp.MustCompile(`(?s)can be shut down.*'frostfed (admin stop)'.*backup.*bond to (\w+).*at block (\d+)`).
+	told := regexp.MustCompile(`(?s)can be shut down.*'frostfed (admin stop)'.*backup.*bond goes to (\w+).*at block (\d+)`).
 		FindStringSubmatch(screen)
 	if told == nil || told[2] != daemons.Payee("d") {
 		t.Fatalf("the leaver wasn't told to stop, what to keep, and where and when its bond returns:\n%s", screen)
@@ -36,7 +36,7 @@ func TestOneOfFourLeavesAndStopsAtOnce(t *testing.T) {
 	h.Members, h.seated = h.Members[:3], "abc"
 
 	// The others hear about it once, and a rotation doesn't start.
-	health := h.front.Await(`(?s)^(health +critical: d left and stopped.*?)\nfederation `, "status")[1]
+	health := h.front.Await(`(?s)^(health +critical: d left and can't be reached.*?)\nfederation `, "status")[1]
 	if n := len(regexp.MustCompile(`(?m)^\w.*\bd\b`).FindAllString(health, -1)); n != 1 {
 		t.Errorf("the status has %d findings about the leaver, want 1:\n%s", n, health)
 	}

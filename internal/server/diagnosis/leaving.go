@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// KindMemberLeft is the kind of the diagnosis for members that have left and stopped, but still have seats.
+// KindMemberLeft is the kind of the diagnosis for members that have left and are unreachable, but still have seats.
 const KindMemberLeft = "member_left"
 
 // Departure tells the operator of a node that's leaving whether it can stop, what to keep and when its bond returns
@@ -20,32 +20,33 @@ func Departure(facts member.Report) Diagnosis {
 	unavailable := r.membersWhere(func(p member.Peer) bool { return p.ID != r.Self && !p.IsDependable() })
 
 	const awaitRelease = "'frostfed member leave --wait' returns once you can stop"
-	cause := "this node has left, and can be shut down"
-	advice := []string{"stop it with 'frostfed admin stop', and disable its service if it has one"}
+	halts := fmt.Sprintf("this node is leaving, but must keep running: stopping would halt the federation, "+
+		"which needs %d members", r.Committee.Threshold())
+	cause := "this node can be shut down"
+	advice := []string{"stop it now with 'frostfed admin stop', and disable its service if it has one"}
 	switch {
 	case r.Departure == member.HandingOver:
-		cause = "this node is leaving, but must keep running until the next committee has taken over"
+		cause = "this node is leaving, but must keep running until the others have taken over"
 		advice = []string{awaitRelease}
+	case r.Departure == member.StillNeeded && len(unavailable) > 0:
+		cause = halts + " and can't count on {members} (offline, paused, leaving or faulty)"
+		advice = []string{"ask {operators} first; replacing a member is the last resort", awaitRelease}
 	case r.Departure == member.StillNeeded:
-		cause = "this node is leaving, but must keep running, because stopping would halt the federation"
-		shortage := fmt.Sprintf("the others need %d members", r.Committee.Threshold())
-		if len(unavailable) > 0 {
-			shortage += ", and can't count on {members} (offline, paused, leaving or faulty)"
-		}
-		advice = []string{shortage, "vote with them on the replacements that 'frostfed status' lists", awaitRelease}
-	case r.isSeatedLeaver() && len(r.Members)-1-len(unavailable) == r.Committee.Threshold():
-		advice = append(advice, "keep its data directory: until its seat is filled, one more failure halts the others")
+		cause = halts
+		advice = []string{"vote with the other operator to replace this node; see 'frostfed status'", awaitRelease}
 	case r.isSeatedLeaver():
-		advice = append(advice, "keep its data directory until its seat is filled, in case more members fail")
+		advice = append(advice, "if the others only reach each other through this node, let them fix that first")
+		advice = append(advice, fmt.Sprintf("until its seat is filled, the others will need it back if they lose %d more",
+			len(r.Members)-len(unavailable)-r.Committee.Threshold()))
 	}
 
-	advice = append(advice, "keep its backup and passphrase, and keep them secret, because its keys stay valid")
+	advice = append(advice, "keep its data directory, backup and passphrase, and keep them secret: its keys stay valid")
 	if r.RefundAddress != "" {
-		advice = append(advice, "the others return your bond to "+r.RefundAddress)
+		advice = append(advice, "your bond goes to "+r.RefundAddress+", less any penalty")
 	}
 	if r.RefundHeight != 0 {
-		advice = append(advice, fmt.Sprintf("that starts when its seat is filled or removed, or else at block %d, "+
-			"even if this node is off", r.RefundHeight))
+		advice = append(advice, fmt.Sprintf("the refund starts when the seat is filled or removed, or else at block %d",
+			r.RefundHeight))
 	}
 	return r.render(levelWarning, "leaving", cause, steps(advice...), unavailable...)
 }
@@ -55,25 +56,25 @@ func (r report) isSeatedLeaver() bool {
 	return r.Departure != member.NotLeaving && r.Role != member.RoleDeparted && r.Committee.Has(r.Self)
 }
 
-// isGone reports whether a member has left and stopped, and the others can reshare the keys without it.
-func (r report) isGone(id module.MemberID) bool {
+// isVacant reports whether a seat's member is gone, and the others can reshare the keys without it.
+func (r report) isVacant(id module.MemberID) bool {
 	return slices.Contains(r.membersWhere(member.Peer.IsGone), id) && !LacksDealers(r.Report)
 }
 
 // diagnoseLeavers gives one diagnosis for everything that follows from the seats of members that are gone.
 func (r report) diagnoseLeavers() []Diagnosis {
-	gone := r.membersWhere(func(p member.Peer) bool { return p.IsGone() && r.isGone(p.ID) })
-	if len(gone) == 0 {
+	gone := r.membersWhere(member.Peer.IsGone)
+	if len(gone) == 0 || LacksDealers(r.Report) {
 		return nil
 	}
 
-	cause := "{members} left and stopped"
+	cause := "{members} left and can't be reached"
 	upgrade, _ := r.wait(replica.WaitUpgrade) // if there's no such wait, Members is empty
 	switch {
-	case slices.ContainsFunc(r.TargetCommittee, r.isGone):
-		cause += ", so a membership change or rotation is waiting for that seat to be filled"
-	case slices.ContainsFunc(upgrade.Members, r.isGone):
-		cause += ", so an upgrade is waiting for that seat to be filled"
+	case slices.ContainsFunc(r.TargetCommittee, r.isVacant):
+		cause += ", so a membership change or rotation is waiting for that seat to be filled or removed"
+	case slices.ContainsFunc(upgrade.Members, r.isVacant):
+		cause += ", so an upgrade is waiting for that seat to be filled or removed"
 	}
 	if len(r.Members)-len(r.membersWhere(isAbsent)) == r.Committee.Threshold() {
 		cause += ", and one more failure will halt the federation"
@@ -88,7 +89,7 @@ func (r report) adviseOnSeats(kind, cause string, gone []module.MemberID) Diagno
 	if unreplaced := slices.DeleteFunc(slices.Clone(gone), isSettled); len(unreplaced) > 0 {
 		return r.render(levelProblem, kind, cause, r.orReview(fillSeat, unreplaced), unreplaced...)
 	}
-	const action = "the operators must finish the membership change that they've already approved"
+	const action = "the operators must finish the membership change that's under way"
 	return r.render(levelWarning, kind, cause, action, gone...)
 }
 
@@ -102,8 +103,8 @@ func (r report) withoutLeavers(f finding) (finding, bool) {
 	}
 
 	f.members = slices.DeleteFunc(f.members, func(id module.MemberID) bool {
-		return r.isGone(id) || (id == r.Self && r.isSeatedLeaver() && f.kind() == membership.WaitTooFew)
+		return r.isVacant(id) || (id == r.Self && r.isSeatedLeaver() && f.kind() == membership.WaitTooFew)
 	})
-	f.stuckOn = slices.DeleteFunc(f.stuckOn, r.isGone)
+	f.stuckOn = slices.DeleteFunc(f.stuckOn, r.isVacant)
 	return f, len(f.members) > 0
 }

@@ -35,29 +35,29 @@ func TestStoppedLeaverGetsOneDiagnosis(t *testing.T) {
 		}},
 		"stopped and overdue": {breakage: breakage{
 			absent: "d", waits: "too_few_members:d member_overdue:d",
-			want: "PROBLEM d left and stopped" + halts + replace,
+			want: "PROBLEM d left and can't be reached" + halts + replace,
 		}},
 		"one of seven": {breakage: breakage{
 			members: "abcdefg", absent: "d", waits: "too_few_members:d",
-			want: "PROBLEM d left and stopped" + replace,
+			want: "PROBLEM d left and can't be reached" + replace,
 		}},
 		"another member is offline": {breakage: breakage{
 			members: "abcdefg", absent: "bd", waits: "too_few_members:d",
-			want: "PROBLEM d left and stopped" + halts + replace + "\nWARNING this node can't reach b" + halts,
+			want: "PROBLEM d left and can't be reached" + halts + replace + "\nWARNING this node can't reach b" + halts,
 		}},
 		"a successor is admitted": {breakage: breakage{
 			absent: "d",
-			want:   "WARNING d left and stopped" + halts + ": the operators must finish the membership change",
+			want:   "WARNING d left and can't be reached" + halts + ": the operators must finish the membership change",
 		}},
 		"an upgrade": {breakage: breakage{
 			absent: "d", waits: "too_few_members:d upgrade:cd",
-			want: "PROBLEM d left and stopped, so an upgrade is waiting for that seat.*" + replace +
+			want: "PROBLEM d left and can't be reached, so an upgrade is waiting for that seat.*" + replace +
 				"\nWARNING an upgrade is waiting for c: the operator of c must install",
 		}},
 		"a change that keeps its seat": {
 			breakage: breakage{
 				absent: "d", stuck: "d", waits: "reconfiguration:d key_generation:d too_few_members:d",
-				want: "PROBLEM d left and stopped, so a membership change .* is waiting for that seat.*" + replace,
+				want: "PROBLEM d left and can't be reached, so a membership change .* is waiting for that seat.*" + replace,
 			},
 			target: []module.MemberID{"a", "c", "d", "y"},
 		},
@@ -81,33 +81,33 @@ func TestNewKeySaysThatItWaitsForTheLeaversSeat(t *testing.T) {
 	r.TargetCommittee = r.Committee.Members
 	r.NewKey = &keys.Progress{Name: "k", AwaitsChange: true, Missing: []module.MemberID{"d"}}
 
-	wantDiagnoses(t, r, "PROBLEM d left and stopped, so .*\nPROBLEM key \"k\" .* needs d: unless .*--replace d'")
+	wantDiagnoses(t, r, "PROBLEM d left and can't be reached, so .*\nPROBLEM key \"k\" .* needs d: unless .*--replace d'")
 }
 
 // TestLeaverIsToldWhetherItCanStop checks rule membership-12.
 func TestLeaverIsToldWhetherItCanStop(t *testing.T) {
-	const keep = "keep its backup and passphrase.*bond to bcrt1q.*at block 120, even if this node is off$"
+	const keep = "keep its data directory, backup and passphrase.*bond goes to bcrt1q.*at block 120"
 	cases := map[string]struct {
 		breakage
 		departure member.Departure
 	}{
 		"one of four": {departure: member.MayStop, breakage: breakage{
-			want: "WARNING .*can be shut down: stop it .*one more failure halts the others; " + keep,
+			want: "WARNING .*can be shut down: stop it .*need it back if they lose 1 more; " + keep,
 		}},
 		"one of seven": {departure: member.MayStop, breakage: breakage{
 			members: "abcdefg",
-			want:    "WARNING .*can be shut down: stop it .*in case more members fail; " + keep,
+			want:    "WARNING .*can be shut down: stop it .*need it back if they lose 2 more; " + keep,
 		}},
 		"one of two": {departure: member.StillNeeded, breakage: breakage{
 			members: "ab",
-			want:    "WARNING .*stopping would halt the federation: the others need 2 members; vote .*" + keep + "\n.*",
+			want:    "WARNING .*stopping would halt the federation, which needs 2 members: vote .*" + keep + "\n.*",
 		}},
 		"another member is offline": {departure: member.StillNeeded, breakage: breakage{
 			absent: "b",
-			want:   "WARNING .*would halt the federation: .* need 3 members, and can't count on b .*\n.*reach b",
+			want:   "WARNING .*would halt the federation, which needs 3 members and can't count on b .*\n.*reach b",
 		}},
 		"a handover": {departure: member.HandingOver, breakage: breakage{
-			want: "WARNING .*must keep running until the next committee has taken over: .*--wait' returns .*" + keep,
+			want: "WARNING .*must keep running until the others have taken over: .*--wait' returns .*" + keep,
 		}},
 	}
 
@@ -118,7 +118,7 @@ func TestLeaverIsToldWhetherItCanStop(t *testing.T) {
 			r.Departure = c.departure
 			r.RefundAddress = "bcrt1q" + strings.Repeat("q", 58)
 			r.RefundHeight = 120
-			wantDiagnoses(t, r, strings.ReplaceAll(c.want, "$\n", "\n"))
+			wantDiagnoses(t, r, c.want)
 		})
 	}
 }

@@ -78,7 +78,7 @@ func (r report) diagnoseBlockedKey(p keys.Progress) Diagnosis {
 		cause = fmt.Sprintf("key %q is missing {members}, but can only skip %d of them", p.Name, p.MaxSkipped)
 	}
 
-	if expected := slices.DeleteFunc(slices.Clone(p.Missing), r.isGone); len(expected) == 0 && r.isHealthy() {
+	if expected := slices.DeleteFunc(slices.Clone(p.Missing), r.isVacant); len(expected) == 0 && r.isHealthy() {
 		return r.adviseOnSeats(KindNewKey, cause, p.Missing)
 	}
 

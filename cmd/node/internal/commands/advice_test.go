@@ -218,12 +218,12 @@ func TestPrintedAdviceUnblocksTheFederation(t *testing.T) {
 			cause: func(a *adviceTest) {
 				terminal{a.alice.t, a.Config("dave").Dir}.run("member leave --yes", cli.ExitOK, "can be shut down")
 				a.Stop("dave")
-				a.alice.until("status", "dave left and stopped")
+				a.alice.until("status", "dave left and can't be reached")
 			},
 			remedies: map[string]remedy{
 				"replace":   {noticeOption(0), "alice, bob, carol, frank"},
 				"remove":    {noticeOption(1), "alice, bob, carol"},
-				"diagnosis": {onScreen("status", "(dave left and stopped.*)"), "alice, bob, carol, frank"},
+				"diagnosis": {onScreen("status", "(dave left and can't be reached.*)"), "alice, bob, carol, frank"},
 			},
 		},
 	}

@@ -1,6 +1,7 @@
 package members
 
 import (
+	"errors"
 	"fmt"
 	"io"
 
@@ -32,6 +33,10 @@ always null for this command.`,
 		departure, err := leave(s)
 		if err != nil {
 			return err
+		}
+		if departure == nil {
+			return cli.Hinted(errors.New("this node is leaving, but didn't say whether it can stop"),
+				"restart the daemon on this release, and rerun the command")
 		}
 
 		err = s.Await(func() (vote.Progress, error) {

@@ -141,12 +141,13 @@ const maxClaimedDeposits = 16
 // member that has asked to leave is refunded even if it still has its seat, and 0 for any other node (spec bonds-5).
 func (m *Module) Refund(id module.MemberID) (address string, due bitcoin.Height) {
 	for _, a := range slices.Backward(m.accounts) {
-		if a.id() == id && a.hasLeft && !a.isFormer {
-			return a.refund.Address, a.leftAt + bitcoin.Height(m.params.LeaveTimeout)
+		if a.id() != id {
+			continue
 		}
-		if a.id() == id {
-			return a.refund.Address, 0
+		if a.hasLeft && !a.isFormer {
+			due = a.leftAt + bitcoin.Height(m.params.LeaveTimeout)
 		}
+		return a.refund.Address, due
 	}
 	return "", 0
 }
