@@ -174,6 +174,9 @@ func (s *escrow) record(event module.Event) {
 		s.recordCause(event.Card, event.Cause)
 	case membership.DepartureWaiting:
 		s.recordCause(event.Card, event.Cause)
+		if event.Cause.Reason == membership.Left {
+			s.requireLeaversRefund(w.byID[event.Card.NodeID()])
+		}
 	case membership.Dropped:
 		s.recordCause(event.Card, event.Cause)
 		s.requireRefund(w.byID[event.Card.NodeID()])
@@ -256,11 +259,27 @@ func (s *escrow) requireEntry(n *Node) {
 
 // requireRefund sets the deadline for spending a node's bond and any refund outputs it turns into (L5).
 func (s *escrow) requireRefund(n *Node) {
-	isOwed := func(u bond.UTXO) bool { return u.Lock.Owner == n.Card.Bond && s.isUnspent(u.OutPoint) }
 	admission := s.admissions[n]
-	isRefunded := func() bool { return !s.hasBondOf(n, admission) && !slices.ContainsFunc(s.refunds, isOwed) }
+	isRefunded := func() bool { return s.isRefunded(n, admission) }
 	refunded := s.require(fmt.Sprintf("%v is refunded (L5)", n), paymentLimit, isRefunded)
 	refunded.ignoresPauses = true
+}
+
+// requireLeaversRefund is like requireRefund for a member that has asked to leave but keeps its seat. The deadline
+// starts at the leave timeout (spec bonds-5).
+func (s *escrow) requireLeaversRefund(n *Node) {
+	admission := s.admissions[n]
+	dueAt := s.market.Height() + bitcoin.Height(bondParams().LeaveTimeout)
+	isOnTime := func() bool { return s.market.Height() < dueAt || s.isRefunded(n, admission) }
+	refunded := s.require(fmt.Sprintf("%v is refunded after the leave timeout (bonds-5)", n), paymentLimit, isOnTime)
+	refunded.isStanding = true
+	refunded.ignoresPauses = true
+}
+
+// isRefunded reports whether the bond for one of a node's admissions is spent, and so are all its refund outputs.
+func (s *escrow) isRefunded(n *Node, admission uint64) bool {
+	isOwed := func(u bond.UTXO) bool { return u.Lock.Owner == n.Card.Bond && s.isUnspent(u.OutPoint) }
+	return !s.hasBondOf(n, admission) && !slices.ContainsFunc(s.refunds, isOwed)
 }
 
 // checkTargetCommittee checks that each pending member in the next committee has had a deeply confirmed bond.

@@ -199,7 +199,8 @@ func (w *World) expectConsequences(event module.Event) {
 		n := w.byID[event.Card.NodeID()]
 		w.expectCeremony(fmt.Sprintf("%v has departed (L3)", n), func() bool { return l.hasLeft(n) })
 	case membership.DepartureWaiting:
-		if n := w.byID[event.Card.NodeID()]; !n.isCorrect() {
+		// The scenario decides when the operators deal with a leaver that stops.
+		if n := w.byID[event.Card.NodeID()]; !n.isCorrect() && !n.plansToStop {
 			w.replaceBlocker(n)
 		}
 	case keys.CeremonyStarted:

@@ -77,6 +77,9 @@ type Node struct {
 	// isReplaced is true once the operators have asked to admit another node in its place.
 	isReplaced bool
 
+	// plansToStop is true once the node's operator has decided to leave and stop without waiting for a handover.
+	plansToStop bool
+
 	// isSpare is set when the operators choose the node as a spare and cleared when it's promoted.
 	isSpare bool
 

@@ -12,12 +12,16 @@ import (
 	"github.com/frostfed/frostfed/internal/protocols/channels"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // retryDelay is how long an operator or application waits before retrying a failed call.
 const retryDelay = 5 * Second
+
+// reachedStoppedLeaver is the situation that stopLeaver counts in clients.reached.
+const reachedStoppedLeaver = "a leaver that stopped while it had its seat"
 
 // A Proposal is a log proposal that all honest members support.
 type Proposal struct {
@@ -404,6 +408,37 @@ func (w *World) Leave(n *Node) {
 		return n.Core.Replica.Submit(n.Now(), membership.Name, directOp)
 	})
 	w.expect(fmt.Sprintf("the log shows that %v leaves", n), logLimit, func() bool { return !isNeeded() || n.isGone })
+}
+
+// mayStop reports whether a member that has asked to leave is told that it can stop. By its own view of the log, it
+// must be keeping its seat (spec membership-2), and it must be able to reach a quorum of the others. Those that are on
+// their way out don't count: another leaver may stop too, and a departing member won't be in the next committee.
+func (n *Node) mayStop() bool {
+	if n.process == nil || !n.Core.IsTrusted() {
+		return false
+	}
+
+	members := n.Core.Membership.Members()
+	self := xslices.Find(members, func(m membership.Node) bool { return m.ID == n.ID })
+	hasAsked := slices.ContainsFunc(self.Causes, func(c membership.Cause) bool { return c.Reason == membership.Left })
+	change, isChanging := n.Core.Membership.Reconfiguration()
+	isDeparting := isChanging && !slices.Contains(change.TargetCommittee, n.ID)
+
+	reachable := xslices.Count(n.Core.Peers.Status(), func(s channels.Status) bool {
+		isStaying := func(m membership.Node) bool { return m.ID == s.Peer && len(m.Causes) == 0 }
+		return s.Path != channels.Unreachable && slices.ContainsFunc(members, isStaying)
+	})
+	return hasAsked && !isDeparting && reachable >= protocols.Threshold(len(members))
+}
+
+// stopLeaver switches off a member that has asked to leave, although it still has its seat.
+func (w *World) stopLeaver(n *Node) {
+	w.logf("%v stops without waiting for a handover", n)
+	w.stoppedLeavers = append(w.stoppedLeavers, n)
+	if w.economy != nil {
+		w.economy.clients.reached[reachedStoppedLeaver]++
+	}
+	n.SwitchOff()
 }
 
 // IsMember reports whether the node is in the latest committee.

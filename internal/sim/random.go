@@ -155,7 +155,7 @@ func (s *scenario) delayingTactics() []Tactic {
 func (s *scenario) episodes() []func() {
 	return []func(){
 		s.sign, s.sign, s.sign, s.post, s.publish, s.publish, s.newKey, s.retire,
-		s.rotate, s.join, s.replace, s.leave, s.admitBlocker, s.escalate, s.escalate,
+		s.rotate, s.join, s.replace, s.leave, s.leaveAndStop, s.admitBlocker, s.escalate, s.escalate,
 		s.upgrade, s.disturb, s.disturb, s.disturb, s.sleep, s.sleep, s.stopAll,
 	}
 }
@@ -275,8 +275,10 @@ func (s *scenario) staying() []*Node {
 
 // faults returns the number of members that count toward f.
 func (s *scenario) faults() int {
-	return xslices.Count(s.Members(), func(n *Node) bool { return !n.isCorrect() || n == s.fragile })
+	return xslices.Count(s.Members(), s.countsAsFault)
 }
+
+func (s *scenario) countsAsFault(n *Node) bool { return !n.isCorrect() || n == s.fragile }
 
 func (s *scenario) replace() {
 	if staying := s.staying(); len(staying) > 1 && s.hasRoom() {
@@ -293,6 +295,10 @@ func (s *scenario) leave() {
 	if len(staying) < 4 {
 		return
 	}
+	if random := s.nextStream("leaver"); random.chance(2) && len(s.dispensable()) > 0 {
+		s.withStream(random, s.leaveAndStop)
+		return
+	}
 
 	n := pick(s, staying)
 	switch {
@@ -304,6 +310,77 @@ func (s *scenario) leave() {
 		return
 	}
 	s.leaving = append(s.leaving, n)
+}
+
+// leaveAndStop has a member leave, and switches it off as soon as it's told that it may stop. It then counts toward f,
+// so it's usually a member that already did. A faulty one gives up its attacks first.
+func (s *scenario) leaveAndStop() {
+	candidates := s.dispensable()
+	if len(s.staying()) < 4 || len(candidates) == 0 {
+		return
+	}
+
+	n := pick(s, candidates)
+	if !n.IsHonest() {
+		s.Corrupt(n)
+	}
+	n.plansToStop = true
+	s.leaving = append(s.leaving, n)
+	s.Leave(n)
+
+	random := s.nextStream("seat of a leaver")
+	var look func(delay Time)
+	look = func(delay Time) {
+		switch {
+		case n.isGone || !n.IsMember():
+			// It has departed in the usual way, or died.
+		case n.mayStop() && s.canDoWithout(n):
+			s.stopLeaver(n)
+			patience := pick(random, []Time{0, Second, Minute, 10 * Minute})
+			s.After(random.draw(Range{0, patience}), func() { s.withStream(random, func() { s.freeSeat(n) }) })
+		default:
+			s.After(delay, func() { look(delay * 5 / 4) })
+		}
+	}
+	look(4 * s.cfg.Latency.Max)
+
+	if s.economy != nil && s.economy.Bonds && s.chance(3) {
+		s.passLeaveTimeout()
+	}
+}
+
+// dispensable returns the members that could still leave and stop.
+func (s *scenario) dispensable() []*Node {
+	return filter(s.staying(), func(n *Node) bool { return !n.isGone && s.canDoWithout(n) })
+}
+
+// canDoWithout reports whether the faults stay within f if n stops, even once all other leavers have departed.
+func (s *scenario) canDoWithout(n *Node) bool {
+	others := filter(s.staying(), func(m *Node) bool { return m != n })
+	return s.countsAsFault(n) || s.faults() < protocols.MaxFaulty(len(others)+1)
+}
+
+// freeSeat has the operators replace or remove a stopped leaver, or admit another member. Sometimes they do nothing
+// until it's overdue; see handleOverdue.
+func (s *scenario) freeSeat(n *Node) {
+	if !n.IsMember() || n.isReplaced || s.ledger.isDeparting[n] {
+		return
+	}
+
+	responses := []func(){func() {}, func() { s.Join(n) }, s.join}
+	if staying := len(s.staying()); staying >= 3 && protocols.MaxFaulty(staying) >= s.faults()-1 {
+		responses = append(responses, func() { s.Remove(n) })
+	}
+	pick(s, responses)()
+}
+
+// passLeaveTimeout mines until a leaver's refund is due, in steps that leave time for each renewal.
+func (w *World) passLeaveTimeout() {
+	w.Settle()
+	for left := int(bondParams().LeaveTimeout); left > 0; left -= renewalAge {
+		w.Mine(min(left, renewalAge))
+		w.Settle()
+	}
 }
 
 // admitBlocker admits a faulty pending member that never completes a ceremony.

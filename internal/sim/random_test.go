@@ -24,6 +24,7 @@ func TestRandomWorlds(t *testing.T) {
 			w := Play(t, cfg)
 			t.Logf("%d founders, line: %v, %d Mbit/s, %d committees, %d entries, %d frames, %v",
 				cfg.Founders, cfg.Line, cfg.Uplink/Mbit, w.Committee().Number, w.Entries(), w.Frames, duration(w.Now()))
+			t.Logf("stopped leavers: %v", w.stoppedLeavers)
 			checkUpgrades(t, w)
 		})
 	}
