@@ -5,10 +5,12 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -130,5 +132,21 @@ func TestRefusedApprovalDoesNotBlockAWithdrawal(t *testing.T) {
 			t.Fatalf("Approve = %v, want %v", err, member.ErrObjection)
 		}
 		must.Do(t, author.Proposals().Withdraw(b.context(), id))
+	})
+}
+
+// TestNewLimitsStillRefuseTheRest checks rule policy-1: only policy.allow permits a payout of the remaining balance.
+func TestNewLimitsStillRefuseTheRest(t *testing.T) {
+	inBank(t, nil, func(cfg *nodeConfig) { cfg.wiring.Limits.NoRest = true }, func(t *testing.T, b *bank) {
+		n := b.nodes[0]
+		list := must.Get(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, "all", nil, market.Script("payee")))
+		change := member.Change{Module: treasury.Name, Body: must.Get(treasury.PayoutProposal(list, nil, false))}
+
+		must.Do(t, n.Policy().SetLimits(b.context(), Limits{}))
+
+		_, err := n.Proposals().Approve(b.context(), member.Approval{Change: change})
+		if !errors.Is(err, policy.ErrRest) {
+			t.Errorf("Approve = %v, want %v", err, policy.ErrRest)
+		}
 	})
 }

@@ -618,3 +618,24 @@ func TestPanicInALookupFailsOnlyThatCall(t *testing.T) {
 		t.Errorf("callNode = %v, want an error that reports the panic", err)
 	}
 }
+
+// TestReplacedCorrectionIsSaved checks rule pool-6: a restart must not bring back the operator's earlier table.
+func TestReplacedCorrectionIsSaved(t *testing.T) {
+	spec := membership.ModuleSpec{Name: poolstate.Name, Version: 1, Params: poolstate.DefaultParams().Encode()}
+	inBank(t, []membership.ModuleSpec{spec}, nil, func(t *testing.T, b *bank) {
+		n := b.nodes[0]
+		address := must.Get(n.Pool().Address(b.context()))
+		b.change(func(m *market.Market) { m.MineReward(market.Output(b.script(address), 1_000_000)) })
+		reward := must.Get(n.Pool().Rewards(b.context()))[0].OutPoint
+
+		for _, miner := range []string{"mallory", "ann"} {
+			account := pool.Account{ID: pool.ScriptAccount(market.Script(miner)), Amount: 1_000_000}
+			must.Do(t, n.Pool().Correct(b.context(), reward, pool.NewBalanceTable([]pool.Account{account})))
+
+			saved := poolstate.EncodeCorrections(must.Get(loadCorrections(n.dir.CorrectionsPath())))
+			if !strings.Contains(string(saved), string(account.ID)) {
+				t.Errorf("the saved corrections don't pay %s", miner)
+			}
+		}
+	})
+}

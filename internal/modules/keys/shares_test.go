@@ -229,3 +229,16 @@ func TestCorruptRecordOnlyAffectsItsOwnKey(t *testing.T) {
 		})
 	}
 }
+
+// TestTreasuryKeysKeepNoStock checks that a treasury key's nonces end with their request.
+func TestTreasuryKeysKeepNoStock(t *testing.T) {
+	c := createFederation(t, 2)
+	treasury, _ := c.witness().state.Treasury()
+
+	for _, key := range []Key{treasury, c.newKey("app", Bitcoin)} {
+		share, _ := c.witness().reactor.Share(key.Public)
+		if want := key.Name == "app"; share.UsesStock != want {
+			t.Errorf("%s uses stock: %t, want %t", key.Name, share.UsesStock, want)
+		}
+	}
+}

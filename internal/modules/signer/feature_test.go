@@ -1,9 +1,15 @@
 package signer
 
 import (
+	"bytes"
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+
+	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
 // allow sets every node's Config.Allow.
@@ -108,4 +114,30 @@ func TestBindingReplacesTheRefusalOfAFeature(t *testing.T) {
 	c.run(minute)
 
 	proposer.wantSignature(id)
+}
+
+// TestEveryFeatureOfAPSBTNeedsItsOwnEntry checks rule signer-13 with a PSBT that uses two features.
+func TestEveryFeatureOfAPSBTNeedsItsOwnEntry(t *testing.T) {
+	data, _ := keyPathPSBT(1)
+	packet := must.Get(psbt.NewFromRawBytes(bytes.NewReader(data), true))
+	packet.Inputs[0].SighashType = txscript.SigHashAll | txscript.SigHashAnyOneCanPay
+	packet.UnsignedTx.TxOut[0].PkScript = []byte{txscript.OP_TRUE}
+	payload := Payload{Kind: PSBT, Data: []byte(must.Get(packet.B64Encode()))}
+
+	tests := map[string]State{
+		"app:any_output":                     Refused,
+		"app:partial_sighash":                Refused,
+		"app:any_output app:partial_sighash": Signed,
+	}
+	for allow, want := range tests {
+		t.Run(allow, func(t *testing.T) {
+			c := newCluster(t, 4, 4)
+			c.allow(strings.Fields(allow)...)
+
+			id := c.nodes[0].propose(RequestParams{Key: "app", Payload: payload})
+			c.run(5 * hop)
+
+			c.nodes[0].wantState(id, want)
+		})
+	}
 }

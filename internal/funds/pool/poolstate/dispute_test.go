@@ -236,3 +236,19 @@ func TestDamagedCorrectionsAreRefused(t *testing.T) {
 		}
 	}
 }
+
+// TestDisputeOfAnyRewardHoldsThePayday checks rule pool-6 with a payday that has several rewards.
+func TestDisputeOfAnyRewardHoldsThePayday(t *testing.T) {
+	for disputed := range 2 {
+		w := newWorld(t, setup{})
+		rewards := []wire.OutPoint{w.reward(btc, weights{"mallory": 1}), w.reward(btc, weights{"mallory": 1})}
+		w.pause(3)
+
+		w.correct(rewards[disputed], weights{"alice": 1e8}.table(), 0)
+		w.skip(100)
+
+		if got := w.pool().ProposedRewards(); len(got) != len(rewards) {
+			t.Errorf("with reward %d disputed, the open payday has the rewards %v, want both", disputed, got)
+		}
+	}
+}
