@@ -231,7 +231,11 @@ func (s *scenario) signSeveral(proposer *Node, key keys.Key) {
 	for range 3 {
 		delay += s.draw(Range{0, 12 * s.cfg.Latency.Max})
 		message := s.newMessage(everybody)
-		s.After(delay, func() { s.expectEnd(s.ask(proposer, key, 0, message)) })
+		s.After(delay, func() {
+			if !proposer.isAsleep { // It may have gone to sleep since, which doesn't suspend deadlines.
+				s.expectEnd(s.ask(proposer, key, 0, message))
+			}
+		})
 	}
 }
 
