@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/internal/testutil/libtest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
@@ -59,6 +60,7 @@ func TestLeaveFinishesAtEverySize(t *testing.T) {
 
 // TestLeaverOnlyStopsWhileTheOthersAreAQuorum checks rule membership-12.
 func TestLeaverOnlyStopsWhileTheOthersAreAQuorum(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4)
 	leaver := c.Member("member4")
