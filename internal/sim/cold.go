@@ -88,7 +88,7 @@ func (s *fundsScenario) replaceColdAddresses() {
 // limits returns the limits in the node's configuration.
 func (n *Node) limits() policy.Limits {
 	c := &n.world.economy.clients
-	limits := c.Limits
+	limits := c.squeeze.apply(n, c.Limits)
 	limits.Cold = make(map[string]bool)
 	for _, m := range c.moves {
 		if !m.isReplaced && n.approves([]byte{m.listedBy}) {

@@ -43,6 +43,7 @@ func (c *clients) recordDecision(event module.Event) {
 			d.payout = c.payout(proposal.PayoutID)
 			if d.payout != nil {
 				c.recordFlag(d.payout, proposal.Batch, c.world.byID[event.Author])
+				c.checkLimits(d.payout, event.ID, d.voters)
 			}
 		} else {
 			d.fanOut = c.fanOut

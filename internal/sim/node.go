@@ -40,6 +40,9 @@ type Node struct {
 	Bitcoin   *market.Node
 	publicDir memDir
 
+	// corrections contains the operator's standing votes for balance tables, as of the end of the last process.
+	corrections []*poolstate.Correction
+
 	stream // draws the node's secrets, how long it and its operator take, and what a crash loses
 
 	world      *World
@@ -221,6 +224,7 @@ func (n *Node) Start() {
 		Modules:      []module.Instance{{Module: notices, Reactor: boardReactor{board: notices, node: n}}},
 		Extension:    n.bitcoinConfig(),
 		HasValidator: true,
+		Allow:        []string{signer.AllowReserves},
 		LazyRecords:  n.seek,
 		Rand:         rand.NewChaCha8([32]byte(n.randomBytes(32))),
 		Date:         n.readClock,
@@ -318,6 +322,7 @@ func (n *Node) Restore(backup drive.Disk, isDeclared bool) {
 	n.Crash()
 	n.world.logf("%v gets an old disk (declared: %v)", n, isDeclared)
 	n.disk = maps.Clone(backup)
+	n.loseCorrections()
 	n.isRestored = isDeclared
 	n.hadOldDisk = n.hadOldDisk || !isDeclared
 	if isDeclared {
@@ -333,6 +338,7 @@ func (n *Node) end(how string) {
 	}
 
 	n.world.logf("%v %s", n, how)
+	n.saveCorrections()
 	n.Core = nil
 	n.process = nil
 	n.deferred = nil

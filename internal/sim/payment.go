@@ -39,6 +39,9 @@ type payment struct {
 	begunAt bitcoin.Height
 	wait    int
 
+	// isRenewal is true for a renewal of a pool UTXO.
+	isRenewal bool
+
 	// outbid is the fee of the last attempt replaced by a cancellation.
 	outbid bitcoin.Sat
 

@@ -72,7 +72,7 @@ func (p *miningPool) mostFees(miner string) bitcoin.Sat {
 // mostCharged returns a miner's share of a transaction's fee and anchor, if all of its earnings were among the funds
 // that pay them (spec pool-11, pool-13, pool-14).
 func (p *miningPool) mostCharged(miner string, tx *wire.MsgTx, input bitcoin.Sat) bitcoin.Sat {
-	credit := p.credit(miner)
+	credit, _ := p.credit(miner) // This is an upper bound, so the doubtful part counts.
 	cost, payers := input, input
 	var ownSize int
 	for i, out := range tx.TxOut {

@@ -57,12 +57,17 @@ func PlayFunds(t testing.TB, cfg Config, episodes int) *World {
 	s.restartStream()
 	s.reward()
 	s.Fund()
+	s.economy.hasAuditor = true
 
 	for range episodes {
 		if random := s.nextStream("canceled ID"); random.chance(8) {
 			s.withStream(random, func() { s.CancelID(s.draw(Range{0, 2 * blockInterval})) })
 		}
+		s.withStream(s.nextStream("rewards"), s.mineRewards)
 		s.withStream(s.nextStream("orders"), s.order)
+		if random := s.nextStream("limits"); random.chance(8) {
+			s.withStream(random, s.squeeze)
+		}
 		s.restartStream()
 		episode := pick(s, s.episodes())
 		episode()
@@ -113,6 +118,13 @@ func (s *fundsScenario) episodes() []func() {
 func (s *fundsScenario) order() {
 	if s.chance(3) {
 		pick(s, []func(){s.burst, s.burst, s.moveToCold, s.moveToCold, s.replaceColdAddresses})()
+	}
+}
+
+// mineRewards sometimes adds several rewards, which the operators may dispute during the next episode.
+func (s *fundsScenario) mineRewards() {
+	if s.economy.Pool && s.chance(10) {
+		pick(s, []func(){s.streak, s.dispute, s.dispute, s.dispute})()
 	}
 }
 

@@ -75,11 +75,27 @@ func TestRandomWorldsWithOutages(t *testing.T) {
 
 func TestRandomWorldsWithFunds(t *testing.T) {
 	level.Need(t, level.CI)
+	t.Cleanup(func() { logCoverage(t) })
 	for seed := *start; seed < *start+*seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			playFundsSeed(t, seed)
 		})
+	}
+}
+
+// logCoverage logs how many of the worlds with funds that passed have reached each situation.
+func logCoverage(t *testing.T) {
+	worlds := make(map[string]int)
+	for seed := *start; seed < *start+*seeds; seed++ {
+		if covered, hasPassed := coverage.Load(seed); hasPassed {
+			for _, situation := range covered.([]string) {
+				worlds[situation]++
+			}
+		}
+	}
+	for _, situation := range slices.Sorted(maps.Keys(worlds)) {
+		t.Logf("coverage: %d of %d worlds: %s", worlds[situation], *seeds, situation)
 	}
 }
 

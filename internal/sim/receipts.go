@@ -20,7 +20,27 @@ const (
 	reachedFinalReceipt    = "receipts for a final payment"
 	reachedUpgradedReceipt = "receipts for a final payment that began before version 3"
 	reachedReplacedAddress = "a cold address replaced within a day of its use"
+
+	reachedRenewal          = "a renewal"
+	reachedSeveralRewards   = "a payday for several rewards"
+	reachedDisputedPayday   = "a payday proposed during a dispute"
+	reachedRestartedDispute = "a payday proposed during a dispute, after a restart"
+	reachedRestoredDispute  = "a payday proposed during a dispute, after a restore"
+	reachedWithdrawnDispute = "a payday after a withdrawn dispute"
+	reachedCorrection       = "a corrected table"
+	reachedTightened        = "a limit lowered before a vote on an open payout"
+	reachedLoosened         = "an open payout passed after a limit was raised"
+	reachedProofInPayout    = "a proof of reserves during a payout"
+	reachedProofInSweep     = "a proof of reserves during a sweep"
+	reachedProofInRotation  = "a proof of reserves during a rotation"
 )
+
+// count notes that the world has reached a situation, if it applies.
+func (c *clients) count(situation string, applies bool) {
+	if applies {
+		c.reached[situation]++
+	}
+}
 
 // receiptsOf returns a node's receipts for each of the clients' payouts.
 func (a *audit) receiptsOf(n *Node) [][]treasury.Receipt {
@@ -128,8 +148,6 @@ func (a *audit) checkClaims(t *attempt, claims map[wire.OutPoint]claim) {
 		reachedFinalReceipt:    isFinal,
 		reachedUpgradedReceipt: isFinal && t.payment.firstVersion < 3,
 	} {
-		if applies {
-			a.clients.reached[situation]++
-		}
+		a.clients.count(situation, applies)
 	}
 }

@@ -161,6 +161,9 @@ func (n *Node) validate(event signer.Validate) {
 	w := n.world
 	n.after(n.slowness(w.cfg.Validators), func() {
 		verdict := signer.Verdict{Vote: signer.Refuse}
+		if event.ByOperator { // a proof of reserves, which the daemon approves without asking the validator
+			verdict.Vote = signer.Approve
+		}
 		s := w.signingOf(event.Request)
 		if s != nil && ((n.approves(s.Message) && s.order < hugeOrder) || !n.IsHonest()) {
 			verdict.Vote = signer.Approve

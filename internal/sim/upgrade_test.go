@@ -20,13 +20,14 @@ const ciSeeds = 4
 var coverage sync.Map
 
 // TestFixedSeedsUpgradeBusyModules fails if a change to the scenarios leaves CI without an upgrade of some module
-// during its own ceremonies or payments, or without one of the situations that receipts and cold addresses are checked
-// in. It only plays the seeds that TestRandomWorldsWithFunds hasn't.
+// during its own ceremonies or payments, or without one of the common situations that the checks need. It only plays
+// the seeds that TestRandomWorldsWithFunds hasn't.
 func TestFixedSeedsUpgradeBusyModules(t *testing.T) {
 	needMockCrypto(t)
 	missing := []string{
 		keys.Name, treasury.Name, poolstate.Name, bonds.Name,
 		reachedBatch, reachedTwins, reachedFinalReceipt, reachedUpgradedReceipt, reachedReplacedAddress,
+		reachedRenewal, reachedSeveralRewards, reachedTightened, reachedLoosened, reachedProofInSweep,
 	}
 
 	for seed := uint64(1); seed <= ciSeeds; seed++ {
