@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/internal/testutil/exhaust"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 )
@@ -108,7 +108,7 @@ func (w *pauseWorld) setFile(isPaused bool) {
 }
 
 func (w *pauseWorld) loseDatabase() {
-	w.alice.Disk = make(drive.Disk)
+	w.alice.Disk = make(drivetest.Disk)
 	w.rejoin()
 	w.isPaused = false
 	w.isNewer = false
@@ -174,7 +174,7 @@ func testEverySequenceOfPauses(t *testing.T) {
 	p := newPair(t)
 	p.must("Pause", p.alice.Pause(t.Context(), "long ago"))
 	p.settle()
-	var pausedCopy drive.Disk
+	var pausedCopy drivetest.Disk
 	p.alice.Set(func() { pausedCopy = maps.Clone(p.alice.Disk) })
 	p.must("Resume", p.alice.Resume(t.Context()))
 	p.save()

@@ -8,9 +8,9 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/protocols/channels"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -77,7 +77,7 @@ type agent struct {
 	node    *Node
 	tactics []Tactic
 
-	transportDisk drive.Disk
+	transportDisk drivetest.Disk
 
 	// lastCommand and lastRelay are the latest messages the Core signed as a member and as a guest, respectively.
 	lastCommand     command
@@ -140,7 +140,7 @@ func (w *World) Corrupt(n *Node, tactics ...Tactic) {
 			stream:        newStream(w.cfg.Seed, "agent", slices.Index(w.Nodes, n)),
 			world:         w,
 			node:          n,
-			transportDisk: drive.Disk{},
+			transportDisk: drivetest.Disk{},
 			proposals:     make(map[round][]byte),
 			firstCommands: make(map[commandName]command),
 			digests:       make(map[string][]byte),

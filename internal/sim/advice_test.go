@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/protocols/channels"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -24,7 +24,7 @@ type adviceCase struct {
 
 // loseDatabase restarts n with an empty disk, as a declared restore with an invitation from issuer.
 func loseDatabase(n, issuer *Node) {
-	n.Restore(drive.Disk{}, Declared)
+	n.Restore(drivetest.Disk{}, Declared)
 	n.invitation = issuer.invite()
 	n.Start()
 }
@@ -131,7 +131,7 @@ var adviceCases = map[string]adviceCase{
 		wantSteps: []string{"member_away", "echoes"},
 		cause: func(a *adviceFollowers) {
 			a.Corrupt(a.Nodes[3], WithholdEchoes)
-			a.Nodes[0].Restore(drive.Disk{}, Declared)
+			a.Nodes[0].Restore(drivetest.Disk{}, Declared)
 			order := a.Rotate() // An application key would restart on its own (spec keys-12).
 			a.Run(2 * decisionTime)
 			a.addFaultyVotes(order)
@@ -147,7 +147,7 @@ var adviceCases = map[string]adviceCase{
 	"a dealer cheats before a replaced member is restored": {
 		wantSteps: []string{"too_few_members", "too_few_members"}, // start that member, then replace the cheat
 		cause: func(a *adviceFollowers) {
-			a.Nodes[3].Restore(drive.Disk{}, Declared)
+			a.Nodes[3].Restore(drivetest.Disk{}, Declared)
 			convictDealer(a, a.Nodes[3])
 		},
 	},
@@ -219,7 +219,7 @@ var adviceCases = map[string]adviceCase{
 		cause: func(a *adviceFollowers) {
 			n := a.Nodes[3]
 			n.Sleep(Minute)
-			n.Restore(drive.Disk{}, Declared)
+			n.Restore(drivetest.Disk{}, Declared)
 			a.Join(n)
 			for range 6 {
 				a.Run(decisionTime)
@@ -278,7 +278,7 @@ func TestFollowingTheAdviceEndsTheWait(t *testing.T) {
 		a.checkOnlySafety()
 		n := a.Nodes[3]
 		c := a.Charter
-		n.Restore(drive.Disk{}, Undeclared)
+		n.Restore(drivetest.Disk{}, Undeclared)
 		n.charter = must.Get(membership.NewCharter("another", c.Network, c.Founders, c.Modules))
 		n.Start()
 

@@ -14,10 +14,10 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolstate"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/protocols/consensus"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
@@ -55,7 +55,7 @@ type Node struct {
 
 	uplink uplink
 
-	disk     drive.Disk
+	disk     drivetest.Disk
 	deferred [][]protocols.Record // batches since the last commit, which a crash may lose
 
 	// isRestored is set when a backup is restored and cleared once a process commits its first batch.
@@ -162,7 +162,7 @@ type machine interface {
 
 // addNode creates a node without starting it.
 func (w *World) addNode() *Node {
-	n := &Node{world: w, disk: drive.Disk{}, tickAt: protocols.Never, release: w.release}
+	n := &Node{world: w, disk: drivetest.Disk{}, tickAt: protocols.Never, release: w.release}
 	n.stream = newStream(w.cfg.Seed, "node", len(w.Nodes))
 	n.keys = must.Get(memberkey.Derive(n.randomBytes(32), 0))
 	aux := func() [32]byte { return [32]byte(n.randomBytes(32)) }
@@ -307,7 +307,7 @@ func (n *Node) Sleep(d Time) {
 }
 
 // Backup returns a copy of the disk.
-func (n *Node) Backup() drive.Disk { return maps.Clone(n.disk) }
+func (n *Node) Backup() drivetest.Disk { return maps.Clone(n.disk) }
 
 // Values for the isDeclared argument of [Node.Restore], which specifies whether the operator tells the node that its
 // disk is a backup.
@@ -318,7 +318,7 @@ const (
 
 // Restore crashes the process and replaces the disk with a backup. If isDeclared is true, the next process knows it was
 // restored and has a fresh invitation (spec replica-11).
-func (n *Node) Restore(backup drive.Disk, isDeclared bool) {
+func (n *Node) Restore(backup drivetest.Disk, isDeclared bool) {
 	n.Crash()
 	n.world.logf("%v gets an old disk (declared: %v)", n, isDeclared)
 	n.disk = maps.Clone(backup)
@@ -414,7 +414,7 @@ func (n *Node) carryOut(batch core.Effects) {
 
 	dies := p.isDoomed && len(batch.Persist)+len(batch.Send) > 0
 	if dies {
-		batch = drive.Torn(batch, n.intN(len(batch.Send)+2))
+		batch = drivetest.Torn(batch, n.intN(len(batch.Send)+2))
 	}
 
 	if len(batch.Persist) > 0 {

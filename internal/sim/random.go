@@ -8,9 +8,9 @@ import (
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -109,7 +109,7 @@ type scenario struct {
 
 	// fragile is the honest node that gets restored from old disks, or nil. It counts as one of the f faulty members.
 	fragile *Node
-	backup  drive.Disk
+	backup  drivetest.Disk
 
 	// eventDisturbances counts the disturbances that disturbAtEvent has caused.
 	eventDisturbances int

@@ -9,10 +9,10 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
 	"github.com/frostfed/frostfed/internal/recovery"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -216,7 +216,7 @@ func TestSkippedMemberReturns(t *testing.T) {
 			}
 
 			if how == "restored" {
-				away.Restore(drive.Disk{}, Declared)
+				away.Restore(drivetest.Disk{}, Declared)
 			}
 			away.Start()
 			w.Run(2 * Minute)
@@ -557,7 +557,7 @@ func TestRestoredMemberHelpsToSkipAnother(t *testing.T) {
 	w.Corrupt(faulty, WithholdEchoes, BroadcastToFew)
 	requestKey(w)
 
-	restored.Restore(drive.Disk{}, Declared)
+	restored.Restore(drivetest.Disk{}, Declared)
 	restored.Start()
 	wantKey(t, w, 3)
 

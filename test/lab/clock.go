@@ -1,12 +1,12 @@
 package lab
 
 import (
-	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/protocols"
 )
 
 // clock is the simulated time of an experiment.
-type clock struct{ drive.Clock[func()] }
+type clock struct{ drivetest.Clock[func()] }
 
 // after schedules a function.
 func (c *clock) after(delay protocols.Time, run func()) { c.Queue.Plan(c.Now+delay, run) }

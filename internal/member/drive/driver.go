@@ -6,7 +6,7 @@
 //     same time can share one batch of effects.
 //  3. Carry out each batch with Driver.Do.
 //
-// Clock and Disk are simulated. Package drivetest uses them to build a test environment.
+// Package drivetest has a simulated clock and disk to go with it.
 package drive
 
 import "github.com/frostfed/frostfed/protocols"
@@ -41,14 +41,4 @@ func (d Driver[O]) Do(e protocols.Effects[O]) error {
 		d.Out(decision)
 	}
 	return nil
-}
-
-// Torn returns the part of a batch that a process would have carried out if it crashed after the given number of steps.
-// The commit is the first step, and each message is one more.
-func Torn[O any](e protocols.Effects[O], steps int) protocols.Effects[O] {
-	if steps <= 0 {
-		return protocols.Effects[O]{}
-	}
-	sent := min(steps-1, len(e.Send))
-	return protocols.Effects[O]{Persist: e.Persist, Send: e.Send[:sent]}
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/internal/testutil/recording"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
@@ -31,7 +31,7 @@ func TestSharesFollowFromSeedAndSnapshot(t *testing.T) {
 	for range 6 { // These proposals only advance the log.
 		c.open(c.node(0), Name, NewKeyProposal(fmt.Sprint("filler", c.Now), Bitcoin, Options{}))
 	}
-	c.Nodes[3].Disk = make(drive.Disk)
+	c.Nodes[3].Disk = make(drivetest.Disk)
 	c.start(3)
 	c.waitUsable("ssh")
 	if len(eventsOf[replica.Gap](c.members[3])) == 0 || len(eventsOf[KeyCreated](c.members[3])) > 1 {

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/protocols"
@@ -52,7 +51,7 @@ type node struct {
 	skew         int64 // offset of its wall clock and its confirmed date
 	jump         int64 // offset of its wall clock only
 	unconfirmed  bool  // it has no confirmed date
-	disk         drive.Disk
+	disk         drivetest.Disk
 	down         bool
 	proposals    []module.OpenProposal
 	lastCommand  protocols.Time

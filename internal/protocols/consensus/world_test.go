@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
@@ -146,8 +145,8 @@ type node struct {
 	byzantine    func(to int, body []byte) // sends in place of a Byzantine member; nil if the member is honest
 	hasLostState bool                      // the member's disk was rolled back, or it's running twice
 
-	synced   drive.Disk   // the machine's records that are certain to survive a power failure
-	reloaded durableState // what checkDurable last loaded from synced
+	synced   drivetest.Disk // the machine's records that are certain to survive a power failure
+	reloaded durableState   // what checkDurable last loaded from synced
 
 	sent   map[vote]hash    // by kind, slot and round: what the member has voted for
 	missed map[int][][]byte // by receiver: the quiet messages that the network has lost
@@ -259,7 +258,7 @@ func (n *node) startProcess(records []protocols.Record) (*Machine, Effects) {
 	}
 
 	records = machineRecords(records)
-	n.synced = make(drive.Disk)
+	n.synced = make(drivetest.Disk)
 	n.reloaded = durableState{}
 	must.Do(n.w, n.synced.Commit(records))
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
@@ -284,7 +283,7 @@ func (c *cluster) stop(i int) {
 }
 
 // restore restarts a member from a backup.
-func (c *cluster) restore(i int, backup drive.Disk) {
+func (c *cluster) restore(i int, backup drivetest.Disk) {
 	c.stop(i)
 	c.Run(second)
 	c.Nodes[i].Disk = backup

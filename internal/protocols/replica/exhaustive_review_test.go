@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/internal/testutil/exhaust"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
@@ -62,7 +62,7 @@ type reviewWorld struct {
 	self    int
 	nonce   uint64
 	log     []*Entry
-	disk    drive.Disk
+	disk    drivetest.Disk
 }
 
 var reviewCommittee = newCommittee(7)
@@ -257,7 +257,7 @@ func TestEverySequenceOfReviews(t *testing.T) {
 
 	search := exhaust.Search[world]{
 		Start: func(fatalf exhaust.Fatalf) world {
-			w := &reviewWorld{fatalf: fatalf, clerk: clerk{name: "payments"}, self: 2, disk: drive.Disk{}}
+			w := &reviewWorld{fatalf: fatalf, clerk: clerk{name: "payments"}, self: 2, disk: drivetest.Disk{}}
 			w.restart()
 			w.open(0, "rent", module.ErrUndecided)
 			w.react()

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/protocols/consensus"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	reasons "github.com/frostfed/frostfed/internal/testutil/refusal"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -62,8 +62,8 @@ func TestDamagedRecordsAreRefused(t *testing.T) {
 	genuine := c.Nodes[0].Disk
 	h := c.Nodes[0].M.history
 
-	start := func(disk drive.Disk) error { return reasons.Of(New(c.config(0), disk.Shuffled(c.Rand))) }
-	without := func(keys ...string) drive.Disk {
+	start := func(disk drivetest.Disk) error { return reasons.Of(New(c.config(0), disk.Shuffled(c.Rand))) }
+	without := func(keys ...string) drivetest.Disk {
 		disk := maps.Clone(genuine)
 		maps.DeleteFunc(disk, func(k string, _ []byte) bool { return slices.Contains(keys, k) })
 		return disk

@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/internal/testutil/level"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -444,16 +444,16 @@ func TestKeptVoteCannotBeUsed(t *testing.T) {
 	const author, bad = 2, 3
 	tests := []struct {
 		name    string
-		between func(c *cluster, id module.ProposalID, backup drive.Disk)
+		between func(c *cluster, id module.ProposalID, backup drivetest.Disk)
 		want    Outcome
 	}{
-		{"nothing happens", func(*cluster, module.ProposalID, drive.Disk) {}, Approved},
-		{"operator votes no", func(c *cluster, id module.ProposalID, _ drive.Disk) { c.vote(id, false, 0) }, stillOpen},
-		{"member restarts", func(c *cluster, _ module.ProposalID, _ drive.Disk) { c.start(0) }, stillOpen},
-		{"disk is restored", func(c *cluster, _ module.ProposalID, old drive.Disk) { c.restore(0, old) }, stillOpen},
+		{"nothing happens", func(*cluster, module.ProposalID, drivetest.Disk) {}, Approved},
+		{"operator votes no", func(c *cluster, id module.ProposalID, _ drivetest.Disk) { c.vote(id, false, 0) }, stillOpen},
+		{"member restarts", func(c *cluster, _ module.ProposalID, _ drivetest.Disk) { c.start(0) }, stillOpen},
+		{"disk is restored", func(c *cluster, _ module.ProposalID, old drivetest.Disk) { c.restore(0, old) }, stillOpen},
 		{
 			name: "proposal is withdrawn and opened again",
-			between: func(c *cluster, id module.ProposalID, _ drive.Disk) {
+			between: func(c *cluster, id module.ProposalID, _ drivetest.Disk) {
 				c.must(c.Nodes[author].M.Withdraw(c.Now, id))
 				c.waitEnded(id, Withdrawn)
 				c.vote(c.pay(author, "mistake", 5*autoLimit), true, 1, bad)
@@ -462,7 +462,7 @@ func TestKeptVoteCannotBeUsed(t *testing.T) {
 		},
 		{
 			name:    "proposal is refused",
-			between: func(c *cluster, id module.ProposalID, _ drive.Disk) { c.vote(id, false, 1, author) },
+			between: func(c *cluster, id module.ProposalID, _ drivetest.Disk) { c.vote(id, false, 1, author) },
 			want:    Refused,
 		},
 	}

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/protocols/consensus"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -18,12 +18,12 @@ func TestConsensusAbstentionIsDurable(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 
-	start := func(i int, disk drive.Disk) *Replica {
+	start := func(i int, disk drivetest.Disk) *Replica {
 		r, _ := c.newReplica(i, disk.Records())
 		r.Tick(c.Now)
 		return r
 	}
-	synced := make(drive.Disk)
+	synced := make(drivetest.Disk)
 	exchangeStatus := func(from, to *Replica) {
 		for _, envelope := range from.PeerUp(c.Now, to.cfg.Self).Send {
 			out := to.Step(c.Now, from.cfg.Self, envelope.Body)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/xslices"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/protocols/consensus"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -30,7 +30,7 @@ func TestPastCommitteeGetsNothingFromARestoredMember(t *testing.T) {
 		return false
 	}
 
-	c.restore(restored, drive.Disk{})
+	c.restore(restored, drivetest.Disk{})
 	id := c.pay(0, "bait", 5*autoLimit)
 	c.waitCaughtUp()
 	c.Run(minute)
@@ -61,7 +61,7 @@ func TestRestoredMemberHelpsToDecideTheEntryThatItWillTrust(t *testing.T) {
 	c.change(admitProposal(idOf(c.addPendingMember(0)), idOf(0)), 0, 1)
 	c.waitCommittee(1, 2)
 	c.configure = func(_ int, cfg *Config) { cfg.Recent = c.Nodes[2].M.Committee() }
-	c.restore(1, drive.Disk{})
+	c.restore(1, drivetest.Disk{})
 	c.waitCaughtUp()
 	if c.Nodes[1].M.IsTrusted() {
 		t.Fatal("the member trusts a state that only the founders have certified")
@@ -85,7 +85,7 @@ func TestTrustNeedsTheMembersOfTheRecentCommittee(t *testing.T) {
 	c.configure = func(_ int, cfg *Config) {
 		cfg.Recent = module.NewCommittee(c.founders.Federation, 1, xslices.Map(indexes(3, 7), idOf))
 	}
-	c.restore(3, drive.Disk{})
+	c.restore(3, drivetest.Disk{})
 	c.Run(minute)
 	if r := c.Nodes[3].M; r.IsTrusted() || r.Committee().Number != 1 {
 		t.Errorf("trusted = %t in committee %d, want false and 1", r.IsTrusted(), r.Committee().Number)
@@ -226,7 +226,7 @@ func TestOutsiderCannotMisleadARestoredMember(t *testing.T) {
 	c.waitIdle()
 	recent := c.Nodes[0].M.Committee()
 	c.configure = func(_ int, cfg *Config) { cfg.Recent = recent }
-	c.restore(3, drive.Disk{})
+	c.restore(3, drivetest.Disk{})
 
 	r := c.Nodes[3].M
 	early := succession{members: recent.Members, proof: certify(t, c.founders, 0, &Entry{NextCommittee: recent.ID})}
@@ -251,7 +251,7 @@ func TestPastCommitteeCannotContinueTheStateOfALaterOne(t *testing.T) {
 
 	// Each attack below starts a new replica r, on which these helpers act.
 	var r *Replica
-	disk := make(drive.Disk)
+	disk := make(drivetest.Disk)
 	step := func(peer int, kind messageKind, number uint64, layout func(*codec.Codec)) {
 		out := c.stepWith(r, peer, message{kind: kind, number: number, body: codec.Write(layout)})
 		if err := disk.Commit(out.Persist); err != nil {
@@ -321,7 +321,7 @@ func TestForceVotingDoesNotHideTheRestoreFromReactors(t *testing.T) {
 	c.waitCommittee(0, 1, 2, 3)
 	c.stop(2)
 	c.drop, c.configure = nil, func(_ int, cfg *Config) { cfg.Recent = c.Nodes[0].M.Committee() }
-	c.restore(3, drive.Disk{})
+	c.restore(3, drivetest.Disk{})
 	c.waitCaughtUp()
 	effects, err := c.Nodes[3].M.ForceVoting(c.Now)
 	if err != nil || c.Nodes[3].M.IsTrusted() {
@@ -358,7 +358,7 @@ func TestSeatedNodeRefusesThePastCommittee(t *testing.T) {
 			cfg.Recent = c.Nodes[0].M.Committee()
 			cfg.Issuer = idOf(0)
 		}
-		c.restore(3, drive.Disk{})
+		c.restore(3, drivetest.Disk{})
 		c.waitCaughtUp()
 		r := c.Nodes[3].M
 		if r.seat == nil || r.IsTrusted() {
@@ -433,7 +433,7 @@ func TestMisledMemberBlamesNoHonestPeer(t *testing.T) {
 		lie.slot = test.falseSlot
 		lie.proof = certify(t, c.founders, test.falseSlot, decodeProof(lie.proof))
 		o := offer{successions: []succession{lie}}
-		disk := make(drive.Disk)
+		disk := make(drivetest.Disk)
 		out := c.stepWith(restore(faulty, nil), faulty, message{kind: msgSnapshot, body: codec.Write(o.layout)})
 		if err := disk.Commit(out.Persist); err != nil {
 			t.Fatalf("Commit: %v", err)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -49,7 +48,7 @@ func (w *World[M, O]) Lose(which func(from, to int) bool) []Event {
 
 func (w *World[M, O]) lose(which func(Event) bool) []Event {
 	var lost []Event
-	w.Queue = slices.DeleteFunc(w.Queue, func(p drive.Planned[Event]) bool {
+	w.Queue = slices.DeleteFunc(w.Queue, func(p Planned[Event]) bool {
 		gone := which(p.Event)
 		if gone {
 			lost = append(lost, p.Event)

@@ -26,7 +26,7 @@ type Machine[O any] interface {
 // World is a set of members, their network and their clock.
 type World[M Machine[O], O any] struct {
 	testing.TB
-	drive.Clock[Event]
+	Clock[Event]
 	Rand  *rand.Rand
 	Nodes []*Node[M]
 
@@ -54,7 +54,7 @@ type World[M Machine[O], O any] struct {
 type Node[M any] struct {
 	ID   protocols.NodeID
 	M    M // nil while not running
-	Disk drive.Disk
+	Disk Disk
 }
 
 // New returns a world whose members haven't been started.
@@ -69,7 +69,7 @@ func New[M Machine[O], O any](tb testing.TB, seed uint64, members ...protocols.N
 
 // Join adds a member without starting it.
 func (w *World[M, O]) Join(id protocols.NodeID) *Node[M] {
-	n := &Node[M]{ID: id, Disk: make(drive.Disk)}
+	n := &Node[M]{ID: id, Disk: make(Disk)}
 	w.Nodes = append(w.Nodes, n)
 	return n
 }
@@ -108,7 +108,7 @@ func (w *World[M, O]) Do(i int, e protocols.Effects[O]) {
 	if w.Crash != nil {
 		if point := w.Crash(i, e); point >= 0 {
 			crashes = true
-			e = drive.Torn(e, point)
+			e = Torn(e, point)
 		}
 	}
 

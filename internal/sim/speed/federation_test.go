@@ -13,7 +13,6 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/modules/policy"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
@@ -81,14 +80,14 @@ type federation struct {
 }
 
 // disksAfterSetup caches the disks of a federation of each size after setup, which costs more than most measurements.
-var disksAfterSetup = make(map[int][]drive.Disk)
+var disksAfterSetup = make(map[int][]drivetest.Disk)
 
 // newFederation returns an idle federation of n members, in leader order.
 func newFederation(tb testing.TB, n int, seed uint64, tuning core.Tuning) *federation {
 	if disksAfterSetup[n] == nil {
-		f := start(tb, make([]drive.Disk, n), 0, core.Tuning{}, nil)
+		f := start(tb, make([]drivetest.Disk, n), 0, core.Tuning{}, nil)
 		f.awaitSetup()
-		disksAfterSetup[n] = xslices.Map(f.Nodes, func(node *drivetest.Node[*member]) drive.Disk { return node.Disk })
+		disksAfterSetup[n] = xslices.Map(f.Nodes, func(node *drivetest.Node[*member]) drivetest.Disk { return node.Disk })
 	}
 	f := start(tb, disksAfterSetup[n], seed, tuning, nil)
 	f.Run(10 * second)
@@ -96,7 +95,7 @@ func newFederation(tb testing.TB, n int, seed uint64, tuning core.Tuning) *feder
 }
 
 // start starts a member on a copy of each disk. The federation holds bitcoin unless treasury is nil.
-func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, treasury *bank) *federation {
+func start(tb testing.TB, disks []drivetest.Disk, seed uint64, tuning core.Tuning, treasury *bank) *federation {
 	secrets := make(map[protocols.NodeID]*memberkey.Keys)
 	var cards []*membership.Card
 	for i := range disks {

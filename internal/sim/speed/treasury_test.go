@@ -12,8 +12,8 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/modules/treasury"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/protocols/replica"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
@@ -46,7 +46,7 @@ func (b *bank) config() core.Extension {
 
 // newTreasury returns an idle federation of n members with an application key and ten bitcoin.
 func newTreasury(tb testing.TB, n int) *federation {
-	f := start(tb, make([]drive.Disk, n), 1, core.Tuning{}, &bank{Market: market.New(market.Config{})})
+	f := start(tb, make([]drivetest.Disk, n), 1, core.Tuning{}, &bank{Market: market.New(market.Config{})})
 	f.awaitSetup()
 	key, ok := wiring.Of(f.Nodes[0].M.Core).Chain.CurrentKey()
 	if !ok {

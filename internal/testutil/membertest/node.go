@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/internal/sim/drivetest"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -29,7 +29,7 @@ type Node struct {
 	DiskErr error      // error returned by the next durable write
 	Broken  bool       // a write failed
 	Leaked  int        // frames sent after that
-	Disk    drive.Disk
+	Disk    drivetest.Disk
 
 	DeafTo protocols.NodeID          // frames from that node are lost
 	Tamper func(frame []byte) []byte // rewrites its protocols.Sign frames; may be nil
@@ -41,7 +41,7 @@ func New(modules []membership.ModuleSpec) (nodes []*Node, charter *membership.Ch
 	var cards []*membership.Card
 	for i := range nodes {
 		seed := module.Sum("test seed", []byte{byte(i)})
-		n := &Node{all: nodes, Incoming: make(chan p2p.Event, 1<<12), Disk: make(drive.Disk)}
+		n := &Node{all: nodes, Incoming: make(chan p2p.Event, 1<<12), Disk: make(drivetest.Disk)}
 		if n.Secrets, err = memberkey.Derive(seed[:], 0); err != nil {
 			return nil, nil, err
 		}

@@ -1,4 +1,4 @@
-package drive
+package drivetest
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -19,7 +20,7 @@ var batch = protocols.Effects[string]{
 
 func do(e protocols.Effects[string], disk error) (done []string, err error) {
 	note := func(what any) { done = append(done, fmt.Sprint(what)) }
-	err = Driver[string]{
+	err = drive.Driver[string]{
 		Commit: func(records []protocols.Record) error { note(len(records)); return disk },
 		Send:   func(e protocols.Envelope) { note(e.To) },
 		Fault:  func(f protocols.Fault) { note(f.Kind) },

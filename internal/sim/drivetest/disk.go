@@ -1,4 +1,4 @@
-package drive
+package drivetest
 
 import (
 	"bytes"
@@ -52,4 +52,14 @@ func (d Disk) Shuffled(r *rand.Rand) []protocols.Record {
 	records := d.Records()
 	r.Shuffle(len(records), func(i, j int) { records[i], records[j] = records[j], records[i] })
 	return records
+}
+
+// Torn returns the part of a batch that a process would have carried out if it crashed after the given number of steps.
+// The commit is the first step, and each message is one more.
+func Torn[O any](e protocols.Effects[O], steps int) protocols.Effects[O] {
+	if steps <= 0 {
+		return protocols.Effects[O]{}
+	}
+	sent := min(steps-1, len(e.Send))
+	return protocols.Effects[O]{Persist: e.Persist, Send: e.Send[:sent]}
 }
