@@ -96,6 +96,32 @@ func TestRepeatedCompactEntriesCostTheirSenderTheParts(t *testing.T) {
 	}
 }
 
+func TestLookupsStartAgainInEachSlot(t *testing.T) {
+	n := alone(t)
+	n.parts = map[hash][]byte{HashPart(largeCommand(1)): largeCommand(1)}
+	for slot := range uint64(2 * maxLookups) {
+		x := withCertificate(largeEntry, kindPrecommit, slot, 0, 0, 2, 3)
+		n.M.Step(0, name(0), withCompactEntry(decision(slot, x)).encode())
+		if n.M.slot != slot+1 {
+			t.Fatalf("slot %d is still open, want it decided from local parts", slot)
+		}
+	}
+}
+
+// The sizes in a compact entry are all that keeps the assembled entry within MaxEntry.
+func TestPartMustHaveItsStatedSize(t *testing.T) {
+	n := alone(t)
+	msg := withCompactEntry(largeMessages()[kindDecision])
+	msg.compact[1].size++
+
+	n.receive(0, msg)
+	n.receive(0, partMessage(largeCommand(1)))
+
+	if n.M.slot > 0 {
+		t.Error("a part with another size completed the entry")
+	}
+}
+
 func TestWantIsAnsweredOnce(t *testing.T) {
 	n := alone(t)
 	h := HashPart(largeCommand(1))

@@ -34,6 +34,7 @@ func TestProposalIsCheckedOnce(t *testing.T) {
 			n.enter(5)
 			n.w.require(!n.prevotes(6, x) && n.M.View().Abstains == nil, "a voting member that doesn't prevote")
 
+			n.M.Step(0, name(2), voteMessage(2, kindPrecommit, 0, 6, x).encode())
 			n.M.Step(0, name(2), proposal(2, 0, 6, x).encode())
 			n.checks = 0
 			n.M.Tick(0)

@@ -83,3 +83,66 @@ func TestEarlyVotesOnlyCountInTheirOwnSlot(t *testing.T) {
 		t.Errorf("decisions = %+v, want one for slot %d", got, slot)
 	}
 }
+
+// TestHeldVotesDoNotVouchForOtherSignatures checks rules consensus-4 and consensus-14. A member that kept such a
+// certificate would pass it on, and its peers would reject its lock or its decision and blame it.
+func TestHeldVotesDoNotVouchForOtherSignatures(t *testing.T) {
+	for _, kind := range []kind{kindPrevote, kindPrecommit} {
+		n := alone(t)
+		n.receive(2, voteMessage(2, kind, 0, 0, entryA))
+		x := withCertificate(entryA, kind, 0, 0, 0, 2, 3)
+		x.sigs[SignatureSize] ^= 1 // member 2's
+		msg := roundChange(0, 1, x)
+		if kind == kindPrecommit {
+			msg = decision(0, x)
+		}
+
+		if f := n.receive(0, msg).Faults; len(f) != 1 || f[0].Culprit != name(0) || f[0].Kind != FaultBadCertificate {
+			t.Errorf("kind %d: faults = %+v, want one %s by member 0", kind, f, FaultBadCertificate)
+		}
+	}
+}
+
+// TestRepeatingAProposalDoesNotGetItAccepted checks rules consensus-2, consensus-3 and consensus-14. A member remembers
+// that it has checked the leader's proposal, which must never be mistaken for having accepted it.
+func TestRepeatingAProposalDoesNotGetItAccepted(t *testing.T) {
+	tests := map[string]struct {
+		entry    *entry
+		validity Validity
+	}{
+		"an invalid entry":            {entryA, Never},
+		"an entry for another state":  {entryA, OtherState},
+		"an entry that's still early": {entryA, NotYet},
+		"a forged certificate":        {forged(entryA, 3), Yes},
+	}
+	for title, test := range tests {
+		n := alone(t)
+		n.M.cfg.Entries = fixedSource{EntrySource: n, validity: test.validity}
+		for attempt := range 3 {
+			if n.prevotes(2, test.entry) || n.M.own().prevote.exists() {
+				t.Errorf("%s: prevoted on attempt %d, want no prevote", title, attempt)
+				break
+			}
+		}
+	}
+}
+
+// TestEarlyProposalOutlastsItsLeadersOtherMessages checks rules consensus-2 and consensus-14. Member 0 leads rounds 0
+// and 4, and its second proposal arrives before the member gets to that round.
+func TestEarlyProposalOutlastsItsLeadersOtherMessages(t *testing.T) {
+	tests := map[string]*message{
+		"the same vote after a restart": voteMessage(0, kindPrevote, 0, 4, entryB),
+		"an earlier proposal":           proposal(0, 0, 0, entryA),
+		"a conflicting proposal":        proposal(0, 0, 4, entryA),
+	}
+	for title, msg := range tests {
+		n := alone(t)
+		n.receive(0, proposal(0, 0, 4, entryB))
+		n.receive(0, msg)
+		n.enter(4)
+
+		if got := n.M.own().prevote; got.round != 4 || got.hash != entryB.hash {
+			t.Errorf("%s: prevoted %x in round %d, want entry B in round 4", title, got.hash, got.round)
+		}
+	}
+}
