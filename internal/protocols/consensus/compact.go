@@ -153,10 +153,18 @@ func (m *Machine) handleCompactEntry(from int, msg *message, out *Effects) {
 		return
 	}
 
+	// If the peer repeats an entry that we're still collecting, keep its parts. The peer only answers one WANT, which
+	// may be the one that we've already sent.
+	p := &m.peers[from]
+	for _, a := range p.assemblies {
+		if !a.isDone && a.msg.kind == msg.kind && a.msg.entry.hash == msg.entry.hash {
+			msg.compact = a.msg.compact
+		}
+	}
+
 	// A small compact entry can expand into a large entry that we have to copy, hash and verify, at the expense of
 	// whoever supplies its last part (spec timing-7). To bound that work, we only fill a peer's first few compact
 	// entries in each round from other sources. After that, the peer has to upload the parts itself.
-	p := &m.peers[from]
 	p.lookups++
 	needsUpload := p.lookups > maxLookups
 	if !needsUpload {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -93,6 +94,35 @@ func TestRepeatedCompactEntriesCostTheirSenderTheParts(t *testing.T) {
 		wantHashed("the other part", partMessage(command), 20, 1)
 		n.enter(2)
 		wantHashed("in a later round", msg, 20, maxLookups)
+	}
+}
+
+// Each reconnection makes member 2 repeat its lock, and makes the member repeat its WANT for the part that it lacks.
+// The two cross, and member 2 only answers the first WANT.
+func TestLockArrivesAfterManyReconnections(t *testing.T) {
+	lock := withCertificate(new(state).largeEntry(0, 1, 2), kindPrevote, 0, 0, 0, 2, 3)
+	report := withCompactEntry(roundChange(0, 1, lock))
+	for reconnections := range 2 * maxLookups {
+		n := alone(t)
+		n.parts = map[hash][]byte{HashPart(largeCommand(1)): largeCommand(1)}
+		out := n.receive(2, report)
+		for range reconnections {
+			n.M.PeerUp(0, name(2))
+			out = n.M.Tick(0)
+			n.receive(2, report)
+		}
+
+		n.w.require(slices.Equal(sentKinds(out), []kind{kindWant}), "a WANT")
+		wanted := must.Get(decode(out.Send[0].Body)).wanted
+		for _, p := range report.compact {
+			if slices.Contains(wanted, p.hash) {
+				n.receive(2, partMessage(p.data))
+			}
+		}
+
+		if n.M.prepared == nil {
+			t.Errorf("after %d reconnections: the member doesn't have the lock", reconnections)
+		}
 	}
 }
 
