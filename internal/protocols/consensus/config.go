@@ -39,7 +39,8 @@ type EntrySource interface {
 	// It's also called on followers, to find out whether the leader is late. The machine retains the slice.
 	Propose(now protocols.Time) []byte
 
-	// Valid validates an entry. Its rules must give the same result on every member.
+	// Valid validates an entry. Its rules must give the same result on every member. Any result but [NotYet] must hold
+	// for the rest of the slot, because the machine may not ask again.
 	Valid(now protocols.Time, entry []byte) Validity
 
 	// Split divides an entry into parts that members may receive outside of consensus, so that messages can omit them
