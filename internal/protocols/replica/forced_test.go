@@ -123,3 +123,35 @@ func TestForcedVotingCoversALaterCommittee(t *testing.T) {
 	}
 	c.waitFor("the end of the restore", func(*member) bool { return !c.Nodes[restored].M.IsRestored() })
 }
+
+// TestOwnCommandEndsAForcedMembersWait checks rule consensus-11. One member sends the forced one nothing, so it learns
+// every entry from a peer, and only its own command shows that no forgotten vote lies further ahead.
+func TestOwnCommandEndsAForcedMembersWait(t *testing.T) {
+	const forced, withholder = 0, 3
+	c := newCluster(t, 4, 1)
+	c.startAll()
+	c.drop = func(from, _ int, _ message) bool { return from == forced }
+	c.restore(forced, maps.Clone(c.Nodes[forced].Disk))
+	c.start(forced)
+	c.Run(second)
+	effects, err := c.Nodes[forced].M.ForceVoting(c.Now)
+	if err != nil {
+		t.Fatalf("ForceVoting: %v", err)
+	}
+	c.Do(forced, effects)
+
+	c.drop = func(from, to int, _ message) bool { return from == withholder && to == forced }
+	c.start(forced)
+	c.waitFor("the end of the restore", func(*member) bool { return !c.Nodes[forced].M.IsRestored() })
+	c.addEntries(1, 5)
+	c.waitCaughtUp()
+
+	// From here on, the log needs the forced member's votes.
+	c.stop(withholder)
+	began := c.Now
+	c.addEntries(1, 1)
+
+	if took := c.Now - began; took > 5*second {
+		t.Errorf("the next entry took %d ms, want the forced member to vote without skipping rounds", took)
+	}
+}
