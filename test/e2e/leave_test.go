@@ -24,8 +24,8 @@ func TestOneOfFourLeavesAndStopsAtOnce(t *testing.T) {
 	h.mineUntilShown(`^d +locked`, "bond", "status")
 
 	screen := leaver.Run("member", "leave", "--yes")
-	told := regexp.MustCompile(`(?s)can be shut down.*'frostfed (admin stop)'.*backup.*bond goes to (\w+).*at block (\d+)`).
-		FindStringSubmatch(screen)
+	const answer = `(?s)can be shut down.*'frostfed (admin stop)'.*backup.*bond goes to (\w+).*at block (\d+)`
+	told := regexp.MustCompile(answer).FindStringSubmatch(screen)
 	if told == nil || told[2] != daemons.Payee("d") {
 		t.Fatalf("the leaver wasn't told to stop, what to keep, and where and when its bond returns:\n%s", screen)
 	}

@@ -448,9 +448,13 @@ func TestKeptVoteCannotBeUsed(t *testing.T) {
 		want    Outcome
 	}{
 		{"nothing happens", func(*cluster, module.ProposalID, drivetest.Disk) {}, Approved},
-		{"operator votes no", func(c *cluster, id module.ProposalID, _ drivetest.Disk) { c.vote(id, false, 0) }, stillOpen},
+		{"operator votes no", func(c *cluster, id module.ProposalID, _ drivetest.Disk) {
+			c.vote(id, false, 0)
+		}, stillOpen},
 		{"member restarts", func(c *cluster, _ module.ProposalID, _ drivetest.Disk) { c.start(0) }, stillOpen},
-		{"disk is restored", func(c *cluster, _ module.ProposalID, old drivetest.Disk) { c.restore(0, old) }, stillOpen},
+		{"disk is restored", func(c *cluster, _ module.ProposalID, old drivetest.Disk) {
+			c.restore(0, old)
+		}, stillOpen},
 		{
 			name: "proposal is withdrawn and opened again",
 			between: func(c *cluster, id module.ProposalID, _ drivetest.Disk) {

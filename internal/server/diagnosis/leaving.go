@@ -35,9 +35,9 @@ func Departure(facts member.Report) Diagnosis {
 		cause = halts
 		advice = []string{"vote with the other operator to replace this node; see 'frostfed status'", awaitRelease}
 	case r.isSeatedLeaver():
-		advice = append(advice, "if the others only reach each other through this node, let them fix that first")
-		advice = append(advice, fmt.Sprintf("until its seat is filled, the others will need it back if they lose %d more",
-			len(r.Members)-len(unavailable)-r.Committee.Threshold()))
+		toHalt := len(r.Members) - len(unavailable) - r.Committee.Threshold()
+		advice = append(advice, "if the others only reach each other through this node, let them fix that first",
+			fmt.Sprintf("until its seat is filled, the others will need it back if they lose %d more", toHalt))
 	}
 
 	advice = append(advice, "keep its data directory, backup and passphrase, and keep them secret: its keys stay valid")

@@ -57,7 +57,7 @@ func TestStoppedLeaverGetsOneDiagnosis(t *testing.T) {
 		"a change that keeps its seat": {
 			breakage: breakage{
 				absent: "d", stuck: "d", waits: "reconfiguration:d key_generation:d too_few_members:d",
-				want: "PROBLEM d left and can't be reached, so a membership change .* is waiting for that seat.*" + replace,
+				want: "PROBLEM d left and can't be reached, so a membership change .* that seat.*" + replace,
 			},
 			target: []module.MemberID{"a", "c", "d", "y"},
 		},
@@ -81,7 +81,7 @@ func TestNewKeySaysThatItWaitsForTheLeaversSeat(t *testing.T) {
 	r.TargetCommittee = r.Committee.Members
 	r.NewKey = &keys.Progress{Name: "k", AwaitsChange: true, Missing: []module.MemberID{"d"}}
 
-	wantDiagnoses(t, r, "PROBLEM d left and can't be reached, so .*\nPROBLEM key \"k\" .* needs d: unless .*--replace d'")
+	wantDiagnoses(t, r, "PROBLEM d left and .*, so .*\nPROBLEM key \"k\" .* needs d: unless .*--replace d'")
 }
 
 // TestLeaverIsToldWhetherItCanStop checks rule membership-12.

@@ -87,7 +87,9 @@ func newFederation(tb testing.TB, n int, seed uint64, tuning core.Tuning) *feder
 	if disksAfterSetup[n] == nil {
 		f := start(tb, make([]drivetest.Disk, n), 0, core.Tuning{}, nil)
 		f.awaitSetup()
-		disksAfterSetup[n] = xslices.Map(f.Nodes, func(node *drivetest.Node[*member]) drivetest.Disk { return node.Disk })
+		disksAfterSetup[n] = xslices.Map(f.Nodes, func(node *drivetest.Node[*member]) drivetest.Disk {
+			return node.Disk
+		})
 	}
 	f := start(tb, disksAfterSetup[n], seed, tuning, nil)
 	f.Run(10 * second)

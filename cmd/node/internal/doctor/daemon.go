@@ -33,8 +33,8 @@ func (dc *doctorContext) askMembers(ctx context.Context) []Check {
 	}
 	var checks []Check
 	for _, m := range list.Members {
-		isGone := m.Role == pb.Role_ROLE_DEPARTED || (slices.Contains(m.Causes, pb.Member_CAUSE_LEFT) && cli.IsOffline(m))
-		if m.Reachability != pb.Member_REACHABILITY_SELF && !isGone {
+		isGone := slices.Contains(m.Causes, pb.Member_CAUSE_LEFT) && cli.IsOffline(m) // checkHealth reports it
+		if m.Reachability != pb.Member_REACHABILITY_SELF && m.Role != pb.Role_ROLE_DEPARTED && !isGone {
 			checks = append(checks, rateMember(m).about(m.DisplayName))
 		}
 	}
