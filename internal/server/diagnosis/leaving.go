@@ -23,7 +23,7 @@ func Departure(facts member.Report) Diagnosis {
 	halts := fmt.Sprintf("this node is leaving, but must keep running: stopping would halt the federation, "+
 		"which needs %d members", r.Committee.Threshold())
 	cause := "this node can be shut down"
-	advice := []string{"stop it now with 'frostfed admin stop', and disable its service if it has one"}
+	advice := []string{"you can stop it now with 'frostfed admin stop', and disable its service if it has one"}
 	switch {
 	case r.Departure == member.HandingOver:
 		cause = "this node is leaving, but must keep running until the others have taken over"
@@ -35,6 +35,7 @@ func Departure(facts member.Report) Diagnosis {
 		cause = halts
 		advice = []string{"vote with the other operator to replace this node; see 'frostfed status'", awaitRelease}
 	case r.isSeatedLeaver():
+		cause = "this node is leaving, and can be shut down"
 		toHalt := len(r.Members) - len(unavailable) - r.Committee.Threshold()
 		advice = append(advice, "if the others only reach each other through this node, let them fix that first",
 			fmt.Sprintf("until its seat is filled, the others will need it back if they lose %d more", toHalt))

@@ -92,11 +92,11 @@ func TestLeaverIsToldWhetherItCanStop(t *testing.T) {
 		departure member.Departure
 	}{
 		"one of four": {departure: member.MayStop, breakage: breakage{
-			want: "WARNING .*can be shut down: stop it .*need it back if they lose 1 more; " + keep,
+			want: "WARNING .*can be shut down: you can stop it .*need it back if they lose 1 more; " + keep,
 		}},
 		"one of seven": {departure: member.MayStop, breakage: breakage{
 			members: "abcdefg",
-			want:    "WARNING .*can be shut down: stop it .*need it back if they lose 2 more; " + keep,
+			want:    "WARNING .*can be shut down: you can stop it .*need it back if they lose 2 more; " + keep,
 		}},
 		"one of two": {departure: member.StillNeeded, breakage: breakage{
 			members: "ab",
