@@ -183,7 +183,8 @@ func TestOperatorRemovesALeaverAfterANoticeAndAPreview(t *testing.T) {
 	p.cluster.Stop("dave")
 	remove := &pb.Proposal_RemoveMember{Member: status.Notices[0].Member.Name, RemainingCount: 3, Committee: 1}
 	p.approve(p.propose("bob", &pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}), "carol")
-	p.AwaitText("alice, bob, carol", "2 of 3 can sign (now 3 of 4)", "0 malicious (now 1)", "dave isn't responding")
+	p.AwaitText("alice, bob, carol", "2 of 3 can sign (now 3 of 4)", "0 malicious (now 1)", "can't be reached")
+	p.WantNoText("An attack can look just like an outage")
 	p.CheckLayout("notice")
 	p.Click("Review and approve")
 	p.CheckLayout("preview")

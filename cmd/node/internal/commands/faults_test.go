@@ -449,6 +449,7 @@ func newCommandInputs(t *testing.T) commandInputs {
 		"GetSigningRequest": request,
 		"GetStatus":         &pb.Status{Network: "regtest"},
 		"GetWalletStatus":   &pb.WalletStatus{AddressQuota: new(pb.AddressQuota)},
+		"Leave":             &pb.LeaveResponse{Departure: new(pb.Departure)},
 		"ListMembers":       &pb.ListMembersResponse{Members: []*pb.Member{{DisplayName: "dave"}}},
 		"ListRewards": &pb.ListRewardsResponse{
 			Rewards: []*pb.Reward{{Height: 100, State: pb.Reward_STATE_UNDECIDED}},
