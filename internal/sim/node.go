@@ -410,11 +410,17 @@ func (n *Node) tick() {
 func (n *Node) carryOut(batch core.Effects) {
 	w := n.world
 	p := n.process
-	w.ledger.observe(n, batch)
 
+	whole := batch
 	dies := p.isDoomed && len(batch.Persist)+len(batch.Send) > 0
 	if dies {
 		batch = drivetest.Torn(batch, n.intN(len(batch.Send)+2))
+	}
+
+	// If a batch is lost before its sync, it never happened. It may have decided a slot with this node's own precommit,
+	// which no one will ever see, so the others are free to decide another entry (spec consensus-9).
+	if len(batch.Persist) > 0 || !protocols.MustSync(whole.Persist) {
+		w.ledger.observe(n, whole)
 	}
 
 	if len(batch.Persist) > 0 {

@@ -117,6 +117,9 @@ func (s *Signing) submit() {
 	if s.Key.Suite == keys.Bitcoin {
 		params.Payload.Kind = signer.BIP340
 	}
+	if n.world.economy != nil { // Members would rightly refuse the default deadline after skewClocks.
+		params.Deadline = n.world.date() + int64(3*Day)
+	}
 
 	var status signer.Status
 	err := n.callSigner(func(local module.Local) (module.Effects, error) {
