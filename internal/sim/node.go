@@ -417,11 +417,13 @@ func (n *Node) carryOut(batch core.Effects) {
 		batch = drivetest.Torn(batch, n.intN(len(batch.Send)+2))
 	}
 
-	// If a batch is lost before its sync, it never happened. It may have decided a slot with this node's own precommit,
-	// which no one will ever see, so the others are free to decide another entry (spec consensus-9).
-	if len(batch.Persist) > 0 || !protocols.MustSync(whole.Persist) {
-		w.ledger.observe(n, whole)
+	// A batch that's lost before its sync may have decided a slot with this node's own precommit. No one will ever see
+	// that vote, so the others are free to decide another entry (spec consensus-9).
+	isLost := len(batch.Persist) == 0 && protocols.MustSync(whole.Persist)
+	if isLost && slices.ContainsFunc(whole.Persist, isEntryRecord) {
+		whole = core.Effects{Faults: whole.Faults, Out: filter(whole.Out, isFailure)}
 	}
+	w.ledger.observe(n, whole)
 
 	if len(batch.Persist) > 0 {
 		n.deferred = append(n.deferred, batch.Persist)
