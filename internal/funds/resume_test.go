@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/btcsuite/btcd/wire/v2"
@@ -16,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/sim/market"
 	"github.com/frostfed/frostfed/internal/testutil/must"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -237,6 +239,26 @@ func (b *bank) setMute(nodes []*testNode, isMute bool) {
 	}
 }
 
+// whileCutOff runs f while nodes are disconnected from every founder. Muting them wouldn't do: their links would deliver
+// every version of a command afterward, and a leader might propose an early one.
+func (b *bank) whileCutOff(nodes []*testNode, f func()) {
+	announce := func(event func(protocols.NodeID) p2p.Event) {
+		for _, n := range nodes {
+			for _, peer := range b.founders {
+				if peer != n {
+					n.Incoming <- event(peer.Card.NodeID())
+					peer.Incoming <- event(n.Card.NodeID())
+				}
+			}
+		}
+		synctest.Wait()
+	}
+
+	announce(func(id protocols.NodeID) p2p.Event { return p2p.PeerDown{ID: id} })
+	f()
+	announce(func(id protocols.NodeID) p2p.Event { return p2p.PeerUp{ID: id} })
+}
+
 // approveInVain gives an approval that can't reach the log, and leaves it queued.
 func (b *bank) approveInVain(nodes []*testNode, a member.Approval) {
 	b.t.Helper()
@@ -280,11 +302,11 @@ func TestCancellationTakesBackAQueuedVoteToResume(t *testing.T) {
 				approval := prepare(b, resume)
 				b.settle()
 
-				b.setMute(honest, true)
-				b.approveInVain(faulty, member.Approval{Change: resume})
-				b.approveInVain(honest, approval)
-				b.approveInVain(honest, member.Approval{Change: cancel})
-				b.setMute(honest, false)
+				b.whileCutOff(honest, func() {
+					b.approveInVain(faulty, member.Approval{Change: resume})
+					b.approveInVain(honest, approval)
+					b.approveInVain(honest, member.Approval{Change: cancel})
+				})
 				b.pass()
 				b.wantWait(b.nodes[0], wallet.WaitUnrecognizedSpend)
 
@@ -397,10 +419,10 @@ func TestRevocationWaitsForVotesBeforeARecalledOne(t *testing.T) {
 }
 
 // TestCancellationTakesBackAVoteToResumeInALargeCommand checks rule wallet-11. A member doesn't replace a large command
-// just to add to it.
+// just to add to it. There are two honest members, because one may lead the open slot and propose its own vote at once.
 func TestCancellationTakesBackAVoteToResumeInALargeCommand(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
-		alice := b.nodes[:1]
+		honest, faulty := b.nodes[:2], b.nodes[3:4]
 		resume := b.spendUnrecognized()
 		cancel := member.Change{Module: treasury.Name, Body: must.Get(treasury.CancelIDProposal("rent"))}
 		var payees []bitcoin.Payee
@@ -409,16 +431,17 @@ func TestCancellationTakesBackAVoteToResumeInALargeCommand(t *testing.T) {
 		}
 		list := must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "wages", payees))
 		wages := must.Get(treasury.PayoutProposal(list, nil, false))
-		b.approveAt(b.nodes[2:4], resume)
+		b.approveAt(faulty, resume)
+		b.settle()
 
-		b.setMute(alice, true)
-		b.approveInVain(alice, member.Approval{Change: resume})
-		b.approveInVain(alice, member.Approval{Change: member.Change{Module: treasury.Name, Body: wages}})
-		b.approveInVain(alice, member.Approval{Change: cancel})
-		b.setMute(alice, false)
+		b.whileCutOff(honest, func() {
+			b.approveInVain(honest, member.Approval{Change: resume})
+			b.approveInVain(honest, member.Approval{Change: member.Change{Module: treasury.Name, Body: wages}})
+			b.approveInVain(honest, member.Approval{Change: cancel})
+		})
 		b.pass()
 
-		b.wantWait(alice[0], wallet.WaitUnrecognizedSpend)
+		b.wantWait(honest[0], wallet.WaitUnrecognizedSpend)
 	})
 }
 
