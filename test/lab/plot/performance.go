@@ -125,6 +125,7 @@ func (r results) table(spoiled, peers string) (string, error) {
 		roast       float64 // in seconds, or 0 if unavailable; the page cites the source
 	}{
 		{"all members respond", "signature", 0.372},
+		{"all members respond, and the signature is warm", "signature-warm", 0},
 		{"a third are silent", "signature-silent", 0},
 		{"a third send nonces but don't sign", "signature-disrupted", 0.711},
 	}
