@@ -147,9 +147,9 @@ func (net *network) mayLink(a, b *Node, between []*Node) bool {
 	return !slices.ContainsFunc(between, isInLine)
 }
 
-// hasOnlyFaultyRoutes reports whether an honest member of a line is using a faulty route to another, and there are
-// enough faulty forwarders to fill all of its routes. A sender only has f+1, and faulty pending and former members can
-// take some of them.
+// hasOnlyFaultyRoutes reports whether an honest member of a line is using a faulty route to another, and may not have
+// the honest one among its routes. A sender only has f+1, and faulty pending and former members can take some of them.
+// Its routes have no forwarder in common, so a faulty route that joins the line also displaces the honest one.
 func (w *World) hasOnlyFaultyRoutes() bool {
 	members := filter(w.Members(), func(n *Node) bool { return n.isCorrect() && n.process != nil })
 	dropsForwardedFrames := func(t Tactic) bool { return t.Name == DropLargeFrames.Name || t.Name == SpoilFloods.Name }
@@ -160,13 +160,14 @@ func (w *World) hasOnlyFaultyRoutes() bool {
 			canForward := n.process != nil && n.isAdmitted && slices.Equal(n.roster(), roster)
 			return canForward && !n.IsHonest() && slices.ContainsFunc(n.agent.tactics, dropsForwardedFrames)
 		}
-		usesFaultyRoute := func(s channels.Status) bool {
-			return slices.Contains(members, w.byID[s.Peer]) && slices.ContainsFunc(w.nodes(s.Via), isFaultyForwarder)
-		}
-
 		routes := max(2, protocols.MaxFaulty(len(roster))+1)
 		canFillRoutes := len(filter(w.nodes(roster), isFaultyForwarder)) >= routes
-		return canFillRoutes && slices.ContainsFunc(sender.Core.Peers.Status(), usesFaultyRoute)
+
+		return slices.ContainsFunc(sender.Core.Peers.Status(), func(s channels.Status) bool {
+			via := w.nodes(s.Via)
+			isFaulty := slices.Contains(members, w.byID[s.Peer]) && slices.ContainsFunc(via, isFaultyForwarder)
+			return isFaulty && (canFillRoutes || slices.ContainsFunc(via, (*Node).IsHonest))
+		})
 	})
 }
 
