@@ -239,8 +239,8 @@ func (b *bank) setMute(nodes []*testNode, isMute bool) {
 	}
 }
 
-// whileCutOff runs f while nodes are disconnected from every founder. Muting them wouldn't do: their links would deliver
-// every version of a command afterward, and a leader might propose an early one.
+// whileCutOff runs f while nodes are disconnected from every founder. If they were only muted, their links would later
+// deliver every version of a command, and a leader might propose an early one.
 func (b *bank) whileCutOff(nodes []*testNode, f func()) {
 	announce := func(event func(protocols.NodeID) p2p.Event) {
 		for _, n := range nodes {
