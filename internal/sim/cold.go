@@ -70,7 +70,8 @@ func (s *fundsScenario) replaceColdAddresses() {
 		s.Run(blockInterval) // for the members' observations
 		s.Settle()
 		for _, m := range filter(listed, (*move).isLarge) {
-			m.mustStayExempt = isRecorded
+			wasPaidTooSoon := m.State == treasury.Paid && m.paidVersion < 3 // It counts in full after a restart.
+			m.mustStayExempt = isRecorded && !wasPaidTooSoon
 		}
 	}
 
