@@ -70,6 +70,21 @@ type httpMirror struct {
 }
 
 func (m httpMirror) Fetch(name string, limit int) ([]byte, error) {
+	data, err := m.get(name, limit)
+	if err != nil {
+		return nil, err
+	}
+	if errorPage.Match(data) {
+		return nil, fmt.Errorf("%w: got a web page or an error message instead of the file", errNoAnswer)
+	}
+	if len(data) > limit {
+		return nil, fmt.Errorf("%w: larger than %d bytes", pool.ErrInvalid, limit)
+	}
+	return data, nil
+}
+
+// get returns up to limit+1 bytes of a successful response.
+func (m httpMirror) get(name string, limit int) ([]byte, error) {
 	request, err := http.NewRequestWithContext(m.ctx, http.MethodGet, m.base.JoinPath(name).String(), nil)
 	if err != nil {
 		return nil, err
@@ -93,12 +108,6 @@ func (m httpMirror) Fetch(name string, limit int) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(response.Body, int64(limit)+1))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoAnswer, err)
-	}
-	if errorPage.Match(data) {
-		return nil, fmt.Errorf("%w: got a web page or an error message instead of the file", errNoAnswer)
-	}
-	if len(data) > limit {
-		return nil, fmt.Errorf("%w: larger than %d bytes", pool.ErrInvalid, limit)
 	}
 	return data, nil
 }

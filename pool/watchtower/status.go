@@ -145,11 +145,15 @@ func (wt *Watchtower) Status() Status {
 	return status
 }
 
-// ServeHealth responds with a JSON object containing statementHeight, nodeHeight, theftWarning and problems. The HTTP
-// status is 200 if [Status.Problems] is empty, and 503 otherwise.
+// ServeHealth responds with a JSON object containing statementHeight, nodeHeight, theftWarning and problems, and the
+// freshness, closed and canceled that the members report in their payment histories. The HTTP status is 200 if
+// [Status.Problems] is empty, and 503 otherwise.
 func (wt *Watchtower) ServeHealth(w http.ResponseWriter, _ *http.Request) {
 	status := wt.Status()
 	problems := append([]string{}, status.Problems()...) // non-nil, so it isn't encoded as null
+	wt.statusMu.Lock()
+	heard := wt.news
+	wt.statusMu.Unlock()
 
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
@@ -163,6 +167,9 @@ func (wt *Watchtower) ServeHealth(w http.ResponseWriter, _ *http.Request) {
 		"nodeHeight":      status.NodeHeight,
 		"theftWarning":    status.TheftWarning,
 		"problems":        problems,
+		"freshness":       heard.Freshness,
+		"closed":          heard.IsClosed,
+		"canceled":        heard.HasCanceled,
 	})
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/opaque"
 	internalfunds "github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/pool/poolsite"
+	internalserver "github.com/frostfed/frostfed/internal/server"
 	"github.com/frostfed/frostfed/internal/testutil/browser"
 	"github.com/frostfed/frostfed/internal/testutil/docblock"
 	"github.com/frostfed/frostfed/internal/testutil/kit"
@@ -63,6 +64,7 @@ func (p page) minersPage() (link string, statementRequests *atomic.Int32) {
 		pool.Files().ServeHTTP(w, r)
 	})
 	pool.ServeHistory(site)
+	p.inBackground(func(ctx context.Context) { internalserver.WatchCurrent(ctx, opaque.Unwrap(alice), pool.SetCurrent) })
 	server := httptest.NewServer(site)
 	p.t.Cleanup(server.Close)
 
@@ -174,7 +176,7 @@ func TestOperatorAndMinerFollowAPayday(t *testing.T) {
 	p.lookUp(link, miner, "In flight 24.99", "Approved, but not confirmed")
 	p.cluster.Mine(1)
 	p.lookUp(link, miner, "This address has no unpaid balance", "As of block 203", "Paid, after fees 24.99", txid,
-		"Block reward +25.00000000 BTC", "This transaction’s fee was 0.0000", "in transaction fees so far")
+		"Block reward +25.00000000 BTC", "in transaction fees so far")
 	p.WantNoText("may be missing", "no record of", "In flight", "provisional")
 	p.CheckLayout("miner-after")
 	p.lookUp(link, address(t, 9), "This server has no record of a credit or payment for this address")

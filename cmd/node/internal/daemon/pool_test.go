@@ -124,7 +124,7 @@ func TestPublicHistoryIsDatedUntilItsMemberLeaves(t *testing.T) {
 	for range 2 {
 		c.Mine(1)
 		height := must.Get(api.GetBalance(t.Context(), new(pb.GetBalanceRequest))).Height
-		await(ann, fmt.Sprintf(`"height":%d,"time":1`, height))
+		await(ann, fmt.Sprintf(`"height":%d,"time":1`, height), `"freshness":"current"`)
 	}
 
 	removeMember1(t, c)

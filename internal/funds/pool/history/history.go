@@ -67,6 +67,8 @@ type History struct {
 	local   atomic.Pointer[Local]
 	changed chan struct{} // wakes Run
 
+	isCurrent atomic.Bool // see SetCurrent
+
 	// mu guards the fields below. It's never held while waiting for the Bitcoin node or the history's files.
 	mu       sync.Mutex
 	overview poolstate.Overview
@@ -174,7 +176,14 @@ type Local struct {
 	// answering, in which case there may be later blocks.
 	NodeHeight bitcoin.Height
 	IsNodeDown bool
+
+	// IsPublished is true if this member's latest public statement lists all of the pool's current balances.
+	IsPublished bool
 }
+
+// SetCurrent records whether this member is following both the log and the Bitcoin chain. Until it's called, the served
+// history says that the member is behind.
+func (h *History) SetCurrent(isCurrent bool) { h.isCurrent.Store(isCurrent) }
 
 // SetLocal records the current conditions. It doesn't block, so it can be called on the event loop.
 func (h *History) SetLocal(local Local) {

@@ -372,7 +372,7 @@ func TestEndpointTellsBadInputsApart(t *testing.T) {
 
 	paid := miner(0).Text(bitcoin.Regtest)
 	unknown := miner(1).Text(bitcoin.Regtest)
-	const rest = `"startHeight":0,"creditsStartHeight":0,"inFlightSat":"0",` +
+	const rest = `"freshness":"behind","nodeHeight":0,"startHeight":0,"creditsStartHeight":0,"inFlightSat":"0",` +
 		`"nextPayday":{"state":"none","summary":"not scheduled","explanation":"no reward is ready for one yet"}`
 	const figures = `"height":1,"time":7,` + rest
 	const undated = `"height":0,"time":0,` + rest
@@ -403,6 +403,31 @@ func TestEndpointTellsBadInputsApart(t *testing.T) {
 		w := c.f.get(c.login)
 		if body := strings.TrimSpace(w.Body.String()); w.Code != c.code || body != c.body {
 			t.Errorf("%s: got %d %s, want %d %s", c.name, w.Code, body, c.code, c.body)
+		}
+	}
+}
+
+func TestEndpointSaysWhetherTheStatementIsTheLatest(t *testing.T) {
+	f := newFixture(t)
+	f.pay(1)
+	must.Do(t, f.sync())
+	cases := []struct {
+		isCurrent, isPublished bool
+		want                   string
+	}{
+		{true, true, "current"},
+		{true, false, "pending"},
+		{false, true, "behind"},
+		{false, false, "behind"},
+	}
+	for _, c := range cases {
+		f.SetCurrent(c.isCurrent)
+		f.SetLocal(Local{NodeHeight: 2, IsPublished: c.isPublished})
+
+		body := f.get(miner(0).Text(bitcoin.Regtest)).Body.String()
+
+		if want := fmt.Sprintf(`"freshness":%q,"nodeHeight":2,`, c.want); !strings.Contains(body, want) {
+			t.Errorf("%+v: got %s, want %s in it", c, body, want)
 		}
 	}
 }

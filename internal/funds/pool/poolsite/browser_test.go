@@ -39,6 +39,9 @@ type site struct {
 	// history holds the http.HandlerFunc for miners' histories. At first there are none, as on a watchtower.
 	history atomic.Value
 
+	// health holds the body of a watchtower's health check, or "" for a mirror that has none.
+	health atomic.Value
+
 	// intercept holds an interceptor, or nothing.
 	intercept atomic.Value
 }
@@ -83,6 +86,15 @@ func newSite(t *testing.T) *site {
 	mux.Handle("/", poolsite.Handler(f.Dir))
 	mux.HandleFunc("/history/", func(w http.ResponseWriter, r *http.Request) {
 		s.history.Load().(http.HandlerFunc)(w, r)
+	})
+
+	s.health.Store(`{"problems": [], "freshness": "current", "nodeHeight": 1240}`)
+	mux.HandleFunc("/health", func(w http.ResponseWriter, r *http.Request) {
+		if body := s.health.Load().(string); body != "" {
+			fmt.Fprint(w, body)
+		} else {
+			http.NotFound(w, r)
+		}
 	})
 
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

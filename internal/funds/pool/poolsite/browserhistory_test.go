@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	annsBalance   = "Your balance at block 1,234 0.01761000 BTC Verified in this browser"
+	annsAmount    = "Your balance at block 1,234 0.01761000 BTC "
+	annsBalance   = annsAmount + verified
 	noHistory     = "Couldn’t find a payment history on this server"
 	brokenHistory = "Couldn’t load the payment history"
 	oldHistory    = "This history is 5 hours old The next payday may be out of date"
@@ -42,7 +43,8 @@ func historyJSON(activity ...string) string { return historyAt(time.Now().Unix()
 // historyAt returns a history whose last block has the given timestamp.
 func historyAt(blockTime int64, activity ...string) string {
 	return fmt.Sprintf(`{"status": "ok", "startHeight": 0, "creditsStartHeight": 0, "inFlightSat": "0", "height": 1240,
-		"time": %d, "nextPayday": %s, "activity": [%s]}`, blockTime, scheduled, strings.Join(activity, ","))
+		"freshness": "current", "nodeHeight": 1241, "time": %d, "nextPayday": %s, "activity": [%s]}`,
+		blockTime, scheduled, strings.Join(activity, ","))
 }
 
 func txidAt(height int) string { return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, height))) }
@@ -130,10 +132,7 @@ func TestThePageDescribesEachKindOfActivity(t *testing.T) {
 			"Possible payment Unknown Block 1,200 This server doesn’t have the record.",
 		},
 		{"payday", amountField, "Paid, after fees 0.00052000 BTC Block 1,200" + txid},
-		{
-			"payday", amountField + `, "feeSat": "900"`,
-			"Paid, after fees 0.00052000 BTC Block 1,200 This transaction’s fee was 0.00000900 BTC" + txid,
-		},
+		{"payday", amountField + `, "feeSat": "900"`, "Paid, after fees 0.00052000 BTC Block 1,200" + txid},
 		{"fallback", amountField, "Fallback payout 0.00052000 BTC Block 1,200" + txid},
 		{"orphaned", amountField, "Orphaned block Lost 0.00052000 BTC Block 1,200" + removed},
 		{"orphaned", "", "Orphaned block Block 1,200" + removed},
@@ -195,6 +194,7 @@ func TestThePageSaysWhatTheHistoryCovers(t *testing.T) {
 		{"paid in the statement's block", ann, http.StatusOK, historyJSON(paymentJSON(1234)), "Block 1,234"},
 		{"paid after the statement", ann, http.StatusOK, historyJSON(paymentJSON(1235)), predates},
 		{"credited after it", ann, http.StatusOK, historyJSON(itemJSON("credit", 1235, amountField)), predates},
+		{"orphaned after it", ann, http.StatusOK, historyJSON(itemJSON("orphaned", 1235, amountField)), annsBalance},
 		{
 			"missing payments", ann, http.StatusOK, with(`"startHeight": 0`, `"startHeight": 900`),
 			"Payments from the federation before block 900 " + gap,
@@ -292,7 +292,7 @@ func TestABadHistoryDoesNotAffectTheVerifiedBalance(t *testing.T) {
 		t.Log(name)
 		s.respond(http.StatusOK, body)
 		s.visit(ann)
-		s.AwaitText(annsBalance, brokenHistory)
+		s.AwaitText(annsAmount+doubted, brokenHistory)
 		s.WantNoText("0.00052000", "A check failed")
 	}
 
@@ -301,13 +301,13 @@ func TestABadHistoryDoesNotAffectTheVerifiedBalance(t *testing.T) {
 	s.visit(ann)
 	browser.Eval[bool](s.Browser, `(AbortSignal.timeout = () => new AbortController().signal, true)`)
 	for range 8 {
-		s.AwaitText(annsBalance)
+		s.AwaitText(annsAmount + doubted)
 		s.Click("Check")
 	}
-	s.AwaitText(annsBalance, "not verified Loading…")
+	s.AwaitText(annsAmount+doubted, "not verified Loading…")
 
 	browser.Eval[bool](s.Browser, `(AbortSignal.timeout = ms => ms < 60000 ? AbortSignal.abort() : undefined, true)`)
 	s.Click("Check")
-	s.AwaitText(annsBalance, brokenHistory)
+	s.AwaitText(annsAmount+doubted, brokenHistory)
 	s.CheckLayout("miner-no-history")
 }

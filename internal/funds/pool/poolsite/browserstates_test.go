@@ -21,7 +21,7 @@ import (
 
 const (
 	verified = "Verified in this browser"
-	doubted  = "Signed, but may be out of date"
+	doubted  = "Signed at block 1,234, but may be out of date"
 )
 
 // wantAll fails the test unless seen has every value of one of the API's enums, as the history spells it.
@@ -81,11 +81,7 @@ func TestThePageHasWordsForEveryNextPayday(t *testing.T) {
 
 		s.follow(ann)
 
-		label := verified
-		if payday.Reason == history.ReasonBehind {
-			label = doubted
-		}
-		s.AwaitText(paydayTitle+test.want, label)
+		s.AwaitText(paydayTitle + test.want)
 		if got := s.textOf(".payday"); !strings.Contains(strings.ToLower(got), strings.ToLower(payday.Explanation)) {
 			t.Errorf("%+v is shown as %q, want its explanation", payday, got)
 		}
@@ -100,8 +96,8 @@ func TestThePageHasWordsForEveryNextPayday(t *testing.T) {
 
 func TestThePageHasWordsForEveryStateOfThePool(t *testing.T) {
 	const (
-		closed   = "According to the server, the pool is closed Stop mining to it. The payout threshold is now lower"
-		canceled = "According to the server, a payday was canceled Some or all of its rewards"
+		closed   = "A member reports that the pool is closed Stop mining to it. The payout threshold is now lower"
+		canceled = "A member reports that a payday was canceled Some or all of its rewards"
 		paidUp   = "no unpaid balance"
 	)
 	s := newSite(t)
@@ -118,6 +114,7 @@ func TestThePageHasWordsForEveryStateOfThePool(t *testing.T) {
 		{"undecided", ann, pool.Undecided, 31_000, historyJSON(), []string{"Nothing is assigned to this address"}},
 		{"small", ann, pool.Carry, 3099, historyJSON(), []string{"3100 BTC at 1 sat/vB, so paydays will normally"}},
 		{"paid", ben, pool.Carry, 31_000, historyWith(`"feesSat": "77"`), []string{paidUp, "0.00000077 BTC in trans"}},
+		{"held-back", ann, pool.Carry, 230, historyJSON(paymentJSON(1200)), []string{"can hold back a few satoshis"}},
 		{"closed", ann, pool.Carry, 3099, historyWith(`"closed": true`), []string{closed, "at most 9 sat/vB"}},
 		{"closed-least", ann, pool.Carry, 441, historyWith(`"closed": true`), []string{closed, "at most 1 sat/vB"}},
 		{"closed-dust", ann, pool.Carry, 440, historyWith(`"closed": true`), []string{closed, "paydays will skip it"}},
@@ -156,6 +153,7 @@ func TestAStaleBalanceHasNoTick(t *testing.T) {
 	run := func(script string) { browser.Eval[bool](s.Browser, "("+script+", true)") }
 	recheck := func() { s.Click("Check") }
 	leaveOpen := func() { run(`document.dispatchEvent(new Event('visibilitychange'))`) }
+	withFreshness := func(word string) string { return strings.Replace(historyJSON(), "current", word, 1) }
 	var first []byte
 	tests := []struct {
 		name          string
@@ -173,6 +171,16 @@ func TestAStaleBalanceHasNoTick(t *testing.T) {
 		}, recheck, "This statement is 2 days old"},
 		{"overtaken", func() { s.respond(http.StatusOK, historyJSON(paymentJSON(1235))) }, leaveOpen, "predates"},
 		{"stuck", func() { s.respond(http.StatusOK, historyAt(time.Now().Unix()-5*3600)) }, leaveOpen, oldHistory},
+		{"halted", func() { s.respond(http.StatusOK, withFreshness("behind")) }, leaveOpen, "federation has halted"},
+		{"unsigned", func() { s.respond(http.StatusOK, withFreshness("pending")) }, leaveOpen, "haven’t signed a"},
+		{"static", func() {
+			s.respond(http.StatusNotFound, "")
+			s.health.Store("")
+		}, recheck, noHistory},
+		{"no-member", func() {
+			s.respond(http.StatusNotFound, "")
+			s.health.Store(`{"problems": [], "freshness": "", "nodeHeight": 1250}`)
+		}, recheck, "out of date. Bitcoin is at block 1,250"},
 		{"departed", func() {
 			s.respond(http.StatusServiceUnavailable, `{"status": "no_history"}`)
 		}, recheck, withheld},
@@ -204,6 +212,33 @@ func TestAStaleBalanceHasNoTick(t *testing.T) {
 		if test.name == "left-open" || test.name == "watchtower" {
 			s.CheckLayout("miner-" + test.name)
 		}
+	}
+}
+
+func TestADamagedLinkIsNotTheMirrorsFault(t *testing.T) {
+	s := newSite(t)
+	for _, punctuation := range []string{".", ").", "%3E"} {
+		s.Open(s.link + punctuation)
+		s.AwaitText("Totals for all miners", verified)
+	}
+
+	s.Open(s.link[:len(s.link)-1])
+
+	s.AwaitText("Your link is damaged")
+	s.WantNoText("Don’t trust")
+}
+
+func TestALargeBalanceFitsAPhoneAtDoubleSize(t *testing.T) {
+	s := newSite(t)
+	s.Publish(s.Add(s.UTXO(map[string]bitcoin.Sat{ann: 1234e8}), pool.Carry))
+	s.respond(http.StatusOK, historyJSON(paymentJSON(1200)))
+	s.visit(ann)
+	s.AwaitText("1,234.00000000 BTC " + verified)
+	s.CheckLayout("miner-large") // ends at a phone's width
+
+	const overflow = `(document.body.style.zoom = 2, document.documentElement.scrollWidth - innerWidth)`
+	if got := browser.Eval[int](s.Browser, overflow); got > 0 {
+		t.Errorf("the page is %d pixels too wide", got)
 	}
 }
 

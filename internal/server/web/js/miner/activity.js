@@ -140,7 +140,7 @@ const UNKNOWN_REASONS = {
   missing: 'This server doesn’t have the record.',
 };
 
-function itemRow({ kind, height, time, txid, amount, fee, isProvisional, unknown, title = TITLES[kind] }) {
+function itemRow({ kind, height, time, txid, amount, isProvisional, unknown, title = TITLES[kind] }) {
   const date = time ? ` · ${dateTime(time * 1000)}` : '';
   const block = detail(`Block ${int(height)}${date}${isProvisional ? ' · provisional' : ''}`);
 
@@ -154,6 +154,5 @@ function itemRow({ kind, height, time, txid, amount, fee, isProvisional, unknown
       [block, detail(UNKNOWN_REASONS[unknown])]);
   }
   if (kind === 'credit') return entry('earned', title, html`<span class="amt">+${btc(amount)}</span>`, block);
-  return entry('paid', title, btc(amount), [block, fee ? detail(html`This transaction’s fee was ${btc(fee)}`) : '',
-    html`<p class="txid mono soft" title="Transaction ID">${txid}</p>`]);
+  return entry('paid', title, btc(amount), [block, html`<p class="txid mono soft" title="Transaction ID">${txid}</p>`]);
 }

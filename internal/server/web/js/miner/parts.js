@@ -19,9 +19,9 @@ export function age(dated) {
 /** Returns the verified balance in a report from checkAccount. */
 export const total = r => r.provisional + r.credited + r.inFlight;
 
-/** Reports whether the history has a later change to the balance. A coinbase payment is never part of the balance. */
+/** Reports whether the history has a later credit or payment. Coinbase payments are never part of the balance. */
 export const isStatementBehind = ({ statement, history }) =>
-  history?.activity?.some(i => i.height > statement.height && i.amount && i.kind !== 'coinbase');
+  history?.activity?.some(i => i.height > statement.height && i.amount && !['coinbase', 'orphaned'].includes(i.kind));
 
 export const hasFailed = u => u.balanceTable === 'failed' || u.fallback === 'failed';
 
