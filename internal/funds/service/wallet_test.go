@@ -49,6 +49,15 @@ func (b *bank) testAddresses(t *testing.T) {
 		&pb.ListReceivingAddressesRequest{Filter: "label = dave", PageSize: 1}),
 		&pb.ListReceivingAddressesResponse{ReceivingAddresses: []*pb.ReceivingAddress{other}})
 
+	newest := &pb.ListReceivingAddressesRequest{NewestFirst: true, PageSize: 1}
+	page := rpctest.Call(t, b.two.ListReceivingAddresses, newest)
+	rpctest.WantEqual(t, "the newest address", page.ReceivingAddresses[0], other)
+	rpctest.RefuseInvalid(t, b.two.ListReceivingAddresses,
+		&pb.ListReceivingAddressesRequest{PageToken: page.NextPageToken})
+	newest.PageToken = page.NextPageToken
+	rpctest.WantEqual(t, "the page after the newest address", rpctest.Call(t, b.two.ListReceivingAddresses, newest),
+		&pb.ListReceivingAddressesResponse{ReceivingAddresses: []*pb.ReceivingAddress{a}})
+
 	deposit := b.Send(a.Address, 5_000_000)
 	b.Mine(1)
 	next(pb.Event_TYPE_LEDGER_CHANGED)
