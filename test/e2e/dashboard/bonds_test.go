@@ -49,4 +49,11 @@ func TestDashboardShowsDepositsAndReturns(t *testing.T) {
 	p.approve(proposal, "dave")
 	p.AwaitText("Bonds Clos")
 	p.WantNoText("New address…", "Reserve a new address")
+
+	// Each refund is both a bond's last stage and a return, but it must only be listed once.
+	p.cluster.AwaitBroadcast()
+	p.cluster.Mine(1)
+	p.AwaitText("bob Return Refund, to " + p.cluster.FundsConfig("bob").RefundAddress)
+	p.await(`[...document.querySelectorAll('.bonds li b')].filter(name => name.innerText === 'bob').length === 1`)
+	p.CheckLayout("refunds")
 }

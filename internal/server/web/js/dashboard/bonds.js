@@ -21,9 +21,10 @@ const returnRow = r => html`<li>
 export function bonds() {
   if (!state.bondStatus) return '';
   const { bondSat, entryFeeSat, returns, closed, closingAddress } = state.bondStatus;
+  const held = state.bonds.filter(b => !returns.some(r => r.outpoint === b.outpoint)); // a refund is in both lists
   return html`<section class="bonds" aria-labelledby="bonds-title">
     <div class="head"><h2 id="bonds-title">Bonds</h2>${closingAddress ? badge(closed ? 'closed' : 'closing') : ''}</div>
     ${outOfDateNote()}
-    <ul class="lines">${state.bonds.map(b => bondRow(b, sum([bondSat, entryFeeSat])))}${returns.map(returnRow)}</ul>
+    <ul class="lines">${held.map(b => bondRow(b, sum([bondSat, entryFeeSat])))}${returns.map(returnRow)}</ul>
   </section>`;
 }
