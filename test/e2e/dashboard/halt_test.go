@@ -11,6 +11,8 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 )
 
+const unseenPauses = "can’t see each other’s new ones"
+
 // TestHaltedDashboardSaysWhatWasPaid checks rules wallet-20 and replica-6 with two members down and a payout in flight.
 func TestHaltedDashboardSaysWhatWasPaid(t *testing.T) {
 	p := newPage(t, frostfedtest.WithBitcoin())
@@ -19,7 +21,7 @@ func TestHaltedDashboardSaysWhatWasPaid(t *testing.T) {
 	p.cluster.AwaitBroadcast()
 	p.logIn("alice", pb.AccessLevel_ACCESS_LEVEL_ADMIN)
 	p.AwaitText("rent Paying", "unconfirmed", "Cancel…")
-	p.WantNoText("not in the log yet")
+	p.WantNoText("not in the log yet", unseenPauses)
 
 	p.cluster.Stop("carol")
 	p.cluster.Stop("dave")
@@ -28,6 +30,18 @@ func TestHaltedDashboardSaysWhatWasPaid(t *testing.T) {
 	p.check("mine", err)
 	p.AwaitText("rent Confirmed by your Bitcoin node", "(6 confirmations)")
 	p.WantNoText("unconfirmed", "Cancel…", "bump")
+
+	p.AwaitText("can’t reserve or list addresses")
+	p.WantNoText("New address…", "All addresses…")
+
+	// Bob is connected, but his pause can't reach Alice without the log.
+	_, err = p.cluster.Server("bob").Client().Pause(t.Context(), new(pb.PauseRequest))
+	p.check("pause", err)
+	p.AwaitText(unseenPauses)
+	p.Click("Pause signing")
+	p.awaitDialog(unseenPauses)
+	p.CheckLayout("halted-pause")
+	p.confirm("Close")
 
 	// The call can't succeed during the halt, so it runs until the payout is listed.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -40,7 +54,8 @@ func TestHaltedDashboardSaysWhatWasPaid(t *testing.T) {
 	p.CheckLayout("halted-payouts")
 
 	p.cluster.Start("carol")
-	p.AwaitText(`Pay "<b>limbo</b>"`, "6 confirmations")
+	p.AwaitText(`Pay "<b>limbo</b>"`, "6 confirmations", "bob is paused", "New address…")
+	p.WantNoText(unseenPauses)
 	p.await(`!document.querySelector('#submissions')`)
 	p.await(`!document.querySelector('#payouts').innerText.includes('your Bitcoin node')`)
 }

@@ -143,8 +143,12 @@ func TestHaltedMemberMarksEverythingThatComesFromTheLog(t *testing.T) {
 			t.Errorf("the page has no section %q, so this test needs to make it appear", label)
 		}
 	}
-	dialogs[0].text = "Couldn’t load the addresses" // a halted member doesn't list them
 	for _, d := range dialogs {
+		if d.button == "All addresses" || d.button == "New address" {
+			p.WantNoText(d.button + "…") // a halted member can't list or reserve addresses
+			continue
+		}
+
 		var want string
 		if d.usesLog {
 			want = note

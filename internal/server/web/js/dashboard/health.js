@@ -1,7 +1,7 @@
 // The node's diagnoses, as the node words them, and related details.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { int, sentence } from '../format.js';
-import { isMember, state } from './state.js';
+import { isMember, mayResume, state } from './state.js';
 import { enumText, foreign, mono, quoted } from './parts.js';
 
 const TONES = { LEVEL_OK: 'good', LEVEL_WARNING: 'warn', LEVEL_PROBLEM: 'bad' };
@@ -14,7 +14,8 @@ export function withCode(text) {
 
 /** Shows a diagnosis's action as a sentence or a numbered list of steps. */
 function action(d) {
-  if (!d.steps?.length) return withCode(d.action);
+  const text = mayResume() ? d.action.replace("run 'frostfed admin resume'", 'press “Resume signing”') : d.action;
+  if (!d.steps?.length) return withCode(text);
   return html`<ol class="advice">${d.steps.map(step => html`<li>${withCode(step)}</li>`)}</ol>`;
 }
 

@@ -3,7 +3,7 @@
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { int, sentence } from '../format.js';
 import { fundsService, may, newRequestId } from '../api.js';
-import { isMember, state } from './state.js';
+import { isMember, isOffTheLog, state } from './state.js';
 import { badge, copyButton, foreign, idOf, mono, quoted, scrolling, who } from './parts.js';
 import { Attempt, closeButton, isShown, show } from './dialog.js';
 import { qrCode } from './qr.js';
@@ -11,7 +11,7 @@ import { noneKnown } from './outofdate.js';
 
 const LIST_ROWS = 100;
 
-const mayReserve = () => may('ACCESS_LEVEL_PROPOSE') && isMember() && !state.wallet.addressWarning &&
+const mayReserve = () => may('ACCESS_LEVEL_PROPOSE') && isMember() && !isOffTheLog() && !state.wallet.addressWarning &&
   !state.bondStatus?.closingAddress;
 
 const warningBox = warning => html`<p class="note bad-box">${foreign(sentence(warning))}</p>`;
@@ -126,10 +126,11 @@ export function receive() {
   }
 
   const { addressWarning } = state.wallet;
-  const advice = mayReserve() ? 'Reserve a new address for each payment.' : 'No address to show.';
+  let advice = mayReserve() ? 'Reserve a new address for each payment.' : 'No address to show.';
+  if (isOffTheLog()) advice = 'This node can’t reserve or list addresses until it’s following the log again.';
   return html`<section class="receive" aria-labelledby="receive-title">
     <div class="head"><h2 id="receive-title">Receive</h2>
-      <button class="link" @click=${() => listAddresses()}>All addresses…</button></div>
+      ${isOffTheLog() ? '' : html`<button class="link" @click=${() => listAddresses()}>All addresses…</button>`}</div>
     ${addressWarning ? warningBox(addressWarning) : html`<p class="soft">${advice}</p>`}
     ${mayReserve() ? html`<div class="row"><button @click=${newAddress}>New address…</button></div>` : ''}</section>`;
 }

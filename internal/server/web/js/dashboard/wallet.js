@@ -2,7 +2,7 @@
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, int, plural } from '../format.js';
 import { call, may } from '../api.js';
-import { isMember, isPaused, state } from './state.js';
+import { isMember, isOffTheLog, isPaused, mayResume, state } from './state.js';
 import { bar, foreign, idOf } from './parts.js';
 import { confirm } from './dialog.js';
 import { isApprovalHeld, titleOf } from './review.js';
@@ -39,6 +39,9 @@ export function balance() {
     </dl></section>`;
 }
 
+const unseenPauses = () => !isOffTheLog() ? '' : html`<p class="foot">Pauses travel through the log, so this node
+  and the others can’t see each other’s new ones right now. Ask the other operators, and tell them if you pause.</p>`;
+
 function pause() {
   let reason = '';
   confirm({
@@ -49,7 +52,7 @@ function pause() {
     body: () => html`<p class="soft">While paused, this node won’t sign new spends or requests, or vote for spends,
         even after a restart. It still signs cancellations, bond transactions and pool renewals. The other members can
         still sign if enough of them agree. A signature for an open request may already exist, and transactions that are
-        already signed can still confirm.</p>
+        already signed can still confirm.</p>${unseenPauses()}
       ${state.approvedRequestCount ? html`<p class="warn">Pausing drops your approval of
         ${plural(state.approvedRequestCount, 'signing request')}. You’ll be asked again after you resume.</p>` : ''}
       <label>Reason <small>Optional. All members can see it, shortened to 200 bytes.</small>
@@ -75,7 +78,7 @@ const resume = () => confirm({
 
 /** Returns the pause or resume button, or null if the session's access level is too low. */
 function pauseButton(paused) {
-  if (paused) return may('ACCESS_LEVEL_ADMIN') ? html`<button @click=${resume}>Resume signing…</button>` : null;
+  if (paused) return mayResume() ? html`<button @click=${resume}>Resume signing…</button>` : null;
   return may('ACCESS_LEVEL_APPROVE') ? html`<button @click=${pause}>Pause signing…</button>` : null;
 }
 
@@ -106,6 +109,6 @@ export function signing() {
       ${!w ? '' : html`<dt>Fee rate</dt><dd>${rate ? `${rate} sat/vB` : 'not agreed yet'}</dd>
       <dt>Bitcoin node</dt>
       <dd>${nodeStatus(w.node)}</dd>`}
-    </dl>
+    </dl>${unseenPauses()}
     ${button ? html`<div class="row">${button}</div>` : ''}</section>`;
 }
