@@ -33,9 +33,10 @@ const focusDefault = () => dialog.querySelector('[autofocus]')?.focus();
 
 /**
  * Opens the dialog with a view and returns a function that redraws it, unless it has since been replaced. Set usesLog
- * to false if nothing in the view can be out of date. reload, if given, is called whenever the page updates.
+ * to false if nothing in the view can be out of date. reload, if given, is called whenever the page updates, and
+ * onEscape if the view is dismissed without a button.
  */
-export function show(title, view, { usesLog = true, reload } = {}) {
+export function show(title, view, { usesLog = true, reload, onEscape } = {}) {
   // A dialog that doesn't reload its figures keeps its date, and stays marked even if the node recovers.
   const firstNote = asOf(state.wallet);
   let note = '';
@@ -52,6 +53,7 @@ export function show(title, view, { usesLog = true, reload } = {}) {
     reload?.();
   };
   shownAt = performance.now();
+  dialog.oncancel = event => event.target === dialog ? onEscape?.() : undefined; // a file picker sends this event too
 
   render(null, dialog); // clear any input left over from the previous dialog
   updateCurrent();
@@ -136,9 +138,9 @@ export const obstacleNote = (heading, text = '', tone = '') =>
  * - concerns: a list of { key, text } that could change the operator's mind. If it's set, the subject is loaded again
  *   just before the change. A key that appears after the dialog opened holds the change until it's acknowledged.
  *
- * back adds a button that calls it, and advice is for Attempt.view.
+ * back adds a button that calls it, advice is for Attempt.view, and usesLog and onEscape are for show.
  */
-export function decide({ title, subject, load, describe, back, advice, usesLog }) {
+export function decide({ title, subject, load, describe, back, advice, usesLog, onEscape }) {
   const attempt = new Attempt();
   let offer; // what's on screen; written by view
   let read; // the keys of the concerns that were there at first or have been acknowledged
@@ -229,7 +231,7 @@ export function decide({ title, subject, load, describe, back, advice, usesLog }
         ${closeButton()}${button}</div>`;
   }
 
-  const redraw = show(title, view, { usesLog, reload: poll });
+  const redraw = show(title, view, { usesLog, onEscape, reload: poll });
 }
 
 /** Asks the operator to confirm a change that only depends on the page's state. body is a function of that state. */

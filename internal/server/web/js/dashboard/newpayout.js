@@ -49,8 +49,13 @@ function inListOrder(order, text) {
   return { ...order, payees: [...order.payees].sort((a, b) => positionOf(a) - positionOf(b)) };
 }
 
-/** Opens the payout form. kind is 'address' or 'list'. */
-export const newPayout = kind => edit({ kind, payoutId: '', text: '', address: '', amount: '', batch: false });
+const escaped = new Map(); // the drafts that were dismissed with Escape, by kind
+
+/** Opens the payout form. kind is 'address' or 'list'. Escape is easy to press by mistake, so it keeps the input. */
+export function newPayout(kind) {
+  edit(escaped.get(kind) ?? { kind, payoutId: '', text: '', address: '', amount: '', batch: false });
+  escaped.delete(kind);
+}
 
 /** Asks for the payees. draft preserves the input when the operator goes back from the review step. */
 function edit(draft) {
@@ -145,7 +150,8 @@ function edit(draft) {
     <div class="row">${closeButton(false)}
       <button class="main" aria-disabled=${busy} @click=${check}>Check the ${isList ? 'list' : 'payout'}</button>
     </div>`;
-  const redraw = show(isList ? 'Pay a list' : 'Pay an address', view, { usesLog: false });
+  const onEscape = () => escaped.set(draft.kind, draft);
+  const redraw = show(isList ? 'Pay a list' : 'Pay an address', view, { usesLog: false, onEscape });
 }
 
 /**
@@ -258,6 +264,7 @@ function review(draft, createPayout, standing) {
     load: previous => loadStanding(createPayout, previous),
     describe,
     back: () => edit(draft),
+    onEscape: () => escaped.set(draft.kind, draft),
     advice: 'It’s safe to try again. Never send this list under another payout ID: both could be paid.',
   });
 }
