@@ -116,6 +116,7 @@ func TestHaltedMemberMarksEverythingThatComesFromTheLog(t *testing.T) {
 		{button: "All addresses", text: "Paid in block", usesLog: true},
 		{button: "Review and approve", text: "1 of 3 approvals", usesLog: true},
 		{button: "treasury/", text: "Public key", usesLog: true},
+		{button: "Search…", text: "Deposit", usesLog: true},
 		{button: "New address", text: "Label"},
 		{button: "Pause signing", text: "While paused"},
 		{button: "Pay an address", text: "Payout ID"},

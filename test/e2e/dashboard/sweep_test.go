@@ -5,6 +5,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/testutil/browser"
 )
 
 func TestSweepIsExplainedAndOldAddressesAreMarked(t *testing.T) {
@@ -47,5 +48,8 @@ func TestSweepIsExplainedAndOldAddressesAreMarked(t *testing.T) {
 
 	p.Click("All addresses")
 	p.AwaitText(paid+" Old", unpaid+" Old", fresh+" Current", "Paid in block", "Don’t hand out old")
+	if first := browser.Eval[string](p.Browser, `document.querySelector('dialog li .mono').innerText`); first != fresh {
+		t.Errorf("the list starts with %s, want the newest address, %s", first, fresh)
+	}
 	p.CheckLayout("addresses")
 }

@@ -2,11 +2,13 @@
 // Confirmations open with "Close" focused, so a stray key press can't change anything.
 import { html, render } from '../../third_party/lit-html/lit-html.js';
 import { sentence } from '../format.js';
-import { CallError, watchChanges } from '../api.js';
+import { CallError, fundsService, watchChanges } from '../api.js';
 import { isUnresponsive, refresh, state } from './state.js';
+import { scrolling } from './parts.js';
 import { asOf, mayBeOutOfDate } from './outofdate.js';
 
 const SETTLE_MS = 500; // how long a new view ignores the pointer
+const LIST_ROWS = 100; // how many more matches a search looks for at a time
 
 const dialog = document.getElementById('dialog');
 let current = null; // the open dialog's view
@@ -242,3 +244,48 @@ export const confirm = ({ title, body, usesLog, ...offer }) => decide({
   load: async () => state,
   describe: () => ({ ...offer, body: body() }),
 });
+
+/** Lists a collection of the funds service, newest first. It only shows the items whose texts contain query. */
+export function search(collection, query = '') {
+  const { title, method, field, hint, textsOf, list, notes, none } = collection;
+  const items = [];
+  let typed = query;
+  let page = null; // the most recently loaded page
+  let error = null;
+  let busy = false;
+
+  const matches = item => textsOf(item).join('\n').toLowerCase().includes(query.toLowerCase());
+
+  async function loadMore() {
+    if (busy) return;
+    busy = true;
+    error = null;
+    redraw();
+
+    const wanted = items.length + LIST_ROWS;
+    try {
+      do {
+        const pageToken = page?.nextPageToken;
+        page = await fundsService.call(method, { newestFirst: true, pageSize: LIST_ROWS, pageToken });
+        items.push(...page[field].filter(matches));
+      } while (page.nextPageToken && items.length < wanted && isShown(view));
+    } catch (e) {
+      error = e;
+    }
+    busy = false;
+    redraw();
+  }
+
+  const view = () => html`
+    <label>Search <small>${hint}</small>
+      <input type="search" autofocus spellcheck="false" .value=${query} @input=${e => typed = e.target.value}></label>
+    ${notes?.(items)}${items.length ? scrolling(title, list(items)) : ''}
+    ${busy || (page && !error && !items.length) ? html`<p class="soft">${busy ? 'Loading…' : none(query)}</p>` : ''}
+    ${error ? html`<p class="bad" role="alert">Couldn’t load the list. ${sentence(error.message)}
+      ${sentence(error.hint)}</p>` : ''}
+    <div class="row">${!error && !page?.nextPageToken ? ''
+      : html`<button @click=${loadMore}>${error ? 'Try again' : 'Show more'}</button>`}
+      ${closeButton(false)}<button class="main" @click=${() => search(collection, typed.trim())}>Search</button></div>`;
+  const redraw = show(title, view);
+  loadMore();
+}

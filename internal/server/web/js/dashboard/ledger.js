@@ -4,11 +4,19 @@ import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital, dateTime, int, sentence, short } from '../format.js';
 import { fundsService } from '../api.js';
 import { state } from './state.js';
-import { badge, enumText, moreButton, quoted, shownRows, sum, who } from './parts.js';
-import { closeButton, show } from './dialog.js';
+import { badge, enumText, mono, moreButton, quoted, shownRows, sum, who } from './parts.js';
+import { closeButton, search, show } from './dialog.js';
 import { ACCOUNTS } from './wallet.js';
 import { ledgerCSV, lines } from './csv.js';
 import { noneKnown, outOfDateNote } from './outofdate.js';
+
+/** Shows the address that received a deposit, or those that a payout paid. */
+function addresses(e) {
+  if (e.account !== 'treasury') return ''; // the other accounts' addresses are only shown while they should be paid
+
+  const paid = lines(e).filter(line => line.address).map(line => html`<small>To ${mono(line.address)}</small>`);
+  return paid.length > 1 ? html`<details><summary>${int(paid.length)} addresses</summary>${paid}</details>` : paid;
+}
 
 function row(e) {
   const kind = enumText(e.kind);
@@ -26,9 +34,24 @@ function row(e) {
       ${e.reversal ? badge('reversed by a reorg', 'warn') : ''}
       <small>${e.blockTime ? `${dateTime(e.blockTime)}, ` : ''}block ${int(e.height)}
         ${e.txid ? html`· ${short(e.txid, 8, 4)}` : ''}</small>
-      ${e.approvers.length ? html`<small>Approved by ${who(e.approvers)}</small>` : ''}</th>
+      ${e.approvers.length ? html`<small>Approved by ${who(e.approvers)}</small>` : ''}${addresses(e)}</th>
     ${cell('In', e.inSat, 'good')}${cell('Out', e.outSat)}${cell('Fee', fee, 'soft')}</tr>`;
 }
+
+const table = entries => html`<table class="table stacked ledger">
+  <thead><tr><th scope="col">Newest first, amounts in BTC</th>
+    <th scope="col">In</th><th scope="col">Out</th><th scope="col">Fee</th></tr></thead>
+  <tbody>${entries.map(row)}</tbody></table>`;
+
+const searchLedger = () => search({
+  title: 'Ledger entries',
+  method: 'ListLedgerEntries',
+  field: 'ledgerEntries',
+  hint: 'Part of a payout ID, label, transaction ID or address. Only incoming funds and receipts have addresses.',
+  textsOf: e => [e.reference, e.label, e.txid, ...lines(e).map(line => line.address)],
+  list: table,
+  none: () => noneKnown('matching entries', 'No entry matches.'),
+});
 
 async function download() {
   try {
@@ -59,12 +82,9 @@ export function ledger() {
   const entries = state.ledger ? shownRows('ledger') : [];
   return html`<section id="ledger" aria-labelledby="ledger-title">
     <div class="head"><h2 id="ledger-title">Ledger</h2>
-      ${entries.length ? html`<button @click=${download}>Download CSV</button>` : ''}</div>
+      ${entries.length ? html`<div class="row"><button @click=${searchLedger}>Search…</button>
+        <button @click=${download}>Download CSV</button></div>` : ''}</div>
     ${outOfDateNote()}
-    ${entries.length ? html`<table class="table stacked ledger">
-      <thead><tr><th scope="col">Newest first, amounts in BTC</th>
-        <th scope="col">In</th><th scope="col">Out</th><th scope="col">Fee</th></tr></thead>
-      <tbody>${entries.map(row)}</tbody></table>`
-    : noEntries()}
+    ${entries.length ? table(entries) : noEntries()}
     ${moreButton('ledger')}</section>`;
 }

@@ -4,12 +4,10 @@ import { html } from '../../third_party/lit-html/lit-html.js';
 import { int, sentence } from '../format.js';
 import { fundsService, may, newRequestId } from '../api.js';
 import { isMember, isOffTheLog, state } from './state.js';
-import { badge, copyButton, foreign, idOf, mono, quoted, scrolling, who } from './parts.js';
-import { Attempt, closeButton, isShown, show } from './dialog.js';
+import { badge, copyButton, foreign, idOf, mono, quoted, who } from './parts.js';
+import { Attempt, closeButton, search, show } from './dialog.js';
 import { qrCode } from './qr.js';
 import { noneKnown } from './outofdate.js';
-
-const LIST_ROWS = 100;
 
 const mayReserve = () => may('ACCESS_LEVEL_PROPOSE') && isMember() && !isOffTheLog() && !state.wallet.addressWarning &&
   !state.bondStatus?.closingAddress;
@@ -40,53 +38,18 @@ const listRow = a => html`<li class="event">
   <p>Address ${idOf(a.name)} by ${who([a.member])}${a.label ? html`, labeled ${quoted(a.label)}` : ''}.
     ${a.paid ? `Paid in block ${int(a.paidHeight)}.` : noneKnown('payment to it', 'No payment recorded.')}</p></li>`;
 
-/** Lists the addresses that any member has reserved, oldest first, if they or their labels contain query. */
-function listAddresses(query = '') {
-  const addresses = [];
-  let typed = query;
-  let page = null; // the most recently loaded page
-  let error = null;
-  let busy = false;
-
-  const matches = a => `${a.address}\n${a.label}`.toLowerCase().includes(query.toLowerCase());
-
-  async function loadMore() {
-    if (busy) return;
-    busy = true;
-    error = null;
-    redraw();
-
-    const wanted = addresses.length + LIST_ROWS;
-    try {
-      do {
-        const pageToken = page?.nextPageToken;
-        page = await fundsService.call('ListReceivingAddresses', { pageSize: LIST_ROWS, pageToken });
-        addresses.push(...page.receivingAddresses.filter(matches));
-      } while (page.nextPageToken && addresses.length < wanted && isShown(view));
-    } catch (e) {
-      error = e;
-    }
-    busy = false;
-    redraw();
-  }
-
-  const none = () => query ? noneKnown('matching addresses', 'No address or label matches.')
-    : noneKnown('reserved addresses', 'No addresses have been reserved yet.');
-  const view = () => html`
-    ${state.wallet?.addressWarning ? warningBox(state.wallet.addressWarning) : ''}
-    <label>Search <small>Part of an address or label.</small>
-      <input type="search" autofocus spellcheck="false" .value=${query} @input=${e => typed = e.target.value}></label>
-    ${addresses.some(isOld) ? oldNote : ''}
-    ${addresses.length ? scrolling('Addresses', html`<ul>${addresses.map(listRow)}</ul>`) : ''}
-    ${busy || (page && !error && !addresses.length) ? html`<p class="soft">${busy ? 'Loading…' : none()}</p>` : ''}
-    ${error ? html`<p class="bad" role="alert">Couldn’t load the addresses. ${sentence(error.message)}
-      ${sentence(error.hint)}</p>` : ''}
-    <div class="row">${!error && !page?.nextPageToken ? ''
-      : html`<button @click=${loadMore}>${error ? 'Try again' : 'Show more'}</button>`}
-      ${closeButton(false)}<button class="main" @click=${() => listAddresses(typed.trim())}>Search</button></div>`;
-  const redraw = show('Receiving addresses', view);
-  loadMore();
-}
+const listAddresses = () => search({
+  title: 'Receiving addresses',
+  method: 'ListReceivingAddresses',
+  field: 'receivingAddresses',
+  hint: 'Part of an address or label.',
+  textsOf: a => [a.address, a.label],
+  list: addresses => html`<ul>${addresses.map(listRow)}</ul>`,
+  notes: addresses => html`${state.wallet?.addressWarning ? warningBox(state.wallet.addressWarning) : ''}
+    ${addresses.some(isOld) ? oldNote : ''}`,
+  none: query => query ? noneKnown('matching addresses', 'No address or label matches.')
+    : noneKnown('reserved addresses', 'No addresses have been reserved yet.'),
+});
 
 function newAddress() {
   const attempt = new Attempt();
@@ -130,7 +93,7 @@ export function receive() {
   if (isOffTheLog()) advice = 'This node can’t reserve or list addresses until it’s following the log again.';
   return html`<section class="receive" aria-labelledby="receive-title">
     <div class="head"><h2 id="receive-title">Receive</h2>
-      ${isOffTheLog() ? '' : html`<button class="link" @click=${() => listAddresses()}>All addresses…</button>`}</div>
+      ${isOffTheLog() ? '' : html`<button class="link" @click=${listAddresses}>All addresses…</button>`}</div>
     ${addressWarning ? warningBox(addressWarning) : html`<p class="soft">${advice}</p>`}
     ${mayReserve() ? html`<div class="row"><button @click=${newAddress}>New address…</button></div>` : ''}</section>`;
 }
