@@ -132,8 +132,10 @@ func aCorrectedListTakesBackTheFirst(p page) {
 
 func aCorrectionRejectsWhatItCannotWithdraw(p page) {
 	wrong := p.proposeFile(p.oneRow("rent", 8))
+	p.AwaitText("Withdraw…")
 	p.approve(wrong, "bob")
 	p.catchUp()
+	p.await(`!document.querySelector('#inbox').innerText.includes('Withdraw…')`)
 
 	right := p.proposeFile(p.oneRow("rent", 9), "This takes back your approval")
 	p.awaitDialog("is still open, and could be paid instead")
@@ -251,6 +253,27 @@ func anApprovalDuringAPauseIsShown(p page) {
 	p.awaitDialog("Your earlier approvals can then become votes", `Pay "audit"`)
 	p.confirm("Resume")
 	p.AwaitText("2 of 3 approvals")
+	p.clearProposals()
+}
+
+func aCosignerComparesAListWithTheirFile(p page) {
+	name := p.propose("bob", payout(p.t, "wages", 31_000, 32_000, 33_000))
+	compare := func(amounts ...int64) {
+		p.clickOnCard(name, "Compare with my list")
+		p.chooseFile(list(p.t, "wages", amounts...))
+		p.Click("Check the list")
+	}
+
+	compare(31_000, 42_000, 33_000)
+	p.awaitDialog("by bob 1 row differs", "0.00042000", "0.00032000")
+	p.CheckLayout("compare")
+	p.confirm("Close")
+	p.CheckLayout("compare-card")
+
+	compare(31_000, 32_000, 33_000)
+	p.awaitDialog("contains exactly the same list")
+	p.wantDialogButtons("Back", "Close", "Approve")
+	p.confirm("Close")
 	p.clearProposals()
 }
 

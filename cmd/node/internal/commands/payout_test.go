@@ -60,6 +60,10 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	bob.until("status --timeout 1m", "Waiting for your vote").want(t, cli.ExitOK, `pay "week 47": 0.25010000 BTC`)
 	bob.run("payout list", cli.ExitOK, `week 47 +proposal \d+, 1 yes +2 +0.25010000`)
 
+	// A cosigner is told how to compare the list with his own file.
+	bob.run("proposal show "+number, cli.ExitOK, "your own file, run 'frostfed payout create FILE --dry-run'")
+	bob.run(create+" --dry-run", cli.ExitOK, "^open proposal +"+number+"$")
+
 	// A list with a typo shows the differing row and can't be approved by its payout ID.
 	dave.until("proposal list", "to vote")
 	typo := dave.run(`payout create --id "week 47" `+dave.list(52_000_000, 10_000), cli.ExitOK,

@@ -68,6 +68,10 @@ func (r *Review) Print(w io.Writer) {
 
 	header := strings.ToUpper(cli.Clean(strings.Join(r.Review.GetColumns(), " ")))
 	cli.TableBelow(w, header, xslices.Map(r.Review.GetRows(), (*pb.Review_Row).GetCells))
+	if order := r.GetCreatePayout().GetOrder(); r.State == pb.Proposal_STATE_OPEN && len(order.GetPayees()) > 1 {
+		fmt.Fprintln(w, "\nTo compare these rows with your own file, run 'frostfed payout create FILE --dry-run'\n"+
+			"with the same --id. It shows the differences, or names this as the open proposal if there are none.")
+	}
 
 	// These follow the table, so that a long list doesn't hide them.
 	PrintConflicts(w, r.Conflicts)

@@ -8,6 +8,7 @@ import { decide, obstacleNote, updateDialog } from './dialog.js';
 import { isApprovalHeld, summary, table, titleOf, warningConcerns } from './review.js';
 import { loadTarget, targetView } from './cancel.js';
 import { signingRequests } from './signing.js';
+import { newPayout } from './newpayout.js';
 import { outOfDateNote } from './outofdate.js';
 
 export const inbox = () => state.proposals.filter(p => p.awaitsOperator);
@@ -226,7 +227,7 @@ function actions(p) {
   if (!isMember()) return '';
 
   const button = (text, act, style = '') => html`<button class=${style} @click=${act}>${text}…</button>`;
-  const withdrawButton = button('Withdraw', () => withdraw(p));
+  const withdrawButton = p.othersApproved ? '' : button('Withdraw', () => withdraw(p));
   if (!may('ACCESS_LEVEL_APPROVE')) {
     return isFromSession(p) && !p.operatorApproved ? html`<div class="row">${withdrawButton}</div>` : '';
   }
@@ -236,10 +237,15 @@ function actions(p) {
   const needsAdmin = override || !(p.spend || p.cancel);
   const mayApprove = may('ACCESS_LEVEL_ADMIN') || !needsAdmin;
 
+  // The payout form compares lists. It can't enter a context, so a list with one would never match.
+  const { payoutId, order } = p.createPayout ?? {};
+  const compare = () => newPayout('list', { payoutId, batch: order.batch });
+
   const approveLabel = override ? 'Approve anyway' : 'Review and approve';
   const approveStyle = p.awaitsOperator ? 'main' : '';
   return html`<div class="row">
     ${isDue && mayApprove ? button(approveLabel, () => approve(p, override), approveStyle) : ''}
+    ${isDue && order && !order.context ? button('Compare with my list', compare) : ''}
     ${p.ownVote === 'VOTE_NO' ? '' : button('Reject', () => reject(p))}
     ${p.author?.name === state.status.self.name ? withdrawButton : ''}</div>
     ${isDue && !mayApprove ? html`<p class="soft">You need a session with admin access to approve this.</p>` : ''}`;
