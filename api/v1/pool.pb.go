@@ -1476,8 +1476,10 @@ type Reward struct {
 	// zero: the reward is undecided, the operators supplied a different table, or this member didn't compute the table
 	// itself or has lost its record.
 	Redistribution *Reward_Redistribution `protobuf:"bytes,10,opt,name=redistribution,proto3" json:"redistribution,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Whether this member's operator has a standing vote from CorrectReward. WithdrawCorrection ends it.
+	OwnCorrection bool `protobuf:"varint,11,opt,name=own_correction,json=ownCorrection,proto3" json:"own_correction,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Reward) Reset() {
@@ -1578,6 +1580,13 @@ func (x *Reward) GetRedistribution() *Reward_Redistribution {
 		return x.Redistribution
 	}
 	return nil
+}
+
+func (x *Reward) GetOwnCorrection() bool {
+	if x != nil {
+		return x.OwnCorrection
+	}
+	return false
 }
 
 // One miner's share of one UTXO.
@@ -2615,7 +2624,7 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x0fSTATE_UNDECIDED\x10\x01\x12\x15\n" +
 	"\x11STATE_PROVISIONAL\x10\x02\x12\x0f\n" +
 	"\vSTATE_CARRY\x10\x03\x12\x0f\n" +
-	"\vSTATE_BATCH\x10\x04\"\xfb\b\n" +
+	"\vSTATE_BATCH\x10\x04\"\xa2\t\n" +
 	"\x06Reward\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\x12\x16\n" +
@@ -2629,7 +2638,8 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\vown_problem\x18\t \x01(\tR\n" +
 	"ownProblem\x12J\n" +
 	"\x0eredistribution\x18\n" +
-	" \x01(\v2\".frostfed.v1.Reward.RedistributionR\x0eredistribution\x1a\x99\x01\n" +
+	" \x01(\v2\".frostfed.v1.Reward.RedistributionR\x0eredistribution\x12%\n" +
+	"\x0eown_correction\x18\v \x01(\bR\rownCorrection\x1a\x99\x01\n" +
 	"\x06Report\x12.\n" +
 	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x125\n" +
 	"\aproblem\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Reward.ProblemR\aproblem\x12(\n" +

@@ -213,6 +213,10 @@ func TestOperatorCancelsAPayday(t *testing.T) {
 	p.cluster.AwaitBroadcast()
 	p.cluster.Mine(1)
 	p.AwaitText("3 miners Canceled Original ruled out", "how to divide it. To see what’s missing")
+	state, err := p.cluster.Server("alice").Client().GetPool(t.Context(), new(pb.GetPoolRequest))
+	p.check("get the pool", err)
+	p.AwaitText(fmt.Sprintf("That took %s BTC in fees", bitcoin.Sat(5_000_000_000-state.UndecidedSat).BTC()))
+	p.CheckLayout("pool-canceled")
 
 	link, _ := p.minersPage()
 	p.lookUp(link, address(t, 0), "a payday was canceled", "Nothing is assigned to this address")

@@ -82,7 +82,7 @@ func TestDashboardAgreesWithTheCLIInEveryState(t *testing.T) {
 			}
 		}
 	}
-	b.AwaitText("These 7 paid paydays total 7.00000000 BTC, including 0.00003500 BTC in fees")
+	b.AwaitText("These 7 paid paydays total 7.00000000 BTC, including 0.00003500 BTC in fees", "stops at ten")
 	b.WantNoText("undefined", "NaN", "Invalid Date", "Rejected by", "You rejected", "treasury: ", "an old refusal")
 	b.CheckLayout("every-state")
 

@@ -35,7 +35,9 @@ func TestDisputeHoldsAPaydayUntilTheOthersReviewIt(t *testing.T) {
 	c.Restart("member1")
 	c.Mine(99)
 	awaitSuccess(t, two, "an operator disputes", "status")
-	awaitSuccess(t, two, "correction pending", "pool", "rewards")
+	awaitSuccess(t, two, `\(correction pending`, "pool", "rewards")
+	awaitSuccess(t, one, `provisional \(your correction pending`, "pool", "rewards")
+	awaitSuccess(t, one, "^Your vote stands.*--withdraw", "pool", "rewards", block)
 	awaitSuccess(t, two, "^"+annTheMiner+" +50.00000000\n(.*\n)*.*An operator disputes", "proposal", "show", "1")
 	awaitSuccess(t, one, "waiting: correction", "proposal", "list")
 
@@ -112,7 +114,8 @@ func TestPaydayPromptsNameTheirSideEffects(t *testing.T) {
 		t.Fatalf("the reward doesn't say where to get its old table:\n%s", shown.stdout)
 	}
 	old := execute(t, one, "", strings.Fields(export[1])...).want(t, cli.ExitOK, "^"+annTheMiner+",5000000000$")
-	execute(t, one, old.stdout, "pool", "correct", block, "-", "--yes").want(t, cli.ExitOK)
+	execute(t, one, old.stdout, "pool", "correct", block, "-", "--yes").
+		want(t, cli.ExitOK, `^state +undecided \(your correction pending`)
 	shown = awaitSuccess(t, two, "--table TABLE", "pool", "rewards", block)
 	table := regexp.MustCompile(`(?m)^member1 +(\w+)`).FindStringSubmatch(shown.stdout)[1]
 	execute(t, two, "y\n", "pool", "correct", block, "--table", table).want(t, cli.ExitOK, `^state +provisional$`)

@@ -109,19 +109,25 @@ func (r *Reactor) hasLostTable(reward wire.OutPoint, self module.MemberID) bool 
 	return !isKnown && r.state.HasCorrection(reward, self)
 }
 
+// IsCorrecting reports whether this member's operator has a standing vote for a reward's next table.
+func (r *Reactor) IsCorrecting(reward wire.OutPoint, self module.MemberID) bool {
+	if r.state.HasCorrection(reward, self) {
+		return true
+	}
+
+	// The vote may not have reached the log yet, or may look like a pool node's report there.
+	i, found := r.findCandidate(reward)
+	if !found || r.candidates[i].vote == nil {
+		return false
+	}
+	_, isCurrent := r.current(r.candidates[i])
+	return isCurrent
+}
+
 // disputedReward returns a reward in the proposed payday that this member's operator is voting to correct.
 func (r *Reactor) disputedReward(self module.MemberID) (wire.OutPoint, bool) {
 	for _, op := range r.state.ProposedRewards() {
-		if r.state.HasCorrection(op, self) {
-			return op, true
-		}
-
-		// The vote may not have reached the log yet.
-		i, found := r.findCandidate(op)
-		if !found || r.candidates[i].vote == nil {
-			continue
-		}
-		if _, isCurrent := r.current(r.candidates[i]); isCurrent {
+		if r.IsCorrecting(op, self) {
 			return op, true
 		}
 	}

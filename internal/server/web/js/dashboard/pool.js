@@ -1,8 +1,12 @@
 // The mining pool: what it owes, when it pays next, and its recent rewards and paydays.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { btc, capital, dateTime, groupDigits, int, plural, sentence } from '../format.js';
+import { fundsService, may } from '../api.js';
 import { isPaused, state } from './state.js';
-import { badge, bar, copyButton, enumText, foreign, idOf, mono, moreButton, scrolling, sum, until } from './parts.js';
+import {
+  badge, bar, copyButton, enumText, foreign, idOf, mono, moreButton, scrolling, sum, until, who,
+} from './parts.js';
+import { confirm } from './dialog.js';
 import { cancellation, mayCancel, nodeBadge } from './cancel.js';
 import { withCode } from './health.js';
 import { cancelButton } from './payouts.js';
@@ -127,6 +131,25 @@ function redistribution({ noAddressSat = 0, belowMinimumSat = 0 } = {}) {
     ${line(belowMinimumSat, 'miners below the minimum credit')}`;
 }
 
+const withdrawVote = r => confirm({
+  title: `Withdraw your vote on block ${int(r.height)}`,
+  verb: 'Withdraw vote',
+  style: 'danger',
+  body: () => html`<p>This node may then support another division of the reward, or approve a payday that makes the
+    current one final. To vote again, run <code>frostfed pool correct</code>.</p>`,
+  change: () => fundsService.call('WithdrawCorrection', { name: r.name }),
+});
+
+/** Shows who supports which balance table. Until a reward's first table, a report may come from a pool node. */
+function votes(r) {
+  const tables = Map.groupBy(r.reports.filter(v => v.problem === 'PROBLEM_NONE'), v => v.balanceTableId);
+  const button = html`<button class="link" @click=${() => withdrawVote(r)}>Withdraw vote…</button>`;
+  const line = ([id, reports]) =>
+    html`<p>For ${id ? `table ${id.slice(0, 12)}` : 'removing the table'}: ${who(reports.map(v => v.member))}.</p>`;
+  return html`${[...tables].map(line)}
+    ${r.ownCorrection ? html`<p>Your vote to correct it stands. ${may('ACCESS_LEVEL_ADMIN') ? button : ''}</p>` : ''}`;
+}
+
 function reward(r) {
   const blocksLeft = maturesAt(r) - state.balance.height;
   const isMaturing = r.state === 'STATE_PROVISIONAL' && blocksLeft > 0 && !mayBeOutOfDate();
@@ -135,7 +158,7 @@ function reward(r) {
     ${(isUndecided(r) || isDisputed(r)) && r.ownProblem ? html`<p>On this node: ${foreign(r.ownProblem)}</p>` : ''}
     ${isUndecided(r) && r.revision ? html`<p>Its balance table was removed, or its payday was canceled.</p>` : ''}
     ${isDisputed(r) ? html`<p class="warn">Disputed by
-      ${foreign(r.reports.map(report => report.member.displayName).join(', '))}.</p>` : ''}
+      ${foreign(r.reports.map(report => report.member.displayName).join(', '))}.</p>` : ''}${votes(r)}
     ${isMaturing ? html`<p>Matures in ${plural(blocksLeft, 'block')}.</p>` : ''}
     ${r.state in REWARD_NOTES ? html`<p>${REWARD_NOTES[r.state]}</p>` : ''}
     ${r.state === 'STATE_ORPHANED' ? '' : redistribution(r.redistribution)}</li>`;
@@ -162,7 +185,9 @@ function payday(p) {
   const isPaying = p.state === 'STATE_PAYING';
   const isCanceling = isBeingCanceled(p);
   const isStuck = ['STATE_BROKEN', 'STATE_ORPHANED', 'STATE_CONFLICTED'].includes(first?.state);
-  const whyCanceled = isStuck ? 'Another transaction spent its funds.' : 'The operators canceled it.';
+  const replacement = first?.attempts.find(attempt => attempt.txid === first.confirmedTxid);
+  const whyCanceled = isStuck ? 'Another transaction spent its funds.' : html`The operators canceled it.
+    ${replacement ? html`That took ${btc(replacement.feeSat)} in fees from the miners’ funds.` : ''}`;
   const batches = mayBeOutOfDate() ? 'the miners may have been paid since' : 'the payments to miners haven’t finished';
   const amount = btc(p.amountSat);
   const fees = p.state === 'STATE_PAID' ? html`${btc(p.feeSat)} in fees` : 'fees';
@@ -189,8 +214,9 @@ function paydays(pool) {
   const none = noneKnown('recent paydays', 'No recent paydays.');
   return html`${shown.length ? html`<ul>${shown.map(payday)}</ul>` : html`<p class="none">${none}</p>`}
     ${paid.length > 1 ? html`<p class="foot">These ${paid.length} paid paydays total
-      ${btc(sum(paid.map(p => p.amountSat)))}, including ${btc(sum(paid.map(p => p.feeSat)))} in fees. The
-      <a href="#ledger">ledger</a> has every payday’s transactions.</p>` : ''}
+      ${btc(sum(paid.map(p => p.amountSat)))}, including ${btc(sum(paid.map(p => p.feeSat)))} in fees. This list
+      stops at ten paydays. The <a href="#ledger">ledger</a> has them all, and the fees of cancellations and
+      renewals.</p>` : ''}
     ${pool.history ? '' : html`<p class="foot">This node’s payment history is unavailable, so finished paydays and paid
       rewards aren’t listed. This doesn’t affect any balances.</p>`}`;
 }
