@@ -118,6 +118,28 @@ func TestNothingIsSignedWithoutARecord(t *testing.T) {
 	})
 }
 
+func TestOnlyAnOperatorsApprovalRecordsItsContent(t *testing.T) {
+	long := strings.Repeat("a", 1000)
+	tests := []struct {
+		kind       signer.Kind
+		byOperator bool
+		data, want string
+	}{
+		{kind: signer.RFC9591, data: "secret"},
+		{kind: signer.RFC9591, byOperator: true, data: "a\n\xff", want: `message "a\n\xff"`},
+		{kind: signer.BIP322, byOperator: true, data: long, want: `message "` + long[:188] + "..."},
+		{kind: signer.BIP340, byOperator: true, data: "\xab", want: "hash ab"},
+	}
+	for _, test := range tests {
+		v := signer.Validate{ByOperator: test.byOperator}
+		v.Request.Payload = signer.Payload{Kind: test.kind, Data: []byte(test.data)}
+
+		if got := newApprovalLine(v, "bob").Summary; got != test.want {
+			t.Errorf("summary of %.10q = %q, want %q", test.data, got, test.want)
+		}
+	}
+}
+
 // TestOneProposerCannotFillTheRecord checks rule signer-19: a member warns before a proposer uses up its quota, which
 // only holds up that proposer's requests, and only until the file is rotated.
 func TestOneProposerCannotFillTheRecord(t *testing.T) {

@@ -295,6 +295,13 @@ func (r *Reactor) Approvals() []answers.Answer {
 	return list
 }
 
+// Refusals returns up to MaxPageSize of the operator's refusals that block equivalent requests, sorted by deadline.
+func (r *Reactor) Refusals() ([]answers.Answer, error) {
+	list, err := r.answers.Blocks(MaxPageSize)
+	slices.SortFunc(list, func(a, b answers.Answer) int { return cmp.Compare(a.Deadline, b.Deadline) })
+	return list, err
+}
+
 // revoke deletes the matching answers and voids the approvals that depended on them.
 func (r *Reactor) revoke(fx *module.Effects, matches func(answers.Answer) bool) {
 	for _, a := range r.answers.All() {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/modules/signer/answers"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -252,9 +253,30 @@ func TestAnswerScope(t *testing.T) {
 				if list := n.reactor.Approvals(); (len(list) == 1) != (want == Approve) {
 					t.Errorf("approvals = %v while the vote is %v", list, want)
 				}
+				refusals := must.Get(n.reactor.Refusals())
+				if isListed := len(refusals) == 1 && refusals[0].Request == id; isListed != (want == Refuse) {
+					t.Errorf("refusals = %v while the vote is %v", refusals, want)
+				}
 				c.run(hour)
 			}
 		})
+	}
+}
+
+func TestRefusalsAreListedByDeadlineUpToALimit(t *testing.T) {
+	c := newManualCluster(t)
+	n := c.nodes[1]
+	for i := range MaxPageSize + 1 {
+		var fx module.Effects
+		subject := answers.Subject{Key: "key", Reference: fmt.Sprint(i), Digest: module.Hash{1}}
+		n.reactor.answers.Block(&fx, answers.Answer{Subject: subject, Deadline: int64(i)})
+		n.do(fx)
+	}
+
+	deadlines := xslices.Map(must.Get(n.reactor.Refusals()), func(a answers.Answer) int64 { return a.Deadline })
+
+	if !slices.IsSorted(deadlines) || len(slices.Compact(deadlines)) != MaxPageSize {
+		t.Errorf("deadlines = %v, want %d different ones in order", deadlines, MaxPageSize)
 	}
 }
 

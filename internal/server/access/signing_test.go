@@ -43,6 +43,7 @@ func (*fakeMember) ListSigningRequests(
 	return &pb.ListSigningRequestsResponse{
 		SigningRequests: []*pb.SigningRequest{secretRequest("keys/ca"), {Key: "keys/shop"}, secretRequest("keys/ca")},
 		Approvals:       []*pb.SigningApproval{{Key: "keys/ca", Digest: "secret"}},
+		Refusals:        []*pb.SigningApproval{{Key: "keys/ca", Digest: "secret"}},
 	}, nil
 }
 

@@ -103,7 +103,8 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 	alice.run("proposal approve --yes "+id, cli.ExitOK)
 	alice.run(pay, cli.ExitOK, "^cHNi")
 	alice.run("proposal reject "+id, cli.ExitOK, `may\salready\sexist`)
-	bob.run("sign list", cli.ExitOK, "APPROVED$", "^"+id[:12]+" +bridge +member1 ") // from the record (signer-19)
+	bob.run("sign list", cli.ExitOK, "APPROVED +SIGNS$", // from the record (signer-19)
+		"^"+id[:12]+" +bridge +member1 .* transaction "+packet.UnsignedTx.TxID())
 
 	// For a key with double-sign protection, the list and the review show the reference.
 	c.EnsureKey("orders", frostfed.WithDoubleSignProtection())
@@ -145,7 +146,11 @@ func TestOperatorsReadAndAnswerSigningRequests(t *testing.T) {
 	// The rejection also blocks equivalent requests until he overrides it.
 	alice.run(hash, cli.ExitRefused)
 	bob.run(hash, cli.ExitRefused, "already refused the request or an equivalent one: "+id, "hint: .*--override")
-	bob.run("proposal approve --override --yes "+id, cli.ExitOK, "was lifted")
+	bob.run("sign list", cli.ExitOK, "^Rejected.*--override ID", "^"+id+" +bridge +member1 ")
+	execute(t, bob.dir, "y\n", "proposal", "approve", "--override", id[:12]).want(t, cli.ExitOK, "was lifted")
+	if list := bob.run("sign list", cli.ExitOK).stdout; strings.Contains(list, id) {
+		t.Errorf("the lifted rejection is still listed:\n%s", list)
+	}
 	id = open(hash)
 	bob.run("proposal approve --yes "+id, cli.ExitOK)
 	alice.until("sign show "+id, "^state +signed")

@@ -12,6 +12,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
@@ -142,6 +143,26 @@ func (b *Book) Unblock(fx *module.Effects, request module.Hash, s Subject) {
 // BlockOf returns the refusal that blocks a subject.
 func (b *Book) BlockOf(fx *module.Effects, s Subject) (Answer, bool) {
 	return b.read(fx, b.subjectKey(s))
+}
+
+// Blocks returns up to limit refusals that block a subject, in no particular order.
+func (b *Book) Blocks(limit int) ([]Answer, error) {
+	prefix := b.lazyPrefix + "n/"
+	var list []Answer
+	for from := ""; len(list) < limit; {
+		record, err := b.lazy.First(prefix, from)
+		if record.Value == nil {
+			return list, err
+		}
+
+		var a Answer
+		if err := codec.Parse(record.Value, a.layout); err != nil {
+			return nil, fmt.Errorf("signer: parse record %q: %w", record.Key, err)
+		}
+		list = append(list, a)
+		from = strings.TrimPrefix(record.Key, prefix) + "\x00" // the lowest key after this one
+	}
+	return list, nil
 }
 
 // RefusalOf returns the refusal that was given for a request ID, even after the request has ended.

@@ -7,7 +7,7 @@ import { badge, enumText, foreign, idOf, mono, scrolling, until, who } from './p
 import { decide, obstacleNote, updateDialog } from './dialog.js';
 import { isApprovalHeld, summary, table, titleOf, warningConcerns } from './review.js';
 import { loadTarget, targetView } from './cancel.js';
-import { signingRequests } from './signing.js';
+import { answersButton, signingRequests } from './signing.js';
 import { newPayout } from './newpayout.js';
 import { outOfDateNote } from './outofdate.js';
 
@@ -283,4 +283,4 @@ export const proposals = () => html`<section id="inbox" tabindex="-1" aria-label
   ${state.proposals.length || state.requests.length || notices().length ? outOfDateNote() : ''}
   ${notices().map(notice)}
   ${signingRequests()}
-  ${[...inbox(), ...state.proposals.filter(p => !p.awaitsOperator)].map(card)}</section>`;
+  ${[...inbox(), ...state.proposals.filter(p => !p.awaitsOperator)].map(card)}${answersButton()}</section>`;
