@@ -260,7 +260,7 @@ func aCosignerComparesAListWithTheirFile(p page) {
 	name := p.propose("bob", payout(p.t, "wages", 31_000, 32_000, 33_000))
 	compare := func(amounts ...int64) {
 		p.clickOnCard(name, "Compare with my list")
-		p.chooseFile(list(p.t, "wages", amounts...))
+		p.chooseFile(strings.TrimPrefix(list(p.t, "wages", amounts...), "id,wages\n")) // The card fills in the ID.
 		p.Click("Check the list")
 	}
 

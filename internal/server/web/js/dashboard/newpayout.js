@@ -51,9 +51,12 @@ function inListOrder(order, text) {
 
 const escaped = new Map(); // the drafts that were dismissed with Escape, by kind
 
-/** Opens the payout form. kind is 'address' or 'list'. Escape is easy to press by mistake, so it keeps the input. */
-export function newPayout(kind) {
-  edit(escaped.get(kind) ?? { kind, payoutId: '', text: '', address: '', amount: '', batch: false });
+/**
+ * Opens the payout form. kind is 'address' or 'list', and preset fills in some of the fields. Escape is easy to press
+ * by mistake, so it keeps the input.
+ */
+export function newPayout(kind, preset) {
+  edit({ kind, payoutId: '', text: '', address: '', amount: '', batch: false, ...escaped.get(kind), ...preset });
   escaped.delete(kind);
 }
 

@@ -38,12 +38,14 @@ function rowTable(label, { payees = [], restAddress }, includes) {
 
 const contains = (part, row) => part.firstRow <= row && row < part.firstRow + part.rowCount;
 
-function partView(part, order, receipts) {
+function partView(part, order, { receipts, cancellation: outcome }) {
   const hasTransaction = part.txid && part.state !== 'STATE_CANCELED';
   const label = `Payees from row ${part.firstRow + 1}`;
   const paid = receipts.filter(r => contains(part, r.row));
+  const isReplaced = part.state === 'STATE_PAYING' && /_(SUCCEEDED|PARTIAL)$/.test(outcome);
+  const recorded = isReplaced ? badge('replaced') : payoutBadge(part.state);
   return html`<div class="part">
-    <p>${isMined(part) ? '' : payoutBadge(part.state)} ${nodeBadge(part)}
+    <p>${isMined(part) ? '' : recorded} ${nodeBadge(part)}
       ${btc(part.amountSat)} to ${plural(part.rowCount, 'address', 'addresses')}</p>
     ${hasTransaction ? facts(['Transaction', mono(part.txid)], part.height && ['Block', int(part.height)]) : ''}
     ${part.nodeConfirmation?.description
@@ -60,7 +62,7 @@ function details({ payout, order, missing }) {
     ${missing ? html`<p class="note" role="status">${missing}
       ${hasTransactions ? 'Look up the transactions below to see who was paid.' : ''}</p>` : ''}
     ${payout.outcome === 'OUTCOME_ACCEPTED' ? '' : html`<p>${sentence(payout.outcomeDescription)}</p>`}
-    ${payout.parts.map(part => partView(part, order, payout.receipts))}
+    ${payout.parts.map(part => partView(part, order, payout))}
     ${unsent ? html`<div class="part"><p>${payoutBadge(unsentState)}</p>${unsent}</div>` : ''}`;
 }
 
