@@ -352,3 +352,39 @@ tests:
             exp_annotations: {summary: 'a reports that a spare joined the committee (2 left).'}
           - exp_labels: {severity: warning, instance: b}
             exp_annotations: {summary: 'b reports that a spare joined the committee (2 left).'}
+  # Scrapes fail as the windows begin, at minutes 60 and 1440. a's events are old, and b's happen during the failures.
+  - interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds{instance="a"}', values: '0x59 stale 1x1378 stale 0x60'}
+      - {series: 'process_start_time_seconds{instance="b"}', values: '0x59 stale 0x1378 stale 0x60'}
+      - {series: 'frostfed_spares{instance="a"}', values: '2x1500'}
+      - {series: 'frostfed_spares{instance="b"}', values: '2x1500'}
+      - {series: 'frostfed_events_total{instance="a", type="problem"}', values: '1x59 stale 1x1378 stale 1x60'}
+      - {series: 'frostfed_events_total{instance="a", type="retired_key_used"}', values: '1x59 stale 1x1378 stale 1x60'}
+      - {series: 'frostfed_events_total{instance="a", type="spare_dropped"}', values: '1x59 stale 1x1378 stale 1x60'}
+      - {series: 'frostfed_events_total{instance="a", type="spare_seated"}', values: '1x59 stale 1x1378 stale 1x60'}
+      - {series: 'frostfed_events_total{instance="b", type="problem"}', values: '1x59 stale 1x1378 stale 2x60'}
+      - {series: 'frostfed_events_total{instance="b", type="retired_key_used"}', values: '1x59 stale 1x1378 stale 2x60'}
+      - {series: 'frostfed_events_total{instance="b", type="spare_dropped"}', values: '1x59 stale 2x1378 stale 2x60'}
+      - {series: 'frostfed_events_total{instance="b", type="spare_seated"}', values: '1x59 stale 2x1378 stale 2x60'}
+    alert_rule_test:
+      - eval_time: 1500m
+        alertname: FrostfedFault
+        exp_alerts:
+          - exp_labels: {severity: critical, type: problem, instance: b}
+            exp_annotations: {summary: 'b detected a fault: problem'}
+      - eval_time: 1500m
+        alertname: FrostfedRetiredKeyUsed
+        exp_alerts:
+          - exp_labels: {severity: warning, type: retired_key_used, instance: b}
+            exp_annotations: {summary: 'b detected a payment to or theft from a retired key'}
+      - eval_time: 1500m
+        alertname: FrostfedSpareDropped
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations: {summary: 'b reports that a spare was dropped (2 left)'}
+      - eval_time: 1500m
+        alertname: FrostfedSpareSeated
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations: {summary: 'b reports that a spare joined the committee (2 left).'}
