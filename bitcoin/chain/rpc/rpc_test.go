@@ -369,6 +369,40 @@ func TestFeeRate(t *testing.T) {
 	}
 }
 
+// The responses follow the source of Bitcoin Core 31.1 and 32.0rc4.
+func TestFeeRateIgnoresTheMempoolEstimator(t *testing.T) {
+	const (
+		byDefault  = `[6]`
+		fromBlocks = `[6,"economical",{"fee_rate_estimator":"block_policy"}]`
+	)
+	tests := map[string]map[string]string{ // results by parameters
+		"Core 31":                     {byDefault: `{"feerate":0.0002,"blocks":6}`},
+		"Core 32 with a full mempool": {byDefault: `{"feerate":0.0002,"estimator":"block_policy","blocks":6}`},
+		"Core 32 after a block": {
+			byDefault:  `{"feerate":0.00001,"estimator":"mempool_policy","blocks":2}`,
+			fromBlocks: `{"feerate":0.0002,"blocks":6}`,
+		},
+	}
+	for name, results := range tests {
+		c := fakeServer(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
+			var request struct{ Params json.RawMessage }
+			if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
+				t.Error(err)
+			}
+			result, ok := results[string(request.Params)]
+			if !ok {
+				t.Errorf("%s: unexpected parameters %s", name, request.Params)
+			}
+			fmt.Fprintf(w, `{"result":%s}`, result)
+		})
+		c.node = &identity{hasSmartFee: true}
+
+		if got, err := c.FeeRate(t.Context(), 6); err != nil || got != 5000 {
+			t.Errorf("%s: FeeRate = %d, %v; want 5000 sat/kWU", name, got, err)
+		}
+	}
+}
+
 // FuzzAnswers feeds the same response to every method. None of them may panic, or return a block or header other than
 // the requested one.
 func FuzzAnswers(f *testing.F) {
