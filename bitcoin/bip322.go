@@ -66,8 +66,22 @@ func VerifyBIP322(script, message []byte, signature string) error {
 
 	tx, spent := bip322ToSign(script, message)
 	tx.TxIn[0].Witness = witness
-	if err := Verify(tx, []*wire.TxOut{spent}); err != nil {
+	if err := verifyToSign(tx, spent); err != nil {
 		return fmt.Errorf("%w: %w", ErrBIP322, err)
+	}
+	return nil
+}
+
+// verifyToSign is like [Verify], but accepts uncompressed keys. Nodes don't relay those, but BIP 322 allows them.
+func verifyToSign(tx *wire.MsgTx, spent *wire.TxOut) error {
+	if txscript.IsPayToTaproot(spent.PkScript) {
+		return Verify(tx, []*wire.TxOut{spent})
+	}
+
+	const flags = txscript.StandardVerifyFlags &^ txscript.ScriptVerifyWitnessPubKeyType
+	f := fetcher(tx, []*wire.TxOut{spent})
+	if err := runScripts(tx, 0, spent, txscript.NewTxSigHashes(tx, f), f, nil, flags); err != nil {
+		return &SignatureError{Input: 0, Err: err}
 	}
 	return nil
 }

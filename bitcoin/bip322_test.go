@@ -89,6 +89,19 @@ func TestBIP322VectorsWithAndWithoutPrefix(t *testing.T) {
 	}
 }
 
+// The signature is a test vector of BIP 322 version 2.1.1.
+func TestBIP322AllowsAnUncompressedKey(t *testing.T) {
+	const signature = "smpAkgwRQIhALsMyFdoxA9qhjeWcsSSYvtuCCJXdzEpuZlv6QSi0fxeAiASEnLRNZp+PAtLk39CLFG5AmjinvyS0axyV" +
+		"rtlTgZ6XgFBBOYPzpO1np7FMBGqvCHCPpeyoxNpuHpa6cRO6J4qbewK9+NQc5nllZKduZ809Xk3EBKWiR5E0j8L4fMszmlhaCE="
+	script := must.Get(ParseAddress(Mainnet, "bc1q220fuqpdm3vf6cddlqtj0rmedrwz7ue9ueqczc"))
+
+	for message, want := range map[string]error{"Hello World": nil, "Hello World!": ErrSignature} {
+		if err := VerifyBIP322(script, []byte(message), signature); !errors.Is(err, want) {
+			t.Errorf("VerifyBIP322 for %q = %v, want %v", message, err, want)
+		}
+	}
+}
+
 func TestBIP322MultisigMustSignAll(t *testing.T) {
 	key := append([]byte{txscript.OP_DATA_33}, rootPublic.SerializeCompressed()...)
 	multisig := slices.Concat([]byte{txscript.OP_3}, key, key, key, []byte{txscript.OP_3, txscript.OP_CHECKMULTISIG})

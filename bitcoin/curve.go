@@ -76,5 +76,5 @@ func execute(
 	tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes,
 	f txscript.PrevOutputFetcher, sigCache *txscript.SigCache,
 ) error {
-	return runScripts(tx, i, prevout, shared, f, sigCache)
+	return runScripts(tx, i, prevout, shared, f, sigCache, txscript.StandardVerifyFlags)
 }

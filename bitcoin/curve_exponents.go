@@ -51,7 +51,7 @@ func execute(
 	f txscript.PrevOutputFetcher, sigCache *txscript.SigCache,
 ) error {
 	if !txscript.IsPayToTaproot(prevout.PkScript) || len(tx.TxIn[i].Witness) != 1 {
-		return runScripts(tx, i, prevout, shared, f, sigCache)
+		return runScripts(tx, i, prevout, shared, f, sigCache, txscript.StandardVerifyFlags)
 	}
 
 	hash, err := txscript.CalcTaprootSignatureHash(shared, txscript.SigHashDefault, tx, i, f)

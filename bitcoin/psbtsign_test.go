@@ -139,7 +139,8 @@ func runInput(p *PSBT, i int, witness wire.TxWitness, spent ...*wire.TxOut) erro
 	tx := p.Tx().Copy()
 	tx.TxIn[i].Witness = witness
 	prevouts := fetcher(tx, spent)
-	return runScripts(tx, i, spent[i], txscript.NewTxSigHashes(tx, prevouts), prevouts, nil)
+	return runScripts(tx, i, spent[i], txscript.NewTxSigHashes(tx, prevouts), prevouts, nil,
+		txscript.StandardVerifyFlags)
 }
 
 // TestEveryPathThatNamesTheKeyIsSigned checks rule signer-12 with the script engine. It signs key paths and leaves for

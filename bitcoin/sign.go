@@ -134,10 +134,9 @@ func verify(tx *wire.MsgTx, prevouts []*wire.TxOut, inBatch bool) error {
 // runScripts runs the scripts for input i.
 func runScripts(
 	tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes,
-	f txscript.PrevOutputFetcher, sigCache *txscript.SigCache,
+	f txscript.PrevOutputFetcher, sigCache *txscript.SigCache, flags txscript.ScriptFlags,
 ) error {
-	engine, err := txscript.NewEngine(prevout.PkScript, tx, i, txscript.StandardVerifyFlags,
-		sigCache, shared, prevout.Value, f)
+	engine, err := txscript.NewEngine(prevout.PkScript, tx, i, flags, sigCache, shared, prevout.Value, f)
 	if err != nil {
 		return err
 	}
