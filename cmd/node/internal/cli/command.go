@@ -39,6 +39,7 @@ func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) i
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
 		helpErr = checkHelpTopic(c, c.Flags().Args())
 		if helpErr == nil {
+			c.Flags().VisitAll(hideBoolSyntax)
 			help(c, args)
 		}
 	})
@@ -77,6 +78,14 @@ func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) i
 		err = Usage(err, "")
 	}
 	return a.finish(err)
+}
+
+// hideBoolSyntax keeps "[=true|false]" out of the help for a flag that's off by default. pflag adds it if the value has
+// an IsBoolFlag method, which the wrapper hides.
+func hideBoolSyntax(f *pflag.Flag) {
+	if f.Value.Type() == "bool" && f.DefValue == "false" {
+		f.Value = struct{ pflag.Value }{f.Value}
+	}
 }
 
 // prepare makes c and its subcommands validate arguments against their usage lines and set a.started when they run.
