@@ -163,7 +163,7 @@ func TestLimitedUserOfBtcdIsReported(t *testing.T) {
 	}
 }
 
-// Bitcoin Core answers every request from an address outside rpcallowip with 403, before it looks at credentials.
+// Bitcoin Core 31 answers every request from an address outside rpcallowip with 403, before it looks at credentials.
 func TestRefusedAddressIsNotReportedAsWhitelistError(t *testing.T) {
 	c := fakeServer(t, Config{User: "user"}, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusForbidden)

@@ -178,8 +178,8 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 }
 
 // whyForbidden determines the cause of an HTTP 403. Bitcoin Core returns it both for methods outside rpcwhitelist and
-// for addresses outside rpcallowip. A second request without credentials tells them apart, because an allowed address
-// will get a 401.
+// for addresses outside rpcallowip (before release 32). A second request without credentials tells them apart, because
+// an allowed address will get a 401.
 func (c *Client) whyForbidden(ctx context.Context, used login) error {
 	if used == (login{}) {
 		return errAddress

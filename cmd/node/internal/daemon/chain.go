@@ -61,7 +61,9 @@ func AwaitSync(ctx context.Context, backend chain.Backend, progress func(reason 
 
 // ChainAdvice returns the next step after an error from the Bitcoin node.
 func ChainAdvice(err error) string {
-	const checkNode = "check that the Bitcoin node is running, and the chain.* URL and credentials in config.toml"
+	// Bitcoin Core 32 disconnects a client outside rpcallowip without a response, so it looks unreachable.
+	const checkNode = "check that the Bitcoin node is running and its rpcallowip includes this machine, " +
+		"and check the chain.* URL and credentials in config.toml"
 	var notReady *chain.NotReadyError
 	if !errors.As(err, &notReady) {
 		return checkNode
