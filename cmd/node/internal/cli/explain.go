@@ -50,6 +50,9 @@ func (a *App) Explain(err error) Explanation {
 	if f, ok := errors.AsType[*Failure](err); ok && (f.Hint != "" || f.reason == ReasonOutcomeUnknown) {
 		e.Hint = f.Hint
 	}
+	if call, ok := errors.AsType[*connect.Error](err); ok && isNotUnderstood(call) {
+		e.Hint = olderNodeHint + "; " + e.Hint
+	}
 	return e
 }
 
@@ -174,6 +177,9 @@ var knownErrors = []struct {
 
 // explainCall is like Explain for a failed API call.
 func (a *App) explainCall(err *connect.Error) Explanation {
+	if isNotUnderstood(err) {
+		return Explanation{Reason: ReasonFailed, Message: err.Message(), Hint: olderNodeHint}
+	}
 	if info := client.ErrorInfo(err); info != nil {
 		return Explanation{Reason: reasonOf(info.Reason), Message: PlainError(err), Hint: a.hintFor(info)}
 	}
@@ -201,6 +207,15 @@ func (a *App) explainCall(err *connect.Error) Explanation {
 		return Explanation{Reason: ReasonUnreachable, Message: err.Message(), Hint: "check that the node is running"}
 	}
 	return Explanation{Reason: ReasonFailed, Message: err.Message()}
+}
+
+const olderNodeHint = "the daemon may be an older release than this command; restart it if you've installed an upgrade"
+
+// isNotUnderstood reports whether the node doesn't know a method, field or enum value. Those errors have no ErrorInfo,
+// and older releases can't be changed, so we match their text.
+func isNotUnderstood(err *connect.Error) bool {
+	lacksField := strings.HasSuffix(err.Message(), "upgrade the node or omit it")
+	return (lacksField || err.Code() == connect.CodeUnimplemented) && client.ErrorInfo(err) == nil
 }
 
 // explainNoDaemon explains why nothing is listening on the data directory's socket.

@@ -18,11 +18,14 @@ import (
 	"strings"
 	"testing"
 
+	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/server"
 	"github.com/frostfed/frostfed/internal/testutil/must"
 )
 
@@ -261,6 +264,30 @@ func TestFailureAfterSendingAChangeIsAnUnknownOutcome(t *testing.T) {
 					t.Errorf("got %+v, want a request ID (also in the hint): %v", f, test.hasRequestID)
 				}
 			})
+		}
+	}
+}
+
+func TestOlderDaemonGetsAHintToRestartIt(t *testing.T) {
+	// This node has the real codec, and a request type without any fields.
+	ignore := func(context.Context, *emptypb.Empty) (*emptypb.Empty, error) { return new(emptypb.Empty), nil }
+	nodes := map[string]http.Handler{
+		"unknown field":  connect.NewUnaryHandlerSimple("/any/method", ignore, server.Encoding()...),
+		"unknown method": http.NotFoundHandler(),
+	}
+	reasons := map[string]cli.Reason{
+		"payout list":             cli.ReasonFailed,
+		"admin token revoke shop": cli.ReasonOutcomeUnknown,
+	}
+	for name, handler := range nodes {
+		node := httptest.NewServer(handler)
+		t.Cleanup(node.Close)
+		for line, want := range reasons {
+			f := execute(t, "", "", strings.Fields(line+" --json --api "+node.URL)...).failure(t)
+
+			if f.Reason != want || !strings.Contains(f.Hint, "restart it if you've installed an upgrade") {
+				t.Errorf("%s with an %s: got %+v, want %s and a hint to restart the daemon", line, name, f, want)
+			}
 		}
 	}
 }
