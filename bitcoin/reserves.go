@@ -15,7 +15,7 @@ func ReservesPrefix(federation [32]byte) string {
 type ReserveProof struct {
 	Message    string // ReservesPrefix, followed by the challenge
 	Descriptor string // see Key.Descriptor
-	Signature  string // BIP 322, for the address at /0/0. It lacks BIP322Prefix, which Bitcoin Knots rejects.
+	Signature  string // BIP 322, for the address at /0/0
 }
 
 // Verify checks that the descriptor's key signed the message, which the caller must compare with its own challenge. If

@@ -40,6 +40,9 @@ func TestProofsOfReservesFollowTheKeys(t *testing.T) {
 			if err := proof.Verify(); err != nil || !strings.HasSuffix(proof.Message, " audit-47") {
 				t.Errorf("%s: Verify(%+v) = %v, want a valid proof of the challenge", when, proof, err)
 			}
+			if !strings.HasPrefix(proof.Signature, "smp") {
+				t.Errorf("%s: the signature is %s, want the prefix smp", when, proof.Signature)
+			}
 			got = append(got, proof.Descriptor)
 		}
 		for _, key := range treasuryKeys()[firstKey:] {

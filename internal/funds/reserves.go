@@ -2,7 +2,6 @@ package funds
 
 import (
 	"context"
-	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/keys"
@@ -33,7 +32,7 @@ func (w Wallet) ProveReserves(ctx context.Context, challenge string) ([]bitcoin.
 		if err != nil {
 			return nil, err
 		}
-		proofs[i].Signature = strings.TrimPrefix(string(result), bitcoin.BIP322Prefix)
+		proofs[i].Signature = string(result)
 	}
 	return proofs, nil
 }
