@@ -84,6 +84,17 @@ func (r *reader) followHotWallet(t *testing.T) {
 		until fed alice wallet utxos | grep /0/5000; do sleep 1; done`)
 	r.wantAudit(t, r.follow(t, section(t, hotWalletPage, "Prove reserves")))
 
+	// An old key can still be paid, so it has its own proof until it's retired.
+	r.run(t, `for m in alice bob carol dave; do fed $m key rotate; done
+		until fed alice key list | grep '^treasury/2 .* usable '; do sleep 1; done
+		while fed alice wallet utxos | grep -w old; do mine 6; done`)
+	r.wantAudit(t, r.follow(t, section(t, hotWalletPage, "Prove reserves")))
+	want("sort -u proven.txt | wc -l", `^ *2\n$`)
+	r.run(t, `for m in alice bob carol dave; do fed $m key retire treasury/1 --yes; done
+		until fed alice key list | grep '^treasury/1 .* retired '; do sleep 1; done`)
+	r.wantAudit(t, r.follow(t, section(t, hotWalletPage, "Prove reserves")))
+	want("wc -l < proofs.txt", `^ *1\n$`)
+
 	r.run(t, `for m in alice bob carol dave erin; do
 			cp $m.toml $m/config.toml; fed $m admin stop; start $m; ready $m
 		done; cd "$pushed"`)
