@@ -264,6 +264,14 @@ func aCosignerComparesAListWithTheirFile(p page) {
 		p.Click("Check the list")
 	}
 
+	// A comparison doesn't leave its ID in the form for new payouts.
+	p.clickOnCard(name, "Compare with my list")
+	p.Press(browser.Escape)
+	p.await(`!document.querySelector('dialog').open`)
+	p.Click("Pay a list")
+	p.await(`![...document.querySelectorAll('dialog[open] input')].some(field => field.value === 'wages')`)
+	p.confirm("Close")
+
 	compare(31_000, 42_000, 33_000)
 	p.awaitDialog("by bob 1 row differs", "0.00042000", "0.00032000")
 	p.CheckLayout("compare")

@@ -61,7 +61,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	bob.run("payout list", cli.ExitOK, `week 47 +proposal \d+, 1 yes +2 +0.25010000`)
 
 	// A cosigner is told how to compare the list with his own file.
-	bob.run("proposal show "+number, cli.ExitOK, "your own file, run 'frostfed payout create FILE --dry-run'")
+	bob.run("proposal show "+number, cli.ExitOK, "own file, run 'frostfed payout create FILE --dry-run --id .week 47")
 	bob.run(create+" --dry-run", cli.ExitOK, "^open proposal +"+number+"$")
 
 	// A list with a typo shows the differing row and can't be approved by its payout ID.

@@ -69,8 +69,13 @@ func (r *Review) Print(w io.Writer) {
 	header := strings.ToUpper(cli.Clean(strings.Join(r.Review.GetColumns(), " ")))
 	cli.TableBelow(w, header, xslices.Map(r.Review.GetRows(), (*pb.Review_Row).GetCells))
 	if order := r.GetCreatePayout().GetOrder(); r.State == pb.Proposal_STATE_OPEN && len(order.GetPayees()) > 1 {
-		fmt.Fprintln(w, "\nTo compare these rows with your own file, run 'frostfed payout create FILE --dry-run'\n"+
-			"with the same --id. It shows the differences, or names this as the open proposal if there are none.")
+		command := []string{"frostfed", "payout", "create", "FILE", "--dry-run", "--id", r.GetCreatePayout().PayoutId}
+		if order.Batch {
+			command = append(command, "--batch")
+		}
+		fmt.Fprintf(w, "\nTo compare these rows with your own file, run %s.\n"+
+			"It shows the differences, or names this as the open proposal if there are none.\n",
+			cli.Clean(cli.QuoteCommand(command...)))
 	}
 
 	// These follow the table, so that a long list doesn't hide them.

@@ -8,7 +8,7 @@ import { decide, obstacleNote, updateDialog } from './dialog.js';
 import { isApprovalHeld, summary, table, titleOf, warningConcerns } from './review.js';
 import { loadTarget, targetView } from './cancel.js';
 import { answersButton, signingRequests } from './signing.js';
-import { newPayout } from './newpayout.js';
+import { compareList } from './newpayout.js';
 import { outOfDateNote } from './outofdate.js';
 
 export const inbox = () => state.proposals.filter(p => p.awaitsOperator);
@@ -239,7 +239,7 @@ function actions(p) {
 
   // The payout form compares lists. It can't enter a context, so a list with one would never match.
   const { payoutId, order } = p.createPayout ?? {};
-  const compare = () => newPayout('list', { payoutId, batch: order.batch });
+  const compare = () => compareList(payoutId, order.batch);
 
   const approveLabel = override ? 'Approve anyway' : 'Review and approve';
   const approveStyle = p.awaitsOperator ? 'main' : '';

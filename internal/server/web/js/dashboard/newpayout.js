@@ -51,14 +51,18 @@ function inListOrder(order, text) {
 
 const escaped = new Map(); // the drafts that were dismissed with Escape, by kind
 
-/**
- * Opens the payout form. kind is 'address' or 'list', and preset fills in some of the fields. Escape is easy to press
- * by mistake, so it keeps the input.
- */
-export function newPayout(kind, preset) {
-  edit({ kind, payoutId: '', text: '', address: '', amount: '', batch: false, ...escaped.get(kind), ...preset });
+const emptyDraft = kind => ({ kind, payoutId: '', text: '', address: '', amount: '', batch: false });
+
+/** Opens the payout form. kind is 'address' or 'list'. Escape is easy to press by mistake, so it keeps the input. */
+export function newPayout(kind) {
+  edit(escaped.get(kind) ?? emptyDraft(kind));
   escaped.delete(kind);
 }
+
+/** Opens the form to check a list against a proposal. It's kept apart from drafts, so that their IDs can't mix. */
+export const compareList = (payoutId, batch) => edit({ ...emptyDraft('list'), payoutId, batch, isComparison: true });
+
+const keep = draft => draft.isComparison ? undefined : escaped.set(draft.kind, draft);
 
 /** Asks for the payees. draft preserves the input when the operator goes back from the review step. */
 function edit(draft) {
@@ -153,7 +157,7 @@ function edit(draft) {
     <div class="row">${closeButton(false)}
       <button class="main" aria-disabled=${busy} @click=${check}>Check the ${isList ? 'list' : 'payout'}</button>
     </div>`;
-  const onEscape = () => escaped.set(draft.kind, draft);
+  const onEscape = () => keep(draft);
   const redraw = show(isList ? 'Pay a list' : 'Pay an address', view, { usesLog: false, onEscape });
 }
 
@@ -267,7 +271,7 @@ function review(draft, createPayout, standing) {
     load: previous => loadStanding(createPayout, previous),
     describe,
     back: () => edit(draft),
-    onEscape: () => escaped.set(draft.kind, draft),
+    onEscape: () => keep(draft),
     advice: 'It’s safe to try again. Never send this list under another payout ID: both could be paid.',
   });
 }
