@@ -74,7 +74,7 @@ func VerifyBIP322(script, message []byte, signature string) error {
 
 // verifyToSign is like [Verify], but accepts uncompressed keys. Nodes don't relay those, but BIP 322 allows them.
 func verifyToSign(tx *wire.MsgTx, spent *wire.TxOut) error {
-	if txscript.IsPayToTaproot(spent.PkScript) {
+	if txscript.IsPayToTaproot(spent.PkScript) { // The script engine doesn't support the simulator's mock curve.
 		return Verify(tx, []*wire.TxOut{spent})
 	}
 

@@ -45,9 +45,9 @@ func (m *mirror) fetchNews(ctx context.Context) news {
 	return n
 }
 
-// noteNews records a mirror's news. The watchtower passes on any warning that at least half of the members that
-// answered give, so among three or more, one member can neither hide a halt nor invent one. If none answered, a closure
-// or cancellation stays as it was last reported.
+// noteNews records a mirror's news. The watchtower passes on any warning that at least half of the members with
+// the latest statement give, so if there are three, one can neither hide a halt nor invent one. If none answered, a
+// closure or cancellation stays as it was last reported, until the watchtower restarts.
 func (wt *Watchtower) noteNews(m *mirror, n news) {
 	wt.statusMu.Lock()
 	defer wt.statusMu.Unlock()

@@ -1373,8 +1373,8 @@ type FundsServiceClient interface {
 	// approval is needed. A repeated call may wait for the log too, to check that the address's key hasn't been
 	// replaced.
 	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
-	// Lists the receiving addresses reserved by all members, oldest first. Fails with REASON_NOT_READY while the member
-	// is cut off, halted or catching up.
+	// Lists the receiving addresses reserved by all members, oldest first by default. Fails with REASON_NOT_READY while
+	// the member is cut off, halted or catching up.
 	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
 	// Lists an account's UTXOs, ordered by outpoint.
 	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)
@@ -1948,8 +1948,8 @@ type FundsServiceHandler interface {
 	// approval is needed. A repeated call may wait for the log too, to check that the address's key hasn't been
 	// replaced.
 	CreateReceivingAddress(context.Context, *v1.CreateReceivingAddressRequest) (*v1.ReceivingAddress, error)
-	// Lists the receiving addresses reserved by all members, oldest first. Fails with REASON_NOT_READY while the member
-	// is cut off, halted or catching up.
+	// Lists the receiving addresses reserved by all members, oldest first by default. Fails with REASON_NOT_READY while
+	// the member is cut off, halted or catching up.
 	ListReceivingAddresses(context.Context, *v1.ListReceivingAddressesRequest) (*v1.ListReceivingAddressesResponse, error)
 	// Lists an account's UTXOs, ordered by outpoint.
 	ListUtxos(context.Context, *v1.ListUtxosRequest) (*v1.ListUtxosResponse, error)

@@ -71,7 +71,7 @@ func (p page) awaitOnly(link string, phrases, want []string) {
 func TestEverySurfaceAgreesOnThePoolsState(t *testing.T) {
 	const (
 		tick     = "Verified in this browser"
-		halted   = "Either the federation has halted"
+		halted   = "The federation may have halted"
 		canceled = "a payday was canceled"
 		closed   = "the pool is closed Stop mining"
 	)

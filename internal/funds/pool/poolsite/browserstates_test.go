@@ -96,8 +96,8 @@ func TestThePageHasWordsForEveryNextPayday(t *testing.T) {
 
 func TestThePageHasWordsForEveryStateOfThePool(t *testing.T) {
 	const (
-		closed   = "A member reports that the pool is closed Stop mining to it. The payout threshold is now lower"
-		canceled = "A member reports that a payday was canceled Some or all of its rewards"
+		closed   = "According to the server, the pool is closed Stop mining to it. The payout threshold is now lower"
+		canceled = "According to the server, a payday was canceled Some or all of its rewards"
 		paidUp   = "no unpaid balance"
 	)
 	s := newSite(t)
@@ -171,8 +171,8 @@ func TestAStaleBalanceHasNoTick(t *testing.T) {
 		}, recheck, "This statement is 2 days old"},
 		{"overtaken", func() { s.respond(http.StatusOK, historyJSON(paymentJSON(1235))) }, leaveOpen, "predates"},
 		{"stuck", func() { s.respond(http.StatusOK, historyAt(time.Now().Unix()-5*3600)) }, leaveOpen, oldHistory},
-		{"halted", func() { s.respond(http.StatusOK, withFreshness("behind")) }, leaveOpen, "federation has halted"},
-		{"unsigned", func() { s.respond(http.StatusOK, withFreshness("pending")) }, leaveOpen, "haven’t signed a"},
+		{"halted", func() { s.respond(http.StatusOK, withFreshness("behind")) }, leaveOpen, "may have halted"},
+		{"unsigned", func() { s.respond(http.StatusOK, withFreshness("pending")) }, leaveOpen, "statement is due"},
 		{"static", func() {
 			s.respond(http.StatusNotFound, "")
 			s.health.Store("")
