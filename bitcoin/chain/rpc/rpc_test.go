@@ -403,6 +403,31 @@ func TestFeeRateIgnoresTheMempoolEstimator(t *testing.T) {
 	}
 }
 
+func TestFeeRateDiscardsTheMempoolsEstimateIfBlocksGiveNone(t *testing.T) {
+	c := fakeServer(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
+		var request struct {
+			Method string
+			Params []any
+		}
+		if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
+			t.Error(err)
+		}
+		switch {
+		case request.Method == "getmempoolinfo":
+			fmt.Fprint(w, `{"result":{"mempoolminfee":0.00001}}`)
+		case len(request.Params) == 1:
+			fmt.Fprint(w, `{"result":{"feerate":0.00002,"estimator":"mempool_policy","blocks":2}}`)
+		default:
+			fmt.Fprint(w, `{"result":{"errors":["Insufficient data or no feerate found"],"blocks":0}}`)
+		}
+	})
+	c.node = &identity{hasSmartFee: true}
+
+	if got, err := c.FeeRate(t.Context(), 6); !errors.Is(err, chain.ErrNotFound) {
+		t.Errorf("FeeRate = %v, %v; want ErrNotFound", got, err)
+	}
+}
+
 // FuzzAnswers feeds the same response to every method. None of them may panic, or return a block or header other than
 // the requested one.
 func FuzzAnswers(f *testing.F) {
