@@ -223,14 +223,19 @@ func (r *Reactor) findAnswerable(fx *module.Effects, id module.Hash) (*trackedRe
 	if a, ok := r.answers.Get(id); ok && !hasDigest {
 		return requestOf(a), nil
 	}
-	if !errors.Is(err, ErrUnknownRequest) {
+	isUnknown := errors.Is(err, ErrUnknownRequest)
+	if hasDigest || (err != nil && !isUnknown) {
 		return req, err
 	}
 
-	if a, ok := r.answers.RefusalOf(fx, id); ok {
+	// A resent request may not be decoded yet, and its block can only be found by its digest.
+	if a, ok := r.answers.RefusalOf(fx, id); ok && (isUnknown || a.HasDigest()) {
 		return requestOf(a), nil
 	}
-	return nil, errNotOpen
+	if isUnknown {
+		return nil, errNotOpen
+	}
+	return req, nil
 }
 
 func requestOf(a answers.Answer) *trackedRequest {

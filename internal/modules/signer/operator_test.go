@@ -280,6 +280,39 @@ func TestRefusalsAreListedByDeadlineUpToALimit(t *testing.T) {
 	}
 }
 
+// TestRefusalIsLiftedBeforeItsRequestIsDecodedAgain checks rule signer-18 for a request that's resent after a restart.
+func TestRefusalIsLiftedBeforeItsRequestIsDecodedAgain(t *testing.T) {
+	for _, isRefusedAgain := range []bool{false, true} {
+		c := newManualCluster(t)
+		proposer, n := c.nodes[0], c.nodes[1]
+		id := proposer.propose(hashRequest("a"))
+		c.run(2 * hop)
+		n.answer(id, Refuse, nil)
+
+		known := n.keys
+		n.keys = nil // Without the key, the member cannot decode the request.
+		n.restart()
+		c.run(2 * hop)
+		if isRefusedAgain {
+			n.answer(id, Refuse, nil)
+			proposer.cancel(id)
+			c.run(2 * hop)
+		}
+
+		n.give(id, AnswerParams{Verdict: Verdict{Vote: Approve}, Override: true}, nil)
+		n.keys = known
+		retry := c.nodes[2].propose(hashRequest("a"))
+		c.run(2 * hop)
+
+		if list := must.Get(n.reactor.Refusals()); len(list) > 0 {
+			t.Errorf("refused again = %t: got %d refusals, want none", isRefusedAgain, len(list))
+		}
+		if !n.wantState(retry, Open).AwaitsOperator {
+			t.Errorf("refused again = %t: the retry isn't waiting for the operator", isRefusedAgain)
+		}
+	}
+}
+
 // TestRefusalOfOneRequestOverridesApprovals checks rule signer-18 against a validator and against a later approval.
 // Revoking approvals must not remove the refusal.
 func TestRefusalOfOneRequestOverridesApprovals(t *testing.T) {
