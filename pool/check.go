@@ -288,7 +288,8 @@ func (u *UTXOReport) checkNode(node Node) error {
 		u.Unspent = Absent
 	case out == nil:
 		u.Unspent = Failed
-		return errors.New("not in the node's UTXO set: it was spent or never existed, or the node is behind")
+		return errors.New("not in the node's UTXO set: it was spent or never existed, or the node is behind; " +
+			"a fallback payout may have paid it out")
 	case out.Value != u.Entry.Value || !bytes.Equal(out.Script, u.Entry.Script):
 		u.Unspent = Failed
 		return errors.New("value or script differs between the node and the statement")

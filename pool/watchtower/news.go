@@ -9,11 +9,15 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/pool"
 )
 
 const (
 	newsTimeout = 5 * time.Second // short, because it delays the mirror's next poll
 	maxNewsSize = 1 << 20         // in bytes
+
+	// newsName is the file that remembers a closure or cancellation, because the members shut down after closing.
+	newsName = "watchtower-news"
 )
 
 // news is what members say about the pool in their payment histories, which a statement can't show. It isn't signed,
@@ -45,10 +49,18 @@ func (m *mirror) fetchNews(ctx context.Context) news {
 	return n
 }
 
-// noteNews records a mirror's news. The watchtower passes on any warning that at least half of the members with
-// the latest statement give, so if there are three, one can neither hide a halt nor invent one. If none answered, a
-// closure or cancellation stays as it was last reported, until the watchtower restarts.
-func (wt *Watchtower) noteNews(m *mirror, n news) {
+// loadNews restores what noteNews saved. The file only affects the miners' page, so a damaged one counts as missing.
+func (wt *Watchtower) loadNews() {
+	var saved news
+	if data, err := wt.config.Dir.Fetch(newsName, maxNewsSize); err == nil && json.Unmarshal(data, &saved) == nil {
+		wt.news = news{IsClosed: saved.IsClosed, HasCanceled: saved.HasCanceled}
+	}
+}
+
+// noteNews records a mirror's news. The watchtower passes on any warning that at least half of the members with the
+// latest statement give, so if there are three, one can neither hide a halt nor invent one. If none answered, a closure
+// or cancellation stays as it was last reported.
+func (wt *Watchtower) noteNews(m *mirror, n news) error {
 	wt.statusMu.Lock()
 	defer wt.statusMu.Unlock()
 	m.news = n
@@ -61,7 +73,7 @@ func (wt *Watchtower) noteNews(m *mirror, n news) {
 	switch {
 	case xslices.Count(wt.mirrors, answered) == 0:
 		wt.news.Freshness = ""
-		return
+		return nil
 	case isCommon(func(n news) bool { return n.Freshness == "behind" }):
 		wt.news.Freshness = "behind"
 	case isCommon(func(n news) bool { return n.Freshness != "current" }):
@@ -69,6 +81,14 @@ func (wt *Watchtower) noteNews(m *mirror, n news) {
 	default:
 		wt.news.Freshness = "current"
 	}
-	wt.news.IsClosed = isCommon(func(n news) bool { return n.IsClosed })
-	wt.news.HasCanceled = isCommon(func(n news) bool { return n.HasCanceled })
+
+	isClosed := isCommon(func(n news) bool { return n.IsClosed })
+	hasCanceled := isCommon(func(n news) bool { return n.HasCanceled })
+	if isClosed == wt.news.IsClosed && hasCanceled == wt.news.HasCanceled {
+		return nil
+	}
+	wt.news.IsClosed = isClosed
+	wt.news.HasCanceled = hasCanceled
+	data, _ := json.Marshal(wt.news) // Strings and booleans always encode.
+	return wt.config.Dir.Put(pool.File{Name: newsName, Data: data})
 }

@@ -81,13 +81,17 @@ func TestWatchtowerOnlyRemembersAClosureOnceTheMembersAreGone(t *testing.T) {
 	f.Publish(addCarry(f))
 	var history atomic.Value
 	history.Store(`{"freshness": "current", "closed": true}`)
-	wt, _ := newWatchtower(t, f, withHistory(f.Dir, func() string { return history.Load().(string) }))
+	wt, config := newWatchtower(t, f, withHistory(f.Dir, func() string { return history.Load().(string) }))
 	newsOf(t, wt)
 
 	history.Store("")
 
-	if got, want := newsOf(t, wt), (news{Closed: true}); got != want {
+	want := news{Closed: true}
+	if got := newsOf(t, wt); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if got := newsOf(t, must.Get(watchtower.New(config))); got != want {
+		t.Errorf("after a restart, got %+v, want %+v", got, want)
 	}
 }
 

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"strings"
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -21,6 +22,19 @@ func TestPoolIsOnlyCalledClosedOnceTheVoteHasPassed(t *testing.T) {
 		o := member.execute(t, "", "pool close --yes")
 
 		outcome{args: o.args, code: o.code, stdout: o.stdout}.want(t, 0, want)
+	}
+}
+
+func TestPoolAddressSaysThatThePoolIsClosed(t *testing.T) {
+	t.Parallel()
+	for _, isClosed := range []bool{false, true} {
+		member := responses{"GetPool": &pb.Pool{Address: "bcrt1pool", Closing: isClosed}, "GetStatus": new(pb.Status)}
+
+		o := member.execute(t, "", "pool address")
+
+		if o.stdout != "bcrt1pool\n" || strings.Contains(o.stderr, "the pool is closed") != isClosed {
+			t.Errorf("got %q and %q, want the address, and a warning: %t", o.stdout, o.stderr, isClosed)
+		}
 	}
 }
 

@@ -91,5 +91,8 @@ func poolAddress(ctx context.Context, a *cli.App, mirrors addressMirrors) (addre
 		err := cli.FailAs(cli.Reason(why.Reason.String()), errors.New(why.Description), "%s", why.Hint)
 		return addressResult{Warning: p.AddressWarning}, err
 	}
+	if p.Closing {
+		a.Warn("the pool is closed, so stop mining to this address")
+	}
 	return addressResult{Address: p.Address, Warning: p.AddressWarning}, nil
 }

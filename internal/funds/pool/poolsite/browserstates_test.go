@@ -215,6 +215,17 @@ func TestAStaleBalanceHasNoTick(t *testing.T) {
 	}
 }
 
+func TestAnAbandonedBalancePointsToItsFallbackPayouts(t *testing.T) {
+	const mayBePaid = "Check your wallet, because"
+	s := newSite(t)
+	s.health.Store(`{"problems": [], "nodeHeight": 1523}`)
+
+	s.visit(ann)
+
+	s.AwaitText(annsAmount+doubted, "fallback payouts can start paying you at block 1,", mayBePaid)
+	s.WantNoText("meets the payout threshold")
+}
+
 func TestADamagedLinkIsNotTheMirrorsFault(t *testing.T) {
 	s := newSite(t)
 	for _, punctuation := range []string{".", ").", "%3E"} {

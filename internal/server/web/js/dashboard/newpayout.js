@@ -158,7 +158,8 @@ function edit(draft) {
       <button class="main" aria-disabled=${busy} @click=${check}>Check the ${isList ? 'list' : 'payout'}</button>
     </div>`;
   const onEscape = () => keep(draft);
-  const redraw = show(isList ? 'Pay a list' : 'Pay an address', view, { usesLog: false, onEscape });
+  const title = isList ? 'Pay a list' : 'Pay an address';
+  const redraw = show(draft.isComparison ? 'Compare with my list' : title, view, { usesLog: false, onEscape });
 }
 
 /**
