@@ -64,7 +64,9 @@ func (p page) minersPage() (link string, statementRequests *atomic.Int32) {
 		pool.Files().ServeHTTP(w, r)
 	})
 	pool.ServeHistory(site)
-	p.inBackground(func(ctx context.Context) { internalserver.WatchCurrent(ctx, opaque.Unwrap(alice), pool.SetCurrent) })
+	p.inBackground(func(ctx context.Context) {
+		internalserver.WatchCurrent(ctx, opaque.Unwrap(alice), pool.SetCurrent)
+	})
 	server := httptest.NewServer(site)
 	p.t.Cleanup(server.Close)
 

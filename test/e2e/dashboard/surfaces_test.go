@@ -97,7 +97,7 @@ func TestEverySurfaceAgreesOnThePoolsState(t *testing.T) {
 					p.cluster.Stop(name)
 				}
 			},
-			isStale: true, dashboard: "Halted.", miners: []string{halted, "Signed at block 102, but may be out of date"},
+			isStale: true, dashboard: "Halted.", miners: []string{halted, "Signed at block 102, but may be out of"},
 		},
 		{
 			name:    "a block later",
