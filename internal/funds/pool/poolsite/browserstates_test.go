@@ -209,6 +209,9 @@ func TestAStaleBalanceHasNoTick(t *testing.T) {
 
 		s.AwaitText(test.want, doubted)
 		s.WantNoText(verified)
+		if test.name == "halted" {
+			s.AwaitText(paydayTitle + "Unknown")
+		}
 		if test.name == "left-open" || test.name == "watchtower" {
 			s.CheckLayout("miner-" + test.name)
 		}
@@ -223,6 +226,7 @@ func TestAnAbandonedBalancePointsToItsFallbackPayouts(t *testing.T) {
 	s.visit(ann)
 
 	s.AwaitText(annsAmount+doubted, "fallback payouts can start paying you at block 1,", mayBePaid)
+	s.AwaitText("stop mining to this pool: rewards after block 1,234 have no fallback payout")
 	s.WantNoText("meets the payout threshold")
 }
 

@@ -43,7 +43,8 @@ function contents(current, draw) {
 
 /** Shows the member's own wording, so that every client says the same thing. */
 function payday(history) {
-  const { state, summary, explanation } = history.nextPayday;
+  const isOutdated = history.freshness === 'behind' && history.nextPayday.reason !== 'behind';
+  const { state, summary, explanation } = isOutdated ? { state: 'unknown', summary: 'unknown' } : history.nextPayday;
   const warning = box('notice', `This history is ${age(history)}`,
     `The next payday may be out of date, and later activity may be missing. Check again, try another mirror, or look in
     your wallet.`);
