@@ -257,6 +257,12 @@ func (f *upgradingFederation) wantOrdersBatched(approvers ...*daemons.Member) {
 			m.Run(createBatched(payoutID)...)
 		}
 		f.orders = append(f.orders, approvedOrder{payoutID, daemons.PayeeAmount})
+
+		// The command returns before the members' policies have voted, and the block mustn't overtake those votes.
+		f.Await("the order is accepted", func(ctx context.Context, m *daemons.Member) error {
+			_, err := m.API.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + payoutID})
+			return err
+		})
 	}
 	f.Mine(1)
 	f.settle()
